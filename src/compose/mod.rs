@@ -8,6 +8,7 @@ mod chunk_lists;
 pub mod environment;
 mod error;
 mod files;
+pub(crate) mod firewall;
 pub(crate) mod handovers;
 pub(crate) mod includes;
 mod masking;

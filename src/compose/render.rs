@@ -250,6 +250,9 @@ impl Composer {
                 .map(|sent| &*sent.manifest);
             super::chunk_lists::add(&services, held, &*self.sources, contents, &mut masks);
         }
+        if let Some(rules) = super::firewall::Rules::of(world, &self.sources.extensions(), node) {
+            rules.add_service(&mut services, contents.as_deref_mut())?;
+        }
         let has_contents = contents.is_some();
         let masks = has_contents.then_some(masks);
         let site = self.site(world, declared, contents)?;

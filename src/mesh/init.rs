@@ -25,7 +25,11 @@ pub fn starter(name: &MeshName) -> Vec<(&'static str, String)> {
 pub(crate) fn mesh_toml(name: &MeshName, site: Option<(&str, &str)>) -> String {
     let (host, domain) = site.unwrap_or(("203.0.113.10", "shop.example"));
     let form = format!(
-        r#"# A Debian machine that accepts your SSH key. For another login than root, add `become = "sudo"`.
+        r#"# Only the machines that need them reach the ports of applications and databases.
+[defaults]
+firewall = true
+
+# A Debian machine that accepts your SSH key. For another login than root, add `become = "sudo"`.
 [nodes.box]
 address = "{host}"
 user = "root"

@@ -261,6 +261,7 @@ fn load_all(
         consumption::read_all(&mut drafts, &mut problems);
         extensions::renamed::inherit_databases(&mut drafts);
         extensions::validate(&drafts, &mut problems);
+        extensions::firewall::reserve_name(&drafts, &machines, &mut problems);
         validate::admin_secrets(&drafts, &items.secrets, &mut problems);
         extensions::setup::generate_admin_passwords(&mut drafts, &mut secrets, &mut problems);
         provider_options::check_secrets(&drafts, &items.secrets, &mut problems);

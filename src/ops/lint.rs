@@ -14,6 +14,7 @@ mod follows;
 mod logins;
 mod missing_file;
 mod not_executable;
+mod open_ports;
 mod persist;
 mod private_source;
 mod scripts;
@@ -110,6 +111,7 @@ pub(crate) fn hazards(
         .chain(logins::without_username(directory, loaded))
         .chain(logins::closed_servers(directory, loaded))
         .chain(shared_keys::run(directory, loaded, false))
+        .chain(open_ports::run(loaded))
         .collect()
 }
 

@@ -16,6 +16,7 @@ mod diff;
 mod dry_run;
 mod event;
 mod fence;
+mod firewall;
 pub(crate) mod health;
 mod held_credentials;
 mod identities;

@@ -32,6 +32,8 @@ pub(super) struct Progress {
     /// The services that a standby send has dealt with.
     pub prepared: Subjects,
     pub unhealthy: Findings,
+    /// The machines whose firewall this push has tested since its last change.
+    pub tested_firewalls: BTreeSet<NodeName>,
     pub images: super::images::ImageProgress,
     pub minted: usize,
     pub data: super::data::DataProgress,

@@ -131,6 +131,7 @@ impl<'a> Run<'a> {
                 }
                 self.health().watch(&watch)?
             }
+            Step::TestFirewall(test) => self.health().test_firewall(&test)?,
             Step::FinalTest(subjects, test) => self.health().final_test(&subjects, &test)?,
             Step::DetectClone(node, other) => {
                 if aliases::are_distinct(self.inputs, &node, &other) {

@@ -65,6 +65,7 @@ impl Run<'_> {
             return Ok(());
         }
         self.health().expect_tests(&batch.sends);
+        self.health().expect_firewall_tests(&batch.sends);
         load_kept_contents(&mut self.state, &mut batch.sends)?;
         let hook = batch_hook(self.inputs, &self.state, &self.assets, &mut batch.sends);
         let (mut requests, mut attempts) = (Vec::new(), Vec::new());

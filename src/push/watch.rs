@@ -186,7 +186,7 @@ impl HealthTests<'_, '_> {
         self.record_findings(findings)
     }
 
-    fn record_findings(&mut self, mut findings: Findings) -> Result<(), StoreError> {
+    pub(super) fn record_findings(&mut self, mut findings: Findings) -> Result<(), StoreError> {
         let push = self.state.push;
         for (node, name) in findings.keys() {
             self.state

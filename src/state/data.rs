@@ -22,6 +22,9 @@ pub(crate) struct DataRecords {
     /// The routes that a balancer may have got since their last test, which also orders their certificates.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub untested_routes: BTreeSet<(NodeName, ServiceName)>,
+    /// For each machine: the clients that have not connected since its firewall changed.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub untested_firewalls: BTreeMap<NodeName, BTreeSet<NodeName>>,
     /// For each unhealthy machine: the pushes that it has failed, by the digest of their targets, each with the
     /// machines that it left unfinished.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]

@@ -16,6 +16,7 @@ mod errors;
 mod exec;
 mod exec_input;
 mod failure_reports;
+mod firewall;
 mod generated_secrets;
 mod graph;
 mod hints;

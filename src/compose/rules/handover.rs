@@ -8,6 +8,7 @@ use super::data;
 use super::outline::has_revoked_account;
 use crate::compose::World;
 use crate::compose::handovers::domains::{backend_of, route_files, route_of};
+use crate::mesh::extensions::firewall::FIREWALL_SERVICE;
 use crate::mesh::{Move, Service};
 use crate::types::{NodeName, ServiceName};
 
@@ -145,8 +146,7 @@ pub(super) fn awaits_successor(world: &World<'_>, name: &ServiceName, node: &Nod
 pub(crate) fn is_only_retained(world: &World<'_>, node: &NodeName) -> bool {
     world.handovers().retained.contains_key(node)
         && world.services_on(node).next().is_none()
-        && world
-            .machine(node)
-            .services()
-            .all(|(name, held)| route_files(name, held).is_some())
+        && world.machine(node).services().all(|(name, held)| {
+            name.as_str() == FIREWALL_SERVICE || route_files(name, held).is_some()
+        })
 }

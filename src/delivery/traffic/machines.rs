@@ -42,6 +42,7 @@ pub(crate) enum Operation<'a> {
     RemoveNames(&'a str),
     /// Only logs in.
     Reach,
+    Firewall(super::firewall::FirewallAction<'a>),
 }
 
 impl Operation<'_> {
@@ -178,6 +179,7 @@ impl Machines for Couriers {
                 NAMES_TIMEOUT,
             )),
             Operation::Reach => Some(Invocation::new(":", &[], LOGIN_TIMEOUT)),
+            Operation::Firewall(action) => action.invocation(target),
             Operation::RemoveNames(file) => {
                 Some(Invocation::new(REMOVE_NAMES, &[file], NAMES_TIMEOUT))
             }

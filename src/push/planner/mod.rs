@@ -5,6 +5,7 @@
 mod batches;
 mod clones;
 mod data;
+mod firewall;
 mod health;
 mod images;
 mod moves;
@@ -75,7 +76,8 @@ impl<'a> Planner<'a> {
 
     /// The steps that are due, the most urgent first. Only one may run before the push plans again.
     pub fn steps(&self) -> impl Iterator<Item = Step> {
-        let stages: [fn(&Self) -> Vec<Step>; 13] = [
+        let stages: [fn(&Self) -> Vec<Step>; 14] = [
+            Self::firewall_steps,
             Self::data_steps,
             Self::leftover_steps,
             Self::merge_steps,
@@ -183,7 +185,7 @@ impl<'a> Planner<'a> {
     fn max_rounds(&self) -> usize {
         self.options.max_rounds.unwrap_or_else(|| {
             let start_and_leave = self.mesh.longest_chain().saturating_mul(2);
-            start_and_leave.saturating_add(SPARE_ROUNDS)
+            start_and_leave.saturating_add(self.firewall_rounds() + SPARE_ROUNDS)
         })
     }
 

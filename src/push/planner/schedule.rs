@@ -27,6 +27,7 @@ impl Planner<'_> {
             let world = self.state.world(self.mesh).with_schedule(&schedule);
             schedule.awaited_files = awaited_files(self.composer, &world);
         }
+        self.await_admissions(&mut schedule);
         if !has_deployments {
             return (schedule, Vec::new());
         }

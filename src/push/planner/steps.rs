@@ -6,6 +6,7 @@ use std::sync::Arc;
 use crate::compose::rules::services::Wait;
 use crate::delivery::Target;
 use crate::delivery::traffic::balancer::Endpoint;
+use crate::delivery::traffic::firewall::FirewallTest;
 use crate::delivery::traffic::health::HealthTest;
 use crate::mesh::extensions::drain::Drain;
 use crate::provision::ProvisionId;
@@ -46,6 +47,7 @@ pub(in crate::push) enum Step {
     /// Installs and builds services without starting them.
     StandBy(Batch),
     Send(Batch),
+    TestFirewall(FirewallTest),
     Watch(Watch),
     FinalTest(Subjects, HealthTest),
     /// Finds out whether the first machine, which has the token of the second, is a clone of it.

@@ -108,7 +108,11 @@ fn command_hint(
 
 /// The hint for a line that a service's command printed.
 fn output_hint(line: &str) -> Option<&'static str> {
-    if line.starts_with("this machine has no user ") {
+    if line.starts_with("no port was closed, ") {
+        Some(
+            "list the clients that must stay in `firewall = { allow = [\"…\"], confirmed = true }` for this machine",
+        )
+    } else if line.starts_with("this machine has no user ") {
         Some("create this user on the machine, or correct `as` in the service's `provides`")
     } else if sudo_needs_password(line) {
         Some(

@@ -4,6 +4,7 @@
 pub(crate) mod application;
 pub(crate) mod caches;
 pub(crate) mod drain;
+pub(crate) mod firewall;
 pub(crate) mod image;
 pub(crate) mod persist;
 pub(crate) mod setup;
@@ -158,6 +159,16 @@ pub(crate) struct NodeExtensions {
     pub sync_timeout: Duration,
     /// Set only with `become = "sudo"`.
     pub become_password: Option<BecomePassword>,
+    /// `None` if the key is not set.
+    pub firewall: Option<firewall::Firewall>,
+}
+
+impl NodeExtensions {
+    pub fn enabled_firewall(&self) -> Option<&firewall::Firewall> {
+        self.firewall
+            .as_ref()
+            .filter(|firewall| firewall.is_enabled)
+    }
 }
 
 /// The source of a machine's sudo password.
@@ -172,6 +183,7 @@ impl Default for NodeExtensions {
         Self {
             sync_timeout: Duration::from_secs(20),
             become_password: None,
+            firewall: None,
         }
     }
 }

@@ -6,6 +6,7 @@ mod become_password;
 mod caches;
 mod dependencies;
 mod drain;
+pub(crate) mod firewall;
 mod follows;
 pub(super) mod image;
 mod persist;
@@ -69,6 +70,7 @@ pub(crate) fn node(
     let default = NodeExtensions::default();
     NodeExtensions {
         become_password: become_password::read(raw, items, problems),
+        firewall: firewall::read(raw, problems),
         sync_timeout: (raw.sync_timeout.as_ref()).map_or(default.sync_timeout, |limit| limit.0),
     }
 }

@@ -179,6 +179,8 @@ pub(crate) struct Node {
     /// The timeout for flushing written files to the machine's disks, up to one hour.
     /// Default: "20s".
     pub sync_timeout: Option<Limit>,
+    /// Whether the ports that grid opens are closed to all but the machines that need them. A table means true.
+    pub firewall: Option<application::OrTable<bool, Firewall>>,
     /// The machine's tags. `@tag` selects all machines with that tag.
     pub tags: Option<Vec<Tag>>,
     /// Suspends deliveries to the machine. A reason, or `{ reason = "…", until = 2026-12-01 }`.
@@ -202,6 +204,18 @@ pub(crate) struct Node {
     vars: Deferred,
 }
 
+/// The settings of a machine's firewall.
+#[derive(Debug, Clone, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Firewall {
+    /// Further networks that may connect, like "10.0.0.0/24".
+    #[serde(default)]
+    pub allow: Vec<At<String>>,
+    /// Closes a port although it has other clients or manually issued accounts.
+    #[serde(default)]
+    pub confirmed: bool,
+}
+
 impl Node {
     /// Fills in unset keys from `defaults`.
     pub fn with_defaults(self, defaults: &Self) -> Self {
@@ -219,6 +233,7 @@ impl Node {
             courier: or(self.courier, &defaults.courier),
             folder: self.folder,
             sync_timeout: or(self.sync_timeout, &defaults.sync_timeout),
+            firewall: or(self.firewall, &defaults.firewall),
             tags: or(self.tags, &defaults.tags),
             hold: or(self.hold, &defaults.hold),
             pins: self.pins,

@@ -1,0 +1,114 @@
+//! Expands `firewall` into a generated service. A machine has it only while there is a port to close.
+//!
+//! The service is not part of the mesh, because its placement follows from the machines' releases too.
+
+mod ports;
+mod rules;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+pub(crate) use self::rules::{Client, Rules};
+use super::ComposeError;
+use super::files::{Files, seconds};
+use crate::mesh::Limits;
+use crate::mesh::extensions::firewall::FIREWALL_SERVICE;
+use crate::state::bundle::Content;
+use crate::state::manifest::{Manifest, ServiceManifest, Step};
+use crate::state::steps::{REQUIRE, SETUP};
+use crate::types::shell::ShellScript;
+use crate::types::{Digest, ServiceName};
+
+const RULES_FILE: &str = "rules";
+/// Missing rules do not return by themselves, so a repair should not wait long.
+const CHECK_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The digest of [`Rules::text`] in a release.
+pub(crate) fn rules_digest(release: &Manifest) -> Option<Digest> {
+    let (name, service) = release.services.get_key_value(FIREWALL_SERVICE)?;
+    Some(service.command(name, RULES_FILE)?.sha256)
+}
+
+impl Rules<'_> {
+    /// Adds the generated service to the `services` of a release.
+    pub(super) fn add_service(
+        &self,
+        services: &mut BTreeMap<ServiceName, ServiceManifest>,
+        contents: Option<&mut BTreeMap<Digest, Content>>,
+    ) -> Result<(), ComposeError> {
+        // A new machine whose services all wait needs no send.
+        let is_needed = !services.is_empty() || self.world.machine(&self.node.name).sent.is_some();
+        let Some(name) = ServiceName::new(FIREWALL_SERVICE)
+            .ok()
+            .filter(|_| is_needed)
+        else {
+            return Ok(());
+        };
+        let mut files = Files {
+            service: &name,
+            entries: Vec::new(),
+            masks: Default::default(),
+            serving: Default::default(),
+            contents,
+        };
+        for port in &self.ports {
+            files.command(&port.marker(), "")?;
+        }
+        for (name, text) in self.scripts() {
+            files.command(name, &text)?;
+        }
+        files.command(RULES_FILE, &self.text())?;
+        let manifest = ServiceManifest {
+            bindings: BTreeMap::new(),
+            unwaited: BTreeSet::new(),
+            provides: None,
+            endpoint: None,
+            grants: None,
+            files: files.take().into(),
+            limits: seconds(Limits {
+                check: CHECK_TIMEOUT,
+                ..Limits::default()
+            }),
+            again: 0,
+            reloads: 0,
+        };
+        services.insert(name, manifest);
+        Ok(())
+    }
+
+    fn scripts(&self) -> Vec<(&'static str, String)> {
+        let call = |arguments: &str| format!("exec sh \"${{0%/*}}/firewall\" {arguments}\n");
+        // Two machines of a mesh may share a host.
+        let root = Digest::of(self.node.root.as_str().as_bytes()).short();
+        let table = include_str!("table.sh");
+        let firewall = ShellScript::default()
+            .set("key", &format!("{}.{root}", self.world.mesh.name))
+            .include(table)
+            .include(include_str!("units.sh"))
+            .include(include_str!("clients.sh"))
+            .include(include_str!("actions.sh"))
+            .with_prelude();
+        let loader = ShellScript::default()
+            .include(table)
+            .line("lock && load_table")
+            .with_prelude();
+        let setup = ShellScript::default()
+            .include(include_str!("../application/packages.sh"))
+            .include(include_str!("setup.sh"))
+            .with_prelude();
+        let mut scripts = vec![
+            ("firewall", firewall),
+            ("loader", loader),
+            (SETUP.name, setup),
+            (REQUIRE.name, call("require")),
+            (Step::Apply.name(), call("apply")),
+            (Step::Check.name(), call("check")),
+            (Step::Remove.name(), call("remove")),
+        ];
+        if !self.settings.is_confirmed {
+            let accounts = Vec::from_iter(self.manual_accounts()).join(" ");
+            scripts.push((Step::Test.name(), call(&format!("test {accounts}"))));
+        }
+        scripts
+    }
+}

@@ -1,0 +1,155 @@
+//! Selects the ports that a machine closes. A port is closed before its service starts, and while anything that grid
+//! started may listen on it.
+//!
+//! Each port has a marker in the release, since a service that stays may no longer be declared.
+
+use std::collections::BTreeSet;
+use std::ops::Range;
+
+use crate::compose::World;
+use crate::mesh::extensions::firewall::{FIREWALL_SERVICE, is_closable};
+use crate::mesh::{Extensions, Node};
+use crate::state::manifest::ServiceManifest;
+use crate::state::sent::Machine;
+use crate::state::steps::WEB_MARKER;
+use crate::types::ServiceName;
+
+/// The ports that grid chooses for `web`.
+const DERIVED_PORTS: Range<u16> = 20_000..32_000;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum PortKind {
+    Database,
+    Web,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Port {
+    pub number: u16,
+    pub kind: PortKind,
+    pub service: ServiceName,
+}
+
+impl Port {
+    fn new(number: u16, kind: PortKind, service: &ServiceName) -> Self {
+        Self {
+            number,
+            kind,
+            service: service.clone(),
+        }
+    }
+
+    pub fn marker(&self) -> String {
+        let kind = match self.kind {
+            PortKind::Database => "database",
+            PortKind::Web => "web",
+        };
+        format!("port.{kind}.{}.{}", self.number, self.service)
+    }
+
+    fn parse(marker: &str) -> Option<Self> {
+        let mut words = marker.strip_prefix("port.")?.splitn(3, '.');
+        let kind = match words.next()? {
+            "database" => PortKind::Database,
+            "web" => PortKind::Web,
+            _ => return None,
+        };
+        let number = words.next()?.parse().ok()?;
+        Some(Self::new(
+            number,
+            kind,
+            &ServiceName::new(words.next()?).ok()?,
+        ))
+    }
+}
+
+/// The names of the files in `commands/SERVICE/`.
+fn commands<'a>(service: &'a str, held: &'a ServiceManifest) -> impl Iterator<Item = &'a str> {
+    held.files.iter().filter_map(move |file| {
+        let path = file.path.as_str().strip_prefix("commands/")?;
+        path.strip_prefix(service)?.strip_prefix('/')
+    })
+}
+
+/// The port on which the balancers reach a deployed service.
+fn deployed_web_port(name: &ServiceName, held: &ServiceManifest) -> Option<u16> {
+    commands(name.as_str(), held).find_map(|file| {
+        file.strip_prefix(WEB_MARKER)?
+            .strip_prefix("port.")?
+            .parse()
+            .ok()
+    })
+}
+
+/// The ports that the machine may have closed already.
+pub(super) fn recorded(machine: &Machine) -> impl Iterator<Item = Port> {
+    let firewalls = machine
+        .possible()
+        .filter(|(name, _)| name.as_str() == FIREWALL_SERVICE);
+    firewalls
+        .flat_map(|(_, held)| commands(FIREWALL_SERVICE, held))
+        .filter_map(Port::parse)
+}
+
+/// Whether a recorded port may still have a listener that the declaration does not show.
+fn may_listen(port: &Port, machine: &Machine, extensions: &Extensions) -> bool {
+    if port.kind == PortKind::Database {
+        return true; // removing a provider does not stop its server
+    }
+    let declared = extensions.service(&port.service).web_ports().pop();
+    let mut versions = machine
+        .possible()
+        .filter(|(name, _)| **name == port.service);
+    // The hop outlives `overlap`.
+    versions.any(|(name, held)| {
+        DERIVED_PORTS.contains(&port.number) || deployed_web_port(name, held) != declared
+    })
+}
+
+/// The providers that have left a copy of a database on `node`.
+fn former_providers<'a>(world: &World<'a>, node: &Node) -> impl Iterator<Item = &'a ServiceName> {
+    let records = world.deployments.data.services.iter();
+    records.filter_map(|(name, data)| {
+        let mut places = data.former.iter().map(|copy| &copy.place);
+        places
+            .any(|place| place.node == node.name && place.server.is_some())
+            .then_some(name)
+    })
+}
+
+pub(super) fn select(world: &World<'_>, extensions: &Extensions, node: &Node) -> BTreeSet<Port> {
+    let machine = world.machine(&node.name);
+    let mut ports: BTreeSet<Port> = recorded(machine)
+        .filter(|port| may_listen(port, machine, extensions))
+        .collect();
+    let mut names: BTreeSet<&ServiceName> = former_providers(world, node).collect();
+    names.extend(world.services_on(&node.name).map(|service| &service.name));
+    for (name, held) in machine.possible() {
+        names.insert(name);
+        ports
+            .extend(deployed_web_port(name, held).map(|port| Port::new(port, PortKind::Web, name)));
+    }
+    for service in names
+        .into_iter()
+        .filter_map(|name| world.mesh.services.get(name))
+    {
+        let (name, settings) = (&service.name, extensions.service(&service.name));
+        ports.extend(
+            settings
+                .web_ports()
+                .into_iter()
+                .map(|port| Port::new(port, PortKind::Web, name)),
+        );
+        // A provider may take over a closed port without `listen`, and its consumers need the port too.
+        let provided = service.provides.as_ref().map(|provides| provides.port);
+        let inherited = provided.filter(|number| {
+            ports
+                .iter()
+                .any(|port| port.number == *number && port.kind == PortKind::Database)
+        });
+        let server = settings.server_port(service, node).or(inherited);
+        ports.extend(server.map(|port| Port::new(port, PortKind::Database, name)));
+    }
+    ports.retain(|port| is_closable(port.number, node));
+    ports
+}

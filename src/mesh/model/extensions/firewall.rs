@@ -1,0 +1,42 @@
+//! A machine's `firewall`. It concerns only the ports that grid has opened.
+
+use super::ServiceExtensions;
+use super::setup::is_loopback;
+use crate::mesh::{Node, Service};
+
+/// The generated service that has a machine's rules.
+pub(crate) const FIREWALL_SERVICE: &str = "grid-firewall";
+
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct Firewall {
+    pub is_enabled: bool,
+    /// Further networks to admit, in CIDR notation.
+    pub allow: Vec<String>,
+    /// Whether a port is closed although it has other clients.
+    pub is_confirmed: bool,
+}
+
+/// Whether the firewall may close `port` on `node`.
+pub(crate) fn is_closable(port: u16, node: &Node) -> bool {
+    ![22, 80, 443].contains(&port) && node.port != Some(port)
+}
+
+impl ServiceExtensions {
+    /// The port on which grid makes the service's database server listen to the network.
+    pub fn server_port(&self, service: &Service, node: &Node) -> Option<u16> {
+        let provides = service.provides.as_ref()?;
+        let host = provides.host.as_deref().unwrap_or(node.host());
+        (self.setup.listener.is_some() && !is_loopback(host)).then_some(provides.port)
+    }
+
+    /// The ports of `web`. The balancers use the last one.
+    pub fn web_ports(&self) -> Vec<u16> {
+        let Some(web) = &self.application.web else {
+            return Vec::new();
+        };
+        match web.overlap {
+            Some(overlap) => vec![web.port, overlap.port, overlap.hop_port],
+            None => vec![web.port],
+        }
+    }
+}

@@ -1,0 +1,76 @@
+//! The declaration of `firewall`. The bed `firewall` covers the rules on machines.
+
+use crate::support::Bench;
+
+const SERVICES: &str = r#"
+[services.db]
+node = "data"
+packages = ["postgresql"]
+provides.kind = "postgresql"
+[services.app]
+node = "box"
+consumes = ["db"]
+run.web = ["server"]
+check.http = "/"
+web = { domains = ["shop.example"], https = false, on = "edge", port = 8000 }
+"#;
+const WARNING: &str = "ports open to every network";
+
+fn declare(defaults: &str) -> Bench {
+    let bench = Bench::bare();
+    let nodes = "[nodes.box]\n[nodes.data]\n[nodes.edge]";
+    bench.file(
+        "mesh.toml",
+        &format!("[mesh]\nname = 'shop'\n[defaults]\n{defaults}\n{nodes}{SERVICES}"),
+    );
+    bench
+}
+
+#[test]
+fn open_ports_are_named_until_the_key_is_set_either_way() {
+    let bench = declare("");
+    bench
+        .grid(&["check"])
+        .exits(0)
+        .prints(&format!("{WARNING}: 8000 (app on box), 5432 (db on data);"));
+    bench.edit("[nodes.box]", "[nodes.box]\nfirewall = false");
+    bench
+        .grid(&["check"])
+        .exits(0)
+        .prints(&format!("{WARNING}: 5432 (db on data);"));
+    bench.edit("[defaults]", "[defaults]\nfirewall = true");
+    assert!(!bench.grid(&["check"]).exits(0).all().contains(WARNING));
+}
+
+#[test]
+fn only_a_machine_with_a_port_to_close_gets_the_service() {
+    let bench = declare("firewall = true");
+    let count = || {
+        bench
+            .grid(&["plan"])
+            .exits(0)
+            .all()
+            .matches("start grid-firewall")
+            .count()
+    };
+    assert_eq!(count(), 2);
+    bench.edit("port = 8000", "port = 80");
+    assert_eq!(count(), 1);
+    bench.edit("provides.kind", "listen = false\nprovides.kind");
+    assert_eq!(count(), 0);
+}
+
+#[test]
+fn invalid_settings_are_reported() {
+    for (lines, message) in [
+        ("firewall.allow = ['10.0.0.0/33']", "invalid network"),
+        ("firewall.allow = ['10.0.0.1 accept']", "invalid network"),
+        ("firewall.alow = []", "allow"),
+        ("firewall = 'yes'", "firewall"),
+        ("firewall = true\n[services.grid-firewall]", "declared too"),
+    ] {
+        let result = declare(lines).grid(&["check"]);
+        assert_ne!(result.code(), 0, "{lines}");
+        result.prints(message);
+    }
+}
