@@ -9,6 +9,8 @@
 . "$(dirname "$0")/bed.sh"
 # shellcheck source=tests/beds/bare.sh
 . "$BEDS/bare.sh"
+# shellcheck source=tests/beds/containers.sh
+. "$BEDS/containers.sh"
 
 firewall=true servers='"a"' balancers='"b"' database="" overlap=false more=""
 declare_site() {
@@ -185,10 +187,15 @@ provides.kind = "redis"'
   firewall="" push 0
   says "ports open to every network"
   [[ $(scan a) == "22 5432 6379 "* ]] || fail "the ports are not open without the key"
-  at a apt-get install -qq --no-install-recommends ufw docker.io nftables >"$OUT" 2>&1
-  at a sh -c 'ufw allow 22/tcp && ufw allow 1024:32000/tcp && ufw --force enable' >"$OUT" 2>&1
-  at a sh -c 'tar -cC / lib lib64 usr/lib64 usr/bin/bash usr/lib/*/ld-* usr/lib/*/libc.so* usr/lib/*/libtinfo* \
-    --ignore-failed-read | docker import - shell && docker network create own' >"$OUT" 2>&1
+  allow_containers a
+  program_layer "$B/shell" /usr/bin/bash
+  tar -cC "$B/shell" . | at a sh -ec '
+    echo "{\"storage-driver\": \"vfs\"}" >/etc/docker/daemon.json
+    apt-get install -qq ufw docker.io nftables </dev/null
+    ufw allow proto tcp to any port 22,1024:32000
+    ufw --force enable
+    docker import - shell
+    docker network create own' >"$OUT" 2>&1 || fail "ufw or Docker did not start"
   tables=$(other_tables)
   start_load
 
@@ -197,7 +204,7 @@ provides.kind = "redis"'
   ip netns exec "$BM_PREFIX-outside" bash -c 'exec 3<>"/dev/tcp/$0/6379" && touch "$1/connected"
     until [ -e "$1/closed" ]; do sleep 0.2; done; echo PING >&3; head -n 1 <&3' "$(address a)" "$B" >"$B/answer" &
   within 10 test -e "$B/connected"
-  push 4
+  firewall="{ allow = ['fd01::/64', '192.0.2.0/24'] }" push 4
   says "port 6379 has connections from $BM_NET.99"
   says "port 5432 has manually issued accounts: db/reports"
   says "confirmed = true"
@@ -212,7 +219,7 @@ provides.kind = "redis"'
   for network in bridge own; do
     at a docker run --rm --network "$network" shell /usr/bin/bash -c ": <>/dev/tcp/$(address a)/5432"
   done
-  at a sh -c 'ufw reload && systemctl restart docker' >"$OUT" 2>&1
+  at a sh -c 'ufw reload && systemctl restart docker' >"$OUT" 2>&1 || fail "ufw or Docker did not restart"
   all_closed "beside ufw and Docker"
 
   is_shut_out c a || fail "c is admitted without a consumer"

@@ -12,7 +12,7 @@ is_local() {
 }
 # Prints the addresses that the rules $2 would keep from port $1, and that are connected or were a moment ago.
 other_peers() {
-	admitted=$(admissions "$2" | select_lines "$1" | sed '/:/s|^[^/]*|[&]|; s/^/and not dst /' | tr '\n' ' ')
+	admitted=$(admissions "$2" | select_lines "$1" | sed '/:/s|.*|[&]|; s/^/and not dst /' | tr '\n' ' ')
 	sockets=$(ss -Htn state connected "sport = :$1 $admitted") || fail "failed to list the connections to port $1"
 	for peer in $(echo "$sockets" | awk '{ print $5 }' | sed 's/:[0-9]*$//; s/[][]//g; s/^::ffff://' | sort -u); do
 		is_local "$peer" || echo "$peer"
