@@ -151,7 +151,7 @@ test_requests() {
   for version in 1.1 2; do expect v1 fetch / --http$version -H "Cookie: $cookies"; done
   expect 308 get edge / -H 'Host: shop.example' -H 'X-Forwarded-Proto: http' -w '%{http_code}'
   expect v1 get edge / -H 'Host: shop.example' -H 'X-Forwarded-Proto: https'
-  expect 502 status_of '/crash?token=private'
+  expect 502 status_of '/crash?token=private' --http1.1
   at edge journalctl --sync
   grid 0 logs app-web
   matches "request shop.app $BM_NET.1 GET shop.example /crash 502 .* box SH"
