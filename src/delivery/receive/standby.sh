@@ -22,6 +22,9 @@ stage_without_data() {
 build_for_later() {
 	locate_directory "$releases/$new" && ! is_live "$directory" || return 0
 	link_dependencies && build_service && locate_directory "$releases/$new" || return 1
+	# The service's own `test` may need its data.
+	! has_step t || has "$request_tested" "$svc" ||
+		run_step test "$releases/$new/commands/$svc/test" "$svc_test_timeout" "$directory" || return 1
 	{ say "${request_token%-*} $svc_apply_digest" >"$record.standby"; } 2>&6 || read_error ||
 		write_failed "the record of the build"
 }

@@ -134,6 +134,21 @@ impl ServiceExtensions {
             .collect()
     }
 
+    /// Packages are no part of a version, but an earlier one with `overlap` needs these on a new machine too.
+    pub fn add_overlap_packages(&mut self) {
+        if self
+            .application
+            .web
+            .as_ref()
+            .is_some_and(|web| web.overlap.is_some())
+        {
+            let packages = &mut self.setup.packages;
+            packages.extend(web::OVERLAP_PACKAGES.map(str::to_owned));
+            packages.sort();
+            packages.dedup();
+        }
+    }
+
     /// Whether grid can stop all writers of the service's files. Packaged daemons also serve others.
     pub fn can_be_stopped(&self) -> bool {
         !self.application.run.is_empty() && self.application.units.is_empty()

@@ -229,14 +229,7 @@ fn configure(
         port,
         overlap,
     });
-    if web.overlap {
-        settings
-            .setup
-            .packages
-            .extend(OVERLAP_PACKAGES.map(str::to_owned));
-        settings.setup.packages.sort();
-        settings.setup.packages.dedup();
-    }
+    settings.add_overlap_packages();
     Ok(())
 }
 
