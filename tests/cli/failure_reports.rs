@@ -187,6 +187,7 @@ fn move_blocked_by_held_machine_gets_hint() {
     try  push 2  maria@lap3
     incomplete: 0 machines sent, 0 failed, 1 already current, 1 waits, 1 on hold: borealis (down)
     waits       cygnus  billing waits until it is removed from borealis
+    ! note: preparing billing on cygnus
     ! exit 4: a machine failed or is waiting for another
     ! next: billing waits for borealis, which is on hold: run `grid unhold borealis`, then `grid push --behind`; if billing is already gone from borealis, run `grid forget borealis --service billing`
     [exit 4]

@@ -112,9 +112,17 @@ fn held_machine_and_revoked_consumer_get_recovery_hints() {
 }
 
 #[test]
-fn moving_service_to_held_machine_warns_that_it_runs_nowhere() {
+fn a_service_stays_while_its_new_machine_is_on_hold() {
     let bench = all_current();
     bench.grid(&["hold", "borealis", "in the rack"]).exits(0);
+    bench.grid(&["assign", "notice", "borealis"]).exits(0);
+    bench
+        .grid(&["push", "--all"])
+        .exits(0)
+        .prints("cygnus  keeps notice until its move completes");
+    bench.grid(&["status", "--exit-code"]).exits(0);
+    bench.grid(&["unassign", "notice"]).exits(0);
+    bench.grid(&["push", "--behind"]).exits(0);
     bench.grid(&["assign", "notice", "borealis"]).exits(0);
     let pushed = bench.grid(&["push", "--all"]).exits(0).all();
     let told = "on hold     borealis  notice will not run anywhere until this machine is updated";

@@ -6,7 +6,7 @@ use super::setup::network;
 use crate::mesh::diagnostics::span::{At, Problem, Span};
 use crate::mesh::extensions::application::ProcessName;
 use crate::mesh::extensions::drain::{Drain, DrainMethod};
-use crate::mesh::extensions::web::{DRAIN_SECONDS, OVERLAP_PACKAGES};
+use crate::mesh::extensions::web::DRAIN_SECONDS;
 use crate::mesh::extensions::web::{Overlap, Route, Tls, WebProcess, route_key};
 use crate::mesh::parse::raw::web::Web;
 use crate::mesh::parse::read_error::quoted;
