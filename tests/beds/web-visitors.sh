@@ -241,9 +241,27 @@ test_firewall() {
   seen "a port that ufw blocks gets a warning, whose command opens it"
 }
 
+test_retained_balancer() {
+  declare_site
+  grid 0 push --behind
+  sed -i 's/on = "edge"/on = "box"/' "$MESH/mesh.toml"
+  grid 0 push --behind
+  expect 200 status_of /
+  release v6 loopback
+  grid 0 push --behind
+  says "warning: app-web on edge: shop.app/box is down"
+  grid 0 status --probe --exit-code
+  release v1
+  declare_site
+  grid 0 push --behind --release box
+  expect v1 fetch /
+  seen "a retained balancer that cannot reach a version causes only a warning"
+}
+
 # --- steps
 
 test_chains
+test_retained_balancer
 test_requests
 test_failing_checks
 test_unreachable_versions
