@@ -32,10 +32,11 @@ const HEADERS: [&[u8]; 5] = [
 const IDENTITY_PREFIX: &[u8] = b"AGE-SECRET-KEY-";
 /// The start of the `.gitignore` with which a store's directory is created.
 const STORE_HEADER: &[u8] = b"# A store is backed up";
-/// The entries that identify a copy of a store, and the root of a local machine in any environment.
-const DIRECTORY_SIGNATURES: [[&str; 3]; 2] = [
-    ["db/conf", "lock", "witness"],
-    ["current/manifest.json", "lock", "releases"],
+/// The entries that identify a copy of a store, the backup of a mesh, and the root of a local machine in any environment.
+const DIRECTORY_SIGNATURES: [&[&str]; 3] = [
+    &["db/conf", "lock", "witness"],
+    &["store.grid", "index.json"],
+    &["current/manifest.json", "lock", "releases"],
 ];
 /// The variables in which an Ansible inventory, such as the one given to `grid init`, has passwords.
 const INVENTORY_PASSWORDS: [&str; 6] = [
@@ -130,7 +131,7 @@ fn declared_identities(directory: &Path) -> Vec<String> {
 }
 
 fn is_private_directory(path: &Path) -> bool {
-    let has_all = |names: &[&str; 3]| names.iter().all(|name| path.join(name).exists());
+    let has_all = |names: &&[&str]| names.iter().all(|name| path.join(name).exists());
     let marker = path.join(".gitignore");
     DIRECTORY_SIGNATURES.iter().any(has_all)
         || (marker.is_file() && head(&marker, HEAD_BYTES).starts_with(STORE_HEADER))

@@ -29,7 +29,7 @@ def address(machine):
 
 
 def blocks(page):
-    return re.findall(r"^```(\w+)\n(.*?)^```", (beds / "../../docs" / page).read_text(), re.M | re.S)
+    return re.findall(r"^```(\w+)\n(.*?)^```", (beds / "../../docs" / page).read_text(), re.MULTILINE | re.DOTALL)
 
 
 def declare(text):
@@ -41,9 +41,9 @@ def declare(text):
 
 
 def edit(text, diff):
-    for old, new in re.findall(r"^-(.*\n)((?:\+.*\n)*)", diff, re.M):
+    for old, new in re.findall(r"^-(.*\n)((?:\+.*\n)*)", diff, re.MULTILINE):
         assert text.count(old) == 1, old
-        text = text.replace(old, re.sub(r"^\+", "", new, flags=re.M))
+        text = text.replace(old, re.sub(r"^\+", "", new, flags=re.MULTILINE))
     return text
 
 

@@ -126,3 +126,10 @@ fn an_unsupported_kind_is_named_and_leaves_the_backup_complete() {
         .exits(0)
         .prints("grid does not back up the data of app, a custom provider");
 }
+
+#[test]
+fn a_backup_in_the_project_is_no_part_of_the_next_version() {
+    let bench = super::with_data("files = [{ path = '.', source = '.' }]");
+    bench.grid(&["backup", "--all", "backups"]).exits(0);
+    bench.grid(&["status", "--exit-code"]).exits(0);
+}
