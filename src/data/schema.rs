@@ -87,7 +87,9 @@ impl Origin {
     ) -> Option<RestoredSchema> {
         let deployed = migrated_version(deployment)?;
         let is_match = match archived {
-            Some(Some(archived)) if self.is_same_environment => archived.id == deployed.id,
+            Some(Some(archived)) if self.is_same_environment && archived.push.is_some() => {
+                archived.id == deployed.id
+            }
             Some(Some(archived)) => archived.code == deployed.code,
             Some(None) => false,
             // The archive names no version, as those of grid 0.1.2 do not.

@@ -248,14 +248,16 @@ test_retained_balancer() {
   grid 0 push --behind
   expect 200 status_of /
   release v6 loopback
-  grid 0 push --behind
-  says "warning: app-web on edge: shop.app/box is down"
-  grid 0 status --probe --exit-code
+  grid 4 push --behind
+  says "app-web on edge: shop.app/box is down"
+  silent "rolled back"
+  grid 6 status --probe --exit-code
   release v1
   declare_site
-  grid 0 push --behind --release box
+  grid 0 push --behind
+  grid 0 push --release box
   expect v1 fetch /
-  seen "a retained balancer that cannot reach a version causes only a warning"
+  seen "a version that a retained balancer cannot reach fails the push, and is not rolled back"
 }
 
 # --- steps

@@ -10,7 +10,7 @@ use crate::data::control::DataControl;
 use crate::data::inventory::{Dataset, Inventory, kind_of};
 use crate::data::schema::{self, Origin};
 use crate::data::{Result, tracking};
-use crate::state::data::{Item, Place, RestoredSchema};
+use crate::state::data::{Item, Place, RestoredSchema, SchemaVersion};
 use crate::types::{EnvironmentName, NodeName, ReleasePath, ServiceName};
 
 /// The part of an archive to restore. The default is all of it.
@@ -80,10 +80,16 @@ impl Mapping<'_> {
     fn with_current_names(&self, entry: &Entry) -> Entry {
         let handovers = &self.inventory.state.deployments.data.handovers;
         let current = |name: &ServiceName| handovers.current_name(self.control.mesh, name).clone();
-        let versions = entry
-            .versions
-            .iter()
-            .map(|(name, version)| (current(name), *version));
+        let versions = entry.versions.iter().map(|(name, version)| {
+            // The versions of a former name are compared by their code, like those of another environment.
+            let push = version
+                .and_then(|version| version.push)
+                .filter(|_| current(name) == *name);
+            (
+                current(name),
+                version.map(|version| SchemaVersion { push, ..version }),
+            )
+        });
         Entry {
             consumers: entry.consumers.iter().map(current).collect(),
             versions: versions.collect(),

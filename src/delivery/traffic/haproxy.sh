@@ -268,15 +268,18 @@ return_servers() {
 	done
 	save_state
 	rmdir "$marks" 2>/dev/null
-	# The health check may have failed during the restart, and the next batch relies on this machine.
 	for server in $returned; do
 		! server_is "$server" 'forced()' || fail "$backend/$server is still drained"
-		until server_is "$server" 'healthy()'; do
-			# Without a timeout, a second call does the waiting.
-			[ "$limit" != 0 ] || { mkdir -p "$marks" && echo returned >"$marks/$server"; }
-			pause || { echo "note $backend/$server is still down after $limit s" && break; }
-			read_servers
-		done
+		await_return "$server"
+	done
+}
+# The health check may have failed during the restart, and the next batch relies on this machine.
+await_return() {
+	until server_is "$1" 'healthy()'; do
+		# Without a timeout, a second call does the waiting.
+		[ "$limit" != 0 ] || { mkdir -p "$marks" && echo returned >"$marks/$1"; }
+		pause || { echo "note $backend/$1 is still down after $limit s" && break; }
+		read_servers
 	done
 }
 # Prints "up", "exempt", "unchecked" or a cause. HAProxy itself counts a server as up before its first health check.

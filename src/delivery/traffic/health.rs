@@ -207,7 +207,8 @@ impl TrafficControl {
             listed.extend(fields(output, "listed"));
             fields(output, "warning")
                 .for_each(|text| on_info(balancer, via, Fact::Warning(sanitize(text))));
-            if retained.contains(&(balancer.clone(), via.clone())) {
+            // DNS may still point to a retained balancer. If that is current and cannot reach a server, the server is at fault.
+            if !test.requires_listing && retained.contains(&(balancer.clone(), via.clone())) {
                 let causes =
                     fields(output, "down").filter_map(|line| Some(line.split_once(' ')?.1));
                 for cause in causes.chain(fields(output, "idle")) {

@@ -26,7 +26,6 @@ read_config() {
 	case $action in
 	disable) record_baseline ;;
 	wait) [ ! -f "$holding" ] || set_limit "$(last_drain_seconds)" ;;
-	enable) [ "$limit" -le 30 ] || set_limit 30 ;;
 	reach) compare_with_baseline; exit ;;
 	esac
 }
@@ -48,7 +47,10 @@ save_state() {
 	[ "$action" != enable ] || rm -f "$holding"
 	sh $tool save
 	exec 9>&-
+	read_servers
 }
+# The server may stay down until the route has its new port or check, and the balancer holds requests by itself.
+await_return() { :; }
 report_fallback() {
 	[ -z "$(select_servers 'active()')" ] && grep -q txn.fallback /var/lib/grid-balancer/haproxy.cfg || return 0
 	[ "$(select_servers '!forced()')" ] || return 0

@@ -146,12 +146,14 @@ impl BatchHook {
                     log.notes.extend(notes.map(|note| format!("{subject}: {note}")));
                     disabled.insert(balancer);
                 }
-                Err(failure) if task.retained.contains(&balancer) => {
-watching.retain(|other| other.node.name != balancer);
-log.notes.push(failed(&balancer, &failure.cause));
-disabled.extend(failure.has_started.then_some(balancer));
-}
-Err(failure) => { error.get_or_insert_with(|| failed(&balancer, &failure.cause));
+                Err(failure) => {
+                    let cause = failed(&balancer, &failure.cause);
+                    if task.retained.contains(&balancer) {
+                        watching.retain(|other| other.node.name != balancer);
+                        log.notes.push(cause);
+                    } else {
+                        error.get_or_insert(cause);
+                    }
                     disabled.extend(failure.has_started.then_some(balancer));
                 }
             }

@@ -127,10 +127,13 @@ fn a_rename_that_names_its_database_waits_only_for_files() {
 #[test]
 fn a_backup_from_before_a_rename_restores() {
     let mut operator = on_one_machine(false, false);
+    operator.edit(|layout| layout.migrates = true);
+    assert!(operator.push());
     let archive = operator.controller.back_up("db").unwrap();
     operator.edit(|layout| layout.name = 1);
     assert!(operator.push());
     assert!(operator.controller.restore("db", &archive));
+    assert!(operator.push());
 }
 
 #[test]
