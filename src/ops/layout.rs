@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use crate::compose::rules::handover::is_only_retained;
 use crate::data::relocations::{group_of, relocated};
 use crate::data::tracking::with_known_copies;
 use crate::mesh::{Extensions, Loaded, Mesh, Service};
@@ -77,4 +78,18 @@ pub(crate) fn may_replace_service(loaded: &Loaded, service: &Service) -> bool {
     settings.application.web.is_some()
         || !settings.renamed_from.is_empty()
         || !settings.default_databases.is_empty()
+}
+
+/// `mesh` with each service also on the machines that it has yet to leave. A retained balancer may be dead.
+pub(crate) fn with_running_instances(mesh: &Mesh, state: &State, includes_retained: bool) -> Mesh {
+    let (world, mut running) = (state.world(mesh), mesh.clone());
+    let counts = |node: &&NodeName| {
+        mesh.nodes.contains_key(*node) && (includes_retained || !is_only_retained(&world, node))
+    };
+    for (name, service) in &mut running.services {
+        service
+            .nodes
+            .extend(world.uses.holders(name).filter(counts).cloned());
+    }
+    running
 }

@@ -29,6 +29,14 @@ pub(crate) fn set_drained(
         ports.couriers,
         &state,
     );
+    let retained = state
+        .deployments
+        .data
+        .handovers
+        .retained
+        .keys()
+        .filter(|node| !inputs.is_on_hold(node));
+    super::retained::reach(&inputs, &state.world(mesh), &retained.cloned().collect());
     let mut drains = Drains {
         inputs: &inputs,
         state: &mut state,

@@ -12,6 +12,9 @@ use crate::types::NodeName;
 
 /// Leaves the balancers that do not answer out of the rest of the push.
 pub(super) fn reach(inputs: &Inputs<'_>, world: &World<'_>, nodes: &BTreeSet<NodeName>) {
+    if nodes.is_empty() {
+        return;
+    }
     let targets = Vec::from_iter(nodes.iter().filter_map(|node| inputs.target(node)));
     for (node, answer) in
         inputs
@@ -21,7 +24,7 @@ pub(super) fn reach(inputs: &Inputs<'_>, world: &World<'_>, nodes: &BTreeSet<Nod
     {
         if let Err(error) = answer {
             inputs.note(format!(
-                "the replaced balancer on {node} is left out of this push: {}",
+                "the replaced balancer on {node} is left out: {}",
                 error.cause
             ));
             inputs.lose_balancer(node.clone(), is_only_retained(world, &node));

@@ -247,6 +247,8 @@ test_retained_balancer() {
   sed -i 's/on = "edge"/on = "box"/' "$MESH/mesh.toml"
   grid 0 push --behind
   expect 200 status_of /
+  grid 0 logs app-web edge
+  says shop.app
   release v6 loopback
   grid 4 push --behind
   says "app-web on edge: shop.app/box is down"

@@ -7,6 +7,7 @@ use crate::cli::context::Context;
 use crate::cli::exit::CommandError;
 use crate::cli::output::phrases::list;
 use crate::mesh::extensions::application::unit_prefix;
+use crate::ops::layout::with_running_instances;
 use crate::ops::processes::JournalQuery;
 
 /// Arguments of `grid logs`.
@@ -41,10 +42,15 @@ pub(in crate::cli) struct Arguments {
 
 pub(in crate::cli) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Result {
     context.warn_of_mesh_override();
-    let (directory, loaded) = context.load()?;
-    let (mesh, extensions) = (&loaded.mesh, loaded.extensions());
+    let reading = context.reading()?;
+    let (directory, extensions) = (&reading.folder, reading.loaded.extensions());
+    let mesh = &with_running_instances(
+        &reading.loaded.mesh,
+        &reading.state,
+        !arguments.nodes.is_empty(),
+    );
     let (service, nodes) =
-        context.choose_service(&directory, mesh, &arguments.service, &arguments.nodes)?;
+        context.choose_service(directory, mesh, &arguments.service, &arguments.nodes)?;
     let name = &service.name;
     let processes = &extensions.service(name).application.run;
     let mut units = extensions.service(name).units(&mesh.name, service);

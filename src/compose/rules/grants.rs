@@ -19,6 +19,10 @@ pub fn list(world: &World<'_>, provider: &ServiceName) -> Grants {
         if newest.state != State::Live {
             continue;
         }
+        // The account would create an empty database under the new name of a service that waits for its old one.
+        if super::data::leaves_data(world, consumer) {
+            continue;
+        }
         if let Some(wants) = wanted(world.mesh, provider, consumer, provision.by_hand) {
             grants.insert(Grant {
                 consumer: consumer.clone(),

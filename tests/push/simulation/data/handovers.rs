@@ -95,6 +95,12 @@ fn a_rename_waits_without_its_key_and_when_the_key_is_deleted() {
     operator.edit(|layout| layout.lacks_renamed_from = true);
     assert!(!operator.push());
     assert!(problems(&mut operator).contains("`consumes.db.database = \"app\"`"));
+    assert!(
+        !operator
+            .controller
+            .reported_datasets()
+            .contains(&"shop".to_owned())
+    );
     // Reverting the rename brings the files back too.
     operator.edit(|layout| layout.name = 0);
     assert!(operator.push());
