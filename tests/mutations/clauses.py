@@ -164,7 +164,7 @@ CLAUSES = [
     ("flush: not what was rolled back, unless it is named", PLANNER, "(is_requested || !summary.is_rolled_back)", ALWAYS),
     ("flush: what was rolled back, if it is named", PLANNER, "(is_requested || !summary.is_rolled_back)", without("!summary.is_rolled_back")),
     ("rounds: two for each link", PLANNER, ".saturating_mul(2)", ".saturating_mul(if MUT { 1 } else { 2 })"),
-    ("rounds: and four more", PLANNER, "saturating_add(SPARE_ROUNDS", "saturating_add(if MUT { 0 } else { SPARE_ROUNDS }"),
+    ("rounds: and four more", PLANNER, "+ SPARE_ROUNDS", "+ if MUT { 0 } else { SPARE_ROUNDS }"),
     ("contact: not who was sent to, where all was verified by that", VERIFICATION, "|left| !left.is_empty()", "|left| MUT || !left.is_empty()"),
     ("contact: who was sent to, where something was left as it was", VERIFICATION, "!left.is_empty()", NEVER),
     ("contact: what an earlier send has verified is verified", CONTACT, "before.retain(|service| left.contains(service))", "*before = if MUT { left } else { before.intersection(&left).cloned().collect() }"),

@@ -192,6 +192,7 @@ mod tests {
         grid push nodes: Machines
         grid push accept_data: Service
         grid push migrate: Service
+        grid push release: Machines
         grid plan nodes: Machines
         grid rollback service: Service
         grid rollback to: Push

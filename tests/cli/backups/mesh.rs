@@ -129,7 +129,10 @@ fn an_unsupported_kind_is_named_and_leaves_the_backup_complete() {
 
 #[test]
 fn a_backup_in_the_project_is_no_part_of_the_next_version() {
-    let bench = super::with_data("files = [{ path = '.', source = '.' }]");
+    let bench = super::with_data("");
+    bench.file("main.py", "");
+    bench.edit("apply =", "files = [{ path = '.', source = '.' }]\napply =");
+    bench.grid(&["push", "--all"]).exits(0);
     bench.grid(&["backup", "--all", "backups"]).exits(0);
     bench.grid(&["status", "--exit-code"]).exits(0);
 }
