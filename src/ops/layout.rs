@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use crate::compose::rules::data::leftovers;
 use crate::compose::rules::handover::is_only_retained;
 use crate::data::relocations::{group_of, relocated};
 use crate::data::tracking::with_known_copies;
@@ -19,7 +20,7 @@ pub(crate) fn tracked(mesh: &Mesh, extensions: &Extensions, state: &State) -> De
     }
 }
 
-/// The `named` service with those that must move with it, or else all whose data is relocated.
+/// The `named` service with those that must move with it, or else all whose data is relocated or would stay behind.
 pub(crate) fn services_to_move(
     mesh: &Mesh,
     extensions: &Extensions,
@@ -30,7 +31,21 @@ pub(crate) fn services_to_move(
     let relocated = relocated(&state.world(mesh).with_deployments(&deployments));
     match named {
         Some(name) => group_of(mesh, &relocated, name),
-        None => relocated,
+        None => {
+            let shrinks = |service: &&Service| {
+                deployments
+                    .data
+                    .services
+                    .get(&service.name)
+                    .is_some_and(|data| leftovers(mesh, service, data).next().is_some())
+            };
+            mesh.services
+                .values()
+                .filter(shrinks)
+                .map(|service| service.name.clone())
+                .chain(relocated)
+                .collect()
+        }
     }
 }
 

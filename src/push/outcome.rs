@@ -288,7 +288,7 @@ fn external_consumer_notes(
         all.map(move |(consumer, provision)| (provider, consumer, provision))
     });
     let outside = accounts.filter(|(_, consumer, provision)| {
-        !provision.is_revoked() && !mesh.services.contains_key(*consumer)
+        provision.by_hand && !provision.is_revoked() && !mesh.services.contains_key(*consumer)
     });
     let notes = outside.map(|(provider, consumer, _)| {
             format!(

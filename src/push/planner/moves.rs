@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::standby::Arrivals;
 use super::{Planner, Step};
 use crate::compose::World;
-use crate::compose::rules::data::{awaited, is_sql};
+use crate::compose::rules::data::{awaited, is_sql, missing};
 use crate::compose::rules::services::has_revoked_account;
 use crate::compose::schedule::Outlook;
 use crate::data::moving::{Moves, Route};
@@ -45,12 +45,14 @@ impl<'a> Planner<'a> {
             return Vec::new();
         }
         let world = self.world();
-        let relocated = relocated(&world);
-        let groups = BTreeSet::from_iter(
-            wanted
-                .iter()
-                .map(|name| group_of(self.mesh, &relocated, name)),
-        );
+        // A merge into a live copy makes no service wait, so it needs no other data.
+        let is_awaited = |name: &ServiceName| !missing(&world, name, |_| true).is_empty();
+        let relocated = relocated(&world).into_iter().filter(is_awaited).collect();
+        let group = |name: &ServiceName| match is_awaited(name) {
+            true => group_of(self.mesh, &relocated, name),
+            false => BTreeSet::from([name.clone()]),
+        };
+        let groups = BTreeSet::from_iter(wanted.iter().map(group));
         let complete = groups.iter().filter(|group| group.is_subset(&wanted));
         complete
             .filter_map(|group| self.moves_of(&world, group))

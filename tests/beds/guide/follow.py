@@ -77,14 +77,17 @@ def failures_outside_pauses():
 
 
 def run(line):
-    arguments, output, start, pause = shlex.split(line, comments=True)[1:], "", None, ""
+    arguments, output, starts, pause, is_shut = shlex.split(line, comments=True)[1:], "", [], "", False
     with subprocess.Popen([grid, "--mesh", mesh, *arguments], stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as process:
         for text in map(bytes.decode, process.stdout):
             output += f"{time.monotonic():.1f} {text}"
-            start = start or ("shutting the writers" in text and time.monotonic())
+            if "shutting the writers" in text and not is_shut:
+                starts.append(time.monotonic())
+            is_shut = "shutting the writers" in text or (is_shut and "switching" not in text)
             if printed := re.search(r"the move paused .* for ([\d.]+) s", text):
+                start = starts.pop(0)
                 pauses.append((start, start + float(printed[1]) + GRACE_SECONDS))
-                pause = f", {printed[0]}"
+                pause += f", {printed[0]}"
     if os.environ.get("BED_VERBOSE"):
         print(output)
     assert process.returncode == (4 if "exits with 4" in line else 0), f"{line}: exit {process.returncode}\n{output}"
@@ -122,7 +125,7 @@ stop.set()
 for visitor in visitors:
     visitor.join()
 assert "still serves" not in run("grid status --probe --exit-code")
-assert len(pauses) == 4 and acknowledged
+assert len(pauses) == 5 and acknowledged
 for path in ["/rows", "/uploads"]:
     lost = acknowledged - set(request("GET", path).split())
     assert not lost, f"{path} lacks {lost}"

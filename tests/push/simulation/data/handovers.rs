@@ -2,7 +2,7 @@
 
 use super::history::NODES;
 use super::layouts::{Layout, Operator, nodes};
-use super::world::Fault;
+use super::world::{FILES, Fault};
 use crate::push::DataOptions;
 
 fn on_one_machine(has_files: bool, has_uploads: bool) -> Operator {
@@ -158,4 +158,17 @@ fn an_upload_during_the_relocation_of_empty_paths_keeps_its_machine() {
         .takes_uploads = true;
     assert!(!operator.push());
     assert!(operator.move_data(None));
+}
+
+#[test]
+fn a_move_merges_the_files_of_every_leaving_machine() {
+    let mut operator = on_one_machine(true, true);
+    operator.edit(|layout| layout.servers = nodes(&NODES));
+    assert!(operator.push());
+    operator.edit(|layout| (layout.db, layout.servers) = (1, nodes(&["m0"])));
+    assert!(operator.move_data(None));
+    let mut world = operator.controller.network.world();
+    let [merged, second, third] =
+        NODES.map(|node| world.machine(node).storage(FILES).live.clone().unwrap());
+    assert!(!second.is_empty() && merged.is_superset(&(&second | &third)));
 }
