@@ -226,6 +226,11 @@ fn the_plan_after_30900c1_restarts_only_the_services_with_run_or_image() {
     let plan = bench.grid_with(identity, &["plan"]).exits(0).all();
     let steps = plan.split("restart ").skip(1);
     let restarted = steps.filter_map(|step| step.split([',', ';', ' ', '\n']).next());
-    assert_eq!(Vec::from_iter(restarted), ["app", "worker"], "{plan}");
+    // Applying the route only reloads the balancer, as the bed `upgrade-web` shows.
+    assert_eq!(
+        Vec::from_iter(restarted),
+        ["app-web", "app", "worker"],
+        "{plan}"
+    );
     assert!(!plan.contains("needs a build"), "{plan}");
 }
