@@ -55,8 +55,11 @@ impl Container<'_> {
         };
         // Docker may be removing the container already, as after a power loss.
         let remove = "for _ in $(seq 100); do $engine container inspect $0 || break; $engine kill $0; $engine rm --force $0 || sleep 0.2; done; rm -rf /run/grid-containers/$0";
-        let mut text =
-            line("ExecStartPre=-", remove) + &line("ExecStopPost=-", remove) + "KillMode=mixed\n";
+        // A removal that timed out can leave a name in use whose container cannot be inspected.
+        let clear_name = format!("{remove}; $engine rm --force $0; true");
+        let mut text = line("ExecStartPre=-", &clear_name)
+            + &line("ExecStopPost=-", remove)
+            + "KillMode=mixed\n";
         if is_daemon {
             text += &line(
                 "ExecStartPost=",
