@@ -1,26 +1,34 @@
-//! Translates the fields that concern gateways: `gatewayRefs`, and a provider's `accessPolicy` and `auth`.
+//! Translates the fields that concern gateways: `consumerGateways`, and a provider's `accessPolicy` and `auth`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::snapshot::Snapshot;
-use super::spec::{GatewayReference, ProviderAuth, Selector};
+use super::spec::{GatewayReference, NetworkSpec, ProviderAuth, Selector};
 use crate::signals::providers::{Credential, CredentialStrategy};
 use crate::types::{NodeName, ObjectName, Routing};
 
 /// Takes the overlay's scope from the first gateway at `site`, unless `routing` sets it. Returns warnings for the others.
 pub(super) fn set_scope(
-    references: &[GatewayReference],
+    network: &NetworkSpec,
     site: &NodeName,
     routing: &mut Routing,
 ) -> Vec<String> {
-    let warnings = references.iter().filter_map(|reference| {
-        let cause = claim_scope(reference, site, routing).err()?;
-        let (name, namespace) = (&reference.name, &reference.namespace);
-        Some(format!(
-            "{namespace}/{name} in spec.gatewayRefs has no effect: {cause}"
-        ))
-    });
-    warnings.collect()
+    let lists = [
+        ("gatewayRefs", &network.gateway_refs),
+        ("consumerGateways", &network.consumer_gateways),
+    ];
+    let mut warnings = Vec::new();
+    for (field, references) in lists {
+        for reference in references {
+            if let Err(cause) = claim_scope(reference, site, routing) {
+                let (name, namespace) = (&reference.name, &reference.namespace);
+                warnings.push(format!(
+                    "{namespace}/{name} in spec.{field} has no effect: {cause}"
+                ));
+            }
+        }
+    }
+    warnings
 }
 
 fn claim_scope(
@@ -28,9 +36,14 @@ fn claim_scope(
     site: &NodeName,
     routing: &mut Routing,
 ) -> Result<(), String> {
-    let local_site = reference.local_site_name.as_deref();
-    if local_site.is_some_and(|name| !name.is_empty() && name != site.as_str()) {
-        return Err(format!("its localSiteName is not {site}"));
+    let sites = [
+        ("localSiteName", reference.local_site_name.as_deref()),
+        ("siteName", reference.site_name.as_deref()),
+    ];
+    for (field, name) in sites {
+        if name.is_some_and(|name| !name.is_empty() && name != site.as_str()) {
+            return Err(format!("its {field} is not {site}"));
+        }
     }
     let parse = |text: &str| ObjectName::new(text).map_err(|error| error.to_string());
     let (name, namespace) = (parse(&reference.name)?, parse(&reference.namespace)?);

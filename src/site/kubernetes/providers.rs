@@ -63,7 +63,7 @@ pub(super) fn add(
                 .or_insert(SiteLocation { region, zone });
         }
     }
-    let unused = gateways::set_scope(&network.gateway_refs, &site.site, &mut file.routing);
+    let unused = gateways::set_scope(network, &site.site, &mut file.routing);
     config.warnings.extend(unused);
     if let Err(cause) = add_catalog(snapshot, site, &mut file) {
         config

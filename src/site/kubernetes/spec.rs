@@ -17,6 +17,8 @@ pub(super) struct NetworkSpec {
     pub(super) membership: Membership,
     pub(super) scoring_policy: ScoringPolicy,
     pub(super) routing_policy: Option<String>,
+    pub(super) consumer_gateways: Vec<GatewayReference>,
+    /// The older name of `consumer_gateways`. With an alias, a network that has both would be invalid.
     pub(super) gateway_refs: Vec<GatewayReference>,
     pub(super) region: Option<String>,
     pub(super) zone: Option<String>,
@@ -28,6 +30,8 @@ pub(super) struct NetworkSpec {
 pub(super) struct GatewayReference {
     pub(super) name: String,
     pub(super) namespace: String,
+    pub(super) site_name: Option<String>,
+    /// The older name of `site_name`.
     pub(super) local_site_name: Option<String>,
 }
 

@@ -138,11 +138,37 @@ fn a_provider_that_excludes_a_peer_is_not_gossiped() {
 
 #[test]
 fn auth_and_gateway_references_reach_the_overlay() {
+    check_auth_and_gateways(
+        "consumerGateways",
+        "siteName",
+        "credentialsManagedExternally",
+    );
+}
+
+#[test]
+fn auth_and_gateway_references_are_read_under_their_old_names() {
+    check_auth_and_gateways("gatewayRefs", "localSiteName", "manual");
+}
+
+#[test]
+fn a_network_with_both_gateway_lists_stays_valid() {
+    let (mut fixture, exporter) = (Fixture::new(), Provider::new("tgi_queue_size 1\n"));
+    set_providers(&fixture, &exporter, &[("chat", json!({}))]);
+    for (field, name) in [("gatewayRefs", "old"), ("consumerGateways", "new")] {
+        fixture.declare(field, json!([{ "name": name, "namespace": "edge" }]));
+    }
+    fixture.start("1");
+    fixture.status_has(
+        "edge/new in spec.consumerGateways has no effect: the routing overlay is for edge/old",
+    );
+}
+
+fn check_auth_and_gateways(gateways_field: &str, site_field: &str, manual_field: &str) {
     let (mut fixture, exporter) = (Fixture::new(), Provider::new("tgi_queue_size 1\n"));
     let secret = json!({ "name": "token", "namespace": "llm", "key": "value" });
     let bearer = json!({ "strategy": "bearer_token", "secretRef": secret });
     let mut manual = bearer.clone();
-    manual["credentialsManagedExternally"] = json!(true);
+    manual[manual_field] = json!(true);
     let no_key = json!({ "strategy": "bearer_token", "secretRef": reference("token") });
     let providers = [
         ("bearer", json!({ "auth": bearer })),
@@ -152,11 +178,11 @@ fn auth_and_gateway_references_reach_the_overlay() {
     ];
     set_providers(&fixture, &exporter, &providers);
     fixture.declare(
-        "gatewayRefs",
+        gateways_field,
         json!([
-            { "name": "far", "namespace": "edge", "localSiteName": "borealis" },
+            { "name": "far", "namespace": "edge", site_field: "borealis" },
             { "name": "incomplete" },
-            { "name": "near", "namespace": "edge", "localSiteName": "atlas" },
+            { "name": "near", "namespace": "edge", site_field: "atlas" },
             { "name": "second", "namespace": "edge" },
         ]),
     );
@@ -175,7 +201,7 @@ fn auth_and_gateway_references_reach_the_overlay() {
         ));
     }
     for name in ["far", "incomplete", "second"] {
-        fixture.status_has(&format!("/{name} in spec.gatewayRefs has no effect"));
+        fixture.status_has(&format!("/{name} in spec.{gateways_field} has no effect"));
     }
 }
 
