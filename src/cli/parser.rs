@@ -10,7 +10,9 @@ use super::{GlobalArgs, Result, environment};
 pub(super) const LONG_ABOUT: &str = "Deploys applications to your own machines, with HTTPS, databases and no downtime.\n\n\
     mesh.toml declares the machines and their services. `grid push NODE` takes NODE from bare SSH access to a healthy \
     application. It creates the accounts that services need on each other, and then flushes (deploys to) every other \
-    machine that is behind, so one push leaves the mesh consistent.";
+    machine that is behind, so one push leaves the mesh consistent.\n\n\
+    An optional daemon shares provider load, such as queue depth, between machines and Kubernetes clusters, by gossip \
+    or by polling (signalTransport). `grid signals --help` explains both, and `grid try --signals` runs a demo.";
 
 #[derive(Debug, Parser)]
 #[command(

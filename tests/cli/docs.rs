@@ -406,3 +406,38 @@ fn readme_transcript_is_an_excerpt_of_grid_try() {
     let excerpt = excerpt.replace(&format!("maria@{host}"), "maria@lap3");
     check_section("README.md", prompt, "\n```", &excerpt);
 }
+
+/// Replaces the parts of the signals demo that differ between runs: ages, epochs, times and column widths.
+fn without_variable_parts(transcript: &str) -> String {
+    let variable = regex::Regex::new(r"\b\d+ s\b|\b[0-9a-f]{32}\b|\b\d{4}-\S+Z").unwrap();
+    let text = variable.replace_all(transcript, "_");
+    let padding = regex::Regex::new(" +").unwrap();
+    padding.replace_all(&text, " ").into_owned()
+}
+
+/// In the README, a blank line separates commands, and a line of `...` stands for omitted output.
+#[test]
+fn readme_signals_transcript_is_an_excerpt_of_the_demo() {
+    let bench = Bench::bare();
+    let demo = bench
+        .grid(&["try", "--signals", "a 'quoted' \"name\""])
+        .exits(0);
+    let printed = without_variable_parts(&String::from_utf8_lossy(demo.raw()));
+    let readme = read("README.md");
+    let (_, transcript) = code_blocks(&readme)
+        .find(|(info, body)| *info == "console" && body.contains("signalTransport"))
+        .unwrap();
+    let transcript = without_variable_parts(transcript);
+    let mut rest = printed.as_str();
+    for excerpt in transcript
+        .split("\n\n")
+        .flat_map(|command| command.split("..."))
+    {
+        let Some((_, after)) = rest.split_once(excerpt.trim()) else {
+            panic!("the demo does not print:\n{excerpt}\n\nIt prints:\n{printed}");
+        };
+        rest = after;
+    }
+    assert!(transcript.contains("GatewayIngest False Rejected"));
+    assert!(rest.contains("GatewayIngest True Clean"), "{printed}");
+}

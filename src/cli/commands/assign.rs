@@ -32,15 +32,6 @@ pub struct AssignArguments {
     nodes: Vec<String>,
 }
 
-impl AssignArguments {
-    pub(super) fn of(service: &str, node: &str) -> Self {
-        Self {
-            service: service.to_owned(),
-            nodes: vec![node.to_owned()],
-        }
-    }
-}
-
 /// Arguments of `grid unassign`.
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  grid unassign billing\n\n\

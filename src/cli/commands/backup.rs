@@ -31,7 +31,8 @@ use crate::store::{Change, MeshStore, Store as _};
     grid backup db > db.age           to standard output\n\n\
     Archives are encrypted for the store's recipients. A database is dumped in one transaction. Files are copied while \
     the service runs, unless you pass --stop. The exit status is 4 if the backup was written, but lacks a part or will \
-    not restore as it is.")]
+    not restore as it is.\n\n\
+    PostgreSQL and MySQL databases are copied. The data of Redis, RabbitMQ and custom providers is left out.")]
 pub(in crate::cli) struct Arguments {
     /// An SQL provider, or a service with `persist`
     #[arg(value_name = "SERVICE", required_unless_present = "all")]

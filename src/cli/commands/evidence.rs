@@ -37,6 +37,8 @@ const STDIN: &str = "-";
         grid evidence --context prod                                   from a Kubernetes cluster\n  \
         kubectl get gridnetwork -o json | grid evidence -\n  \
         grid evidence --file evidence.json --exit-code                 exit with 6 unless clean\n\n\
+        An ingest is a gateway's reading of its site's signals. Gateways report each ingest to the site, which accepts \
+        reports only in poll mode (signalTransport.mode: poll).\n\n\
         Shows the site's condition and, for each run of a gateway process, its last report and any active \
         evidence of rejected ingests. A newer clean report with the same count resolves a process's evidence. \
         Evidence from a process that has ended stays until you run `grid evidence clear`."

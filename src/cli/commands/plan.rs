@@ -32,8 +32,15 @@ const MAX_FILES: usize = 12;
         grid plan --resume     also continue halted rollouts\n\n\
         Runs the push against a copy of the store and assumes that every send succeeds. No machine is contacted and \
         nothing is changed. Recorded data is assumed to exist.\n\n\
-        Exit codes: 0 the push would complete or only waits for assumed data, 3 invalid declaration, 4 a machine would \
-        fail or wait, 5 round limit reached, 7 a later push superseded this declaration.")]
+        Exit codes:\n  \
+        0  the push would complete, or would wait only for data that the plan cannot inspect\n  \
+        1  general error\n  \
+        2  usage error, such as an unknown machine\n  \
+        3  the declaration is invalid\n  \
+        4  a machine would fail or wait, or a rollout would stay halted\n  \
+        5  the push would reach its round limit\n  \
+        7  a later push superseded this declaration\n  \
+        8  the store is corrupt, is encrypted for others, or belongs to another mesh or environment")]
 pub struct Arguments {
     /// Machines to send to first: names or @TAG
     #[arg(value_name = "NODE", conflicts_with_all = ["behind", "all"])]

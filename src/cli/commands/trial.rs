@@ -1,148 +1,64 @@
-//! `grid try`: a local demo that runs the real `assign` and `push` commands on a throwaway mesh.
+//! `grid try`: local demos on a throwaway mesh. Every command that a demo prints is parsed and run as printed.
+
+mod flush;
+mod local_sites;
+mod signals;
 
 use std::fs;
 use std::os::unix::fs::DirBuilderExt as _;
 
 use camino::{Utf8Path, Utf8PathBuf};
-use clap::Args;
+use clap::{Args, Parser as _};
 
-use super::{assign, push};
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandError, Exit};
-use crate::cli::mesh_dir::{TRIAL, UNSET};
+use crate::cli::mesh_dir::TRIAL;
+use crate::cli::parser::Invocation;
 use crate::cli::ui::{Line, TextStyle};
-use crate::ops::text::quoted;
 use crate::store::{Identity, SystemRandom};
 use crate::types::RandomSource as _;
-
-/// The files of the demo mesh.
-const FILES: [(&str, &str); 5] = [
-    ("mesh.toml", include_str!("../../../examples/try/mesh.toml")),
-    (
-        "accounts.list.j2",
-        include_str!("../../../examples/try/accounts.list.j2"),
-    ),
-    (
-        "accounts.sh",
-        include_str!("../../../examples/try/accounts.sh"),
-    ),
-    ("login.sh", include_str!("../../../examples/try/login.sh")),
-    (
-        "notice.txt",
-        include_str!("../../../examples/try/notice.txt"),
-    ),
-];
-/// The updated content of the third machine's file.
-const NOTICE: &str = "The canteen opens at eleven.\n";
-/// The provider's account file.
-const ACCOUNTS: &str = "machines/atlas/accounts";
 
 /// Arguments of `grid try`.
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  \
         grid try\n  \
-        grid try /tmp/mesh\n\n\
+        grid try /tmp/mesh\n  \
+        grid try --signals\n\n\
         Creates a throwaway mesh whose three machines are local directories: a provider of accounts, a consumer that \
         needs one, and an unrelated machine. Needs no sshd, broker or root access. The mesh is left in place for you \
-        to experiment with; delete its directory to remove it.")]
+        to experiment with; delete its directory to remove it.\n\n\
+        With --signals, two sites exchange provider load over mutual TLS (signalTransport.mode: poll), and a gateway \
+        reports a rejected ingest. The sites listen on the loopback addresses 127.0.9.1 and 127.0.9.2 until the demo \
+        ends.")]
 pub struct Arguments {
     /// A new or empty directory for the mesh. Default: a new temporary directory
     #[arg(value_hint = clap::ValueHint::DirPath)]
     dir: Option<Utf8PathBuf>,
+    /// Show two sites that exchange provider load, instead of a push to three machines
+    #[arg(long)]
+    signals: bool,
 }
 
 pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Result {
-    let directory = create_mesh(arguments.dir)?;
+    let directory = create_directory(arguments.dir)?;
     let identity = directory.join("identity.txt");
     Identity::generate().write_new(identity.as_std_path(), context.started)?;
     context.enter(&directory, &identity);
-    print_line(
-        context,
-        &format!("A mesh of three machines, each a directory under {directory}/machines:"),
-    )?;
-    print_line(
-        context,
-        "atlas stores accounts in a file, cygnus shows a notice, and borealis has no services yet.",
-    )?;
-    begin_command(context, "push --all")?;
-    let all = push::Arguments {
-        all: true,
-        ..push_arguments(&[])
-    };
-    let pushed = push::run(context, &all)?;
-    if pushed != Exit::Done {
-        return Ok(pushed);
+    if arguments.signals {
+        signals::run(context, &directory)?;
+    } else {
+        flush::run(context, &directory, &identity)?;
     }
-    print_accounts(context, &directory)?;
-
-    print_line(context, "")?;
-    print_line(
-        context,
-        "Next, assign billing, which needs an account on atlas, to borealis, and edit the notice for cygnus.",
-    )?;
-    let notice = directory.join("notice.txt");
-    fs::write(&notice, NOTICE)
-        .map_err(|e| CommandError::failed(format!("failed to write {notice}: {e}")))?;
-    begin_command(context, "assign billing borealis")?;
-    assign::assign(context, &assign::AssignArguments::of("billing", "borealis"))?;
-    print_accounts(context, &directory)?;
-
-    print_line(context, "")?;
-    print_line(
-        context,
-        "Push only borealis, the machine that runs billing, without naming atlas or cygnus.",
-    )?;
-    begin_command(context, "push borealis")?;
-    let pushed = push::run(context, &push_arguments(&["borealis"]))?;
-    if pushed != Exit::Done {
-        return Ok(pushed);
-    }
-    print_accounts(context, &directory)?;
-
-    print_line(context, "")?;
-    print_line(
-        context,
-        "atlas was flushed to grant billing access; billing then started, and its check logged in.",
-    )?;
-    print_line(context, "A second push has nothing to do:")?;
-    begin_command(context, "push borealis")?;
-    let pushed = push::run(context, &push_arguments(&["borealis"]))?;
-    print_line(context, "")?;
-    print_line(
-        context,
-        "The mesh is left in place for you to experiment with:",
-    )?;
-    for command in [
-        format!(
-            "export GRID_MESH={} GRID_IDENTITY={}",
-            quoted(directory.as_str()),
-            quoted(identity.as_str())
-        ),
-        "grid status".to_owned(),
-        "grid rotate accounts/billing && grid push --behind".to_owned(),
-        "grid provisions".to_owned(),
-    ] {
-        print_command(context, &command)?;
-    }
-    print_line(
-        context,
-        "To clean up, delete the directory and unset the variables:",
-    )?;
-    print_command(context, &format!("rm -r {}", quoted(directory.as_str())))?;
-    print_command(context, UNSET)?;
-    Ok(pushed)
+    Ok(Exit::Done)
 }
 
-fn push_arguments(nodes: &[&str]) -> push::Arguments {
-    push::Arguments {
-        nodes: nodes.iter().map(|&node| node.to_owned()).collect(),
-        parallel: 16,
-        ..push::Arguments::default()
-    }
+fn write_file(path: &Utf8Path, content: &str) -> Result<(), CommandError> {
+    fs::write(path, content)
+        .map_err(|e| CommandError::failed(format!("failed to write {path}: {e}")))
 }
 
-/// Creates the mesh directory and its files.
-fn create_mesh(dir: Option<Utf8PathBuf>) -> Result<Utf8PathBuf, CommandError> {
+/// Creates an empty directory for the mesh, and returns its absolute path.
+fn create_directory(dir: Option<Utf8PathBuf>) -> Result<Utf8PathBuf, CommandError> {
     let failed = |path: &Utf8Path| {
         let path = path.to_owned();
         move |e: std::io::Error| CommandError::failed(format!("failed to write {path}: {e}"))
@@ -175,10 +91,6 @@ fn create_mesh(dir: Option<Utf8PathBuf>) -> Result<Utf8PathBuf, CommandError> {
             dir
         }
     };
-    for (name, content) in FILES {
-        let path = directory.join(name);
-        fs::write(&path, content).map_err(failed(&path))?;
-    }
     Ok(directory)
 }
 
@@ -193,26 +105,21 @@ fn print_command(context: &mut Context, command: &str) -> Result<(), CommandErro
         .result(&Line::of(format!("  {command}")).verbatim())
 }
 
-/// Prints a command after a shell prompt and makes it the context's current command.
-fn begin_command(context: &mut Context, command: &str) -> Result<(), CommandError> {
+/// Prints a command after a shell prompt and runs it. Fails with the command's exit code unless that is 0.
+fn run_command(context: &mut Context, command: &str) -> Result<(), CommandError> {
+    let typed = format!("grid {command}");
     let line = Line::new()
         .look(TextStyle::Faint, "$ ")
-        .look(TextStyle::Strong, format!("grid {command}"));
-    context.ui.results(&[Line::new(), line])?;
+        .look(TextStyle::Strong, &typed);
+    context.ui.results(&[Line::new(), line.verbatim()])?;
     context.begin(command);
-    Ok(())
-}
-
-/// Prints the account file on atlas.
-fn print_accounts(context: &mut Context, directory: &Utf8Path) -> Result<(), CommandError> {
-    let line = Line::new()
-        .look(TextStyle::Faint, "$ ")
-        .look(TextStyle::Strong, format!("cat {ACCOUNTS}"));
-    context.ui.results(&[Line::new(), line])?;
-    let text = fs::read_to_string(directory.join(ACCOUNTS)).unwrap_or_default();
-    let mut lines: Vec<Line> = text.lines().map(Line::of).collect();
-    if lines.is_empty() {
-        lines.push(Line::new().look(TextStyle::Faint, "(no accounts)"));
+    let invocation = Invocation::try_parse_from(typed.split(' '))
+        .map_err(|error| CommandError::usage(error.to_string()))?;
+    match invocation.command.run(context)? {
+        Exit::Done => Ok(()),
+        exit => Err(CommandError::new(
+            exit,
+            anyhow::anyhow!("the demo stopped at `{typed}`"),
+        )),
     }
-    context.ui.results(&lines)
 }

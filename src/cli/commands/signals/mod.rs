@@ -17,7 +17,17 @@ use crate::types::{ApiVersion, FieldNames, ObjectName};
 #[command(
     after_help = "Examples:\n  \
         grid signals crd | kubectl apply -f -\n  \
-        grid signals render --site atlas | kubectl apply -f -",
+        grid signals render --site atlas | kubectl apply -f -\n  \
+        grid signals top atlas\n  \
+        grid try --signals\n\n\
+        Signals are the load of providers, such as queue depth and KV-cache pressure. A site is a machine or cluster \
+        whose daemon scrapes them. One setting selects how signals cross sites: `mode` under `[signals]` in mesh.toml, \
+        which is spec.signalTransport.mode in a GridNetwork.\n\n\
+        With gossip, the default, each site scores its own providers and spreads the result with SWIM. With poll, each \
+        site serves its samples at /v1/site/signals over mutual TLS, and polls its peers. SWIM membership runs in both \
+        modes. A change of mode restarts the daemons.\n\n\
+        In poll mode, gateways also report to their own site whether they rejected signals. `grid evidence` shows these \
+        reports.",
     disable_help_subcommand = true
 )]
 pub struct Arguments {

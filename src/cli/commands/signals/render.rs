@@ -27,7 +27,8 @@ use crate::types::{ApiGeneration, ObjectName, ResourceLayout, Secret};
         grid signals render --json                      the same objects as one List\n\n\
         Each cluster gets the GridNetwork and a GridSite for every machine. With --site, the GridNetwork includes \
         that site's location. --secrets adds the mesh's CA certificates, the SWIM key and the site's certificate \
-        and key, never a CA key, and is recorded in the journal. This command mints nothing; identities are minted by `grid push`.")]
+        and key, never a CA key, and is recorded in the journal. This command mints nothing; identities are minted by `grid push`.\n\n\
+        `mode` under `[signals]` becomes spec.signalTransport.mode of the GridNetwork. Without that field, sites gossip.")]
 pub struct RenderArguments {
     /// Render for the cluster of this machine's site
     #[arg(long, value_name = "NODE")]

@@ -41,14 +41,15 @@ pub(super) use probe::describe_probe;
         grid status --exit-code     for scripts: exit 6 if a machine needs attention\n  \
         grid status --probe         also inspect each machine that is not on hold\n\n\
         Reads the declaration and the store. It does not take the mesh lock, so it can run during a push, but it needs \
-        write access to the store directory for file locks. Only --probe contacts machines: it compares their files with \
-        the last release sent and changes nothing. To run service checks and repair drift, use `grid push NODE`.")]
+        write access to the store directory for file locks.\n\n\
+        Only --probe contacts machines. It compares their files with the last release sent, runs the services' checks, \
+        and reads the state of their processes and routes. It repairs nothing: to repair drift, use `grid push NODE`.")]
 pub struct Arguments {
     /// Machine names or @TAG. Default: all
     #[arg(value_name = "NODE")]
     nodes: Vec<String>,
-    /// Exit 6 if a machine is behind, waiting or failed, a rollout is halted, or a provider on hold has a pending grant
-    /// or revocation
+    /// Exit 6 if a machine is behind, waiting, failed or left drained, a rollout is halted, a provider on hold has a
+    /// pending grant or revocation, or --probe finds drift or bad health
     #[arg(long)]
     exit_code: bool,
     /// Connect to each machine to check its files for drift and its services' health, and list set-aside files and replaced data
