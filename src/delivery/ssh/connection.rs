@@ -173,13 +173,29 @@ impl Connection {
         }
     }
 
-    /// Polls the socket in the directions on which the session is blocked.
+    /// Waits until the session can go on. The answer to a keepalive is awaited here too: libssh2 would consume it unseen.
     fn wait(&self, deadline: Instant) -> Result<(), SessionError> {
         let flags = match self.session.block_directions() {
             BlockDirections::Outbound => PollFlags::OUT,
             BlockDirections::Both => PollFlags::IN | PollFlags::OUT,
             BlockDirections::Inbound | BlockDirections::None => PollFlags::IN,
         };
+        while self.stays_silent(flags, deadline)? {
+            let unanswered = self.unanswered.get();
+            if unanswered >= self.max_unanswered {
+                return Err(SessionError::KeepaliveTimeout(
+                    self.keepalive.saturating_mul(unanswered.saturating_add(1)),
+                ));
+            }
+            self.unanswered.set(unanswered.saturating_add(1));
+            // A failure is retried after the next interval.
+            let _ = self.session.keepalive_send();
+        }
+        Ok(())
+    }
+
+    /// Polls the socket. Returns whether a keepalive is due.
+    fn stays_silent(&self, flags: PollFlags, deadline: Instant) -> Result<bool, SessionError> {
         #[cfg(target_os = "linux")]
         if let Socket::Tcp(tcp) = &self.socket {
             let _ = rustix::net::sockopt::set_tcp_quickack(tcp, true);
@@ -196,22 +212,11 @@ impl Connection {
         let fd = self.socket.fd();
         let mut sockets = [PollFd::new(&fd, flags)];
         match poll(&mut sockets, Some(&timeout)) {
-            Ok(0) if self.session.authenticated() && wait == self.keepalive => {
-                let unanswered = self.unanswered.get();
-                if unanswered >= self.max_unanswered {
-                    return Err(SessionError::KeepaliveTimeout(
-                        self.keepalive.saturating_mul(unanswered.saturating_add(1)),
-                    ));
-                }
-                self.unanswered.set(unanswered.saturating_add(1));
-                // A failure is retried after the next interval.
-                let _ = self.session.keepalive_send();
-                Ok(())
-            }
-            Ok(0) | Err(rustix::io::Errno::INTR) => Ok(()),
+            Ok(0) => Ok(self.session.authenticated() && wait == self.keepalive),
+            Err(rustix::io::Errno::INTR) => Ok(false),
             Ok(_) => {
                 self.unanswered.set(0);
-                Ok(())
+                Ok(false)
             }
             Err(error) => Err(SessionError::Socket(error.into())),
         }
