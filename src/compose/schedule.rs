@@ -75,6 +75,18 @@ impl Schedule {
                 .is_some_and(|wave| wave.nodes.contains(node))
     }
 
+    /// Gives `nodes` the target of `service`, as their waves will once the migration has run.
+    pub fn open_wave(&mut self, service: &ServiceName, nodes: impl IntoIterator<Item = NodeName>) {
+        let wave = Wave {
+            nodes: nodes.into_iter().collect(),
+            migrates: false,
+        };
+        if let Some(restarts) = self.restarts.get_mut(service) {
+            restarts.deferred.retain(|node| !wave.nodes.contains(node));
+        }
+        self.waves.insert(service.clone(), wave);
+    }
+
     pub fn without_waves(&self) -> Self {
         let mut closed = Self {
             waves: BTreeMap::new(),

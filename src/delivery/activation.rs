@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use super::courier::SendRequest;
 use super::courier::Target;
+use super::traffic::assets::{AssetReports, AssetScript};
 use crate::types::ServiceName;
 
 /// Acts on a machine that has unpacked, verified, built and tested a release, and has not yet disturbed a service.
@@ -35,6 +36,12 @@ pub trait ActivationHook: std::fmt::Debug + Send + Sync {
 
 /// The hook of a push.
 pub(crate) trait SendHook: ActivationHook {
+    /// The script that the prepared machine runs before its pause.
+    fn asset_script(&self, request: &SendRequest) -> AssetScript;
+
+    /// Receives the output of that script, before [`ActivationHook::before_disturbing`].
+    fn observe_assets(&self, request: &SendRequest, reports: AssetReports);
+
     /// Runs once a web service has passed its check. An error becomes the cause of a rollback.
     fn confirm_reach(&self, request: &SendRequest, service: &ServiceName) -> Result<(), String>;
 

@@ -8,6 +8,7 @@ pub(crate) mod compression;
 mod courier;
 mod detail;
 mod dispatch;
+mod early_builds;
 mod error;
 pub(crate) mod exec;
 mod gate;

@@ -61,6 +61,7 @@ const RECEIVER: &[&str] = &[
     include_str!("receive/prepare.sh"),
     include_str!("receive/activate.sh"),
     include_str!("receive/standby.sh"),
+    include_str!("receive/early_build.sh"),
     include_str!("receive/rollback.sh"),
     include_str!("receive/recover.sh"),
     include_str!("receive/repair.sh"),

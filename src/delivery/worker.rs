@@ -14,6 +14,7 @@ use super::activation::ActivationHook;
 use super::activation::SendHook;
 use super::compression::FrameCache;
 use super::courier::{Progress, QueryMode, QueryRequest, SendRequest, Target};
+use super::early_builds::{EarlyAction, EarlyBuilds};
 use super::inspect::{Inspection, ProbeDetails};
 use super::link::{Courier, Link};
 use super::local::Local;
@@ -27,6 +28,7 @@ use super::script::Launch;
 use super::settings::CourierSettings;
 use super::ssh::{Fallback, HandshakeLimiter, Permit, Ssh};
 use super::sudo::{SudoLink, SudoPasswords};
+use super::traffic::assets::{AssetReports, AssetScript};
 use crate::mesh::CourierKind;
 use crate::mesh::extensions::Extensions;
 use crate::types::{NodeName, ServiceName};
@@ -68,6 +70,9 @@ pub(super) struct Worker {
     pub extensions: Arc<Extensions>,
     pub activation: Option<Arc<dyn ActivationHook>>,
     pub send_hook: Option<Arc<dyn SendHook>>,
+    pub early_builds: Arc<EarlyBuilds>,
+    /// Set if the sends are early builds.
+    early_action: Option<EarlyAction>,
     pool: Arc<Pool>,
     handshakes: Arc<HandshakeLimiter>,
     pub times: SendTimes,
@@ -90,6 +95,8 @@ impl Worker {
             }),
             pool: Arc::new(Pool::new(settings.parallel)),
             send_hook: None,
+            early_builds: Arc::default(),
+            early_action: None,
             settings: Arc::new(settings),
             fallback: Arc::default(),
             extensions: Arc::default(),
@@ -100,6 +107,20 @@ impl Worker {
             fully_verified: None,
             frames: None,
         }
+    }
+
+    pub(super) fn for_early_build(&self, action: EarlyAction) -> Self {
+        Self {
+            early_action: Some(action),
+            activation: None,
+            send_hook: None,
+            times: SendTimes::default(),
+            ..self.clone()
+        }
+    }
+
+    pub(super) fn is_interrupted(&self) -> bool {
+        self.settings.gate.is_shut()
     }
 
     pub(super) fn allow_fallback(&mut self, nodes: BTreeSet<NodeName>) {
@@ -286,7 +307,16 @@ impl Worker {
             return manifests::send(request);
         }
         let end = self.end();
-        let mut outcome = self.send_until(request, permit, end, on_progress);
+        let early = match self.early_action {
+            None => self.early_builds.take_result(request),
+            Some(_) => None,
+        };
+        let mut outcome = self.send_until(request, early.is_some(), permit, end, on_progress);
+        if let (Outcome::Applied(applied), Some(early)) = (&mut outcome, early) {
+            applied.files = applied.files.saturating_add(early.files);
+            applied.bytes = applied.bytes.saturating_add(early.bytes);
+            applied.notes.extend(early.notes);
+        }
         if let Outcome::NotReached(failure)
         | Outcome::Refused(failure)
         | Outcome::Uncertain(failure) = &mut outcome
@@ -317,6 +347,8 @@ impl Worker {
             lock_wait,
             sync_timeout: self.extensions.node(&target.node.name).sync_timeout,
             pause: Duration::ZERO,
+            early_build: self.early_action,
+            assets: AssetScript::default(),
             skips_unchanged: (self.fully_verified.as_ref())
                 .is_some_and(|nodes| !nodes.contains(&target.node.name)),
             frames: self.frames.clone(),
@@ -326,6 +358,7 @@ impl Worker {
     fn send_until(
         &self,
         request: &SendRequest,
+        is_built_early: bool,
         permit: Option<Permit<'_>>,
         end: Option<Instant>,
         on_progress: &mut dyn FnMut(Progress),
@@ -333,19 +366,30 @@ impl Worker {
         let hook = self.activation.as_deref();
         let exchange = Exchange {
             pause: hook.map_or(Duration::ZERO, |hook| hook.pause(request)),
+            assets: self
+                .send_hook
+                .as_ref()
+                .map(|hook| hook.asset_script(request))
+                .unwrap_or_default(),
             ..self.exchange(&request.target, SEND_LOCK_TIMEOUT)
         };
-        let on_prepared = |services: &BTreeSet<ServiceName>| {
-            hook.map_or(Ok(()), |hook| hook.before_disturbing(request, services))
+        let on_prepared = |services: BTreeSet<ServiceName>, assets: AssetReports| {
+            if let Some(hook) = &self.send_hook {
+                hook.observe_assets(request, assets);
+            }
+            hook.map_or(Ok(()), |hook| hook.before_disturbing(request, &services))
         };
         let on_started = |service: &ServiceName| {
             let hook = self.send_hook.as_ref();
             hook.map_or(Ok(()), |hook| hook.confirm_reach(request, service))
         };
-        let payload = match Payload::new(request) {
+        let mut payload = match Payload::new(request) {
             Ok(payload) => payload,
             Err(failure) => return Outcome::NotReached(failure),
         };
+        if is_built_early {
+            payload.assume_early_build();
+        }
         let prepared = match PreparedSend::new(&payload, &exchange) {
             Ok(prepared) => prepared,
             Err(failure) => return Outcome::NotReached(failure),

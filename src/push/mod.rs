@@ -14,6 +14,7 @@ mod data;
 mod data_simulation;
 mod diff;
 mod dry_run;
+mod early_builds;
 mod event;
 mod fence;
 mod firewall;
@@ -255,7 +256,9 @@ pub(crate) fn push_with_hooks(
         redelivered: Default::default(),
         assets: Default::default(),
     };
-    run.execute(ports.couriers)
+    let result = run.execute(ports.couriers);
+    inputs.remote.machines.discard_early_builds();
+    result
 }
 
 /// Checks the names, loads the state and announces the push.

@@ -1,6 +1,6 @@
 //! Updates the recorded machine states from the outcome of a send.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::event::Event;
@@ -207,13 +207,10 @@ fn not_received(machine: &mut Machine, redelivered: BTreeSet<ServiceName>) {
 fn acknowledge(machine: &mut Machine, request: &SendRequest) {
     *machine = Machine {
         token: Some(request.token),
-        sent: Some(Sent {
-            manifest: Arc::clone(&request.bundle.manifest),
-            lists: BTreeMap::new(),
-            at: Location::of(&request.target.node),
-            is_foreign: false,
-            is_hearsay: false,
-        }),
+        sent: Some(Sent::acknowledged(
+            Arc::clone(&request.bundle.manifest),
+            Location::of(&request.target.node),
+        )),
         ..reset(machine)
     };
 }

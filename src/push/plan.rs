@@ -122,6 +122,7 @@ pub(crate) enum ActionKind {
     MoveData,
     AwaitDumps,
     PrepareService,
+    BuildEarly,
 }
 
 #[derive(Debug, Default)]
@@ -133,7 +134,8 @@ pub(crate) struct Plan {
 impl Plan {
     pub(super) fn record(&mut self, step: &Step) {
         match step {
-            Step::Send(batch) => record_batch(&mut self.rounds, batch),
+            Step::Send(batch) => self.add_batch(batch),
+            Step::Forecast(_, batches) => batches.iter().for_each(|batch| self.add_batch(batch)),
             Step::PrepareImage(name) => self.add(ActionKind::PrepareImage, name, None),
             Step::ResumeTransfer(name) => self.add(ActionKind::ResumeTransfer, name, None),
             Step::InspectData(name, place)
@@ -162,6 +164,15 @@ impl Plan {
                 Some(&wait.place.node),
             ),
             _ => {}
+        }
+    }
+
+    fn add_batch(&mut self, batch: &Batch) {
+        record_batch(&mut self.rounds, batch);
+        for send in batch.early_builds.iter().flat_map(|early| &early.sends) {
+            for name in send.built_services() {
+                self.add(ActionKind::BuildEarly, name, Some(send.node()));
+            }
         }
     }
 

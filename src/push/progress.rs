@@ -31,6 +31,8 @@ pub(super) struct Progress {
     pub changed: BTreeSet<ServiceName>,
     /// The services that a standby send has dealt with.
     pub prepared: Subjects,
+    /// The services whose early build was planned.
+    pub built_early: Subjects,
     pub unhealthy: Findings,
     /// The machines whose firewall this push has tested since its last change.
     pub tested_firewalls: BTreeSet<NodeName>,
@@ -69,6 +71,8 @@ pub(super) struct ServiceProgress {
     pub has_failed_restart: bool,
     pub verified: usize,
     pub has_failed_repair: bool,
+    /// Whether a dry run has tried to plan the remaining waves together.
+    pub is_forecast: bool,
 }
 
 #[derive(Debug, Default)]

@@ -125,6 +125,12 @@ impl<'a> Run<'a> {
                 // A new authority issues once all have acknowledged it.
                 self.minter().mint_identities()?;
             }
+            Step::Forecast(name, batches) => {
+                self.progress.service(&name).is_forecast = true;
+                for batch in batches {
+                    self.run_batch(batch, couriers)?;
+                }
+            }
             Step::Watch(watch) => {
                 for pause in &mut self.progress.data.pauses {
                     pause.observe_wave(&watch.service);

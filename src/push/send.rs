@@ -8,6 +8,7 @@ use std::sync::Arc;
 use zeroize::Zeroizing;
 
 use super::PushError;
+use super::early_builds::PendingBuilds;
 use super::event::{Event, SendReason};
 use super::images;
 use super::planner::{Batch, Omission, Send};
@@ -30,7 +31,7 @@ impl Run<'_> {
         couriers: &mut dyn Dispatch,
     ) -> Result<(), PushError> {
         if let Some(round) = &mut self.progress.round {
-            round.pending = batch.rest();
+            (round.number, round.pending) = (batch.round, batch.rest());
         }
         self.progress.is_verifying = batch.is_verification;
         self.progress.awaited.append(&mut batch.awaited);
@@ -64,6 +65,11 @@ impl Run<'_> {
         if batch.sends.is_empty() {
             return Ok(());
         }
+        self.finish_early_builds(&batch.sends)?;
+        let early = batch
+            .early_builds
+            .map(|planned| self.prepare_early_builds(planned))
+            .transpose()?;
         self.health().expect_tests(&batch.sends);
         self.health().expect_firewall_tests(&batch.sends);
         load_kept_contents(&mut self.state, &mut batch.sends)?;
@@ -115,11 +121,11 @@ impl Run<'_> {
                 .commit_in_batches(stored_contents(&requests).chain(attempts))?;
         }
         let Some(hook) = hook else {
-            return self.deliver(&requests, couriers, None);
+            return self.deliver(&requests, couriers, None, early);
         };
         let earlier = self.state.deployments.drains.clone();
         self.drains().open_drains(&hook)?;
-        let sent = self.deliver(&requests, couriers, Some(&hook));
+        let sent = self.deliver(&requests, couriers, Some(&hook), early);
         let closed = self.drains().close_drains(&requests, &hook, &earlier);
         sent.and(closed.map_err(PushError::from))
     }
@@ -137,6 +143,7 @@ impl Run<'_> {
         requests: &[SendRequest],
         couriers: &mut dyn Dispatch,
         hook: Option<&Arc<BatchHook>>,
+        mut early: Option<PendingBuilds>,
     ) -> Result<(), PushError> {
         self.state.store_push_number()?;
         let by_node: BTreeMap<&NodeName, &SendRequest> = requests
@@ -153,48 +160,50 @@ impl Run<'_> {
         );
         let mut store_error: Option<StoreError> = None;
         self.state.store.idle();
-        machines.send(
-            couriers,
-            requests.to_vec(),
-            pause,
-            &mut |node, event| match event {
-                DeliveryEvent::Progress(progress) => {
-                    let reports = self.progress.load_reports.entry(node.clone()).or_default();
-                    reports.observe(&progress);
-                    (self.emit)(Event::Progress {
-                        node: node.clone(),
-                        progress,
-                    });
+        let inputs = self.inputs;
+        let mut on_event = |node: &NodeName, event| match event {
+            DeliveryEvent::Progress(progress) => {
+                let reports = self.progress.load_reports.entry(node.clone()).or_default();
+                reports.observe(&progress);
+                (self.emit)(Event::Progress {
+                    node: node.clone(),
+                    progress,
+                });
+            }
+            DeliveryEvent::Settled(mut outcome) => {
+                if let Some(hook) = hook {
+                    hook.observe(node, &mut outcome);
                 }
-                DeliveryEvent::Settled(mut outcome) => {
-                    if let Some(hook) = hook {
-                        hook.observe(node, &mut outcome);
-                    }
-                    let Some(request) = by_node.get(node) else {
-                        return;
-                    };
-                    if let (Outcome::Applied(applied), Some(pause)) =
-                        (&outcome, self.progress.data.pauses.last_mut())
-                    {
-                        pause.observe(request, &applied.applied);
-                    }
-                    if store_error.is_none() {
-                        self.record_with_loads(node, request, outcome, record);
-                    }
+                let Some(request) = by_node.get(node) else {
+                    return;
+                };
+                if let (Outcome::Applied(applied), Some(pause)) =
+                    (&outcome, self.progress.data.pauses.last_mut())
+                {
+                    pause.observe(request, &applied.applied);
                 }
-                DeliveryEvent::Lull => {
-                    if store_error.is_none() {
-                        store_error = self.state.record_all().err();
-                        self.state.store.idle();
-                    }
-                    // Start no new sends after a store write fails.
-                    if store_error.is_some() {
-                        self.inputs.gate.shut();
-                    }
+                if store_error.is_none() {
+                    self.record_with_loads(node, request, outcome, record);
                 }
-                DeliveryEvent::Answered(_) => {}
-            },
-        );
+            }
+            DeliveryEvent::Lull => {
+                if store_error.is_none() {
+                    store_error = self.state.record_all().err();
+                    self.state.store.idle();
+                }
+                // Start no new sends after a store write fails.
+                if store_error.is_some() {
+                    self.inputs.gate.shut();
+                }
+            }
+            DeliveryEvent::Answered(_) => {}
+        };
+        machines.send(couriers, requests.to_vec(), pause, &mut |node, event| {
+            if let Some(due) = early.take_if(|early| early.is_due(node, &event)) {
+                due.start(inputs);
+            }
+            on_event(node, event);
+        });
         store_error.map_or_else(|| Ok(self.state.record_all()?), |error| Err(error.into()))
     }
 

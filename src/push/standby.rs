@@ -27,6 +27,15 @@ impl Run<'_> {
                 .prepared
                 .extend(names.map(|name| (send.node().clone(), name.clone())));
             if send.target.node.is_observed() && self.inputs.remote.machines.can_stand_by() {
+                let names = Vec::from_iter(
+                    send.bundle
+                        .manifest
+                        .services
+                        .keys()
+                        .map(ServiceName::as_str),
+                );
+                self.inputs
+                    .note(format!("preparing {} on {}", names.join(", "), send.node()));
                 requests.push(self.standby_request(send));
             }
         }
@@ -44,17 +53,8 @@ impl Run<'_> {
         Ok(failures)
     }
 
-    fn standby_request(&mut self, send: Send) -> SendRequest {
+    pub(super) fn standby_request(&mut self, send: Send) -> SendRequest {
         let node = send.node().clone();
-        let names = Vec::from_iter(
-            send.bundle
-                .manifest
-                .services
-                .keys()
-                .map(ServiceName::as_str),
-        );
-        self.inputs
-            .note(format!("preparing {} on {node}", names.join(", ")));
         SendRequest {
             secrets: self.inputs.secrets(&self.state, [&**send.bundle.manifest]),
             token: self.draw_token(),

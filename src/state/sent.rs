@@ -35,6 +35,17 @@ pub struct Sent {
 }
 
 impl Sent {
+    /// A release that this store composed, and that the machine at `at` has applied.
+    pub(crate) fn acknowledged(manifest: Arc<Release>, at: Location) -> Self {
+        Self {
+            manifest,
+            lists: BTreeMap::new(),
+            at,
+            is_foreign: false,
+            is_hearsay: false,
+        }
+    }
+
     /// The grant list that is loaded for a provider.
     #[must_use]
     pub fn grants(&self, provider: &ServiceName) -> Option<&Grants> {

@@ -197,6 +197,7 @@ fn action_line(action: &PlannedAction) -> Line {
         ActionKind::InspectData => "inspect the data of",
         ActionKind::MoveData => "copy the data of",
         ActionKind::PrepareService => "install and build, without starting,",
+        ActionKind::BuildEarly => "meanwhile build",
         ActionKind::AwaitDumps => "wait for any running dump of",
     };
     let place = action.node.as_ref().map(|node| format!(" on {node}"));

@@ -14,15 +14,16 @@ use crate::mesh::Service;
 use crate::state::manifest::Grant;
 use crate::types::NodeName;
 
-/// The open wave of `service`, if any. Machines that wait or are on hold are passed over, and named ones come first.
-/// The schedule of `world` must have no waves.
-pub(crate) fn open_wave(
+/// Up to `count` waves of `service`, from the open one on. Machines that wait or are on hold are passed over, and named
+/// ones come first. The schedule of `world` must have no waves.
+pub(crate) fn next_waves(
     world: &World<'_>,
     goals: &Goals,
     service: &Service,
     is_named: impl Fn(&NodeName) -> bool,
     today: Date,
-) -> Option<Wave> {
+    count: usize,
+) -> Option<Vec<Wave>> {
     let name = &service.name;
     let goal = goals
         .get(name)
@@ -31,13 +32,6 @@ pub(crate) fn open_wave(
     let stored = world.deployments.services.get(name)?;
     let migrates =
         policy.migrate.is_some() && (!stored.is_migrated || stored.migrates_on.is_some());
-    let size = match migrates {
-        true => 1,
-        false => policy.left_in_wave(
-            updated(world, service, goal.target.id).len(),
-            service.nodes.len(),
-        ),
-    };
     let lacks_target = |node: &&NodeName| {
         select(world, goal, service, node)
             .is_none_or(|selected| selected.version.id != goal.target.id)
@@ -56,16 +50,25 @@ pub(crate) fn open_wave(
                 || world.outlook().is_some()
                 || has_local_accounts(world, service, node, &outline))
     };
-    let wave = Wave {
-        nodes: pending
-            .into_iter()
-            .filter(is_ready)
-            .take(size)
-            .cloned()
-            .collect(),
-        migrates,
-    };
-    (!wave.nodes.is_empty()).then_some(wave)
+    let mut ready = pending.into_iter().filter(is_ready);
+    let (mut waves, mut done) = (Vec::new(), updated(world, service, goal.target.id).len());
+    while waves.len() < count {
+        let migrates = migrates && waves.is_empty();
+        let size = match migrates {
+            true => 1,
+            false => policy.left_in_wave(done, service.nodes.len()),
+        };
+        let wave = Wave {
+            nodes: ready.by_ref().take(size).cloned().collect(),
+            migrates,
+        };
+        if wave.nodes.is_empty() {
+            break;
+        }
+        done += wave.nodes.len();
+        waves.push(wave);
+    }
+    Some(waves)
 }
 
 /// The machines of `service` that are not on hold.

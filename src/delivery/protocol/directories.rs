@@ -68,6 +68,8 @@ pub(super) struct Changes<'a> {
     persistent: BTreeMap<&'a ServiceName, Vec<&'a str>>,
     /// The services whose `persist` changes, so that any file may be data.
     had_other_paths: BTreeSet<&'a ServiceName>,
+    /// Whether the machine has the new directories already.
+    pub is_built_early: bool,
 }
 
 impl<'a> Changes<'a> {
@@ -80,6 +82,7 @@ impl<'a> Changes<'a> {
             kept: BTreeMap::new(),
             persistent: BTreeMap::new(),
             had_other_paths: BTreeSet::new(),
+            is_built_early: false,
         };
         for (name, service) in &bundle.manifest.services {
             let paths = changes.command(name, persist::FILE).map(persist::paths);
@@ -174,7 +177,11 @@ impl<'a> Changes<'a> {
 
     /// The origin of `file` of `service` in the delta archive.
     pub fn origin_in_delta(&self, service: &ServiceName, file: &FileEntry) -> Origin {
+        // The recorded target of a link is outside the directory.
+        let is_prebuilt =
+            self.is_built_early && !self.kept.contains_key(service) && !file.is_link();
         match relative(service, file) {
+            Some(_) if is_prebuilt => Origin::Keep,
             _ if !self.is_unchanged(file) => self.origin_in_full(file),
             Some(_) if self.kept.contains_key(service) => Origin::Keep,
             // The machine's copy is the application's data.

@@ -105,6 +105,8 @@ pub(super) enum Message {
     /// The machine is recovering from an interrupted send.
     Recovering,
     ArchiveKind(ArchiveKind),
+    /// A line that the script for the assets of a service has printed.
+    Assets(ServiceName, String),
     /// The machine waits for the controller before it disturbs these services.
     Prepared(Vec<ServiceName>),
     /// The machine waits to hear whether the balancers reach the new version of this service.
@@ -156,6 +158,7 @@ impl Message {
         match &mut self {
             Self::Noise(text)
             | Self::Out { line: text, .. }
+            | Self::Assets(_, text)
             | Self::Repaired(text)
             | Self::Note(text)
             | Self::Fail { cause: text, .. }
@@ -197,6 +200,10 @@ pub(super) fn message(line: &str) -> Option<Message> {
                 .map(service)
                 .collect::<Option<_>>()?,
         ),
+        "assets" => {
+            let (name, line) = rest.split_once(' ')?;
+            Message::Assets(service(name)?, sanitize(line))
+        }
         "started" => Message::Started(service(rest)?),
         "broken" if rest.is_empty() => Message::Broken,
         "want" => Message::ArchiveKind(match rest {

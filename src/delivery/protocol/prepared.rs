@@ -11,9 +11,11 @@ use super::request::{Request, SendFields};
 use super::tar::Tar;
 use crate::delivery::compression::FrameCache;
 use crate::delivery::courier::{QueryMode, QueryRequest, SendRequest};
+use crate::delivery::early_builds::EarlyAction;
 use crate::delivery::inspect::Inspection;
 use crate::delivery::receipt::{FailedStep, Failure, failure};
 use crate::delivery::script::Launch;
+use crate::delivery::traffic::assets::AssetScript;
 use crate::state::manifest::Manifest;
 use crate::state::steps::STEPS;
 use crate::types::Digest;
@@ -44,6 +46,8 @@ pub(in crate::delivery) struct Exchange {
     pub sync_timeout: Duration,
     /// How long a prepared machine waits for the controller. Zero: it does not wait.
     pub pause: Duration,
+    pub early_build: Option<EarlyAction>,
+    pub assets: AssetScript,
     /// Whether a send may leave the files of unchanged services unverified.
     pub skips_unchanged: bool,
     /// Shared with the sends to other machines.
@@ -82,6 +86,11 @@ impl<'a> Payload<'a> {
             plan: Plan::of(&request.bundle.manifest).map_err(refused)?,
             changes: Changes::new(&request.bundle, request.base.as_deref()),
         })
+    }
+
+    /// Leaves the new directories out of the delta. A machine that lacks them requests the full archive.
+    pub(in crate::delivery) fn assume_early_build(&mut self) {
+        self.changes.is_built_early = true;
     }
 
     pub(super) fn archive(&self, kind: ArchiveKind) -> std::io::Result<Tar<'_>> {
@@ -180,6 +189,8 @@ impl<'a> PreparedSend<'a> {
                 reserve: MIN_RESERVE_BYTES
                     + changes.replaced_install_bytes().min(MAX_RESERVE_BYTES),
                 pause: exchange.pause,
+                early_build: exchange.early_build.map_or("", EarlyAction::word),
+                assets: exchange.assets.clone(),
             },
             ..exchange.request("send", &request.sender)
         };

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use super::layout::Batches;
 use crate::delivery::script::Launch;
+use crate::delivery::traffic::assets::AssetScript;
 use crate::mesh::Node;
 use crate::types::Digest;
 use crate::types::shell::ShellScript;
@@ -73,6 +74,9 @@ pub(super) struct SendFields {
     pub reserve: u64,
     /// How long the prepared machine waits for the word `activate`. Zero: it does not wait.
     pub pause: Duration,
+    /// `build` or `discard` for an early build, and otherwise empty.
+    pub early_build: &'static str,
+    pub assets: AssetScript,
 }
 
 impl Request {
@@ -126,6 +130,9 @@ impl Request {
             ("has_owners", u8::from(send.has_owners).to_string()),
             ("reserve", send.reserve.to_string()),
             ("pause", seconds(send.pause)),
+            ("early_build", send.early_build.to_owned()),
+            ("asset_services", send.assets.services.join("\n")),
+            ("asset_script", send.assets.text.clone()),
         ] {
             script.set(&format!("request_{name}"), &value);
         }

@@ -16,6 +16,7 @@ use crate::delivery::compression::FrameCache;
 use crate::delivery::courier::{Progress, SendRequest};
 use crate::delivery::link::Link;
 use crate::delivery::receipt::{Applied, FailedStep, Failure, Outcome, failure};
+use crate::delivery::traffic::assets::AssetReports;
 use crate::types::{ServiceName, Token};
 
 /// The slowest accepted transfer, in bytes per second.
@@ -31,6 +32,7 @@ struct Received {
     failures: Vec<Failure>,
     fenced: Option<Option<String>>,
     log: Vec<String>,
+    assets: AssetReports,
 }
 
 /// Performs a send over an open link. A machine that was asked to pause is activated only if `on_prepared` succeeds,
@@ -40,7 +42,7 @@ pub(in crate::delivery) fn send(
     request: &SendRequest,
     prepared: &PreparedSend<'_>,
     timeout: Duration,
-    on_prepared: &dyn Fn(&BTreeSet<ServiceName>) -> Result<(), String>,
+    on_prepared: &dyn Fn(BTreeSet<ServiceName>, AssetReports) -> Result<(), String>,
     on_started: &dyn Fn(&ServiceName) -> Result<(), String>,
     on_progress: &mut dyn FnMut(Progress),
 ) -> Outcome {
@@ -128,8 +130,14 @@ pub(in crate::delivery) fn send(
                     }
                 }
             }
+            Message::Assets(name, line) => received
+                .assets
+                .entry(name)
+                .or_default()
+                .extend([&line, "\n"]),
             Message::Prepared(services) => {
-                veto = on_prepared(&BTreeSet::from_iter(services)).err();
+                let assets = std::mem::take(&mut received.assets);
+                veto = on_prepared(BTreeSet::from_iter(services), assets).err();
                 let word = veto.as_ref().map_or("activate\n", |_| "abort\n");
                 // After a failed write, the next read reports how the script ended.
                 let _ = reader.link.write(word.as_bytes(), Instant::now() + timeout);

@@ -73,9 +73,11 @@ run_script() {
 	started=$now
 	(
 		trap - HUP PIPE
+		[ -z "$early_watcher" ] || record_early_command
 		cd "$3" && GRID_RELEASE=$3 GRID_TIMEOUT=$2 && export GRID_RELEASE GRID_TIMEOUT && exec timeout -k 5 "$2" sh "$1"
 	) <"${4:-/dev/null}" >&4 2>&1 4>&- 5>&- 6>&-
 	status=$?
+	[ -z "$early_watcher" ] || true >"$scratch/command"
 	printf "\n%s\n" "$end_marker" >&4
 	read -r size <&5 || read -r size <&5 || size=0
 	exec 4>&-

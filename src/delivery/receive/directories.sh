@@ -105,7 +105,7 @@ place_release() {
 		say new >"$releases/$new/.service.$svc.state" || return 1
 	done
 }
-# A reverted change brings back a release that is still the home of directories.
+# A reverted change brings back a release that is still the home of directories. An early build leaves one too.
 merge_release() {
 	local target="$releases/$new" line path
 	true >"$target/.pruned" || return 1
@@ -124,14 +124,16 @@ merge_release() {
 		parse_service "$line"
 		if ! has "$reused_services" "$svc"; then
 			mv -T "$staging/services/$svc" "$target/services/$svc"
-		elif ! is_live "$target/services/$svc"; then
+		elif ! is_live "$target/services/$svc" && ! is_built_early; then
 			reuse_directory
 		fi || return 1
 	done
 	rm -f "$target/.pruned"
 }
+is_built_early() { is_prebuilt && select_directory "$releases/$new" && is_built_for "$new"; }
 # Whether the selected directory of the returning release must stay, or saves a build.
 is_reusable() {
+	! is_built_early || return 0
 	find_pinned
 	[ -z "$pinned" ] && ! is_live "$directory" && ! is_in_use && ! is_twin "$releases/$new" || return 0
 	[ "$first_line" = previous ] && ! has "$kept_services" "$svc"

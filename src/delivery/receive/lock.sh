@@ -36,7 +36,7 @@ is_locked() {
 claim_lock() { say "$2" >"$root/lock/new.$$" && ln "$root/lock/new.$$" "$root/lock/$1"; }
 # A step that fails is repeated in a subshell, to capture its error.
 acquire_lock() {
-	local identity deadline number is_announced=""
+	local identity deadline number is_announced="" has_cancelled=""
 	[ -d "$root/lock" ] && [ -d "$releases" ] || error=$(mkdir -p "$root/lock" "$releases" 2>&1) || unusable_root "$error"
 	read_boot_id
 	read_start_time $$
@@ -45,6 +45,10 @@ acquire_lock() {
 	deadline=$((now + request_lock_wait))
 	while :; do
 		if is_locked; then
+			if [ -z "$has_cancelled" ] && cancel_early_build; then
+				has_cancelled=1 is_announced=1 deadline=$((deadline + 120))
+				announce lock - $((request_lock_wait + 120))
+			fi
 			read_clock
 			[ "$now" -lt "$deadline" ] || die lock - "locked by process $holder_pid: $holder" locked
 			[ "$is_announced" ] || announce lock - "$request_lock_wait"

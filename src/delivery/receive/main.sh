@@ -1,6 +1,7 @@
 # The entry points.
 
 send() {
+	[ -z "$request_early_build" ] || early_build
 	lock_root
 	check_fence
 	recover
@@ -94,6 +95,7 @@ restore_current_link() {
 
 finish() {
 	local status="$1"
+	stop_early_watcher
 	end_overlaps
 	[ "$request_mode" != send ] || [ "$is_standby" ] || append_log "$request_digest" "$status"
 	# Clean up before the slow sync, so that a kill during it leaves no scratch files.

@@ -119,6 +119,10 @@ set_up_service() {
 	[ -f "$script" ] || return 0
 	hash=$(sha256sum <"$script")
 	read_line "$root/setup/$svc"
+	if [ "$request_early_build" ]; then
+		[ "$first_line" = "$hash" ] || fail setup "$svc" "an early build cannot run setup"
+		return
+	fi
 	! has_same_setup "$releases/$old/commands/$svc/setup" ||
 		{ write_durably "$root/setup/$svc" "$hash" && first_line=$hash; }
 	[ "$first_line" != "$hash" ] || { [ "$changes" ] && ! meets_requirements "$staging"; } || return 0
@@ -145,6 +149,7 @@ place() {
 	each_new_service link_reused_directory
 }
 link_reused_directory() {
+	! is_built_early || return 0
 	has "$reused_services" "$svc" && locate_directory "$releases/$new" && ! is_live "$directory" || return 0
 	each_persistent "$releases/$new" link_path 2>&6 || read_error || fail_persist
 }
@@ -193,14 +198,31 @@ print_disturbed() {
 		has_service "$new_services" "$svc" || printf " %s" "$svc"
 	done
 }
+# Runs the controller's script for the assets of the services $1, which saves it a second login. The controller repeats
+# a script that failed.
+report_assets() {
+	local name output line
+	for name in $request_asset_services; do
+		has "$1" "$name" || continue
+		announce verify - 300
+		output=$(
+			trap - HUP PIPE
+			GRID_RELEASE=$root/current timeout -k 5 300 sh -c "$request_asset_script" grid "$name" </dev/null 5>&- 6>&-
+		) || continue
+		for line in $output end; do printf "assets %s %.500s\n" "$name" "$line"; done
+	done
+}
 # Lets the controller act before services are disturbed, if it asked to. After a slow step it may have been cancelled.
 await_controller() {
+	local disturbed
 	[ -z "$is_slow" ] || [ "$request_pause" != 0 ] || [ "$new" = "$current" ] || request_pause=60
 	[ "$request_pause" != 0 ] || return 0
 	discard_early_archive
+	disturbed=$(print_disturbed)
+	report_assets "$disturbed"
 	# Otherwise the files of a build would be written out while the machine is drained.
 	[ -z "$has_built" ] || sync_disks || :
-	say "prepared$(print_disturbed)"
+	say "prepared$disturbed"
 	[ "$(timeout "$request_pause" head -n 1)" = activate ] ||
 		fail switch - "the controller did not confirm the activation" || return
 	request_pause=0

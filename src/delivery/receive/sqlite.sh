@@ -54,7 +54,8 @@ print_toml_items() {
 }
 refuse_database_loss() {
 	local databases paths
-	! has "$kept_services $request_rolled_back" "$svc" && locate_directory "$releases/$old" || return 0
+	! has "$kept_services" "$svc" || is_prebuilt || return 0
+	! has "$request_rolled_back" "$svc" && locate_directory "$releases/$old" || return 0
 	announce verify - 300
 	databases=$(print_written_databases)
 	[ "$databases" ] || return 0

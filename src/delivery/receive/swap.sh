@@ -18,7 +18,7 @@ select_changed_files() {
 	swaps="" checked_swaps=""
 	[ "$request_base" != "$old" ] || for path in $request_changed; do
 		split_path "$path"
-		! has "$kept_services" "$svc" || has "$prebuilt_services" "$svc" || swaps=$swaps$path$nl
+		! has "$kept_services" "$svc" || is_prebuilt || swaps=$swaps$path$nl
 	done
 }
 # Moves the files of kept directories from $drift to $swaps. Fails if $drift keeps a file, or a replacement is wrong.
@@ -106,7 +106,11 @@ end_swaps() {
 select_incoming_workdir() {
 	local path relative view="$releases/$new/view/$svc" persistent copy_options=-al
 	select_workdir "$new"
-	if runs_early_command && has "$kept_services $reused_services" "$svc"; then copy_options=-a; else has_swaps || return 0; fi
+	if runs_early_command && has "$kept_services $reused_services" "$svc" && { ! is_prebuilt || has_swaps; }; then
+		copy_options=-a
+	else
+		has_swaps || return 0
+	fi
 	[ -d "$view" ] || {
 		announce verify - 300
 		persistent=$(each_persistent "$releases/$new" print_persistent)

@@ -1,22 +1,25 @@
 //! Copies the assets of one version of a service into the directory of another.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use super::{Operation, Results, TrafficControl, fields, notes};
 use crate::delivery::Target;
 use crate::delivery::invocation::Invocation;
-use crate::types::{Digest, ReleasePath, ServiceName};
+use crate::types::shell::ShellScript;
+use crate::types::{Digest, ReleasePath, ServiceName, shell};
 
 const ASSETS: &str = include_str!("assets.sh");
 
-/// Runs a command in the directory of service $2 in release $1, as the service's user.
+/// Runs $assets in the directory of service $2 in release $1, as the service's user.
 const IN_SERVICE: &str = r#"root=${GRID_RELEASE%/current}
 launcher=$root/$1/commands/$2/exec GRID_LIVE=$root/current/services/$2
 cd "$root/$1/services/$2" || exit
 GRID_RELEASE=$PWD
 export GRID_LIVE
 shift 2
+set -- sh -c "$assets" grid "$@"
 [ ! -f "$launcher" ] || exec sh "$launcher" "$@"
 exec "$@""#;
 
@@ -50,8 +53,48 @@ pub(crate) enum AssetAction<'a> {
     Add(&'a AssetArchive),
 }
 
+/// The output of an [`AssetScript`] for each service on which it succeeded.
+pub(crate) type AssetReports = BTreeMap<ServiceName, String>;
+
+/// Does [`AssetAction::Prepare`] inside a send. Its argument is one of the services.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct AssetScript {
+    pub services: Vec<String>,
+    pub text: String,
+}
+
+impl AssetScript {
+    pub fn of<'a>(all: impl IntoIterator<Item = AssetDirectories<'a>>) -> Self {
+        let (mut services, mut cases) = (Vec::new(), Vec::new());
+        for directories in all {
+            let arguments = directories.arguments(AssetAction::Prepare);
+            let quoted = Vec::from_iter(arguments.iter().map(|word| shell::quote(word)));
+            cases.push(format!(
+                "({}) set -- {} ;;",
+                directories.service,
+                quoted.join(" ")
+            ));
+            services.push(directories.service.to_string());
+        }
+        let text = format!("case $1 in\n{}\nesac\n{}", cases.join("\n"), script());
+        if services.is_empty() {
+            Self::default()
+        } else {
+            Self { services, text }
+        }
+    }
+}
+
+fn script() -> String {
+    let assets = ShellScript::default().include(ASSETS).finish();
+    ShellScript::default()
+        .set("assets", &assets)
+        .line(IN_SERVICE)
+        .finish()
+}
+
 impl AssetDirectories<'_> {
-    pub(super) fn invocation(self, action: AssetAction<'_>) -> Invocation {
+    fn arguments(self, action: AssetAction<'_>) -> Vec<String> {
         let word = match action {
             AssetAction::Identify => "identify",
             AssetAction::Prepare => "prepare",
@@ -59,11 +102,19 @@ impl AssetDirectories<'_> {
             AssetAction::Add(_) => "add",
         };
         let release = self.release.map(|digest| format!("releases/{digest}"));
-        let release = release.as_deref().unwrap_or("current");
-        let mut arguments = vec![release, self.service.as_str()];
-        arguments.extend(["sh", "-c", ASSETS, "grid", word]);
-        arguments.extend(self.paths.iter().map(ReleasePath::as_str));
-        let mut invocation = Invocation::new(IN_SERVICE, &arguments, TIMEOUT);
+        let words = [
+            release.as_deref().unwrap_or("current"),
+            self.service.as_str(),
+            word,
+        ];
+        let paths = self.paths.iter().map(ReleasePath::as_str);
+        words.into_iter().chain(paths).map(str::to_owned).collect()
+    }
+
+    pub(super) fn invocation(self, action: AssetAction<'_>) -> Invocation {
+        let arguments = self.arguments(action);
+        let arguments = Vec::from_iter(arguments.iter().map(String::as_str));
+        let mut invocation = Invocation::new(&script(), &arguments, TIMEOUT);
         match action {
             AssetAction::Pack => invocation.max_output_bytes = MAX_ARCHIVE_BYTES,
             AssetAction::Add(archive) => invocation.set_input(Arc::clone(&archive.0)),
@@ -92,16 +143,20 @@ impl TrafficControl {
     }
 
     /// Identifies the assets of a prepared release, and copies the running version's own into it. `None` if both have the
-    /// same directory.
+    /// same directory. With a `report`, the send has done so.
     pub fn prepare_assets(
         &self,
         directories: AssetDirectories<'_>,
         machine: &Target,
+        report: Option<String>,
     ) -> Result<Option<PreparedAssets>, String> {
-        let output = self.run_on(
-            machine,
-            Operation::Assets(AssetAction::Prepare, directories),
-        )?;
+        let output = match report {
+            Some(output) => output,
+            None => self.run_on(
+                machine,
+                Operation::Assets(AssetAction::Prepare, directories),
+            )?,
+        };
         Ok(fields(&output, "same")
             .next()
             .is_none()

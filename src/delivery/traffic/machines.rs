@@ -17,7 +17,7 @@ use crate::delivery::{
 };
 use crate::mesh::Mesh;
 use crate::mesh::extensions::drain::Drain;
-use crate::types::NodeName;
+use crate::types::{Digest, NodeName};
 use std::time::Duration;
 
 const LOGIN_TIMEOUT: Duration = Duration::from_secs(10);
@@ -88,6 +88,15 @@ pub(crate) trait Machines: std::fmt::Debug + Send + Sync {
         BTreeMap::new()
     }
 
+    /// Starts to build these releases in the background.
+    fn build_early(&self, _requests: Vec<SendRequest>) {}
+
+    /// Waits for the early builds of these releases, and discards any other on their machines.
+    fn finish_early_builds(&self, _releases: &BTreeMap<NodeName, Digest>) {}
+
+    /// Stops and deletes the early builds that no send has used.
+    fn discard_early_builds(&self) {}
+
     /// Opens a TCP connection from the controller, and closes it.
     fn connect(&self, _host: &str, _port: u16) -> std::io::Result<()> {
         Ok(())
@@ -127,6 +136,21 @@ impl Machines for Couriers {
             }
         });
         outcomes
+    }
+
+    fn build_early(&self, requests: Vec<SendRequest>) {
+        let worker = self.worker();
+        worker.early_builds.start(&worker, requests);
+    }
+
+    fn finish_early_builds(&self, releases: &BTreeMap<NodeName, Digest>) {
+        let worker = self.worker();
+        worker.early_builds.finish(&worker, releases);
+    }
+
+    fn discard_early_builds(&self) {
+        let worker = self.worker();
+        worker.early_builds.discard(&worker, |_| true);
     }
 
     fn send(

@@ -52,6 +52,9 @@ impl Planner<'_> {
                     && is_alone(&self.serving(name, Balancers::Any));
             }
         }
+        if !batch.is_verification {
+            batch.early_builds = self.early_builds(&batch);
+        }
         Step::Send(batch)
     }
 

@@ -5,7 +5,9 @@
 mod batches;
 mod clones;
 mod data;
+mod early_builds;
 mod firewall;
+mod forecast;
 mod health;
 mod images;
 mod moves;
@@ -15,9 +17,11 @@ mod steps;
 mod traffic;
 mod verification;
 
+use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+pub(crate) use self::early_builds::EarlyBuilds;
 pub(crate) use self::steps::{AssetTask, Batch, Deferral, DrainTask, Omission, Send, Tasks};
 pub(super) use self::steps::{DumpWait, Step, Watch};
 use super::behind::{Reason, evaluate};
@@ -47,6 +51,8 @@ pub(super) struct Planner<'a> {
     pub progress: &'a Progress,
     pub gate: &'a Gate,
     pub tests_health: bool,
+    /// The same for every send, and as large as the service.
+    asset_tasks: RefCell<BTreeMap<ServiceName, AssetTask>>,
 }
 
 impl<'a> Planner<'a> {
@@ -61,6 +67,7 @@ impl<'a> Planner<'a> {
             progress,
             gate: &inputs.gate,
             tests_health: inputs.remote.machines.tests_health(),
+            asset_tasks: RefCell::default(),
         }
     }
 
@@ -76,7 +83,7 @@ impl<'a> Planner<'a> {
 
     /// The steps that are due, the most urgent first. Only one may run before the push plans again.
     pub fn steps(&self) -> impl Iterator<Item = Step> {
-        let stages: [fn(&Self) -> Vec<Step>; 14] = [
+        let stages: [fn(&Self) -> Vec<Step>; 15] = [
             Self::firewall_steps,
             Self::data_steps,
             Self::leftover_steps,
@@ -84,6 +91,7 @@ impl<'a> Planner<'a> {
             |planner| Vec::from_iter(planner.standby_for_removals()),
             |planner| planner.with_prerequisites(planner.continue_round()),
             |planner| planner.with_prerequisites(planner.continue_verification()),
+            |planner| Vec::from_iter(planner.forecast()),
             |planner| Vec::from_iter(planner.next_round()),
             Self::move_steps,
             |planner| Vec::from_iter(planner.last_soak()),

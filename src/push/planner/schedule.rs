@@ -3,9 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Deferral, Planner};
+use crate::compose::World;
 use crate::compose::rules::rollouts::select;
 use crate::compose::rules::services::has_revoked_account;
-use crate::compose::rules::waves::open_wave;
+use crate::compose::rules::waves::next_waves;
 use crate::compose::schedule::{RestartWave, Schedule, Wave};
 use crate::push::provider_files::awaited_files;
 use crate::push::restarts::pending_restarts;
@@ -62,19 +63,44 @@ impl Planner<'_> {
     /// `schedule` must have no waves.
     pub(super) fn version_waves(&self, schedule: &Schedule) -> BTreeMap<ServiceName, Wave> {
         let world = self.state.world(self.mesh).with_schedule(schedule);
-        let goals = self.composer.goals(&world);
-        let wave = |name: &ServiceName| {
-            let service = self.mesh.services.get(name)?;
-            let wave = open_wave(
-                &world,
-                goals,
-                service,
-                |node| self.options.names(node),
-                self.options.today,
-            )?;
-            Some((name.clone(), wave))
+        let wave =
+            |name: &ServiceName| Some((name.clone(), self.next_waves(&world, name, 1).pop()?));
+        self.composer
+            .goals(&world)
+            .keys()
+            .filter_map(wave)
+            .collect()
+    }
+
+    /// The machines of the open wave of `name` and of those that follow if it succeeds, `count` waves at most.
+    pub(super) fn upcoming_waves(
+        &self,
+        name: &ServiceName,
+        count: usize,
+    ) -> Vec<BTreeSet<NodeName>> {
+        let closed = Schedule {
+            waves: BTreeMap::new(),
+            restarts: BTreeMap::new(),
+            ..self.state.schedule.clone()
         };
-        goals.keys().filter_map(wave).collect()
+        let waves = self.next_waves(
+            &self.state.world(self.mesh).with_schedule(&closed),
+            name,
+            count,
+        );
+        waves.into_iter().map(|wave| wave.nodes).collect()
+    }
+
+    fn next_waves(&self, world: &World<'_>, name: &ServiceName, count: usize) -> Vec<Wave> {
+        let (goals, is_named) = (self.composer.goals(world), |node: &NodeName| {
+            self.options.names(node)
+        });
+        let service = self.mesh.services.get(name);
+        service
+            .and_then(|service| {
+                next_waves(world, goals, service, is_named, self.options.today, count)
+            })
+            .unwrap_or_default()
     }
 
     /// Adds the restart waves to `schedule`, which has the version waves. Returns the services whose halt ends.

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use super::EarlyBuilds;
 use crate::compose::rules::services::Wait;
 use crate::delivery::Target;
 use crate::delivery::traffic::balancer::Endpoint;
@@ -47,6 +48,8 @@ pub(in crate::push) enum Step {
     /// Installs and builds services without starting them.
     StandBy(Batch),
     Send(Batch),
+    /// The next waves of this service in a dry run, each of which is a round.
+    Forecast(ServiceName, Vec<Batch>),
     TestFirewall(FirewallTest),
     Watch(Watch),
     FinalTest(Subjects, HealthTest),
@@ -80,6 +83,7 @@ pub(crate) struct Batch {
     /// Whether the sends verify and repair current releases.
     pub is_verification: bool,
     pub sends: Vec<Send>,
+    pub early_builds: Option<EarlyBuilds>,
     /// The machines that wait for a later batch or round.
     pub deferred: BTreeMap<NodeName, Deferral>,
     pub omitted: Vec<(NodeName, Omission)>,
@@ -205,7 +209,7 @@ pub(crate) struct DrainTask {
 pub(crate) struct AssetTask {
     pub paths: Vec<ReleasePath>,
     /// The machines that run the service.
-    pub holders: Vec<Target>,
+    pub holders: Arc<[Target]>,
     /// Whether a machine has no running version from which to take the old assets.
     pub has_new_machines: bool,
 }

@@ -110,6 +110,17 @@ impl Planner<'_> {
         self.inputs.holders(&self.state.fleet, service)
     }
 
+    fn asset_task(&self, name: &ServiceName) -> AssetTask {
+        let holders = self.holders(name);
+        let nodes = BTreeSet::from_iter(holders.iter().map(|holder| holder.node.name.clone()));
+        let declared = self.mesh.services.get(name);
+        AssetTask {
+            paths: self.extensions.service(name).assets.clone(),
+            has_new_machines: declared.is_some_and(|service| !service.nodes.is_subset(&nodes)),
+            holders: holders.into(),
+        }
+    }
+
     /// The tasks of `send`, except for [`DrainTask::is_last`], which depends on its batch.
     pub(super) fn tasks(&self, send: &Send) -> Tasks {
         let (bundle, mut tasks) = (&send.bundle, Tasks::default());
@@ -120,21 +131,12 @@ impl Planner<'_> {
                 tasks.changed.insert(name.clone());
             }
             if is_staying && !settings.assets.is_empty() {
-                let holders = self.holders(name);
-                let mut assigned = self
-                    .mesh
-                    .services
-                    .get(name)
-                    .into_iter()
-                    .flat_map(|service| &service.nodes);
-                let task = AssetTask {
-                    paths: settings.assets.clone(),
-                    has_new_machines: !assigned
-                        .all(|node| holders.iter().any(|one| one.node.name == *node)),
-                    holders,
-                };
+                let mut known = self.asset_tasks.borrow_mut();
+                let task = known
+                    .entry(name.clone())
+                    .or_insert_with(|| self.asset_task(name));
                 if !task.holders.is_empty() {
-                    tasks.assets.insert(name.clone(), task);
+                    tasks.assets.insert(name.clone(), task.clone());
                 }
             }
             let Some((drain, base)) = settings.drain.as_ref().zip(base) else {

@@ -55,6 +55,7 @@ impl AssetExchanges {
         control: &TrafficControl,
         service: &ServiceName,
         request: &SendRequest,
+        report: Option<String>,
         notes: &mut Vec<String>,
     ) {
         let running = AssetDirectories {
@@ -74,16 +75,16 @@ impl AssetExchanges {
             },
             notes,
         };
-        if let Err(cause) = transfer.run() {
+        if let Err(cause) = transfer.run(report) {
             transfer.note_failure(&request.target.node.name, &cause);
         }
     }
 }
 
 impl Transfer<'_> {
-    fn run(&mut self) -> Result<(), String> {
+    fn run(&mut self, report: Option<String>) -> Result<(), String> {
         let (control, machine) = (self.control, self.machine);
-        let Some(prepared) = control.prepare_assets(self.prepared, machine)? else {
+        let Some(prepared) = control.prepare_assets(self.prepared, machine, report)? else {
             return Ok(());
         };
         if let Some(cause) = prepared.copy_error {
@@ -153,7 +154,7 @@ impl Transfer<'_> {
         running: &BTreeMap<NodeName, Option<SetId>>,
         inventory: &mut Inventory,
     ) -> Result<(), String> {
-        let mut lacking = self.shared.holders.clone();
+        let mut lacking = self.shared.holders.to_vec();
         lacking.retain(|holder| {
             let mut sets = [running, &inventory.prepared]
                 .into_iter()

@@ -7,6 +7,7 @@ use std::time::Duration;
 use super::assets::AssetExchanges;
 use crate::delivery::SendHook;
 use crate::delivery::Target;
+use crate::delivery::traffic::assets::{AssetDirectories, AssetReports, AssetScript};
 use crate::delivery::traffic::{Member, TrafficControl};
 use crate::delivery::{ActivationHook, Outcome, SendRequest};
 use crate::mesh::extensions::drain::DrainMethod;
@@ -23,6 +24,7 @@ pub(super) struct SendLog {
     pub disturbed: BTreeSet<ServiceName>,
     /// By service: the balancers that may have taken the machine out.
     pub disabled: BTreeMap<ServiceName, BTreeSet<NodeName>>,
+    assets: AssetReports,
     /// Whether the hook stopped the send.
     pub is_vetoed: bool,
     pub outcome: Option<Outcome>,
@@ -88,8 +90,15 @@ impl BatchHook {
         };
         for (service, assets) in &tasks.assets {
             if log.disturbed.contains(service) {
-                self.assets
-                    .share(assets, &self.control, service, request, &mut log.notes);
+                let report = log.assets.remove(service);
+                self.assets.share(
+                    assets,
+                    &self.control,
+                    service,
+                    request,
+                    report,
+                    &mut log.notes,
+                );
             }
         }
         for (service, task) in &tasks.drains {
@@ -202,6 +211,7 @@ impl ActivationHook for BatchHook {
     ) -> Result<(), String> {
         let mut log = SendLog {
             disturbed: services.clone(),
+            assets: self.take_log(&request.target.node.name).assets,
             ..SendLog::default()
         };
         let result = self.run(request, &mut log);
@@ -212,6 +222,23 @@ impl ActivationHook for BatchHook {
 }
 
 impl SendHook for BatchHook {
+    fn asset_script(&self, request: &SendRequest) -> AssetScript {
+        let tasks = self.tasks.get(&request.target.node.name).into_iter();
+        AssetScript::of(
+            tasks
+                .flat_map(|tasks| &tasks.assets)
+                .map(|(service, task)| AssetDirectories {
+                    service,
+                    paths: &task.paths,
+                    release: Some(request.bundle.digest),
+                }),
+        )
+    }
+
+    fn observe_assets(&self, request: &SendRequest, reports: AssetReports) {
+        self.log(&request.target.node.name, |log| log.assets = reports);
+    }
+
     /// A balancer that does not answer says nothing about the version. The final test reports it.
     fn confirm_reach(&self, request: &SendRequest, service: &ServiceName) -> Result<(), String> {
         let node = &request.target.node.name;
@@ -247,7 +274,7 @@ impl SendHook for BatchHook {
 
     fn expected_targets(&self) -> Vec<Target> {
         let (mut first, mut others) = (BTreeMap::new(), BTreeMap::new());
-        for (node, tasks) in &self.tasks {
+        for tasks in self.tasks.values() {
             let drains = tasks
                 .drains
                 .iter()
@@ -257,18 +284,13 @@ impl SendHook for BatchHook {
                     .flat_map(|(_, task)| &task.balancers)
                     .map(|target| (&target.node.name, target)),
             );
-            for (name, task) in tasks
-                .assets
-                .iter()
-                .filter(|(name, _)| tasks.changed.contains(*name))
-            {
-                let is_surveyed = self.assets.is_surveyed(name);
-                for holder in &task.holders {
-                    if holder.node.name == *node {
-                        first.insert(node, holder);
-                    } else if !is_surveyed {
-                        others.insert(&holder.node.name, holder);
-                    }
+            for (name, task) in &tasks.assets {
+                if tasks.changed.contains(name) && !self.assets.is_surveyed(name) {
+                    others.extend(
+                        task.holders
+                            .iter()
+                            .map(|holder| (&holder.node.name, holder)),
+                    );
                 }
             }
         }

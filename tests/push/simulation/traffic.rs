@@ -1,5 +1,5 @@
-//! Random histories with `drain`, `assets` and `serving`. The crate includes this file as a unit test, because the
-//! simulated machines implement its private trait. The variables of mod.rs apply.
+//! Random histories with `drain`, `assets`, `serving` and early builds. The crate includes this file as a unit test,
+//! because the simulated machines implement its private trait. The variables of mod.rs apply.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -9,6 +9,7 @@ use std::sync::{Arc, Mutex};
 use camino::Utf8PathBuf;
 use fastrand::Rng;
 
+use super::plan::{ActionKind, Plan};
 use super::{
     DeployOptions, DryRunDispatch, Hooks, Named, Ports, PushOptions, Remote, Report, Verdict,
     push_with_hooks,
@@ -26,7 +27,7 @@ use crate::ops::push::DryRunStore;
 use crate::ops::sources::FsSources;
 use crate::state::Release;
 use crate::store::{Change, IdentityError, MemoryStore, Store, SystemRandom};
-use crate::types::{Era, NodeName, ServiceName, StoreId};
+use crate::types::{Digest, Era, NodeName, ServiceName, StoreId};
 
 const APPS: [&str; 2] = ["app", "api"];
 const MACHINES: usize = 5;
@@ -52,6 +53,12 @@ struct World {
     /// The machines that an operator has put in maintenance, which only the balancers know.
     in_maintenance: Names,
     batches: Vec<Vec<Executed>>,
+    /// The early builds in progress, with their releases.
+    building: BTreeMap<NodeName, Digest>,
+    /// The early builds of this push, each with the number of batches that had begun.
+    built_early: BTreeSet<(NodeName, usize)>,
+    /// Whether the controller dies in its next wait for an early build.
+    kills_controller: bool,
     seen: BTreeSet<&'static str>,
 }
 
@@ -232,6 +239,8 @@ impl World {
     }
 }
 
+struct Killed;
+
 #[derive(Debug, Default)]
 struct SimulatedMachines(Mutex<World>);
 
@@ -251,6 +260,13 @@ impl Machines for SimulatedMachines {
     ) {
         let mut batch = Vec::new();
         for request in &requests {
+            assert!(
+                !self
+                    .world()
+                    .building
+                    .contains_key(&request.target.node.name),
+                "a send meets the lock of an early build"
+            );
             let (node, release) = (
                 request.target.node.name.to_string(),
                 &request.bundle.manifest,
@@ -344,6 +360,57 @@ impl Machines for SimulatedMachines {
         }
     }
 
+    fn can_stand_by(&self) -> bool {
+        true
+    }
+
+    fn build_early(&self, requests: Vec<SendRequest>) {
+        let mut world = self.world();
+        for request in requests {
+            let (node, version) = (
+                &request.target.node.name,
+                version_of(&request.bundle.manifest, "app"),
+            );
+            assert!(
+                world
+                    .releases
+                    .values()
+                    .any(|release| version_of(release, "app") == version),
+                "{node} builds a version that no machine has built"
+            );
+            assert!(
+                !world.on_hold.contains(node.as_str())
+                    && world.version(node.as_str(), "app").is_some()
+            );
+            let batches = world.batches.len();
+            world.built_early.insert((node.clone(), batches));
+            assert_eq!(
+                world.building.insert(node.clone(), request.bundle.digest),
+                None
+            );
+        }
+    }
+
+    fn finish_early_builds(&self, releases: &BTreeMap<NodeName, Digest>) {
+        let mut world = self.world();
+        if !world.building.is_empty() && std::mem::take(&mut world.kills_controller) {
+            drop(world);
+            std::panic::resume_unwind(Box::new(Killed));
+        }
+        for (node, digest) in releases {
+            if world.building.remove(node) == Some(*digest) {
+                world.seen.insert("a wave uses its early build");
+            }
+        }
+    }
+
+    fn discard_early_builds(&self) {
+        let mut world = self.world();
+        if !std::mem::take(&mut world.building).is_empty() {
+            world.seen.insert("a rollout halts during an early build");
+        }
+    }
+
     fn sleep(&self, _: std::time::Duration) {}
 
     fn run(&self, operation: Operation<'_>, targets: &[Target], _: &Secrets) -> Results<String> {
@@ -427,7 +494,7 @@ impl Declaration {
                 ),
             };
             text += if *name == "app" {
-                "assets = ['static/']\n"
+                "assets = ['static/']\nbuild = ['true']\n"
             } else {
                 ""
             };
@@ -469,6 +536,7 @@ impl History {
                 let maintenance = &mut self.machines.world().in_maintenance;
                 *maintenance = maintenance.is_empty().then_some(node).into_iter().collect();
             }
+            11 => self.machines.world().kills_controller = true,
             10 => {
                 for (node, mut machine) in self.store.load().unwrap().fleet {
                     machine.force_reapply([&service.parse().unwrap()]);
@@ -518,6 +586,39 @@ impl History {
             .report
     }
 
+    fn assert_early_builders_certain(&mut self) {
+        let (state, world) = (self.store.load().unwrap(), self.machines.world());
+        for (node, _) in &world.built_early {
+            let machine = &state.fleet[node];
+            assert!(machine.attempt.is_none(), "{node} is uncertain");
+            assert_eq!(
+                machine.sent.as_ref().unwrap().manifest.digest(),
+                world.releases[node.as_str()].digest()
+            );
+        }
+    }
+
+    fn recover_from_kill(&mut self) {
+        self.assert_early_builders_certain();
+        let mut world = self.machines.world();
+        for node in std::mem::take(&mut world.building).keys() {
+            for balancer in world.balancers() {
+                assert!(
+                    !world
+                        .drained
+                        .contains(&(balancer, "app".into(), node.to_string())),
+                    "{node} is drained during its early build"
+                );
+            }
+        }
+        world
+            .seen
+            .insert("the controller dies during an early build");
+        drop(world);
+        *self.declaration.versions.get_mut("app").unwrap() += 1;
+        self.push();
+    }
+
     fn push(&mut self) {
         std::fs::write(self.directory.join("mesh.toml"), self.declaration.text()).unwrap();
         let loaded = crate::mesh::load(&self.directory).unwrap();
@@ -548,6 +649,7 @@ impl History {
             .map(|index| format!("m{index}"))
             .collect();
         world.batches.clear();
+        world.built_early.clear();
         trace(format_args!(
             "push {named:?} of {:?}; failing: {:?}, in maintenance: {:?}",
             self.declaration, world.failing, world.in_maintenance
@@ -558,14 +660,20 @@ impl History {
             machines: Arc::clone(&self.machines) as _,
             ..Remote::dry_run(Assumption::Available)
         });
-        let report = self.run(
-            &loaded,
-            &named,
-            Hooks {
-                remote,
-                ..Hooks::default()
-            },
-        );
+        let hooks = Hooks {
+            remote,
+            ..Hooks::default()
+        };
+        let ended = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| {
+            self.run(&loaded, &named, hooks)
+        }));
+        let report = match ended {
+            Ok(report) => report,
+            Err(cause) if cause.is::<Killed>() => return self.recover_from_kill(),
+            Err(cause) => std::panic::resume_unwind(cause),
+        };
+        self.assert_early_builders_certain();
+        assert_eq!(self.machines.world().building, BTreeMap::new());
 
         let mut world = self.machines.world();
         let unexpected = report
@@ -600,7 +708,9 @@ impl History {
             return;
         }
         let mut executed = std::mem::take(&mut world.batches).into_iter();
-        for round in plan.into_inner().rounds {
+        let plan: Plan = plan.into_inner();
+        assert_planned_early_builds(&plan, &world.built_early);
+        for round in plan.rounds {
             world.seen.extend(
                 round
                     .sends
@@ -646,6 +756,25 @@ impl History {
             (predicted.verdict(), predicted.rounds)
         );
     }
+}
+
+fn assert_planned_early_builds(plan: &Plan, executed: &BTreeSet<(NodeName, usize)>) {
+    let rounds = plan.rounds.iter().enumerate();
+    let round_of_batch = Vec::from_iter(
+        rounds.flat_map(|(index, round)| vec![index; round.sends.last().unwrap().batch + 1]),
+    );
+    let planned = plan
+        .actions
+        .iter()
+        .filter(|one| one.action == ActionKind::BuildEarly);
+    assert_eq!(
+        BTreeSet::from_iter(planned.map(|one| (one.node.clone().unwrap(), one.after_rounds - 1))),
+        BTreeSet::from_iter(
+            executed
+                .iter()
+                .map(|(node, batches)| (node.clone(), round_of_batch[batches - 1]))
+        )
+    );
 }
 
 fn simulate(seed: u64) -> BTreeSet<&'static str> {
@@ -712,7 +841,7 @@ fn a_push_executes_its_plan_and_keeps_a_machine_serving() {
         }));
     }
     assert!(
-        seeds.len() < 100 || seen.len() == 5,
+        seeds.len() < 100 || seen.len() == 8,
         "only {seen:?} occurred"
     );
 }

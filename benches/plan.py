@@ -1,0 +1,100 @@
+#!/usr/bin/env python3
+"""Compares the time of `grid plan` on a mesh with its time on one that is ten times as large.
+
+GRID=PROGRAM selects the program to measure, and GRID_BASELINE=PROGRAM adds an earlier build.
+"""
+
+import argparse
+import os
+import subprocess
+import tempfile
+import time
+from collections.abc import Callable
+from pathlib import Path
+
+REPOSITORY = Path(__file__).resolve().parent.parent
+TIMEOUT_SECONDS = 1800
+
+
+class Mesh:
+    """A declaration with local machines, and a store of its own."""
+
+    def __init__(self, program: str, directory: Path) -> None:
+        self.program, self.directory = program, directory
+        self.grid("init", ".")
+
+    def grid(self, *arguments: str) -> None:
+        subprocess.run(
+            [self.program, *arguments],
+            cwd=self.directory,
+            env={"PATH": os.environ["PATH"], "HOME": str(self.directory)},
+            stdin=subprocess.DEVNULL,
+            capture_output=True,
+            check=True,
+            timeout=TIMEOUT_SECONDS,
+        )
+
+    def declare(self, machines: int, services: str) -> None:
+        text = "mesh.name = 'bench'\n"
+        for number in range(machines):
+            text += f"[nodes.m{number}]\ncourier = 'local'\nroot = '{self.directory}/machines/{number}'\n"
+            text += f"address = '127.0.{1 + number // 250}.{1 + number % 250}'\n"
+        (self.directory / "mesh.toml").write_text(text + services)
+
+    def time_plan(self) -> float:
+        started = time.monotonic()
+        self.grid("plan")
+        return time.monotonic() - started
+
+
+def declare_rollout(mesh: Mesh, machines: int, version: int = 1, waves: str = "[1]") -> None:
+    nodes = [f"m{number}" for number in range(machines)]
+    keys = f"nodes = {nodes}\nfiles = [{{ path = 'version', content = '{version}' }}]\nrollout.waves = {waves}\n"
+    mesh.declare(machines, f"[services.app]\n{keys}apply = ['true']\ncheck = ['true']\n")
+
+
+def declare_new_version(mesh: Mesh, machines: int) -> None:
+    declare_rollout(mesh, machines, waves="['100%']")
+    mesh.grid("push", "--all")
+    declare_rollout(mesh, machines, version=2)
+
+
+def declare_sites(mesh: Mesh, services: int) -> None:
+    text = ""
+    for number in range(services):
+        text += f"[services.site{number}]\nnode = 'm0'\nrun.web = ['server']\n"
+        text += f"web = {{ domains = ['site{number}.example'], https = false, port = {8000 + number} }}\n"
+    mesh.declare(1, text)
+
+
+SCENARIOS: dict[str, Callable[[Mesh, int], None]] = {
+    "new machines, waves = [1]": declare_rollout,
+    "a new version, waves = [1]": declare_new_version,
+    "web services": declare_sites,
+}
+
+
+def measure(program: str, scenario: str, size: int, repetitions: int) -> float:
+    with tempfile.TemporaryDirectory(dir="/dev/shm") as directory:
+        mesh = Mesh(program, Path(directory))
+        SCENARIOS[scenario](mesh, size)
+        return min(mesh.time_plan() for _ in range(repetitions))
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--size", type=int, default=30)
+    parser.add_argument("--repetitions", type=int, default=3)
+    arguments = parser.parse_args()
+    programs = {"grid": os.environ.get("GRID", str(REPOSITORY / "target/release/grid"))}
+    if "GRID_BASELINE" in os.environ:
+        programs["baseline"] = os.environ["GRID_BASELINE"]
+    for scenario in SCENARIOS:
+        for name, program in programs.items():
+            sizes = (arguments.size, arguments.size * 10)
+            small, large = (measure(os.path.abspath(program), scenario, size, arguments.repetitions) for size in sizes)
+            print(f"{scenario:27} {name:8} {small:7.3f} s {large:7.3f} s  ratio {large / small:.1f}", flush=True)
+
+
+if __name__ == "__main__":
+    main()
