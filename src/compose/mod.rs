@@ -32,6 +32,7 @@ mod versions;
 mod web;
 pub mod world;
 
+pub(crate) use self::application::container::limits::Limits as ContainerLimits;
 pub use error::ComposeError;
 pub use render::{Composer, Composition};
 pub use world::World;

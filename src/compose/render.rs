@@ -370,7 +370,11 @@ impl Composer {
             };
             let kind = provides.provider.kind();
             let runs = &provides.runs;
-            let connection = connection::of_provider(world, node, service, provides);
+            let mut connection = connection::of_provider(world, node, service, provides);
+            let extensions = self.sources.extensions();
+            connection.endpoint = extensions
+                .service(&service.name)
+                .admin_endpoint(connection.endpoint);
             let [load, check] = kind.scripts(owner, connection);
             let mut load = runs.of(load).0;
             if self

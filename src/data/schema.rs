@@ -35,7 +35,7 @@ fn code_digest(version: &Version) -> Option<Digest> {
     let image = definition
         .application
         .as_ref()
-        .and_then(|application| application.image.as_ref());
+        .and_then(|application| Some(application.image.as_ref()?.code()));
     let code = serde_json::to_vec(&(files, &version.templates, &definition.migrate, image)).ok()?;
     Some(Digest::of(&code))
 }

@@ -132,7 +132,9 @@ fn add_server_actions(
         ("is_same", flag(request.call.is_same)),
         ("is_forced", flag(request.is_forced)),
     ];
-    let connection = Connection::new(server.clone());
+    let extensions = request.sources.extensions();
+    let settings = extensions.service(&request.service.name);
+    let connection = Connection::new(settings.admin_endpoint(server.clone()));
     let engine = provides
         .provider
         .data_script(owner(request), connection, &variables)
@@ -163,7 +165,10 @@ fn password_line(request: Request<'_>) -> Result<Vec<u8>> {
 
 fn add_file_actions(script: &mut ShellScript, request: Request<'_>) {
     let owner = request.service.owner.as_ref();
+    let extensions = request.sources.extensions();
+    let image = &extensions.service(&request.service.name).application.image;
     script
+        .set("has_image", flag(image.is_some()))
         .set("items", &item_arguments(request).join("\n"))
         .set("owner", owner.map_or("", |owner| owner.as_str()))
         .set("parent", request.call.parent.unwrap_or_default())

@@ -6,7 +6,7 @@ use std::io::{self, Read, Seek as _, SeekFrom, Write};
 use std::path::{Path, PathBuf};
 
 use serde::de::DeserializeOwned;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::types::{Digest, tar_file};
 
@@ -14,8 +14,14 @@ const MAX_JSON_BYTES: u64 = 4 << 20;
 const MAX_MEMBERS: usize = 10_000;
 const MAX_VOLUMES: usize = 64;
 const MAX_INDEX_DEPTH: usize = 4;
-/// The first bytes of gzip, zstd, bzip2 and xz.
-const COMPRESSED_MAGIC: [&[u8]; 4] = [b"\x1f\x8b", b"\x28\xb5\x2f\xfd", b"BZh", b"\xfd7zX"];
+/// The first bytes of each format, and its name.
+const COMPRESSIONS: [(&[u8], &str); 4] = [
+    (b"\x1f\x8b", "gzip"),
+    (b"\x28\xb5\x2f\xfd", "zstd"),
+    (b"BZh", "bzip2"),
+    (b"\xfd7zX", "xz"),
+];
+const MEDIA_TYPE_PREFIX: &str = "application/vnd.oci.image.";
 
 enum Member {
     Range(u64, u64),
@@ -139,11 +145,8 @@ impl ImageFiles {
     /// Fails if a layer is missing, or differs from its digest.
     pub fn verify(&self) -> io::Result<()> {
         for (name, layer_id) in self.layers.iter().zip(&self.layer_ids) {
-            let expected = match name.strip_prefix("blobs/sha256/") {
-                Some(digest) => digest,
-                // The ID of a layer is the digest of its uncompressed form.
-                None if self.is_compressed(name)? => continue,
-                None => layer_id.trim_start_matches("sha256:"),
+            let Some(expected) = self.stated_digest(name, layer_id)? else {
+                continue;
             };
             if Digest::of_reader(&mut self.member(name)?)?.0.to_string() != expected {
                 return Err(invalid(&format!("the layer {name} is corrupt")));
@@ -152,12 +155,32 @@ impl ImageFiles {
         Ok(())
     }
 
-    fn is_compressed(&self, name: &str) -> io::Result<bool> {
+    /// The digest that the file `name` of a layer must have, if the archive states one.
+    fn stated_digest<'a>(&self, name: &'a str, layer_id: &'a str) -> io::Result<Option<&'a str>> {
+        Ok(match self.compression(name)?.is_some() {
+            true => name.strip_prefix("blobs/sha256/"),
+            // The ID of a layer is the digest of its uncompressed form.
+            false => Some(layer_id.trim_start_matches("sha256:")),
+        })
+    }
+
+    /// The size of the distinct layers.
+    pub(super) fn layer_bytes(&self) -> io::Result<u64> {
+        let distinct = BTreeMap::from_iter(self.layer_ids.iter().zip(&self.layers));
+        distinct
+            .values()
+            .map(|name| self.member(name).map(|file| file.limit()))
+            .sum()
+    }
+
+    /// The name of the compression of a layer, if it has one.
+    fn compression(&self, name: &str) -> io::Result<Option<&'static str>> {
         let mut start = Vec::new();
         self.member(name)?.take(4).read_to_end(&mut start)?;
-        Ok(COMPRESSED_MAGIC
+        let found = COMPRESSIONS
             .iter()
-            .any(|magic| start.starts_with(magic)))
+            .find(|(magic, _)| start.starts_with(magic));
+        Ok(found.map(|(_, name)| *name))
     }
 
     pub fn id(&self) -> Digest {
@@ -202,32 +225,107 @@ impl ImageFiles {
     /// Writes an archive whose first `known` layers are empty files. An engine does not read the layers that it has.
     pub(super) fn write(&self, tag: &str, known: usize, output: impl Write) -> io::Result<()> {
         let mut archive = tar::Builder::new(output);
-        let mut add = |name: &str, size: u64, content: &mut dyn Read| {
-            let mut header = tar::Header::new_gnu();
-            header.set_mode(0o644);
-            header.set_size(size);
-            archive.append_data(&mut header, name, content)
-        };
         let (config, names) = (
             format!("{}.json", self.id()),
             Vec::from_iter((0..self.layers.len()).map(|index| format!("{index}.tar"))),
         );
         let manifest =
-            serde_json::json!([{ "Config": config, "RepoTags": [tag], "Layers": names }])
-                .to_string();
+            json!([{ "Config": config, "RepoTags": [tag], "Layers": names }]).to_string();
         for (name, mut bytes) in [
             ("manifest.json", manifest.as_bytes()),
             (&config, &self.config),
         ] {
-            add(name, bytes.len() as u64, &mut bytes)?;
+            append(&mut archive, name, bytes.len() as u64, &mut bytes)?;
         }
         for (index, (name, layer)) in names.iter().zip(&self.layers).enumerate() {
             let mut content = self.member(layer)?;
             content.set_limit(if index < known { 0 } else { content.limit() });
-            add(name, content.limit(), &mut content)?;
+            append(&mut archive, name, content.limit(), &mut content)?;
         }
         archive.finish()
     }
+
+    /// Writes an OCI archive without the first `known` layers. containerd finds those by their digests, and would keep an
+    /// empty file as the layer.
+    pub(super) fn write_oci(&self, tag: &str, known: usize, output: impl Write) -> io::Result<()> {
+        let (mut archive, mut layers) = (tar::Builder::new(output), Vec::new());
+        for (index, (name, layer_id)) in self.layers.iter().zip(&self.layer_ids).enumerate() {
+            let digest = match self.stated_digest(name, layer_id)? {
+                Some(digest) => digest.to_owned(),
+                None => Digest::of_reader(&mut self.member(name)?)?.0.to_string(),
+            };
+            let kind = match self.compression(name)? {
+                Some(compression) => format!("layer.v1.tar+{compression}"),
+                None => "layer.v1.tar".to_owned(),
+            };
+            let content = self.member(name)?;
+            layers.push(descriptor(&kind, &digest, content.limit()));
+            if index >= known {
+                append(
+                    &mut archive,
+                    &format!("blobs/sha256/{digest}"),
+                    content.limit(),
+                    content,
+                )?;
+            }
+        }
+        let manifest = json!({
+            "schemaVersion": 2,
+            "mediaType": format!("{MEDIA_TYPE_PREFIX}manifest.v1+json"),
+            "config": append_blob(&mut archive, "config.v1+json", &self.config)?,
+            "layers": layers,
+        });
+        let mut entry = append_blob(
+            &mut archive,
+            "manifest.v1+json",
+            manifest.to_string().as_bytes(),
+        )?;
+        entry.insert("annotations", json!({ "io.containerd.image.name": tag }));
+        for (name, document) in [
+            (
+                "index.json",
+                json!({ "schemaVersion": 2, "manifests": [entry] }),
+            ),
+            ("oci-layout", json!({ "imageLayoutVersion": "1.0.0" })),
+        ] {
+            let text = document.to_string();
+            append(&mut archive, name, text.len() as u64, text.as_bytes())?;
+        }
+        archive.finish()
+    }
+}
+
+type Descriptor = BTreeMap<&'static str, Value>;
+
+fn descriptor(kind: &str, digest: &str, size: u64) -> Descriptor {
+    BTreeMap::from([
+        ("mediaType", format!("{MEDIA_TYPE_PREFIX}{kind}").into()),
+        ("digest", format!("sha256:{digest}").into()),
+        ("size", size.into()),
+    ])
+}
+
+fn append(
+    archive: &mut tar::Builder<impl Write>,
+    name: &str,
+    size: u64,
+    content: impl Read,
+) -> io::Result<()> {
+    let mut header = tar::Header::new_gnu();
+    header.set_entry_type(tar::EntryType::Regular);
+    header.set_mode(0o644);
+    header.set_size(size);
+    archive.append_data(&mut header, name, content)
+}
+
+fn append_blob(
+    archive: &mut tar::Builder<impl Write>,
+    kind: &str,
+    bytes: &[u8],
+) -> io::Result<Descriptor> {
+    let (digest, size) = (Digest::of(bytes).to_string(), bytes.len() as u64);
+    append(archive, &format!("blobs/sha256/{digest}"), size, bytes)?;
+    Ok(descriptor(kind, &digest, size))
 }
 
 fn members(path: &Path) -> io::Result<BTreeMap<String, Member>> {

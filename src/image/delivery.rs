@@ -1,6 +1,7 @@
 //! The trait through which a push obtains images and copies them to machines.
 //!
-//! An ID stands for one image for good: a missing image is copied from a place that has it, never built again.
+//! An ID stands for one image for good: a missing image is copied from a place that has it. If no place has the
+//! declared image, another one is built, which makes a new version.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, OnceLock};
@@ -11,10 +12,10 @@ use super::transfer::Transfer;
 use super::{Engine, ImageFiles, Result};
 use crate::delivery::invocation::ScriptError;
 use crate::delivery::{Couriers, Gate, Target};
-use crate::mesh::extensions::image::{BuildContext, ImageSource};
+use crate::mesh::extensions::image::{BuildContext, ImageName, ImageSource};
 use crate::state::images::{ImageRecord, repository};
 use crate::types::sync::MutexExt as _;
-use crate::types::{Digest, MeshName, ServiceName, StoreId};
+use crate::types::{Digest, MeshName, Secret, SecretName, ServiceName, StoreId};
 
 /// The controller keeps the tags of this many images of a service.
 const KEPT_TAGS: usize = 5;
@@ -27,7 +28,10 @@ pub(crate) struct Lookup<'a> {
     pub key: Digest,
     /// The ID that is stored under the key.
     pub known: Option<Digest>,
+    /// Whether the known image exists nowhere.
+    pub is_lost: bool,
     pub earlier: &'a [ImageRecord],
+    pub secret: &'a dyn Fn(&SecretName) -> Result<Secret>,
     pub note: &'a dyn Fn(String),
 }
 
@@ -61,6 +65,16 @@ pub(crate) trait Images: Send + Sync {
     fn resolve(&self, lookup: &Lookup<'_>) -> Result<Resolution>;
 
     fn deliver(&self, delivery: &Delivery<'_>) -> Delivered;
+
+    /// Whether this computer has an engine, and that engine lacks the image of `delivery`.
+    fn is_missing_here(&self, _delivery: &Delivery<'_>) -> bool {
+        false
+    }
+
+    /// Whether the machine has the image. `None` if it gives no answer.
+    fn is_on_machine(&self, _delivery: &Delivery<'_>) -> Option<bool> {
+        None
+    }
 }
 
 impl Lookup<'_> {
@@ -73,6 +87,7 @@ impl Lookup<'_> {
             key: self.key,
             id: files.id(),
             volumes: files.volumes.clone(),
+            is_rebuilt: self.is_lost,
         })
     }
 
@@ -87,10 +102,32 @@ impl Lookup<'_> {
     fn build(&self, context: &BuildContext) -> Result<ImageFiles> {
         let (engine, tag) = (Engine::find()?, self.tag(self.key));
         (self.note)(format!("building the image of {}", self.service));
-        engine.build(context, &tag)?;
+        let mut secrets = Vec::new();
+        for (id, name) in &context.secrets {
+            secrets.push((id.as_str(), (self.secret)(name)?));
+        }
+        engine.build(context, &secrets, &tag)?;
         let files = self.export(&engine, &engine.inspect(&tag)?)?;
         engine.untag(&tag);
         Ok(files)
+    }
+
+    /// Whether the service has an image to fall back on.
+    fn can_keep(&self) -> bool {
+        self.known.is_some() && !self.is_lost
+    }
+
+    /// The engine, and its own ID for the image. A pull would replace a deployed image whenever the computer changes.
+    fn find_name(&self, image: &ImageName) -> Result<(Engine, String)> {
+        let engine = Engine::find()?;
+        let local = match engine.look_up(image) {
+            Err(_) if !self.can_keep() && !image.name.starts_with("localhost/") => {
+                (self.note)(format!("pulling {} for {}", image.name, self.service));
+                engine.pull(image)?
+            }
+            found => found?,
+        };
+        Ok((engine, local))
     }
 
     /// Whether the engine's ID `local` stands for the known image.
@@ -122,11 +159,6 @@ fn read(path: &Utf8Path) -> Result<ImageFiles> {
     verified.map_err(|error| format!("failed to read {path}: {error}"))
 }
 
-fn find_name(name: &str) -> Result<(Engine, String)> {
-    let engine = Engine::find()?;
-    engine.inspect(name).map(|local| (engine, local))
-}
-
 /// The first machine that needs an archive opens it for all.
 type SharedArchive = Arc<OnceLock<Result<ImageFiles>>>;
 
@@ -144,6 +176,13 @@ impl Engines {
         }
     }
 
+    fn transfer<'a>(&'a self, delivery: &'a Delivery<'a>) -> Transfer<'a> {
+        Transfer {
+            couriers: &self.couriers,
+            delivery,
+        }
+    }
+
     fn archive(&self, id: Digest) -> SharedArchive {
         Arc::clone(self.archives.locked().entry(id).or_default())
     }
@@ -154,13 +193,13 @@ impl Images for Engines {
         let files = match lookup.source {
             ImageSource::Path(path) => read(path)?,
             ImageSource::Build(context) => lookup.build(context)?,
-            ImageSource::Name(name) => match find_name(name) {
-                Ok((engine, local)) if lookup.is_known(&engine, &local) => {
+            ImageSource::Name(name) => match lookup.find_name(name) {
+                Ok((engine, local)) if lookup.can_keep() && lookup.is_known(&engine, &local) => {
                     return Ok(Resolution::Unchanged);
                 }
                 Ok((engine, local)) => lookup.export(&engine, &local)?,
                 // Another operator's computer may have the image.
-                Err(cause) if lookup.known.is_some() => return Ok(Resolution::Kept(cause)),
+                Err(cause) if lookup.can_keep() => return Ok(Resolution::Kept(cause)),
                 Err(cause) => return Err(cause),
             },
         };
@@ -170,10 +209,7 @@ impl Images for Engines {
     }
 
     fn deliver(&self, delivery: &Delivery<'_>) -> Delivered {
-        let transfer = Transfer {
-            couriers: &self.couriers,
-            delivery,
-        };
+        let transfer = self.transfer(delivery);
         let archive = self.archive(delivery.id);
         transfer.send(|| {
             archive
@@ -181,6 +217,18 @@ impl Images for Engines {
                 .as_ref()
                 .map_err(Clone::clone)
         })
+    }
+
+    fn is_missing_here(&self, delivery: &Delivery<'_>) -> bool {
+        let (is_open, tag) = (
+            self.archive(delivery.id).get().is_some(),
+            self.transfer(delivery).tag(),
+        );
+        !is_open && Engine::find().is_ok_and(|engine| engine.inspect(&tag).is_err())
+    }
+
+    fn is_on_machine(&self, delivery: &Delivery<'_>) -> Option<bool> {
+        self.transfer(delivery).query()
     }
 }
 
@@ -205,9 +253,9 @@ fn find_image(transfer: &Transfer<'_>) -> Result<ImageFiles> {
     let mut found = from_path.chain(from_engine).chain(from_machines).flatten();
     found.find(|files| files.id() == *id).ok_or_else(|| {
         format!(
-            "neither this computer nor a reachable machine has the image {}; push from the computer that built it, \
-             or change its source",
-            id.short()
+            "neither this computer nor a reachable machine has the image {}; if it is the declared one, \
+             `grid push --all` on a computer with an engine replaces it once every machine of the service answers",
+id.short()
         )
     })
 }

@@ -9,14 +9,21 @@ use std::time::Duration;
 
 use super::{ImageFiles, Result};
 use crate::delivery::sanitize;
-use crate::mesh::extensions::image::{BuildContext, ContextFile};
-use crate::types::{Digest, child};
+use crate::mesh::extensions::image::{BuildContext, ContextFile, ImageName};
+use crate::types::{Digest, Secret, child};
 
 const TIMEOUT: Duration = Duration::from_secs(600);
 const MAX_OUTPUT_BYTES: u64 = 1 << 20;
+const MAX_LOG_BYTES: i64 = 8192;
 const MAX_LOG_LINES: usize = 15;
 
-pub(crate) struct Engine(String);
+/// The values of the build secrets, by their IDs.
+pub(super) type BuildSecrets<'a> = Vec<(&'a str, Secret)>;
+
+pub(crate) struct Engine {
+    program: String,
+    is_podman: bool,
+}
 
 impl Engine {
     /// `$GRID_ENGINE`, or the first engine that answers.
@@ -26,9 +33,20 @@ impl Engine {
             |name| vec![name],
         );
         let mut causes = Vec::new();
-        for engine in names.into_iter().map(Self) {
+        for program in names {
+            let engine = Self {
+                program,
+                is_podman: false,
+            };
             match engine.run(&["version"], Duration::from_secs(30)) {
-                Ok(_) => return Ok(engine),
+                Ok(version) => {
+                    let is_podman =
+                        version.contains("Podman") || engine.program.ends_with("podman");
+                    return Ok(Self {
+                        is_podman,
+                        ..engine
+                    });
+                }
                 Err(cause) => causes.push(cause),
             }
         }
@@ -38,47 +56,45 @@ impl Engine {
         ))
     }
 
-    /// Returns the output. An error has the end of the log, to which a build also writes its output.
     fn run(&self, arguments: &[&str], timeout: Duration) -> Result<String> {
-        let failed =
-            |cause: String| format!("`{} {}` {cause}", self.0, arguments.first().unwrap_or(&""));
-        let mut log =
+        self.run_with(arguments, &[], &[], timeout)
+    }
+
+    /// Returns the output. An error has the end of the log, to which a build also writes its output.
+    fn run_with(
+        &self,
+        arguments: &[&str],
+        variables: &[(&str, &str)],
+        secrets: &[(&str, Secret)],
+        timeout: Duration,
+    ) -> Result<String> {
+        let verb = arguments.first().unwrap_or(&"");
+        let failed = |cause: String| format!("`{} {verb}` {cause}", self.program);
+        let log =
             tempfile::tempfile().map_err(|error| failed(format!("has no log file: {error}")))?;
         let mut command = Command::new("sh");
         command
-            .args([
-                "-c",
-                r#"[ "$1" != build ] || exec >&2; exec "$0" "$@""#,
-                &self.0,
-            ])
-            .args(arguments);
-        command
+            .args(["-c", r#"[ "$1" != build ] || exec >&2; exec "$0" "$@""#])
+            .arg(&self.program)
+            .args(arguments)
+            .envs(variables.iter().copied())
             .stdin(Stdio::null())
             .stderr(log.try_clone().map_err(|error| failed(error.to_string()))?);
-        let output =
-            child::run(&mut command, timeout, MAX_OUTPUT_BYTES, drop).map_err(|error| {
-                let _ = log
-                    .seek(io::SeekFrom::End(-8192))
-                    .or_else(|_| log.seek(io::SeekFrom::Start(0)));
-                let mut bytes = Vec::new();
-                let _ = io::Read::read_to_end(&mut log, &mut bytes);
-                let text = String::from_utf8_lossy(&bytes);
-                let mut lines = Vec::from_iter(
-                    text.lines()
-                        .rev()
-                        .filter(|line| !line.trim().is_empty())
-                        .take(MAX_LOG_LINES)
-                        .map(sanitize),
-                );
-                lines.reverse();
-                failed(format!("{error}: {}", lines.join("\n")))
-            })?;
+        let output = child::run(&mut command, timeout, MAX_OUTPUT_BYTES, drop)
+            .map_err(|error| failed(format!("{error}: {}", last_lines(log, secrets))))?;
         Ok(String::from_utf8_lossy(&output).trim().to_owned())
     }
 
     /// Builds from a copy of the hashed files, so that the engine sees no others.
-    pub fn build(&self, context: &BuildContext, tag: &str) -> Result<()> {
-        let directory = tempfile::tempdir()
+    pub fn build(
+        &self,
+        context: &BuildContext,
+        secrets: &BuildSecrets<'_>,
+        tag: &str,
+    ) -> Result<()> {
+        let directory = tempfile::Builder::new()
+            .permissions(Permissions::from_mode(0o700))
+            .tempdir()
             .map_err(|error| format!("failed to create a temporary directory: {error}"))?;
         let (root, file) = (
             directory.path().join("context"),
@@ -96,16 +112,62 @@ impl Engine {
             .map_err(|error| format!("failed to copy {path}: {error}"))?;
         }
         let (root, file) = (root.to_string_lossy(), file.to_string_lossy());
-        let platform = context
-            .platform
-            .iter()
-            .flat_map(|platform| ["--platform", platform]);
-        let arguments = ["build", "--force-rm", "--tag", tag, "--file", &file]
-            .into_iter()
-            .chain(platform)
-            .chain([&*root]);
-        self.run(&Vec::from_iter(arguments), context.timeout)
+        let mut options = build_options(context);
+        for (id, secret) in secrets {
+            let path = directory.path().join(format!("secret.{id}"));
+            fs::write(&path, secret.expose())
+                .map_err(|error| format!("failed to write the build secret {id}: {error}"))?;
+            options.push(format!("--secret=id={id},src={}", path.display()));
+        }
+        let mut arguments = vec!["build", "--force-rm", "--tag", tag, "--file", &file];
+        arguments.extend(options.iter().map(String::as_str));
+        arguments.push(&root);
+        // podman's default format drops HEALTHCHECK and SHELL.
+        let mut variables = vec![("BUILDAH_FORMAT", "docker")];
+        // Docker before 23 needs the request, and a later one without buildx refuses it.
+        if !secrets.is_empty() || context.instructions.contains("--mount=") {
+            variables.push(("DOCKER_BUILDKIT", "1"));
+        }
+        self.run_with(&arguments, &variables, secrets, context.timeout)
             .map(drop)
+    }
+
+    /// Returns the engine's own ID for the image.
+    pub fn pull(&self, image: &ImageName) -> Result<String> {
+        let pull = |name: &str| {
+            let mut arguments = vec!["pull", "--quiet"];
+            arguments.extend(
+                image
+                    .platform
+                    .iter()
+                    .flat_map(|platform| ["--platform", platform]),
+            );
+            arguments.push(name);
+            self.run(&arguments, image.timeout)?;
+            self.inspect(name)
+        };
+        match pull(&image.name) {
+            // Unlike Docker, podman has no default registry.
+            Err(cause) if self.is_podman && cause.contains("short-name") => {
+                pull(&format!("docker.io/{}", image.name))
+            }
+            result => result,
+        }
+    }
+
+    /// The engine's own ID for the image, if it has that image for the declared platform.
+    pub fn look_up(&self, image: &ImageName) -> Result<String> {
+        let ImageName { name, platform, .. } = image;
+        if let Some(platform) = platform {
+            let format = "{{.Os}}/{{.Architecture}}";
+            let found = self.run(&["image", "inspect", "--format", format, name], TIMEOUT)?;
+            if !platform.split('/').take(2).eq(found.split('/')) {
+                return Err(sanitize(&format!(
+                    "this computer has {name} only for {found}"
+                )));
+            }
+        }
+        self.inspect(name)
     }
 
     /// The engine's own ID for an image.
@@ -131,6 +193,44 @@ impl Engine {
     pub fn untag(&self, tag: &str) {
         let _ = self.run(&["rmi", tag], TIMEOUT);
     }
+}
+
+fn build_options(context: &BuildContext) -> Vec<String> {
+    let mut options = Vec::new();
+    options.extend(
+        context
+            .platform
+            .iter()
+            .map(|name| format!("--platform={name}")),
+    );
+    options.extend(context.target.iter().map(|name| format!("--target={name}")));
+    for (name, value) in &context.arguments {
+        options.push(format!("--build-arg={name}={value}"));
+    }
+    options
+}
+
+/// The end of `log`, without the `secrets` that a build has printed.
+fn last_lines(mut log: File, secrets: &[(&str, Secret)]) -> String {
+    let is_cut = log.seek(io::SeekFrom::End(-MAX_LOG_BYTES)).is_ok();
+    if !is_cut {
+        let _ = log.rewind();
+    }
+    let mut bytes = Vec::new();
+    let _ = io::Read::read_to_end(&mut log, &mut bytes);
+    let mut text = String::from_utf8_lossy(&bytes).into_owned();
+    // An engine puts a prefix before each line.
+    let parts = secrets
+        .iter()
+        .flat_map(|(_, secret)| secret.expose().lines());
+    for part in parts.map(str::trim).filter(|part| !part.is_empty()) {
+        text = text.replace(part, "[secret]");
+    }
+    // The first line may start inside a secret.
+    let whole = text.lines().skip(usize::from(is_cut));
+    let lines = Vec::from_iter(whole.filter(|line| !line.trim().is_empty()));
+    let omitted = lines.len().saturating_sub(MAX_LOG_LINES);
+    Vec::from_iter(lines.into_iter().skip(omitted).map(sanitize)).join("\n")
 }
 
 impl ImageFiles {

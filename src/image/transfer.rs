@@ -12,6 +12,7 @@ use crate::state::images::repository;
 use crate::types::shell::ShellScript;
 
 const TIMEOUT: Duration = Duration::from_secs(60 * 60);
+const QUERY_TIMEOUT: Duration = Duration::from_secs(120);
 const FRAME_BYTES: u64 = 512 * 1024;
 const MAX_ANSWER_BYTES: usize = 4 << 20;
 
@@ -28,8 +29,12 @@ enum Action {
     Load {
         archive: File,
         is_zstd: bool,
+        /// The size of the distinct layers, including those that the archive omits.
+        layer_bytes: u64,
     },
     Save,
+    /// Asks for the image, and changes nothing.
+    Query,
 }
 
 /// A machine's answer to [`Action::Inspect`].
@@ -120,11 +125,22 @@ impl Transfer<'_> {
         output: &mut dyn Write,
     ) -> std::result::Result<(), ScriptError> {
         let (delivery, mut script) = (self.delivery, ShellScript::default());
-        let passes_fence = delivery.takes_over || matches!(action, Action::Save);
+        let passes_fence = delivery.takes_over || matches!(action, Action::Save | Action::Query);
+        let timeout = if matches!(action, Action::Query) {
+            QUERY_TIMEOUT
+        } else {
+            TIMEOUT
+        };
         let (name, input) = match action {
             Action::Inspect => ("inspect", None),
             Action::Save => ("save", None),
-            Action::Load { archive, is_zstd } => {
+            Action::Query => ("query", None),
+            Action::Load {
+                archive,
+                is_zstd,
+                layer_bytes,
+            } => {
+                script.set("layer_bytes", &layer_bytes.to_string());
                 script.set("decompress", if is_zstd { "zstd -dc" } else { "gzip -dc" });
                 ("load", Some(archive))
             }
@@ -138,32 +154,38 @@ impl Transfer<'_> {
             .set("store", &delivery.store.to_string())
             .include(include_str!("../compose/application/packages.sh"))
             .include(include_str!("transfer.sh"));
-        let mut invocation = Invocation::of(&script, TIMEOUT);
+        let mut invocation = Invocation::of(&script, timeout);
         invocation.input = Some(Box::new(FileInput(input, delivery.gate.clone())));
         let exit = invocation.run(self.couriers, target, Some(output))?;
         exit.into_text(&Secrets::default()).map(drop)
     }
 
+    fn ask(&self, action: Action) -> std::result::Result<Inventory, ScriptError> {
+        let mut buffer = vec![0; MAX_ANSWER_BYTES];
+        self.run(self.delivery.target, action, &mut buffer.as_mut_slice())?;
+        buffer.truncate(memchr::memchr(0, &buffer).unwrap_or(MAX_ANSWER_BYTES));
+        Ok(Inventory(String::from_utf8_lossy(&buffer).into_owned()))
+    }
+
+    /// Whether the machine has the image, if it answers.
+    pub fn query(&self) -> Option<bool> {
+        let answer = self.ask(Action::Query).ok()?;
+        (answer.has("present") || answer.has("absent")).then(|| answer.has("present"))
+    }
+
     /// `files` is called only if the machine lacks the image.
     pub fn send<'f>(&self, files: impl FnOnce() -> Result<&'f ImageFiles>) -> Delivered {
-        let mut buffer = vec![0; MAX_ANSWER_BYTES];
-        self.run(
-            self.delivery.target,
-            Action::Inspect,
-            &mut buffer.as_mut_slice(),
-        )?;
-        buffer.truncate(memchr::memchr(0, &buffer).unwrap_or(MAX_ANSWER_BYTES));
-        let inventory = Inventory(String::from_utf8_lossy(&buffer).into_owned());
+        let inventory = self.ask(Action::Inspect)?;
         // The send reports the fence.
         if inventory.has("present") || inventory.has("fenced") {
             return Ok(None);
         }
         let files = files()?;
         inventory.require_platform(files)?;
-        let (known, is_zstd) = (inventory.known_layers(files), inventory.has("zstd"));
-        match self.load(files, known, is_zstd) {
+        let known = inventory.known_layers(files);
+        match self.load(files, known, &inventory) {
             // Not every engine accepts an archive without the layers that it has.
-            Err(error) if known > 0 && self.may_retry(&error) => self.load(files, 0, is_zstd),
+            Err(error) if known > 0 && self.may_retry(&error) => self.load(files, 0, &inventory),
             result => result,
         }
     }
@@ -173,45 +195,57 @@ impl Transfer<'_> {
     }
 
     /// Sends all but the first `known` layers.
-    fn load(&self, files: &ImageFiles, known: usize, is_zstd: bool) -> Delivered {
-        let (archive, size) = compress(files, &self.tag(), known, is_zstd)
-            .map_err(|error| format!("failed to pack the image: {error}"))?;
-        self.run(
-            self.delivery.target,
-            Action::Load { archive, is_zstd },
-            &mut io::sink(),
-        )?;
-        Ok(Some(size))
+    fn load(&self, files: &ImageFiles, known: usize, inventory: &Inventory) -> Delivered {
+        let (tag, is_zstd) = (self.tag(), inventory.has("zstd"));
+        let write = |output: &mut dyn Write| match inventory.has("containerd") {
+            true => files.write_oci(&tag, known, output),
+            false => files.write(&tag, known, output),
+        };
+        let failed = |error: io::Error| format!("failed to pack the image: {error}");
+        let (archive, size) = compress(write, is_zstd).map_err(failed)?;
+        let layer_bytes = files.layer_bytes().map_err(failed)?;
+        match self
+            .ask(Action::Load {
+                archive,
+                is_zstd,
+                layer_bytes,
+            })?
+            .has("present")
+        {
+            true => Ok(Some(size)),
+            false => Err("the machine did not confirm the load".to_owned().into()),
+        }
     }
 
     /// Copies the image from a machine that has it.
     pub fn fetch(&self, target: &Target) -> Result<ImageFiles> {
-        ImageFiles::temporary(|path| {
+        let files = ImageFiles::temporary(|path| {
             let mut output = flate2::write::GzDecoder::new(
                 File::create(path).map_err(|error| error.to_string())?,
             );
             self.run(target, Action::Save, &mut output)
                 .map_err(|error| error.cause)?;
             output.try_finish().map_err(|error| error.to_string())
-        })
+        })?;
+        // Earlier releases left empty layers in containerd's store.
+        files.verify().map_err(|error| error.to_string())?;
+        Ok(files)
     }
 }
 
 fn compress(
-    files: &ImageFiles,
-    tag: &str,
-    known: usize,
+    write: impl FnOnce(&mut dyn Write) -> io::Result<()>,
     has_zstd: bool,
 ) -> io::Result<(File, u64)> {
     let mut file = tempfile::tempfile()?;
     let output = BufWriter::new(&file);
     if has_zstd {
         let mut encoder = zstd::Encoder::new(output, ZSTD_LEVEL)?;
-        files.write(tag, known, &mut encoder)?;
+        write(&mut encoder)?;
         encoder.finish()?.flush()?;
     } else {
         let mut encoder = flate2::write::GzEncoder::new(output, flate2::Compression::new(3));
-        files.write(tag, known, &mut encoder)?;
+        write(&mut encoder)?;
         encoder.finish()?.flush()?;
     }
     let size = file.stream_position()?;

@@ -1,10 +1,14 @@
 # shellcheck shell=sh disable=SC2015,SC2154
-# Runs $action for the image $repository:$id of $service. Each tag has a file in $records, with its user.
+# Runs $action for the image $repository:$id of $service. A tag has a file in $records, with its user, only once the
+# engine has shown that the image is whole.
 root=${GRID_RELEASE%/current} tag=$repository:$id
 records=$root/images/$service
 require_root "run containers"
-[ ! -f "$root/token" ] || [ "$takes_over" ] || case $(cat "$root/token") in "$store"-*) ;; *) echo fenced && exit ;; esac
+if [ -f "$root/token" ] && [ -z "$takes_over" ]; then
+	case $(cat "$root/token") in "$store"-*) ;; *) echo fenced && exit ;; esac
+fi
 
+has_engine() { { read -r engine options <"$root/engine" && installed "$engine"; } 2>/dev/null; }
 # The choice is stored, with its options, since only that engine can stop the containers.
 choose_engine() {
 	if installed dockerd; then
@@ -14,51 +18,99 @@ choose_engine() {
 		# By default its events would fill the service's journal.
 		engine=podman options="--events-backend file"
 	fi
-	mkdir -p "$root" && echo "$engine $options" >"$root/engine.new" && sync "$root/engine.new" && mv "$root/engine.new" "$root/engine" || exit
+	mkdir -p "$root" && echo "$engine $options" >"$root/engine.new" && sync "$root/engine.new" &&
+		mv "$root/engine.new" "$root/engine" || exit
 }
-{ read -r engine options <"$root/engine" && installed "$engine"; } 2>/dev/null || [ "$action" = save ] || choose_engine
-
-has_image() { "$engine" image inspect "$tag" >/dev/null 2>&1; }
+# Debian's podman only recommends the program behind --init.
+require_init() {
+	[ "$engine" = docker ] || [ -x /usr/libexec/podman/catatonit ] || installed catatonit ||
+		install_packages catatonit >&2
+}
+require_answer() {
+	output=$("$engine" version 2>&1) || fail "$engine does not answer: $(printf '%s\n' "$output" | tail -n 1)"
+}
+uses_containerd() {
+	[ "$engine" = docker ] && docker info --format '{{.DriverStatus}}' 2>/dev/null | grep -q io.containerd.snapshotter
+}
+has_tag() { "$engine" image inspect "$1" >/dev/null 2>&1; }
 # Keeps the running image and the two that were wanted last. The engine keeps one that a job still uses.
 prune() {
 	# shellcheck disable=SC2012
 	for old in $(ls -t "$records" 2>/dev/null | tail -n +3); do
 		[ "$old" != "$id" ] && [ ! -e "$root/current/commands/$service/image.$old" ] || continue
-		"$engine" rmi "$repository:$old" >/dev/null 2>&1 || ! "$engine" image inspect "$repository:$old" >/dev/null 2>&1 && rm "$records/$old"
+		if "$engine" rmi "$repository:$old" >/dev/null 2>&1 || ! has_tag "$repository:$old"; then
+			rm -rf "${records:?}/$old" "$records/.$old"
+		fi
 	done
 }
-# Prints field 3 of the line for $2 in the image's file /etc/$1, and field 4 of /etc/passwd.
-look_up() { "$engine" cp "$container:/etc/$1" - 2>/dev/null | tar -xO 2>/dev/null | awk -F: -v name="$2" '$1 == name || $3 == name { print $3 ":" $4; exit }'; }
-record_user() {
+
+# Prints fields 3 and 4 of the line for $2 in the image's file /etc/$1.
+look_up() {
+	"$engine" cp "$container:/etc/$1" - 2>/dev/null | tar -xO 2>/dev/null |
+		awk -F: -v name="$2" '$1 == name || $3 == name { print $3 ":" $4; exit }'
+}
+# Prints the IDs for the value $1 of USER.
+resolve_user() {
+	name=${1%%:*} group=""
+	ids=$(look_up passwd "${name:=0}")
+	case $ids,$name in ?*,*) ;; *,*[!0-9]*) fail "the image has no user $name in /etc/passwd" ;; *) ids=$name:0 ;; esac
+	case $1 in *:*[!0-9]*) group=$(look_up group "${1#*:}" | cut -d: -f1) ;; *:*) group=${1#*:} ;; esac
+	echo "${ids%:*}:${group:-${ids#*:}}"
+}
+# Reads the image back, and records it. The other stores tag an image only after they have verified each layer, but
+# containerd's also tags one that it failed to unpack, or whose layers it has only in unpacked form.
+read_back() (
 	user=$("$engine" image inspect --format '{{.Config.User}}' "$tag") || exit
-	user=${user%%:*} ids=0:0
+	ids=0:0
+	if uses_containerd; then
+		[ "$("$engine" save "$tag" | wc -c)" -gt "${layer_bytes:-0}" ] || fail "$engine lacks a layer of the image"
+		user=${user:-0}
+	fi
 	if [ "$user" ]; then
 		container=$("$engine" create --pull never --network none "$tag" true) || exit
-		ids=$(look_up passwd "$user")
-		"$engine" rm --volumes "$container" >/dev/null
-		case $ids,$user in ?*,*) ;; *,*[!0-9]*) fail "the image has no user $user in /etc/passwd" ;; *) ids=$user:0 ;; esac
+		trap '"$engine" rm --volumes "$container" >/dev/null' EXIT
+		ids=$(resolve_user "$user") || exit
 	fi
-	mkdir -p "$records" && echo "$ids" >"$records/$id" && sync -f "$records" || exit
+	mkdir -p "$records" && echo "$ids" >"$records/$id" && sync -f "$records"
+)
+is_present() {
+	has_tag "$tag" || return
+	if [ -s "$records/$id" ]; then touch "$records/$id"; else read_back 2>/dev/null; fi
+}
+print_inventory() {
+	echo "machine $(uname -m)"
+	! installed zstd || echo zstd
+	! uses_containerd || echo containerd
+	for image in $("$engine" images --quiet | sort -u | head -n 200); do set -- "$@" "$image"; done
+	[ $# = 0 ] || "$engine" image inspect --format 'layers{{range .RootFS.Layers}} {{.}}{{end}}' "$@" || :
+}
+load_image() {
+	rm -f "$records/$id"
+	output=$($decompress | "$engine" load --quiet) || return
+	case $output in *"Error unpacking"*) printf '%s\n' "$output" >&2 && return 1 ;; esac
+	read_back
 }
 
 case $action in
 inspect)
-	output=$("$engine" version 2>&1) || fail "$engine does not answer: $(printf '%s\n' "$output" | tail -n 1)"
-	if has_image; then
-		if [ -s "$records/$id" ]; then touch "$records/$id"; else record_user; fi
+	has_engine || choose_engine
+	require_init
+	require_answer
+	if is_present; then
 		echo present
-		exit
+	else
+		prune
+		print_inventory
 	fi
-	prune
-	echo "machine $(uname -m)"
-	! installed zstd || echo zstd
-	for image in $("$engine" images --quiet | sort -u | head -n 200); do set -- "$@" "$image"; done
-	[ $# = 0 ] || "$engine" image inspect --format 'layers{{range .RootFS.Layers}} {{.}}{{end}}' "$@" || :
 	;;
 load)
-	# The engine verifies each layer.
-	$decompress | "$engine" load --quiet >/dev/null && has_image || fail "$engine did not load the image"
-	record_user
+	has_engine || choose_engine
+	if ! load_image; then
+		"$engine" rmi "$tag" >/dev/null 2>&1
+		fail "$engine did not load the image"
+	fi
+	echo present
 	;;
-save) "$engine" save "$tag" | gzip -1 ;;
+query) if has_engine && require_answer && has_tag "$tag"; then echo present; else echo absent; fi ;;
+save) has_engine && "$engine" save "$tag" | gzip -1 ;;
 esac

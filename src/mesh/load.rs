@@ -254,6 +254,7 @@ fn load_all(
                 |secret| items.secrets.contains_key(secret.as_str()),
                 &mut problems,
             );
+            extensions::container::expand(&mut drafts, name);
         }
         service::assign(&mut drafts, &machines, &mut problems);
         extensions::web::find_local_hops(&mut drafts);
@@ -264,6 +265,7 @@ fn load_all(
         extensions::firewall::reserve_name(&drafts, &machines, &mut problems);
         validate::admin_secrets(&drafts, &items.secrets, &mut problems);
         extensions::setup::generate_admin_passwords(&mut drafts, &mut secrets, &mut problems);
+        extensions::image::check_secrets(&drafts, &secrets, &mut problems);
         provider_options::check_secrets(&drafts, &items.secrets, &mut problems);
         sites::pins(&machines, &sources, &mut problems);
         if let Some(signals) = &signals {

@@ -8,12 +8,13 @@ use super::report::{Failures, Problem};
 use super::stored_state::StoredState;
 use crate::compose::World;
 use crate::delivery::invocation::ScriptError;
-use crate::delivery::{FailedStep, failure};
+use crate::delivery::{FailedStep, Target, failure};
 use crate::image::{Delivery, Images, Lookup, Resolution};
 use crate::mesh::extensions::image::ImageSource;
 use crate::mesh::{Extensions, Service};
+use crate::provision::secrets;
 use crate::store::StoreError;
-use crate::types::{ServiceName, parallel};
+use crate::types::{Digest, NodeName, Secret, SecretName, ServiceName, parallel};
 
 const PARALLEL_TRANSFERS: usize = 8;
 
@@ -23,6 +24,8 @@ pub(super) struct ImageProgress {
     pub errors: BTreeMap<ServiceName, String>,
     /// The services among those whose name stands for a newer image than the stored one.
     outdated: BTreeSet<ServiceName>,
+    /// The services whose stored image exists nowhere.
+    lost: BTreeSet<ServiceName>,
     /// The images that a dry run has left to the push.
     pub assumed: BTreeSet<ServiceName>,
 }
@@ -43,7 +46,8 @@ pub(crate) fn pending_images(world: &World<'_>, extensions: &Extensions) -> Vec<
             .is_some();
         match settings.image_source.as_ref()? {
             ImageSource::Name(image) => Some(format!(
-                "{name}: only a push looks for a new image named {image}"
+                "{name}: only a push looks for a new image named {}",
+                image.name
             )),
             ImageSource::Build(_) if !is_known => Some(format!("{name} needs a build")),
             _ => None,
@@ -71,6 +75,8 @@ pub(super) fn prepare(
         source,
         key: image.key,
         known,
+        is_lost: progress.lost.contains(name),
+        secret: &|secret| read_secret(inputs, state, secret),
         earlier: state.deployments.images.of(name),
         note: &|text| inputs.note(text),
     };
@@ -88,6 +94,9 @@ pub(super) fn prepare(
                 .lines()
                 .for_each(|line| inputs.note(format!("{name} | {line}")));
             let cause = match known {
+                Some(_) if progress.lost.contains(name) => {
+                    format!("failed to replace the lost image of {name}: {last}")
+                }
                 Some(_) => format!("failed to export the new image of {name}: {last}"),
                 None => format!("{name} has no image: {last}"),
             };
@@ -96,6 +105,99 @@ pub(super) fn prepare(
         }
     }
     state.commit(Vec::new())
+}
+
+fn read_secret(
+    inputs: &Inputs<'_>,
+    state: &StoredState<'_>,
+    name: &SecretName,
+) -> Result<Secret, String> {
+    match secrets::current(inputs.mesh, &state.provisions.secrets).get(name) {
+        Some(generated) => Ok(generated.clone()),
+        None => inputs
+            .sources
+            .secret(name)
+            .map_err(|error| error.to_string()),
+    }
+}
+
+/// Builds or pulls the declared image of a service again, if it exists nowhere.
+pub(super) fn locate(
+    inputs: &Inputs<'_>,
+    state: &mut StoredState<'_>,
+    progress: &mut ImageProgress,
+    name: &ServiceName,
+) -> Result<(), StoreError> {
+    let image = inputs.extensions.service(name).application.image.as_ref();
+    let Some(id) = image.and_then(|image| state.deployments.images.id(name, image)) else {
+        return Ok(());
+    };
+    state.before_contact()?;
+    if progress.errors.contains_key(name) || !is_lost(inputs, state, name, id) {
+        return Ok(());
+    }
+    inputs.note(format!(
+        "neither this computer nor a machine has the image {} of {name}, so it is replaced",
+        id.short()
+    ));
+    progress.lost.insert(name.clone());
+    prepare(inputs, state, progress, name)
+}
+
+/// Whether this computer and every holder have answered that they lack the image.
+fn is_lost(inputs: &Inputs<'_>, state: &StoredState<'_>, name: &ServiceName, id: Digest) -> bool {
+    let targets = possible_holders(inputs, state, name);
+    let queries = Vec::from_iter(targets.iter().map(|target| Delivery {
+        target,
+        service: name,
+        id,
+        source: None,
+        holders: &[],
+        store: state.id,
+        takes_over: false,
+        gate: &inputs.gate,
+    }));
+    let images = &*inputs.remote.images;
+    let lacks_image = |query: &Delivery<'_>| {
+        let node = &query.target.node.name;
+        let answer = if inputs.is_on_hold(node) {
+            None
+        } else {
+            images.is_on_machine(query)
+        };
+        answer.map_or_else(|| !holds(state, node, name), |has_image| !has_image)
+    };
+    queries
+        .first()
+        .is_some_and(|query| images.is_missing_here(query))
+        && queries.iter().all(lacks_image)
+}
+
+fn holds(state: &StoredState<'_>, node: &NodeName, name: &ServiceName) -> bool {
+    state
+        .fleet
+        .get(node)
+        .is_some_and(|machine| machine.holds(name).is_some())
+}
+
+/// The machines that hold a service, and then its other machines, on which a failed send may have left the image.
+fn possible_holders(
+    inputs: &Inputs<'_>,
+    state: &StoredState<'_>,
+    name: &ServiceName,
+) -> Vec<Target> {
+    let holders = state.fleet.keys().filter(|node| holds(state, node, name));
+    let assigned = inputs
+        .mesh
+        .services
+        .get(name)
+        .into_iter()
+        .flat_map(|service| &service.nodes);
+    let others = assigned.filter(|node| !holds(state, node, name));
+    holders
+        .chain(others)
+        .filter_map(|node| inputs.target(node))
+        .collect()
 }
 
 /// The machines that look current only because a newer image could not be exported.
@@ -127,11 +229,16 @@ pub(super) fn deliver(
         return Ok(Failures::new());
     }
     state.before_contact()?;
-    let holders = BTreeMap::from_iter(
-        names
+    for send in sends.iter() {
+        super::container_notes::of_send(&inputs.extensions, send)
             .into_iter()
-            .map(|name| (name, inputs.holders(&state.fleet, name))),
-    );
+            .for_each(|note| inputs.note_once(note));
+    }
+    let holders = BTreeMap::from_iter(names.into_iter().map(|name| {
+        let mut targets = possible_holders(inputs, state, name);
+        targets.retain(|target| !inputs.is_on_hold(&target.node.name));
+        (name, targets)
+    }));
     let jobs = sends.iter().map(|send| {
         let deliveries = send.images.iter().filter_map(|(service, id)| {
             Some(Delivery {

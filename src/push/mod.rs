@@ -8,6 +8,7 @@ mod behind;
 mod blocker;
 mod cached_state;
 mod conclusion;
+mod container_notes;
 mod data;
 #[cfg(test)]
 #[path = "../../tests/push/simulation/data/mod.rs"]

@@ -98,6 +98,12 @@ impl<'a> Run<'a> {
                 &mut self.progress.images,
                 &name,
             )?,
+            Step::LocateImage(name) => images::locate(
+                self.inputs,
+                &mut self.state,
+                &mut self.progress.images,
+                &name,
+            )?,
             Step::ResumeTransfer(name) => failures = self.data(&name).resume_transfer()?,
             Step::OpenRound(round, awaited) => self.progress.open_round(round, awaited),
             Step::Mint(accounts) => self.minter().mint_accounts(accounts)?,

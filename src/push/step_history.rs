@@ -34,7 +34,7 @@ enum StepKey {
 impl StepKey {
     fn of(step: &Step) -> Self {
         match step {
-            Step::PrepareImage(name) => Self::PrepareImage(name.clone()),
+            Step::PrepareImage(name) | Step::LocateImage(name) => Self::PrepareImage(name.clone()),
             Step::ResumeTransfer(name) => Self::ResumeTransfer(name.clone()),
             Step::OpenRound(round, awaited) => {
                 Self::OpenRound(round.number == 0, round.pending.clone(), awaited.clone())

@@ -14,6 +14,8 @@ const MAX_RECORDS: usize = 200;
 /// The start of the name of the file in `commands/NAME/` that ends in the image's ID, or in [`UNBUILT`].
 pub(crate) const MARKER: &str = "image.";
 pub(crate) const UNBUILT: &str = "unbuilt";
+/// The script in `commands/NAME/` that prepares and checks the containers.
+pub(crate) const CONTROL_FILE: &str = "container";
 
 /// By service, the newest last.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -26,6 +28,9 @@ pub(crate) struct ImageRecord {
     pub id: Digest,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub volumes: Vec<String>,
+    /// Whether the image replaces a lost one of the same key.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_rebuilt: bool,
 }
 
 impl ImageRecord {
@@ -47,15 +52,20 @@ impl ImageRecords {
         self.0.get(service).map_or(&[], Vec::as_slice)
     }
 
+    /// The ID of the declared image.
     pub fn id(&self, service: &ServiceName, image: &Image) -> Option<Digest> {
-        image.id.or_else(|| {
-            Some(
-                self.of(service)
-                    .iter()
-                    .rfind(|record| record.key == image.key)?
-                    .id,
-            )
-        })
+        let mut records = self.of(service).iter();
+        Some(records.rfind(|record| record.key == image.key)?.id)
+    }
+
+    /// The ID of the image of a stored version, which no later build changes.
+    pub fn id_in_version(&self, service: &ServiceName, image: &Image) -> Option<Digest> {
+        let mut records = self.of(service).iter();
+        let first_build = records.rfind(|record| record.key == image.key && !record.is_rebuilt);
+        image
+            .id
+            .or(image.rebuilt)
+            .or(first_build.map(|record| record.id))
     }
 
     pub fn add(&mut self, service: &ServiceName, record: ImageRecord) {

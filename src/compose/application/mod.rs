@@ -83,6 +83,9 @@ impl Commands<'_> {
         if let Some(web) = self.web {
             web.test(&mut script);
         }
+        if let Some(container) = self.container {
+            container.test(&mut script);
+        }
         self.end_in_context(script, self.service.test.as_ref())
     }
 
@@ -105,9 +108,15 @@ impl Commands<'_> {
         if let Some(server) = self.server {
             server.call("open_server", &mut script);
         }
+        if let Some(container) = self.container {
+            container.before_restart(&mut script);
+        }
         if let Some(units) = self.units {
             let has_check = self.request.is_some() || self.service.check.is_some();
             units.apply(has_check, &mut script);
+        }
+        if let Some(container) = self.container {
+            container.after_restart(&mut script);
         }
         Some(script.with_prelude())
     }
@@ -119,6 +128,9 @@ impl Commands<'_> {
         }
         if let Some(units) = self.units {
             units.check(&mut script);
+        }
+        if let Some(container) = self.container {
+            container.check(&mut script);
         }
         if let Some(packaged) = self.packaged {
             packaged.call("check_units $units", &mut script);
@@ -172,22 +184,28 @@ impl Commands<'_> {
 
     /// The script that controls and checks the temporary instance of the web process.
     pub fn overlap(&self) -> Option<String> {
-        let (web, request) = (self.web?, self.request?);
+        let web = self.web?;
         let port = web.web.overlap?.port;
         let (unit, text) = self.units?.overlap(port)?;
-        let url =
-            HttpCheck::parse_url(&format!("http://127.0.0.1:{port}{}", request.url.path())).ok()?;
         let mut script = ShellScript::default();
         script
             .set("prefix", "")
             .include(include_str!("unit_state.sh"));
         web.overlap(&unit, &text, &mut script);
-        HttpRequest {
-            url,
-            check: request.check,
-            headers: request.headers.clone(),
+        if let Some(container) = self.container {
+            container.check_overlap(&unit, &mut script);
         }
-        .check("$unit", true, &mut script);
+        if let Some(request) = self.request {
+            let url =
+                HttpCheck::parse_url(&format!("http://127.0.0.1:{port}{}", request.url.path()))
+                    .ok()?;
+            HttpRequest {
+                url,
+                check: request.check,
+                headers: request.headers.clone(),
+            }
+            .check("$unit", true, &mut script);
+        }
         Some(script.with_prelude())
     }
 

@@ -241,13 +241,11 @@ impl Units<'_> {
         );
         let _ = writeln!(text, "SyslogIdentifier={}.{name}", self.service.name);
         text += &match self.container {
-            Some(container) => {
-                container.directives(is_daemon)
-                    + "Environment=GRID_CONTAINER=%N\nTimeoutStopSec=30\n"
+            Some(container) => container.directives(name, process, overlap_port),
+            None => {
+                self.confinement(process, &directory) + &directives(process, UnitSection::Service)
             }
-            None => self.confinement(process, &directory),
         };
-        text += &directives(process, UnitSection::Service);
         // systemd deletes these directories when the unit stops, although a socket or the main instance still uses them.
         let is_shared = |name| overlap_port.is_some() || self.may_hold_socket(name);
         if runtime_directories(process).any(is_shared) {

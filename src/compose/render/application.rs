@@ -6,7 +6,7 @@ use std::sync::Arc;
 use zeroize::Zeroizing;
 
 use super::Composer;
-use crate::compose::application::container::{Container, LAUNCHER, LONG_VARIABLES};
+use crate::compose::application::container::{Container, LAUNCHER, LONG_VARIABLES, mounts, ports};
 use crate::compose::application::{
     Commands, Context, HttpRequest, OpenServer, Units, setup_script,
 };
@@ -85,27 +85,7 @@ impl Composer {
         };
         let user = application.user.as_deref();
         let long_variables = renderer.environment_file(application, files)?;
-        let container = application.image.as_ref().map(|_| Container {
-            node,
-            service: &service.name,
-            repository: images::repository(&world.mesh.name, &service.name),
-        });
-        if let Some((image, container)) = application.image.as_ref().zip(container.as_ref()) {
-            let id = world
-                .deployments
-                .images
-                .id(&service.name, image)
-                .map_or_else(|| images::UNBUILT.to_owned(), |id| id.to_string());
-            files.command(&format!("{}{id}", images::MARKER), "")?;
-            let launcher = container.launcher(&id, &settings.persist, &long_variables);
-            files.add(
-                format!("services/{}/{LAUNCHER}", service.name),
-                0o644,
-                None,
-                launcher.as_bytes(),
-                None,
-            )?;
-        }
+        let container = renderer.container(settings, &long_variables, files)?;
         let units = renderer.units(&context, container.as_ref(), files)?;
         let request = application
             .http_check
@@ -138,8 +118,7 @@ impl Composer {
         for (name, text) in web.iter().flat_map(|web| {
             web.files(
                 application.http_check.as_ref(),
-                settings.has_local_balancer
-                    && !super::domains::has_extra_balancer(world, &service.name),
+                renderer.has_local_balancer(settings),
             )
         }) {
             files.command(&name, &text)?;
@@ -156,7 +135,7 @@ impl Composer {
         };
         let build = match &application.build {
             Some(build) => Some(context.build(build, renderer.build_inputs(application)?)),
-            None => None,
+            None => container.as_ref().and_then(Container::build),
         };
         if let Some(dependencies) = &application.dependencies {
             renderer.dependencies(dependencies, settings, files)?;
@@ -198,6 +177,57 @@ impl Composer {
 }
 
 impl Renderer<'_> {
+    /// Whether no balancer on another machine needs the service.
+    fn has_local_balancer(&self, settings: &ServiceExtensions) -> bool {
+        settings.has_local_balancer
+            && !super::domains::has_extra_balancer(self.world, &self.service.name)
+    }
+
+    /// Adds the marker, the mounts and the scripts of a service with `image`. Precedes the unit files, which are no mounts.
+    fn container<'a>(
+        &'a self,
+        settings: &'a ServiceExtensions,
+        long_variables: &[String],
+        files: &mut Files<'_>,
+    ) -> Result<Option<Container<'a>>, ComposeError> {
+        let Self {
+            world,
+            node,
+            service,
+            ..
+        } = *self;
+        let application = &settings.application;
+        let Some(image) = &application.image else {
+            return Ok(None);
+        };
+        let id = match settings.image_source {
+            Some(_) => world.deployments.images.id(&service.name, image),
+            None => world.deployments.images.id_in_version(&service.name, image),
+        };
+        let container = Container {
+            mesh: &world.mesh.name,
+            node,
+            service,
+            settings,
+            image,
+            id: id.map_or_else(|| images::UNBUILT.to_owned(), |id| id.to_string()),
+            listeners: ports::listeners(
+                node,
+                service,
+                application,
+                self.has_local_balancer(settings),
+            ),
+            endpoints: ports::endpoints(image, self.bindings),
+        };
+        let mounts = mounts::add(&service.name, image, &mut files.entries);
+        let launcher = container.launcher(&mounts, long_variables);
+        let path = format!("services/{}/{LAUNCHER}", service.name);
+        files.add(path, 0o644, None, launcher.as_bytes(), None)?;
+        files.command(&format!("{}{}", images::MARKER, container.id), "")?;
+        files.command(images::CONTROL_FILE, &container.control())?;
+        Ok(Some(container))
+    }
+
     /// Adds `NAME.env`. Returns the variables that `NAME.docker.env` cannot hold.
     fn environment_file(
         &self,

@@ -10,7 +10,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 pub(super) use self::restore::Restored;
 use super::sources::{SourceError, Sources};
-use crate::mesh::extensions::image::ImageSource;
+use crate::mesh::extensions::image::{Image, ImageSource};
 use crate::mesh::{Mesh, Service};
 use crate::state::deployment::Deployment;
 use crate::state::images::ImageRecords;
@@ -51,22 +51,12 @@ impl DeclaredVersions {
         stored: Option<&Deployment>,
     ) -> Result<Arc<Version>, SourceError> {
         let mut captured = self.captured(mesh, service)?;
-        if let Some(ImageSource::Name(_)) = self
-            .sources
-            .extensions()
-            .service(&service.name)
-            .image_source
-        {
+        if let Some(image) = self.pinned_image(&service.name, images) {
             let version = Arc::make_mut(&mut captured);
-            if let Some(image) = version
-                .definition
-                .application
-                .as_mut()
-                .and_then(|application| application.image.as_mut())
-            {
-                image.id = images.id(&service.name, image);
-                version.id =
-                    Digest::of(&serde_json::to_vec(&(version.id, image.id)).unwrap_or_default());
+            let parts = (version.id, image.id.or(image.rebuilt));
+            version.id = Digest::of(&serde_json::to_vec(&parts).unwrap_or_default());
+            if let Some(application) = &mut version.definition.application {
+                application.image = Some(image);
             }
         }
         let mut known = stored.into_iter().flat_map(|stored| {
@@ -75,6 +65,22 @@ impl DeclaredVersions {
         });
         let equivalent = known.find(|known| self.is_equivalent(mesh, service, known, &captured));
         Ok(equivalent.cloned().unwrap_or(captured))
+    }
+
+    /// The declared image with its ID, if its key alone does not identify it.
+    fn pinned_image(&self, name: &ServiceName, images: &ImageRecords) -> Option<Image> {
+        let extensions = self.sources.extensions();
+        let settings = extensions.service(name);
+        let image = settings.application.image.clone()?;
+        let id = images.id(name, &image);
+        match settings.image_source {
+            Some(ImageSource::Name(_)) => Some(Image { id, ..image }),
+            _ if id == images.id_in_version(name, &image) => None,
+            _ => Some(Image {
+                rebuilt: id,
+                ..image
+            }),
+        }
     }
 
     /// Whether `stored` renders like `declared`. Their ids differ if the service has gained or lost machines.

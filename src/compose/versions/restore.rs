@@ -49,7 +49,9 @@ impl Restored {
         let mut extensions = checkout.extensions().as_ref().clone();
         let settings = extensions.services.entry(service.name.clone()).or_default();
         settings.application = version.definition.application.clone().unwrap_or_default();
+        settings.image_source = None;
         settings.add_overlap_packages();
+        settings.add_network_packages();
         let sources = VersionSources {
             extensions: Arc::new(extensions),
             variables: Arc::new(variables::restore(version, &checkout.variables())),

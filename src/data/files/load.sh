@@ -39,7 +39,8 @@ locate_new() {
 # Unpacks the input in directory $1. tar may stop reading before the end, which alone shows that the input is whole.
 unpack() {
 	if has_gnu_tar; then set -- "$1" --delay-directory-restore; fi
-	tar -xpf - -C "$@" && cat >/dev/null
+	# The users of an image are not those of the machine, so their names mean nothing here.
+	tar -xpf - ${has_image:+--numeric-owner} -C "$@" && cat >/dev/null
 }
 print_for_deletion() { case $1 in file) printf '%s\0' "$2" ;; esac }
 discard_old_data() (

@@ -12,7 +12,7 @@ use crate::types::{Digest, ReleasePath, ServiceName, shell};
 
 const ASSETS: &str = include_str!("assets.sh");
 
-/// Runs $assets in the directory of service $2 in release $1, as the service's user.
+/// Runs $assets in the directory of service $2 in release $1, as the service's user, and outside any container.
 const IN_SERVICE: &str = r#"root=${GRID_RELEASE%/current}
 launcher=$root/$1/commands/$2/exec GRID_LIVE=$root/current/services/$2
 cd "$root/$1/services/$2" || exit
@@ -20,7 +20,7 @@ GRID_RELEASE=$PWD
 export GRID_LIVE
 shift 2
 set -- sh -c "$assets" grid "$@"
-[ ! -f "$launcher" ] || exec sh "$launcher" "$@"
+[ ! -f "$launcher" ] || ls "${launcher%/*}" | grep -q "^image[.]" || exec sh "$launcher" "$@"
 exec "$@""#;
 
 const TIMEOUT: Duration = Duration::from_secs(300);

@@ -84,6 +84,7 @@ impl<'a> DirectorySource<'a> {
         }
         let filter = Filter {
             exclusions,
+            build_context: None,
             uses_gitignore: self.raw.gitignore.as_ref().is_some_and(|flag| flag.value),
             private,
         };

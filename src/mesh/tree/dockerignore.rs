@@ -3,8 +3,6 @@
 use camino::Utf8Path;
 use glob::{MatchOptions, Pattern};
 
-use super::Exclusions;
-
 /// Each pattern, and whether it is an exception. The last one that matches decides.
 pub(in crate::mesh) struct DockerIgnore(Vec<(Pattern, bool)>);
 
@@ -40,52 +38,64 @@ impl DockerIgnore {
         patterns.collect::<Result<_, _>>().map(Self)
     }
 
-    pub fn matches(&self, path: &str) -> bool {
-        let options = MatchOptions {
-            require_literal_separator: true,
-            ..MatchOptions::new()
-        };
-        let applies = |pattern: &Pattern| {
-            Utf8Path::new(path)
-                .ancestors()
-                .any(|path| path != "" && pattern.matches_with(path.as_str(), options))
-        };
-        self.0
-            .iter()
-            .rev()
-            .find(|(pattern, _)| applies(pattern))
-            .is_some_and(|(_, is_exception)| !is_exception)
-    }
-
-    /// The patterns that no exception can undo, whose directories need no walk.
-    pub fn certain(&self) -> Exclusions {
-        let top = |pattern: &Pattern| {
-            pattern
-                .as_str()
-                .split('/')
-                .next()
-                .filter(|top| !top.contains(['*', '?', '[']))
-                .map(str::to_owned)
-        };
-        let mut exclusions = Exclusions::new();
-        for (pattern, _) in self.0.iter().filter(|(_, is_exception)| !is_exception) {
-            let mut exceptions = self.0.iter().filter(|(_, is_exception)| *is_exception);
-            if exceptions.all(|(other, _)| {
-                top(pattern)
-                    .zip(top(other))
-                    .is_some_and(|(one, other)| one != other)
-            }) {
-                // `matches` applies a pattern that is invalid here.
-                let _ = exclusions.add(&format!("/{pattern}"));
+    /// Whether a walk can leave out `path`, with everything below it.
+    pub fn skips(&self, path: &str, is_directory: bool) -> bool {
+        for (pattern, is_exception) in self.0.iter().rev() {
+            if applies(pattern, path) {
+                return !is_exception;
+            }
+            if *is_exception && is_directory && may_match_below(pattern, path) {
+                return false;
             }
         }
-        exclusions
+        false
     }
+}
+
+/// Whether `pattern` matches `path` or one of its parents.
+fn applies(pattern: &Pattern, path: &str) -> bool {
+    let options = MatchOptions {
+        require_literal_separator: true,
+        ..MatchOptions::new()
+    };
+    Utf8Path::new(path)
+        .ancestors()
+        .any(|path| path != "" && pattern.matches_with(path.as_str(), options))
+}
+
+fn may_match_below(pattern: &Pattern, directory: &str) -> bool {
+    let mut parts = pattern.as_str().split('/');
+    for name in directory.split('/') {
+        match parts.next() {
+            Some("**") => return true,
+            Some(part)
+                if Pattern::new(part)
+                    .ok()
+                    .is_none_or(|part| part.matches(name)) => {}
+            _ => return false,
+        }
+    }
+    parts.next().is_some()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_directory_is_walked_only_if_a_later_exception_may_reach_into_it() {
+        for (text, directory, is_skipped) in [
+            ("**/.venv\n!log/.keep", "api/.venv", true),
+            (".venv\n!*.md", ".venv", true),
+            ("!**/*.md\n.venv", ".venv", true),
+            (".venv\n!**/*.md", ".venv", false),
+            ("*\n!a*/src", "api", false),
+            ("*\n!a*/src", "api/tests", true),
+        ] {
+            let ignored = DockerIgnore::parse(text).unwrap();
+            assert_eq!(ignored.skips(directory, true), is_skipped, "{text}");
+        }
+    }
 
     #[test]
     fn patterns_are_anchored_and_exceptions_reach_into_directories() {
@@ -101,7 +111,7 @@ mod tests {
             "docs/api/other",
             "a/b.tmp",
         ] {
-            assert!(ignored.matches(path), "{path}");
+            assert!(ignored.skips(path, false), "{path}");
         }
         for path in [
             "app/README.md",
@@ -109,7 +119,7 @@ mod tests {
             "app/log/a",
             "docs/api/index.html",
         ] {
-            assert!(!ignored.matches(path), "{path}");
+            assert!(!ignored.skips(path, false), "{path}");
         }
     }
 }

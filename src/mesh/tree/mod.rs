@@ -40,6 +40,8 @@ pub(super) enum FileKind {
 /// The rules by which a source skips files.
 pub(super) struct Filter<'a> {
     pub exclusions: Exclusions,
+    /// The patterns of an image's build context. Its links are resolved in the image, so they may lead anywhere.
+    pub build_context: Option<&'a DockerIgnore>,
     pub uses_gitignore: bool,
     pub private: &'a PrivateFiles,
 }
@@ -69,7 +71,11 @@ pub(super) fn list(
             let path = root.join(below(entry.path()));
             filter.private.contains(&path, entry)
         };
+        let is_ignored = |patterns: &DockerIgnore| {
+            patterns.skips(&below(entry.path()), entry.file_type().is_dir())
+        };
         entry.file_name() != ".git"
+            && !filter.build_context.is_some_and(is_ignored)
             && skipped.map_err(|cause| unread = Some(cause)) == Ok(false)
             && !around_declaration.as_ref().is_some_and(is_private)
     };
@@ -99,6 +105,7 @@ pub(super) fn list(
     errors.extend(unread);
     for (path, kind) in &tree {
         if let FileKind::Link(target) = kind
+            && filter.build_context.is_none()
             && let Err(cause) = links::check(&tree, path)
         {
             let cause = format!("is a symbolic link to {target:?}, which {cause}");

@@ -17,9 +17,11 @@ pub(super) fn run(loaded: &Loaded) -> Option<String> {
             .iter()
             .filter(|node| extensions.node(node).firewall.is_none());
         for node in undecided.filter_map(|node| mesh.nodes.get(node)) {
+            let is_local = settings.has_local_balancer && settings.application.network().is_some();
             let opened = settings
                 .web_ports()
                 .into_iter()
+                .filter(|_| !is_local)
                 .chain(settings.server_port(service, node));
             for port in opened.filter(|port| is_closable(*port, node)) {
                 ports.insert(port);

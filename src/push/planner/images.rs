@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 
 use super::{Planner, Send, Step};
 use crate::delivery::sanitize;
+use crate::mesh::Service;
 use crate::mesh::extensions::image::ImageSource;
 use crate::state::images::marked;
-use crate::types::{Digest, ServiceName};
+use crate::types::{Digest, NodeName, ServiceName};
 
 impl Planner<'_> {
     pub(super) fn image_steps(&self) -> Vec<Step> {
@@ -15,9 +16,42 @@ impl Planner<'_> {
             .services
             .values()
             .filter(|service| !service.nodes.is_empty());
-        let due = assigned.filter(|service| self.needs_image(&service.name));
-        due.map(|service| Step::PrepareImage(service.name.clone()))
-            .collect()
+        let mut steps = Vec::new();
+        for service in assigned {
+            if self.needs_image(&service.name) {
+                steps.push(Step::PrepareImage(service.name.clone()));
+            }
+            if self.may_replace_image(service) {
+                steps.push(Step::LocateImage(service.name.clone()));
+            }
+        }
+        steps
+    }
+
+    /// Whether a machine may need the declared image, and the push could build or pull another one.
+    fn may_replace_image(&self, service: &Service) -> bool {
+        let name = &service.name;
+        let Some(id) = self.declared_image(name).map(|id| id.to_string()) else {
+            return false;
+        };
+        let may_lack = |node: &NodeName| {
+            let machine = self
+                .state
+                .fleet
+                .get(node)
+                .filter(|machine| machine.attempt.is_none());
+            let held = machine.and_then(|machine| marked(name, machine.holds(name)?));
+            held != Some(&id) || self.options.names(node) || self.options.takes_over(node)
+        };
+        let source = &self.extensions.service(name).image_source;
+        matches!(source, Some(ImageSource::Build(_) | ImageSource::Name(_)))
+            && !self.inputs.hooks.keeps_image_names
+            && service
+                .nodes
+                .iter()
+                .filter(|node| !self.is_on_hold(node))
+                .any(may_lack)
+            && !self.is_rolled_back(name)
     }
 
     fn declared_image(&self, name: &ServiceName) -> Option<Digest> {

@@ -24,6 +24,8 @@ use std::time::Duration;
 pub(in crate::push) enum Step {
     /// Builds, exports or reads the image of this service.
     PrepareImage(ServiceName),
+    /// Looks for the declared image of this service, and replaces it if it exists nowhere.
+    LocateImage(ServiceName),
     /// Finishes or undoes the transfer that an earlier command left.
     ResumeTransfer(ServiceName),
     /// Opens a round, in which consumers wait for these providers.

@@ -26,7 +26,9 @@ impl ServiceExtensions {
     pub fn server_port(&self, service: &Service, node: &Node) -> Option<u16> {
         let provides = service.provides.as_ref()?;
         let host = provides.host.as_deref().unwrap_or(node.host());
-        (self.setup.listener.is_some() && !is_loopback(host)).then_some(provides.port)
+        let is_opened =
+            self.setup.listener.is_some() || self.application.container_port().is_some();
+        (is_opened && !is_loopback(host)).then_some(provides.port)
     }
 
     /// The ports of `web`. The balancers use the last one.

@@ -1,14 +1,26 @@
 //! The key `image`.
 
 use std::collections::BTreeMap;
+use std::net::SocketAddr;
 
 use camino::Utf8PathBuf;
 use serde::{Deserialize, Serialize};
 
-use crate::types::Digest;
+use super::ServiceExtensions;
+use super::application::{Application, Process, ProcessName};
+use crate::kinds::Endpoint;
+use crate::types::{Digest, SecretName};
 
 /// The command that stands for the image's own.
 pub(crate) const DEFAULT_COMMAND: &str = "{image}";
+/// The directory, in the service's, that has the copies of the image's `assets`.
+pub(crate) const ASSETS_DIRECTORY: &str = ".assets/";
+/// The directory, in the service's, that has the files for absolute paths in the container.
+pub(crate) const MOUNTS_DIRECTORY: &str = ".mounts";
+/// The limit on those files, each of which is a mount.
+pub(crate) const MAX_MOUNTS: usize = 256;
+/// The proxy, the engine's address translation, and the filter in the namespace.
+const NETWORK_PACKAGES: [&str; 3] = ["haproxy", "iptables", "nftables"];
 
 /// An image as part of a version, so this type may only gain optional fields.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -18,17 +30,129 @@ pub(crate) struct Image {
     /// Set in the version of a local name, whose key does not identify an image.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub id: Option<Digest>,
+    /// Set in the version of an image that was built again, after the first one of its key was lost.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rebuilt: Option<Digest>,
+    /// `None` for the machine's network.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub network: Option<PrivateNetwork>,
+    /// Whether the engine adds an init. By default it does, unless the image has one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub init: Option<bool>,
+}
+
+/// A network that only the containers of one service share. Part of a version.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct PrivateNetwork {
+    /// The only port in the network that accepts connections from outside.
+    pub port: Option<u16>,
+    /// An address of the machine that leads to `port`, besides those of `web` and `provides`.
+    pub publish: Option<SocketAddr>,
+    /// The ports of the machine's 127.0.0.1 that the containers reach, besides those of their bindings.
+    pub host_ports: Vec<u16>,
+}
+
+impl Image {
+    pub fn new(key: Digest) -> Self {
+        Self {
+            key,
+            id: None,
+            rebuilt: None,
+            network: None,
+            init: None,
+        }
+    }
+
+    /// The part that identifies the application's code.
+    pub fn code(&self) -> Self {
+        Self {
+            id: self.id,
+            ..Self::new(self.key)
+        }
+    }
+
+    pub fn is_private(&self) -> bool {
+        self.network.is_some()
+    }
+
+    pub fn port(&self) -> Option<u16> {
+        self.network.as_ref()?.port
+    }
+}
+
+impl Application {
+    pub fn network(&self) -> Option<&PrivateNetwork> {
+        self.image.as_ref()?.network.as_ref()
+    }
+
+    pub fn container_port(&self) -> Option<u16> {
+        self.network()?.port
+    }
+
+    pub fn daemons(&self) -> impl Iterator<Item = (&ProcessName, &Process)> {
+        self.run
+            .iter()
+            .filter(|(_, process)| process.schedule.is_none())
+    }
+
+    /// The process that listens on `image.port`.
+    pub fn main_process(&self) -> Option<&ProcessName> {
+        if let Some(web) = &self.web {
+            return web.process.as_ref();
+        }
+        let is_alone = self.daemons().count() == 1;
+        let mut names = self.daemons().map(|(name, _)| name);
+        names.find(|name| is_alone || name.as_str() == "web")
+    }
+}
+
+impl ServiceExtensions {
+    /// Packages are no part of a version, but an earlier one with a private network needs these on a new machine too.
+    pub fn add_network_packages(&mut self) {
+        if self.application.network().is_some() {
+            let packages = &mut self.setup.packages;
+            packages.extend(NETWORK_PACKAGES.map(str::to_owned));
+            packages.sort();
+            packages.dedup();
+        }
+    }
+
+    /// The address at which the provider's scripts reach the server that consumers reach at `outer`.
+    pub fn admin_endpoint(&self, outer: Endpoint) -> Endpoint {
+        match self.application.container_port() {
+            Some(port) if self.is_administered_inside => Endpoint {
+                host: "127.0.0.1".to_owned(),
+                port,
+            },
+            _ => outer,
+        }
+    }
+}
+
+/// Whether grid administers the servers of this provider kind with the client that their images include.
+pub(crate) fn is_server_kind(kind: &str) -> bool {
+    ["postgresql", "mysql", "redis", "rabbitmq"].contains(&kind)
+}
+
+/// An image in the controller's engine, or in a registry.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct ImageName {
+    pub name: String,
+    pub platform: Option<String>,
+    /// For the pull.
+    pub timeout: std::time::Duration,
 }
 
 /// Where a push finds the declared image.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum ImageSource {
     Build(BuildContext),
-    Name(String),
+    Name(ImageName),
     /// An OCI directory, or a tar archive.
     Path(Utf8PathBuf),
 }
 
+/// The serialized form gives the key, so a new field must be absent from it by default.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub(crate) struct BuildContext {
     #[serde(skip)]
@@ -37,6 +161,16 @@ pub(crate) struct BuildContext {
     /// The text of the Containerfile.
     pub instructions: String,
     pub platform: Option<String>,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub arguments: BTreeMap<String, String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub target: Option<String>,
+    /// Whether the image's `HEALTHCHECK` may be used. Earlier releases let podman build in a format that drops it.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub needs_healthcheck: bool,
+    /// By their IDs in the Containerfile.
+    #[serde(skip)]
+    pub secrets: BTreeMap<String, SecretName>,
     #[serde(skip)]
     pub timeout: std::time::Duration,
 }

@@ -84,7 +84,10 @@ pub(crate) struct ServiceExtensions {
     pub assets: Vec<ReleasePath>,
     /// Set for the service that `web` generates for the balancers.
     pub route: Option<web::Route>,
+    /// `None` also for a stored version, whose image is never built again.
     pub image_source: Option<image::ImageSource>,
+    /// Whether the provider's scripts run in the service's container.
+    pub is_administered_inside: bool,
 }
 
 impl ServiceExtensions {

@@ -2,6 +2,7 @@
 
 use crate::mesh::diagnostics::span::{At, Problem};
 use crate::mesh::model::extensions::caches::CachePattern;
+use crate::mesh::model::extensions::image::ASSETS_DIRECTORY;
 use crate::mesh::model::extensions::persist::PersistentPath;
 use crate::types::ReleasePath;
 
@@ -40,6 +41,20 @@ pub(super) fn read(
         }
     }
     directories
+}
+
+/// The directories that get the copies of `entries`, which are directories in the image.
+pub(super) fn read_in_container(
+    entries: &[At<String>],
+    persist: &[PersistentPath],
+    problems: &mut Vec<Problem>,
+) -> Vec<ReleasePath> {
+    let entries = super::container::directories("assets", entries, problems);
+    let copy = |path: ReleasePath| ReleasePath::new(&format!("{ASSETS_DIRECTORY}{path}")).ok();
+    read(&entries, persist, problems)
+        .into_iter()
+        .filter_map(copy)
+        .collect()
 }
 
 /// The patterns that keep the assets of other versions from being set aside.

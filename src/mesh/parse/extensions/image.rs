@@ -1,5 +1,6 @@
 //! Parses `image`, and hashes its source.
 
+use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, Read as _};
 use std::time::Duration;
@@ -8,16 +9,18 @@ use camino::Utf8Path;
 use rayon::prelude::*;
 
 use super::span_of;
+use crate::mesh::SecretSource;
 use crate::mesh::diagnostics::span::{At, Problem};
 use crate::mesh::extensions::ServiceExtensions;
-use crate::mesh::extensions::application::Process;
+use crate::mesh::extensions::application::{Process, is_template};
 use crate::mesh::extensions::image::{
-    BuildContext, ContextFile, DEFAULT_COMMAND, Image, ImageSource,
+    BuildContext, ContextFile, DEFAULT_COMMAND, Image, ImageName, ImageSource,
 };
 use crate::mesh::parse::raw::{self, application::OrTable};
-use crate::mesh::parse::service::Draft;
-use crate::mesh::tree::{self, DockerIgnore, FileKind, Filter, PrivateFiles};
-use crate::types::{Command, Digest};
+use crate::mesh::parse::read_error::quoted;
+use crate::mesh::parse::service::{Draft, Drafts};
+use crate::mesh::tree::{self, DockerIgnore, Exclusions, FileKind, Filter, PrivateFiles};
+use crate::types::{Command, Digest, SecretName};
 
 const MAX_TEXT_BYTES: u64 = 1 << 20;
 const BUILD_TIMEOUT: Duration = Duration::from_secs(30 * 60);
@@ -36,50 +39,49 @@ pub(in crate::mesh::parse) fn read(
         .as_ref()
         .and_then(|limits| limits.build.as_ref())
         .map_or(BUILD_TIMEOUT, |limit| limit.0);
-    let found = match value {
-        OrTable::Short(name) if !is_image_name(name) || name.ends_with(".tar") => {
+    let table = match value {
+        OrTable::Short(name) => &raw::application::Image {
+            name: Some(name.clone()),
+            ..Default::default()
+        },
+        OrTable::Table(table) => table,
+    };
+    let has_build_options = table.file.is_some()
+        || table.gitignore
+        || !table.args.is_empty()
+        || table.target.is_some()
+        || table.secrets.is_some();
+    let found = match (&table.build, &table.name, &table.path) {
+        (None, Some(name), None) if !is_image_name(name) || name.ends_with(".tar") => {
             return problems.push(Problem::new(
                 *span,
                 "`image` is not the name of an image",
                 "for files, write `{ build = \".\" }` or `{ path = \"app.tar\" }`",
             ));
         }
-        OrTable::Short(name) => Ok((Digest::of(name.as_bytes()), ImageSource::Name(name.clone()))),
-        OrTable::Table(
-            table @ raw::application::Image {
-                build: Some(build),
-                path: None,
-                ..
-            },
-        ) => context(table, &build.value, (directory, private), timeout).map(|context| {
-            (
-                Digest::of(&serde_json::to_vec(&context).unwrap_or_default()),
-                ImageSource::Build(context),
-            )
-        }),
-        OrTable::Table(raw::application::Image {
-            path: Some(path),
-            build: None,
-            file: None,
-            platform: None,
-            gitignore: false,
-        }) => {
-            let full = directory.join(path);
-            index_digest(&full)
-                .map(|key| (key, ImageSource::Path(full)))
-                .map_err(|error| format!("failed to read {path}: {error}"))
+        (Some(build), None, None) => {
+            context(table, &build.value, (directory, private), timeout).map(built_source)
         }
-        OrTable::Table(_) => {
-            return problems.push(Problem::bare(
-                *span,
-                "`image` needs either `build`, or `path` alone",
-            ));
+        (None, Some(name), None) if !has_build_options => {
+            Ok(named_source(name, table.platform.clone(), timeout))
+        }
+        (None, None, Some(path)) if !has_build_options && table.platform.is_none() => {
+            file_source(directory, path)
+        }
+        _ => {
+            let message = "`image` needs either `build`, or `name` or `path` without build options";
+            return problems.push(Problem::bare(*span, message));
         }
     };
+    let network = super::container::network(table).unwrap_or_else(|cause| {
+        problems.push(Problem::bare(*span, format!("`image`: {cause}")));
+        None
+    });
     let application = &mut settings.application;
     application.image = Some(Image {
-        key: found.as_ref().map_or(Digest::of(b""), |(key, _)| *key),
-        id: None,
+        network,
+        init: table.init,
+        ..Image::new(found.as_ref().map_or(Digest::of(b""), |(key, _)| *key))
     });
     match found {
         Ok((_, source)) => settings.image_source = Some(source),
@@ -101,6 +103,98 @@ pub(in crate::mesh::parse) fn read(
                 directives: Default::default(),
             },
         );
+    }
+}
+
+fn built_source(context: BuildContext) -> (Digest, ImageSource) {
+    // Cannot fail: all map keys are strings.
+    let key = Digest::of(&serde_json::to_vec(&context).unwrap_or_default());
+    (key, ImageSource::Build(context))
+}
+
+fn named_source(name: &str, platform: Option<String>, timeout: Duration) -> (Digest, ImageSource) {
+    let key = match &platform {
+        Some(platform) => Digest::of(format!("{name} {platform}").as_bytes()),
+        None => Digest::of(name.as_bytes()),
+    };
+    (
+        key,
+        ImageSource::Name(ImageName {
+            name: name.to_owned(),
+            platform,
+            timeout,
+        }),
+    )
+}
+
+fn file_source(directory: &Utf8Path, path: &str) -> Result<(Digest, ImageSource), String> {
+    let full = directory.join(path);
+    let key = index_digest(&full).map_err(|error| format!("failed to read {path}: {error}"))?;
+    Ok((key, ImageSource::Path(full)))
+}
+
+/// Fails unless an engine's option can hold `name`, which is the name of a `kind`.
+fn check_name(kind: &str, name: &str) -> Result<(), String> {
+    let is_plain = name
+        .chars()
+        .all(|c| c.is_ascii_alphanumeric() || "_.-".contains(c));
+    match is_plain && (1..=128).contains(&name.len()) {
+        true => Ok(()),
+        false => Err(format!("invalid name of a {kind}: {}", quoted(name))),
+    }
+}
+
+fn build_arguments(table: &raw::application::Image) -> Result<BTreeMap<String, String>, String> {
+    let mut arguments = BTreeMap::new();
+    for (name, value) in &table.args {
+        check_name("build argument", name)?;
+        if is_template(&value.0) {
+            return Err(format!(
+                "the build argument {name} cannot be a template; pass a secret in `secrets`"
+            ));
+        }
+        arguments.insert(name.clone(), value.0.clone());
+    }
+    Ok(arguments)
+}
+
+fn build_secrets(table: &raw::application::Image) -> Result<BTreeMap<String, SecretName>, String> {
+    let secrets = match &table.secrets {
+        None => BTreeMap::new(),
+        Some(OrTable::Short(names)) => names
+            .iter()
+            .map(|name| (name.to_string(), name.clone()))
+            .collect(),
+        Some(OrTable::Table(names)) => names.clone(),
+    };
+    secrets
+        .keys()
+        .try_for_each(|id| check_name("build secret", id))?;
+    Ok(secrets)
+}
+
+/// Reports the build secrets that are not declared.
+pub(crate) fn check_secrets(
+    drafts: &Drafts<'_>,
+    declared: &BTreeMap<SecretName, SecretSource>,
+    problems: &mut Vec<Problem>,
+) {
+    for draft in drafts.values() {
+        let Some(ImageSource::Build(context)) = &draft.extensions.image_source else {
+            continue;
+        };
+        for name in context
+            .secrets
+            .values()
+            .filter(|name| !declared.contains_key(*name))
+        {
+            let message = format!("unknown secret {name}");
+            problems.push(Problem::new(
+                span_of(draft, "image"),
+                message,
+                "declare it in `[secrets]`",
+            ));
+        }
     }
 }
 
@@ -157,32 +251,39 @@ fn context(
     .transpose()?;
     let ignored = DockerIgnore::parse(&patterns.unwrap_or_default())?;
     let filter = Filter {
-        exclusions: ignored.certain(),
+        exclusions: Exclusions::new(),
+        build_context: Some(&ignored),
         uses_gitignore: table.gitignore,
         private,
     };
     let tree = tree::list(directory, source, &filter).map_err(|errors| errors.join("; "))?;
-    let files = tree
-        .into_par_iter()
-        .filter(|(path, _)| !ignored.matches(path))
-        .map(|(path, kind)| {
-            let hash = || {
-                File::open(root.join(&path))
-                    .and_then(|mut file| Digest::of_reader(&mut file))
-                    .map_err(|error| format!("failed to read {path}: {error}"))
-            };
-            let file = match kind {
-                FileKind::Link(target) => ContextFile::Link(target),
-                kind => ContextFile::Regular {
-                    digest: hash()?.0,
-                    is_executable: kind == FileKind::Executable,
-                },
-            };
-            Ok((path, file))
-        });
+    let files = tree.into_par_iter().map(|(path, kind)| {
+        let hash = || {
+            File::open(root.join(&path))
+                .and_then(|mut file| Digest::of_reader(&mut file))
+                .map_err(|error| format!("failed to read {path}: {error}"))
+        };
+        let file = match kind {
+            FileKind::Link(target) => ContextFile::Link(target),
+            kind => ContextFile::Regular {
+                digest: hash()?.0,
+                is_executable: kind == FileKind::Executable,
+            },
+        };
+        Ok((path, file))
+    });
+    let instructions = read(&file)?;
+    let is_private = matches!(super::container::network(table), Ok(Some(_)));
+    if let Some(target) = &table.target {
+        check_name("stage", target)?;
+    }
     Ok(BuildContext {
         files: files.collect::<Result<_, String>>()?,
-        instructions: read(&file)?,
+        needs_healthcheck: is_private && instructions.to_uppercase().contains("HEALTHCHECK"),
+        instructions,
+        arguments: build_arguments(table)?,
+        target: table.target.clone(),
+        secrets: build_secrets(table)?,
         platform: table.platform.clone(),
         directory: root.clone(),
         timeout,
@@ -208,29 +309,6 @@ fn index_digest(path: &Utf8Path) -> io::Result<Digest> {
     Err(io::Error::other("not an uncompressed archive of an image"))
 }
 
-/// The entries of `persist`, which are directories in the container, as paths in the service's directory.
-pub(super) fn volumes(entries: &[At<String>], problems: &mut Vec<Problem>) -> Vec<At<String>> {
-    let volume = |entry: &At<String>| {
-        let path = entry
-            .value
-            .strip_prefix('/')
-            .filter(|path| path.ends_with('/') && !path.contains(':'));
-        let hint = "write a directory in the container, like \"/app/media/\"";
-        problems.extend(path.is_none().then(|| {
-            Problem::new(
-                entry.span,
-                "`persist`: invalid path for a service with `image`",
-                hint,
-            )
-        }));
-        Some(At {
-            value: path?.to_owned(),
-            span: entry.span,
-        })
-    };
-    entries.iter().filter_map(volume).collect()
-}
-
 pub(super) fn validate(draft: &Draft<'_>, problems: &mut Vec<Problem>) {
     let application = &draft.extensions.application;
     let conflicts = [
@@ -251,12 +329,6 @@ pub(super) fn validate(draft: &Draft<'_>, problems: &mut Vec<Problem>) {
             "user",
             application.user.is_some(),
             "set `USER` in the Containerfile",
-        ),
-        (
-            "assets",
-            "assets",
-            !draft.extensions.assets.is_empty(),
-            "keep the assets of earlier versions in a `persist` directory",
         ),
         (
             "run",

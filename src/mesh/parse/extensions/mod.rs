@@ -4,11 +4,12 @@ pub(super) mod application;
 mod assets;
 mod become_password;
 mod caches;
+pub(crate) mod container;
 mod dependencies;
 mod drain;
 pub(crate) mod firewall;
 mod follows;
-pub(super) mod image;
+pub(crate) mod image;
 mod persist;
 pub(crate) mod renamed;
 pub(crate) mod setup;
@@ -28,11 +29,18 @@ pub(crate) fn service(raw: &raw::Service, problems: &mut Vec<Problem>) -> Servic
     let setup = setup::read(raw, problems);
     let paths = limited("persist", &raw.persist, problems);
     let persist = match raw.image {
-        Some(_) => persist::read(&image::volumes(paths, problems), problems),
+        Some(_) => persist::read(
+            &container::directories("persist", paths, problems),
+            problems,
+        ),
         None => persist::read(paths, problems),
     };
     let mut caches = caches::read(limited("caches", &raw.caches, problems), problems);
-    let assets = assets::read(limited("assets", &raw.assets, problems), &persist, problems);
+    let assets = limited("assets", &raw.assets, problems);
+    let assets = match raw.image {
+        Some(_) => assets::read_in_container(assets, &persist, problems),
+        None => assets::read(assets, &persist, problems),
+    };
     caches.extend(assets::caches(&assets));
     let has_fixed_port = raw.web.as_ref().is_some_and(|web| web.value.port.is_some())
         || application
@@ -58,6 +66,7 @@ pub(crate) fn service(raw: &raw::Service, problems: &mut Vec<Problem>) -> Servic
         has_fixed_port,
         route: None,
         image_source: None,
+        is_administered_inside: false,
     }
 }
 
@@ -79,6 +88,7 @@ pub(crate) fn node(
 pub(crate) fn validate(drafts: &Drafts<'_>, problems: &mut Vec<Problem>) {
     for draft in drafts.values() {
         application::validate(draft, problems);
+        container::validate(draft, problems);
         persist::validate(draft, problems);
     }
     follows::validate(drafts, problems);

@@ -172,7 +172,10 @@ fn configure(
             "name it in `web.process`, or set `web.port`",
         );
     }
-    if process.is_some() && application.env.contains_key("PORT") {
+    let has_own_port = application.container_port().is_some();
+    let uses_healthcheck =
+        has_own_port && application.http_check.is_none() && draft.service.check.is_none();
+    if process.is_some() && !has_own_port && application.env.contains_key("PORT") {
         return error(
             "`web` sets `PORT`",
             "move the value from `env` to `web.port`",
@@ -183,7 +186,7 @@ fn configure(
         .http_check
         .as_mut()
         .filter(|check| check.url.starts_with('/'));
-    if web.overlap && (process.is_none() || check.is_none()) {
+    if web.overlap && (process.is_none() || (check.is_none() && !uses_healthcheck)) {
         return error(
             "`overlap` needs a process without `socket`, and a check that it can send to either instance",
             "write `check = { http = \"/\" }`, with a path only",

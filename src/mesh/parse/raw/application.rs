@@ -11,7 +11,7 @@ use serde::de::{self, IntoDeserializer as _};
 use serde::{Deserialize, Deserializer};
 
 use crate::mesh::diagnostics::span::At;
-use crate::types::Command;
+use crate::types::{Command, SecretName};
 
 /// A value in its short form, or a table.
 #[derive(Debug, Clone, JsonSchema)]
@@ -184,8 +184,8 @@ impl<'de> Deserialize<'de> for Apply {
     }
 }
 
-/// An image that grid builds, or reads from files.
-#[derive(Debug, Clone, Deserialize, JsonSchema)]
+/// An image that grid builds, pulls or reads from files, and the network of its containers.
+#[derive(Debug, Clone, Default, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Image {
     /// The directory of the build context, like ".".
@@ -199,6 +199,39 @@ pub(crate) struct Image {
     pub gitignore: bool,
     /// An OCI directory, or an uncompressed archive from `docker save` or `podman save`.
     pub path: Option<String>,
+    /// The name of an image, like "redis:7". This computer pulls the image if it has none of that name.
+    pub name: Option<String>,
+    /// The values of the `ARG` instructions.
+    #[serde(default)]
+    #[schemars(with = "Option<BTreeMap<String, Scalar>>")]
+    pub args: BTreeMap<String, Scalar>,
+    /// The stage to build. Default: the last.
+    pub target: Option<String>,
+    /// The secrets for `RUN --mount=type=secret`: a list of names in `[secrets]`, or a table from IDs to such names.
+    pub secrets: Option<OrTable<Vec<SecretName>, BTreeMap<String, SecretName>>>,
+    /// The port on which the application listens in the container. It gives the service a private network.
+    pub port: Option<super::Port>,
+    /// The containers' network. Default: "private" with `port`, and otherwise "host".
+    pub network: Option<NetworkMode>,
+    /// The machine's port on 127.0.0.1, or its "IP:PORT", that leads to `port`. Default: `port`, unless the service has
+    /// `web` or `provides`.
+    pub publish: Option<Scalar>,
+    /// The ports of the machine's 127.0.0.1 that a private network reaches, besides those of its bindings.
+    #[serde(default)]
+    #[schemars(with = "Option<Vec<super::Port>>")]
+    pub host_ports: Vec<super::Port>,
+    /// Whether the engine adds an init as process 1. Default: yes, unless the image has one.
+    pub init: Option<bool>,
+}
+
+/// The network of a service's containers.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum NetworkMode {
+    /// The machine's network.
+    Host,
+    /// A network that only the service's containers share.
+    Private,
 }
 
 /// Libraries that are installed in a directory of their own, and linked into each version.

@@ -365,7 +365,7 @@ pub(crate) struct Service {
     /// Also writes the variables to `NAME.docker.env`, without quotes, for `docker run --env-file`.
     #[serde(default)]
     pub docker_env: bool,
-    /// The container image in which the processes and commands run: a local name, or a table.
+    /// The container image in which the processes and commands run: a name, or a table.
     pub image: Option<At<application::OrTable<String, application::Image>>>,
     /// Libraries that are installed once for all versions with the same inputs.
     pub dependencies: Option<At<application::Dependencies>>,

@@ -241,6 +241,7 @@ impl Images for Network {
                 key: lookup.key,
                 id,
                 volumes: Vec::new(),
+                is_rebuilt: false,
             })),
         }
     }

@@ -1,0 +1,103 @@
+# shellcheck shell=sh disable=SC2015,SC2016,SC2034,SC2086,SC2154
+# The containers' part of a service's deploy steps: ACTION [ARGUMENT...]
+# A check passes only if the application itself listens, since a proxy accepts every connection.
+
+# Prints the inodes of the sockets that the processes "$@" hold.
+list_sockets() {
+	for pid; do ls -l "/proc/$pid/fd"; done 2>/dev/null | sed -n 's/.*socket:\[\([0-9]*\)\]$/\1/p'
+}
+# Prints "PORT SCOPE" for the listeners of the processes "$@" on the machine's network.
+list_own_listeners() {
+	list_listeners 1 | awk -v own=" $(list_sockets "$@" | xargs) " 'index(own, " " $3 " ") { print $1, $2 }'
+}
+report_exposed_ports() {
+	pids=$(grep -lsF "/grid-containers/grid.$key." /proc/[0-9]*/mountinfo | cut -d/ -f3)
+	exposed=$({ list_own_listeners $pids | sed -n 's, network$,/tcp,p'; cat "$facts/ports"; } | sort -u | sort -n | xargs)
+	[ -z "$exposed" ] || echo "grid-note: the container uses the machine's network, and exposes $exposed there;" \
+		"\`image.port\` gives it a network of its own"
+}
+
+check_sandbox() {
+	select_sandbox "$1"
+	is_sandbox_running && [ "$(cat "$copies/$1.sandbox")" = "$sandbox_pid" ] ||
+		fail "$1 has lost its network, because the container $sandbox has stopped"
+}
+check_port() {
+	select_sandbox "$1"
+	is_sandbox_running || fail "the container $sandbox has stopped"
+	if ! is_port_open; then
+		journalctl --quiet --output cat --lines 12 --unit "$1.service"
+		! list_listeners "$sandbox_pid" | grep -q "^$port " ||
+			fail "the container listens on port $port only at its loopback address; it must listen on 0.0.0.0"
+		others=$(list_listeners "$sandbox_pid" | sed -n 's/ network .*//p' | sort -nu | xargs)
+		fail "nothing listens on port $port in the container${others:+, but on $others}"
+	fi
+	[ "$(list_own_listeners "$(cat "$copies/$1.pid" 2>/dev/null)")" ] ||
+		fail "the proxy of $1 does not listen on $(awk '$1 == "bind" { print $2 }' "$copies/$1.cfg" | xargs)"
+}
+# A new server initialises its data before it listens on TCP port $2.
+check_server() {
+	[ "$is_private" ] || list_listeners 1 | grep -q "^$2 " || fail "nothing listens on port $2"
+	[ "$3" = postgresql ] || return 0
+	output=$($engine exec "$1" pg_isready --host 127.0.0.1 --port "$2" 2>&1)
+	case $output in *"rejecting connections"*) fail "$output" ;; esac
+}
+
+health_form() { tr '\000' '\n' <"$facts/health" | head -n 1; }
+has_healthcheck() { case $(health_form) in CMD | CMD-SHELL) ;; *) return 1 ;; esac }
+# Runs the command itself, since the engine's verdict may be minutes old.
+check_health() {
+	has_healthcheck || return 0
+	form=$(health_form) shell=""
+	[ "$form" = CMD ] || shell="/bin/sh -c"
+	seconds=$(($(cat "$facts/health-timeout") / 1000000000))
+	[ $seconds -gt 0 ] || seconds=30
+	# The engine's client needs some time too.
+	output=$(tail -c +$((${#form} + 2)) "$facts/health" |
+		xargs -0 timeout $((seconds + 5)) $engine exec "$1" $shell 2>&1) && return
+	journalctl --quiet --output cat --lines 12 --unit "$1.service"
+	fail "$(printf '%s\n' "$output" | tail -n 5)" "the image's HEALTHCHECK fails in $1"
+}
+
+remove_images() {
+	for record in "$records"/*; do $engine rmi "$repository:${record##*/}" >/dev/null 2>&1; done
+	rm -rf "$records"
+}
+remove_unused_network() { [ ! -f "$records/.network" ] || remove_network; }
+
+action=$1
+shift
+if [ "$action" = remove ]; then read -r engine <"$root/engine"; else require_image; fi
+case $action in
+extract-assets) for_each extract_assets "$assets" ;;
+prepare)
+	for_each refuse_file_loss "$volumes"
+	for_each seed_volume "$volumes"
+	[ -z "$is_private" ] || require_sandbox -
+	;;
+require-healthcheck) has_healthcheck || fail "\`overlap\` needs \`check\`, because the image has no HEALTHCHECK" ;;
+note-healthcheck) ! has_healthcheck || echo "grid-note: the image's HEALTHCHECK is used only with \`image.port\`" ;;
+keep)
+	GRID_RELEASE=$records/.keep/release
+	notes=$(keep_files) || exit
+	printf '%s\n' "${notes:-no running container has files to keep}" | sed 's/^grid-note: //'
+	;;
+# A container may have written its first file since `prepare`.
+before-restart) keep_files ;;
+after-restart)
+	if [ "$is_private" ]; then
+		disconnect_others
+	else
+		remove_unused_network
+		report_exposed_ports
+	fi
+	;;
+check-sandbox) check_sandbox "$1" ;;
+check-port) check_port "$1" ;;
+check-server) check_server "$@" ;;
+check-health) check_health "$1" ;;
+remove)
+	remove_unused_network
+	remove_images
+	;;
+esac

@@ -1,0 +1,148 @@
+# shellcheck shell=sh disable=SC2012,SC2015,SC2086,SC2154,SC2317,SC3013
+# Runs a command in the image, as `docker run --init` with named volumes would: NAME [ARGUMENT...]
+# No container outlives its owner. A unit stops its container by NAME. With the name "-", this script does.
+#
+# A unit may set $GRID_LIMITS to options for the engine, and $GRID_LISTEN to the machine's addresses for $port.
+
+# The options for the engine, one on each line.
+options=""
+add() { for option; do options=$options$option$nl; done; }
+is_command() { [ "$name" = "grid-command.$$" ]; }
+remove() {
+	{ $engine kill "$1"; $engine rm --force --volumes "$1"; } >/dev/null 2>&1
+	rm -rf "${copies:?}/$1"
+}
+remove_orphans() {
+	for orphan in "$copies"/grid-command.*; do
+		[ ! -d "$orphan" ] || [ -d "/proc/${orphan##*.}" ] || remove "${orphan##*/}"
+	done
+}
+
+# Whether another version, which is running, needs $data at path $1.
+is_data_shared() {
+	[ ! "$GRID_RELEASE" -ef "$current" ] && [ "$data" -ef "$current/$1" ] &&
+		[ "${owner%:*},$(ls -A "$data" | head -n 1)" != 0, ]
+}
+mount_volume() {
+	data=$(readlink -f "$GRID_RELEASE/$1") && owner=$(stat -c %u:%g "$data") ||
+		fail "the persistent directory /$1 is missing"
+	add --volume "$data:/$1"
+	# A directory that was widened has links to the entries of the paths inside it.
+	for entry in "$(readlink "$GRID_RELEASE/$1")"%2F*; do
+		[ ! -d "$entry" ] || add --volume "$entry:$entry"
+	done
+	if is_usable_by_user "$data"; then
+		return 0
+	elif ! is_data_shared "$1"; then
+		chown -hR "$user" "$data"
+	elif is_command; then
+		user=$owner
+		add --user "$owner"
+	else
+		fail "the image's user changes, so two versions cannot share /$1: deploy this version without \`overlap\`"
+	fi
+}
+mount_assets() { add --volume "$(readlink -f "$GRID_RELEASE/.assets/$1"):/$1:ro"; }
+mount_file() { add --volume "$copy/.mounts$1:$1:ro"; }
+# The container gets a copy of the service's files that its user can read, at the paths that variables and arguments
+# name.
+mount_release() {
+	make_private_directory "$copies" && rm -rf "$copy" && mkdir -m 755 "$copy" || exit
+	find "$GRID_RELEASE/" -mindepth 1 -maxdepth 1 ! -name .assets -exec cp -a -t "$copy" {} + || exit
+	chown -hR "$user" "$copy" || exit
+	# The process of such an image may drop its privileges.
+	[ "${user%:*}" != 0 ] || chmod -R a+rX "$copy" || exit
+	[ "$GRID_RELEASE" = "$current" ] || add --volume "$copy:$GRID_RELEASE:ro"
+	add --volume "$copy:$current:ro"
+}
+set_variables() {
+	[ ! -f "$GRID_RELEASE/$service.docker.env" ] || add --env-file "$GRID_RELEASE/$service.docker.env"
+	add --env "GRID_RELEASE=$current"
+	[ ! -d "$copy/bindings" ] || add --env "SERVICE_BINDING_ROOT=$current/bindings"
+	# That file cannot hold a line break, so such values pass through the engine's own environment.
+	for variable in $long_variables; do add --env "$variable"; done
+}
+
+# Whether process 1 would be an init, given the program $1 of the command.
+has_own_init() {
+	[ ! -f "$facts/has-init" ] || return 0
+	program=$(cat "$facts/entrypoint")
+	program=${program:-${1:-$(cat "$facts/command")}}
+	case ${program##*/} in
+	init | tini | tini-static | dumb-init | catatonit | my_init | runit | runit-init | s6-svscan | systemd) ;;
+	*) return 1 ;;
+	esac
+}
+choose_init() {
+	case $init in
+	true) add --init ;;
+	false) ;;
+	*) has_own_init "$1" || add --init ;;
+	esac
+}
+# An engine takes no percentage.
+set_limits() {
+	for limit in ${GRID_LIMITS-}; do
+		case $limit in
+		--memory*%) total=$(($(awk '$1 == "MemTotal:" { print $2 }' /proc/meminfo) * 1024)) ;;
+		--pids-limit=*%) total=$(cat /proc/sys/kernel/pid_max /proc/sys/kernel/threads-max | sort -n | head -n 1) ;;
+		*) add "$limit" && continue ;;
+		esac
+		percentage=${limit#*=}
+		add "${limit%%=*}=$((total * ${percentage%?} / 100))"
+	done
+}
+join_host_network() {
+	add --network host
+	[ -z "${GRID_PORT-}" ] || add --env "PORT=$GRID_PORT"
+}
+join_private_network() {
+	require_sandbox "$name"
+	add --network "container:$sandbox"
+	# Docker shares the host name by itself.
+	if is_podman; then add --uts "container:$sandbox"; fi
+	! is_command || return 0
+	echo "$sandbox_pid" >"$copy.sandbox" || exit
+	if [ "${GRID_LISTEN-}" ]; then publish_port "$name" "$GRID_LISTEN" & fi
+}
+run_container() {
+	IFS=$nl
+	set -f
+	set -- run --rm --name "$name" --pull never --log-driver none --no-healthcheck $options "$image" "$@"
+	IFS=" "
+	set -- $engine "$@"
+	[ -z "$long_variables" ] || { set -a && eval "$(cat "$GRID_RELEASE/.container.env")"; } || exit
+	exec "$@"
+}
+
+require_image
+name=$1
+shift
+[ "$*" != "{image}" ] || set --
+if [ "$name" = - ]; then
+	remove_orphans
+	name=grid-command.$$
+	add --interactive
+	[ ! -t 0 ] || add --tty
+fi
+copy=$copies/$name
+for_each mount_volume "$volumes"
+mount_release
+for_each mount_assets "$assets"
+for_each mount_file "$mounts"
+set_variables
+set_limits
+choose_init "${1-}"
+if [ "$is_private" ]; then join_private_network; else join_host_network; fi
+if ! is_command; then
+	printf '%s\n' "$volumes" >"$copy.volumes" || exit
+	run_container "$@"
+fi
+
+trap 'remove "$name"; exit 143' HUP INT TERM
+exec 3<&0
+run_container "$@" <&3 &
+wait $!
+status=$?
+rm -rf "$copy"
+exit $status

@@ -1,0 +1,262 @@
+//! The scripts that start and check a service's containers, and the lines with which units control them.
+//!
+//! A container has the name of its unit, and never outlives that unit.
+
+pub(crate) mod limits;
+pub(in crate::compose) mod mounts;
+pub(in crate::compose) mod ports;
+
+use std::net::SocketAddr;
+
+use super::ShellScript;
+use super::units::quote;
+use crate::mesh::extensions::ServiceExtensions;
+use crate::mesh::extensions::application::{Process, ProcessName, unit_prefix};
+use crate::mesh::extensions::image::{ASSETS_DIRECTORY, DEFAULT_COMMAND, Image, is_server_kind};
+use crate::mesh::extensions::setup::is_loopback;
+use crate::mesh::{Node, Service};
+use crate::state::images::{CONTROL_FILE, repository};
+use crate::types::{MeshName, shell};
+
+/// In the service's directory, so that each command finds the image of its own version.
+pub(in crate::compose) const LAUNCHER: &str = ".container";
+/// The variables that an engine's `--env-file` cannot hold.
+pub(in crate::compose) const LONG_VARIABLES: &str = ".container.env";
+
+// The commands of a unit. They are inline, because a unit may stop after its release is gone. `$0` is the container.
+
+/// Docker may be removing the container already, as after a power loss.
+const REMOVE: &str = "for _ in $(seq 100); do $engine container inspect $0 || break; $engine kill $0; \
+    $engine rm --force --volumes $0 || sleep 0.2; done; rm -rf /run/grid-containers/$0 /run/grid-containers/$0.*";
+const AWAIT_START: &str = "until [ \"$($engine container inspect --format {{.State.Running}} $0)\" = true ]; do \
+    kill -0 $MAINPID || exit; sleep 0.1; done";
+/// The proxy stops listening first, and then gets 5 s to pass on the last responses. The unit's timeout bounds the stop.
+const STOP: &str = "read -r proxy </run/grid-containers/$0.pid && kill -USR1 $proxy; $engine stop -t 86400 $0; \
+    for _ in $(seq 50); do kill -0 $proxy || break; sleep 0.1; done";
+
+/// The containers of one service on one machine.
+pub(in crate::compose) struct Container<'a> {
+    pub mesh: &'a MeshName,
+    pub node: &'a Node,
+    pub service: &'a Service,
+    pub settings: &'a ServiceExtensions,
+    pub image: &'a Image,
+    pub id: String,
+    /// The machine's addresses that lead to `image.port`.
+    pub listeners: Vec<SocketAddr>,
+    /// Each `HOST:PORT` that a private network must reach as the machine does.
+    pub endpoints: Vec<String>,
+}
+
+/// The line that runs an action of the control script, which is beside the calling one.
+fn call(action: &str) -> String {
+    format!("sh \"${{0%/*}}/{CONTROL_FILE}\" {action} || exit")
+}
+
+impl Container<'_> {
+    fn assets(&self) -> Vec<&str> {
+        let paths = self.settings.assets.iter();
+        paths
+            .filter_map(|path| path.as_str().strip_prefix(ASSETS_DIRECTORY))
+            .collect()
+    }
+
+    /// The variables and functions that both scripts use.
+    fn library(&self) -> ShellScript {
+        let name = &self.service.name;
+        let volumes = self.settings.persist.iter();
+        let volumes = Vec::from_iter(volumes.map(|volume| volume.path.as_str()));
+        let port = self.image.port().map(|port| port.to_string());
+        let mut script = ShellScript::default();
+        script
+            .set("root", self.node.root.as_str())
+            .set("service", name.as_str())
+            .set("key", &format!("{}.{name}", self.mesh))
+            .set("repository", &repository(self.mesh, name))
+            .set("id", &self.id)
+            .set("volumes", &volumes.join("\n"))
+            .set("assets", &self.assets().join("\n"))
+            .set("is_private", if self.image.is_private() { "1" } else { "" })
+            .set("port", &port.unwrap_or_default())
+            .set("endpoints", &self.endpoints.join(" "))
+            .include(include_str!("image.sh"))
+            .include(include_str!("network.sh"));
+        script
+    }
+
+    /// The text of [`LAUNCHER`].
+    pub fn launcher(&self, mounts: &[String], long_variables: &[String]) -> String {
+        let init = self.image.init.map(|init| init.to_string());
+        self.library()
+            .set("init", &init.unwrap_or_default())
+            .set("mounts", &mounts.join("\n"))
+            .set("long_variables", &long_variables.join(" "))
+            .include(include_str!("launch.sh"))
+            .with_prelude()
+    }
+
+    /// The text of [`CONTROL_FILE`].
+    pub fn control(&self) -> String {
+        self.library()
+            .set("node", self.node.name.as_str())
+            .include(include_str!("volumes.sh"))
+            .include(include_str!("control.sh"))
+            .with_prelude()
+    }
+
+    /// The script of the step `build`, which gives the assets of each image a directory of their own.
+    pub fn build(&self) -> Option<String> {
+        let (assets, line) = (self.assets(), call("extract-assets"));
+        (!assets.is_empty()).then(|| format!("{line}\n# inputs {} {assets:?}\n", self.id))
+    }
+
+    fn name(&self, process: &ProcessName) -> String {
+        format!("{}{process}", unit_prefix(self.mesh, &self.service.name))
+    }
+
+    fn has_declared_check(&self) -> bool {
+        self.service.check.is_some() || self.settings.application.http_check.is_some()
+    }
+
+    pub(super) fn test(&self, script: &mut ShellScript) {
+        let web = self.settings.application.web.as_ref();
+        let key = match self.service.provides {
+            Some(_) => "provides.port",
+            None => "image.publish",
+        };
+        let ports = self.listeners.iter().map(SocketAddr::port);
+        // `web` tests its own port.
+        for port in ports.filter(|port| web.is_none_or(|web| web.port != *port)) {
+            let owner = format!("/grid[.]{}[.]", self.mesh);
+            script
+                .include(include_str!("../../web/ports.sh"))
+                .line(format!("require_port {port} '{owner}' '; set `{key}`'"));
+        }
+        if !self.has_declared_check() && web.is_some_and(|web| web.overlap.is_some()) {
+            script.line(call("require-healthcheck"));
+        }
+        script.line(call("prepare"));
+    }
+
+    pub(super) fn before_restart(&self, script: &mut ShellScript) {
+        if !self.settings.persist.is_empty() {
+            script.line(call("before-restart"));
+        }
+    }
+
+    pub(super) fn after_restart(&self, script: &mut ShellScript) {
+        script.line(call("after-restart"));
+        if !self.image.is_private() && !self.has_declared_check() {
+            script.line(call("note-healthcheck"));
+        }
+    }
+
+    /// The actions that check the container `name` of a daemon.
+    fn checks(&self, name: &str, (key, process): (&ProcessName, &Process)) -> Vec<String> {
+        let is_main = self.settings.application.main_process() == Some(key);
+        let has_port = is_main && self.image.port().is_some();
+        let mut actions = Vec::new();
+        if self.image.is_private() {
+            actions.push(format!("check-sandbox {name}"));
+        }
+        if has_port {
+            actions.push(format!("check-port {name}"));
+        }
+        if let Some((port, kind)) = self.server().filter(|_| is_main) {
+            actions.push(format!("check-server {name} {port} {kind}"));
+        }
+        // A worker often shares its image, but not the HEALTHCHECK, with a web process.
+        let runs_default = self.image.is_private() && process.command.words() == [DEFAULT_COMMAND];
+        if (has_port || runs_default) && !self.has_declared_check() {
+            actions.push(format!("check-health {name}"));
+        }
+        actions
+    }
+
+    /// The port and the kind of the provider's server, unless it may run on another machine.
+    fn server(&self) -> Option<(u16, &str)> {
+        let provides = self.service.provides.as_ref()?;
+        let host = provides.host.as_deref();
+        let is_here = host.is_none_or(|host| is_loopback(host) || host == self.node.host());
+        let port = self.image.port().or(is_here.then_some(provides.port))?;
+        let kind = provides.provider.name();
+        is_server_kind(kind).then_some((port, kind))
+    }
+
+    pub(super) fn check(&self, script: &mut ShellScript) {
+        for daemon in self.settings.application.daemons() {
+            for action in self.checks(&self.name(daemon.0), daemon) {
+                script.line(call(&action));
+            }
+        }
+    }
+
+    /// Checks the temporary instance `unit`. The receiver runs a copy of `script`, with no control script beside it.
+    pub(super) fn check_overlap(&self, unit: &str, script: &mut ShellScript) {
+        let application = &self.settings.application;
+        let main = application.main_process();
+        let main = main.and_then(|name| application.run.get_key_value(name));
+        let Some(daemon) = main.filter(|_| self.image.is_private()) else {
+            return;
+        };
+        script.set("control", &self.control());
+        for action in self.checks(unit.strip_suffix(".service").unwrap_or(unit), daemon) {
+            script.line(format!("sh -c \"$control\" grid {action} || exit"));
+        }
+    }
+
+    /// Deletes the service's network and tags.
+    pub(super) fn remove(&self, script: &mut ShellScript) {
+        script.line(call("remove"));
+    }
+
+    fn unit_command(&self, key: &str, commands: &str) -> String {
+        let root = shell::quote(self.node.root.as_str());
+        let script = format!("read -r engine <{root}/engine; exec >/dev/null 2>&1; {commands}");
+        format!("{key}/bin/sh -c {} %N\n", quote(&script).replace('$', "$$"))
+    }
+
+    /// The value of `GRID_LISTEN`, in HAProxy's syntax.
+    fn listen(&self, name: &ProcessName, overlap_port: Option<u16>) -> String {
+        let is_main = self.settings.application.main_process() == Some(name);
+        if !is_main || self.image.port().is_none() {
+            return String::new();
+        }
+        let text = |address: &SocketAddr| format!("{}:{}", address.ip(), address.port());
+        match overlap_port {
+            Some(port) => format!("127.0.0.1:{port}"),
+            None => Vec::from_iter(self.listeners.iter().map(text)).join(" "),
+        }
+    }
+
+    /// The lines of the `[Service]` section that control the container, and the declared ones that the engine does not
+    /// take. The engine's client is the main process, and the container would outlive it.
+    pub(super) fn directives(
+        &self,
+        name: &ProcessName,
+        process: &Process,
+        overlap_port: Option<u16>,
+    ) -> String {
+        // A removal that timed out can leave a name in use whose container cannot be inspected.
+        let clear_name = format!("{REMOVE}; $engine rm --force $0; true");
+        let mut text = self.unit_command("ExecStartPre=-", &clear_name);
+        text += &self.unit_command("ExecStopPost=-", REMOVE);
+        text += "KillMode=mixed\nTimeoutStopSec=30\nEnvironment=GRID_CONTAINER=%N\n";
+        if process.schedule.is_none() {
+            text += &self.unit_command("ExecStartPost=", AWAIT_START);
+            text += &self.unit_command("ExecStop=-", STOP);
+            // An init reports a program that SIGTERM has ended with this status.
+            text += "TimeoutStopFailureMode=kill\nSuccessExitStatus=143\n";
+        }
+        let limits = limits::Limits::of(process);
+        let variables = [
+            ("GRID_LISTEN", self.listen(name, overlap_port)),
+            ("GRID_LIMITS", limits.options.join(" ")),
+        ];
+        for (variable, value) in variables.iter().filter(|(_, value)| !value.is_empty()) {
+            text += &format!("Environment={}\n", quote(&format!("{variable}={value}")));
+        }
+        text.extend(limits.remaining.into_iter().flat_map(|line| [line, "\n"]));
+        text
+    }
+}
