@@ -15,6 +15,7 @@ use crate::cli::exit::{CommandError, Exit};
 use crate::cli::mesh_dir::TRIAL;
 use crate::cli::parser::Invocation;
 use crate::cli::ui::{Line, TextStyle};
+use crate::delivery::Gate;
 use crate::store::{Identity, SystemRandom};
 use crate::types::RandomSource as _;
 
@@ -115,11 +116,24 @@ fn run_command(context: &mut Context, command: &str) -> Result<(), CommandError>
     context.begin(command);
     let invocation = Invocation::try_parse_from(typed.split(' '))
         .map_err(|error| CommandError::usage(error.to_string()))?;
-    match invocation.command.run(context)? {
+    let result = invocation.command.run(context);
+    // An interrupt also stops the site daemons, so it explains any failure.
+    check_interrupt(&context.gate()?)?;
+    match result? {
         Exit::Done => Ok(()),
         exit => Err(CommandError::new(
             exit,
             anyhow::anyhow!("the demo stopped at `{typed}`"),
         )),
     }
+}
+
+fn check_interrupt(gate: &Gate) -> Result<(), CommandError> {
+    if gate.is_shut() {
+        return Err(CommandError::new(
+            Exit::Interrupted,
+            anyhow::anyhow!("the demo was interrupted"),
+        ));
+    }
+    Ok(())
 }

@@ -12,8 +12,8 @@ use std::time::{Duration, Instant};
 
 use camino::{Utf8Path, Utf8PathBuf};
 
-use super::write_file;
-use crate::cli::exit::{CommandError, Exit};
+use super::{check_interrupt, write_file};
+use crate::cli::exit::CommandError;
 use crate::compose::site::CONFIG;
 use crate::delivery::Gate;
 use crate::signals::overlay::{Overlay, SignalState};
@@ -163,12 +163,7 @@ fn wait_for_exchange(
             if let Ok(error) = errors.recv_timeout(CHECK_INTERVAL) {
                 return Err(error.into());
             }
-            if gate.is_shut() {
-                return Err(CommandError::new(
-                    Exit::Interrupted,
-                    anyhow::anyhow!("the demo was interrupted"),
-                ));
-            }
+            check_interrupt(gate)?;
             if started.elapsed() > EXCHANGE_TIMEOUT {
                 let (name, seconds) = (site.name, EXCHANGE_TIMEOUT.as_secs());
                 let message =
