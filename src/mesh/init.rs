@@ -1,17 +1,26 @@
 //! The starter declaration that `grid init` writes.
 
+mod dockerfile;
+mod project;
+pub(crate) mod recipe;
+
 use super::parse::raw::schema::schema;
 use crate::types::MeshName;
 
 /// The schema path, referenced by the first line of the starter.
 const SCHEMA: &str = "schemas/mesh.schema.json";
 
+const EXAMPLE_SITE: Site<'static> = Site {
+    host: "203.0.113.10",
+    domain: "shop.example",
+};
+
 /// The relative paths and contents of a new, valid declaration: `mesh.toml`, `.gitignore` and a JSON Schema for
 /// editors.
 #[must_use]
 pub fn starter(name: &MeshName) -> Vec<(&'static str, String)> {
     vec![
-        ("mesh.toml", mesh_toml(name, None)),
+        ("mesh.toml", mesh_toml(name, None, None)),
         (
             ".gitignore",
             "# Delivery state and issued accounts. Secrets are encrypted, but do not commit them.\n.grid/\n"
@@ -21,39 +30,27 @@ pub fn starter(name: &MeshName) -> Vec<(&'static str, String)> {
     ]
 }
 
-/// The starter for an application at `domain` on the machine `host`. Without them, the same declaration is commented out.
-pub(crate) fn mesh_toml(name: &MeshName, site: Option<(&str, &str)>) -> String {
-    let (host, domain) = site.unwrap_or(("203.0.113.10", "shop.example"));
+/// The machine and the domain of an application. Neither needs quoting.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Site<'a> {
+    pub host: &'a str,
+    pub domain: &'a str,
+}
+
+/// A declaration with a recipe's `services`, or else with an example. Without a site, it is commented out.
+pub(crate) fn mesh_toml(name: &MeshName, site: Option<Site<'_>>, services: Option<&str>) -> String {
+    let Site { host, domain } = site.unwrap_or(EXAMPLE_SITE);
+    let example = include_str!("init/recipes/example.toml").replace(EXAMPLE_SITE.domain, domain);
+    let services = services.unwrap_or(&example);
     let form = format!(
-        r#"# Only the machines that need them reach the ports of applications and databases.
-[defaults]
-firewall = true
+        r#"[defaults]
+firewall = true  # closes the ports of applications and databases to other machines
 
-# A Debian machine that accepts your SSH key. For another login than root, add `become = "sudo"`.
-[nodes.box]
+[nodes.box]  # a Debian machine that accepts your SSH key
 address = "{host}"
-user = "root"
+user = "root"  # or your login, with become = "sudo"
 
-# A database server. Each service that consumes it gets a database, an account and a DATABASE_URL.
-[services.db]
-node = "box"
-packages = ["postgresql"]
-provides = {{ kind = "postgresql", host = "127.0.0.1" }}
-
-# Your application. Adapt `packages` and the commands to its language.
-[services.app]
-node = "box"
-consumes = ["db"]
-packages = ["nodejs"]
-user = "app"
-files = [{{ path = ".", source = ".", gitignore = true }}]
-# For libraries, add "npm" to `packages` and:
-# dependencies = {{ inputs = ["package.json", "package-lock.json"], output = "node_modules", build = ["npm", "ci"] }}
-run.web = ["node", "server.js"]     # listens on $PORT
-check = {{ http = "/" }}
-# HTTPS from Let's Encrypt, once the domain points to the machine. With `overlap`, the old version serves until the new one works.
-web = {{ domains = ["{domain}"], email = "ops@{domain}", overlap = true }}
-"#
+{services}"#
     );
     let lines =
         form.lines().map(

@@ -235,6 +235,9 @@ fn load_all(
     let mut secrets = read_secrets(&items.secrets, &absolute, &mut problems);
     for problem in problems.iter_mut().skip(before) {
         problem.hidden = true;
+        if problem.has_correction {
+            problem.help = Some(super::parse::read_error::LIST_HINT.to_owned());
+        }
     }
     let context = PathContext {
         mesh: settings.name.as_ref(),

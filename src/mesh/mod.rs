@@ -18,8 +18,8 @@ mod validate;
 pub use diagnostics::{Diagnostic, DiagnosticKind, Diagnostics, Position};
 pub use edit::{EditError, set_hold, set_nodes};
 pub(crate) use edit::{set_hold_in, set_nodes_in};
-pub(crate) use init::mesh_toml;
 pub use init::starter;
+pub(crate) use init::{Site, mesh_toml, recipe};
 pub(crate) use load::reload;
 pub use load::{LoadError, Loaded, load, load_again, load_in, load_to_check, this_version};
 pub(crate) use model::extensions;
@@ -41,6 +41,7 @@ pub use parse::names::{Names, ServiceNames, names};
 pub use parse::raw::schema::schema;
 pub(crate) use parse::source::require_environment;
 pub use parse::strings::reason as hold_reason;
+pub(crate) use parse::{calendar, corrections};
 pub(crate) use store_setting::declared_store;
 
 // Paths released in 0.1.0.

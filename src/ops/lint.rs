@@ -11,16 +11,19 @@ mod drain;
 mod engines;
 mod environment;
 mod follows;
+mod foreign_commands;
 mod logins;
 mod missing_file;
 mod not_executable;
 mod open_ports;
 mod persist;
 mod private_source;
+mod schedules;
 mod scripts;
 mod shared_keys;
 mod shell_expansion;
 mod signals;
+mod unexpanded_env;
 mod unrendered;
 mod user_files;
 
@@ -34,7 +37,7 @@ use crate::compose::templates::{looks_like_template, uses_template_variables};
 use crate::delivery::CourierSettings;
 use crate::mesh::{
     CourierKind, FileContent, FileDeclaration, FileMode, FilePath, Loaded, Mesh, SecretSource,
-    Service,
+    Service, corrections,
 };
 use crate::ops::text::{list, short_list};
 use crate::types::{Command, NodeName, ServiceName, nearest};
@@ -112,6 +115,10 @@ pub(crate) fn hazards(
         .chain(logins::closed_servers(directory, loaded))
         .chain(shared_keys::run(directory, loaded, false))
         .chain(open_ports::run(loaded))
+        .chain(unexpanded_env::run(loaded))
+        .chain(persist::directories_without_slash(directory, loaded))
+        .chain(schedules::run(loaded))
+        .chain(foreign_commands::release_processes(loaded))
         .collect()
 }
 
@@ -137,11 +144,12 @@ fn lint_service(directory: &Utf8Path, loaded: &Loaded, service: &Service) -> [Ve
             policy.migrate.as_ref()?,
         ))
     });
+    all.extend(migration);
     [
         not_rendered(directory, loaded, service),
         templated_commands(&all),
         shell_syntax(&all),
-        engines::run(&[all.as_slice(), migration.as_slice()].concat()),
+        engines::run(&all),
         // A build creates files that the declaration does not list.
         match settings.application.build.is_some()
             || settings.application.dependencies.is_some()
@@ -286,7 +294,10 @@ fn program(argument: &str) -> &str {
 fn shell_syntax(commands: &[DeclaredCommand<'_>]) -> Vec<String> {
     let unsplit_command = commands.iter().filter_map(unsplit_command);
     let expansions = commands.iter().filter_map(shell_expansion::run);
-    unsplit_command.chain(expansions).collect()
+    let foreign = commands
+        .iter()
+        .filter_map(foreign_commands::without_program);
+    unsplit_command.chain(expansions).chain(foreign).collect()
 }
 
 /// Detects several arguments in one string, and shell operators.
@@ -307,9 +318,14 @@ fn unsplit_command((key, owner, command): &DeclaredCommand<'_>) -> Option<String
     } else {
         return None;
     };
+    // The command of a secret is not repeated.
+    let hint =
+        corrections::command_lines(key, words).filter(|_| *key != "command" && first.contains(' '));
+    let hint = hint
+        .as_deref()
+        .unwrap_or("one string per argument or use [\"sh\", \"-c\", \"…\"]");
     Some(format!(
-        "`{key}` of {owner} {problem}: commands run without a shell, so write one string per argument or use [\"sh\", \
-         \"-c\", \"…\"]"
+        "`{key}` of {owner} {problem}: commands run without a shell, so write {hint}"
     ))
 }
 

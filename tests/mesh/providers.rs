@@ -50,7 +50,7 @@ provides = { kind = "rabbitmq", as = "$(id)", vai = ["x"] }
     mesh.toml:11:51: `via` must be a list, not a string
       11 | provides = { kind = "rabbitmq", as = "a:b", via = "podman exec" }
          |                                                   ^^^^^^^^^^^^^
-         = quote each element separately, like ["a", "b"]
+         = write `via = ["podman", "exec"]`
 
     mesh.toml:13:38: `as` must be a user name, in quotes, not 5
       13 | provides = { kind = "rabbitmq", as = 5, via = [] }
@@ -124,7 +124,7 @@ consumes = ["a", "g"]
     mesh.toml:15:80: `via` must be a list, not a string
       15 | provides = { kind = "rabbitmq", prot = 5672, host = "a b", port = 70000, via = "atlas" }
          |                                                                                ^^^^^^^
-         = quote each element separately, like ["a", "b"]
+         = write `via = ["atlas"]`
 
     mesh.toml:17:1: missing key `check`
       17 | provides = { kind = "custom" }

@@ -93,7 +93,7 @@ node = 3
     mesh.toml:19:12: `consumes` must be a list of services or a table
       19 | consumes = "broker"
          |            ^^^^^^^^
-         = write `consumes = ["broker"]`, or `consumes = { broker = { … } }`
+         = write `consumes = ["broker"]`
 
     mesh.toml:21:8: `node` must be a machine name or "@tag", not 3
       21 | node = 3
@@ -160,7 +160,7 @@ provide = {}
     mesh.toml:9:9: `apply` must be a list, not a string
       9 | apply = "systemctl restart a"
         |         ^^^^^^^^^^^^^^^^^^^^^
-        = quote each element separately, like ["a", "b"]
+        = write `apply = ["systemctl", "restart", "a"]`
 
     mesh.toml:10:9: `check`: a command must start with a program name
       10 | check = []

@@ -15,7 +15,8 @@ use crate::cli::output::phrases::{count, first_of};
 use crate::cli::ui::Line;
 use crate::cli::who;
 use crate::mesh::inventory::{self, Converted};
-use crate::mesh::{is_domain, mesh_toml, starter};
+use crate::mesh::recipe::{self, Finding, Proposal, RECIPES};
+use crate::mesh::{Site, is_domain, mesh_toml, starter};
 use crate::store::{Identity, IdentityError, write_new};
 use crate::types::MeshName;
 
@@ -27,7 +28,9 @@ use crate::types::MeshName;
     grid init ops/mesh --name prod\n  \
         grid init --inventory hosts.ini\n  \
         ansible-inventory -i aws_ec2.yml --list | grid init --inventory -\n\n\
-        Writes an example mesh.toml, its JSON Schema for your editor, and a .gitignore. If you have no identity (the \
+        With --host and --domain, recognises a Dockerfile or a Django, Rails or Node project, and declares it for \
+        production. A Django project also gets a settings module that imports its own.\n\n\
+        Writes mesh.toml, its JSON Schema for your editor, and a .gitignore. If you have no identity (the \
         private key that decrypts the store), creates one in ~/.config/grid/identity.txt, readable only by you: back \
         it up. Existing files are never overwritten.")]
 pub struct Arguments {
@@ -46,6 +49,18 @@ pub struct Arguments {
     /// The application's domain
     #[arg(long, requires = "host", value_parser = parse_domain)]
     domain: Option<String>,
+    /// The kind of project. Default: the first of these that the directory matches
+    #[arg(long, requires = "host", value_parser = RECIPES)]
+    recipe: Option<String>,
+}
+
+impl Arguments {
+    fn site(&self) -> Option<Site<'_>> {
+        Some(Site {
+            host: self.host.as_deref()?,
+            domain: self.domain.as_deref()?,
+        })
+    }
 }
 
 fn parse_domain(text: &str) -> Result<String, &'static str> {
@@ -89,12 +104,21 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
         .as_deref()
         .map(|file| convert(file, &dir, &mesh));
     let converted = converted.transpose()?;
-    let mut files = starter(&mesh);
+    let proposal = propose(context, &arguments)?;
+    let mut files: Vec<(&str, String)> = starter(&mesh);
     if let Some((_, text)) = files.first_mut() {
-        *text = mesh_toml(
-            &mesh,
-            arguments.host.as_deref().zip(arguments.domain.as_deref()),
-        );
+        let services = proposal.as_ref().map(|it| it.services.as_str());
+        *text = mesh_toml(&mesh, arguments.site(), services);
+    }
+    let mut warnings = Vec::new();
+    for finding in proposal.iter().flat_map(|it| &it.findings) {
+        match finding {
+            Finding::Fact(text) => lines.push(Line::of(format!("found  {text}"))),
+            Finding::Assumption(text) => lines.push(Line::of(format!("assume {text}"))),
+            Finding::Warning(text) => warnings.push(Line::note(text.clone())),
+            // Before mesh.toml, whose presence keeps a repeated command from adding them.
+            Finding::File { path, content } => files.insert(0, (path.as_str(), content.clone())),
+        }
     }
     files.extend(
         converted
@@ -122,6 +146,9 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
     let (line, new_key) = identity(context)?;
     lines.push(line);
     context.ui.results(&lines)?;
+    for warning in &warnings {
+        context.ui.note(warning);
+    }
     if let Some(converted) = &converted {
         report(context, converted)?;
     }
@@ -154,21 +181,51 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
         ));
         return Ok(Exit::Done);
     }
+    let task = if proposal.is_some() {
+        "review"
+    } else if converted.is_some() {
+        "add your services to"
+    } else if arguments.host.is_some() {
+        "add your application's packages and commands to"
+    } else {
+        "add your machines to"
+    };
     context.ui.hint(&format!(
-        "add your {} to {}, then validate it with `grid check`",
-        if converted.is_some() {
-            "services"
-        } else if arguments.host.is_some() {
-            "application's packages and commands"
-        } else {
-            "machines"
-        },
+        "{task} {}, then validate it with `grid check`",
         dir.join("mesh.toml")
     ));
     context.ui.hint(
         "`grid status --probe` tests the connection to each machine; `grid push --all` deploys to all of them",
     );
     Ok(Exit::Done)
+}
+
+/// Inspects the project, unless it has a declaration already.
+fn propose(context: &mut Context, arguments: &Arguments) -> Result<Option<Proposal>, CommandError> {
+    let directory = &arguments.dir;
+    let Some(site) = arguments
+        .site()
+        .filter(|_| !directory.join("mesh.toml").exists())
+    else {
+        return Ok(None);
+    };
+    let chosen = arguments.recipe.as_deref();
+    let cause = match (recipe::propose(directory, site, chosen), chosen) {
+        (Ok(Some(proposal)), _) => return Ok(Some(proposal)),
+        (Ok(None), Some(name)) => format!("found no {name} project in the directory {directory}"),
+        (Ok(None), None) => {
+            "found no Dockerfile, and no Django, Rails or Node project with a start script"
+                .to_owned()
+        }
+        (Err(error), _) => error.to_string(),
+    };
+    if chosen.is_some() {
+        return Err(CommandError::usage(cause));
+    }
+    context.ui.note(&Line::note(format!(
+        "{cause}, so mesh.toml gets an example"
+    )));
+    Ok(None)
 }
 
 /// Converts the inventory before anything is written.

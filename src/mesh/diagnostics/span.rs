@@ -54,6 +54,8 @@ pub(crate) struct Problem {
     pub message: String,
     /// A suggested fix.
     pub help: Option<String>,
+    /// Whether `help` repeats the value.
+    pub has_correction: bool,
     /// Whether to mask the values in the excerpt, because they may include a secret.
     pub hidden: bool,
     /// Whether the mesh can still be built for further checks: the error only concerns a referenced file or a
@@ -70,6 +72,18 @@ impl Problem {
         }
     }
 
+    /// Replaces the hint with the corrected value, if there is one that suits a line of a terminal.
+    pub fn corrected(mut self, correction: Option<String>) -> Self {
+        const MAX_BYTES: usize = 400;
+        if let Some(text) =
+            correction.filter(|text| text.len() <= MAX_BYTES && !text.contains(char::is_control))
+        {
+            self.help = Some(format!("write `{}`", super::without_secret_keys(&text)));
+            self.has_correction = true;
+        }
+        self
+    }
+
     /// A problem without a hint.
     pub fn bare(span: Span, message: impl Into<String>) -> Self {
         Self {
@@ -77,6 +91,7 @@ impl Problem {
             span,
             message: message.into(),
             help: None,
+            has_correction: false,
             hidden: false,
             is_recoverable: false,
         }

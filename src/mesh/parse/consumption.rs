@@ -111,11 +111,18 @@ fn read_one(
                 }
             }
         }
-        _ => problems.push(Problem::new(
-            input.span(),
-            "`consumes` must be a list of services or a table",
-            "write `consumes = [\"broker\"]`, or `consumes = { broker = { … } }`",
-        )),
+        _ => problems.push(
+            Problem::new(
+                input.span(),
+                "`consumes` must be a list of services or a table",
+                "write `consumes = [\"broker\"]`, or `consumes = { broker = { … } }`",
+            )
+            .corrected(super::corrections::as_list(
+                "",
+                "consumes",
+                input.value.get_ref(),
+            )),
+        ),
     }
 }
 

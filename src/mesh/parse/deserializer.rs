@@ -32,7 +32,10 @@ impl<'a> ValueReader<'a> {
             items,
             keys: Keys::All,
         };
-        Entries::new(table, self.state, fields)
+        Entries {
+            table_name: self.input.name,
+            ..Entries::new(table, self.state, fields)
+        }
     }
 
     /// Passes the value to the visitor. A date is passed as a string if `dates` is set, and rejected otherwise.
@@ -223,6 +226,8 @@ struct Entries<'a> {
     /// The pending value, and the offset by which a retry skips its key.
     current: Option<(Input<'a>, usize)>,
     name: &'a str,
+    /// Empty for the outermost table.
+    table_name: &'a str,
 }
 
 impl<'a> Entries<'a> {
@@ -239,6 +244,7 @@ impl<'a> Entries<'a> {
             state,
             current: None,
             name: "",
+            table_name: "",
         }
     }
 }
@@ -295,7 +301,10 @@ impl<'de> MapAccess<'de> for Entries<'_> {
             } else {
                 error.or_at(input.span())
             };
-            error.or_skip(offset).or_key(self.name)
+            error
+                .or_correct(self.table_name, input)
+                .or_skip(offset)
+                .or_key(self.name)
         })
     }
 }

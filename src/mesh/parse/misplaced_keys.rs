@@ -242,7 +242,7 @@ fn move_hint(key: &str, kind: TableKind, service: &str, target: Option<Input<'_>
 }
 
 /// Key names from other tools: the table, the names, and a hint that gives grid's equivalent.
-const SYNONYMS: [(TableKind, &[&str], &str); 15] = [
+const SYNONYMS: [(TableKind, &[&str], &str); 22] = [
     (
         TableKind::Machine,
         &["addr", "host", "hostname", "host_name", "ip"],
@@ -295,6 +295,41 @@ const SYNONYMS: [(TableKind, &[&str], &str); 15] = [
         TableKind::Service,
         &["after", "depends", "depends_on", "needs", "requires"],
         "use `consumes = [\"broker\"]` to depend on a provider",
+    ),
+    (
+        TableKind::Service,
+        &["cmd", "command", "entrypoint", "processes", "start"],
+        "use `run` for processes, like `run.web = [\"npm\", \"start\"]`",
+    ),
+    (
+        TableKind::Service,
+        &["volume", "volumes"],
+        "use `persist` for data, like `persist = [\"uploads/\"]`",
+    ),
+    (
+        TableKind::Service,
+        &["domain", "domains", "expose", "ports"],
+        "use `web` to publish a service, like `web = { domains = [\"shop.example\"], email = \"ops@shop.example\" }`",
+    ),
+    (
+        TableKind::Service,
+        &["env_file"],
+        "use `env = { NAME = \"value\" }`, and `[secrets]` for the secret values",
+    ),
+    (
+        TableKind::Service,
+        &["health_check", "healthcheck"],
+        "use `check`, like `check = { http = \"/health\" }`",
+    ),
+    (
+        TableKind::Service,
+        &["release", "release_command"],
+        "use `migrate` for a command that runs once for each version",
+    ),
+    (
+        TableKind::Service,
+        &["cron", "schedule"],
+        "write `run.NAME = { command = […], schedule = \"daily\" }`",
     ),
     (
         TableKind::Service,

@@ -1,6 +1,8 @@
 //! Reads the declaration's files and converts their TOML into the model, collecting all errors.
 
+pub(crate) mod calendar;
 pub(super) mod consumption;
+pub(crate) mod corrections;
 mod deserializer;
 mod directory;
 pub(super) mod environment;

@@ -4,6 +4,8 @@ use std::fmt;
 
 use serde::de::{Expected, Unexpected};
 
+use super::corrections;
+use super::input::Input;
 use crate::mesh::diagnostics::span::{Problem, Span};
 use crate::mesh::diagnostics::without_secret_keys;
 use crate::types::nearest;
@@ -11,6 +13,8 @@ use crate::types::nearest;
 /// Maximum number of characters of a value quoted in a message.
 const MAX_QUOTED_CHARS: usize = 60;
 const LIST: &str = "a list";
+/// The hint for a string in place of a list, where the string cannot be shown.
+pub(crate) const LIST_HINT: &str = "quote each element separately, like [\"a\", \"b\"]";
 const BOOLEAN: &str = "`true` or `false`";
 /// Similar names are no longer suggested after this many problems.
 const MAX_SUGGESTIONS: usize = 20;
@@ -25,6 +29,8 @@ pub(crate) struct Error {
     /// The innermost invalid key.
     pub key: Option<Box<str>>,
     in_list: bool,
+    /// The assignment that was probably meant.
+    correction: Option<Box<str>>,
 }
 
 #[derive(Debug)]
@@ -56,6 +62,7 @@ impl Error {
             skip: None,
             key: None,
             in_list: false,
+            correction: None,
         }
     }
 
@@ -90,6 +97,25 @@ impl Error {
     pub fn or_key(mut self, key: &str) -> Self {
         if self.key.is_none() {
             self.key = Some(key.into());
+        }
+        self
+    }
+
+    /// Adds a correction if `input`, an entry of `table`, has the wrong type itself.
+    pub fn or_correct(mut self, table: &str, input: Input<'_>) -> Self {
+        if let ErrorKind::Mismatch { expected, .. } = &*self.kind
+            && self.key.is_none()
+            && !self.in_list
+        {
+            let correction = match (expected.as_str(), input.value.get_ref()) {
+                (LIST, value) => corrections::as_list(table, input.name, value),
+                ("a table", value) => corrections::as_table(input.name, value),
+                (_, toml::de::DeValue::Float(number)) if table == "env" => {
+                    Some(format!("{} = \"{}\"", input.name, number.as_str()))
+                }
+                _ => None,
+            };
+            self.correction = correction.map(Box::from);
         }
         self
     }
@@ -143,13 +169,12 @@ impl Error {
                     None if *expected == BOOLEAN => self.key.as_deref().map(|key| {
                         format!("write `{key} = true` or `{key} = false`, without quotes")
                     }),
-                    None if *expected == LIST => {
-                        Some("quote each element separately, like [\"a\", \"b\"]".to_owned())
-                    }
+                    None if *expected == LIST => Some(LIST_HINT.to_owned()),
                     None => is_numeric(expected).then(|| "remove the quotes".to_owned()),
                 },
                 ..Problem::bare(span, format!("{subject} must be {expected}, not {found}"))
-            },
+            }
+            .corrected(self.correction.as_deref().map(str::to_owned)),
             ErrorKind::Variant { found, help } => {
                 Problem::new(span, format!("{subject} cannot be {found}"), help.as_str())
             }

@@ -17,11 +17,11 @@ use super::strings::{Limit, Machines as Named, MachinesRef};
 use super::{extensions, provider_tls, raw, service_signals};
 use crate::kinds;
 use crate::kinds::{ExecOptions, Provider};
-use crate::mesh::DeployPolicy;
 use crate::mesh::diagnostics::span::{At, Problem, Span};
 use crate::mesh::model::extensions::ServiceExtensions;
 use crate::mesh::model::{Limits, Move, Owner, Provides, Service};
 use crate::mesh::tree::PrivateFiles;
+use crate::mesh::{DeployPolicy, WaveSize};
 use crate::types::{NodeName, ReleasePath, ServiceName, Tag, nearest};
 
 /// All services being parsed.
@@ -198,24 +198,12 @@ fn draft<'a>(
 
 fn policy(raw: &raw::Service, problems: &mut Vec<Problem>) -> Option<DeployPolicy> {
     let mut policy = DeployPolicy {
-        migrate: raw.migrate.clone(),
+        migrate: extensions::application::migrate(raw, problems),
         ..DeployPolicy::default()
     };
     if let Some(rollout) = &raw.rollout {
         policy.soak = rollout.soak.as_ref().map(|limit| limit.0);
-        policy.waves = rollout.waves.value.iter().map(|wave| wave.0).collect();
-        // An invalid size has been reported and dropped.
-        let span = rollout.waves.span;
-        let is_inside = |problem: &Problem| {
-            problem.span.file == span.file && (span.start..span.end).contains(&problem.span.start)
-        };
-        if policy.waves.is_empty() && !problems.iter().any(is_inside) {
-            problems.push(Problem::new(
-                rollout.waves.span,
-                "`waves` needs at least one size",
-                "write `waves = [1, \"50%\"]`",
-            ));
-        }
+        policy.waves = waves(rollout, problems);
     }
     if let Some(limit) = raw
         .limits
@@ -225,6 +213,24 @@ fn policy(raw: &raw::Service, problems: &mut Vec<Problem>) -> Option<DeployPolic
         policy.migrate_timeout = limit.0;
     }
     (raw.rollout.is_some() || raw.migrate.is_some()).then_some(policy)
+}
+
+fn waves(rollout: &raw::rollout::Rollout, problems: &mut Vec<Problem>) -> Vec<WaveSize> {
+    let Some(At { span, value: waves }) = &rollout.waves else {
+        return vec![WaveSize::Machines(std::num::NonZeroUsize::MIN)];
+    };
+    // An invalid size has been reported and dropped.
+    let is_inside = |problem: &Problem| {
+        problem.span.file == span.file && (span.start..span.end).contains(&problem.span.start)
+    };
+    if waves.is_empty() && !problems.iter().any(is_inside) {
+        problems.push(Problem::new(
+            *span,
+            "`waves` needs at least one size",
+            "write `waves = [1, \"50%\"]`",
+        ));
+    }
+    waves.iter().map(|wave| wave.0).collect()
 }
 
 pub(crate) fn limits(raw: Option<raw::Limits>) -> Limits {

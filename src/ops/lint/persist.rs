@@ -1,6 +1,8 @@
 //! Lints for `persist`.
 
-use crate::mesh::Loaded;
+use camino::Utf8Path;
+
+use crate::mesh::{FilePath, Loaded, corrections};
 use crate::ops::text::short_list;
 
 /// Warns about services whose machines each keep their own copy of the persistent data.
@@ -23,11 +25,15 @@ pub(super) fn unshared_data(loaded: &Loaded) -> Vec<String> {
         .collect()
 }
 
-/// Warns about services whose two overlapping instances share a persistent directory.
+/// Warns about services whose two overlapping instances share a persistent directory, unless it is named for uploads.
 pub(super) fn shared_by_overlap(loaded: &Loaded) -> Vec<String> {
     let extensions = loaded.extensions();
     let services = extensions.services.iter().filter(|(_, settings)| {
-        !settings.persist.is_empty()
+        let mut names = settings
+            .persist
+            .iter()
+            .map(|entry| Utf8Path::new(entry.path.as_str()).file_name());
+        names.any(|name| !matches!(name, Some("media" | "uploads")))
             && settings
                 .application
                 .web
@@ -35,4 +41,40 @@ pub(super) fn shared_by_overlap(loaded: &Loaded) -> Vec<String> {
                 .is_some_and(|web| web.overlap.is_some())
     });
     services.map(|(name, settings)| format!("with `overlap`, two instances of {name} use {} at once: that suits uploads, but may corrupt a database there", short_list(&settings.persist))).collect()
+}
+
+/// Warns about entries that look like directories but declare files. Such an entry is a link to nothing.
+pub(super) fn directories_without_slash(directory: &Utf8Path, loaded: &Loaded) -> Vec<String> {
+    let extensions = loaded.extensions();
+    let mut warnings = Vec::new();
+    for (name, service) in &loaded.mesh.services {
+        for entry in &extensions.service(name).persist {
+            let path = entry.path.as_str();
+            let is_delivered = || {
+                service.files.iter().any(
+                    |file| matches!(&file.path, FilePath::Release(path) if *path == entry.path),
+                )
+            };
+            let problem = if path.contains(":/") {
+                "as one path, not as SOURCE:TARGET"
+            } else if !entry.is_directory
+                && looks_like_directory(&directory.join(path))
+                && !is_delivered()
+            {
+                "as a file, so nothing can be stored below it"
+            } else {
+                continue;
+            };
+            let corrected = corrections::directory(path, false);
+            warnings.push(format!("`persist` of {name} takes \"{entry}\" {problem}: for a directory, write {corrected}"));
+        }
+    }
+    warnings
+}
+
+fn looks_like_directory(local: &Utf8Path) -> bool {
+    match local.metadata() {
+        Ok(metadata) => metadata.is_dir(),
+        Err(_) => matches!(local.extension(), None | Some("d")),
+    }
 }

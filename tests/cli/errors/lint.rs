@@ -15,7 +15,7 @@ fn shell_syntax_in_command_is_noted() {
     $ grid check
     try: 3 machines and 3 services in 1 file, no errors
     ! note: `command` of [secrets.a] uses "pass show a" as the program name, including the whitespace: commands run without a shell, so write one string per argument or use ["sh", "-c", "…"]
-    ! note: `apply` of notice uses "systemctl restart z" as the program name, including the whitespace: commands run without a shell, so write one string per argument or use ["sh", "-c", "…"]
+    ! note: `apply` of notice uses "systemctl restart z" as the program name, including the whitespace: commands run without a shell, so write ["systemctl", "restart", "z"]
     ! note: `check` of notice passes "&&" to `cd` as a literal argument: commands run without a shell, so write one string per argument or use ["sh", "-c", "…"]
     ! note: billing is not assigned to a machine: run `grid assign billing NODE`
     "#);

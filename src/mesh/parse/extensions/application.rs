@@ -10,7 +10,7 @@ use crate::mesh::model::extensions::application::{
 use crate::mesh::parse::raw::{self, application::OneOrMany, application::OrTable};
 use crate::mesh::parse::read_error::quoted;
 use crate::mesh::parse::service::Draft;
-use crate::mesh::parse::strings;
+use crate::mesh::parse::{calendar, corrections, strings};
 use crate::types::{Command, nearest};
 
 /// The limit on the processes of a service. Each costs several calls of systemctl per check.
@@ -86,15 +86,28 @@ pub(super) fn variables(
         .collect()
 }
 
-/// A list of commands becomes one command that stops at the first failure.
 pub(crate) fn apply(raw: &raw::Service) -> Option<Command> {
     match raw.apply.as_ref()? {
-        raw::application::Apply::One(command) => Some(command.clone()),
-        raw::application::Apply::Many(commands) => {
-            let line = Vec::from_iter(commands.iter().map(Command::to_shell)).join(" && ");
-            Command::new(vec!["sh".to_owned(), "-c".to_owned(), line]).ok()
+        raw::application::Sequence::One(command) => Some(command.clone()),
+        raw::application::Sequence::Many(commands) => chain(commands),
+    }
+}
+
+pub(crate) fn migrate(raw: &raw::Service, problems: &mut Vec<Problem>) -> Option<Command> {
+    let At { span, value } = raw.migrate.as_ref()?;
+    match value {
+        raw::application::Sequence::One(command) => Some(command.clone()),
+        raw::application::Sequence::Many(commands) => {
+            check_commands("migrate", commands, *span, problems);
+            chain(commands)
         }
     }
+}
+
+/// One command that runs `commands`, and stops at the first failure.
+fn chain(commands: &[Command]) -> Option<Command> {
+    let line = Vec::from_iter(commands.iter().map(Command::to_shell)).join(" && ");
+    Command::new(vec!["sh".to_owned(), "-c".to_owned(), line]).ok()
 }
 
 fn unit(name: &At<String>, problems: &mut Vec<Problem>) -> Option<String> {
@@ -180,13 +193,15 @@ pub(super) fn commands(
 fn check_commands(key: &str, commands: &[Command], span: Span, problems: &mut Vec<Problem>) {
     let mut programs = commands
         .iter()
-        .filter_map(|command| command.words().first());
-    if let Some(program) = programs.find(|program| program.contains(char::is_whitespace)) {
+        .filter_map(|command| Some((command.words().first()?, command.words())));
+    if let Some((program, words)) =
+        programs.find(|(program, _)| program.contains(char::is_whitespace))
+    {
         problems.push(Problem::new(
             span,
             format!("`{key}`: the program name {} contains whitespace", quoted(program)),
             "commands run without a shell: write one string per argument, or use [\"sh\", \"-c\", \"…\"]",
-        ));
+).corrected(corrections::command_lines(key, words)));
     }
     let words = commands.iter().flat_map(Command::words);
     if words.map(|word| word.len() + 1).sum::<usize>() > MAX_COMMAND_BYTES {
@@ -306,19 +321,24 @@ fn invalid_calendar(calendar: &At<String>) -> Option<Problem> {
         true => None,
         false => first.split([',', '.', '-']).find(|word| !is_known(word)),
     };
-    let hint = if fields.len() >= 5 || text.starts_with('@') {
-        "cron syntax is not supported: write \"*:0/5\" for every five minutes, or \"Mon 03:00\""
-            .to_owned()
+    let is_cron = fields.len() >= 5 || text.starts_with('@');
+    let hint = if is_cron {
+        calendar::HINT.to_owned()
     } else if let Some(near) = unknown.and_then(|word| nearest(word, CALENDAR_WORDS.into_iter())) {
         format!("did you mean \"{near}\"?")
     } else if unknown.is_some() || fields.is_empty() || !text.chars().all(is_plain) {
-        "write a calendar event as in systemd.time(7), like \"daily\", \"*:0/5\" or \"Mon 03:00\""
-            .to_owned()
+        calendar::HINT.to_owned()
     } else {
         return None;
     };
-    let message = format!("invalid `schedule` {}", quoted(text));
-    Some(Problem::new(calendar.span, message, hint))
+    let cause = if is_cron {
+        ": cron syntax is not supported"
+    } else {
+        ""
+    };
+    let message = format!("invalid `schedule` {}{cause}", quoted(text));
+    let correction = calendar::translate(text).map(|event| format!("schedule = \"{event}\""));
+    Some(Problem::new(calendar.span, message, hint).corrected(correction))
 }
 
 /// With `has_web`, the URL may be a path, which `web` completes.

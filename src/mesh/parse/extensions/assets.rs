@@ -18,6 +18,7 @@ pub(super) fn read(
     let mut directories = Vec::new();
     for entry in entries {
         let text = entry.value.strip_suffix('/').unwrap_or(&entry.value);
+        let text = text.trim_start_matches("./");
         let path = ReleasePath::new(text).ok();
         let Some(path) = path.filter(|_| !text.contains(['*', '?', '[', '{'])) else {
             problems.push(Problem::new(

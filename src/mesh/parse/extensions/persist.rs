@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::span_of;
+use crate::mesh::corrections;
 use crate::mesh::diagnostics::span::{At, Problem};
 use crate::mesh::model::extensions::persist::PersistentPath;
 use crate::mesh::model::{FileContent, FileMode, FilePath};
@@ -43,6 +44,14 @@ fn parse(entry: &At<String>) -> Result<PersistentPath, Problem> {
             "list each file, or the directory that contains them",
         ));
     }
+    if text.starts_with("./") && text.contains(":/") {
+        let problem = problem("an entry is one path, not SOURCE:TARGET", RELATIVE_HINT);
+        return Err(problem.corrected(Some(corrections::directory(text, false))));
+    }
+    let text = text
+        .strip_prefix("./")
+        .filter(|rest| !rest.is_empty())
+        .unwrap_or(text);
     let directory = text.strip_suffix('/');
     match ReleasePath::new(directory.unwrap_or(text)) {
         Ok(path) => Ok(PersistentPath {

@@ -319,12 +319,11 @@ fn route(
         }));
     };
     for domain in &web.domains.value {
-        require(
-            is_domain(&domain.value),
-            domain,
-            "domain",
-            "write a DNS name in ASCII, like \"shop.example\", without a scheme, a port or a wildcard",
-        );
+        let hint = match crate::mesh::corrections::domains(&domain.value) {
+Some(names) => format!("write \"{}\"", names.join("\", \"")),
+None => "write a DNS name in ASCII, like \"shop.example\", without a scheme, a port or a wildcard".to_owned(),
+};
+        require(is_domain(&domain.value), domain, "domain", &hint);
     }
     let is_plain = |text: &str| {
         text.len() <= 512

@@ -160,12 +160,12 @@ pub(crate) type Commands = At<Vec<OneOrMany<String>>>;
 /// One command, with the errors of a [`Command`], or a list of commands.
 #[derive(Debug, Clone, JsonSchema)]
 #[schemars(untagged, inline)]
-pub(crate) enum Apply {
+pub(crate) enum Sequence {
     One(Command),
     Many(Vec<Command>),
 }
 
-impl<'de> Deserialize<'de> for Apply {
+impl<'de> Deserialize<'de> for Sequence {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let items = Vec::<OneOrMany<String>>::deserialize(deserializer)?;
         let command = |words: Vec<String>| Command::deserialize(words.into_deserializer());

@@ -6,7 +6,7 @@
 pub(crate) mod application;
 mod become_password;
 pub(crate) mod drain;
-mod rollout;
+pub(crate) mod rollout;
 pub(crate) mod schema;
 mod signals;
 pub(crate) mod web;
@@ -388,8 +388,8 @@ pub(crate) struct Service {
     /// directory in that release.
     pub test: Option<Command>,
     /// Runs on one machine, with the service's bindings, before any machine activates a new version. It may run again
-    /// after a lost connection.
-    pub migrate: Option<Command>,
+    /// after a lost connection. May be a list of commands.
+    pub migrate: Option<At<application::Sequence>>,
     /// Delivers a new version in waves, and halts at the first failure. Default: all machines at once.
     pub rollout: Option<rollout::Rollout>,
     /// A service whose versions this one follows: it changes only after that service's migration, and halts and rolls
@@ -415,7 +415,7 @@ pub(crate) struct Service {
     #[schemars(length(max = 64))]
     pub caches: Vec<At<String>>,
     /// One command, or a list of commands, that makes the service load its new files.
-    pub apply: Option<application::Apply>,
+    pub apply: Option<application::Sequence>,
     /// Serves the service on a domain, with HTTPS.
     pub web: Option<At<web::Web>>,
     /// The systemd units of packaged daemons, like "nginx". They are enabled, reloaded on a change, and checked.

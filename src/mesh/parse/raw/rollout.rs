@@ -12,8 +12,8 @@ use crate::mesh::diagnostics::span::At;
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Rollout {
-    /// The size of each wave, in machines or as a percentage, like `[1, "50%"]`. The last size repeats.
-    pub waves: At<Vec<Wave>>,
+    /// The size of each wave, in machines or as a percentage, like `[1, "50%"]`. The last size repeats. Default: `[1]`.
+    pub waves: Option<At<Vec<Wave>>>,
     /// How long each wave must stay healthy, like "2m". After a failure, the machines return to the last completed version.
     pub soak: Option<super::Limit>,
 }

@@ -1,0 +1,97 @@
+//! Warns about values in `env` that a shell or Compose would expand. A warning never repeats the value.
+
+use std::collections::BTreeMap;
+use std::sync::LazyLock;
+
+use regex::Regex;
+
+use crate::mesh::Loaded;
+
+/// `${name`, or `$NAME` as a word of its own. The `$` inside a password or a hash is neither.
+static REFERENCE: LazyLock<Option<Regex>> = LazyLock::new(|| {
+    Regex::new(r"\$\{([A-Za-z_]\w*)[}:?+-]|(?:^|[ :/=@,._-])\$([A-Z_][A-Z0-9_]+)\b").ok()
+});
+
+pub(super) fn run(loaded: &Loaded) -> Vec<String> {
+    let mut warnings = Vec::new();
+    for (service, settings) in &loaded.extensions().services {
+        let application = &settings.application;
+        let of_dependencies = application
+            .dependencies
+            .iter()
+            .map(|it| ("dependencies.env", &it.env));
+        for (key, env) in of_dependencies.chain([("env", &application.env)]) {
+            for (name, value) in env {
+                let finding = finding(name, value, env);
+                warnings.extend(
+                    finding.map(|finding| format!("`{key}.{name}` of {service} {finding}")),
+                );
+            }
+        }
+    }
+    warnings
+}
+
+fn finding(name: &str, value: &str, env: &BTreeMap<String, String>) -> Option<String> {
+    if value.contains("{% raw %}") {
+        return None;
+    }
+    let secret = name
+        .to_ascii_lowercase()
+        .trim_matches('_')
+        .replace('_', "-");
+    let from_secret = |source: &str| {
+        format!(
+            "write \"{{{{ secrets['{secret}'] }}}}\" in its place, and declare `[secrets.{secret}]` with `{source}`"
+        )
+    };
+    let (text, hint) = if value.contains("${{") {
+        (
+            "the `$` before `{{`".to_owned(),
+            "remove the `$`".to_owned(),
+        )
+    } else if let Some(variable) = reference(value) {
+        let hint = match variable {
+            "DATABASE_URL" | "REDIS_URL" | "AMQP_URL" => format!(
+                "`consumes` sets {variable}, and \"{{{{ bindings.PROVIDER.uri }}}}\" is the same URL; for another server, {}",
+                from_secret(&format!("env = \"{variable}\""))
+            ),
+            "PORT" | "PATH" | "HOME" | "PWD" | "GRID_RELEASE" => {
+                format!(
+                    "set it in the command, like [\"sh\", \"-c\", \"{name}=${variable} exec …\"]"
+                )
+            }
+            _ if variable != name && env.contains_key(variable) => {
+                format!("move that value to `[vars]`, and write \"{{{{ vars.{variable} }}}}\"")
+            }
+            _ => from_secret(&format!("env = \"{variable}\"")),
+        };
+        (format!("${variable}"), hint)
+    } else if is_substitution(value) {
+        (
+            "a command substitution".to_owned(),
+            from_secret("command = […]"),
+        )
+    } else {
+        let prefix = ["~/", "{release}"]
+            .into_iter()
+            .find(|prefix| value.starts_with(prefix))?;
+        let hint = "write an absolute path, or one relative to the service's directory";
+        (prefix.to_owned(), hint.to_owned())
+    };
+    Some(format!("keeps {text} as literal text: {hint}"))
+}
+
+fn reference(value: &str) -> Option<&str> {
+    // Most declarations never need the pattern compiled.
+    value.find('$')?;
+    let captures = REFERENCE.as_ref()?.captures(value)?;
+    Some(captures.get(1).or(captures.get(2))?.as_str())
+}
+
+fn is_substitution(value: &str) -> bool {
+    let has_parentheses = value
+        .split_once("$(")
+        .is_some_and(|(_, rest)| rest.contains(')'));
+    has_parentheses || (value.starts_with('`') && value.ends_with('`'))
+}

@@ -1,0 +1,200 @@
+//! `grid init` recognises a project. The beds `django` and `recipes` deploy its declarations.
+
+use crate::support::Bench;
+
+type File<'a> = (&'a str, &'a str);
+
+const INIT: [&str; 7] = [
+    "init",
+    "--name",
+    "shop",
+    "--host",
+    "203.0.113.10",
+    "--domain",
+    "shop.example",
+];
+const MANAGE: File = (
+    "manage.py",
+    "os.environ.setdefault('DJANGO_SETTINGS_MODULE', 'shop.settings')",
+);
+const RAILS: [File; 2] = [
+    ("Gemfile", "gem 'rails'"),
+    (
+        "config/application.rb",
+        "class Application < Rails::Application",
+    ),
+];
+
+fn project(files: &[File]) -> Bench {
+    let bench = Bench::bare();
+    for (path, content) in files {
+        bench.file(path, content);
+    }
+    bench
+}
+
+/// Asserts that the project stays unchanged and gets a valid declaration. It, or the output, has each `expected` text.
+#[track_caller]
+fn init(files: &[File], expected: &[&str]) -> Bench {
+    let bench = project(files);
+    let text = bench.grid(&INIT).exits(0).all() + &bench.read("mesh.toml");
+    for part in expected {
+        assert!(text.contains(part), "{part} is not in {text}");
+    }
+    for (path, content) in files {
+        assert_eq!(bench.read(path), *content);
+    }
+    bench.grid(&["check"]).exits(0);
+    bench
+}
+
+#[test]
+fn django_gets_its_production_settings_and_no_local_files() {
+    let bench = init(
+        &[
+            (
+                "manage.py",
+                "os.environ.setdefault(\r\n  \"DJANGO_SETTINGS_MODULE\", \"config.settings.dev\")",
+            ),
+            (
+                "config/settings/base.py",
+                "ENGINE = 'django.db.backends.mysql'\nA = os.environ['STRIPE_KEY']",
+            ),
+            ("config/settings/production.py", ""),
+            ("requirements/production.txt", "celery"),
+            ("my env/pyvenv.cfg", ""),
+            ("grid_middleware.py", "mine"),
+        ],
+        &[
+            "mariadb-server",
+            "STRIPE_KEY",
+            "uses celery",
+            "\"my env/\"",
+            "\"-r\", \"requirements/production.txt\"",
+        ],
+    );
+    assert!(
+        bench
+            .read("grid_settings.py")
+            .contains("from config.settings.production import *")
+    );
+    assert!(
+        bench
+            .read("grid_requirements.txt")
+            .contains("\nmysqlclient\n")
+    );
+}
+
+#[test]
+fn libraries_are_installed_from_the_lock_file() {
+    let node = (
+        "package.json",
+        r#"{"scripts": {"start": "node ."}, "dependencies": {"pg": "8"}}"#,
+    );
+    for (marker, lock, command) in [
+        (MANAGE, "uv.lock", "uv export --frozen"),
+        (MANAGE, "poetry.lock", "--method poetry"),
+        (MANAGE, "Pipfile.lock", "--method pipenv"),
+        (
+            node,
+            "package-lock.json",
+            "dependencies.build = [\"npm\", \"ci\"",
+        ),
+        (node, "yarn.lock", "yarn@1"),
+        (node, "pnpm-lock.yaml", "pnpm@10"),
+    ] {
+        init(&[marker, (lock, "")], &[command]);
+    }
+}
+
+#[test]
+fn node_builds_migrates_and_keeps_its_uploads() {
+    let package = "\u{feff}{\"scripts\": {\"start\": \"next start\", \"build\": \"b\", \"db:migrate\": \"m\"}}";
+    init(
+        &[
+            ("package.json", package),
+            ("app.js", "multer({ dest: './files/' })"),
+            ("Procfile", "worker: node w"),
+        ],
+        &[
+            r#"["npm", "run", "build"]"#,
+            r#"["npm", "run", "db:migrate"]"#,
+            r#"["files/", "uploads/"]"#,
+            "Procfile's worker",
+        ],
+    );
+}
+
+#[test]
+fn rails_keeps_the_adapter_of_production() {
+    let sqlite = "default: &default\n  adapter: sqlite3\nproduction:\n";
+    let several =
+        format!("{sqlite}  primary:\n    adapter: postgresql\n  queue:\n    database: q\n");
+    for (configuration, expected) in [
+        (sqlite, "sqlite3:storage/"),
+        (&several, "schema_search_path=queue"),
+    ] {
+        let bench = init(
+            &[RAILS[0], RAILS[1], ("config/database.yml", configuration)],
+            &[expected],
+        );
+        assert_eq!(
+            bench.read("mesh.toml").contains("overlap"),
+            configuration != sqlite
+        );
+    }
+}
+
+#[test]
+fn a_dockerfile_gives_the_port_and_the_volumes_of_its_last_stage() {
+    let stages = "ARG P=4000\r\nFROM a AS base\r\nENV D=/data\r\nVOLUME [\"${D}\", \"/data/x\"]\r\n\
+                  FROM base AS dev\r\nEXPOSE 3000\r\nfrom base\r\nARG P\r\nexpose 53/udp \\\r\n# web\r\n $P/tcp\r\n";
+    init(
+        &[("Dockerfile", stages)],
+        &["port = 4000", "persist = [\"/data/\"]"],
+    );
+    init(
+        &[("Dockerfile", "FROM a")],
+        &["env.PORT = 8080", "no directory is kept"],
+    );
+    init(
+        &[("Containerfile", "FROM nginx:1\nHEALTHCHECK CMD true")],
+        &["port = 80", "HEALTHCHECK"],
+    );
+    let rails = (
+        "Dockerfile",
+        "FROM ruby AS base\nWORKDIR /rails\nFROM base\nEXPOSE 80",
+    );
+    let routes = ("config/routes.rb", "  get \"up\" => \"rails/health#show\"");
+    init(
+        &[RAILS[0], RAILS[1], rails, routes],
+        &["port = 80", "/rails/storage/", "SECRET_KEY_BASE", "\"/up\""],
+    );
+}
+
+#[test]
+fn a_dockerfile_that_would_lose_the_database_needs_the_flag() {
+    let files = [MANAGE, ("Dockerfile", "FROM python")];
+    init(&files, &["Dockerfile is not used", "grid_settings"]);
+    let bench = project(&files);
+    let choose = |recipe| bench.grid(&[&INIT[..], &["--recipe", recipe]].concat());
+    choose("rails").exits(2).prints("found no rails project");
+    choose("dockerfile").exits(0).prints("found  a Dockerfile");
+}
+
+#[test]
+fn other_directories_get_the_example_and_no_further_file() {
+    init(
+        &[("package.json", "{}")],
+        &["found no Dockerfile", "server.js"],
+    );
+    init(
+        &[("package.json", "{")],
+        &["invalid package.json", "server.js"],
+    );
+    let bench = init(
+        &[MANAGE, ("mesh.toml", "[mesh]\nname = 'a'")],
+        &["kept   mesh.toml"],
+    );
+    assert!(!bench.path("grid_settings.py").exists());
+}
