@@ -1,4 +1,4 @@
-//! `grid init` recognises a project. The beds `django` and `recipes` deploy its declarations.
+//! `grid init` recognises a project. The beds `django`, `rails` and `express` deploy its declarations.
 
 use crate::support::Bench;
 
