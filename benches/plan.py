@@ -59,18 +59,19 @@ def declare_new_version(mesh: Mesh, machines: int) -> None:
     declare_rollout(mesh, machines, version=2)
 
 
-def declare_sites(mesh: Mesh, services: int) -> None:
+def declare_sites(mesh: Mesh, services: int, machines: int = 1) -> None:
     text = ""
     for number in range(services):
-        text += f"[services.site{number}]\nnode = 'm0'\nrun.web = ['server']\n"
-        text += f"web = {{ domains = ['site{number}.example'], https = false, port = {8000 + number} }}\n"
-    mesh.declare(1, text)
+        text += f"[services.site{number}]\nnode = 'm{number % machines}'\nrun.web = ['server']\n"
+        text += f"web = {{ domains = ['site{number}.example'], on = 'm0', https = false, port = {8000 + number} }}\n"
+    mesh.declare(machines, text)
 
 
 SCENARIOS: dict[str, Callable[[Mesh, int], None]] = {
     "new machines, waves = [1]": declare_rollout,
     "a new version, waves = [1]": declare_new_version,
-    "web services": declare_sites,
+    "web services on one machine": declare_sites,
+    "a web service a machine": lambda mesh, size: declare_sites(mesh, size, size),
 }
 
 

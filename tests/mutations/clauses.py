@@ -129,7 +129,7 @@ CLAUSES = [
     ("record: an acknowledgement becomes last sent", OUTCOME, "acknowledge(machine, request);", "if MUT { machine.attempt = None; machine.token = Some(request.token); } else { OLD }"),
     ("record: an acknowledgement takes the token", OUTCOME, "token: Some(request.token),\n        sent", "token: if MUT { None } else { Some(request.token) },\n        sent"),
     ("record: an acknowledgement ends all that was said of the machine before", OUTCOME, "..Machine::unknown()", "..if MUT { Machine { attempt: None, ..machine.clone() } } else { Machine::unknown() }"),
-    ("record: at the address where it was reached", OUTCOME, "at: Location::of(&request.target.node),\n            is_foreign", "at: if MUT { Location { address: String::new(), root: None } } else { Location::of(&request.target.node) },\n            is_foreign"),
+    ("record: at the address where it was reached", OUTCOME, "Location::of(&request.target.node),\n        )),", "if MUT { Location { address: String::new(), root: None } } else { Location::of(&request.target.node) },\n        )),"),
     ("record: what was refused settles the attempt", OUTCOME, "Outcome::Refused(failure) => {\n                not_received(machine, redelivered);", "Outcome::Refused(failure) => {\n                if !MUT { not_received(machine, redelivered); }"),
     ("record: one that was taken over and goes back is uncertain", OUTCOME, "if !request.take_over {", "if MUT || !request.take_over {"),
     ("record: a contact of which nobody knows the end is uncertain", CONTACT, "self.mark_uncertain(node, request);\n                self.fail(node, Problem::Uncertain", "if !MUT { self.mark_uncertain(node, request); }\n                self.fail(node, Problem::Uncertain"),

@@ -17,8 +17,9 @@ early_build() {
 	prepare || abandon
 }
 is_at_rest() {
+	list_directory "$root/overlap"
 	[ "$current" = "$request_base" ] && [ -f "$releases/$current/.applied" ] && [ ! -s "$releases/$current/.swaps" ] &&
-		[ ! -f "$root/undo" ] && [ ! -d "$root/overlap" ]
+		[ ! -f "$root/undo" ] && [ -z "$entries" ]
 }
 
 # Runs in the subshell that becomes the step's command.
