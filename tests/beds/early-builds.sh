@@ -130,9 +130,9 @@ test_guards() {
   for key in 'persist = ["db"]' 'setup = ["true"]' 'packages = ["sqlite3"]' 'user = "nobody"'; do
     { cat "$B/mesh.toml" && echo "$key"; } >"$MESH/mesh.toml"
     grid 0 plan
-    silent meanwhile
+    silent "meanwhile build app on second"
   done
-  seen "an early build replaced no written database, and none is planned with persist or a changed setup"
+  seen "an early build replaced no written database, and none precedes a change of persist or setup"
 }
 
 # --- steps
