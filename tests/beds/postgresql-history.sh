@@ -71,7 +71,10 @@ grid 4 move db db2
 says 'column public.prices.tax'
 says 'the data is as it was'
 has_no_leftovers db2
-as shop 'UPDATE prices SET net = net'
+as shop "CREATE OR REPLACE FUNCTION rate() RETURNS float8 IMMUTABLE RETURN 1 / 0"
+back_up 4
+says 'generated column public.prices.tax in shop cannot be computed again'
+as shop 'CREATE OR REPLACE FUNCTION rate() RETURNS float8 IMMUTABLE RETURN 0.4; UPDATE prices SET net = net'
 seen "a move named the column whose last bit changed, and dropped the copy with its subscription"
 
 grid 0 move db db2

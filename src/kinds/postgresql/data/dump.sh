@@ -3,7 +3,8 @@
 
 # Prints the facts that a dump lacks, as JSON in hexadecimal. Older archives have only the first five keys.
 on_describe() {
-	answer=$(sql_in "$(copy_name "$copy")" "$describe_database; $find_problems") || return
+	answer=$(sql_in "$(copy_name "$copy")" "$describe_database; $find_problems
+		$test_generated_columns") || return
 	printf '%s\n' "$answer" | sed -n '2,21s/^/grid-problem: /p' >&2
 	printf '%s\n' "$answer" | sed -n 1p
 }
@@ -107,3 +108,20 @@ FROM pg_attribute JOIN (VALUES
 	('regproc', 'an overloaded function', 'SELECT oid FROM pg_proc WHERE to_regproc(oid::regproc::text) IS NULL'),
 	('regoper', 'an overloaded operator', 'SELECT oid FROM pg_operator WHERE to_regoper(oid::regoper::text) IS NULL')
 ) types (type, kind, unresolved) ON type = atttypid, $relations AND o.oid = attrelid AND relkind = 'r' \\gexec"
+
+# A restore computes a generated column again, and no row loads if its function now fails. The function runs as the
+# table's owner, who cannot become the administrator again inside SECURITY DEFINER, and its transaction is rolled back.
+test_generated_columns="
+SELECT 'BEGIN',
+	format('CREATE FUNCTION pg_temp.compute() RETURNS SETOF text SECURITY DEFINER SET search_path = %s
+		LANGUAGE plpgsql AS %L', path, format('BEGIN EXECUTE %L; EXCEPTION WHEN insufficient_privilege THEN NULL;
+		WHEN data_exception OR plpgsql_error OR syntax_error_or_access_rule_violation THEN RETURN NEXT %L; END',
+		format('SELECT pg_catalog.count(%s) FROM ONLY %s', pg_get_expr(adbin, adrelid), o.oid::regclass),
+		format('the generated column %s.%I in %s cannot be computed again, since its function fails on the rows',
+			o.oid::regclass, attname, :'db'))),
+	format('ALTER FUNCTION pg_temp.compute() OWNER TO %s', relowner::regrole),
+	'SET TRANSACTION READ ONLY', 'SELECT pg_temp.compute()', 'ROLLBACK'
+FROM pg_attrdef JOIN pg_attribute ON (attrelid, attnum) = (adrelid, adnum),
+	(SELECT string_agg(quote_ident(nspname), ', ' ORDER BY n.oid) AS path FROM pg_namespace n WHERE $user_schema) schemas,
+	$relations AND o.oid = attrelid AND relkind = 'r' AND attgenerated = 's' AND EXISTS (
+		SELECT FROM regexp_matches(adbin::text, 'funcid ([0-9]+)', 'g') id WHERE id[1]::oid >= 16384) \\gexec"
