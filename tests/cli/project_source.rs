@@ -187,3 +187,15 @@ fn ansible_passwords_stay_on_the_controller() {
     bench.grid(&["push", "m"]).exits(0);
     assert_eq!(delivered(&bench), ["NOTES", "plain.ini", "tool.py"]);
 }
+
+#[test]
+fn a_private_key_that_a_secret_reads_stays_on_the_controller() {
+    let bench = project("source = '.'", &["tls/chain.pem"]);
+    for path in ["tls/key.pem", "signing.pem"] {
+        bench.file(path, "-----BEGIN EC PRIVATE KEY-----\n");
+    }
+    let secrets = "[secrets]\nkey.command = ['cat', './tls/key.pem']\nchain.command = ['cat', 'tls/chain.pem']";
+    bench.edit("[services.app]", &format!("{secrets}\n[services.app]"));
+    bench.grid(&["push", "m"]).exits(0);
+    assert_eq!(delivered(&bench), ["signing.pem", "tls/chain.pem"]);
+}

@@ -49,6 +49,8 @@ const INVENTORY_PASSWORDS: [&str; 6] = [
 ];
 const INVENTORY_EXTENSIONS: [&str; 4] = ["ini", "json", "yaml", "yml"];
 const MAX_INVENTORY_BYTES: u32 = 1 << 20;
+/// A key may follow its certificates.
+const MAX_PEM_BYTES: u32 = 64 * 1024;
 const HEAD_BYTES: u32 = 4096;
 const MAX_TOML_BYTES: u64 = 16 * 1024 * 1024;
 
@@ -66,10 +68,18 @@ impl PrivateFiles {
         nodes: impl Iterator<Item = &'a Node>,
     ) -> Self {
         let mut declared = BTreeSet::from(OWN_PATHS);
-        declared.extend(secrets.filter_map(|secret| match secret {
-            SecretSource::AgeFile(path) => Some(path.as_str()),
-            _ => None,
-        }));
+        for secret in secrets {
+            match secret {
+                SecretSource::AgeFile(path) => _ = declared.insert(path.as_str()),
+                SecretSource::Command(command) => {
+                    let words = command.words().iter().map(String::as_str);
+                    declared.extend(
+                        words.filter(|word| is_pem_key(directory.join(word).as_std_path())),
+                    );
+                }
+                _ => {}
+            }
+        }
         for node in nodes {
             declared.extend(node.identity.as_deref().map(Utf8Path::as_str));
             if matches!(node.courier, CourierKind::Local | CourierKind::Manifests) {
@@ -135,6 +145,11 @@ fn is_private_directory(path: &Path) -> bool {
     let marker = path.join(".gitignore");
     DIRECTORY_SIGNATURES.iter().any(has_all)
         || (marker.is_file() && head(&marker, HEAD_BYTES).starts_with(STORE_HEADER))
+}
+
+fn is_pem_key(path: &Path) -> bool {
+    path.is_file()
+        && memchr::memmem::find(&head(path, MAX_PEM_BYTES), b"PRIVATE KEY-----").is_some()
 }
 
 fn has_private_content(path: &Path) -> bool {
