@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::FileList;
 pub use super::file_list::FileEntry;
+use super::steps::WEB_MARKER;
 use crate::kinds::{Endpoint, Provider, Wants};
 use crate::mesh::Owner;
 use crate::mesh::extensions::firewall::FIREWALL_SERVICE;
@@ -243,6 +244,32 @@ impl ServiceManifest {
     pub(crate) fn command(&self, service: &ServiceName, name: &str) -> Option<&FileEntry> {
         let path = format!("commands/{service}/{name}");
         self.files.iter().find(|file| file.path.as_str() == path)
+    }
+
+    /// The names of the files in `commands/SERVICE/`.
+    pub(crate) fn command_names<'a>(&'a self, service: &'a str) -> impl Iterator<Item = &'a str> {
+        self.files.iter().filter_map(move |file| {
+            let path = file.path.as_str().strip_prefix("commands/")?;
+            path.strip_prefix(service)?.strip_prefix('/')
+        })
+    }
+
+    /// The value in the name of the marker `web.KIND.VALUE`.
+    pub(crate) fn web_marker<'a>(
+        &'a self,
+        service: &'a ServiceName,
+        kind: &str,
+    ) -> Option<&'a str> {
+        self.command_names(service.as_str()).find_map(|name| {
+            name.strip_prefix(WEB_MARKER)?
+                .strip_prefix(kind)?
+                .strip_prefix('.')
+        })
+    }
+
+    /// The port on which the balancers reach the service.
+    pub(crate) fn web_port(&self, service: &ServiceName) -> Option<u16> {
+        self.web_marker(service, "port")?.parse().ok()
     }
 
     /// The grant list file, `services/<service>/grants.<extension>`.

@@ -9,9 +9,9 @@ use std::ops::Range;
 use crate::compose::World;
 use crate::mesh::extensions::firewall::{FIREWALL_SERVICE, is_closable};
 use crate::mesh::{Extensions, Node};
-use crate::state::manifest::ServiceManifest;
+
 use crate::state::sent::Machine;
-use crate::state::steps::WEB_MARKER;
+
 use crate::types::ServiceName;
 
 /// The ports that grid chooses for `web`.
@@ -63,31 +63,13 @@ impl Port {
     }
 }
 
-/// The names of the files in `commands/SERVICE/`.
-fn commands<'a>(service: &'a str, held: &'a ServiceManifest) -> impl Iterator<Item = &'a str> {
-    held.files.iter().filter_map(move |file| {
-        let path = file.path.as_str().strip_prefix("commands/")?;
-        path.strip_prefix(service)?.strip_prefix('/')
-    })
-}
-
-/// The port on which the balancers reach a deployed service.
-fn deployed_web_port(name: &ServiceName, held: &ServiceManifest) -> Option<u16> {
-    commands(name.as_str(), held).find_map(|file| {
-        file.strip_prefix(WEB_MARKER)?
-            .strip_prefix("port.")?
-            .parse()
-            .ok()
-    })
-}
-
 /// The ports that the machine may have closed already.
 pub(super) fn recorded(machine: &Machine) -> impl Iterator<Item = Port> {
     let firewalls = machine
         .possible()
         .filter(|(name, _)| name.as_str() == FIREWALL_SERVICE);
     firewalls
-        .flat_map(|(_, held)| commands(FIREWALL_SERVICE, held))
+        .flat_map(|(_, held)| held.command_names(FIREWALL_SERVICE))
         .filter_map(Port::parse)
 }
 
@@ -101,9 +83,8 @@ fn may_listen(port: &Port, machine: &Machine, extensions: &Extensions) -> bool {
         .possible()
         .filter(|(name, _)| **name == port.service);
     // The hop outlives `overlap`.
-    versions.any(|(name, held)| {
-        DERIVED_PORTS.contains(&port.number) || deployed_web_port(name, held) != declared
-    })
+    versions
+        .any(|(name, held)| DERIVED_PORTS.contains(&port.number) || held.web_port(name) != declared)
 }
 
 /// The providers that have left a copy of a database on `node`.
@@ -126,8 +107,10 @@ pub(super) fn select(world: &World<'_>, extensions: &Extensions, node: &Node) ->
     names.extend(world.services_on(&node.name).map(|service| &service.name));
     for (name, held) in machine.possible() {
         names.insert(name);
-        ports
-            .extend(deployed_web_port(name, held).map(|port| Port::new(port, PortKind::Web, name)));
+        ports.extend(
+            held.web_port(name)
+                .map(|port| Port::new(port, PortKind::Web, name)),
+        );
     }
     for service in names
         .into_iter()

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::ports::{self, Port, PortKind};
 use crate::compose::World;
+use crate::compose::handovers::domains::route_of;
 use crate::compose::rules::grants;
 use crate::mesh::extensions::firewall::Firewall;
 use crate::mesh::extensions::setup::is_loopback;
@@ -84,9 +85,9 @@ impl<'a> Rules<'a> {
     }
 
     fn clients_of(&self, port: &Port) -> Vec<Client> {
-        let route = ServiceName::new(&format!("{}-web", port.service));
+        let route = route_of(&port.service);
         let mut clients = self.consumers(&port.service);
-        if let (PortKind::Web, Ok(route)) = (port.kind, &route) {
+        if let (PortKind::Web, Some(route)) = (port.kind, &route) {
             clients.extend(self.machines(route).into_iter().map(|node| (node, route)));
         }
         let remote = clients

@@ -65,9 +65,9 @@ pub(crate) fn route_files<'a>(
             .iter()
             .filter_map(|file| file.path.as_str().rsplit('/').next()),
     );
-    let port = format!("{WEB_MARKER}port.");
+
     // The hop of `overlap` has the balancer's script too.
-    (!names.iter().any(|name| name.starts_with(&port))).then_some(names)
+    held.web_port(name).is_none().then_some(names)
 }
 
 impl<'a> Layout<'a> {

@@ -8,8 +8,8 @@ use crate::compose::World;
 use crate::mesh::Node;
 use crate::mesh::extensions::application::{HttpCheck, is_template};
 use crate::mesh::extensions::web::{Route, Tls, route_key};
-use crate::state::manifest::{ServiceManifest, Step};
-use crate::state::steps::{CERTIFICATE, OVERLAP, WEB_MARKER};
+use crate::state::manifest::Step;
+use crate::state::steps::{CERTIFICATE, OVERLAP};
 use crate::types::NodeName;
 use crate::types::shell::ShellScript;
 
@@ -24,16 +24,6 @@ pub(in crate::compose) fn route_files(
     serving: &[NodeName],
 ) -> CommandFiles {
     let (name, key) = (&route.service, route_key(&world.mesh.name, &route.service));
-    let prefix = format!("commands/{name}/{WEB_MARKER}port.");
-    let port = |held: &ServiceManifest| {
-        held.files.iter().find_map(|file| {
-            file.path
-                .as_str()
-                .strip_prefix(&prefix)?
-                .parse::<u16>()
-                .ok()
-        })
-    };
     let (mut servers, mut check, mut has_hop) = (String::new(), check, Vec::new());
     for machine in serving
         .iter()
@@ -42,7 +32,7 @@ pub(in crate::compose) fn route_files(
         let Some((held, port)) = world
             .machine(&machine.name)
             .holds(name)
-            .and_then(|held| Some((held, port(held)?)))
+            .and_then(|held| Some((held, held.web_port(name)?)))
         else {
             continue;
         };

@@ -9,7 +9,7 @@ use crate::delivery::Target;
 use crate::delivery::traffic::balancer::Endpoint;
 use crate::push::health::is_retained;
 use crate::state::manifest::Manifest;
-use crate::state::steps::{OVERLAP, WEB_MARKER};
+use crate::state::steps::OVERLAP;
 use crate::types::{Digest, NodeName, ServiceName};
 
 /// The balancers that must list a machine. Their lists differ while they reload one after the other.
@@ -199,23 +199,11 @@ impl Planner<'_> {
     }
 }
 
-/// The names of the markers of one `kind` that describe `service` to its balancers, without their common start.
-fn web_markers(release: &Manifest, service: &ServiceName, kind: &str) -> Vec<String> {
-    let prefix = format!("commands/{service}/{WEB_MARKER}{kind}.");
-    let files = release
-        .services
-        .get(service)
-        .into_iter()
-        .flat_map(|held| held.files.iter());
-    files
-        .filter_map(|file| file.path.as_str().strip_prefix(&prefix).map(str::to_owned))
-        .collect()
-}
-
 fn endpoint(service: &ServiceName, old: &Manifest, new: &Manifest) -> Option<Endpoint> {
-    let is_same = |kind| web_markers(old, service, kind) == web_markers(new, service, kind);
+    let (old, new) = (old.services.get(service)?, new.services.get(service)?);
+    let is_same = |kind| old.web_marker(service, kind) == new.web_marker(service, kind);
     Some(Endpoint {
-        port: web_markers(new, service, "port").first()?.parse().ok()?,
+        port: new.web_port(service)?,
         has_same_check: is_same("port") && is_same("check"),
     })
 }
