@@ -2,7 +2,7 @@
 """Times a one-line change to a Django project on bare machines behind HAProxy, with grid, a shell script and Ansible.
 
 Needs root and `tests/setup all`. GRID=PROGRAM selects the program to measure, and GRID_BASELINE=PROGRAM adds an earlier
-build, which gets `build` in place of `dependencies`.
+build. A second scenario adds a build that waits for 20 s.
 """
 
 import argparse
@@ -30,6 +30,7 @@ PORTS = {"grid": 8001, "script": 8002, "ansible": 8003, "baseline": 8004}
 REQUIREMENTS = ["django==5.2.*", "gunicorn"]
 INSTALL = [["python3", "-m", "venv", "venv"], ["venv/bin/pip", "install", "-qr", "requirements.txt"]]
 COLLECT = ["venv/bin/python", "manage.py", "collectstatic", "--noinput"]
+SLOW_BUILD = ["sleep", "20"]
 BALLAST = ["sh", "-c", "mkdir ballast && cd ballast && seq 12000 | xargs touch"]
 
 
@@ -38,6 +39,13 @@ class Result(NamedTuple):
     logins: int
     most_logins: int
     drained: float
+    cpu_seconds: float
+
+
+def busy_seconds() -> float:
+    """The CPU time of this computer, which runs the controller and every machine."""
+    user, nice, system = Path("/proc/stat").read_text().split()[1:4]
+    return (int(user) + int(nice) + int(system)) / os.sysconf("SC_CLK_TCK")
 
 
 class Bed:
@@ -120,7 +128,8 @@ class Bed:
     def command(self, tool: str, count: int, build: list[list[str]]) -> list[str | Path]:
         hosts, port = self.hosts(count), PORTS[tool]
         if tool == "script":
-            return ["bash", PEERS / "script.sh", str(port), tool, *hosts]
+            wait = SLOW_BUILD[1] if SLOW_BUILD in build else ""
+            return ["env", f"BUILD_SECONDS={wait}", "bash", PEERS / "script.sh", str(port), tool, *hosts]
         if tool == "ansible":
             variables = f"stamp={self.version} listen={port} half={(count + 1) // 2} source={self.directory}/shop"
             return ["tools/bin/ansible-playbook", "-i", ",".join(hosts) + ",", "-e", variables, PEERS / "playbook.yml"]
@@ -139,7 +148,7 @@ class Bed:
             [services.app]
             nodes = {hosts}
             files = [{{ path = '.', source = 'shop/' }}]
-            {keys if tool == "grid" else f"build = {json.dumps(INSTALL + build)}"}
+            {keys}
             assets = ['static/']
             run.web = {{ command = ['venv/bin/gunicorn', 'shop.wsgi'], socket = {port} }}
             check.http = 'http://127.0.0.1:{port}/'
@@ -167,9 +176,9 @@ class Bed:
         for link in self.links.values():
             link.connections = 0
         threading.Thread(target=observe, daemon=True).start()
-        started = time.monotonic()
+        started, busy = time.monotonic(), busy_seconds()
         self.run(*command)
-        seconds = time.monotonic() - started
+        seconds, busy = time.monotonic() - started, busy_seconds() - busy
         has_ended.set()
         for control in self.directory.glob("control-*"):
             self.run("ssh", "-O", "exit", control.name.removeprefix("control-"))
@@ -178,23 +187,30 @@ class Bed:
             if page.read().decode() != f"v{self.version}":
                 sys.exit(f"{tool} did not deploy to {name}")
         logins = [link.connections for link in self.links.values()]
-        return Result(seconds, sum(logins), max(logins), drained / count)
+        return Result(seconds, sum(logins), max(logins), drained / count, busy)
+
+
+def measure(bed: Bed, tools: list[str], count: int, build: list[list[str]], repetitions: int) -> dict[str, Result]:
+    """Prints and returns the median run of each tool."""
+    runs: dict[str, list[Result]] = {tool: [] for tool in tools}
+    for tool in tools * repetitions:
+        runs[tool].append(bed.deploy(tool, count, build))
+    medians = {tool: sorted(results)[len(results) // 2] for tool, results in runs.items()}
+    for tool, (seconds, logins, most, drained, cpu) in medians.items():
+        ratio = medians["grid"].seconds / seconds
+        print(f"{count:8}  {tool:8}  {seconds:7.1f}  {cpu:5.1f}  {logins:6}  {most:11}  {drained:7.1f}  {ratio:12.2f}", flush=True)
+    return medians
 
 
 def compare(bed: Bed, sizes: list[int], repetitions: int) -> None:
     tools = ["script", "ansible", *bed.programs]
-    print("machines  tool      seconds  logins  most to one  drained  grid's ratio")
+    print("machines  tool      seconds    CPU  logins  most to one  drained  grid's ratio")
     for count in sizes:
         for tool in tools:
             bed.deploy(tool, count, [COLLECT])
-        runs: dict[str, list[Result]] = {tool: [] for tool in tools}
-        for tool in tools * repetitions:
-            # The baseline takes longer than all others together.
-            if tool != "baseline" or not runs[tool]:
-                runs[tool].append(bed.deploy(tool, count, [COLLECT]))
-        medians = {tool: sorted(results)[len(results) // 2] for tool, results in runs.items()}
-        for tool, (seconds, logins, most, drained) in medians.items():
-            print(f"{count:8}  {tool:8}  {seconds:7.1f}  {logins:6}  {most:11}  {drained:7.1f}  {medians['grid'].seconds / seconds:12.2f}", flush=True)
+        medians = measure(bed, tools, count, [COLLECT], repetitions)
+    print(f"with a build that waits {SLOW_BUILD[1]} s:")
+    measure(bed, ["script", *bed.programs], count, [COLLECT, SLOW_BUILD], 1)
     for link in bed.links.values():
         link.round_trip = 0.35
     print(f"round trips in sequence: {(bed.deploy('grid', count, [COLLECT]).seconds - medians['grid'].seconds) / 0.3:.0f}")

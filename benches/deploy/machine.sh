@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The peers' work on a machine: prepare|activate RELEASE [PORT]
+# The peers' work on a machine: prepare RELEASE [SECONDS], or activate RELEASE PORT
 set -euo pipefail
 cd "$2"
 root=${2%/releases/*}
@@ -8,6 +8,7 @@ if [ "$1" = prepare ]; then
   [ -e "$venv/.done" ] || { python3 -m venv "$venv" && "$venv/bin/pip" install -qr requirements.txt && touch "$venv/.done"; }
   ln -sfn "$venv" venv
   venv/bin/python manage.py collectstatic --noinput --verbosity 0
+  [ -z "${3:-}" ] || sleep "$3"
   [ ! -d "$root/current/static" ] || cp -aln "$root/current/static" .
   sync -f .
   exit

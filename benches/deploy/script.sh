@@ -8,7 +8,7 @@ release=/srv/$backend/releases/$(date +%s%N)
 balancer() { ssh edge bash -s "$backend" "$@" <"$(dirname "$0")/balancer.sh"; }
 deploy() { # HOST
   rsync -az --link-dest="/srv/$backend/current/" shop/ "$1:$release/"
-  ssh "$1" bash -s prepare "$release" <"$(dirname "$0")/machine.sh"
+  ssh "$1" bash -s prepare "$release" "${BUILD_SECONDS:-}" <"$(dirname "$0")/machine.sh"
   [ "$count" = 1 ] || balancer "$1" drain
   ssh "$1" bash -s activate "$release" "$port" <"$(dirname "$0")/machine.sh"
   [ "$count" = 1 ] || balancer "$1" ready
