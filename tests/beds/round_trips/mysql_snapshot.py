@@ -83,5 +83,7 @@ def snapshot(server: Server, database: str) -> list[str]:
         for name, column in CATALOGUES.items()
     ]
     lines = server.sql("\n".join([SESSION, *definitions, *row_queries(server, database)]), database).split("\n")
+    # SHOW CREATE spells out this default of Aria.
+    lines = [line.replace("page_checksum=1 ", "") if line.startswith("TABLES\t") else line for line in lines]
     # A sequence has no text, so the collation that follows its engine means nothing.
     return [re.sub(r"^(TABLES\t.*\tSEQUENCE\t\w+)\t.*", r"\1", line) for line in lines]
