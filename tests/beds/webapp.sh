@@ -2,6 +2,7 @@
 # bed: examples/webapp goes from bare machines through an upgrade, a halt, a rotation and a rollback, and no request fails
 # needs: root ip nsenter cgroup2 curl bare
 # slow
+# tier: all
 # all: full
 #
 # The variant `full` has a hand-written balancer on two machines. It adds requests that last 5 s, a killed controller, and a
