@@ -45,6 +45,7 @@ machines ca
 initialise
 says "found  a Django project"
 diff <(readme_block toml) <(sed "1,/^$/d; /^grid = /d; s/$(address box)/203.0.113.10/" "$MESH/mesh.toml")
+diff <(readme_block 'text file=grid_requirements.txt') <(sed 1d "$MESH/grid_requirements.txt")
 first_push
 has_no_debug_page "DEBUG = True"
 

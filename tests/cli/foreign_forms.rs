@@ -85,6 +85,11 @@ fn a_refused_value_is_shown_corrected_and_the_correction_is_valid() {
 #[test]
 fn other_forms_name_their_equivalent() {
     for (line, code, hint) in [
+        (
+            "image = 'a'\npersist = ['db:/data:rw']",
+            3,
+            r#"write `"/data/"`"#,
+        ),
         ("volumes = ['a:/a']", 3, "use `persist`"),
         ("command = 'npm start'", 3, "use `run`"),
         (

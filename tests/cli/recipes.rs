@@ -93,8 +93,8 @@ fn libraries_are_installed_from_the_lock_file() {
     );
     for (marker, lock, command) in [
         (MANAGE, "uv.lock", "uv export --frozen"),
-        (MANAGE, "poetry.lock", "--method poetry"),
-        (MANAGE, "Pipfile.lock", "--method pipenv"),
+        (MANAGE, "poetry.lock", "poetry export"),
+        (MANAGE, "Pipfile.lock", "pipenv requirements"),
         (
             node,
             "package-lock.json",

@@ -80,14 +80,23 @@ pub(super) fn directories(
                 value: path.to_owned(),
                 span: entry.span,
             }),
-            _ => problems.push(Problem::new(
-                entry.span,
-                format!("`{key}`: invalid path for a service with `image`"),
-                "write a directory in the container, like \"/app/media/\"",
-            )),
+            _ => problems.push(
+                Problem::new(
+                    entry.span,
+                    format!("`{key}`: invalid path for a service with `image`"),
+                    "write a directory in the container, like \"/app/media/\"",
+                )
+                .corrected(corrected_directory(&entry.value)),
+            ),
         }
     }
     directories
+}
+
+/// A relative path has no correction, since the image's working directory is unknown.
+fn corrected_directory(entry: &str) -> Option<String> {
+    (entry.starts_with('/') || entry.contains(":/"))
+        .then(|| crate::mesh::corrections::directory(entry, true))
 }
 
 /// Sets the defaults that depend on the other keys of a service. Runs after `web` is expanded.
