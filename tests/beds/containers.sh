@@ -14,7 +14,7 @@ DEBIAN_FRONTEND=noninteractive apt-get -qq install --no-install-recommends runc 
 printf '[containers]\npids_limit = 0\ndefault_ulimits = ["nofile=1024:1024", "nproc=4096:4096"]\n[engine]\nruntime = "runc"\n' >/etc/containers/containers.conf.d/bare.conf
 # overlayfs cannot write to the machine's own overlayfs.
 printf '[storage]\ndriver = "vfs"\nrunroot = "/run/containers/storage"\ngraphroot = "/var/lib/containers/storage"\n' >/etc/containers/storage.conf
-echo '{"storage-driver": "vfs", "iptables": false, "bridge": "none"}' >/etc/docker/daemon.json
+echo '{"storage-driver": "vfs"}' >/etc/docker/daemon.json
 echo 'APT::Install-Recommends "false";' >/etc/apt/apt.conf.d/bare
 printf '%s\n' '[Unit]' DefaultDependencies=no Before=sysinit.target '[Service]' Type=oneshot RemainAfterExit=yes \
   'ExecStart=mount --bind /proc/sys/net /proc/sys/net' 'ExecStart=mount -o remount,bind,rw /proc/sys/net' \

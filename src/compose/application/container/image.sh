@@ -38,7 +38,7 @@ make_private_directory() { [ -d "$1" ] || mkdir -m 700 "$1" || [ -d "$1" ]; }
 # Sets $sample to a container that is never started, and is removed when the shell exits.
 create_sample() {
 	sample=$($engine create --pull never --network none "$image" true) || exit
-	trap '$engine rm --volumes "$sample" >/dev/null' EXIT
+	trap '$engine rm --force --volumes "$sample" >/dev/null' EXIT
 	trap 'exit 143' HUP INT TERM
 }
 sample_has() { [ "$($engine cp "$sample:$1" - 2>/dev/null | head -c 512 | tr -d '\000')" ]; }
@@ -60,7 +60,7 @@ describe_image() {
 	directory=$(mktemp -d "$facts.XXXXXX") && cd "$directory" || exit
 	select_setting 's/.*"Entrypoint":\["\([^"]*\)".*/\1/p' >entrypoint &&
 		select_setting 's/.*"Cmd":\["\([^"]*\)".*/\1/p' >./command &&
-		select_setting 's/"\([0-9-]*\/[a-z]*\)":{}/\nport \1\n/gp' | sed -n 's/^port //p' >ports &&
+		select_setting 's/"\([0-9][0-9-]*\/[a-z]*\)":{}/\nport \1\n/gp' | sed -n 's/^port //p' >ports &&
 		select_setting 's/^timeout //p' >health-timeout &&
 		select_setting 's/^word *//p' | decode_words >health || exit
 	# s6-overlay installs /init, which an entrypoint script may start.

@@ -42,8 +42,9 @@ create_bridge() {
 # The service's image need not have a program that waits, so the sandbox runs a copy of the machine's.
 create_sandbox_image() {
 	! $engine image inspect "$repository:network" >/dev/null 2>&1 || return 0
-	libraries=$(ldd /bin/sleep | grep -o '/[^ ]*' | cut -c2- | sort -u)
-	tar -chf - -C / bin/sleep $libraries | $engine import - "$repository:network"
+	layer=$networks/layer
+	for file in /bin/sleep $(ldd /bin/sleep | grep -o '/[^ ]*'); do install -D "$file" "$layer$file" || return; done
+	tar -cf - -C "$layer" . | $engine import - "$repository:network" && rm -r "$layer"
 }
 close_sandbox() {
 	in_sandbox nft -f - <<-END
@@ -59,7 +60,7 @@ close_sandbox() {
 	END
 }
 start_sandbox() {
-	[ ! -f "$records/.network" ] || remove_sandbox
+	remove_sandbox
 	true >"$records/.network" && create_bridge && create_sandbox_image || return
 	# With INVOCATION_ID, podman would tie the sandbox to the calling unit.
 	env -u INVOCATION_ID $engine run --detach --name "$sandbox" --pull never --log-driver none --init \
@@ -154,7 +155,7 @@ disconnect_others() {
 }
 
 connect_sandbox() {
-	is_sandbox_running || output=$(start_sandbox 2>&1) && is_sandbox_running ||
+	is_sandbox_running || output=$(start_sandbox 2>&1 >/dev/null) && is_sandbox_running ||
 		fail "${output-}" "failed to create the network of $service"
 	for endpoint in $endpoints; do connect_endpoint "${endpoint%:*}" "${endpoint##*:}" || exit; done
 }

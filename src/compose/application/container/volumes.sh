@@ -4,22 +4,54 @@
 scratch=$root/data/.copy.$service
 
 is_empty() { [ -z "$(ls -A "$1" | head -n 1)" ]; }
-# Copies directory $2 of container $1 to $scratch/copy, with its owners and modes. Fails if there is no such directory,
-# and exits after any other error.
-copy_directory() {
-	rm -rf "$scratch" && mkdir -p "$scratch/top" && chmod 700 "$scratch" || exit
-	if { $engine cp "$1:$2/" - 2>"$scratch/error" && rm "$scratch/error"; } |
+# Prints the path to which path $2 leads for a process whose root directory is $1.
+resolve_in() {
+	resolved="" rest=$2/ hops=0
+	while [ "$rest" ]; do
+		part=${rest%%/*} rest=${rest#*/}
+		case $part in
+		"" | .) continue ;;
+		..) resolved=${resolved%/*} && continue ;;
+		esac
+		if link=$(readlink "$1$resolved/$part"); then
+			rest=$link/$rest hops=$((hops + 1))
+			[ $hops -le 40 ] || fail "the links at $2 form a loop"
+			case $link in /*) resolved="" ;; esac
+		else
+			resolved=$resolved/$part
+		fi
+	done
+	printf '%s\n' "$resolved"
+}
+clear_scratch() { rm -rf "$scratch" && mkdir -p "$scratch/top" && chmod 700 "$scratch" || exit; }
+# The next three functions copy a directory to $scratch/copy, with its owners and modes. They fail if the directory does
+# not exist, and exit after any other error.
+copy_from_root() { # ROOT PATH
+	source=$1$(resolve_in "$1" "$2") || exit
+	[ -e "$source" ] || return
+	[ -d "$source" ] || fail "$2 is not a directory in the container"
+	clear_scratch
+	cp -a "$source/." "$scratch/copy" || { rm -rf "$scratch" && exit 1; }
+}
+copy_with_docker() { # PATH
+	clear_scratch
+	if { $engine cp "$sample:$1/" - 2>"$scratch/error" && rm "$scratch/error"; } |
 		tar -xpf - --numeric-owner -C "$scratch/top" 2>"$scratch/log" && [ ! -f "$scratch/error" ]; then
-		# The archive's only top entry has another name if the path is a link.
-		mv -T "$scratch/top/$(ls -A "$scratch/top")" "$scratch/copy" || exit
-		[ -d "$scratch/copy" ] && [ ! -L "$scratch/copy" ] || fail "$2 is not a directory in the image of $service"
+		mv -T "$scratch/top/$(ls -A "$scratch/top")" "$scratch/copy" && [ ! -L "$scratch/copy" ] || exit
 		return 0
 	fi
 	errors=$(cat "$scratch/error" "$scratch/log" 2>/dev/null)
 	rm -rf "$scratch"
-	printf '%s\n' "$errors" | head -n 1 | grep -Eqi 'no such container:path|could not (find the file|be found)' ||
-		fail "$errors" "failed to copy $2 out of the container"
+	printf '%s\n' "$errors" | grep -Eqi 'no such container:path|could not find the file' ||
+		fail "$errors" "failed to copy $1 out of the image"
 	return 1
+}
+copy_from_image() { # PATH
+	[ "${sample-}" ] || create_sample
+	is_podman || { copy_with_docker "$1"; return; }
+	# `podman cp` would give every file to the image's user.
+	[ "${sample_root-}" ] || sample_root=$($engine mount "$sample") || exit
+	copy_from_root "$sample_root" "$1"
 }
 # Moves the copy into the empty directory $1, in one step unless that is on another file system.
 place_copy() {
@@ -42,23 +74,25 @@ was_persistent() {
 seed_volume() {
 	data=$(readlink -f "$GRID_RELEASE/$1") && [ -d "$data" ] || fail "the persistent directory /$1 is missing"
 	is_empty "$data" && ! was_persistent "$1" || return 0
-	[ "${sample-}" ] || create_sample
-	copy_directory "$sample" "/$1" || return 0
+	copy_from_image "/$1" || return 0
 	is_usable_by_user "$scratch/copy" || chown -hR "$user" "$scratch/copy" || exit
 	place_copy "$data"
 }
 
+# Prints the root directory of container $1, which exists only while the container runs.
+root_of() { echo "/proc/$($engine container inspect --format '{{.State.Pid}}' "$1" 2>/dev/null)/root"; }
 # Prints the running containers of the service's processes that did not start with a volume at path $1.
 containers_without() {
 	for directory in "$copies/grid.$key".*/; do
 		[ -d "$directory" ] && ! grep -qsxF -- "$1" "${directory%/}.volumes" || continue
 		candidate=$(basename "$directory")
-		pid=$($engine container inspect --format '{{.State.Pid}}' "$candidate" 2>/dev/null)
-		[ "${pid:-0}" = 0 ] || echo "$candidate"
+		[ ! -d "$(root_of "$candidate")" ] || echo "$candidate"
 	done
 }
 # Whether container $1 has files below path $2 that its removal would delete: in its own layer, or in a temporary volume.
 has_own_files() {
+	real_path=$(resolve_in "$(root_of "$1")" "/$2") || exit
+	set -- "$1" "${real_path#/}"
 	format='{{range .Mounts}}{{.Type}}:{{.Source}}:{{.Destination}}{{println}}{{end}}'
 	mounted=$($engine container inspect --format "$format" "$1") && changes=$($engine diff "$1") || exit
 	while IFS=: read -r type source target; do
@@ -98,7 +132,7 @@ keep_path() {
 		has_own_files "$container" "$1" || continue
 		case "$paused " in *" $container "*) ;; *) paused="$paused $container" && pause "$container" ;; esac
 		data=$(readlink -m "$GRID_RELEASE/$1") && mkdir -p "$data" || exit
-		copy_directory "$container" "/$1" || fail "/$1 has vanished from $container"
+		copy_from_root "$(root_of "$container")" "/$1" || fail "/$1 has vanished from $container"
 		if is_empty "$data"; then place_copy "$data"; else merge_copy "$1"; fi || exit
 		echo "grid-note: copied /$1/ of $container to $data"
 	done
@@ -125,9 +159,8 @@ keep_files() (
 
 # Other versions add their files to this copy as root, so a link must not lead them elsewhere.
 extract_assets() {
-	[ "${sample-}" ] || create_sample
 	rm -rf "./.assets/$1" && mkdir -p "./.assets/$1" || exit
-	if ! copy_directory "$sample" "/$1"; then
+	if ! copy_from_image "/$1"; then
 		echo "grid-note: the image has no directory /$1/, which \`assets\` names"
 		return
 	fi

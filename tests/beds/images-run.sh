@@ -1,0 +1,154 @@
+#!/usr/bin/env bash
+# bed: containers behave as under `docker run --init`, and keep their files
+# needs: root ip nsenter cgroup2 curl busybox bare
+# needs@containerd: root ip nsenter cgroup2 curl busybox bare-testing
+# needs@podman-testing: root ip nsenter cgroup2 curl busybox bare-testing
+# slow
+# tier: all
+# all: docker containerd podman-testing
+# shellcheck disable=SC2016
+# shellcheck source=tests/beds/bed.sh
+. "$(dirname "$0")/bed.sh"
+# shellcheck source=tests/beds/bare.sh
+. "$BEDS/bare.sh"
+# shellcheck source=tests/beds/containers.sh
+. "$BEDS/containers.sh"
+# shellcheck source=tests/beds/engines.sh
+. "$BEDS/engines.sh"
+
+# Bare machines have no cgroup controllers, so this wrapper records the options that need one, and drops them.
+record_cgroup_limits() {
+  at box install /dev/stdin "/usr/local/bin/$engine" <<END
+#!/bin/sh
+for word; do
+  shift
+  case \$word in --memory=* | --cpu-quota=*) echo "\$word" >>/run/limits ;; *) set -- "\$@" "\$word" ;; esac
+done
+exec /usr/bin/$engine "\$@"
+END
+}
+deployed_image() { at box "$engine" container inspect --format '{{.Config.Image}}' "$1"; }
+
+like_docker_run() {
+  new_mesh same <<'END'
+[services.app]
+node = "box"
+image = { build = ".", port = 80, publish = 8080 }
+persist = ["/data/", "/shared/", "/new/"]
+files = [{ path = "/etc/nginx/conf.d/site.conf", content = "declared" }]
+run.web.command = ["{image}"]
+run.web.systemd.Service = { MemoryMax = "64M", CPUQuota = "50%", LimitNOFILE = "500:600", LimitNPROC = 4000 }
+END
+  echo packaged | install -D /dev/stdin "$MESH/base/etc/nginx/conf.d/default.conf"
+  dockerfile 'RUN mkdir -m 750 /data && mkdir -m 1777 /shared && touch /data/seed /data/root /shared/x &&'\
+' ln -s seed /data/link && chown 1000:7 /data /data/seed' 'USER app:postgres' \
+    'CMD httpd -f -p 80; echo never' >"$MESH/Dockerfile"
+  record_cgroup_limits
+  grid 0 push --all
+  at box rm "/usr/local/bin/$engine"
+  expect "--cpu-quota=50000 --memory=$((64 << 20))" at box sh -c 'xargs </run/limits; rm /run/limits'
+  at box "$engine" run --detach --name reference --init --volume data:/data --volume shared:/shared \
+    --ulimit nofile=500:600 --ulimit nproc=4000 --sysctl net.ipv4.ip_unprivileged_port_start=0 \
+    "$(deployed_image grid.same.app.web)" >/dev/null
+  local facts='id -u; id -g; echo "${PORT-unset}"; cat /proc/1/comm; grep -E "open files|processes" /proc/1/limits
+    stat -c "%n %u:%g %A" /data/* /shared/*; stat -c "%u %A" /data; stat -c %A /shared'
+  expect "$(in_container reference "$facts")" in_container grid.same.app.web "$facts"
+  at box sh -c "$engine rm --force reference && $engine volume rm data shared" >/dev/null
+  expect "packaged declared" in_container grid.same.app.web 'cat /etc/nginx/conf.d/*; touch /new/file; rm /data/*'
+  at box test ! -e /etc/nginx
+  seen "the user, the init, the limits and the new volumes are those of the reference, and the file is mounted"
+
+  edit_mesh 's/declared/changed/; s/MemoryMax.*%", //'
+  grid 0 push --all
+  silent "was killed"
+  expect "changed file" in_container grid.same.app.web 'cat /etc/nginx/conf.d/site.conf; echo; ls /data; ls /new'
+  at box "$engine" kill grid-network.same.app.main >/dev/null
+  grid 0 status --probe
+  says "has lost its network"
+  printf '#!/bin/sh\ntrap exit TERM\n"$@" &\nwait\n' | install /dev/stdin "$MESH/base/bin/tini"
+  echo 'ENTRYPOINT ["/bin/tini"]' >>"$MESH/Dockerfile"
+  grid 0 push --all
+  expect tini in_container grid.same.app.web 'cat /proc/1/comm'
+  remove_services app
+  expect "" at box sh -c "{ $engine ps --all; $engine network ls; systemctl --state active; } | grep 'same[.]app'"
+  seen "a shell stopped at once, an emptied volume stayed empty, an image kept its init, and the removal left nothing"
+}
+
+late_persist() {
+  new_mesh late <<'END'
+[services.app]
+node = "box"
+image = { build = "." }
+caches = ["/volume/"]
+END
+  dockerfile 'RUN mkdir /data /unused /volume && chown app /data /volume' 'VOLUME /volume' 'USER app' 'EXPOSE 9000/udp' \
+    'CMD ["httpd", "-f", "-p", "8081"]' >"$MESH/Dockerfile"
+  GRID=${GRID_BASELINE:-$GRID} grid 0 push --all
+  [ "${GRID_BASELINE-}" ] || says "exposes 8081/tcp 9000/udp"
+  in_container grid.late.app.web 'echo layer >/data/file; echo volume >/volume/file' >/dev/null
+  edit_mesh 's,^caches.*,persist = ["/volume/"],'
+  grid 4 push --all
+  says "the running container has files in /volume/"
+  edit_mesh 's,^persist.*,persist = ["/data/"\, "/unused/"\, "/volume/"],'
+  grid 4 push --all
+  says "the running container has files in /data/"
+  read -ra advice < <(grep -oP -m 1 'run `grid \K[^`]*' "$OUT")
+  in_container grid.late.app.web 'echo later >>/data/file' >/dev/null
+  grid 0 "${advice[@]}"
+  grid 0 push --all
+  expect "layer later volume 1000" in_container grid.late.app.web 'cat /data/file /volume/file; stat -c %u /data/file'
+  remove_services app
+  seen "a late \`persist\` was refused with a command, which kept the files"
+}
+
+healthcheck() {
+  new_mesh health <<'END'
+[services.app]
+node = "box"
+image = { build = ".", port = 8082 }
+env.ENDING = "sleep 9; exit 1"
+limits.check = "15s"
+END
+  dockerfile 'HEALTHCHECK CMD ["sh", "-c", "echo not\nls \"/is ready\""]' 'CMD httpd -p 8082; eval "$ENDING"' \
+    >"$MESH/Dockerfile"
+  grid 4 push --all
+  says "the image's HEALTHCHECK fails"
+  edit_mesh "s,sleep 9; exit 1,sleep 5; touch '/is ready'; sleep 1d,; s/15s/90s/"
+  grid 0 push --all
+  in_container grid.health.app.web 'rm "/is ready"' >/dev/null
+  grid 0 status --probe
+  says "the image's HEALTHCHECK fails"
+  remove_services app
+  seen "HEALTHCHECK failed a container that crashes after 9 s, and awaited a slow one"
+}
+
+held_requests() {
+  new_mesh held <<END
+[services.app]
+node = "box"
+image = { build = ".", port = 80 }
+env = { PORT = 80, VERSION = "v1" }
+web = { domains = ["$(address box)"], https = false }
+END
+  # The program ends some time after its listener, as one that finishes its requests does.
+  dockerfile 'CMD echo $VERSION >/index.html; sleep 3; httpd -f -p $PORT & trap "kill $!; sleep 2" TERM; wait' \
+    >"$MESH/Dockerfile"
+  grid 0 push --all
+  until [ -e "$B/stop" ]; do
+    get box >>"$B/responses" 2>&1 || :
+    sleep 0.1
+  done &
+  edit_mesh s/v1/v2/
+  grid 0 push --all
+  within 30 grep -q v2 "$B/responses"
+  touch "$B/stop"
+  wait $!
+  expect "v1 v2" eval "sort -u '$B/responses' | xargs"
+  remove_services app
+  seen "without \`overlap\`, requests waited for the application instead of failing at the proxy"
+}
+
+machines box
+install_engine box
+build_on box
+scenarios like_docker_run late_persist healthcheck held_requests
