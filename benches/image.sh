@@ -15,7 +15,7 @@ for name in box builder; do
   allow_containers "$name"
   # With vfs, every layer is a copy of all those below it.
   at "$name" sh -c 'sed -i s/vfs/overlay/ /etc/containers/storage.conf; mkdir -p /var/lib/containers; mount -t tmpfs tmpfs /var/lib/containers
-    DEBIAN_FRONTEND=noninteractive apt-get -qq install podman zstd' >/dev/null 2>&1
+    DEBIAN_FRONTEND=noninteractive apt-get -qq install podman catatonit zstd' >/dev/null 2>&1
 done
 at builder sh -ec 'mkdir /shared; tar -C / -c bin lib lib64 etc usr | podman import --quiet - localhost/base >/dev/null; podman images --format "image: {{.Size}}"'
 PYTHONPATH=$BEDS/../../benches python3 -B -c 'import signal, sys, time, link

@@ -102,6 +102,8 @@ impl Engine {
         );
         fs::create_dir(&root)
             .and_then(|()| fs::write(&file, &context.instructions))
+            // Otherwise the engine would apply a .dockerignore that another file overrides.
+            .and_then(|()| fs::write(file.with_extension("dockerignore"), ".git\n"))
             .map_err(|error| format!("failed to copy the context: {error}"))?;
         for (path, kind) in &context.files {
             copy(

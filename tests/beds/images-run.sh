@@ -112,7 +112,7 @@ END
   dockerfile 'HEALTHCHECK CMD ["sh", "-c", "echo not\nls \"/is ready\""]' 'CMD httpd -p 8082; eval "$ENDING"' \
     >"$MESH/Dockerfile"
   grid 4 push --all
-  says "the image's HEALTHCHECK fails"
+  says "rolled back"
   edit_mesh "s,sleep 9; exit 1,sleep 5; touch '/is ready'; sleep 1d,; s/15s/90s/"
   grid 0 push --all
   in_container grid.health.app.web 'rm "/is ready"' >/dev/null
@@ -148,7 +148,37 @@ END
   seen "without \`overlap\`, requests waited for the application instead of failing at the proxy"
 }
 
+# $GRID_BASELINE is a release whose containers got neither limits nor mounts.
+upgrade() {
+  new_mesh upgrade <<'END'
+[services.app]
+node = "box"
+image = { build = "." }
+persist = ["/data/", "/empty/"]
+files = [{ path = "/etc/upgrade.conf", content = "mounted" }]
+run.web = { command = ["{image}"], systemd.Service = { LimitNOFILE = 700, LimitNPROC = 4000, TimeoutStopSec = 2 } }
+END
+  dockerfile 'RUN mkdir /data /empty && touch /data/seed /empty/seed' 'USER app' \
+    'CMD ["httpd", "-f", "-p", "8084", "-h", "/data"]' >"$MESH/Dockerfile"
+  GRID=$GRID_BASELINE grid 0 push --all
+  in_container grid.upgrade.app.web 'echo kept >/data/index.html' >/dev/null
+  grid 0 plan
+  says "now gets LimitNOFILE=700"
+  says "now get /etc/upgrade.conf"
+  GRID_ENGINE=missing grid 0 push --all
+  expect kept get box :8084/
+  expect "/data/index.html 700 mounted" in_container grid.upgrade.app.web \
+    'find /data /empty -type f; ulimit -n; cat /etc/upgrade.conf'
+  edit_mesh 's/build = "."/&, port = 8084, publish = "0.0.0.0:8084"/'
+  grid 0 push --all
+  expect kept get box :8084/
+  grid 0 rollback app
+  expect kept get box :8084/
+  remove_services app
+  seen "a container kept its data and port through the upgrade, a change to a private network, and its rollback"
+}
+
 machines box
 install_engine box
 build_on box
-scenarios like_docker_run late_persist healthcheck held_requests
+scenarios like_docker_run late_persist healthcheck held_requests ${GRID_BASELINE:+upgrade}

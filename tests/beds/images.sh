@@ -4,7 +4,8 @@
 # slow
 # all: docker podman+faults docker+faults
 #
-# The controller is a bare machine too, for its engine. The variants with `faults` deploy from an OCI directory.
+# The controller is a bare machine too, for its engine. The variants with `faults` deploy from an OCI directory,
+# on the machine's network.
 # shellcheck disable=SC2016
 # shellcheck source=tests/beds/bed.sh
 . "$(dirname "$0")/bed.sh"
@@ -12,12 +13,11 @@
 . "$BEDS/bare.sh"
 # shellcheck source=tests/beds/containers.sh
 . "$BEDS/containers.sh"
-engine=${BED_VARIANT:-podman} && engine=${engine%+faults}
-install_engine() { at "$1" sh -c "DEBIAN_FRONTEND=noninteractive apt-get -qq install ${engine/docker/docker.io}" >/dev/null 2>&1; }
+# shellcheck source=tests/beds/engines.sh
+. "$BEDS/engines.sh"
 
 machines box
-allow_containers box
-[ "$engine" = podman ] || install_engine box
+if [ "$engine" = podman ]; then allow_containers box; else install_engine box; fi
 grid 0 init "$B/fresh"
 program_layer "$MESH/base" /bin/sh /bin/cat /usr/bin/perl /usr/bin/id /usr/bin/stat /bin/sleep
 mkdir -p "$MESH"/{base/etc,app/app}
@@ -26,7 +26,7 @@ cat >"$MESH/app/app/server.pl" <<'END'
 $SIG{TERM} = "IGNORE";
 my $version = `cat /app/version`;
 die "cannot start\n" if $version =~ /crashing/;
-socket(S, 2, 1, 0) && setsockopt(S, 1, 2, 1) && bind(S, pack("S n x12", 2, $ENV{PORT})) && listen(S, 64) or die $!;
+socket(S, 2, 1, 0) && setsockopt(S, 1, 2, 1) && bind(S, pack("S n x12", 2, $ENV{PORT} // 80)) && listen(S, 64) or die $!;
 while (accept(C, S)) {
   while (<C>) { last if /^\r$/ }
   syswrite C, "HTTP/1.0 200 -\r\n\r\n$version";
@@ -45,7 +45,7 @@ node = "box"
 provides = { kind = "custom", port = 1, template = "accounts.j2", load = ["true"], check = ["true"] }
 [services.app]
 nodes = ["box"]
-image = { build = "." }
+image = { build = ".", port = 80 }
 consumes = ["accounts"]
 persist = ["/app/media/"]
 env = { KEY = "{{ secrets.key }}", LINES = "one\ntwo", PATH = "/bin:/usr/bin" }
@@ -57,8 +57,7 @@ limits.check = "20s"
 web = { domains = ["$(address box)"], https = false, overlap = true }
 END
 touch "$MESH/accounts.j2"
-containers() { at box "$engine" ps --all --format '{{.Names}}' | xargs; }
-inside() { grid 0 exec --raw box --service app -- sh -c "$1" && sed '/^note/d' "$OUT" | xargs; }
+containers() { at box "$engine" ps --all --format '{{.Names}}' | grep -v ^grid-network | xargs; }
 load() {
   until [ -e "$B/stop" ]; do
     get box >/dev/null 2>>"$B/failures" || :
@@ -87,7 +86,7 @@ if [[ $BED_VARIANT = *+faults ]]; then
   release v3
   sed -i 's/cannot start/cannot stary/' "$MESH"/oci/blobs/sha256/*
   grid 4 push --all
-  says "failed to load the image of app"
+  says "is corrupt"
   serves v1
   seen "a wrong architecture and a damaged layer were refused"
 
@@ -112,7 +111,7 @@ if [[ $BED_VARIANT = *+faults ]]; then
   grid 4 push --all
   says "two versions cannot share /app/media"
   serves v6
-  expect "4321 4321" inside 'stat -c %u /app/media /app/media/migrations'
+  expect "4321 4321" inside app 'stat -c %u /app/media /app/media/migrations'
   release v6
   seen "an undeclared volume was refused, and a migration under another user left the data to the running version"
 
@@ -122,12 +121,12 @@ if [[ $BED_VARIANT = *+faults ]]; then
   sed -i '/test = /d' "$MESH/mesh.toml"
   touch "$B/stop"
   grid 0 backup app "$B/app.age"
-  inside 'echo later >/app/media/migrations' >/dev/null
+  inside app 'echo later >/app/media/migrations' >/dev/null
   grid 0 restore app "$B/app.age" --yes
-  inside 'echo restored >>/app/media/migrations; cat /app/media/migrations' | grep -qx 'v1 v4 v5 v6 v7.* restored'
+  inside app 'echo restored >>/app/media/migrations; cat /app/media/migrations' | grep -qx 'v1 v4 v5 v6 v7.* restored'
   CONFIG='{}' release root
   grid 0 push --all
-  expect "0 4321" inside 'id -u; stat -c %u /app/media'
+  expect "0 4321" inside app 'id -u; stat -c %u /app/media'
   grid 0 unassign app
   grid 0 push --all
   expect "" at box sh -c "$engine ps --all --quiet; $engine images --quiet"
@@ -136,13 +135,8 @@ if [[ $BED_VARIANT = *+faults ]]; then
 fi
 
 machines builder
-allow_containers builder
 install_engine builder
-# The engine runs on that machine, whose /tmp/shared is this directory.
-mkdir "$B/bin"
-export TMPDIR=$B/disks/builder/upper/shared GRID_ENGINE=$B/bin/engine
-at builder mkdir /shared
-printf '#!/bin/bash\nexec "%s" at builder %s "${@/#%s//shared}"\n' "$BEDS/bare-machines.sh" "$engine" "${TMPDIR//\//\\/}" | install /dev/stdin "$GRID_ENGINE"
+build_on builder
 printf 'FROM scratch\nCOPY base /\nCOPY app /\nUSER app\n' >"$MESH/Containerfile"
 echo '**/*.log' >"$MESH/.dockerignore"
 echo private >"$MESH/app/app/debug.log"
@@ -153,9 +147,9 @@ says "app needs a build"
 grid 0 push --all
 first=$(sent)
 load &
-expect "4321 one two ignored" inside 'id -u; echo "$LINES"; test -s $SERVICE_BINDING_ROOT/accounts/password && cat $SERVICE_BINDING_ROOT/accounts/password >/dev/null && ! test -e /app/debug.log && echo ignored'
+expect "4321 one two ignored" inside app 'id -u; echo "$LINES"; test -s $SERVICE_BINDING_ROOT/accounts/password && cat $SERVICE_BINDING_ROOT/accounts/password >/dev/null && ! test -e /app/debug.log && echo ignored'
 at box systemctl start grid.bed.app.job
-expect 4321 inside 'cat /app/media/job'
+expect 4321 inside app 'cat /app/media/job'
 release v2
 earlier=$(logins box)
 grid 0 push --behind
@@ -165,11 +159,11 @@ says "was killed"
 serves v2
 seen "built and deployed twice, the second time with one layer"
 
-key=$(inside 'echo $KEY')
+key=$(inside app 'echo $KEY')
 grid 0 rotate --secret key
 GRID_ENGINE=missing grid 0 push --behind
-[ "$(inside 'echo $KEY')" != "$key" ] || fail "the container has the old secret"
-key=$(inside 'echo $KEY')
+[ "$(inside app 'echo $KEY')" != "$key" ] || fail "the container has the old secret"
+key=$(inside app 'echo $KEY')
 ! at box sh -c 'cat /proc/[0-9]*/cmdline /etc/systemd/system/grid*' 2>/dev/null | grep -aqF -e "$key" || fail "the secret is in an argument or a unit"
 release crashing
 GRID_ENGINE=missing grid 4 push --behind
@@ -180,7 +174,7 @@ serves v2
 GRID_ENGINE=missing grid 0 rollback app --to 1
 silent "loaded the image"
 serves v1
-expect "v1 v2 crashing" inside 'cat /app/media/migrations'
+expect "v1 v2 crashing" inside app 'cat /app/media/migrations'
 seen "rotated and rolled back without an engine, and survived an image that crashes"
 
 touch "$B/stop"

@@ -61,6 +61,14 @@ visit &
 visitor=$!
 balancer=$(at box systemctl show --property MainPID grid-balancer)
 
+cp "$MESH/mesh.toml" "$B/declared"
+sed -i 's,^run.main = .*,files = [{ path = "/etc/worker.conf"\, content = "" }]\
+run.main = { command = ["/pause"]\, systemd.Service.MemoryMax = "1G" },' "$MESH/mesh.toml"
+grid 0 plan
+says "worker: the container of main now gets MemoryMax=1G"
+says "worker: its containers now get /etc/worker.conf"
+cp "$B/declared" "$MESH/mesh.toml"
+
 grid 0 plan
 expect "app app-web worker" eval "grep -oP 'restart \K[-\w]+' '$OUT' | sort | xargs"
 silent "needs a build"
@@ -71,6 +79,7 @@ for unit in grid.shop.app.web grid.shop.worker.main; do expect 2 starts $unit; d
 for unit in 'postgresql@*' redis-server daemon; do expect 1 starts "$unit"; done
 expect "$balancer" at box systemctl show --property MainPID grid-balancer
 expect "" at box cat /var/tmp/steps
+expect host at box podman inspect --format '{{.HostConfig.NetworkMode}}' grid.shop.worker.main
 assert_data_is_kept
 seen "two pushes restarted the processes once, and ran no setup, installation, build, migration or other apply"
 

@@ -63,6 +63,97 @@ fn keys_that_cannot_work_in_a_container_are_refused() {
 }
 
 #[test]
+fn contradictory_image_options_are_refused() {
+    let web = "web = { domains = ['shop.example'], https = false }";
+    for (image, keys, message) in [
+        ("name = 'a', target = 'b'", "", "without build options"),
+        (
+            "name = 'a', port = 80, network = 'host'",
+            "",
+            "need a private network",
+        ),
+        ("name = 'a', publish = 80", "", "`publish` needs `port`"),
+        (
+            "name = 'a', port = 80, publish = 'any:80'",
+            "",
+            "an IP address with a port",
+        ),
+        ("name = 'a', port = 80, host_ports = [80]", "", "own `port`"),
+        ("name = 'a', network = 'private'", web, "set `image.port`"),
+        (
+            "name = 'a', port = 80",
+            "run = { a = ['a'], b = ['b'] }",
+            "belongs to no process",
+        ),
+        (
+            "name = 'a', port = 6379",
+            "provides.kind = 'redis'",
+            "needs a password",
+        ),
+        (
+            "name = 'a'",
+            "assets = ['static/']",
+            "a directory in the container",
+        ),
+        ("build = 'app', secrets = ['npm']", "", "unknown secret npm"),
+        (
+            "build = 'app', secrets = { 'a,src=b' = 'npm' }",
+            "",
+            "invalid name of a build secret",
+        ),
+        (
+            "build = 'app', args.KEY = '{{ secrets.key }}'",
+            "",
+            "cannot be a template",
+        ),
+    ] {
+        let bench = one_service(&format!("image = {{ {image} }}\n{keys}"));
+        bench.file("app/Dockerfile", "FROM scratch\n");
+        bench.grid(&["check"]).exits(3).prints(message);
+    }
+}
+
+#[test]
+fn an_ignored_directory_is_not_walked_despite_exceptions() {
+    for patterns in ["**/.venv\n!log/.keep", ".venv\n!*.md"] {
+        let bench = with_context("");
+        bench.file("app/.dockerignore", patterns);
+        // A walk would refuse this name.
+        bench.file("app/.venv/line\nbreak", "");
+        for link in ["app/.venv/python", "app/python"] {
+            std::os::unix::fs::symlink("/usr/bin/python3", bench.path(link)).unwrap();
+        }
+        bench.grid(&["check"]).exits(0);
+    }
+}
+
+#[test]
+fn a_build_gets_its_options_and_its_log_hides_the_secret() {
+    let bench = one_service(
+        "image = { build = 'app', target = 'web', args.N = 1, secrets = ['npm'] }\n\
+         [secrets]\nnpm.command = ['echo', 'hunter2']",
+    );
+    bench.file("app/Dockerfile", "FROM scratch\n");
+    bench.file("engine", "#!/bin/sh\n[ $1 = build ] || exit 0\nshift 6\necho $1 $2 ${3%,*} $(cat ${3#*src=})\nexit 1");
+    let engine = bench.path("engine");
+    std::fs::set_permissions(&engine, std::os::unix::fs::PermissionsExt::from_mode(0o755)).unwrap();
+    bench
+        .grid_with(("GRID_ENGINE", engine.to_str().unwrap()), &["push", "m"])
+        .exits(4)
+        .prints("--target=web --build-arg=N=1 --secret=id=npm [secret]");
+}
+
+#[test]
+fn the_plan_names_a_limit_that_no_engine_takes() {
+    with_context(
+        "run.web = { command = ['x'], systemd.Service = { MemoryMax = '2G', MemoryHigh = '1G' } }",
+    )
+    .grid(&["plan"])
+    .exits(0)
+    .prints("the container of web does not get MemoryHigh=1G\n");
+}
+
+#[test]
 fn hand_written_containers_are_pointed_to_image() {
     for keys in [
         "run.worker = ['docker', 'run', 'shop']",

@@ -51,7 +51,9 @@ pub(super) fn unmanaged(directory: &Utf8Path, loaded: &Loaded) -> Vec<String> {
         let settings = extensions.service(&service.name);
         let is_managed = |package: &&String| {
             *package == "haproxy"
-                && (settings.route.is_some() || settings.application.web.is_some())
+                && (settings.route.is_some()
+                    || settings.application.web.is_some()
+                    || settings.application.network().is_some())
         };
         let packages = settings
             .setup

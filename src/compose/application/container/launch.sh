@@ -135,7 +135,7 @@ set_limits
 choose_init "${1-}"
 if [ "$is_private" ]; then join_private_network; else join_host_network; fi
 if ! is_command; then
-	printf '%s\n' "$volumes" >"$copy.volumes" || exit
+	printf '%s\n' "$volumes" >"$copy/.volumes" || exit
 	run_container "$@"
 fi
 

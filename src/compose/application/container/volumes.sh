@@ -71,9 +71,13 @@ was_persistent() {
 		exit 1
 	}
 }
+# Whether directory $1 is as the receiver created it. A restored or moved one was last modified before its creation.
+is_untouched() {
+	is_empty "$1" && stat -c '%u %Y %W' "$1" | awk '{ exit !($1 == 0 && $2 >= $3 + 0) }'
+}
 seed_volume() {
 	data=$(readlink -f "$GRID_RELEASE/$1") && [ -d "$data" ] || fail "the persistent directory /$1 is missing"
-	is_empty "$data" && ! was_persistent "$1" || return 0
+	is_untouched "$data" && ! was_persistent "$1" || return 0
 	copy_from_image "/$1" || return 0
 	is_usable_by_user "$scratch/copy" || chown -hR "$user" "$scratch/copy" || exit
 	place_copy "$data"
@@ -84,7 +88,7 @@ root_of() { echo "/proc/$($engine container inspect --format '{{.State.Pid}}' "$
 # Prints the running containers of the service's processes that did not start with a volume at path $1.
 containers_without() {
 	for directory in "$copies/grid.$key".*/; do
-		[ -d "$directory" ] && ! grep -qsxF -- "$1" "${directory%/}.volumes" || continue
+		[ -d "$directory" ] && ! grep -qsxF -- "$1" "$directory.volumes" || continue
 		candidate=$(basename "$directory")
 		[ ! -d "$(root_of "$candidate")" ] || echo "$candidate"
 	done

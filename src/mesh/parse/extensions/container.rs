@@ -18,10 +18,13 @@ use crate::types::{Command, MeshName};
 /// The first `test` creates the network, and the first `check` waits for a server to initialise its data.
 const FIRST_START: Duration = Duration::from_secs(120);
 
-/// Runs its arguments as root in the container `$0`.
-const ENTER: &str = "engine='podman --events-backend file'
-! docker container inspect \"$0\" >/dev/null 2>&1 || engine=docker
-exec $engine exec --interactive --user 0 \"$0\" \"$@\"";
+/// Runs its arguments as root in the container `$0`. After a rename of the process, the accounts are loaded while the
+/// container still has its former name.
+const ENTER: &str = r#"engine='podman --events-backend file'
+for path in "/run/grid-containers/$0/" "/run/grid-containers/${0%.*}".*/ "$0"; do [ ! -d "$path" ] || break; done
+name=$(basename "$path")
+! docker container inspect "$name" >/dev/null 2>&1 || engine=docker
+exec $engine exec --interactive --user 0 "$name" "$@""#;
 /// Logs in as the administrator that the variables of the official images create.
 const LOG_IN: &str = "[ -z \"$POSTGRES_USER\" ] || export PGUSER=\"$POSTGRES_USER\"
 export MYSQL_PWD=\"${MARIADB_ROOT_PASSWORD:-$MYSQL_ROOT_PASSWORD}\"
@@ -153,7 +156,7 @@ fn is_administered_inside(draft: &Draft<'_>) -> bool {
         return false;
     };
     let has = |key: &str| declares(draft, "provides", key);
-    // On the machine's network, the machine's own client reaches every server but through its Unix socket.
+    // On the machine's network, the machine's own client reaches the server's port, but not its Unix socket.
     let needs_socket =
         provides.provider.is_sql() && !has("admin") && draft.extensions.setup.packages.is_empty();
     is_server_kind(provides.provider.name())
@@ -191,10 +194,13 @@ pub(super) fn validate(draft: &Draft<'_>, problems: &mut Vec<Problem>) {
     let mut refuse = |key: &str, message: &str, hint: &str| {
         problems.push(Problem::new(span_of(draft, key), message, hint));
     };
-    if network.port.is_none() && application.web.is_some() {
+    let provides = draft.service.provides.as_ref();
+    let provides_here =
+        provides.is_some_and(|provides| provides.host.as_deref().is_none_or(is_loopback));
+    if network.port.is_none() && (application.web.is_some() || provides_here) {
         refuse(
             "image",
-            "`web` cannot reach a private network without a port",
+            "`web` and `provides` need a port in a private network",
             "set `image.port`",
         );
     }
