@@ -3,7 +3,7 @@
 # The variant is podman (the default) or docker from Debian, or from Debian testing: podman-testing, or containerd for
 # Docker with the containerd image store.
 #
-#   install_engine MACHINE   installs $engine
+#   install_engine MACHINE   installs $engine, whose images do not survive a reboot
 #   build_on MACHINE         makes its engine the controller's
 #   new_mesh NAME            starts the declaration $MESH for the machine box with the input; its Dockerfiles can copy base/
 #   inside SERVICE SCRIPT    the output of a script in a new container, on one line
@@ -17,13 +17,16 @@ esac
 case ${BED_VARIANT-} in containerd | podman-testing) export BM_DIR=$TOOLS/bare-testing ;; esac
 
 apt_install() { at "$1" sh -c "DEBIAN_FRONTEND=noninteractive apt-get -qq install ${*:2}" >/dev/null 2>&1; }
+# overlayfs is much faster than vfs, but cannot write to the machine's own overlayfs.
+store_images_in_memory() {
+  local settings='{"storage-driver": "overlay2"}'
+  [ "${BED_VARIANT-}" != containerd ] || settings='{"features": {"containerd-snapshotter": true}}'
+  at "$1" sh -ec 'cat >/etc/docker/daemon.json; sed -i s/vfs/overlay/ /etc/containers/storage.conf; cd /var/lib
+    mkdir -p containers containerd docker; ls -d containers containerd docker | xargs -n 1 mount -t tmpfs tmpfs' <<<"$settings"
+}
 install_engine() {
   allow_containers "$1"
-  if [ "${BED_VARIANT-}" = containerd ]; then
-    # overlayfs cannot write to the machine's own overlayfs.
-    at "$1" sh -ec 'mkdir /var/lib/containerd; mount -t tmpfs tmpfs /var/lib/containerd; cat >/etc/docker/daemon.json' \
-      <<<'{"features": {"containerd-snapshotter": true}}'
-  fi
+  store_images_in_memory "$1"
   apt_install "$1" "$engine_packages"
 }
 # The machine's /shared is the controller's temporary directory.

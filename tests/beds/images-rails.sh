@@ -77,7 +77,7 @@ site() { get box "$2" -H "Host: $1.example" "${@:3}"; }
 visit() {
   until [ -e "$B/stop" ]; do
     site "$1" /cgi-bin/version >>"$B/$1.responses" 2>>"$B/failures" || :
-    sleep 0.3
+    sleep 0.5
   done
 }
 assert_data_is_kept() {

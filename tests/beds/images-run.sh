@@ -97,7 +97,6 @@ END
   grid 0 "${advice[@]}"
   grid 0 push --all
   expect "layer later volume 1000" in_container grid.late.app.web 'cat /data/file /volume/file; stat -c %u /data/file'
-  remove_services app
   seen "a late \`persist\` was refused with a command, which kept the files"
 }
 
@@ -118,7 +117,6 @@ END
   in_container grid.health.app.web 'rm "/is ready"' >/dev/null
   grid 0 status --probe
   says "the image's HEALTHCHECK fails"
-  remove_services app
   seen "HEALTHCHECK failed a container that crashes after 9 s, and awaited a slow one"
 }
 
@@ -144,7 +142,6 @@ END
   touch "$B/stop"
   wait $!
   expect "v1 v2" eval "sort -u '$B/responses' | xargs"
-  remove_services app
   seen "without \`overlap\`, requests waited for the application instead of failing at the proxy"
 }
 
@@ -174,7 +171,6 @@ END
   expect kept get box :8084/
   grid 0 rollback app
   expect kept get box :8084/
-  remove_services app
   seen "a container kept its data and port through the upgrade, a change to a private network, and its rollback"
 }
 

@@ -21,24 +21,24 @@ redis_beside_a_worker() {
   new_mesh cache <<'END'
 [services.redis]
 node = "box"
-image = { build = ".", port = 6379 }
+image = { path = "oci", port = 6379 }
 
 [services.queue]
 node = "box"
-image = { build = ".", port = 6379 }
+image = { path = "oci", port = 6379 }
 persist = ["/data/"]
 run.server = ["sh", "-c", "touch /data/users.acl && exec redis-server --aclfile /data/users.acl --protected-mode no"]
 provides = { kind = "redis", host = "127.0.0.1", port = 6380 }
 
 [services.worker]
 node = "box"
-image = { build = ".", network = "private", host_ports = [6379] }
+image = { path = "oci", network = "private", host_ports = [6379] }
 consumes = ["queue"]
 run.work = ["httpd", "-f", "-p", "8083"]
 END
   program_layer "$MESH/base" /usr/bin/redis-server /usr/bin/redis-cli /usr/bin/awk
   rm "$MESH/base/bin/awk"
-  dockerfile 'CMD ["redis-server", "--protected-mode", "no"]' >"$MESH/Dockerfile"
+  oci_layout "$MESH/oci" '{"Env": ["PATH=/bin:/usr/bin"], "Cmd": ["redis-server", "--protected-mode", "no"]}' "$MESH/base"
   grid 0 push --all
   expect "PONG PONG" inside worker 'redis-cli ping; redis-cli --no-auth-warning -u "$REDIS_URL" ping'
   for port in 6379 6380 8083; do ! from_outside $port || fail "port $port is open to the network"; done
@@ -46,7 +46,6 @@ END
   edit_mesh 's/, host_ports = .6379.//'
   grid 0 push --behind
   expect "closed PONG" inside worker 'redis-cli ping 2>/dev/null || echo closed; redis-cli -p 6380 ping'
-  remove_services worker queue redis
   seen "Redis is closed to the network, and the worker reaches only the declared ports"
 }
 
@@ -73,7 +72,8 @@ if [ ! -f "$PGDATA/PG_VERSION" ]; then
 fi
 exec postgres -c 'listen_addresses=*' "$@"
 END
-  dockerfile "ENV PATH=/bin:/usr/bin:$postgresql PGDATA=/data" 'STOPSIGNAL SIGINT' 'CMD ["start"]' >"$MESH/Dockerfile"
+  oci_layout "$MESH/oci" \
+    '{"Env": ["PATH=/bin:/usr/bin:'"$postgresql"'", "PGDATA=/data"], "StopSignal": "SIGINT", "Cmd": ["start"]}' "$MESH/base"
 }
 postgresql_mesh() { # NAME KEYS
   new_mesh "$1" <<END
@@ -82,7 +82,7 @@ firewall = true
 
 [services.app]
 node = "box"
-image = { build = ".", network = "private" }
+image = { path = "oci", network = "private" }
 consumes = ["db"]
 migrate = ["sh", "-c", "psql \$DATABASE_URL -c 'CREATE TABLE IF NOT EXISTS orders AS SELECT 42'"]
 run.work = ["sh", "-c", "psql \$DATABASE_URL -c 'TABLE orders' && sleep 1d"]
@@ -100,7 +100,7 @@ END
 sql() { inside app "psql -Atq \$DATABASE_URL -c '$1'"; }
 
 private_postgresql() {
-  postgresql_mesh private 'image = { build = ".", port = 5432 }
+  postgresql_mesh private 'image = { path = "oci", port = 5432 }
 provides = { kind = "postgresql", port = 5433 }'
   inside app "psql -w -h $(address box) -p 5433 -U admin postgres 2>&1 | tail -n 1" | grep -q 'no password supplied'
   connects box 127.0.0.1 5433
@@ -109,19 +109,16 @@ provides = { kind = "postgresql", port = 5433 }'
   sql 'DELETE FROM orders' >/dev/null
   grid 0 restore db "$B/db.age" --yes
   expect 42 sql 'TABLE orders'
-  remove_services app db
   seen "PostgreSQL needed one push, trusts no local process, is behind the firewall, and was restored"
 }
 postgresql_on_the_host_network() {
-  postgresql_mesh host 'image = { build = "." }
+  postgresql_mesh host 'image = { path = "oci" }
 run.server = ["start", "-p", "5434"]
 limits.check = "2m"
 provides = { kind = "postgresql", host = "127.0.0.1", port = 5434 }'
-  remove_services app db
   seen "PostgreSQL needed one push on the machine's network too"
 }
 
 machines box
 install_engine box
-build_on box
 scenarios redis_beside_a_worker private_postgresql postgresql_on_the_host_network

@@ -45,7 +45,6 @@ build_options() {
   edit_mesh 's/a b/c/'
   grid 0 push --behind
   expect "c 19" inside app 'cat /built'
-  remove_services app
   seen "the argument, the stage, the secret and .dockerignore reached the build, and only the argument changed the version"
 }
 
@@ -83,7 +82,6 @@ pulled_image() {
   grid 0 push --all
   says "app keeps its image"
   expect v1 inside app 'cat /version'
-  remove_services app
   seen "a missing image was pulled, and a deployed one was not replaced"
 }
 
@@ -112,7 +110,6 @@ lost_image() {
   grid 4 push --all
   silent "building"
   expect "$second" inside app 'cat /built'
-  remove_services app
   seen "a lost image was built again once its machine had answered, and the earlier version was not"
 }
 
@@ -150,7 +147,6 @@ whole_loads() {
   grid 0 push --all
   says "loaded the image"
   expect v3 in_container grid.loads.app.work 'cat /version'
-  remove_services app
   seen "a partial archive gave a whole image, and a load on a full disk did not count"
 }
 

@@ -17,7 +17,8 @@
 . "$BEDS/engines.sh"
 
 machines box
-if [ "$engine" = podman ]; then allow_containers box; else install_engine box; fi
+allow_containers box
+[ "$engine" = podman ] || apt_install box "$engine_packages"
 grid 0 init "$B/fresh"
 program_layer "$MESH/base" /bin/sh /bin/cat /usr/bin/perl /usr/bin/id /usr/bin/stat /bin/sleep
 mkdir -p "$MESH"/{base/etc,app/app}
