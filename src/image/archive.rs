@@ -164,15 +164,6 @@ impl ImageFiles {
         })
     }
 
-    /// The size of the distinct layers.
-    pub(super) fn layer_bytes(&self) -> io::Result<u64> {
-        let distinct = BTreeMap::from_iter(self.layer_ids.iter().zip(&self.layers));
-        distinct
-            .values()
-            .map(|name| self.member(name).map(|file| file.limit()))
-            .sum()
-    }
-
     /// The name of the compression of a layer, if it has one.
     fn compression(&self, name: &str) -> io::Result<Option<&'static str>> {
         let mut start = Vec::new();

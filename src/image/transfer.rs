@@ -29,8 +29,6 @@ enum Action {
     Load {
         archive: File,
         is_zstd: bool,
-        /// The size of the distinct layers, including those that the archive omits.
-        layer_bytes: u64,
     },
     Save,
     /// Asks for the image, and changes nothing.
@@ -135,12 +133,7 @@ impl Transfer<'_> {
             Action::Inspect => ("inspect", None),
             Action::Save => ("save", None),
             Action::Query => ("query", None),
-            Action::Load {
-                archive,
-                is_zstd,
-                layer_bytes,
-            } => {
-                script.set("layer_bytes", &layer_bytes.to_string());
+            Action::Load { archive, is_zstd } => {
                 script.set("decompress", if is_zstd { "zstd -dc" } else { "gzip -dc" });
                 ("load", Some(archive))
             }
@@ -203,15 +196,7 @@ impl Transfer<'_> {
         };
         let failed = |error: io::Error| format!("failed to pack the image: {error}");
         let (archive, size) = compress(write, is_zstd).map_err(failed)?;
-        let layer_bytes = files.layer_bytes().map_err(failed)?;
-        match self
-            .ask(Action::Load {
-                archive,
-                is_zstd,
-                layer_bytes,
-            })?
-            .has("present")
-        {
+        match self.ask(Action::Load { archive, is_zstd })?.has("present") {
             true => Ok(Some(size)),
             false => Err("the machine did not confirm the load".to_owned().into()),
         }

@@ -63,7 +63,8 @@ read_back() (
 	user=$("$engine" image inspect --format '{{.Config.User}}' "$tag") || exit
 	ids=0:0
 	if uses_containerd; then
-		[ "$("$engine" save "$tag" | wc -c)" -gt "${layer_bytes:-0}" ] || fail "$engine lacks a layer of the image"
+		# Its export leaves out the configuration of an incomplete image.
+		"$engine" save "$tag" | tar -tf - | grep -q "/$id" || fail "$engine lacks a layer of the image"
 		user=${user:-0}
 	fi
 	if [ "$user" ]; then

@@ -85,7 +85,7 @@ node = "box"
 image = { path = "oci", network = "private" }
 consumes = ["db"]
 migrate = ["sh", "-c", "psql \$DATABASE_URL -c 'CREATE TABLE IF NOT EXISTS orders AS SELECT 42'"]
-run.work = ["sh", "-c", "psql \$DATABASE_URL -c 'TABLE orders' && sleep 1d"]
+run.work = ["sh", "-c", "psql \$DATABASE_URL -c 'TABLE orders' && exec sleep 1d"]
 
 [services.db]
 node = "box"

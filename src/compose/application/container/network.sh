@@ -19,9 +19,8 @@ in_sandbox() { nsenter --target "$sandbox_pid" --net "$@"; }
 remove_sandbox() {
 	rm -f "$networks/$sandbox"
 	systemctl stop "$sandbox.*"
-	$engine kill "$sandbox"
 	# podman keeps a sandbox that the leftover of a container still refers to.
-	if is_podman; then $engine rm --force --depend "$sandbox" && return; fi
+	if is_podman; then $engine rm --force --ignore --depend --time 0 "$sandbox" && return; fi
 	$engine rm --force "$sandbox"
 } >/dev/null 2>&1
 remove_network() {
