@@ -1,11 +1,13 @@
 #!/usr/bin/env python3
 """Compares grid with rsync on a slow link, which all machines share. Prints time, bytes on the wire and memory.
 
-Needs root, openssh-server, rsync and pip. GRID=PROGRAM selects the program to measure.
+Needs root, openssh-server, rsync and pip. GRID=PROGRAM selects the program to measure, and GRID_BASELINE=PROGRAM
+repeats each case with an earlier build.
 """
 
 import argparse
 import contextlib
+import itertools
 import os
 import random
 import shutil
@@ -43,12 +45,12 @@ class Usage:
 class Bed:
     """A mesh with the tree in `app`, and its machines."""
 
-    def __init__(self, directory: Path, server: Path, link: Link, machines: int) -> None:
+    def __init__(self, directory: Path, server: Path, link: Link, machines: int, program: Path) -> None:
         self.directory, self.link = directory, link
         self.mesh = directory / "mesh"
         self.names = [f"m{index}" for index in range(machines)]
         self.release = 0
-        self.program = Path(os.environ.get("GRID", REPOSITORY / "target/release/grid")).resolve()
+        self.program = program
         self.environment = {"PATH": os.environ["PATH"], "HOME": str(directory), "USER": "root"}
         directory.mkdir()
         subprocess.run([self.program, "init", self.mesh, "--name", "bench"], env=self.environment, check=True, capture_output=True)
@@ -165,19 +167,22 @@ def main() -> None:
     parser.add_argument("--tree", type=Path, help=f"the application; default: pip installs {', '.join(PACKAGES)}")
     parser.add_argument("--repetitions", type=int, default=3)
     arguments = parser.parse_args()
+    programs = [Path(os.environ.get("GRID", REPOSITORY / "target/release/grid")).resolve()]
+    if "GRID_BASELINE" in os.environ:
+        programs.append(Path(os.environ["GRID_BASELINE"]).resolve())
     print(f"{os.cpu_count()} cores, load {os.getloadavg()[0]:.1f}")
     with tempfile.TemporaryDirectory() as temporary, sshd(Path(temporary, "sshd")) as port:
         work, link = Path(temporary), Link(port)
         tree = arguments.tree or work / "tree"
         if not arguments.tree:
             subprocess.run([sys.executable, "-m", "pip", "install", "-q", "--no-compile", "--target", tree, *PACKAGES], check=True)
-        for case in arguments.cases:
+        for case, program in itertools.product(arguments.cases, programs):
             machines, _, files = case.partition(":")
-            bed, empty = (Bed(work / name, work / "sshd", link, int(machines)) for name in ("full", "empty"))
+            bed, empty = (Bed(work / name, work / "sshd", link, int(machines), program) for name in ("full", "empty"))
             shutil.copytree(tree, bed.mesh / "app", dirs_exist_ok=True)
             pad(bed.mesh / "app", int(files or 0))
             sizes = [path.stat().st_size for path in (bed.mesh / "app").rglob("*") if path.is_file()]
-            print(f"\nmachines: {machines}, files: {len(sizes)}, {sum(sizes) / 1e6:.0f} MB", flush=True)
+            print(f"\n{program.name}, machines: {machines}, files: {len(sizes)}, {sum(sizes) / 1e6:.0f} MB", flush=True)
             compare(bed, empty, arguments.repetitions)
             for each in (bed, empty):
                 shutil.rmtree(each.directory)
