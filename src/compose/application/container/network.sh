@@ -164,7 +164,8 @@ require_sandbox() {
 	make_private_directory "${networks%/*}" && mkdir -p "$networks" /run/netns || exit
 	(
 		flock -w 120 8 || fail "another process holds $networks/lock"
-		(exec 8>&- 9<&- && connect_sandbox)
+		# The sandbox must not inherit the lock. Without `|| exit`, dash would close it in this very process.
+		(exec 8>&- 9<&- && connect_sandbox) || exit
 	) </dev/null 8>"$networks/lock" && is_sandbox_running || exit
 }
 
