@@ -407,9 +407,10 @@ fn compare(
     let has_other_servers = steps.iter().any(is_listing);
     let is_image = |step: &String| step.starts_with(images::MARKER);
     let has_other_image = steps.iter().any(is_image);
-    steps.retain(|step| {
-        !is_listing(step) && !is_image(step) && !(has_other_image && step == images::CONTROL_FILE)
-    });
+    steps.retain(|step| !is_listing(step) && !is_image(step));
+    if has_other_image {
+        steps.retain(|step| step != images::CONTROL_FILE);
+    }
     if !steps.is_empty() {
         found.push(Difference::Commands {
             service: name.clone(),
