@@ -52,7 +52,8 @@ look_up() {
 # Prints the IDs for the value $1 of USER.
 resolve_user() {
 	name=${1%%:*} group=""
-	ids=$(look_up passwd "${name:=0}")
+	name=${name:-0}
+	ids=$(look_up passwd "$name")
 	case $ids,$name in ?*,*) ;; *,*[!0-9]*) fail "the image has no user $name in /etc/passwd" ;; *) ids=$name:0 ;; esac
 	case $1 in *:*[!0-9]*) group=$(look_up group "${1#*:}" | cut -d: -f1) ;; *:*) group=${1#*:} ;; esac
 	echo "${ids%:*}:${group:-${ids#*:}}"

@@ -11,9 +11,11 @@ mkdir -p /etc/containers/containers.conf.d /etc/docker
 # crun insists on cgroup controllers and on raising limits.
 apt-get -qq update
 DEBIAN_FRONTEND=noninteractive apt-get -qq install --no-install-recommends runc >/dev/null 2>&1
-printf '[containers]\npids_limit = 0\ndefault_ulimits = ["nofile=1024:1024", "nproc=4096:4096"]\n[engine]\nruntime = "runc"\n' >/etc/containers/containers.conf.d/bare.conf
+printf '[containers]\npids_limit = 0\ndefault_ulimits = ["nofile=1024:1024", "nproc=4096:4096"]
+[engine]\nruntime = "runc"\n' >/etc/containers/containers.conf.d/bare.conf
 # overlayfs cannot write to the machine's own overlayfs.
-printf '[storage]\ndriver = "vfs"\nrunroot = "/run/containers/storage"\ngraphroot = "/var/lib/containers/storage"\n' >/etc/containers/storage.conf
+printf '[storage]\ndriver = "vfs"\nrunroot = "/run/containers/storage"\ngraphroot = "/var/lib/containers/storage"\n' \
+  >/etc/containers/storage.conf
 echo '{"storage-driver": "vfs"}' >/etc/docker/daemon.json
 echo 'APT::Install-Recommends "false";' >/etc/apt/apt.conf.d/bare
 printf '%s\n' '[Unit]' DefaultDependencies=no Before=sysinit.target '[Service]' Type=oneshot RemainAfterExit=yes \
@@ -31,7 +33,8 @@ oci_layout() {
   store_blob() { # MEDIA_TYPE
     cat >"$out/blob"
     digest=$(sha256sum <"$out/blob" | cut -c-64)
-    descriptor="{\"mediaType\":\"application/vnd.oci.image.$1\",\"digest\":\"sha256:$digest\",\"size\":$(stat -c %s "$out/blob")}"
+    descriptor="{\"mediaType\":\"application/vnd.oci.image.$1\",\"digest\":\"sha256:$digest\",
+      \"size\":$(stat -c %s "$out/blob")}"
     mv "$out/blob" "$out/blobs/sha256/$digest"
   }
   rm -rf "$out" && mkdir -p "$out/blobs/sha256"
@@ -39,8 +42,10 @@ oci_layout() {
     store_blob layer.v1.tar < <(tar -C "$directory" --sort=name --mtime=@0 --numeric-owner -c .)
     layers+=",$descriptor" ids+=",\"sha256:$digest\""
   done
-  store_blob config.v1+json <<<"{\"os\":\"linux\",\"architecture\":\"${ARCHITECTURE:-$(dpkg --print-architecture)}\",\"config\":$2,\"rootfs\":{\"type\":\"layers\",\"diff_ids\":[${ids#,}]}}"
-  store_blob manifest.v1+json <<<"{\"schemaVersion\":2,\"mediaType\":\"application/vnd.oci.image.manifest.v1+json\",\"config\":$descriptor,\"layers\":[${layers#,}]}"
+  store_blob config.v1+json <<<"{\"os\":\"linux\",\"architecture\":\"${ARCHITECTURE:-$(dpkg --print-architecture)}\",
+    \"config\":$2,\"rootfs\":{\"type\":\"layers\",\"diff_ids\":[${ids#,}]}}"
+  store_blob manifest.v1+json <<<"{\"schemaVersion\":2,\"mediaType\":\"application/vnd.oci.image.manifest.v1+json\",
+    \"config\":$descriptor,\"layers\":[${layers#,}]}"
   echo "{\"schemaVersion\":2,\"manifests\":[$descriptor]}" >"$out/index.json"
   echo '{"imageLayoutVersion":"1.0.0"}' >"$out/oci-layout"
 }

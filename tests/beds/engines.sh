@@ -5,7 +5,7 @@
 #
 #   install_engine MACHINE   installs $engine, whose images do not survive a reboot
 #   build_on MACHINE         makes its engine the controller's
-#   new_mesh NAME            starts the declaration $MESH for the machine box with the input; its Dockerfiles can copy base/
+#   new_mesh NAME            writes $MESH for the machine box, with the input as its services and BusyBox in base/
 #   inside SERVICE SCRIPT    the output of a script in a new container, on one line
 #   scenarios FUNCTION…      runs them, or those in $SCENARIOS
 
@@ -22,7 +22,7 @@ store_images_in_memory() {
   local settings='{"storage-driver": "overlay2"}'
   [ "${BED_VARIANT-}" != containerd ] || settings='{"features": {"containerd-snapshotter": true}}'
   at "$1" sh -ec 'cat >/etc/docker/daemon.json; sed -i s/vfs/overlay/ /etc/containers/storage.conf; cd /var/lib
-    mkdir -p containers containerd docker; ls -d containers containerd docker | xargs -n 1 mount -t tmpfs tmpfs' <<<"$settings"
+    echo containers containerd docker | xargs -n 1 mount --mkdir -t tmpfs tmpfs' <<<"$settings"
 }
 install_engine() {
   allow_containers "$1"

@@ -81,8 +81,8 @@ node = "box"
 image = { build = "." }
 caches = ["/volume/"]
 END
-  dockerfile 'RUN mkdir /data /unused /volume && chown app /data /volume' 'VOLUME /volume' 'USER app' 'EXPOSE 9000/udp' \
-    'CMD ["httpd", "-f", "-p", "8081"]' >"$MESH/Dockerfile"
+  dockerfile 'RUN mkdir /data /unused /volume && chown app /data /volume' 'VOLUME /volume' 'USER app' \
+    'EXPOSE 9000/udp' 'CMD ["httpd", "-f", "-p", "8081"]' >"$MESH/Dockerfile"
   GRID=${GRID_BASELINE:-$GRID} grid 0 push --all
   [ "${GRID_BASELINE-}" ] || says "exposes 8081/tcp 9000/udp"
   in_container grid.late.app.web 'echo layer >/data/file; echo volume >/volume/file' >/dev/null

@@ -38,7 +38,8 @@ run.work = ["httpd", "-f", "-p", "8083"]
 END
   program_layer "$MESH/base" /usr/bin/redis-server /usr/bin/redis-cli /usr/bin/awk
   rm "$MESH/base/bin/awk"
-  oci_layout "$MESH/oci" '{"Env": ["PATH=/bin:/usr/bin"], "Cmd": ["redis-server", "--protected-mode", "no"]}' "$MESH/base"
+  oci_layout "$MESH/oci" '{"Env": ["PATH=/bin:/usr/bin"], "Cmd": ["redis-server", "--protected-mode", "no"]}' \
+    "$MESH/base"
   grid 0 push --all
   expect "PONG PONG" inside worker 'redis-cli ping; redis-cli --no-auth-warning -u "$REDIS_URL" ping'
   for port in 6379 6380 8083; do ! from_outside $port || fail "port $port is open to the network"; done
@@ -73,7 +74,8 @@ fi
 exec postgres -c 'listen_addresses=*' "$@"
 END
   oci_layout "$MESH/oci" \
-    '{"Env": ["PATH=/bin:/usr/bin:'"$postgresql"'", "PGDATA=/data"], "StopSignal": "SIGINT", "Cmd": ["start"]}' "$MESH/base"
+    '{"Env": ["PATH=/bin:/usr/bin:'"$postgresql"'", "PGDATA=/data"], "StopSignal": "SIGINT", "Cmd": ["start"]}' \
+    "$MESH/base"
 }
 postgresql_mesh() { # NAME KEYS
   new_mesh "$1" <<END

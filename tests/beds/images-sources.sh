@@ -45,7 +45,7 @@ build_options() {
   edit_mesh 's/a b/c/'
   grid 0 push --behind
   expect "c 19" inside app 'cat /built'
-  seen "the argument, the stage, the secret and .dockerignore reached the build, and only the argument changed the version"
+  seen "the options and .dockerignore reached the build, and only the argument changed the version"
 }
 
 # The registry also stands in for Docker Hub, to which the machines have no route.
@@ -94,7 +94,8 @@ lost_image() {
   delete_images builder
   grid 0 push --all
   silent "building"
-  at box sh -c 'systemctl disable --quiet --now grid.lost.app.work; rm -r /var/lib/grid/lost /etc/systemd/system/grid.lost.*'
+  at box sh -c 'systemctl disable --quiet --now grid.lost.app.work
+    rm -r /var/lib/grid/lost /etc/systemd/system/grid.lost.*'
   delete_images box
   at box systemctl stop ssh
   grid 4 push --all
@@ -118,7 +119,8 @@ fill_disk() {
   if [ "$BED_VARIANT" = containerd ]; then
     at box sh -c 'mount -o remount,size=$(($(df --output=used $0 | tail -n 1) + 12000))k $0' /var/lib/containerd
   else
-    at box sh -c 'for path in /var/tmp /var/lib/docker/tmp; do [ ! -d $path ] || mount -t tmpfs -o size=8k tmpfs $path; done'
+    at box sh -c 'for path in /var/tmp /var/lib/docker/tmp; do
+      [ ! -d $path ] || mount -t tmpfs -o size=8k tmpfs $path; done'
   fi
 }
 free_disk() {

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# bed: an image whose process ignores SIGTERM is built, deployed, rotated and rolled back, and no request fails (without a variant: podman)
+# bed: an image whose process ignores SIGTERM is built, deployed, rotated and rolled back, and no request fails
 # needs: root ip nsenter cgroup2 curl bare
 # slow
 # all: docker podman+faults docker+faults
@@ -27,7 +27,8 @@ cat >"$MESH/app/app/server.pl" <<'END'
 $SIG{TERM} = "IGNORE";
 my $version = `cat /app/version`;
 die "cannot start\n" if $version =~ /crashing/;
-socket(S, 2, 1, 0) && setsockopt(S, 1, 2, 1) && bind(S, pack("S n x12", 2, $ENV{PORT} // 80)) && listen(S, 64) or die $!;
+socket(S, 2, 1, 0) && setsockopt(S, 1, 2, 1) && bind(S, pack("S n x12", 2, $ENV{PORT} // 80))
+  && listen(S, 64) or die $!;
 while (accept(C, S)) {
   while (<C>) { last if /^\r$/ }
   syswrite C, "HTTP/1.0 200 -\r\n\r\n$version";
@@ -92,7 +93,8 @@ if [[ $BED_VARIANT = *+faults ]]; then
   seen "a wrong architecture and a damaged layer were refused"
 
   release v4
-  at box sh -c 'for path in /var/tmp /var/lib/docker/tmp; do [ ! -d $path ] || mount -t tmpfs -o size=8k tmpfs $path; done'
+  at box sh -c 'for path in /var/tmp /var/lib/docker/tmp; do
+      [ ! -d $path ] || mount -t tmpfs -o size=8k tmpfs $path; done'
   grid 4 push --all
   matches '[Nn]o space left'
   at box sh -c 'umount /var/tmp /var/lib/docker/tmp 2>/dev/null || :'
@@ -148,7 +150,8 @@ says "app needs a build"
 grid 0 push --all
 first=$(sent)
 load &
-expect "4321 one two ignored" inside app 'id -u; echo "$LINES"; test -s $SERVICE_BINDING_ROOT/accounts/password && cat $SERVICE_BINDING_ROOT/accounts/password >/dev/null && ! test -e /app/debug.log && echo ignored'
+expect "4321 one two ignored" inside app 'id -u; echo "$LINES"; test -s $SERVICE_BINDING_ROOT/accounts/password &&
+  cat $SERVICE_BINDING_ROOT/accounts/password >/dev/null && ! test -e /app/debug.log && echo ignored'
 at box systemctl start grid.bed.app.job
 expect 4321 inside app 'cat /app/media/job'
 release v2
@@ -165,7 +168,8 @@ grid 0 rotate --secret key
 GRID_ENGINE=missing grid 0 push --behind
 [ "$(inside app 'echo $KEY')" != "$key" ] || fail "the container has the old secret"
 key=$(inside app 'echo $KEY')
-! at box sh -c 'cat /proc/[0-9]*/cmdline /etc/systemd/system/grid*' 2>/dev/null | grep -aqF -e "$key" || fail "the secret is in an argument or a unit"
+! at box sh -c 'cat /proc/[0-9]*/cmdline /etc/systemd/system/grid*' 2>/dev/null | grep -aqF -e "$key" ||
+  fail "the secret is in an argument or a unit"
 release crashing
 GRID_ENGINE=missing grid 4 push --behind
 says "no container engine"
@@ -183,7 +187,8 @@ bare reboot box
 within 90 is v1 get box 2>/dev/null
 expect grid.bed.app.web containers
 within 30 probes_are_healthy
-sed -i "s/^box = .*/&\nbuilder = { address = \"$(address builder)\", user = \"root\" }/; s/^nodes = .*/nodes = [\"box\", \"builder\"]/" "$MESH/mesh.toml"
+sed -i "s/^box = .*/&\nbuilder = { address = \"$(address builder)\", user = \"root\" }/
+  s/^nodes = .*/nodes = [\"box\", \"builder\"]/" "$MESH/mesh.toml"
 at builder "$engine" system prune --all --force >/dev/null
 GRID_ENGINE=missing grid 0 push builder
 expect v1 get builder / -H "Host: $(address box)"

@@ -12,7 +12,8 @@ list_own_listeners() {
 }
 report_exposed_ports() {
 	pids=$(grep -lsF "/grid-containers/grid.$key." /proc/[0-9]*/mountinfo | cut -d/ -f3)
-	exposed=$({ list_own_listeners $pids | sed -n 's, network$,/tcp,p'; cat "$facts/ports"; } | sort -u | sort -n | xargs)
+	listening=$(list_own_listeners $pids | sed -n 's, network$,/tcp,p')
+	exposed=$(echo "$listening" | cat - "$facts/ports" | sort -u | sort -n | xargs)
 	[ -z "$exposed" ] || echo "grid-note: the container uses the machine's network, and exposes $exposed there;" \
 		"\`image.port\` gives it a network of its own"
 }

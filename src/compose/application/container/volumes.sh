@@ -93,7 +93,7 @@ containers_without() {
 		[ ! -d "$(root_of "$candidate")" ] || echo "$candidate"
 	done
 }
-# Whether container $1 has files below path $2 that its removal would delete: in its own layer, or in a temporary volume.
+# Whether container $1 has files below path $2 that its removal would delete: in its layer, or in a temporary volume.
 has_own_files() {
 	real_path=$(resolve_in "$(root_of "$1")" "/$2") || exit
 	set -- "$1" "${real_path#/}"

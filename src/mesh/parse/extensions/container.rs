@@ -96,9 +96,10 @@ pub(super) fn directories(
     directories
 }
 
-/// A relative path has no correction, since the image's working directory is unknown.
+/// A relative path has no correction, since the image's working directory is unknown. Nor has a file.
 fn corrected_directory(entry: &str) -> Option<String> {
-    (entry.starts_with('/') || entry.contains(":/"))
+    let is_file = !entry.ends_with('/') && camino::Utf8Path::new(entry).extension().is_some();
+    ((entry.starts_with('/') || entry.contains(":/")) && !is_file)
         .then(|| crate::mesh::corrections::directory(entry, true))
 }
 
