@@ -25,15 +25,11 @@ pub(super) fn unshared_data(loaded: &Loaded) -> Vec<String> {
         .collect()
 }
 
-/// Warns about services whose two overlapping instances share a persistent directory, unless it is named for uploads.
+/// Warns about services whose two overlapping instances share a persistent directory.
 pub(super) fn shared_by_overlap(loaded: &Loaded) -> Vec<String> {
     let extensions = loaded.extensions();
     let services = extensions.services.iter().filter(|(_, settings)| {
-        let mut names = settings
-            .persist
-            .iter()
-            .map(|entry| Utf8Path::new(entry.path.as_str()).file_name());
-        names.any(|name| !matches!(name, Some("media" | "uploads")))
+        !settings.persist.is_empty()
             && settings
                 .application
                 .web
