@@ -18,16 +18,18 @@ report_exposed_ports() {
 		"\`image.port\` gives it a network of its own"
 }
 
+show_journal() { journalctl --quiet --output cat --lines 12 --unit "$1.service"; }
 check_sandbox() {
 	select_sandbox "$1"
-	is_sandbox_running && [ "$(cat "$copies/$1.sandbox")" = "$sandbox_pid" ] ||
+	joined=$(cat "$copies/$1.sandbox" 2>/dev/null) || { show_journal "$1"; fail "$1 is not running"; }
+	is_sandbox_running && [ "$joined" = "$sandbox_pid" ] ||
 		fail "$1 has lost its network, because the container $sandbox has stopped"
 }
 check_port() {
 	select_sandbox "$1"
 	is_sandbox_running || fail "the container $sandbox has stopped"
 	if ! is_port_open; then
-		journalctl --quiet --output cat --lines 12 --unit "$1.service"
+		show_journal "$1"
 		! list_listeners "$sandbox_pid" | grep -q "^$port " ||
 			fail "the container listens on port $port only at its loopback address; it must listen on 0.0.0.0"
 		others=$(list_listeners "$sandbox_pid" | sed -n 's/ network .*//p' | sort -nu | xargs)
@@ -56,7 +58,7 @@ check_health() {
 	# The engine's client needs some time too.
 	output=$(tail -c +$((${#form} + 2)) "$facts/health" |
 		xargs -0 timeout $((seconds + 5)) $engine exec "$1" $shell 2>&1) && return
-	journalctl --quiet --output cat --lines 12 --unit "$1.service"
+	show_journal "$1"
 	fail "$(printf '%s\n' "$output" | tail -n 5)" "the image's HEALTHCHECK fails in $1"
 }
 

@@ -101,9 +101,7 @@ join_private_network() {
 	add --network "container:$sandbox"
 	# Docker shares the host name by itself.
 	if is_podman; then add --uts "container:$sandbox"; fi
-	! is_command || return 0
-	echo "$sandbox_pid" >"$copy.sandbox" || exit
-	if [ "${GRID_LISTEN-}" ]; then publish_port "$name" "$GRID_LISTEN" & fi
+	is_command || echo "$sandbox_pid" >"$copy.sandbox" || exit
 }
 run_container() {
 	IFS=$nl
@@ -113,6 +111,22 @@ run_container() {
 	set -- $engine "$@"
 	[ -z "$long_variables" ] || { set -a && eval "$(cat "$GRID_RELEASE/.container.env")"; } || exit
 	exec "$@"
+}
+# This shell stays to end the proxy. If systemd killed it, those messages would bury the application's last ones.
+run_with_proxy() {
+	publish_port "$name" "$GRID_LISTEN"
+	run_container "$@" &
+	client=$!
+	# shellcheck disable=SC2064
+	for signal in HUP TERM USR1 USR2; do trap "kill -$signal $client 2>/dev/null" $signal; done
+	# A signal interrupts the wait.
+	while :; do
+		wait $client
+		status=$?
+		[ -d /proc/$client ] || break
+	done
+	withdraw_port "$name"
+	exit $status
 }
 
 require_image
@@ -136,6 +150,7 @@ choose_init "${1-}"
 if [ "$is_private" ]; then join_private_network; else join_host_network; fi
 if ! is_command; then
 	printf '%s\n' "$volumes" >"$copy/.volumes" || exit
+	[ -z "${GRID_LISTEN-}" ] || run_with_proxy "$@"
 	run_container "$@"
 fi
 

@@ -180,16 +180,30 @@ list_listeners() {
 	done
 }
 is_port_open() { list_listeners "$sandbox_pid" | grep -q "^$port network "; }
-# Runs the proxy from the machine's addresses $2 to $port of container $1, until it is stopped gracefully. It listens
-# only once the application does, because a balancer holds a request only if its connection is refused.
-publish_port() {
-	# Servers such as PostgreSQL trust a client that comes from 127.0.0.1.
-	proxy_configuration 1 "$sandbox_address:$port" $2 >"$copies/$1.cfg" || return
+# Runs the proxy of container $1 while its configuration exists. It listens only once the application does, because a
+# balancer holds a request only if its connection is refused.
+supervise_proxy() {
 	attempts=0
-	until is_port_open; do
+	while [ -f "$copies/$1.cfg" ]; do
+		if is_port_open; then
+			in_sandbox sh -c 'echo $$ >"$0.pid" && exec haproxy -db -q -f "$0.cfg"' "$copies/$1" && break
+			attempts=100
+		fi
 		attempts=$((attempts + 1))
 		if [ $attempts -lt 100 ]; then sleep 0.1; else sleep 1; fi
 	done
-	until in_sandbox sh -c 'echo $$ >"$0.pid" && exec haproxy -db -q -f "$0.cfg"' "$copies/$1"; do sleep 1; done
 	rm -f "$copies/$1.pid"
 }
+# Leads the machine's addresses $2 to $port of container $1.
+publish_port() {
+	# Servers such as PostgreSQL trust a client that comes from 127.0.0.1.
+	proxy_configuration 1 "$sandbox_address:$port" $2 >"$copies/$1.cfg" || exit
+	supervise_proxy "$1" &
+	supervisor=$!
+}
+# The proxy gets 5 s to pass on the last responses.
+withdraw_port() {
+	rm -f "$copies/$1.cfg"
+	read -r proxy_pid <"$copies/$1.pid" && kill -USR1 "$proxy_pid"
+	for _ in $(seq 50); do kill -0 "$supervisor" && sleep 0.1 || break; done
+} 2>/dev/null
