@@ -191,6 +191,9 @@ impl Commands<'_> {
         script
             .set("prefix", "")
             .include(include_str!("unit_state.sh"));
+        if let Some(container) = self.container {
+            container.begin_overlap(&unit, &mut script);
+        }
         web.overlap(&unit, &text, &mut script);
         if let Some(container) = self.container {
             container.check_overlap(&unit, &mut script);

@@ -62,6 +62,12 @@ check_health() {
 	fail "$(printf '%s\n' "$output" | tail -n 5)" "the image's HEALTHCHECK fails in $1"
 }
 
+# Finishes the removal of container $1, which a short TimeoutStopSec of its unit may have interrupted.
+clear_container() {
+	[ -d "$copies/$1" ] && ! systemctl is-active --quiet "$1.service" || return 0
+	{ $engine kill "$1"; $engine rm --force --volumes "$1"; } >/dev/null 2>&1
+	rm -rf "${copies:?}/$1" "$copies/$1".*
+}
 remove_images() {
 	for record in "$records"/*; do $engine rmi "$repository:${record##*/}" >/dev/null 2>&1; done
 	rm -rf "$records"
@@ -70,7 +76,7 @@ remove_unused_network() { [ ! -f "$records/.network" ] || remove_network; }
 
 action=$1
 shift
-if [ "$action" = remove ]; then read -r engine <"$root/engine"; else require_image; fi
+case $action in clear | remove) read -r engine <"$root/engine" ;; *) require_image ;; esac
 case $action in
 extract-assets) for_each extract_assets "$assets" ;;
 prepare)
@@ -99,7 +105,9 @@ check-sandbox) check_sandbox "$1" ;;
 check-port) check_port "$1" ;;
 check-server) check_server "$@" ;;
 check-health) check_health "$1" ;;
+clear) clear_container "${1%.service}" ;;
 remove)
+	for directory in "$copies/grid.$key".*/; do clear_container "$(basename "$directory")"; done
 	remove_unused_network
 	remove_images
 	;;

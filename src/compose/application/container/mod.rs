@@ -191,7 +191,15 @@ impl Container<'_> {
         }
     }
 
-    /// Checks the temporary instance `unit`. The receiver runs a copy of `script`, with no control script beside it.
+    /// Starts the script of the temporary instance `unit`. The receiver runs a copy, with no control script beside it.
+    pub(super) fn begin_overlap(&self, unit: &str, script: &mut ShellScript) {
+        let clear = format!("sh -c \"$control\" grid clear {unit}");
+        script.set("control", &self.control()).line(format!(
+            "[ \"$GRID_ACTION\" != end ] || trap '{clear}' EXIT"
+        ));
+    }
+
+    /// Checks the temporary instance, after [`Self::begin_overlap`].
     pub(super) fn check_overlap(&self, unit: &str, script: &mut ShellScript) {
         let application = &self.settings.application;
         let main = application.main_process();
@@ -199,7 +207,7 @@ impl Container<'_> {
         let Some(daemon) = main.filter(|_| self.image.is_private()) else {
             return;
         };
-        script.set("control", &self.control());
+
         for action in self.checks(unit.strip_suffix(".service").unwrap_or(unit), daemon) {
             script.line(format!("sh -c \"$control\" grid {action} || exit"));
         }
