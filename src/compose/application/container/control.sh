@@ -90,6 +90,7 @@ keep)
 	GRID_RELEASE=$records/.keep/release
 	notes=$(keep_files) || exit
 	printf '%s\n' "${notes:-no running container has files to keep}" | sed 's/^grid-note: //'
+	[ -z "$notes" ] || echo "$service is stopped until a push of the new \`persist\` succeeds"
 	;;
 # A container may have written its first file since `prepare`.
 before-restart) keep_files ;;
