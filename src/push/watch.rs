@@ -38,7 +38,7 @@ impl HealthTests<'_, '_> {
             self.inputs.traffic_control(self.state),
             watch.soak.unwrap_or_default(),
         );
-        if !soak.is_zero() {
+        if !soak.is_zero() && !self.inputs.remote.machines.is_dry_run() {
             let nodes = Vec::from_iter(watch.nodes.iter().map(NodeName::as_str)).join(", ");
             self.inputs.note(format!(
                 "soaking {} on {nodes} for {} s",
