@@ -220,7 +220,8 @@ fn last_lines(mut log: File, secrets: &[(&str, Secret)]) -> String {
     }
     let mut bytes = Vec::new();
     let _ = io::Read::read_to_end(&mut log, &mut bytes);
-    let mut text = String::from_utf8_lossy(&bytes).into_owned();
+    // Docker colours the errors of a step.
+    let mut text = anstream::adapter::strip_str(&String::from_utf8_lossy(&bytes)).to_string();
     // An engine puts a prefix before each line.
     let parts = secrets
         .iter()
