@@ -250,3 +250,13 @@ fn a_retagged_image_that_cannot_be_exported_fails_the_push() {
         .exits(4)
         .prints("failed to export the new image of app");
 }
+
+#[test]
+fn a_shell_variable_in_a_build_argument_gets_a_warning() {
+    let bench = crate::support::one_service("image = { build = 'app', args.V = '${V}' }");
+    bench.file("app/Dockerfile", "FROM scratch\n");
+    bench
+        .grid(&["check"])
+        .exits(0)
+        .prints("`image.args.V` of app keeps $V as literal text");
+}

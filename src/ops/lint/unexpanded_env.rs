@@ -1,4 +1,4 @@
-//! Warns about values in `env` that a shell or Compose would expand. A warning never repeats the value.
+//! Warns about values in `env` and `image.args` that a shell or Compose would expand. A warning never repeats the value.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -6,6 +6,7 @@ use std::sync::LazyLock;
 use regex::Regex;
 
 use crate::mesh::Loaded;
+use crate::mesh::extensions::image::ImageSource;
 
 /// `${name`, or `$NAME` as a word of its own. The `$` inside a password or a hash is neither.
 static REFERENCE: LazyLock<Option<Regex>> = LazyLock::new(|| {
@@ -15,6 +16,12 @@ static REFERENCE: LazyLock<Option<Regex>> = LazyLock::new(|| {
 pub(super) fn run(loaded: &Loaded) -> Vec<String> {
     let mut warnings = Vec::new();
     for (service, settings) in &loaded.extensions().services {
+        if let Some(ImageSource::Build(context)) = &settings.image_source {
+            warnings.extend(context.arguments.iter().filter_map(|(name, value)| {
+let variable = reference(value)?;
+Some(format!("`image.args.{name}` of {service} keeps ${variable} as literal text: write the value itself"))
+}));
+        }
         let application = &settings.application;
         let of_dependencies = application
             .dependencies
