@@ -12,6 +12,7 @@ mod engines;
 mod environment;
 mod follows;
 mod foreign_commands;
+mod hidden_code;
 mod logins;
 mod missing_file;
 mod not_executable;
@@ -116,6 +117,7 @@ pub(crate) fn hazards(
         .chain(shared_keys::run(directory, loaded, false))
         .chain(open_ports::run(loaded))
         .chain(unexpanded_env::run(loaded))
+        .chain(hidden_code::run(loaded))
         .chain(persist::directories_without_slash(directory, loaded))
         .chain(schedules::run(loaded))
         .chain(foreign_commands::release_processes(loaded))

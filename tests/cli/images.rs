@@ -253,10 +253,27 @@ fn a_retagged_image_that_cannot_be_exported_fails_the_push() {
 
 #[test]
 fn a_shell_variable_in_a_build_argument_gets_a_warning() {
-    let bench = crate::support::one_service("image = { build = 'app', args.V = '${V}' }");
+    let bench = one_service("image = { build = 'app', args.V = '${V}' }");
     bench.file("app/Dockerfile", "FROM scratch\n");
     bench
         .grid(&["check"])
         .exits(0)
         .prints("`image.args.V` of app keeps $V as literal text");
+}
+
+#[test]
+fn a_volume_over_the_code_of_an_image_gets_a_warning() {
+    for (volume, hides_code) in [
+        ("/code/", true),
+        ("/code/shop/", true),
+        ("/code/uploads/", false),
+    ] {
+        let bench = one_service(&format!("image.build = 'app'\npersist = ['{volume}']"));
+        bench.file("app/Dockerfile", "FROM scratch\nWORKDIR /code\nCOPY . .\n");
+        bench.file("app/shop/views.py", "");
+        bench.file("app/uploads/sample.png", "");
+        let checked = bench.grid(&["check"]).exits(0);
+        let warning = "hides later versions of code such as shop/views.py";
+        assert_eq!(checked.all().contains(warning), hides_code, "{volume}");
+    }
 }

@@ -1,0 +1,52 @@
+//! Warns about a volume over the code of an image, as Compose files have for development.
+//!
+//! The volume keeps the first version's files, so every later push would succeed and run the old code.
+
+use camino::Utf8Path;
+
+use crate::mesh::Loaded;
+use crate::mesh::extensions::image::{BuildContext, ImageSource};
+
+const CODE_EXTENSIONS: [&str; 10] = [
+    "cjs", "css", "html", "js", "mjs", "php", "pl", "py", "rb", "ts",
+];
+
+pub(super) fn run(loaded: &Loaded) -> Vec<String> {
+    let mut warnings = Vec::new();
+    for (service, settings) in &loaded.extensions().services {
+        let Some(ImageSource::Build(context)) = &settings.image_source else {
+            continue;
+        };
+        for volume in settings
+            .persist
+            .iter()
+            .map(|persistent| persistent.path.as_str())
+        {
+            warnings.extend(code_below(context, volume).map(|file| {
+                format!("the persistent /{volume}/ of {service} hides later versions of code such as {file}: persist only directories with data")
+            }));
+        }
+    }
+    warnings
+}
+
+/// A file of code that a usual `COPY` puts below `volume`.
+fn code_below<'a>(context: &'a BuildContext, volume: &str) -> Option<&'a Utf8Path> {
+    let mut directories = context
+        .instructions
+        .lines()
+        .filter_map(|line| line.trim().strip_prefix("WORKDIR "));
+    let is_working_directory = directories
+        .next_back()
+        .is_some_and(|last| last.trim().trim_matches('/') == volume);
+    let is_volume = |parent: &Utf8Path| match parent.as_str() {
+        "" => is_working_directory,
+        _ => Utf8Path::new(volume).ends_with(parent),
+    };
+    let is_code = |file: &&Utf8Path| {
+        file.extension()
+            .is_some_and(|end| CODE_EXTENSIONS.contains(&end))
+    };
+    let mut code = context.files.keys().map(Utf8Path::new).filter(is_code);
+    code.find(|file| file.ancestors().any(is_volume))
+}
