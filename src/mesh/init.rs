@@ -1,6 +1,6 @@
 //! The starter declaration that `grid init` writes.
 
-mod dockerfile;
+pub(crate) mod dockerfile;
 mod project;
 pub(crate) mod recipe;
 

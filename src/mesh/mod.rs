@@ -19,7 +19,7 @@ pub use diagnostics::{Diagnostic, DiagnosticKind, Diagnostics, Position};
 pub use edit::{EditError, set_hold, set_nodes};
 pub(crate) use edit::{set_hold_in, set_nodes_in};
 pub use init::starter;
-pub(crate) use init::{Site, mesh_toml, recipe};
+pub(crate) use init::{Site, dockerfile, mesh_toml, recipe};
 pub(crate) use load::reload;
 pub use load::{LoadError, Loaded, load, load_again, load_in, load_to_check, this_version};
 pub(crate) use model::extensions;

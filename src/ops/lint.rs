@@ -26,6 +26,7 @@ mod shell_expansion;
 mod signals;
 mod unexpanded_env;
 mod unrendered;
+mod unset_port;
 mod user_files;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -118,6 +119,7 @@ pub(crate) fn hazards(
         .chain(open_ports::run(loaded))
         .chain(unexpanded_env::run(loaded))
         .chain(hidden_code::run(loaded))
+        .chain(unset_port::run(loaded))
         .chain(persist::directories_without_slash(directory, loaded))
         .chain(schedules::run(loaded))
         .chain(foreign_commands::release_processes(loaded))

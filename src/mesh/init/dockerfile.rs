@@ -11,17 +11,29 @@ use regex::{Captures, Regex};
 const MAX_VALUE_BYTES: usize = 4096;
 
 #[derive(Debug, Clone, Default)]
-struct Stage {
+pub(crate) struct Stage {
     base: String,
-    workdir: String,
+    pub workdir: String,
     ports: Vec<u16>,
     volumes: Vec<String>,
     has_healthcheck: bool,
-    variables: BTreeMap<String, String>,
+    pub variables: BTreeMap<String, String>,
 }
 
 /// The last stage, as a value for templates.
 pub(super) fn parse(text: &str) -> Result<Value, regex::Error> {
+    let stage = last_stage(text)?;
+    Ok(context! {
+        port_variable => stage.variables.get("PORT").and_then(|port| port.parse::<u16>().ok()),
+        base => stage.base,
+        workdir => stage.workdir,
+        ports => stage.ports,
+        volumes => stage.volumes,
+        has_healthcheck => stage.has_healthcheck,
+    })
+}
+
+pub(crate) fn last_stage(text: &str) -> Result<Stage, regex::Error> {
     let reference = Regex::new(r"\$(?:(\w+)|\{(\w+)(?::?-([^}]*))?\})")?;
     let mut named: BTreeMap<String, Stage> = BTreeMap::new();
     // The lines before the first FROM form a stage without a name, which has the global arguments.
@@ -51,14 +63,7 @@ pub(super) fn parse(text: &str) -> Result<Value, regex::Error> {
             ..global
         });
     }
-    Ok(context! {
-        port_variable => stage.variables.get("PORT").and_then(|port| port.parse::<u16>().ok()),
-        base => stage.base,
-        workdir => stage.workdir,
-        ports => stage.ports,
-        volumes => stage.volumes,
-        has_healthcheck => stage.has_healthcheck,
-    })
+    Ok(stage)
 }
 
 /// One line for each instruction, without comments.

@@ -98,6 +98,7 @@ pub(super) fn as_list(table: &str, key: &str, value: &DeValue<'_>) -> Option<Str
         "nodes" | "recipients" => return None,
         "check" if is_http_target(text) => format!("{{ http = {} }}", string(text)),
         "domains" => list(domains(text)?),
+        "entrypoint" => list(shlex::split(text)?),
         "haproxy" => list(text.lines().map(str::trim)),
         _ if COMMAND_KEYS.contains(&key) => command(text),
         _ if NAME_KEYS.contains(&key) => list(names(text)),
@@ -136,6 +137,12 @@ pub(super) fn as_table(key: &str, value: &DeValue<'_>) -> Option<String> {
         }
         _ => None,
     }
+}
+
+/// The assignment for a port mapping of Compose, `[IP:][HOST:]CONTAINER[/tcp]`, in `image.port`.
+pub(super) fn container_port(mapping: &str) -> Option<String> {
+    let inner = mapping.trim_end_matches("/tcp").rsplit(':').next()?;
+    Some(format!("port = {}", inner.parse::<u16>().ok()?))
 }
 
 fn environment(assignments: &[impl AsRef<str>]) -> Option<String> {

@@ -110,6 +110,11 @@ impl Error {
             let correction = match (expected.as_str(), input.value.get_ref()) {
                 (LIST, value) => corrections::as_list(table, input.name, value),
                 ("a table", value) => corrections::as_table(input.name, value),
+                (_, toml::de::DeValue::String(text))
+                    if (table, input.name) == ("image", "port") =>
+                {
+                    corrections::container_port(text)
+                }
                 (_, toml::de::DeValue::Float(number)) if table == "env" => {
                     Some(format!("{} = \"{}\"", input.name, number.as_str()))
                 }

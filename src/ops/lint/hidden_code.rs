@@ -4,8 +4,8 @@
 
 use camino::Utf8Path;
 
-use crate::mesh::Loaded;
 use crate::mesh::extensions::image::{BuildContext, ImageSource};
+use crate::mesh::{Loaded, dockerfile};
 
 const CODE_EXTENSIONS: [&str; 10] = [
     "cjs", "css", "html", "js", "mjs", "php", "pl", "py", "rb", "ts",
@@ -32,13 +32,8 @@ pub(super) fn run(loaded: &Loaded) -> Vec<String> {
 
 /// A file of code that a usual `COPY` puts below `volume`.
 fn code_below<'a>(context: &'a BuildContext, volume: &str) -> Option<&'a Utf8Path> {
-    let mut directories = context
-        .instructions
-        .lines()
-        .filter_map(|line| line.trim().strip_prefix("WORKDIR "));
-    let is_working_directory = directories
-        .next_back()
-        .is_some_and(|last| last.trim().trim_matches('/') == volume);
+    let stage = dockerfile::last_stage(&context.instructions).ok()?;
+    let is_working_directory = stage.workdir.strip_prefix('/') == Some(volume);
     let is_volume = |parent: &Utf8Path| match parent.as_str() {
         "" => is_working_directory,
         _ => Utf8Path::new(volume).ends_with(parent),

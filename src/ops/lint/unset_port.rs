@@ -1,0 +1,39 @@
+//! Warns about a process that reads `$PORT` in a private network, where grid does not set it.
+
+use crate::mesh::extensions::ServiceExtensions;
+use crate::mesh::extensions::image::ImageSource;
+use crate::mesh::{Loaded, dockerfile};
+
+pub(super) fn run(loaded: &Loaded) -> Vec<String> {
+    let mut warnings = Vec::new();
+    for (service, settings) in &loaded.extensions().services {
+        let Some(port) = settings.application.container_port() else {
+            continue;
+        };
+        for (name, process) in &settings.application.run {
+            let mut words = process.command.words().iter();
+            if words.any(|word| reads_port(word)) && !sets_port(settings) {
+                warnings.push(format!(
+                    "`run.{name}` of {service} reads $PORT, which grid does not set with `image.port`: \
+                     add `env.PORT = {port}`"
+                ));
+            }
+        }
+    }
+    warnings
+}
+
+fn reads_port(word: &str) -> bool {
+    let continues_name = |c: char| c.is_ascii_alphanumeric() || c == '_';
+    let mut endings = word.split("$PORT").skip(1);
+    word.contains("${PORT}") || endings.any(|rest| !rest.starts_with(continues_name))
+}
+
+fn sets_port(settings: &ServiceExtensions) -> bool {
+    let stage = match &settings.image_source {
+        Some(ImageSource::Build(context)) => dockerfile::last_stage(&context.instructions).ok(),
+        _ => None,
+    };
+    settings.application.env.contains_key("PORT")
+        || stage.is_some_and(|stage| stage.variables.contains_key("PORT"))
+}
