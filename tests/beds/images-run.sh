@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # bed: containers behave as under `docker run --init`, and keep their files
-# needs: root ip nsenter cgroup2 curl busybox bare
-# needs@containerd: root ip nsenter cgroup2 curl busybox bare-testing
-# needs@podman-testing: root ip nsenter cgroup2 curl busybox bare-testing
+# needs: root ip nsenter cgroup2 curl busybox redis-server bare
+# needs@containerd: root ip nsenter cgroup2 curl busybox redis-server bare-testing
+# needs@podman-testing: root ip nsenter cgroup2 curl busybox redis-server bare-testing
 # slow
 # tier: all
 # all: docker containerd podman-testing
@@ -74,30 +74,114 @@ END
   seen "a shell stopped at once, an emptied volume stayed empty, an image kept its init, and the removal left nothing"
 }
 
+# Records the number of each upload that the application acknowledges.
+upload() {
+  local number=0
+  until [ -e "$B/uploaded" ]; do
+    get box ":8081/cgi-bin/upload?$((++number))" >>"$B/uploads" 2>/dev/null || :
+    sleep 0.2
+  done
+}
+assert_uploads_are_served() {
+  local acknowledged
+  acknowledged=$(sort "$B/uploads")
+  [ "$acknowledged" ] || fail "no upload was acknowledged"
+  expect "" comm -23 <(echo "$acknowledged") <(get box :8081/cgi-bin/list | sort)
+}
 late_persist() {
   new_mesh late <<'END'
 [services.app]
 node = "box"
 image = { build = "." }
 caches = ["/volume/"]
+env.START = "true"
 END
-  dockerfile 'RUN mkdir /data /unused /volume && chown app /data /volume' 'VOLUME /volume' 'USER app' \
-    'EXPOSE 9000/udp' 'CMD ["httpd", "-f", "-p", "8081"]' >"$MESH/Dockerfile"
+  printf '%s\n' '#!/bin/sh' 'touch /data/$QUERY_STRING && printf "Content-Type: text/plain\r\n\r\n$QUERY_STRING\n"' |
+    install -D /dev/stdin "$MESH/base/cgi-bin/upload"
+  printf '%s\n' '#!/bin/sh' 'printf "Content-Type: text/plain\r\n\r\n"; ls /data' |
+    install /dev/stdin "$MESH/base/cgi-bin/list"
+  dockerfile 'RUN mkdir /data /unused /volume /other && chown app /data /volume /other' \
+    'VOLUME /volume' 'USER app' 'EXPOSE 9000/udp' \
+    'CMD $START || exit; trap "sleep 1; exit" TERM; httpd -f -p 8081 & wait' >"$MESH/Dockerfile"
   GRID=${GRID_BASELINE:-$GRID} grid 0 push --all
   [ "${GRID_BASELINE-}" ] || says "exposes 8081/tcp 9000/udp"
-  in_container grid.late.app.web 'echo layer >/data/file; echo volume >/volume/file' >/dev/null
-  edit_mesh 's,^caches.*,persist = ["/volume/"],'
+  in_container grid.late.app.web 'for path in data volume other; do echo $path >/$path/file; done
+    head -c 2000000 /dev/zero >/data/large' >/dev/null
+  upload &
+  local uploader=$!
+  edit_mesh 's,^caches.*,persist = ["/data/"\, "/unused/"\, "/volume/"],'
+  at box mount --mkdir -t tmpfs -o size=1m tmpfs /var/lib/grid/late/data
   grid 4 push --all
-  says "the running container has files in /volume/"
-  edit_mesh 's,^persist.*,persist = ["/data/"\, "/unused/"\, "/volume/"],'
+  says "keeping /data/ of grid.late.app.web needs"
+  assert_uploads_are_served
+  at box mount -o remount,size=20m /var/lib/grid/late/data
+  seen "without room for the files of a late \`persist\`, the container kept running"
+
+  edit_mesh 's/"true"/"false"/; $a test = ["cat", "/data/file"]'
   grid 4 push --all
-  says "the running container has files in /data/"
-  read -ra advice < <(grep -oP -m 1 'run `grid \K[^`]*' "$OUT")
-  in_container grid.late.app.web 'echo later >>/data/file' >/dev/null
-  grid 0 "${advice[@]}"
+  says "rolled back"
+  says 'also wrote to /other/, which `persist` lacks'
+  expect other at box sh -c 'tar -xOf /var/lib/grid/late/data/.kept.app.*/other.tar'
+  assert_uploads_are_served
+  expect volume in_container grid.late.app.web 'cat /volume/file'
+  edit_mesh 's/"false"/"true"/; s/, "\/volume\/"]/]\ncaches = ["\/volume\/"]/'
   grid 0 push --all
-  expect "layer later volume 1000" in_container grid.late.app.web 'cat /data/file /volume/file; stat -c %u /data/file'
-  seen "a late \`persist\` was refused with a command, which kept the files"
+  says "/volume/ is no longer persistent"
+  touch "$B/uploaded"
+  wait $uploader
+  assert_uploads_are_served
+  expect "data 1000" in_container grid.late.app.web 'cat /data/file; stat -c %u /data/file'
+  seen "all $(wc -l <"$B/uploads") uploads outlasted a failing successor, its rollback and the next version"
+}
+
+# Redis is process 1, has several threads, and writes its first file as it stops.
+late_persist_of_a_server() {
+  new_mesh saved <<'END'
+[services.app]
+node = "box"
+image = { path = "oci", port = 6379, init = false }
+persist = ["/data/inner/"]
+END
+  program_layer "$MESH/base" /usr/bin/redis-server /usr/bin/redis-cli
+  oci_layout "$MESH/oci" '{"Env": ["PATH=/bin:/usr/bin"], "Cmd": ["redis-server", "--dir", "/data"]}' "$MESH/base"
+  grid 0 push --all
+  expect OK in_container grid.saved.app.web 'echo inner >/data/inner/file; redis-cli set key value'
+  edit_mesh 's,inner/,,'
+  grid 0 push --all
+  silent "was killed"
+  silent "also wrote"
+  expect "value inner" in_container grid.saved.app.web 'redis-cli get key; cat /data/inner/file'
+  seen "a widened \`persist\` kept the file that a server saved as it stopped"
+
+  # The lock stands in for a slow copy.
+  in_container grid.saved.app.web 'mkdir /more; echo more >/more/file' >/dev/null
+  at box systemd-run --quiet --unit slow flock /var/lib/grid/saved/images/app sleep 600
+  edit_mesh 's,^persist = .,limits.test = "25s"\n&"/more/"\, ,'
+  grid 4 push --all
+  says "it stops for their copy"
+  grid 4 push --all
+  says "is still copying"
+  at box systemctl stop slow
+  within 90 is "value more" in_container grid.saved.app.web 'redis-cli get key; cat /more/file'
+  seen "a copy outlasted its push, and the old version came back with the files"
+}
+
+entrypoint() {
+  new_mesh entry <<'END'
+[services.app]
+node = "box"
+image = { build = ".", entrypoint = [] }
+persist = ["/data/"]
+migrate = ["touch", "/data/migrated"]
+run = { web = ["{image}"], work = ["sh", "-c", "touch /data/worked; exec sleep 1d"] }
+END
+  dockerfile 'ENTRYPOINT touch /data/booted; exec sleep 1d' 'CMD ["false"]' >"$MESH/Dockerfile"
+  grid 0 push --all
+  expect "booted migrated worked" inside app 'ls /data'
+  edit_mesh 's/entrypoint = \[/&"env", "WORD=a $b"/; s/web = ..{image}.., //'
+  grid 0 push --all
+  expect 'a $b' inside app 'echo "$WORD"'
+  seen "\`entrypoint\` replaced an ENTRYPOINT that ignores its arguments"
 }
 
 healthcheck() {
@@ -177,4 +261,5 @@ END
 machines box
 install_engine box
 build_on box
-scenarios like_docker_run late_persist healthcheck held_requests ${GRID_BASELINE:+upgrade}
+scenarios like_docker_run late_persist late_persist_of_a_server entrypoint healthcheck held_requests \
+  ${GRID_BASELINE:+upgrade}

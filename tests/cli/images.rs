@@ -30,7 +30,7 @@ fn previews_need_no_engine_and_a_push_without_one_changes_nothing() {
 fn the_engine_sees_only_the_filtered_files_and_its_failure_is_shown() {
     let bench = with_context("");
     bench.file("app/log/today", "private");
-    bench.file("engine", "#!/bin/sh\n[ $1 = build ] || exit 0\nfor last; do :; done\ncd $last && echo files: $(find . -type f | sort) && echo no compiler >&2 && exit 1");
+    bench.file("engine", "#!/bin/sh\n[ $1 = build ] || exit 0\nfor last; do :; done\ncd $last && echo files: $(find . -type f | sort) && printf 'no \\033[91mcompiler' >&2 && exit 1");
     let engine = bench.path("engine");
     std::fs::set_permissions(&engine, std::os::unix::fs::PermissionsExt::from_mode(0o755)).unwrap();
     bench
@@ -72,6 +72,13 @@ fn contradictory_image_options_are_refused() {
             "",
             "need a private network",
         ),
+        ("name = 'a', entrypoint = ['']", "", "`image.entrypoint`: "),
+        (
+            "name = 'a', entrypoint = 'tini --'",
+            "",
+            r#"entrypoint = ["tini", "--"]"#,
+        ),
+        ("name = 'a', port = '8000:5000'", "", "write `port = 5000`"),
         ("name = 'a', publish = 80", "", "`publish` needs `port`"),
         (
             "name = 'a', port = 80, publish = 'any:80'",
@@ -269,11 +276,37 @@ fn a_volume_over_the_code_of_an_image_gets_a_warning() {
         ("/code/uploads/", false),
     ] {
         let bench = one_service(&format!("image.build = 'app'\npersist = ['{volume}']"));
-        bench.file("app/Dockerfile", "FROM scratch\nWORKDIR /code\nCOPY . .\n");
+        bench.file(
+            "app/Dockerfile",
+            "FROM scratch\nENV HOME=/code\nworkdir $HOME\nCOPY . .\n",
+        );
         bench.file("app/shop/views.py", "");
         bench.file("app/uploads/sample.png", "");
         let checked = bench.grid(&["check"]).exits(0);
         let warning = "hides later versions of code such as shop/views.py";
         assert_eq!(checked.all().contains(warning), hides_code, "{volume}");
+    }
+}
+
+#[test]
+fn a_port_variable_that_is_not_set_gets_a_warning() {
+    for (variable, keys, instruction, is_unset) in [
+        ("$PORT", "", "", true),
+        ("${PORT}", "", "", true),
+        ("${PORT:-80}", "", "", false),
+        ("$PORTAL", "", "", false),
+        ("$PORT", "env.PORT = 80", "", false),
+        ("$PORT", "", "ENV PORT=80", false),
+    ] {
+        let bench = one_service(&format!(
+            "image = {{ build = 'app', port = 80 }}\nrun.web = ['sh', '-c', 'serve {variable}']\n{keys}"
+        ));
+        bench.file("app/Dockerfile", &format!("FROM scratch\n{instruction}\n"));
+        let checked = bench.grid(&["check"]).exits(0);
+        assert_eq!(
+            checked.all().contains("add `env.PORT = 80`"),
+            is_unset,
+            "{variable} {keys} {instruction}"
+        );
     }
 }

@@ -80,20 +80,16 @@ case $action in clear | remove) read -r engine <"$root/engine" ;; *) require_ima
 case $action in
 extract-assets) for_each extract_assets "$assets" ;;
 prepare)
-	for_each refuse_file_loss "$volumes"
+	require_idle_keepers
+	review_kept_volumes
+	for_each_outdated_container restart_with_volumes
 	for_each seed_volume "$volumes"
 	[ -z "$is_private" ] || require_sandbox -
 	;;
 require-healthcheck) has_healthcheck || fail "\`overlap\` needs \`check\`, because the image has no HEALTHCHECK" ;;
 note-healthcheck) ! has_healthcheck || echo "grid-note: the image's HEALTHCHECK is used only with \`image.port\`" ;;
-keep)
-	GRID_RELEASE=$records/.keep/release
-	notes=$(keep_files) || exit
-	printf '%s\n' "${notes:-no running container has files to keep}" | sed 's/^grid-note: //'
-	[ -z "$notes" ] || echo "$service is stopped until a push of the new \`persist\` succeeds"
-	;;
-# A container may have written its first file since `prepare`.
-before-restart) keep_files ;;
+keep-files) keep_files "$1" ;;
+before-restart) stop_outdated_containers ;;
 after-restart)
 	if [ "$is_private" ]; then
 		disconnect_others

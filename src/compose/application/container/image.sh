@@ -9,6 +9,8 @@
 PATH=$PATH:/usr/sbin:/sbin
 image=$repository:$id records=$root/images/$service current=$root/current/services/$service
 facts=$records/.$id
+# Has a line "PATH:DIRECTORY" for each volume that took over the files of a running version.
+kept_volumes=$records/.kept
 # Has a directory for each container, with the container's name. Only root can enter it.
 copies=/run/grid-containers
 nl='

@@ -42,6 +42,11 @@ mount_volume() {
 		fail "the image's user changes, so two versions cannot share /$1: deploy this version without \`overlap\`"
 	fi
 }
+# The push that made a path persistent may have failed. The receiver has then linked it only in this version.
+add_kept_volume() {
+	case $nl$volumes$nl in *"$nl${1%%:*}$nl"*) return 0 ;; esac
+	[ ! "$GRID_RELEASE/${1%%:*}" -ef "${1#*:}" ] || volumes=$volumes$nl${1%%:*}
+}
 mount_assets() { add --volume "$(readlink -f "$GRID_RELEASE/.assets/$1"):/$1:ro"; }
 mount_file() { add --volume "$copy/.mounts$1:$1:ro"; }
 # The container gets a copy of the service's files that its user can read, at the paths that variables and arguments
@@ -65,8 +70,11 @@ set_variables() {
 
 # Whether process 1 would be an init, given the program $1 of the command.
 has_own_init() {
-	[ ! -f "$facts/has-init" ] || return 0
-	program=$(cat "$facts/entrypoint")
+	program=""
+	if [ -z "$overrides_entrypoint" ]; then
+		[ ! -f "$facts/has-init" ] || return 0
+		program=$(cat "$facts/entrypoint")
+	fi
 	program=${program:-${1:-$(cat "$facts/command")}}
 	case ${program##*/} in
 	init | tini | tini-static | dumb-init | catatonit | my_init | runit | runit-init | s6-svscan | systemd) ;;
@@ -133,6 +141,10 @@ require_image
 name=$1
 shift
 [ "$*" != "{image}" ] || set --
+eval "set -- $entrypoint \"\$@\""
+# With neither an entrypoint nor a command, the image starts as it was built to.
+[ $# != 0 ] || overrides_entrypoint=""
+[ -z "$overrides_entrypoint" ] || add --entrypoint=
 if [ "$name" = - ]; then
 	remove_orphans
 	name=grid-command.$$
@@ -140,6 +152,7 @@ if [ "$name" = - ]; then
 	[ ! -t 0 ] || add --tty
 fi
 copy=$copies/$name
+[ ! -f "$kept_volumes" ] || for_each add_kept_volume "$(cat "$kept_volumes")"
 for_each mount_volume "$volumes"
 mount_release
 for_each mount_assets "$assets"

@@ -16,7 +16,7 @@ use crate::mesh::extensions::image::{ASSETS_DIRECTORY, DEFAULT_COMMAND, Image, i
 use crate::mesh::extensions::setup::is_loopback;
 use crate::mesh::{Node, Service};
 use crate::state::images::{CONTROL_FILE, repository};
-use crate::types::{MeshName, shell};
+use crate::types::{Command, MeshName, shell};
 
 /// In the service's directory, so that each command finds the image of its own version.
 pub(in crate::compose) const LAUNCHER: &str = ".container";
@@ -87,7 +87,14 @@ impl Container<'_> {
     /// The text of [`LAUNCHER`].
     pub fn launcher(&self, mounts: &[String], long_variables: &[String]) -> String {
         let init = self.image.init.map(|init| init.to_string());
+        let entrypoint = self.image.entrypoint.as_ref();
+        let program = entrypoint.and_then(|words| Command::new(words.clone()).ok());
         self.library()
+            .set("overrides_entrypoint", entrypoint.map_or("", |_| "1"))
+            .set(
+                "entrypoint",
+                &program.as_ref().map(Command::to_shell).unwrap_or_default(),
+            )
             .set("init", &init.unwrap_or_default())
             .set("mounts", &mounts.join("\n"))
             .set("long_variables", &long_variables.join(" "))
@@ -98,8 +105,8 @@ impl Container<'_> {
     /// The text of [`CONTROL_FILE`].
     pub fn control(&self) -> String {
         self.library()
-            .set("node", self.node.name.as_str())
             .include(include_str!("volumes.sh"))
+            .include(include_str!("keep.sh"))
             .include(include_str!("control.sh"))
             .with_prelude()
     }

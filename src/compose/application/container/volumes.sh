@@ -1,6 +1,5 @@
 # shellcheck shell=sh disable=SC2012,SC2015,SC2016,SC2086,SC2154
-# Copies directories out of images and containers. Only a new, empty volume gets the image's files, no file in a volume
-# is replaced, and no container is replaced while it has the only copy of files at a path that becomes persistent.
+# Copies directories out of images. Only a new, empty volume gets the image's files.
 scratch=$root/data/.copy.$service
 
 is_empty() { [ -z "$(ls -A "$1" | head -n 1)" ]; }
@@ -82,84 +81,6 @@ seed_volume() {
 	is_usable_by_user "$scratch/copy" || chown -hR "$user" "$scratch/copy" || exit
 	place_copy "$data"
 }
-
-# Prints the root directory of container $1, which exists only while the container runs.
-root_of() { echo "/proc/$($engine container inspect --format '{{.State.Pid}}' "$1" 2>/dev/null)/root"; }
-# Prints the running containers of the service's processes that did not start with a volume at path $1.
-containers_without() {
-	for directory in "$copies/grid.$key".*/; do
-		[ -d "$directory" ] && ! grep -qsxF -- "$1" "$directory.volumes" || continue
-		candidate=$(basename "$directory")
-		[ ! -d "$(root_of "$candidate")" ] || echo "$candidate"
-	done
-}
-# Whether container $1 has files below path $2 that its removal would delete: in its layer, or in a temporary volume.
-has_own_files() {
-	real_path=$(resolve_in "$(root_of "$1")" "/$2") || exit
-	set -- "$1" "${real_path#/}"
-	format='{{range .Mounts}}{{.Type}}:{{.Source}}:{{.Destination}}{{println}}{{end}}'
-	mounted=$($engine container inspect --format "$format" "$1") && changes=$($engine diff "$1") || exit
-	while IFS=: read -r type source target; do
-		case $type,/$2/ in
-		"bind,$target"/*) return 1 ;;
-		"volume,$target"/*) is_empty "$source/${2#"${target#/}"}" 2>/dev/null || return 0 ;;
-		esac
-		case $type,$target in "volume,/$2"/*) is_empty "$source" || return 0 ;; esac
-	done <<-END
-		$mounted
-	END
-	printf '%s\n' "$changes" | grep -F " /$2/" | {
-		while read -r change changed; do
-			# The engine creates the mount points.
-			case $mounted$nl in *":$changed$nl"* | *":$changed/"*) continue ;; esac
-			case $change$changed in [AC]"/$2"/*) exit 0 ;; esac
-		done
-		exit 1
-	}
-}
-# Leaves a script that runs `keep_files`, because the refused release is deleted.
-refuse_file_loss() {
-	for container in $(containers_without "$1"); do
-		has_own_files "$container" "$1" || continue
-		keeper=$records/.keep
-		rm -rf "$keeper" && mkdir -m 700 "$keeper" && cp "$0" "$keeper/files" || exit
-		for_each link_for_keeper "$volumes"
-		fail "the running container has files in /$1/, which the new volume would not have" \
-			"to stop $service and copy them there, run \`grid exec $node -- sh $keeper/files keep\`, and push again"
-	done
-}
-link_for_keeper() {
-	mkdir -p "$(dirname "$keeper/release/$1")" && ln -s "$(readlink -f "$GRID_RELEASE/$1")" "$keeper/release/$1"
-}
-keep_path() {
-	for container in $(containers_without "$1"); do
-		has_own_files "$container" "$1" || continue
-		case "$paused " in *" $container "*) ;; *) paused="$paused $container" && pause "$container" ;; esac
-		data=$(readlink -m "$GRID_RELEASE/$1") && mkdir -p "$data" || exit
-		copy_from_root "$(root_of "$container")" "/$1" || fail "/$1 has vanished from $container"
-		if is_empty "$data"; then place_copy "$data"; else merge_copy "$1"; fi || exit
-		echo "grid-note: copied /$1/ of $container to $data"
-	done
-}
-pause() { $engine pause "$1" >/dev/null || exit; }
-# The volume $data has files already, which stay. So the whole copy of path $1 is kept too.
-merge_copy() {
-	aside=$(mktemp -d "$root/data/.kept.$service.XXXXXX") && mv -T "$scratch/copy" "$aside/files" || return
-	cp -an "$aside/files/." "$data"
-	sync -f "$aside" "$data" && rm -rf "$scratch" || return
-	echo "grid-note: no file in the volume /$1/ was replaced; all files of the container are in $aside/files"
-}
-# Copies the containers' own files to the new volumes. A container stays paused until it is killed, so it makes no write
-# that the copy lacks.
-keep_files() (
-	paused=""
-	trap '[ -z "$paused" ] || $engine unpause $paused >/dev/null 2>&1' EXIT
-	trap 'exit 143' HUP INT TERM
-	for_each keep_path "$volumes"
-	for container in $paused; do
-		$engine kill "$container" >/dev/null && systemctl stop "$container.service" || exit
-	done
-)
 
 # Other versions add their files to this copy as root, so a link must not lead them elsewhere.
 extract_assets() {

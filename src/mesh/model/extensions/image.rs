@@ -39,6 +39,9 @@ pub(crate) struct Image {
     /// Whether the engine adds an init. By default it does, unless the image has one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub init: Option<bool>,
+    /// Replaces the image's `ENTRYPOINT`. It is a command, or empty.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub entrypoint: Option<Vec<String>>,
 }
 
 /// A network that only the containers of one service share. Part of a version.
@@ -60,6 +63,7 @@ impl Image {
             rebuilt: None,
             network: None,
             init: None,
+            entrypoint: None,
         }
     }
 

@@ -111,6 +111,10 @@ pub(crate) fn expand(drafts: &mut Drafts<'_>, mesh: &MeshName) {
             extend_timeouts(draft);
             draft.extensions.add_network_packages();
         }
+        // A new volume may need a restart of the running version.
+        if draft.extensions.application.image.is_some() && !draft.extensions.persist.is_empty() {
+            extend_test_timeout(draft);
+        }
         if is_administered_inside(draft) {
             administer_inside(draft, mesh);
         }
@@ -140,10 +144,14 @@ fn publish_by_default(draft: &mut Draft<'_>) {
     }
 }
 
-fn extend_timeouts(draft: &mut Draft<'_>) {
+fn extend_test_timeout(draft: &mut Draft<'_>) {
     if !declares(draft, "limits", "test") {
         draft.service.limits.test = FIRST_START;
     }
+}
+
+fn extend_timeouts(draft: &mut Draft<'_>) {
+    extend_test_timeout(draft);
     if !declares(draft, "limits", "check") && draft.provides.is_some() {
         draft.service.limits.check = FIRST_START;
     }

@@ -77,10 +77,15 @@ pub(in crate::mesh::parse) fn read(
         problems.push(Problem::bare(*span, format!("`image`: {cause}")));
         None
     });
+    let entrypoint = table.entrypoint.clone().filter(|words| !words.is_empty());
+    if let Some(Err(cause)) = entrypoint.map(Command::new) {
+        problems.push(Problem::bare(*span, format!("`image.entrypoint`: {cause}")));
+    }
     let application = &mut settings.application;
     application.image = Some(Image {
         network,
         init: table.init,
+        entrypoint: table.entrypoint.clone(),
         ..Image::new(found.as_ref().map_or(Digest::of(b""), |(key, _)| *key))
     });
     match found {

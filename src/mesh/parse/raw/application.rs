@@ -222,6 +222,8 @@ pub(crate) struct Image {
     pub host_ports: Vec<super::Port>,
     /// Whether the engine adds an init as process 1. Default: yes, unless the image has one.
     pub init: Option<bool>,
+    /// Replaces the image's `ENTRYPOINT`. With `[]`, commands run directly, and `["{image}"]` starts the unchanged image.
+    pub entrypoint: Option<Vec<String>>,
 }
 
 /// The network of a service's containers.
