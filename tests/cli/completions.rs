@@ -58,11 +58,13 @@ fn typed(bench: &Bench, shell: &str, keys: &str, wanted: &[&str]) -> String {
             bench.file("shell/functions/_grid", &lines);
             bench.file(
                 "shell/.zshrc",
-                &format!("fpath=({here}/shell/functions $fpath)\nautoload -U compinit\ncompinit -u -D\nPS1='READY> '\n"),
+                &format!("fpath=({here}/shell/functions $fpath)\nautoload -U compinit\ncompinit -u\nPS1='READY> '\n"),
             );
             ["zsh", "-d", "-i"].map(str::to_owned).to_vec()
         }
         _ => {
+            // Without this directory, each start of fish parses every manual page in the background.
+            std::fs::create_dir_all(bench.path("shell/fish/generated_completions")).unwrap();
             bench.file("shell/fish/completions/grid.fish", &lines);
             bench.file(
                 "shell/fish/config.fish",
