@@ -2,12 +2,11 @@
 """Compares grid with rsync on a slow link, which all machines share. Prints time, bytes on the wire and memory.
 
 Needs root, openssh-server, rsync and pip. GRID=PROGRAM selects the program to measure, and GRID_BASELINE=PROGRAM
-repeats each case with an earlier build.
+makes an earlier build the peer.
 """
 
 import argparse
 import contextlib
-import itertools
 import os
 import random
 import shutil
@@ -127,34 +126,42 @@ def pad(tree: Path, count: int) -> None:
         path.write_text("".join(f"def handler_{index}_{line}(request):\n    return {line * index}\n" for line in range(20)))
 
 
-def compare(bed: Bed, empty: Bed, repetitions: int) -> None:
-    app = bed.mesh / "app"
-    largest = max((path for path in app.rglob("*") if path.is_file()), key=lambda path: path.stat().st_size)
+def compare(bed: Bed, second: Bed, is_baseline: bool, repetitions: int) -> None:
+    """The second bed has either the baseline or no tree. The two sides alternate, since a machine's speed drifts."""
+    largest = max((path for path in (bed.mesh / "app").rglob("*") if path.is_file()), key=lambda path: path.stat().st_size)
 
     def bump(directory: Path) -> None:
         path = directory / "VERSION"
         path.write_text(f"{float(path.read_text()) + 0.1:.1f}")
 
-    def insert() -> None:
-        content = largest.read_bytes()
+    def insert(app: Path) -> None:
+        path = app / largest.relative_to(bed.mesh / "app")
+        content = path.read_bytes()
         middle = len(content) // 2
-        largest.write_bytes(content[:middle] + random.randbytes(1000) + content[middle:])
+        path.write_bytes(content[:middle] + random.randbytes(1000) + content[middle:])
 
-    def change_app(edit: Callable[[], None]) -> tuple[Usage, Usage]:
-        edit()
-        return bed.grid("app", "--all"), bed.rsync()
+    def change_app(edit: Callable[[Path], None]) -> tuple[Usage, Usage]:
+        edit(bed.mesh / "app")
+        if not is_baseline:
+            return bed.grid("app", "--all"), bed.rsync()
+        edit(second.mesh / "app")
+        return bed.grid("app", "--all"), second.grid("app", "--all")
 
     def change_other() -> tuple[Usage, Usage]:
         bump(bed.mesh / "other")
-        bump(empty.mesh / "other")
-        return bed.grid("other", "--behind"), empty.grid("other", "--behind")
+        bump(second.mesh / "other")
+        return bed.grid("other", "--behind"), second.grid("other", "--behind")
 
-    empty.grid("other", "--all")
+    if is_baseline:
+        shutil.copytree(bed.mesh / "app", second.mesh / "app", dirs_exist_ok=True)
+    else:
+        second.grid("other", "--all")
+    app_peer, other_peer = ("baseline", "baseline") if is_baseline else ("rsync", "no tree")
     steps: list[tuple[str, str, int, Callable[[], tuple[Usage, Usage]]]] = [
-        ("first delivery", "rsync", 1, lambda: change_app(lambda: None)),
-        ("a 3-byte file changes", "rsync", repetitions, lambda: change_app(lambda: bump(app))),
-        (f"1 kB into a {largest.stat().st_size / 1e6:.0f} MB file", "rsync", repetitions, lambda: change_app(insert)),
-        ("another service changes", "no tree", repetitions, change_other),
+        ("first delivery", app_peer, 1, lambda: change_app(lambda _: None)),
+        ("a 3-byte file changes", app_peer, repetitions, lambda: change_app(bump)),
+        (f"1 kB into a {largest.stat().st_size / 1e6:.0f} MB file", app_peer, repetitions, lambda: change_app(insert)),
+        ("another service changes", other_peer, repetitions, change_other),
     ]
     for step, peer, count, run in steps:
         ours, theirs = (sorted(runs, key=lambda usage: usage.seconds)[count // 2] for runs in zip(*(run() for _ in range(count))))
@@ -167,24 +174,24 @@ def main() -> None:
     parser.add_argument("--tree", type=Path, help=f"the application; default: pip installs {', '.join(PACKAGES)}")
     parser.add_argument("--repetitions", type=int, default=3)
     arguments = parser.parse_args()
-    programs = [Path(os.environ.get("GRID", REPOSITORY / "target/release/grid")).resolve()]
-    if "GRID_BASELINE" in os.environ:
-        programs.append(Path(os.environ["GRID_BASELINE"]).resolve())
+    program = Path(os.environ.get("GRID", REPOSITORY / "target/release/grid")).resolve()
+    baseline = os.environ.get("GRID_BASELINE")
     print(f"{os.cpu_count()} cores, load {os.getloadavg()[0]:.1f}")
     with tempfile.TemporaryDirectory() as temporary, sshd(Path(temporary, "sshd")) as port:
         work, link = Path(temporary), Link(port)
         tree = arguments.tree or work / "tree"
         if not arguments.tree:
             subprocess.run([sys.executable, "-m", "pip", "install", "-q", "--no-compile", "--target", tree, *PACKAGES], check=True)
-        for case, program in itertools.product(arguments.cases, programs):
+        for case in arguments.cases:
             machines, _, files = case.partition(":")
-            bed, empty = (Bed(work / name, work / "sshd", link, int(machines), program) for name in ("full", "empty"))
+            bed = Bed(work / "first", work / "sshd", link, int(machines), program)
+            second = Bed(work / "second", work / "sshd", link, int(machines), Path(baseline or program).resolve())
             shutil.copytree(tree, bed.mesh / "app", dirs_exist_ok=True)
             pad(bed.mesh / "app", int(files or 0))
             sizes = [path.stat().st_size for path in (bed.mesh / "app").rglob("*") if path.is_file()]
-            print(f"\n{program.name}, machines: {machines}, files: {len(sizes)}, {sum(sizes) / 1e6:.0f} MB", flush=True)
-            compare(bed, empty, arguments.repetitions)
-            for each in (bed, empty):
+            print(f"\nmachines: {machines}, files: {len(sizes)}, {sum(sizes) / 1e6:.0f} MB", flush=True)
+            compare(bed, second, bool(baseline), arguments.repetitions)
+            for each in (bed, second):
                 shutil.rmtree(each.directory)
 
 
