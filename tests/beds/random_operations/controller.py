@@ -1,0 +1,105 @@
+"""Runs grid, injects a fault while it runs, and reads its suggestions."""
+
+import re
+import signal
+import subprocess
+import threading
+import time
+from dataclasses import dataclass
+from pathlib import Path
+
+from hosts import limit_disk, run_on
+from operations import Action
+
+COMMAND_SECONDS = 900
+
+
+@dataclass
+class Result:
+    arguments: list[str]
+    # None after a timeout.
+    code: int | None
+    output: str
+    # The kind of the fault that started during this command.
+    fault: str | None
+
+    @property
+    def suggestions(self) -> list[list[str]]:
+        """The suggested commands that pursue the declaration, have no placeholder, and give up no data."""
+        hints = " ".join(re.findall(r"^next:.*(?:\n +.*)*", self.output, re.MULTILINE))
+        commands = re.findall(r"`grid ((?:push|move|restore)[^`]*)`", hints)
+        return [text.split() for text in commands if not re.search(r"NODE|FILE|--accept-data|--release", text)]
+
+
+class Fault:
+    """Starts after a number of lines, which may come from several commands, and ends with that command."""
+
+    def __init__(self, action: Action, machines: dict[str, int]) -> None:
+        self.kind = action.kind
+        self.remaining_lines = int(action.arguments[0])
+        self.host = machines[action.arguments[1]] if len(action.arguments) > 1 else 0
+        self.free_kib = int(action.arguments[2]) if len(action.arguments) > 2 else 0
+        self.has_started = False
+
+    def start(self, process: "subprocess.Popen[str] | None") -> None:
+        self.has_started = True
+        if self.kind == "unreachable":
+            run_on(self.host, "systemctl stop ssh; pkill -KILL -x sshd || :")
+        elif self.kind == "full-disk":
+            limit_disk(self.host, self.free_kib)
+        elif process:
+            process.send_signal(signal.SIGKILL if self.kind == "kill" else signal.SIGTERM)
+
+    def remove(self) -> None:
+        if self.kind == "unreachable":
+            run_on(self.host, "systemctl start ssh")
+        elif self.kind == "full-disk":
+            limit_disk(self.host, None)
+
+
+class Controller:
+    def __init__(self, program: Path, directory: Path) -> None:
+        self.program = program
+        self.directory = directory
+        self.fault: Fault | None = None
+        self.transcript: list[str] = []
+        self.injected: list[str] = []
+
+    def run(self, arguments: list[str], exposed: bool = True) -> Result:
+        fault = self.fault if exposed else None
+        self.transcript.append(f"$ grid {' '.join(arguments)}    # {time.strftime('%X')}\n")
+        start = len(self.transcript)
+        code = self.watch(arguments, fault)
+        result = Result(arguments, code, "".join(self.transcript[start:]), None)
+        self.transcript.append(f"exit {code}\n")
+        if fault and fault.has_started:
+            fault.remove()
+            self.injected.append(fault.kind)
+            self.fault, result.fault = None, fault.kind
+        return result
+
+    def watch(self, arguments: list[str], fault: Fault | None) -> int | None:
+        if fault:
+            self.start_if_due(fault, None)
+        with subprocess.Popen(
+            [self.program, "--yes", "--verbose", *arguments],
+            cwd=self.directory, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
+        ) as process:
+            deadline = time.monotonic() + COMMAND_SECONDS
+            timer = threading.Timer(COMMAND_SECONDS, process.kill)
+            timer.daemon = True
+            timer.start()
+            for line in process.stdout or ():
+                self.transcript.append(line)
+                # The output of commands on the machines varies in length, and warnings precede all work.
+                if fault and not re.search(r" \| |^warning", line):
+                    fault.remaining_lines -= 1
+                    self.start_if_due(fault, process)
+            code = process.wait(COMMAND_SECONDS)
+            timer.cancel()
+        return code if time.monotonic() < deadline else None
+
+    def start_if_due(self, fault: Fault, process: "subprocess.Popen[str] | None") -> None:
+        if fault.remaining_lines == 0:
+            self.transcript.append(f"(fault: {fault.kind})\n")
+            fault.start(process)

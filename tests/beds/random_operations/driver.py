@@ -1,0 +1,307 @@
+"""Carries out operations as an operator would, with the manual's procedures and grid's suggestions."""
+
+import re
+import time
+from dataclasses import dataclass
+from pathlib import Path
+
+from checker import Checker
+from clients import Clients, scan_ports
+from controller import Controller, Fault, Result
+from events import Command, Discard, Restore, Routine, Store
+from hosts import Hosts, bare, run_on
+from model import Mesh, Service
+from operations import Operation
+from project import Project
+
+MAX_SUGGESTIONS = 3
+PUSH = ["push", "--behind"]
+# The time that a machine gets to boot, or to finish a send whose controller is gone.
+RECOVERY_SECONDS = 90
+ROUTINE_KINDS = {"release", "rollback", "rotate", "restart", "backup", "maintain", "add-machine", "add-domain"}
+# These stop the application on purpose, or make its data too old for it until the suggested migration.
+DISRUPTIVE_KINDS = {"restore", "restore-files", "reinstall", "damage"}
+DAMAGES = {
+    "stop": "systemctl stop grid.bed.{name}.web",
+    "disable": "systemctl --quiet disable grid.bed.{name}.web",
+    "crashes": "for i in 1 2; do until systemctl -q is-active grid.bed.{name}.web; do sleep 1; done; "
+    "systemctl kill -s KILL grid.bed.{name}.web 2>&1 || :; sleep 3; done",
+    "file": "echo >>/var/lib/grid/bed/current/services/{name}/application.pl",
+    "package": "dpkg --remove hello",
+    "balancer": "systemctl stop grid-balancer",
+    "database": "systemctl stop '{server}*'",
+}
+
+
+@dataclass
+class Backup:
+    directory: Path
+    start: float
+    end: float
+
+
+def stores(mesh: Mesh) -> dict[Store, Service]:
+    """Uploads count where a service has one machine."""
+    return {
+        (service.identity, name): service
+        for service in mesh.services
+        for name in ["rows", *sorted(service.directories if len(service.machines) == 1 else [])]
+    }
+
+
+class Driver:
+    def __init__(self, program: Path, project: Project) -> None:
+        self.project = project
+        self.checker = Checker()
+        self.hosts = Hosts(project.bed)
+        self.clients = Clients(self.hosts, self.checker)
+        self.controller = Controller(program, project.directory)
+        self.before = self.mesh = Mesh()
+        self.operation = Operation(())
+        self.backups: list[Backup] = []
+        self.patience = 0
+
+    def close(self) -> None:
+        self.clients.stopped.set()
+        self.hosts.keep_only(set())
+
+    def perform(self, operation: Operation) -> None:
+        self.controller.transcript.clear()
+        if operation.kinds & {"remove-machine", "rename-machine", "readdress", "reinstall"}:
+            self.move_dns()
+        self.operation, self.before, self.mesh = operation, self.mesh, self.mesh.after(operation)
+        self.patience = 0
+        self.prepare()
+        start = time.monotonic()
+        self.controller.fault = Fault(operation.fault, self.mesh.machines) if operation.fault else None
+        self.dispatch()
+        self.controller.fault = None
+        if "late-dns" not in operation.kinds or "readdress" in operation.kinds:
+            self.move_dns()
+        self.retire_hosts()
+        self.observe()
+        if operation.kinds <= ROUTINE_KINDS and not self.cuts_account():
+            for service in self.mesh.services:
+                if "check" in service.keys and not service.rolled_back:
+                    self.checker.record(Routine(service.identity, start, time.monotonic()))
+
+    def prepare(self) -> None:
+        for host in set(self.mesh.machines.values()) - self.hosts.keys.keys():
+            self.hosts.start(host)
+        self.project.write(self.mesh)
+        self.withdraw_balancers()
+        if "late-dns" not in self.operation.kinds:
+            self.publish_domains()
+        remaining = stores(self.mesh)
+        self.clients.write_to({store: domain for store, domain in self.clients.targets.items() if store in remaining})
+
+    def dispatch(self) -> None:
+        action = self.operation.actions[0]
+        match action.kind, action.arguments:
+            case "bad-release", (name, defect):
+                self.project.write(self.mesh, {name: defect})
+                self.expect(4, PUSH)
+                self.visit_earlier_sites()
+                self.project.write(self.mesh)
+                self.pursue(PUSH)
+            case "rollback", (name,):
+                # A second rollback would go further back.
+                self.pursue(["rollback", name], retry=PUSH)
+            case "rotate", (name, *options):
+                self.expect(0, ["rotate", f"db/{name}", *(f"--{option}" for option in options)])
+                self.pursue(PUSH)
+            case "restart", (name,):
+                self.pursue(["restart", name], retry=PUSH)
+            case "backup", flags:
+                self.backups.append(self.back_up([f"--{flag}" for flag in flags]))
+            case "restore", _:
+                self.restore_databases()
+            case "restore-files", (name,):
+                saved = self.mesh.saved(self.mesh.service(name))
+                arguments = [name, str(self.backups[-1].directory / f"{saved.name}.age")]
+                self.restore(self.backups[-1], arguments, [(saved.identity, path) for path in saved.directories])
+            case "reboot", (machine,):
+                bare("reboot", f"h{self.mesh.machines[machine]}")
+                self.patience = RECOVERY_SECONDS
+            case "reinstall", (machine,):
+                self.reinstall(machine)
+            case "rename-machine", (old, new):
+                self.expect(0, ["forget", old])
+                self.pursue(["push", new, "--take-over"])
+            case "maintain", (machine,):
+                self.maintain(machine)
+            case "damage", (name, damage):
+                self.damage(self.mesh.service(name), damage)
+            case _:
+                self.deploy_edits()
+
+    # --- commands
+
+    def expect(self, code: int, arguments: list[str]) -> Result:
+        result = self.controller.run(arguments, exposed=False)
+        self.checker.record(Command(arguments, result.code, {code}))
+        return result
+
+    def pursue(self, arguments: list[str], retry: list[str] | None = None) -> list[Result]:
+        """Runs a command, and then grid's suggestions until one exits with 0. A fault restarts their count."""
+        results: list[Result] = []
+        tried: list[list[str]] = []
+        while True:
+            result = self.controller.run(arguments)
+            results.append(result)
+            tried = [[]] if result.fault else [*tried, arguments]
+            # The first suggestion, unless it has failed already and there is another.
+            following = sorted(result.suggestions, key=tried.count)
+            if result.fault:
+                following.append(retry or arguments)
+            is_last = not following or len(tried) > MAX_SUGGESTIONS
+            self.checker.record(Command(arguments, result.code, {0} if is_last else None))
+            self.publish_domains()
+            self.patience = RECOVERY_SECONDS if result.fault == "full-disk" else 0
+            if result.code == 0:
+                return results
+            if not any(map(self.may_be_down, results)):
+                self.visit_earlier_sites()
+            arguments = following[0]
+
+    def cuts_account(self) -> bool:
+        return self.operation.actions[0].arguments[1:] == ("cut",)
+
+    def may_be_down(self, result: Result) -> bool:
+        """Whether the operation has a pause, which lasts until a later command if a fault interrupts it."""
+        kinds = self.operation.kinds
+        is_move = result.arguments[0] == "move"
+        if kinds & DISRUPTIVE_KINDS or (is_move and "readdress" in kinds):
+            return True
+        stops_first = any("stop-first" in service.keys for service in self.mesh.services) and "place" in kinds
+        has_pause = is_move or stops_first or self.cuts_account() or "rename-service" in kinds
+        return has_pause and result.fault not in (None, "late-dns")
+
+    def deploy_edits(self) -> None:
+        for machine in self.operation.subjects("remove-machine"):
+            self.expect(0, ["forget", machine])
+        commands = {"move": ["move"], "all": ["push", "--all"]}
+        self.pursue(next((commands[name] for name in self.operation.subjects("using")), PUSH))
+        for identity in self.before.identities & self.mesh.identities:
+            for path in self.before.service(identity).directories ^ self.mesh.service(identity).directories:
+                self.checker.record(Discard((identity, path), time.monotonic()))
+
+    def retire_hosts(self) -> None:
+        self.hosts.keep_only(set(self.mesh.machines.values()))
+        if "readdress" in self.operation.kinds:
+            for machine in set(re.findall(r"`grid forget (\S+) --left-behind`", self.expect(0, ["status"]).output)):
+                self.expect(0, ["forget", machine, "--left-behind"])
+
+    def maintain(self, machine: str) -> None:
+        # The drain of a last server is refused, and the hold applies anyway.
+        arguments = ["hold", machine, "maintenance", "--drain"]
+        result = self.controller.run(arguments)
+        self.checker.record(Command(arguments, result.code, {0, 4}))
+        if result.code == 0:
+            self.visit_target(drained=machine)
+        self.expect(0, ["unhold", machine])
+        self.pursue(PUSH)
+
+    def damage(self, service: Service, damage: str) -> None:
+        machine = {"balancer": service.balancers[0], "database": self.mesh.database}.get(damage, service.machines[0])
+        run_on(self.mesh.machines[machine], DAMAGES[damage].format(name=service.name, server=self.mesh.server))
+        self.expect(6, ["status", "--probe", "--exit-code"])
+        self.pursue(["push", "--all"])
+        self.expect(0, ["status", "--probe", "--exit-code"])
+
+    # --- backups
+
+    def back_up(self, flags: list[str]) -> Backup:
+        start = time.monotonic()
+        directory = self.project.directory / f"backup-{start:.0f}"
+        directory.mkdir()
+        if "backup --all" in self.project.unsupported:
+            for name in ["db", *(service.name for service in self.mesh.services if service.persist)]:
+                self.expect(0, ["backup", name, str(directory / f"{name}.age")])
+        else:
+            self.complete(["backup", "--all", str(directory), *flags])
+            directory = max(directory.glob("bed-*Z"))
+        return Backup(directory, start, time.monotonic())
+
+    def complete(self, arguments: list[str]) -> None:
+        """Repeats a command that a fault has hit, since the suggestions may only have undone it."""
+        first, *later = self.pursue(arguments)
+        if first.fault and later and all(result.arguments != arguments for result in later):
+            self.pursue(arguments)
+
+    def restore(self, backup: Backup, arguments: list[str], restored: list[Store]) -> None:
+        start = time.monotonic()
+        self.complete(["restore", *arguments])
+        for store in restored:
+            self.checker.record(Restore(store, backup.start, backup.end, start, time.monotonic()))
+
+    def restore_databases(self) -> None:
+        backup = self.backups[-1]
+        saved = {service.identity for service in self.mesh.backed_up}
+        identities = sorted(saved & self.mesh.identities)
+        only = [] if saved <= self.mesh.identities else [f"--only={identity}" for identity in identities]
+        self.restore(backup, ["db", str(backup.directory / "db.age"), *only], [(each, "rows") for each in identities])
+
+    def reinstall(self, machine: str) -> None:
+        fault, self.controller.fault = self.controller.fault, None
+        backup = self.back_up([])
+        self.controller.fault = fault
+        self.hosts.destroy(self.mesh.machines[machine])
+        self.hosts.start(self.mesh.machines[machine])
+        lost = [
+            store
+            for store, service in stores(self.mesh).items()
+            if machine == (self.mesh.database if store[1] == "rows" else service.machines[0])
+        ]
+        self.restore(backup, ["--all", str(backup.directory)], lost)
+
+    # --- DNS
+
+    def balancers(self, mesh: Mesh) -> dict[str, list[int]]:
+        return {domain: mesh.hosts(service.balancers) for domain, service in mesh.domains.items()}
+
+    def publish_domains(self) -> None:
+        balancers = self.balancers(self.mesh)
+        self.hosts.point({domain: balancers[domain][0] for domain in balancers.keys() - self.hosts.records.keys()})
+
+    def withdraw_balancers(self) -> None:
+        """If one of a domain's balancers remains, the others leave DNS before the push."""
+        earlier = self.balancers(self.before)
+        records = {}
+        for domain, hosts in self.balancers(self.mesh).items():
+            remaining = [host for host in hosts if host in earlier.get(domain, [])]
+            if remaining and self.hosts.records[domain] in set(earlier[domain]) - set(hosts):
+                records[domain] = remaining[0]
+        self.hosts.point(records)
+
+    def move_dns(self) -> None:
+        balancers = self.balancers(self.mesh).items()
+        records = {domain: hosts[0] for domain, hosts in balancers if self.hosts.records[domain] not in hosts}
+        if records and "readdress" not in self.operation.kinds:
+            self.visit_target()
+        self.hosts.point(records)
+        for machine in sorted(set(re.findall(r"`grid push --release (\S+)`", self.expect(0, ["status"]).output))):
+            self.pursue(["push", "--release", machine])
+
+    # --- observations
+
+    def visit_earlier_sites(self) -> None:
+        for domain in sorted(self.before.domains.keys() & self.mesh.domains.keys()):
+            self.checker.record(self.clients.visit(domain, self.hosts.records[domain], None, RECOVERY_SECONDS))
+
+    def visit_target(self, drained: str | None = None) -> None:
+        for domain, service in self.mesh.domains.items():
+            machines = set(service.machines) - {drained} or set(service.machines)
+            expected = {f"{service.label} {machine}" for machine in machines}
+            for host in {self.hosts.records[domain], *self.mesh.hosts(service.balancers)}:
+                self.checker.record(self.clients.visit(domain, host, expected, self.patience))
+
+    def observe(self) -> None:
+        self.visit_target()
+        targets = {store: service.domains[0] for store, service in stores(self.mesh).items()}
+        self.clients.write_to(targets)
+        for store, domain in targets.items():
+            self.checker.record(self.clients.read(store, domain))
+        if self.mesh.firewall:
+            for host in self.mesh.machines.values():
+                self.checker.record(scan_ports(host))

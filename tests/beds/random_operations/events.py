@@ -1,0 +1,79 @@
+"""The events of a history: all that the checker knows. Times are those of `time.monotonic`."""
+
+from dataclasses import dataclass
+
+# An application's identity, and `rows` or a directory of uploads.
+Store = tuple[str, str]
+
+
+@dataclass(frozen=True)
+class Write:
+    store: Store
+    number: int
+    start: float
+    end: float
+    # Without an acknowledgement, the write may or may not have happened.
+    error: str | None
+
+
+@dataclass(frozen=True)
+class Read:
+    store: Store
+    start: float
+    numbers: set[int]
+    error: str | None
+
+
+@dataclass(frozen=True)
+class Restore:
+    store: Store
+    backup_start: float
+    backup_end: float
+    start: float
+    end: float
+
+
+@dataclass(frozen=True)
+class Discard:
+    """The operator has removed a directory from `persist`."""
+
+    store: Store
+    end: float
+
+
+@dataclass(frozen=True)
+class Visit:
+    """The distinct answers of one balancer for one domain. Without `expected`, any version may answer."""
+
+    domain: str
+    host: int
+    answers: set[str]
+    error: str | None
+    expected: set[str] | None
+
+
+@dataclass(frozen=True)
+class PortScan:
+    host: int
+    open_ports: set[int]
+
+
+@dataclass(frozen=True)
+class Routine:
+    """An operation that must not fail a request to this application."""
+
+    identity: str
+    start: float
+    end: float
+
+
+@dataclass(frozen=True)
+class Command:
+    arguments: list[str]
+    # None after a timeout.
+    code: int | None
+    # The codes that the operator accepts. None if further suggestions may follow.
+    expected: set[int] | None
+
+
+Event = Write | Read | Restore | Discard | Visit | PortScan | Routine | Command

@@ -1,0 +1,66 @@
+"""The bare machines of a history, and the DNS records that lead to them. A host is the last number of an address."""
+
+import os
+import shutil
+import subprocess
+import time
+from pathlib import Path
+
+SCRIPT = Path(__file__).resolve().parent.parent / "bare-machines.sh"
+# Go's resolver, and so the authority, keeps /etc/hosts for this many seconds.
+TTL = 5
+
+
+def address(host: int) -> str:
+    return f"{os.environ['BM_NET']}.{host}"
+
+
+def bare(*arguments: str, text: str = "") -> str:
+    return subprocess.check_output([SCRIPT, *arguments], input=text, text=True, timeout=300)
+
+
+def run_on(host: int, script: str, text: str = "") -> str:
+    return bare("at", f"h{host}", "sh", "-ec", script, text=text)
+
+
+def limit_disk(host: int, free_kib: int | None) -> None:
+    disk = Path(os.environ["BM_DISKS"], f"h{host}")
+    size = os.environ["BM_DISK_SIZE"] if free_kib is None else shutil.disk_usage(disk).used + free_kib * 1024
+    # The kernel refuses a size below the current use, which may have just grown.
+    if subprocess.run(["mount", "-o", f"remount,size={size}", disk], capture_output=True, timeout=60, check=False).returncode:
+        if free_kib is None or free_kib > 1 << 20:
+            raise RuntimeError(f"failed to resize {disk}")
+        limit_disk(host, free_kib * 2 + 64)
+
+
+class Hosts:
+    def __init__(self, bed: Path) -> None:
+        self.bed = bed
+        self.keys: dict[int, str] = {}
+        self.records: dict[str, int] = {}
+
+    def start(self, host: int) -> None:
+        self.keys[host] = ""
+        bare("up", f"h{host}", str(host))
+        # The only trusted root, since OpenSSL parses all of them at each start.
+        trust = "tee /etc/ssl/certs/ca-certificates.crt >/usr/local/share/ca-certificates/acme.crt"
+        script = f"{trust}; cat /etc/ssh/ssh_host_ed25519_key.pub"
+        self.keys[host] = run_on(host, script, (self.bed / "api.pem").read_text())
+        known = "".join(f"{address(each)} {key}" for each, key in self.keys.items())
+        (Path.home() / ".ssh/known_hosts").write_text(known)
+
+    def destroy(self, host: int) -> None:
+        del self.keys[host]
+        bare("down", f"h{host}")
+
+    def keep_only(self, hosts: set[int]) -> None:
+        for host in self.keys.keys() - hosts:
+            self.destroy(host)
+
+    def point(self, records: dict[str, int]) -> None:
+        if records.items() <= self.records.items():
+            return
+        self.records |= records
+        lines = "".join(f"{address(host)} {domain}.example\n" for domain, host in self.records.items())
+        bare("at", "ca", "tee", "/etc/hosts", text=lines)
+        time.sleep(TTL)
