@@ -8,7 +8,7 @@ my %has = map { $_ => 1 } split /\+/, $ENV{FEATURES};
 my $is_image = -e "image";
 my $label = "$identity:$version:$ENV{FEATURES}";
 my $tables = join "", map "CREATE TABLE IF NOT EXISTS $_ (n int);", qw(orders payments migrations);
-my ($client, $requests, $results);
+my ($client, $requests, $results, $next_attempt);
 $SIG{PIPE} = "IGNORE";
 $SIG{ALRM} = sub { die "timeout" };
 $SIG{TERM} = sub { exit };
@@ -47,7 +47,14 @@ sub query {
   die "the query failed";
 }
 
-sub ping { eval { query ""; 1 } or query "" }
+# Without the pause, clients that start and fail would take most of the CPU during a move.
+sub ping {
+  return if $client && eval { query ""; 1 };
+  die "the database is unavailable" if time < $next_attempt;
+  $next_attempt = time + 3;
+  query "";
+  $next_attempt = 0;
+}
 
 sub verify_release {
   die "the migration did not run" if $has{migrate} && !query "SELECT n FROM migrations WHERE n >= $version;";
@@ -100,7 +107,7 @@ sub answer {
   my $status = defined $body ? 200 : 500;
   $body //= "$label $ENV{MACHINE}: $@";
   alarm 0;
-  disconnect if $status != 200;
+  disconnect if $@ =~ /^timeout/;
   syswrite $connection, "HTTP/1.1 $status -\r\nconnection: close\r\ncontent-length: " . length($body) . "\r\n\r\n$body";
 }
 

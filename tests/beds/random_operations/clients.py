@@ -13,7 +13,8 @@ from hosts import Hosts, address, run_on
 
 # Longer than a balancer holds a request during a restart.
 REQUEST_SECONDS = 90
-WRITE_INTERVAL = 0.5
+ROW_INTERVAL = 0.5
+UPLOAD_INTERVAL = 1.0
 MAX_VISITS = 30
 
 
@@ -57,7 +58,7 @@ class Clients:
             self.writers[store].start()
 
     def keep_writing(self, store: Store) -> None:
-        while not self.stopped.wait(WRITE_INTERVAL):
+        while not self.stopped.wait(ROW_INTERVAL if store[1] == "rows" else UPLOAD_INTERVAL):
             if domain := self.targets.get(store):
                 self.checker.record(self.write(store, domain))
 

@@ -191,6 +191,7 @@ class Driver:
         if "readdress" in self.operation.kinds:
             for machine in set(re.findall(r"`grid forget (\S+) --left-behind`", self.expect(0, ["status"]).output)):
                 self.expect(0, ["forget", machine, "--left-behind"])
+                self.pursue(PUSH)
 
     def maintain(self, machine: str) -> None:
         # The drain of a last server is refused, and the hold applies anyway.
