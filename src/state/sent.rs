@@ -324,6 +324,40 @@ impl Machine {
         services.map(|(_, name)| name.clone()).collect()
     }
 
+    /// The services that may run at another location than the declared one, each with its address. They count until
+    /// `grid forget --left-behind`, because visitors arrive there until DNS changes.
+    pub(crate) fn former_instances<'a>(
+        &'a self,
+        declared: &Node,
+    ) -> Vec<(&'a str, &'a ServiceName, &'a ServiceManifest)> {
+        let former = self.former.iter().filter_map(|former| former.sent.as_ref());
+        let mut instances = Vec::new();
+        for sent in former
+            .chain(&self.sent)
+            .filter(|sent| !sent.at.is_at(declared))
+        {
+            let services = sent.manifest.services.iter();
+            instances.extend(services.map(|(name, held)| (sent.at.address.as_str(), name, held)));
+        }
+        instances
+    }
+
+    /// The former addresses at which a service that passes `is_client` may run. Host names are left out, because one
+    /// that no longer resolves would fail every push to the server.
+    pub(crate) fn former_clients(
+        &self,
+        declared: &Node,
+        is_client: impl Fn(&ServiceName, &ServiceManifest) -> bool,
+    ) -> BTreeSet<&str> {
+        let instances = self.former_instances(declared).into_iter();
+        instances
+            .filter(|(address, name, held)| {
+                address.parse::<std::net::IpAddr>().is_ok() && is_client(name, held)
+            })
+            .map(|(address, ..)| address)
+            .collect()
+    }
+
     /// Every recorded address of the machine.
     pub fn addresses(&self) -> impl Iterator<Item = &str> {
         let former = self.former.iter().map(|former| &former.at);

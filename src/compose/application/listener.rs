@@ -1,5 +1,7 @@
 //! The scripts that open a database server to its consumers.
 
+use std::collections::BTreeSet;
+
 use super::ShellScript;
 use crate::compose::World;
 use crate::kinds::Owner;
@@ -32,17 +34,13 @@ impl<'a> OpenServer<'a> {
             mesh: &world.mesh.name,
             provider: &service.name,
         };
-        // A machine stays admitted until it has acknowledged the consumer's removal.
-        let is_client = |node: &&Node| {
-            let mut declared = world.services_on(&node.name);
-            let mut deployed = world.machine(&node.name).possible();
-            declared.any(|consumer| consumer.consumes.contains_key(&service.name))
-                || deployed.any(|(_, consumer)| consumer.bindings.contains_key(&service.name))
-        };
         let clients = match listener.networks.as_slice() {
-            [] => (world.mesh.nodes.values().filter(is_client))
-                .map(|node| format!("{} {}\n", node.host(), node.name))
-                .collect(),
+            [] => {
+                let machines = world.mesh.nodes.values();
+                machines
+                    .map(|client| client_lines(world, service, node, client))
+                    .collect()
+            }
             networks => networks.join("\n") + "\n",
         };
         (!is_loopback(host)).then(|| Self {
@@ -77,6 +75,25 @@ impl<'a> OpenServer<'a> {
         };
         script.line(format!("({function}) || exit"));
     }
+}
+
+/// The addresses from which `client` connects to `provider` on `server`. A machine stays admitted until it has
+/// acknowledged the consumer's removal.
+fn client_lines(world: &World<'_>, provider: &Service, server: &Node, client: &Node) -> String {
+    let (name, machine) = (&provider.name, world.machine(&client.name));
+    let is_client = world
+        .services_on(&client.name)
+        .any(|consumer| consumer.consumes.contains_key(name))
+        || machine
+            .possible()
+            .any(|(_, consumer)| consumer.bindings.contains_key(name));
+    let mut addresses = BTreeSet::from_iter(is_client.then_some(client.host()));
+    if client.name != server.name {
+        addresses
+            .extend(machine.former_clients(client, |_, held| held.bindings.contains_key(name)));
+    }
+    let line = |address| format!("{address} {}\n", client.name);
+    addresses.into_iter().map(line).collect()
 }
 
 /// Makes the `load` script of a Redis server change the admin password first, if its secret has changed.

@@ -175,6 +175,22 @@ impl<'a> Rules<'a> {
             let sent = self.world.machine(node).sent.as_ref();
             sources.extend(sent.map(|sent| sent.at.address.as_str()));
         }
+        let route = route_of(&port.service);
+        let others = self
+            .world
+            .mesh
+            .nodes
+            .values()
+            .filter(|node| node.name != self.node.name);
+        for node in others {
+            sources.extend(
+                self.world
+                    .machine(&node.name)
+                    .former_clients(node, |name, held| {
+                        held.bindings.contains_key(&port.service) || Some(name) == route.as_ref()
+                    }),
+            );
+        }
         sources
     }
 

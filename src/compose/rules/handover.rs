@@ -6,10 +6,11 @@ use std::collections::BTreeSet;
 
 use super::data;
 use super::outline::has_revoked_account;
+use super::serving::has_acknowledged;
 use crate::compose::World;
 use crate::compose::handovers::domains::{backend_of, route_files, route_of};
 use crate::mesh::extensions::firewall::FIREWALL_SERVICE;
-use crate::mesh::{Move, Service};
+use crate::mesh::{Move, Node, Service};
 use crate::types::{NodeName, ServiceName};
 
 /// The machines that have yet to acknowledge `service`.
@@ -132,6 +133,28 @@ fn awaits_route(world: &World<'_>, name: &ServiceName, node: &NodeName) -> bool 
             .iter()
             .flat_map(|backend| successors(world, backend))
             .any(is_pending)
+}
+
+/// Whether `name` is a route on `node` whose only servers are at the former locations of their machines.
+pub(super) fn leads_to_former_location(
+    world: &World<'_>,
+    name: &ServiceName,
+    node: &NodeName,
+) -> bool {
+    let (Some(backend), Some(held)) = (backend_of(name), world.machine(node).holds(name)) else {
+        return false;
+    };
+    let has_left = |server: &Node| {
+        let former = world.machine(&server.name).former_instances(server);
+        former.iter().any(|(_, held, _)| **held == backend)
+    };
+    !world
+        .uses
+        .holders(&backend)
+        .any(|server| has_acknowledged(world, &backend, server))
+        && !world.is_elsewhere(node)
+        && world.mesh.nodes.values().any(has_left)
+        && route_files(name, held).is_some()
 }
 
 /// Whether `name`, which is not assigned to `node`, stays there for a successor.

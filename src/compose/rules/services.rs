@@ -184,7 +184,9 @@ fn for_version(
     node: &NodeName,
     mut placed: Placed,
 ) -> Option<Placed> {
-    if world.is_deferred(&service.name, node) {
+    if world.is_deferred(&service.name, node)
+        || handover::leads_to_former_location(world, &service.name, node)
+    {
         return kept(world, &service.name, node);
     }
     if let (Some(goal), Placed::Declared { bindings, .. }) = (goals.get(&service.name), &mut placed)
