@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # bed: an account is deleted on the broker: the failure names the broker's machine, and pushing that machine repairs the account
 # needs: root sshd python3 rabbitmq amqp-client
+# tier: all
 # all: rabbitmq-4
 . "$(dirname "$0")/bed.sh"
 begin

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # bed: with PostgreSQL peer authentication, `as` runs the load as the postgres user
 # needs: root sshd python3 amqp-client postgresql
+# tier: all
 . "$(dirname "$0")/bed.sh"
 begin
 machines atlas borealis

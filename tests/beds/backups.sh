@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # bed: databases are backed up, restored and moved, and no consumer gets an empty or outdated one (without a variant: PostgreSQL)
 # needs: root sshd postgresql
+# slow
 # all: mariadb postgresql+managed mariadb+managed postgresql-18 postgresql-18+managed mysql-9 mysql-9+managed
 # needs@mariadb: root sshd mariadbd
 # needs@mariadb+managed: root sshd mariadbd
@@ -92,6 +93,8 @@ order shop 4
 has_total shop 20
 has_total staging/shop 202
 seen "a plain push waited, a killed move was undone, and a move carried the data"
+
+[ "${GRID_TEST_TIER:-}" = all ] || exit 0
 
 grid 0 assign db db1
 grid 4 push --behind

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # bed: two machines that depend on each other in a circle
 # needs: root sshd python3 rabbitmq amqp-client
+# tier: all
 . "$(dirname "$0")/bed.sh"
 begin
 machines atlas borealis

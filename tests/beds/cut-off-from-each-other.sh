@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # bed: a partition between two machines fails the consumer's check and rolls it back; one push recovers
 # needs: root sshd python3 ip amqp-client
+# tier: all
 . "$(dirname "$0")/bed.sh"
 # shellcheck source=tests/beds/apart.sh
 . "$(dirname "$0")/apart.sh"

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # bed: a machine's cable is pulled in mid apply: the push ends in time with exit 4, names it, sends to the others; one push heals it
 # needs: root sshd python3 ip amqp-client
+# tier: all
 . "$(dirname "$0")/bed.sh"
 # shellcheck source=tests/beds/apart.sh
 . "$(dirname "$0")/apart.sh"

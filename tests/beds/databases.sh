@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # bed: the lifecycle of database accounts, seen by a client that has only the binding (without a variant: PostgreSQL)
 # needs: root sshd postgresql
+# slow
 # default: mariadb redis+managed
 # all: redis postgresql+managed mariadb+managed postgresql-18 postgresql-18+managed valkey-9 valkey-9+managed mysql-9 mysql-9+managed
 # needs@redis: root sshd redis-server

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# bed: the README's example deploys a new Django project, whose data outlives a deploy and the loss of its machine
+# bed: the README's example deploys a new Django project, whose data outlives a deploy and, in `all`, the loss of its machine
 # needs: root ip nsenter cgroup2 curl openssl python3 bare django
 # slow
 # shellcheck source=tests/beds/bed.sh
@@ -72,4 +72,9 @@ has_data
 kill "${uploads[@]}"
 seen "logged in and posted a form over HTTPS; stalled uploads held up no other request"
 
-deploy_and_recover
+renews_when_due
+seen "the certificate was renewed when a third of its lifetime was left, and no earlier"
+
+deploy_again
+[ "${GRID_TEST_TIER:-}" = all ] || exit 0
+recover

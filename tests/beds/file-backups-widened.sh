@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # bed: an archive from before `persist` was widened replaces only its own paths
 # needs: root
+# tier: all
 # shellcheck source=tests/beds/files/machines.sh
 . "$(dirname "$0")/files/machines.sh"
 start_over storage/photos/ storage/index

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # bed: with `firewall`, a machine outside the mesh reaches only SSH, 80 and 443, and no request fails
 # needs: root ip nsenter cgroup2 curl openssl python3 bare
+# slow
 # all: growing neighbours
 #
 # The default has one application and its balancer. `growing` has PostgreSQL, a new machine, a move and reboots.

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # bed: on a bare machine, a push and the probe read back the state of processes, sockets, jobs and packages
 # needs: root ip nsenter cgroup2 bare
+# tier: all
 # slow
 # all: full
 #

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # bed: moving the consumer, then moving the provider (accounts, not data)
 # needs: root sshd python3 rabbitmq amqp-client
+# tier: all
 # all: rabbitmq-4
 . "$(dirname "$0")/bed.sh"
 begin

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # bed: a PostgreSQL database with a history works on a server with other defaults, and in staging
 # needs: root sshd postgresql
+# tier: all
 # all: postgresql-18
 # needs@postgresql-18: root sshd postgresql conda:postgresql-18
 . "$(dirname "$0")/bed.sh"

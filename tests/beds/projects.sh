@@ -48,6 +48,10 @@ first_push() {
   grid 0 push --all
 }
 deploy_and_recover() {
+  deploy_again
+  recover
+}
+deploy_again() {
   has_styles .first
   has_data
   seen "one push gave a site with its styles and no debug page, which stored a record and an upload"
@@ -58,7 +62,8 @@ deploy_and_recover() {
   has_styles .second
   has_data
   seen "both outlived a deploy"
-
+}
+recover() {
   grid 0 backup --all "$B/backups"
   bare down box
   unset 'MACHINES[-1]'

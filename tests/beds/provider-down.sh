@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # bed: the provider's machine is down: its consumer waits (exit 4); it is back: one push completes it
 # needs: root sshd python3 rabbitmq amqp-client
+# tier: all
 . "$(dirname "$0")/bed.sh"
 begin
 machines atlas borealis castor

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # bed: the provider's machine is on hold: its consumer waits, the hold and its reason are named
 # needs: root sshd python3 rabbitmq amqp-client
+# tier: all
 . "$(dirname "$0")/bed.sh"
 begin
 machines atlas borealis

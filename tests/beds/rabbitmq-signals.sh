@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # bed: a site reads the queue depth from each of RabbitMQ's metrics endpoints without a mapping
 # needs: rabbitmq amqp-client curl
+# tier: all
 # all: rabbitmq-4
 . "$(dirname "$0")/bed.sh"
 client_install

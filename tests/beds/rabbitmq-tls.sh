@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # bed: with tls and ca, a client that has only the binding verifies the broker and logs in over TLS
 # needs: root sshd python3 openssl rabbitmq amqp-client
+# tier: all
 # all: rabbitmq-4
 #
 # The broker has the default node name, and the declaration names neither a node nor a rabbitmqctl. The default

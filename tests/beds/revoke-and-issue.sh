@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # bed: revoke closes the account and its connection, keeps the vhost; issue gives a new one
 # needs: root sshd python3 rabbitmq amqp-client
+# tier: all
 # all: rabbitmq-4
 . "$(dirname "$0")/bed.sh"
 begin

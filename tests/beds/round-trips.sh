@@ -1,6 +1,8 @@
 #!/usr/bin/env bash
 # bed: generated databases survive a backup, a move and a restore (without a variant: PostgreSQL)
 # needs: root sshd postgresql python3
+# slow
+# tier: all
 # default: mariadb
 # all: postgresql-18 mysql-9
 # needs@mariadb: root sshd mariadbd python3

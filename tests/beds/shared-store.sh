@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # bed: three controllers push from fresh clones while etcd's leader dies or S3's responses are lost, and one outlives its lease
 # needs: root sshd git etcd etcdctl redis-server
+# tier: all
 # all: s3
 # needs@s3: root sshd git curl conda:minio redis-server
 . "$(dirname "$0")/bed.sh"

@@ -136,7 +136,7 @@ SITE=/var/lib/grid/bed/current/services/site
 STATE=/var/lib/grid-site/bed
 json() { # NAME FILE PYTHON: what the expression says of the document d
   at "$1" setpriv --reuid=65534 --regid=65534 --clear-groups cat "$STATE/$2" |
-    python3 -c "import json, sys; d = json.load(sys.stdin); print($3)"
+    python3 -S -c "import json, sys; d = json.load(sys.stdin); print($3)"
 }
 status() { json "$1" status.json "d.get('$2', '')"; }
 depth() {

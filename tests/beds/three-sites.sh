@@ -101,7 +101,10 @@ neutral() { # NAME SITE WAS: it is neutral, and was WAS until then
   local now
   now=$(depth "$1" "$2")
   [ "$now" = "$3" ] || [ "$now" = neutral ] || fail "$1 sees $now of $2: neither $3, its last value, nor neutral"
-  [ "$now" = neutral ]
+  [ "$now" != neutral ] || return 0
+  # The wait lasts two minutes, and each look starts Python.
+  sleep 2
+  return 1
 }
 for name in borealis caelum; do within 150 neutral "$name" atlas 12.0; done
 sees atlas borealis neutral

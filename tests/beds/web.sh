@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # bed: one push gives a bare machine an application with PostgreSQL and HTTPS, and no later change fails a request
 # needs: root ip nsenter cgroup2 curl openssl python3 bare
+# tier: all
 # slow
 # all: full several settings faults
 #
@@ -45,7 +46,6 @@ fetch() { # DOMAIN PATH CURL_OPTION...
   curl --noproxy '*' -sS --max-time 90 --cacert "$B/root.pem" --connect-to "::$(address box):" "${@:3}" "https://$1$2"
 }
 serves() { [ "$(fetch "${2:-shop.example}" / 2>&1)" = "$1" ]; }
-serial() { openssl s_client -connect "$(address box):443" -servername shop.example </dev/null 2>/dev/null | openssl x509 -noout -serial; }
 worker() { at box sh -c 'echo "show info" | socat - /run/grid-balancer/admin.sock | grep ^Pid'; }
 instances() { at "${servers[0]}" systemctl list-units --plain --no-legend --state active 'grid*.shop.app.*' | cut -d' ' -f1 | xargs; }
 start_load() {
@@ -114,7 +114,7 @@ if is_variant default full several; then
   grid 0 logs app-web --since 10m
   says "GET shop.example /cart 200"
   silent token=
-  process=$(worker) issued=$(serial)
+  process=$(worker) issued=$(served_serial)
   release v2
   grid 0 push --behind
   survived "deployed a version" v2
@@ -126,14 +126,8 @@ if is_variant default full several; then
   grid 0 push --all
   survived "refused a broken version, and rotated" v2
   expect grid.shop.app.web.service instances
-  expect "$issued" serial
-  at box systemctl start grid-balancer-renew
-  expect "$issued" serial
-  # The clock that the script reads is five of seven days ahead.
-  # shellcheck disable=SC2016
-  at box sh -c 'printf "#!/bin/sh\n[ \"\$*\" != +%%s ] || set -- -d \"5 days\" +%%s\nexec /usr/bin/date \"\$@\"\n" >/usr/local/bin/date; chmod +x /usr/local/bin/date
-    touch /var/lib/grid-balancer/routes/shop.app/acme/lock; systemctl start grid-balancer-renew; rm /usr/local/bin/date'
-  [ "$(serial)" != "$issued" ] || fail "the certificate was not renewed"
+  expect "$issued" served_serial
+  renews_when_due
   expect "$process" worker
   grid 0 status --probe --exit-code
   says "app-web: certificate expires"
