@@ -85,7 +85,10 @@ impl Layout<'_> {
             ..Succession::default()
         };
         let is_new = self.instances(&service.name).next().is_none();
-        for old in predecessors.iter().filter(|_| is_new) {
+        let without_heir = predecessors
+            .iter()
+            .filter(|old| is_new && !self.has_other_heir(old, &service.name));
+        for old in without_heir {
             succession
                 .abandoned_databases
                 .extend(self.unused_databases(old, service));
@@ -104,6 +107,12 @@ impl Layout<'_> {
             predecessors,
             ..succession
         }
+    }
+
+    /// Whether a rename gives the data of `old` to another service than `successor`, which only takes a domain.
+    fn has_other_heir(&self, old: &ServiceName, successor: &ServiceName) -> bool {
+        let mut services = self.extensions.services.iter();
+        services.any(|(name, settings)| name != successor && settings.renamed_from.contains(old))
     }
 
     /// The databases that `consumer` writes to on its machines, and that `successor` does not name.
