@@ -19,6 +19,8 @@ pub(crate) struct PushResult {
     pub report: Report,
     /// The problems that the push answers for.
     pub problems: Vec<OpenProblem>,
+    /// Whether a machine had lost its release, or has a new location, and was sent to.
+    pub has_rebuilt_machine: bool,
 }
 
 impl PushResult {
@@ -70,6 +72,9 @@ pub(super) fn conclude(
     report.push = state.push;
     report.out_of_rounds = left.clone();
     let inspection_errors = std::mem::take(&mut progress.data.errors);
+    let is_rebuilt =
+        |node| progress.emptied.contains(node) || report.left_behind.contains_key(node);
+    let has_rebuilt_machine = progress.sent.iter().any(is_rebuilt);
     add_progress(&mut report, progress);
     if inputs.gate.is_shut() || inputs.gate.is_narrow() {
         let behind = report.behind.keys().filter(|node| !left.contains(*node));
@@ -90,7 +95,11 @@ pub(super) fn conclude(
             add_data_wait(&mut report, inputs.mesh, name);
         }
     }
-    PushResult { report, problems }
+    PushResult {
+        report,
+        problems,
+        has_rebuilt_machine,
+    }
 }
 
 /// A problem of health has failed its machine if it is in the scope of the push.

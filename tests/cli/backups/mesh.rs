@@ -59,6 +59,19 @@ fn a_recovery_restores_only_the_missing_data_and_can_be_repeated() {
 }
 
 #[test]
+fn the_recovery_of_a_machine_without_data_succeeds() {
+    let bench = with_data("");
+    save(&bench, 0);
+    lose(&bench, &["n"]);
+    bench
+        .grid(&RECOVER)
+        .exits(0)
+        .prints("app keeps the live data");
+    assert_data(&bench, "m", "first");
+    bench.grid(&["status", "--probe", "--exit-code"]).exits(0);
+}
+
+#[test]
 fn a_recovery_does_not_replace_another_store() {
     let bench = with_data("");
     save(&bench, 0);

@@ -54,7 +54,7 @@ pub(super) fn run(context: &mut Context, path: &Path, is_forced: bool) -> crate:
             directory.path.display()
         ));
     }
-    if !is_imported && report.has_only_kept_data() {
+    if !is_imported && !installed.has_rebuilt_machine && report.has_only_kept_data() {
         report
             .problems
             .push("nothing was restored, because no data is missing".to_owned());
