@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock, OnceLock};
 
 use super::ComposeError;
+use super::rules::handover::serving_at_former_locations;
 use super::rules::identities::Slowest;
 use super::rules::rollouts::Goals;
 use super::rules::serving::{Listings, ServingLists};
@@ -82,6 +83,9 @@ impl<'a> World<'a> {
 
     pub(crate) fn with_deployments(mut self, deployments: &'a Deployments) -> Self {
         self.deployments = deployments;
+        for (node, name, held) in serving_at_former_locations(&self) {
+            self.uses.add_bindings((node, name), held);
+        }
         self
     }
 

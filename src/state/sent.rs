@@ -334,7 +334,7 @@ impl Machine {
         let mut instances = Vec::new();
         for sent in former
             .chain(&self.sent)
-            .filter(|sent| !sent.at.is_at(declared))
+            .filter(|sent| !sent.is_hearsay && !sent.at.is_at(declared))
         {
             let services = sent.manifest.services.iter();
             instances.extend(services.map(|(name, held)| (sent.at.address.as_str(), name, held)));

@@ -180,7 +180,11 @@ fn undeclared_hints(mesh: &Mesh, report: &Report) -> Vec<String> {
         |node: &NodeName| matches!(report.failed.get(node), Some(Problem::Fenced { .. }));
     let undeclared = report.undeclared.iter();
     let undeclared = undeclared.filter(|(node, _)| !is_renamed(node) && !is_fenced(node));
-    let left_behind = report.left_behind.iter();
+    // The former location still serves while the new one waits.
+    let left_behind = report
+        .left_behind
+        .iter()
+        .filter(|(node, _)| !report.waiting.contains_key(*node));
     let left_behind =
         left_behind.map(|(node, locations)| super::mesh::clear_left_behind(node, locations));
     undeclared

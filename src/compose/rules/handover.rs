@@ -11,6 +11,7 @@ use crate::compose::World;
 use crate::compose::handovers::domains::{backend_of, route_files, route_of};
 use crate::mesh::extensions::firewall::FIREWALL_SERVICE;
 use crate::mesh::{Move, Node, Service};
+use crate::state::manifest::ServiceManifest;
 use crate::types::{NodeName, ServiceName};
 
 /// The machines that have yet to acknowledge `service`.
@@ -133,6 +134,40 @@ fn awaits_route(world: &World<'_>, name: &ServiceName, node: &NodeName) -> bool 
             .iter()
             .flat_map(|backend| successors(world, backend))
             .any(is_pending)
+}
+
+/// The services that run only at the former locations of their machines, while their successors wait for data.
+/// Their accounts and providers are still in use.
+pub(in crate::compose) fn serving_at_former_locations<'a>(
+    world: &World<'a>,
+) -> Vec<(&'a NodeName, &'a ServiceName, &'a ServiceManifest)> {
+    let is_needed = |name: &ServiceName| {
+        let mut renames = world.handovers().former_names.iter();
+        let successor = renames
+            .find(|(_, former)| former.contains(name))
+            .map_or(name, |(new, _)| new);
+        let awaits_data = |new: &Service| {
+            new.nodes
+                .iter()
+                .any(|node| !data::awaited(world, new, node).is_empty())
+        };
+        world.uses.holders(successor).next().is_none()
+            && world.mesh.services.get(successor).is_some_and(awaits_data)
+    };
+    let relocated = world
+        .fleet
+        .iter()
+        .filter(|(_, machine)| !machine.former.is_empty());
+    let mut instances = Vec::new();
+    for node in relocated.filter_map(|(name, _)| world.mesh.nodes.get(name)) {
+        let former = world.machine(&node.name).former_instances(node).into_iter();
+        instances.extend(
+            former
+                .filter(|(_, name, _)| is_needed(name))
+                .map(|(_, name, held)| (&node.name, name, held)),
+        );
+    }
+    instances
 }
 
 /// Whether `name` is a route on `node` whose only servers are at the former locations of their machines.

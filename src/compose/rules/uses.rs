@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use crate::kinds::Wants;
-use crate::state::manifest::Bound;
+use crate::state::manifest::{Bound, ServiceManifest};
 use crate::state::sent::Fleet;
 use crate::types::{Generation, NodeName, ServiceName};
 
@@ -32,13 +32,25 @@ impl<'a> Uses<'a> {
                 uses.holders.entry(consumer).or_default().insert(node);
             }
             for (consumer, service) in machine.possible_composed() {
-                for (provider, bound) in &service.bindings {
-                    let waits = !service.unwaited.contains(provider);
-                    uses.add(provider, (node, consumer), bound, waits);
-                }
+                uses.add_bindings((node, consumer), service);
             }
         }
         uses
+    }
+
+    pub(in crate::compose) fn add_bindings(
+        &mut self,
+        binder: (&'a NodeName, &'a ServiceName),
+        service: &'a ServiceManifest,
+    ) {
+        for (provider, bound) in &service.bindings {
+            self.add(
+                provider,
+                binder,
+                bound,
+                !service.unwaited.contains(provider),
+            );
+        }
     }
 
     fn add(
