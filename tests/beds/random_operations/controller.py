@@ -23,12 +23,13 @@ class Result:
     # The kind of the fault that started during this command.
     fault: str | None
 
-    @property
-    def suggestions(self) -> list[list[str]]:
-        """The suggested commands that pursue the declaration, have no placeholder, and give up no data."""
+    def suggestions(self, may_drop_data: bool) -> list[list[str]]:
+        """The suggested commands that pursue the declaration and have no placeholder. Dropping data is a last resort."""
         hints = " ".join(re.findall(r"^next:.*(?:\n +.*)*", self.output, re.MULTILINE))
         commands = re.findall(r"`grid ((?:push|move|restore)[^`]*)`", hints)
-        return [text.split() for text in commands if not re.search(r"NODE|FILE|--accept-data|--release", text)]
+        complete = [text.split() for text in commands if not re.search(r"NODE|FILE|--release", text)]
+        safe = [command for command in complete if "--accept-data" not in command]
+        return complete if may_drop_data and not safe else safe
 
 
 class Fault:
@@ -87,17 +88,22 @@ class Controller:
         ) as process:
             deadline = time.monotonic() + COMMAND_SECONDS
             timer = threading.Timer(COMMAND_SECONDS, process.kill)
-            timer.daemon = True
             timer.start()
-            for line in process.stdout or ():
-                self.transcript.append(line)
-                # The output of commands on the machines varies in length, and warnings precede all work.
-                if fault and not re.search(r" \| |^warning", line):
-                    fault.remaining_lines -= 1
-                    self.start_if_due(fault, process)
-            code = process.wait(COMMAND_SECONDS)
-            timer.cancel()
+            try:
+                self.read_output(process, fault)
+                code = process.wait(COMMAND_SECONDS)
+            finally:
+                timer.cancel()
+                process.kill()
         return code if time.monotonic() < deadline else None
+
+    def read_output(self, process: "subprocess.Popen[str]", fault: Fault | None) -> None:
+        for line in process.stdout or ():
+            self.transcript.append(line)
+            # The output of commands on the machines varies in length, and warnings precede all work.
+            if fault and not re.search(r" \| |^warning", line):
+                fault.remaining_lines -= 1
+                self.start_if_due(fault, process)
 
     def start_if_due(self, fault: Fault, process: "subprocess.Popen[str] | None") -> None:
         if fault.remaining_lines == 0:

@@ -144,6 +144,7 @@ class Driver:
 
     def pursue(self, arguments: list[str], retry: list[str] | None = None) -> list[Result]:
         """Runs a command, and then grid's suggestions until one exits with 0. A fault restarts their count."""
+        may_drop_data = bool(self.operation.kinds & {"remove-service", "remove-persist"})
         results: list[Result] = []
         tried: list[list[str]] = []
         while True:
@@ -151,7 +152,7 @@ class Driver:
             results.append(result)
             tried = [[]] if result.fault else [*tried, arguments]
             # The first suggestion, unless it has failed already and there is another.
-            following = sorted(result.suggestions, key=tried.count)
+            following = sorted(result.suggestions(may_drop_data), key=tried.count)
             if result.fault:
                 following.append(retry or arguments)
             is_last = not following or len(tried) > MAX_SUGGESTIONS
@@ -254,7 +255,14 @@ class Driver:
             for store, service in stores(self.mesh).items()
             if machine == (self.mesh.database if store[1] == "rows" else service.machines[0])
         ]
-        self.restore(backup, ["--all", str(backup.directory)], lost)
+        arguments = ["--all", str(backup.directory)]
+        if machine == self.mesh.database or any(each.persist and machine in each.machines for each in self.mesh.services):
+            self.restore(backup, arguments, lost)
+        elif machine in self.mesh.used_machines:
+            # A second recovery might find nothing to do, which is an error.
+            self.pursue(["restore", *arguments], retry=["push", "--all"])
+        else:
+            self.pursue(["push", machine])
 
     # --- DNS
 
