@@ -229,7 +229,8 @@ END
   seen "without \`overlap\`, requests waited for the application instead of failing at the proxy"
 }
 
-# $GRID_BASELINE is a release whose containers got neither limits nor mounts.
+# $GRID_BASELINE is a release whose containers got neither limits nor mounts. Its limits bind podman itself, which
+# cannot raise them on a bare machine, so they exceed the defaults of containers.sh.
 upgrade() {
   new_mesh upgrade <<'END'
 [services.app]
@@ -237,18 +238,18 @@ node = "box"
 image = { build = "." }
 persist = ["/data/", "/empty/"]
 files = [{ path = "/etc/upgrade.conf", content = "mounted" }]
-run.web = { command = ["{image}"], systemd.Service = { LimitNOFILE = 700, LimitNPROC = 4000, TimeoutStopSec = 2 } }
+run.web = { command = ["{image}"], systemd.Service = { LimitNOFILE = 2000, LimitNPROC = 5000, TimeoutStopSec = 2 } }
 END
   dockerfile 'RUN mkdir /data /empty && touch /data/seed /empty/seed' 'USER app' \
     'CMD ["httpd", "-f", "-p", "8084", "-h", "/data"]' >"$MESH/Dockerfile"
   GRID=$GRID_BASELINE grid 0 push --all
   in_container grid.upgrade.app.web 'echo kept >/data/index.html' >/dev/null
   grid 0 plan
-  says "now gets LimitNOFILE=700"
+  says "now gets LimitNOFILE=2000"
   says "now get /etc/upgrade.conf"
   GRID_ENGINE=missing grid 0 push --all
   expect kept get box :8084/
-  expect "/data/index.html 700 mounted" in_container grid.upgrade.app.web \
+  expect "/data/index.html 2000 mounted" in_container grid.upgrade.app.web \
     'find /data /empty -type f; ulimit -n; cat /etc/upgrade.conf'
   edit_mesh 's/build = "."/&, port = 8084, publish = "0.0.0.0:8084"/'
   grid 0 push --all
