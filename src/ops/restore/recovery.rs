@@ -10,10 +10,12 @@ use super::{Restore, RestoredArchive, open_archive};
 use crate::compose::rules::data::missing;
 use crate::data::Result;
 use crate::data::archive::Archive;
+use crate::data::problems::DataState;
 use crate::data::restore::{Replacement, Selection};
 use crate::mesh::Service;
 use crate::ops::backup::directory::BackupDirectory;
 use crate::ops::data::DataAccess;
+use crate::push::PushResult;
 use crate::state::data::Finding;
 use crate::store::{Identity, Store};
 use crate::types::ServiceName;
@@ -35,6 +37,14 @@ impl RecoveryReport {
             && self.archives.is_empty()
             && self.problems.is_empty()
             && !self.is_repeated
+    }
+
+    /// Whether an interruption or a failure may have kept data of the backup from its place.
+    pub fn is_cut_short(&self, pushed: &PushResult) -> bool {
+        let mut states = pushed.problems.iter().filter_map(|problem| problem.state);
+        let lacks_data = states.any(|state| state != DataState::Unmigrated);
+        let has_failure = !self.problems.is_empty() || !pushed.report.failed.is_empty();
+        pushed.report.interrupted || (lacks_data && has_failure)
     }
 }
 

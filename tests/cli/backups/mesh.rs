@@ -72,6 +72,21 @@ fn the_recovery_of_a_machine_without_data_succeeds() {
 }
 
 #[test]
+fn a_failed_recovery_suggests_its_repetition() {
+    let mut bench = with_data("");
+    save(&bench, 0);
+    lose(&bench, &["m"]);
+    wrap(&mut bench, "tar", "exit 2");
+    bench
+        .grid(&RECOVER)
+        .exits(4)
+        .prints("again to finish the recovery");
+    wrap(&mut bench, "tar", r#"exec "$real" "$@""#);
+    bench.grid(&RECOVER).exits(0);
+    assert_data(&bench, "m", "first");
+}
+
+#[test]
 fn a_recovery_does_not_replace_another_store() {
     let bench = with_data("");
     save(&bench, 0);

@@ -146,12 +146,20 @@ fn conclude(
 ) -> crate::cli::Result {
     let push_exit = Exit::of_push(pushed);
     if !context.ui.json || push_exit != Exit::Done {
+        let mut causes = push::causes(pushed);
+        if directory.is_complete() && report.is_cut_short(pushed) {
+            let path = quoted(&directory.path.to_string_lossy());
+            causes.data_hints = [format!(
+                "run `grid restore --all {path}` again to finish the recovery"
+            )]
+            .into();
+        }
         let declaration = (writing.folder.as_path(), &writing.loaded);
         summary::print(
             &mut context.ui,
             declaration,
             pushed,
-            &push::causes(pushed),
+            &causes,
             summary::Mode::Push,
         )?;
     }
