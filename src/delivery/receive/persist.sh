@@ -310,7 +310,11 @@ adopt_path() { ! has_last_writes || adopt "$directory"; }
 # Adopts the last writes of a version that stopped, whose directory is selected.
 adopt_last_writes() { each_persistent "$releases/$1" adopt_path; }
 note_if_no_longer_persistent() {
-	has_line "$still_persistent" "$path" || note "$path of $svc is no longer persistent: its data stays in $stored"
+	local kept
+	for kept in $still_persistent; do
+		case $path/ in "$kept"/*) return 0 ;; esac
+	done
+	note "$path of $svc is no longer persistent: its data stays in $stored"
 }
 report_dropped_paths() {
 	local still_persistent

@@ -305,7 +305,14 @@ fn persisting_a_parent_or_a_child_keeps_the_data(shell: Shell) {
         fs::create_dir_all(&directory).unwrap();
         fs::write(directory.join("rows"), "rows").unwrap();
         for (code, paths) in [("2", after), ("3", after), ("4", before), ("5", after)] {
-            bed.applied(&[persisting(app(code), &[paths])]);
+            let notes = bed
+                .applied(&[persisting(app(code), &[paths])])
+                .notes
+                .join("\n");
+            assert!(
+                !notes.contains("var/db of app is no longer persistent"),
+                "{notes}"
+            );
             assert_eq!(
                 bed.read("services/app/var/db/rows").unwrap(),
                 "rows",
