@@ -221,7 +221,7 @@ def apply_to_service(service: Service, kind: str, arguments: list[str]) -> None:
 
 def track_versions(old: Service, new: Service) -> None:
     """Keeps the target of a rollback certain, without copying grid's rules for the keys that form a version."""
-    is_edited = (old.names, old.keys) != (new.names, new.keys)
+    is_edited = (old.names, old.keys, old.domains[:1]) != (new.names, new.keys, new.domains[:1])
     if is_edited and old.rolled_back:
         new.version += 1
     if new.version != old.version:
