@@ -19,8 +19,7 @@ client=$!
 within 20 grep -q open "$B/logins"
 cp -r "$(binding borealis billing broker)" "$B/old"
 old=$(cat "$B/old/username")
-if [ "${GRID_TEST_TIER:-}" = all ]; then rotations=3; else rotations=1; fi
-for _ in $(seq "$rotations"); do
+for _ in 1 2 3; do
   grid 0 rotate broker/billing
   grid 0 push --behind
 done
@@ -34,7 +33,7 @@ new=$(cat "$(binding borealis billing broker)/username")
 ! amqp login "$B/old" >"$OUT" || fail "the old credential still works"
 users broker >"$OUT"
 [ "$(cat "$OUT")" = "$new" ] || fail "more than the newest account is left"
-seen "$logins logins during the rotations, none refused; $old is refused now, $new is the only account"
+seen "$logins logins during three rotations, none refused; $old is refused now, $new is the only account"
 grid 0 rotate --cut broker/billing
 grid 0 push --behind
 amqp login "$(binding borealis billing broker)" >/dev/null || fail "the account after --cut is refused"

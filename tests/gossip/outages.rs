@@ -68,7 +68,7 @@ fn an_outage_removes_no_reachable_site_and_a_short_one_removes_none() {
     // Each length takes the next shapes in turn.
     let mut cases = shapes.cycle().zip(seed() * 100_000..);
     for length in (0..=2 * SUSPICION).step_by(1000) {
-        for (((sites, cut_off), loss), seed) in cases.by_ref().take(by_tier(1, 1, 40)) {
+        for (((sites, cut_off), loss), seed) in cases.by_ref().take(by_tier(1, 2, 40)) {
             check_outage(sites, cut_off, loss, length, seed);
         }
     }

@@ -442,7 +442,7 @@ fn cases() -> u32 {
     let asked = std::env::var("GRID_CASES").ok();
     asked
         .and_then(|cases| cases.parse().ok())
-        .unwrap_or(by_tier(5, 5, 60))
+        .unwrap_or(by_tier(10, 20, 60))
 }
 
 proptest! {

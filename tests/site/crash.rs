@@ -5,13 +5,15 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread::JoinHandle;
 
-use crate::support::requirements::by_tier;
 use crate::support::site::client::{Caller, post, report};
 use crate::support::site::{Authority, Certified, Site, until};
 use grid::evidence::{Document, Epoch, Report};
 use grid::types::Replica;
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
+
+/// How often the daemon is killed.
+const KILLS: u64 = 50;
 
 /// How many processes report.
 const PROCESSES: usize = 8;
@@ -119,19 +121,18 @@ fn holds_what_was_acknowledged(site: &Site, processes: &[Process]) {
 }
 
 #[test]
-fn kill_9_under_load_loses_no_acknowledged_report() {
+fn kill_9_fifty_times_under_load_loses_no_acknowledged_report() {
     let mut site = Site::new("atlas", &Authority::new());
     let mut processes = [Process::default(); PROCESSES];
     let mut chance = StdRng::seed_from_u64(0);
     let mut in_the_middle = 0;
-    let kills = by_tier(10, 10, 50);
-    for _ in 0..kills {
+    for _ in 0..KILLS {
         let acknowledged = chance.random_range(1..40);
         under_load(&mut site, &mut processes, acknowledged, Site::kill);
         in_the_middle += processes.iter().filter(|p| p.sent > p.acknowledged).count();
     }
     assert!(
-        in_the_middle >= kills / 2,
+        in_the_middle >= 25,
         "only {in_the_middle} reports were under way when the daemon was killed"
     );
 }

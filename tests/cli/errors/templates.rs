@@ -629,7 +629,6 @@ fn a_stray_delimiter_is_reported_where_it_opens() {
 
 /// Resource limits, in every place that takes a template.
 mod limits {
-    use crate::support::requirements::by_tier;
     use crate::support::{Bench, with_billing};
 
     const LOOPS: &str = "{% for a in range(10000) %}{% for b in range(10000) %}{% for c in range(10000) %}\
@@ -748,11 +747,10 @@ mod limits {
             "takes more than",
         );
         // The engine charges these only after it has allocated.
-        let sources = [
+        for source in [
             "{{ (['x' * 1000000] * 100000) ~ '' }}",
             "{% macro m(a) %}{{ m(a + a) }}{% endmacro %}{{ m([1]) }}",
-        ];
-        for source in sources.into_iter().take(by_tier(1, 1, 2)) {
+        ] {
             assert_refused(
                 source,
                 "notice.j2: template limit exceeded: rendering uses more than 384 MiB",

@@ -13,11 +13,10 @@ use std::time::Instant;
 
 use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
 
-use crate::support::requirements::by_tier;
 use coverage::{Seen, TO_SEE};
 use interleaving::Interleaving;
 
-/// The number of interleavings in an exhaustive run.
+/// How many interleavings a run goes through where nothing else is said.
 const CASES: u32 = 2_000;
 
 /// They are drawn in so many streams, however many cores there are, so that a run can be repeated elsewhere.
@@ -58,9 +57,7 @@ fn stream(seed: u64, cases: u32) -> Result<Seen, String> {
 
 #[test]
 fn ledger_matches_model_in_random_interleavings() {
-    let cases = number("GRID_CASES").map_or(by_tier(200, 200, CASES), |cases| {
-        u32::try_from(cases).unwrap()
-    });
+    let cases = number("GRID_CASES").map_or(CASES, |cases| u32::try_from(cases).unwrap());
     let first = number("GRID_SEED").unwrap_or(0) * u64::from(STREAMS);
     let began = Instant::now();
     let streams: Vec<Result<Seen, String>> = std::thread::scope(|scope| {

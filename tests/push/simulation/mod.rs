@@ -95,7 +95,7 @@ fn tell(seed: u64, plan: &Plan, why: &str) -> String {
 fn one_push_leaves_the_mesh_consistent_in_every_history() {
     simulate(
         || plan::plan().boxed(),
-        by_tier(40, 40, 3 * HISTORIES),
+        by_tier(100, 150, 3 * HISTORIES),
         (HISTORIES, coverage::TO_SEE),
     );
 }
@@ -105,8 +105,8 @@ fn the_invariants_hold_with_rollouts_and_rollbacks() {
     simulate(
         || plan::plan_with_leaders().boxed(),
         by_tier(
-            15,
-            15,
+            20,
+            50,
             if cfg!(debug_assertions) {
                 1_000
             } else {
