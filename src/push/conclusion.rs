@@ -19,7 +19,7 @@ pub(crate) struct PushResult {
     pub report: Report,
     /// The problems that the push answers for.
     pub problems: Vec<OpenProblem>,
-    /// Whether a machine had lost its release, or has a new location, and was sent to.
+    /// Whether this push found a known machine without a release, and sent one.
     pub has_rebuilt_machine: bool,
 }
 
@@ -72,8 +72,7 @@ pub(super) fn conclude(
     report.push = state.push;
     report.out_of_rounds = left.clone();
     let inspection_errors = std::mem::take(&mut progress.data.errors);
-    let is_rebuilt =
-        |node| progress.emptied.contains(node) || report.left_behind.contains_key(node);
+    let is_rebuilt = |node| progress.emptied.contains(node) || progress.found_empty.contains(node);
     let has_rebuilt_machine = progress.sent.iter().any(is_rebuilt);
     add_progress(&mut report, progress);
     if inputs.gate.is_shut() || inputs.gate.is_narrow() {

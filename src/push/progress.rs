@@ -21,6 +21,8 @@ pub(super) struct Progress {
     pub contacted: BTreeSet<NodeName>,
     pub repaired: BTreeSet<NodeName>,
     pub emptied: BTreeSet<NodeName>,
+    /// The queried machines that had no release, as at a new address.
+    pub found_empty: BTreeSet<NodeName>,
     /// Machines skipped because the gate was closed, or because an earlier wave of repairs failed.
     pub skipped: BTreeSet<NodeName>,
     /// For each machine sent to, the services that no send of this push has verified.

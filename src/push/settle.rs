@@ -249,6 +249,9 @@ impl Run<'_> {
         if let Some(attempt) = attempt.map(|attempt| Arc::clone(&attempt.manifest)) {
             self.reload_elsewhere(node, &attempt, &BTreeSet::new());
         }
+        if release.is_none() {
+            self.progress.found_empty.insert(node.clone());
+        }
         let matches_record = !is_uncertain && !is_foreign && remote.token.is_some();
         settle(self.state.machine(node), remote, declared, origin);
         if !matches_record {

@@ -396,6 +396,20 @@ fn a_copy_that_the_operator_made_passes() {
 }
 
 #[test]
+fn no_hint_forgets_a_former_location_before_its_data_has_moved() {
+    let bench = with_data("");
+    bench.edit("root = \"m\"", "root = \"elsewhere\"");
+    for seen in [
+        bench.grid(&["push", "--all"]).exits(4),
+        bench.grid(&["status"]),
+    ] {
+        assert!(!seen.all().contains("--left-behind"), "{}", seen.all());
+    }
+    bench.grid(&["move", "--yes"]).exits(0);
+    bench.grid(&["status"]).prints("--left-behind");
+}
+
+#[test]
 fn a_reinstall_a_new_root_and_forget_wait_for_the_flag() {
     let cases: [fn(&Bench); 3] = [
         |bench| std::fs::remove_dir_all(bench.path("m")).unwrap(),

@@ -142,10 +142,7 @@ pub(in crate::compose) fn serving_at_former_locations<'a>(
     world: &World<'a>,
 ) -> Vec<(&'a NodeName, &'a ServiceName, &'a ServiceManifest)> {
     let is_needed = |name: &ServiceName| {
-        let mut renames = world.handovers().former_names.iter();
-        let successor = renames
-            .find(|(_, former)| former.contains(name))
-            .map_or(name, |(new, _)| new);
+        let successor = world.handovers().current_name(world.mesh, name);
         let awaits_data = |new: &Service| {
             new.nodes
                 .iter()

@@ -39,7 +39,7 @@ impl RecoveryReport {
             && !self.is_repeated
     }
 
-    /// Whether an interruption or a failure may have kept data of the backup from its place.
+    /// Whether an interruption or a failure may have left part of the backup unrestored.
     pub fn is_cut_short(&self, pushed: &PushResult) -> bool {
         let mut states = pushed.problems.iter().filter_map(|problem| problem.state);
         let lacks_data = states.any(|state| state != DataState::Unmigrated);

@@ -72,6 +72,17 @@ fn the_recovery_of_a_machine_without_data_succeeds() {
 }
 
 #[test]
+fn only_a_new_location_counts_as_a_recovered_machine() {
+    let bench =
+        with_data("[services.other]\nnode = 'n'\nfiles = [{ path = 'a', content = 'one' }]");
+    save(&bench, 0);
+    bench.edit("root = 'n'", "root = 'elsewhere'");
+    bench.grid(&RECOVER).exits(0);
+    bench.edit("'one'", "'two'");
+    bench.grid(&RECOVER).exits(4).prints("no data is missing");
+}
+
+#[test]
 fn a_failed_recovery_suggests_its_repetition() {
     let mut bench = with_data("");
     save(&bench, 0);

@@ -99,7 +99,7 @@ pub(super) fn hints(
             hints.push(mesh_hints::moved(node, &location));
         }
         let left_behind = left_behind(reading, node);
-        if !left_behind.is_empty() {
+        if !left_behind.is_empty() && row.status.waits.is_empty() {
             hints.push(mesh_hints::clear_left_behind(node, &left_behind));
         }
     }
