@@ -23,6 +23,9 @@ class Clients:
         self.hosts = hosts
         self.checker = checker
         self.tls = ssl.create_default_context(cafile=hosts.bed / "root.pem")
+        # Writers resume TLS 1.2 sessions, since a key exchange for every write would take a tenth of the bed's time.
+        self.writer_tls = ssl.create_default_context(cafile=hosts.bed / "root.pem")
+        self.writer_tls.maximum_version = ssl.TLSVersion.TLSv1_2
         self.sessions: dict[str, ssl.SSLSession | None] = {}
         self.numbers = count(1)
         # Each store that is being written, with a domain of its application.
@@ -37,12 +40,14 @@ class Clients:
         try:
             plain = socket.create_connection((address(host or self.hosts.records[domain]), 443), 10)
             plain.settimeout(REQUEST_SECONDS)
-            # Full handshakes for every write would take a tenth of the bed's time.
-            session = self.sessions.get(domain) if method == "POST" else None
-            connection.sock = secure = self.tls.wrap_socket(plain, server_hostname=name, session=session)
+            if method == "POST":
+                secure = self.writer_tls.wrap_socket(plain, server_hostname=name, session=self.sessions.get(domain))
+                self.sessions[domain] = secure.session
+            else:
+                secure = self.tls.wrap_socket(plain, server_hostname=name)
+            connection.sock = secure
             connection.request(method, path)
             response = connection.getresponse()
-            self.sessions[domain] = secure.session
             body = response.read().decode()
         except (OSError, http.client.HTTPException) as error:
             return "", repr(error)
