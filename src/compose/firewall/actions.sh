@@ -93,7 +93,7 @@ lock
 case $action in
 # Status 3 makes a push run `setup` again.
 require) { installed nft && installed ss; } || { echo "nft or ss is not installed" && exit 3; } ;;
-test) refuse_other_clients "$(wanted_rules)" "$@" ;;
+test) test_clients "$(wanted_rules)" "$@" ;;
 apply) apply_rules ;;
 check) check_rules ;;
 remove) remove_rules ;;

@@ -1,4 +1,4 @@
-# shellcheck shell=sh
+# shellcheck shell=sh disable=SC2154
 # A port that has clients outside the declaration is not closed without the operator's decision.
 
 is_docker_network() { echo "$1" | grep -Eqx 'br-[0-9a-f]{12}'; }
@@ -27,9 +27,25 @@ refuse_other_clients() {
 		if all_rules | grep -qx "close $number" || ! listens_to_network "$number"; then continue; fi
 		peers=$(other_peers "$number" "$(all_rules; echo "$wanted")") || exit
 		accounts=$(printf '%s\n' "$@" | sed -n "s/^$number://p" | paste -sd' ' -)
-		[ -z "$peers" ] || echo "port $number has connections from $(echo "$peers" | paste -sd' ' -)"
+		if [ "$peers" ]; then
+			echo "port $number has connections from $(echo "$peers" | paste -sd' ' -), now or in the last minute"
+		fi
 		[ -z "$accounts" ] || echo "port $number has manually issued accounts: $accounts"
 		has_others=$has_others$peers$accounts
 	done >&2
 	[ -z "$has_others" ] || fail "no port was closed, because these clients would be shut out"
+}
+# Linux lists a closed connection for a minute. The retry of a refusal waits that long, or it would find the same traces
+# of a client that has left, such as a balancer that the previous push removed.
+test_clients() {
+	refused_at=$(stat -c %Y "$runtime/refused" 2>/dev/null) || refused_at=0
+	while is_recent "$refused_at" && ! (refuse_other_clients "$@") >/dev/null 2>&1; do
+		flock -u 9 && sleep 5
+		lock
+	done
+	(refuse_other_clients "$@") || { touch "$runtime/refused" && exit 1; }
+}
+is_recent() {
+	age=$(($(date +%s) - $1))
+	[ "$age" -ge 0 ] && [ "$age" -lt 65 ]
 }

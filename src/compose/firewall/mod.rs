@@ -22,6 +22,8 @@ use crate::types::{Digest, ServiceName};
 const RULES_FILE: &str = "rules";
 /// Missing rules do not return by themselves, so a repair should not wait long.
 const CHECK_TIMEOUT: Duration = Duration::from_secs(10);
+/// The test may wait a minute for closed connections to expire.
+const TEST_TIMEOUT: Duration = Duration::from_secs(100);
 
 /// The digest of [`Rules::text`] in a release.
 pub(crate) fn rules_digest(release: &Manifest) -> Option<Digest> {
@@ -66,6 +68,7 @@ impl Rules<'_> {
             grants: None,
             files: files.take().into(),
             limits: seconds(Limits {
+                test: TEST_TIMEOUT,
                 check: CHECK_TIMEOUT,
                 ..Limits::default()
             }),
