@@ -23,14 +23,21 @@ is_data_shared() {
 	[ ! "$GRID_RELEASE" -ef "$current" ] && [ "$data" -ef "$current/$1" ] &&
 		[ "${owner%:*},$(ls -A "$data" | head -n 1)" != 0, ]
 }
+# A directory that was widened has links to the entries of the paths inside it. The release's link does not tell the
+# entry of $data, since it leads through the previous version during `apply`.
+mount_inner_entries() {
+	for entry in "$root/data/$service"/* "$root/data/$service"/.[!.]*; do
+		[ "$entry" -ef "$data" ] || continue
+		for inner in "$entry"%2F*; do
+			[ ! -d "$inner" ] || add --volume "$inner:$inner"
+		done
+	done
+}
 mount_volume() {
 	data=$(readlink -f "$GRID_RELEASE/$1") && owner=$(stat -c %u:%g "$data") ||
 		fail "the persistent directory /$1 is missing"
 	add --volume "$data:/$1"
-	# A directory that was widened has links to the entries of the paths inside it.
-	for entry in "$(readlink "$GRID_RELEASE/$1")"%2F*; do
-		[ ! -d "$entry" ] || add --volume "$entry:$entry"
-	done
+	mount_inner_entries
 	if is_usable_by_user "$data"; then
 		return 0
 	elif ! is_data_shared "$1"; then
