@@ -183,6 +183,20 @@ impl Engines {
         }
     }
 
+    /// Whether this computer lacks the image, and the machine of every query answers the same.
+    pub fn is_lost(&self, queries: &[Delivery<'_>]) -> bool {
+        queries.first().is_some_and(|query| !self.is_here(query))
+            && queries
+                .iter()
+                .all(|query| self.is_on_machine(query) == Some(false))
+    }
+
+    fn is_here(&self, query: &Delivery<'_>) -> bool {
+        let tag = self.transfer(query).tag();
+        open_declared(query.source).is_some_and(|files| files.id() == query.id)
+            || Engine::find().is_ok_and(|engine| engine.inspect(&tag).is_ok())
+    }
+
     fn archive(&self, id: Digest) -> SharedArchive {
         Arc::clone(self.archives.locked().entry(id).or_default())
     }
@@ -232,6 +246,13 @@ impl Images for Engines {
     }
 }
 
+fn open_declared(source: Option<&ImageSource>) -> Option<ImageFiles> {
+    match source? {
+        ImageSource::Path(path) => ImageFiles::open(path.as_ref()).ok(),
+        ImageSource::Name(_) | ImageSource::Build(_) => None,
+    }
+}
+
 /// Looks in the declared path, the controller's engine and the other machines.
 fn find_image(transfer: &Transfer<'_>) -> Result<ImageFiles> {
     let Delivery {
@@ -241,10 +262,7 @@ fn find_image(transfer: &Transfer<'_>) -> Result<ImageFiles> {
         id,
         ..
     } = transfer.delivery;
-    let from_path = std::iter::once_with(|| match source {
-        Some(ImageSource::Path(path)) => ImageFiles::open(path.as_ref()).ok(),
-        _ => None,
-    });
+    let from_path = std::iter::once_with(|| open_declared(*source));
     let from_engine = std::iter::once_with(|| Engine::find().ok()?.save(&transfer.tag()).ok());
     let others = holders
         .iter()
@@ -255,7 +273,7 @@ fn find_image(transfer: &Transfer<'_>) -> Result<ImageFiles> {
         format!(
             "neither this computer nor a reachable machine has the image {}; if it is the declared one, \
              `grid push --all` on a computer with an engine replaces it once every machine of the service answers",
-id.short()
+            id.short()
         )
     })
 }

@@ -11,11 +11,13 @@ use crate::compose::rules::leaders::leaders;
 use crate::compose::rules::rollouts::missing_provider;
 use crate::compose::sources::{SourceError, Sources};
 use crate::compose::{ComposeError, Composer};
+use crate::delivery::{Couriers, Gate, Target};
+use crate::image::{Delivery, Engines};
 use crate::mesh::{Extensions, Mesh, Service};
 use crate::state::deployment::{Deployment, DeploymentUpdate, Rollback};
 use crate::state::version::Version;
 use crate::store::{Change, State, Store, StoreError};
-use crate::types::ServiceName;
+use crate::types::{Digest, ServiceName};
 
 /// Why a rollback was refused.
 #[derive(Debug, thiserror::Error)]
@@ -77,7 +79,7 @@ pub fn roll_back(
     store: &mut dyn Store,
     sources: &Arc<dyn Sources>,
 ) -> Result<(), RollbackError> {
-    match roll_back_services(mesh, &[service], to, store, sources) {
+    match roll_back_services(mesh, &[service], to, store, sources, None) {
         Ok(_) => Ok(()),
         Err((_, error)) => Err(error),
     }
@@ -85,18 +87,21 @@ pub fn roll_back(
 
 /// Like [`roll_back`], for all of `named` or none. Returns the followers that stay as they are, because they had no
 /// version at their leader's push. An error comes with the service that caused it, if any.
+/// With `couriers`, a version whose image is lost is refused.
 pub(crate) fn roll_back_services<'a>(
     mesh: &'a Mesh,
     named: &[&Service],
     to: Option<u64>,
     store: &mut dyn Store,
     sources: &Arc<dyn Sources>,
+    couriers: Option<&Couriers>,
 ) -> Result<Vec<&'a ServiceName>, (Option<&'a ServiceName>, RollbackError)> {
     let store_error = |error: StoreError| (None, error.into());
     let state = store.load().map_err(store_error)?;
     let mut batch = RollbackBatch {
         mesh,
         sources: sources.as_ref(),
+        engines: couriers.cloned().map(Engines::new),
         composer: Composer::new(mesh, Arc::clone(sources)),
         catalog: Catalog::load(store, &state).map_err(store_error)?,
         state,
@@ -155,6 +160,7 @@ pub(crate) fn with_followers<'a>(
 struct RollbackBatch<'a> {
     mesh: &'a Mesh,
     sources: &'a dyn Sources,
+    engines: Option<Engines>,
     composer: Composer,
     store: &'a mut dyn Store,
     state: State,
@@ -188,6 +194,40 @@ impl RollbackBatch<'_> {
         entry.cloned().ok_or_else(|| self.not_kept(name, to))
     }
 
+    /// The version's image, if it exists nowhere. A machine that is on hold or gives no answer may have it.
+    fn lost_image(&mut self, service: &Service, version: &Version) -> Option<Digest> {
+        let (name, state) = (&service.name, &self.state);
+        let image = version.definition.application.as_ref()?.image.as_ref()?;
+        let id = state.deployments.images.id_in_version(name, image)?;
+        let holders = self.mesh.nodes.values().filter(|node| {
+            let held = state
+                .fleet
+                .get(&node.name)
+                .and_then(|machine| machine.holds(name));
+            held.is_some() || service.nodes.contains(&node.name)
+        });
+        let targets = Vec::from_iter(holders.map(|node| Target {
+            mesh: self.mesh.name.clone(),
+            node: Arc::new(node.clone()),
+        }));
+        if targets.iter().any(|target| target.node.hold.is_some()) {
+            return None;
+        }
+        let (extensions, gate) = (self.sources.extensions(), Gate::default());
+        let queries = Vec::from_iter(targets.iter().map(|target| Delivery {
+            target,
+            service: name,
+            id,
+            source: extensions.service(name).image_source.as_ref(),
+            holders: &[],
+            store: state.id,
+            takes_over: false,
+            gate: &gate,
+        }));
+        self.store.idle();
+        self.engines.as_ref()?.is_lost(&queries).then_some(id)
+    }
+
     fn add(
         &mut self,
         service: &Service,
@@ -198,6 +238,7 @@ impl RollbackBatch<'_> {
         let found = Catalog::versions(self.store, [entry])?.pop_first();
         let (id, version) = found.ok_or_else(|| self.not_kept(name, Some(entry.since)))?;
         check_available(&version, service, self.sources)?;
+        let lost_image = self.lost_image(service, &version);
         let has_policy = self.composer.policies.contains_key(name);
         let stored = self.state.deployments.services.get(name);
         let mut next = Deployment {
@@ -213,6 +254,14 @@ impl RollbackBatch<'_> {
             service,
             Some(&next),
         )?;
+        // Only the declared image is built again. Any other target would fail every later push.
+        if let Some(image) = lost_image.filter(|_| declared.id != id) {
+            return Err(RollbackError::Source(SourceError {
+                what: format!("the image {}", image.short()),
+                why: "neither this computer nor a machine of the service has it".to_owned(),
+                remedy: Some("revert the code and push".to_owned()),
+            }));
+        }
         if !next.versions.contains_key(&declared.id) {
             let known: Vec<&Version> = next.versions.values().map(Arc::as_ref).collect();
             let kept = store_files(

@@ -106,9 +106,9 @@ lost_image() {
   second=$(inside app 'cat /built')
   [ "$first" != "$second" ] || fail "the image was not built again"
   grid 0 status --exit-code
-  grid 4 rollback app
-  says "neither this computer nor a reachable machine has the image"
-  grid 4 push --all
+  grid 2 rollback app
+  says "neither this computer nor a machine of the service has it"
+  grid 0 push --all
   silent "building"
   expect "$second" inside app 'cat /built'
   seen "a lost image was built again once its machine had answered, and the earlier version was not"

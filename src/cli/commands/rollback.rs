@@ -9,6 +9,7 @@ use crate::cli::context::Context;
 use crate::cli::duration::parse_wait;
 use crate::cli::exit::CommandError;
 use crate::cli::ui::Line;
+use crate::delivery::{CourierSettings, Gate};
 use crate::mesh::{Mesh, Service};
 use crate::push::{RollbackError, roll_back_services, with_followers};
 use crate::types::{ServiceName, nearest};
@@ -43,7 +44,7 @@ pub struct Arguments {
 }
 
 pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::Result {
-    let (_, loaded) = context.load()?;
+    let (directory, loaded) = context.load()?;
     let named = services(&loaded.mesh, arguments)?;
     let affected = with_followers(&loaded.mesh, &loaded.extensions(), &named);
     let nodes = affected.iter().flat_map(|service| &service.nodes);
@@ -57,16 +58,25 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
         wait: arguments.wait,
         ..push::Arguments::default()
     };
+    let mut settings = CourierSettings::new(directory);
+    settings.passphrases = context.ui.passphrase_prompt(&Gate::default());
+    let couriers = (!arguments.dry_run).then(|| context.couriers(settings, &loaded));
     let print_note = context.ui.stderr_printer();
     push::run_after(context, &push_arguments, &|mesh, store, sources| {
         let named = services(mesh, arguments)?;
-        let unchanged = roll_back_services(mesh, &named, arguments.to, store, sources).map_err(
-            |(service, error)| match (service, error) {
-                (_, RollbackError::Store(error)) => error.into(),
-                (Some(service), error) => refusal(service, &error, arguments),
-                (None, error) => CommandError::usage(format!("cannot roll back: {error}")),
-            },
-        )?;
+        let unchanged = roll_back_services(
+            mesh,
+            &named,
+            arguments.to,
+            store,
+            sources,
+            couriers.as_ref(),
+        )
+        .map_err(|(service, error)| match (service, error) {
+            (_, RollbackError::Store(error)) => error.into(),
+            (Some(service), error) => refusal(service, &error, arguments),
+            (None, error) => CommandError::usage(format!("cannot roll back: {error}")),
+        })?;
         for follower in unchanged {
             print_note(&Line::note(format!(
                 "{follower} is not rolled back: it had no version at the push that its leader returns to"

@@ -107,6 +107,9 @@ class Driver:
             case "rollback", (name,):
                 # A second rollback would go further back.
                 self.pursue(["rollback", name], retry=PUSH)
+            case "refused-rollback", (name,):
+                self.expect(2, ["rollback", name])
+                self.expect(0, PUSH)
             case "rotate", (name, *options):
                 self.expect(0, ["rotate", f"db/{name}", *(f"--{option}" for option in options)])
                 self.pursue(PUSH)

@@ -33,6 +33,8 @@ class Service:
     # The label to which a rollback would return, and the one that a rollback has made the target.
     previous: str | None = None
     rolled_back: str | None = None
+    # The hosts that have run the service since the previous version, and so have its image.
+    previous_hosts: set[int] = field(default_factory=set)
 
     @property
     def identity(self) -> str:
@@ -112,8 +114,19 @@ class Mesh:
         for identity in self.identities & mesh.identities:
             if "rollback" not in operation.kinds:
                 track_versions(self.service(identity), mesh.service(identity))
+                mesh.track_images(identity, self, operation)
         mesh.validate()
         return mesh
+
+    def track_images(self, identity: str, before: "Mesh", operation: Operation) -> None:
+        """The operator overwrites the image's path with each release, so only machines have earlier images."""
+        old, new = before.service(identity), self.service(identity)
+        reinstalled = {self.machines[name] for name in operation.subjects("reinstall")}
+        if new.version != old.version:
+            new.previous_hosts = set(before.hosts(old.machines))
+        new.previous_hosts &= set(self.hosts(new.machines)) - reinstalled
+        if "image" in new.keys and not new.previous_hosts:
+            new.previous = None
 
     def validate(self) -> None:
         require(self.used_machines <= self.machines.keys(), "a service is on an undeclared machine")
@@ -154,6 +167,8 @@ class Mesh:
                 saved = self.saved(service)
                 require(saved.persist and saved.directories <= service.directories, "the backup has other paths")
                 require(len(saved.machines) == len(service.machines) == 1, "several machines")
+            case "refused-rollback", (name,):
+                require(not self.service(name).previous, "the previous version is available")
             case (("reboot" | "reinstall" | "maintain"), (name,)):
                 require(name in self.machines, "no such machine")
             case "using", (("move" | "all"),):
