@@ -92,7 +92,11 @@ fn refusal(service: &ServiceName, error: &RollbackError, arguments: &Arguments) 
         .iter()
         .any(|name| name == service.as_str())
     {
-        return CommandError::usage(format!("cannot roll back {service}: {error}"));
+        let refusal = CommandError::usage(format!("cannot roll back {service}: {error}"));
+        return match error {
+            RollbackError::Source(source) => refusal.hint(source.remedy()),
+            _ => refusal,
+        };
     }
     let named = arguments.service.join(" ");
     let refusal = CommandError::usage(format!("cannot roll back the follower {service}: {error}"));

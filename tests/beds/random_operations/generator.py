@@ -10,7 +10,7 @@ from operations import COMMANDS, EDITS, FAULTS, InvalidOperation, Operation
 WEIGHTS = {
     "database": 0, "using": 0, "toggle": 4, "place": 4, "release": 3, "place-database": 2, "balancers": 2,
     "add-machine": 2, "remove-machine": 3, "move-domain": 3, "widen-persist": 3,
-    "rollback": 4, "backup": 2, "restore-files": 3, "bad-release": 2,
+    "rollback": 4, "backup": 2, "restore-files": 3, "bad-release": 2, "refused-rollback": 0,
 }
 DAMAGES = ("stop", "disable", "crashes", "file", "package", "balancer", "database")
 

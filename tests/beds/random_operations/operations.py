@@ -15,7 +15,7 @@ EDITS = (
 )
 COMMANDS = (
     "bad-release", "rollback", "rotate", "restart", "backup", "restore", "restore-files",
-    "reboot", "reinstall", "rename-machine", "maintain", "damage",
+    "reboot", "reinstall", "rename-machine", "maintain", "damage", "refused-rollback",
 )
 # The first argument is the number of lines that grid prints before the fault starts. Unlike a time, that number
 # selects the same step on a busy machine.
