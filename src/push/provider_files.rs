@@ -19,14 +19,16 @@ pub(super) fn awaited_files(
     let mut changes = BTreeMap::new();
     let mut awaited: BTreeMap<ServiceName, Vec<AwaitedFiles>> = BTreeMap::new();
     for consumer in world.mesh.services.values() {
+        let policy = composer.policies.get(&consumer.name);
+        let migrates = policy.is_some_and(|policy| policy.migrate.is_some());
         let providers = consumer
             .consumes
             .iter()
             .filter(|(_, consumption)| consumption.wait);
         for provider in providers.filter_map(|(name, _)| world.mesh.services.get(name)) {
             let new_nodes = unbound_nodes(world, consumer, &provider.name);
-            // On the provider's own machine both arrive in one send, unless the provider waits for its wave.
-            let may_wait_for_wave = composer.policies.contains_key(&provider.name);
+            // On the provider's own machine one send applies its files first, but not before a migration or its wave.
+            let needs_own_send = migrates || composer.policies.contains_key(&provider.name);
             for provider_node in provider.nodes.iter().filter(|_| !new_nodes.is_empty()) {
                 let changed = changes
                     .entry((&provider.name, provider_node))
@@ -35,7 +37,7 @@ pub(super) fn awaited_files(
                 let consumer_nodes: BTreeSet<NodeName> = new_nodes
                     .iter()
                     .filter(|node| {
-                        (node.name != *provider_node || may_wait_for_wave) && changed.may_name(node)
+                        (node.name != *provider_node || needs_own_send) && changed.may_name(node)
                     })
                     .map(|node| node.name.clone())
                     .collect();

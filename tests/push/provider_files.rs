@@ -89,3 +89,15 @@ fn a_provider_on_hold_blocks_a_new_machine_only_with_files_that_name_it() {
     bench.grid(&["hold", "data", "repair"]).exits(0);
     bench.grid(&["push", "web3"]).exits(0);
 }
+
+#[test]
+fn a_migration_beside_the_provider_waits_for_the_files_that_name_its_machine() {
+    let bench = extended(FROM_MESH);
+    let clients = bench.path("clients");
+    bench.edit("[nodes.data]", "[nodes.data]\nvars = { ip = '10.0.0.9' }");
+    bench.edit(
+        "[\"web1\", \"web3\"]",
+        &format!("['data']\nmove = 'start-first'\nmigrate = ['grep', '-qFf', 'ip', {clients:?}]"),
+    );
+    bench.grid(&["push", "--behind"]).exits(0);
+}
