@@ -131,15 +131,32 @@ needs_writable_parent() {
 	[ "$kind" = file ] && [ "$data_owner" != - ] && login=$(stat -c %U "$scratch") &&
 		[ "$(stat -c %U:%a "${file%/*}")" = "$login:755" ] && [ "$(stat -c %U "$file")" != "$login" ]
 }
+# Whether the application wrote a file at or below $path in directory $1 that differs from its counterpart $2.
+has_conflict() {
+	local entry parent="$path" path="$path"
+	exists "$2" && [ ! "$1/$path" -ef "$2" ] || return 1
+	if is_directory "$1/$path" && is_directory "$2"; then
+		list_directory "$1/$path"
+		for entry in $entries; do
+			path=$parent/${entry##*/}
+			! has_conflict "$1" "$2/${entry##*/}" || return 0
+		done
+		return 1
+	fi
+	is_file "$1/$path" && is_file "$2" || return 0
+	[ "$(sha256sum <"$1/$path")" != "$(sha256sum <"$2")" ] && ! is_as_delivered "$1"
+}
+was_persistent() { has_line "$(each_persistent "$releases/$old" print_persistent)" "$path"; }
 # Whether the data in directory $1 replaces that of $stored.
 supersedes_stored() {
 	holds_data "$1" || return 1
 	exists "$stored" || return 0
 	[ "$kind" = directory ] || { ! is_as_delivered "$1"; return; }
-	if has_line "$(each_persistent "$releases/$old" print_persistent)" "$path"; then
+	if was_persistent; then
 		has_replaced_directory "$1"
 	else
-		! has_child_entry
+		# Files of two different databases must not end up in one directory.
+		! has_child_entry && has_conflict "$1" "$stored/."
 	fi
 }
 # Adopts $path from the running version, whose directory is $live. A daemon may still run in a twin.
@@ -164,23 +181,36 @@ adopt_live_data() {
 		adopt "$source" || return 1
 	fi
 	for other in $live $twins; do ! exists "$stored" || link_outdated "$other" || return 1; done
+	# A directory that returns to `persist` has just been set aside, with the files that were written meanwhile.
+	other=$root/set-aside/$svc/$run_name/$path
+	[ "$source" ] || ! is_directory "$other" || was_persistent || has_child_entry || {
+		note "$path of $svc has its earlier data again"
+		add_to_data "$other"
+	}
 }
 # Moves the files of directory $1 that the data lacks into it, below the relative path $2.
-add_initial_files() {
+add_missing_files() {
 	local entry
 	list_directory "$1"
 	for entry in $entries; do
 		if is_directory "$entry"; then
-			add_initial_files "$entry" "$2${entry##*/}/"
+			add_missing_files "$entry" "$2${entry##*/}/"
 		else
 			exists "$data/$2${entry##*/}" ||
 				(enter "$data" "$2${entry##*/}" create && mv -nT -- "$entry" "./$name") || :
 		fi
 	done
 }
+# Adds the files of directory $1 to $stored, unless that is a link out of the service's own directories.
+add_to_data() {
+	local data
+	data=$(cd -P "$stored" && pwd) || return 0
+	case ${data#"$(cd -P "$root" && pwd)"/} in
+	"data/$svc/"* | releases/*/services/"$svc"/*) add_missing_files "$1" "" ;;
+	esac
+}
 # Gives $stored the delivered file or directory $1 as its initial value, or else creates it.
 initialise_data() {
-	local data
 	[ "$kind" != directory ] || exists "$stored" || exists "$1" || mkdir -p "$1" || return 1
 	exists "$1" || return 0
 	[ "$data_owner" = - ] || ! is_directory "$1" || chown -hR -- "$data_owner" "$1" || return 1
@@ -188,11 +218,7 @@ initialise_data() {
 		mv -T -- "$1" "$stored"
 		return
 	fi
-	if is_directory "$1" && data=$(cd -P "$stored" && pwd); then
-		case ${data#"$(cd -P "$root" && pwd)"/} in
-		"data/$svc/"* | releases/*/services/"$svc"/*) add_initial_files "$1" "" ;;
-		esac
-	fi
+	! is_directory "$1" || add_to_data "$1"
 	rm -rf -- "$1"
 }
 prepare_path() {

@@ -16,6 +16,7 @@ crate::under_every_shell!(
     delivered_file_is_only_the_initial_value,
     persisting_a_parent_or_a_child_keeps_the_data,
     superseded_data_is_set_aside,
+    returning_directory_has_its_earlier_and_later_files,
     command_that_recreates_a_directory_keeps_its_data,
     directory_renamed_over_its_link_is_adopted,
     directory_renamed_during_a_deploy_is_adopted,
@@ -340,6 +341,32 @@ fn superseded_data_is_set_aside(shell: Shell) {
     }
     let found = files_with(&bed.root.join("set-aside"), "first photo");
     assert!(!found.is_empty());
+}
+
+fn returning_directory_has_its_earlier_and_later_files(shell: Shell) {
+    let mut bed = Bed::new(shell);
+    let app = |code, path| persisting(app(code).file("media/index", "delivered"), &[path]);
+    let media = bed.current().join("services/app/media");
+    let upload = |name: &str| {
+        fs::create_dir_all(media.join("2026")).unwrap();
+        fs::write(media.join("2026").join(name), name).unwrap();
+        fs::write(media.join("generated"), "same").unwrap();
+    };
+    bed.applied(&[app("1", "media/")]);
+    upload("earlier");
+    fs::write(media.join("index"), "written").unwrap();
+    bed.applied(&[app("2", "meida/")]);
+    upload("later");
+    for code in ["2", "3", "4"] {
+        bed.applied(&[app(code, "media/")]);
+        for (path, text) in [
+            ("2026/earlier", "earlier"),
+            ("2026/later", "later"),
+            ("index", "written"),
+        ] {
+            assert_eq!(fs::read_to_string(media.join(path)).unwrap(), text);
+        }
+    }
 }
 
 fn command_that_recreates_a_directory_keeps_its_data(shell: Shell) {
