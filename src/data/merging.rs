@@ -7,50 +7,59 @@ use super::action::{Action, Call, CopyRole};
 use super::control::DataControl;
 use super::listing::Listing;
 use super::moving::Route;
+use super::transfer::Ledger;
 use crate::state::data::Place;
 
 impl DataControl<'_> {
-    /// Looks for conflicts while the service still runs. Leaves out the sources that have one and may stay behind.
-    pub(super) fn check_merge(&self, route: &mut Route) -> Result<()> {
+    /// Looks for conflicts while the service still runs. Leaves out the sources that cannot be read and may stay behind.
+    pub(super) fn check_merge(&self, ledger: &mut Ledger<'_>, route: &mut Route) -> Result<()> {
         if route.merged.is_empty() {
             return Ok(());
         }
         let (mut all, mut gains_files) =
             (self.list(&route.from, &route.items, CopyRole::Live)?, false);
-        let mut sources = std::mem::take(&mut route.merged);
-        sources.sort_by_key(|copy| !copy.is_unique);
-        for copy in sources {
-            let added = self
+        let mut conflict = None;
+        for copy in std::mem::take(&mut route.merged) {
+            let listed = self
                 .check_source(&copy, &route.items)
-                .and_then(|_| self.add_listing(&mut all, route, &copy.place));
-            match added {
-                Ok(has_more) => {
-                    gains_files |= has_more;
-                    route.merged.push(copy);
-                }
+                .and_then(|_| self.list(&copy.place, &route.items, CopyRole::Live));
+            let listing = match listed {
+                Ok(listing) => listing,
                 Err(error) if copy.is_unique => return Err(error),
                 Err(error) => {
-                    (self.note)(format!("the files on {} stay behind: {error}", copy.place))
+                    (self.note)(format!("the files on {} stay behind: {error}", copy.place));
+                    continue;
                 }
+            };
+            if listing.first_missing_from(&all).is_some() {
+                gains_files = true;
+                // The machine must keep the service if this merge fails.
+                self.record(ledger, |data| data.keep_files(&copy.place))?;
             }
+            conflict = conflict.or(self
+                .add_listing(&mut all, listing, route, &copy.place)
+                .err());
+            route.merged.push(copy);
         }
         if route.from == route.to && !gains_files {
             route.merged.clear();
         }
-        Ok(())
+        conflict.map_or(Ok(()), Err)
     }
 
-    /// Returns whether `source` has a file that `all` lacked.
-    fn add_listing(&self, all: &mut Listing, route: &Route, source: &Place) -> Result<bool> {
-        let listing = self.list(source, &route.items, CopyRole::Live)?;
-        let has_more = listing.first_missing_from(all).is_some();
+    fn add_listing(
+        &self,
+        all: &mut Listing,
+        listing: Listing,
+        route: &Route,
+        source: &Place,
+    ) -> Result<()> {
         all.merge(listing).map_err(|path| {
             format!(
                 "cannot merge the files of {} on {source} with those for {}: {path} has different contents; rename one of the two files",
                 self.service.name, route.to.node
             )
-        })?;
-        Ok(has_more)
+        })
     }
 
     pub(super) fn merge(&self, route: &Route, tag: &str) -> Result<()> {
@@ -63,7 +72,8 @@ impl DataControl<'_> {
                 "adding the files of {} from {}",
                 self.service.name, source.node
             ));
-            self.add_listing(&mut all, route, source)?;
+            let listing = self.list(source, &route.items, CopyRole::Live)?;
+            self.add_listing(&mut all, listing, route, source)?;
             for item in route.items.chunks(1) {
                 let dump = Call::new(Action::Dump, source, item)
                     .in_transfer(tag)

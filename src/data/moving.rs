@@ -142,7 +142,7 @@ impl<'a> DataControl<'a> {
                     continue;
                 }
             }
-            self.check_merge(&mut route)?;
+            self.check_merge(ledger, &mut route)?;
             routes.extend(route.carries_data().then_some(route));
         }
         let parts = Vec::from_iter(routes.iter().flat_map(Route::parts));

@@ -98,7 +98,7 @@ pub(crate) struct LiveCopy {
     /// The highest number that any server may have for this database, if grid has written one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reserved_number: Option<u64>,
-    /// Whether these files were once the service's only copy, so that they must not be left behind.
+    /// Whether these files must not be left behind: they were once the only copy, or a move has begun to merge them.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_unique: bool,
     /// Whether the last inspection found no file here that the remaining machines lack.
@@ -304,6 +304,13 @@ impl ServiceData {
             .retain(|former| former.database != database || !former.place.is_same_disk(place));
         if !old.is_same_disk(place) {
             self.add_former(database, old, shut_by);
+        }
+    }
+
+    /// Forbids leaving the files at `place` behind.
+    pub fn keep_files(&mut self, place: &Place) {
+        for copy in self.copies.iter_mut().filter(|copy| copy.place == *place) {
+            (copy.is_unique, copy.is_redundant) = (true, false);
         }
     }
 

@@ -1,6 +1,6 @@
 //! Moves, merges and renames of a service with `persist`, through the real scripts.
 
-use super::{SECOND_MACHINE, assert_data, set_aside, with_data, write};
+use super::{SECOND_MACHINE, assert_data, on_two_machines, set_aside, with_data, write};
 use crate::support::{Bench, one_service};
 
 /// Logs each build in the machine's root, and fails if that has the file `broken`.
@@ -112,6 +112,24 @@ fn a_conflict_stops_a_merge_before_any_change() {
     bench.grid(&["move", "--yes"]).exits(0);
     assert_data(&bench, "m", "other");
     assert_eq!(set_aside(&bench, "m"), ["first", "first"]);
+}
+
+#[test]
+fn a_later_machine_stays_after_a_conflict_until_its_files_are_merged() {
+    let bench = on_two_machines();
+    bench.file("n/data/app/media/upload", "only on n");
+    bench
+        .grid(&["move", "app", "m", "--yes"])
+        .exits(4)
+        .prints("media/a'b has different contents");
+    assert!(holds(&bench, "n", "app"));
+    write(&bench, "n", "first");
+    bench.grid(&["move", "--yes"]).exits(0);
+    assert_eq!(
+        bench.read("m/current/services/app/media/upload"),
+        "only on n"
+    );
+    assert!(!holds(&bench, "n", "app"));
 }
 
 #[test]
