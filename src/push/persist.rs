@@ -12,7 +12,7 @@ use crate::store::StoreError;
 /// The number of files that a note names.
 const MAX_NAMED: usize = 5;
 
-fn is_within(path: &str, persistent: &str) -> bool {
+pub(super) fn is_within(path: &str, persistent: &str) -> bool {
     path.strip_prefix(persistent)
         .is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
 }

@@ -2,6 +2,7 @@
 //!
 //! A machine with an unfinished transfer gets no send, which could let writers back in.
 
+mod dropped_paths;
 mod inspection;
 mod leftovers;
 mod owners;
@@ -135,6 +136,7 @@ impl DataSteps<'_, '_> {
 
     /// Moves the data of this service, and of the others in `moves`.
     pub fn move_copies(&mut self, moves: &Moves) -> Result<Failures, StoreError> {
+        let moves = &self.with_dropped_paths(moves)?;
         self.progress.has_released = true;
         for (name, routes) in moves {
             for route in routes {

@@ -54,6 +54,23 @@ fn a_move_builds_once_before_the_pause() {
 }
 
 #[test]
+fn a_move_carries_the_paths_that_a_typo_drops() {
+    let bench = with_data("files = [{ path = 'media/.keep', content = '' }]");
+    let (correct, mistyped) = ("['media/', 'var/my db']", "['meida/']");
+    bench.edit(correct, mistyped);
+    bench.grid(&["assign", "app", "n"]).exits(0);
+    bench.grid(&["push", "--behind"]).exits(4);
+    bench
+        .grid(&["move", "--yes"])
+        .exits(0)
+        .prints("media/ of app leaves `persist`");
+    bench.edit(mistyped, correct);
+    bench.grid(&["push", "--behind"]).exits(0);
+    assert_data(&bench, "n", "first");
+    bench.grid(&["status", "--probe", "--exit-code"]).exits(0);
+}
+
+#[test]
 fn a_stop_first_service_stays_until_its_new_machine_has_built_it() {
     let bench = one_service(&format!("apply = ['true']\n{BUILD}\n{SECOND_MACHINE}"));
     bench.grid(&["push", "--all"]).exits(0);
