@@ -146,6 +146,8 @@ pub(crate) struct Call<'a> {
     pub is_same: bool,
     /// The persistent directory that contains the path to load, if that path is not persistent itself.
     pub parent: Option<&'a str>,
+    /// The place of the path to load in the input, if the input is a directory above that path.
+    pub subpath: Option<&'a str>,
 }
 
 impl<'a> Call<'a> {
@@ -159,6 +161,7 @@ impl<'a> Call<'a> {
             number: 0,
             is_same: true,
             parent: None,
+            subpath: None,
         }
     }
 

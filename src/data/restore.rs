@@ -70,6 +70,7 @@ impl DataControl<'_> {
         let call = Call {
             is_same,
             parent: replacement.parent.as_deref(),
+            subpath: replacement.subpath.as_deref(),
             ..call
         };
         self.load(call, &entry.description, |input| {

@@ -172,6 +172,7 @@ fn add_file_actions(script: &mut ShellScript, request: Request<'_>) {
         .set("items", &item_arguments(request).join("\n"))
         .set("owner", owner.map_or("", |owner| owner.as_str()))
         .set("parent", request.call.parent.unwrap_or_default())
+        .set("subpath", request.call.subpath.unwrap_or_default())
         .include(include_str!("../delivery/receive/safe_paths.sh"))
         .include(include_str!("files/paths.sh"))
         .include(include_str!("files/volumes.sh"))

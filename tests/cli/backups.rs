@@ -114,6 +114,28 @@ fn an_unpushed_edit_hides_no_path() {
 }
 
 #[test]
+fn an_archive_restores_after_persist_was_narrowed() {
+    let bench = with_data("");
+    let photo = "m/current/services/app/media/photos/2026/a";
+    bench.file(photo, "first");
+    bench.grid(&["backup", "--all", "backups"]).exits(0);
+    bench.grid(&["backup", "app", "app.age"]).exits(0);
+    bench.edit("'media/'", "'media/photos/', 'media/new/', \"media/a'b\"");
+    bench.grid(&["push", "--all"]).exits(0);
+    bench.file(photo, "second");
+    write(&bench, "m", "second");
+    for source in [["app", "app.age"], ["--all", "backups"]] {
+        bench
+            .grid(&[&["restore", "--yes"], &source[..]].concat())
+            .exits(0)
+            .prints("the archive has no media/new");
+        assert_data(&bench, "m", "first");
+        assert_eq!(bench.read(photo), "first");
+        std::fs::remove_dir_all(bench.path("m")).unwrap();
+    }
+}
+
+#[test]
 fn a_restore_leaves_out_a_path_or_machine_only_on_request() {
     let bench = on_two_machines();
     bench.grid(&["assign", "app", "m"]).exits(0);

@@ -164,7 +164,26 @@ note_missing_part() {
 		esac
 	done
 }
-receive_copy() { unpack_new_copy "$1" && note_missing_part "$1" && check_databases "$1"; }
+# Reduces the new copy in directory $1 to $subpath, as after `persist` was narrowed.
+narrow_new_copy() (
+	[ "${subpath-}" ] || exit 0
+	whole=${1%/*}/%whole
+	conflict="cannot restore $path: the archive has a link or another type of file in its place"
+	remove_tree "$whole" && mv -T "$1" "$whole" && mkdir "$1" && copy_attributes "$whole" "$1" || exit
+	enter "$whole" "$subpath" create || fail "$conflict"
+	if [ "$kind" = directory ] && is_directory "./$name"; then
+		rmdir "$1" && move "./$name" "$1" || exit
+	elif [ "$kind" = file ] && is_file "./$name"; then
+		move_with_journals "./$name" "$1/$name" || exit
+	elif exists "./$name"; then
+		fail "$conflict"
+	else
+		note "the archive has no $path, which will be empty"
+	fi
+	note "the files of ${path%"$subpath"} that are no longer in \`persist\` are not restored"
+	cd / && remove_tree "$whole"
+)
+receive_copy() { unpack_new_copy "$1" && narrow_new_copy "$1" && note_missing_part "$1" && check_databases "$1"; }
 load_path() {
 	mkdir -p "$root/data" && { [ -d "$incoming" ] || mkdir -m 700 "$incoming"; } || return
 	remove_stages "$incoming/%stages/$entry" && remove_tree "$incoming/$entry" || return

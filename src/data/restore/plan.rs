@@ -32,6 +32,8 @@ pub(crate) struct Replacement {
     pub item: Item,
     /// The persistent directory that contains `item`, if `persist` was widened after the backup.
     pub(super) parent: Option<String>,
+    /// The path of `item` inside the entry, if `persist` was narrowed after the backup.
+    pub(super) subpath: Option<String>,
     /// For each service that migrates the item: the schema, if it differs from the deployed one.
     pub(super) schemas: BTreeMap<ServiceName, Option<RestoredSchema>>,
 }
@@ -176,31 +178,33 @@ impl Mapping<'_> {
     }
 
     fn add(&self, plan: &mut Plan, index: usize, entry: &Entry, place: &Place) -> Result<()> {
-        let is_taken = |item: &Item| {
-            plan.replacements
-                .iter()
-                .any(|other| other.place == *place && other.item == *item)
-        };
-        match self.inventory.find(place, |dataset| fits(entry, dataset))[..] {
-            [] if self.has_files() || self.is_same_environment() => {
+        let datasets = self.inventory.find(place, |dataset| fits(entry, dataset));
+        if datasets.is_empty() {
+            if self.has_files() || self.is_same_environment() {
                 return Err(self.no_target(entry));
             }
-            [] => plan.skipped.push(entry.name.clone()),
-            [dataset] if !is_taken(&target(entry, dataset)) => {
-                plan.replacements.push(Replacement {
-                    index,
-                    place: place.clone(),
-                    item: target(entry, dataset),
-                    parent: parent(entry, dataset).map(str::to_owned),
-                    schemas: self.schemas(entry, dataset),
-                })
-            }
-            _ => {
+            plan.skipped.push(entry.name.clone());
+        }
+        for dataset in &datasets {
+            let item = target(entry, dataset);
+            let is_taken = plan
+                .replacements
+                .iter()
+                .any(|other| other.place == *place && other.item == item);
+            if is_taken || (datasets.len() > 1 && !self.has_files()) {
                 return Err(format!(
                     "the consumers of {} share their databases differently than in the archive",
                     entry.name
                 ));
             }
+            plan.replacements.push(Replacement {
+                index,
+                place: place.clone(),
+                item,
+                parent: parent(entry, dataset).map(str::to_owned),
+                subpath: subpath(entry, dataset).map(str::to_owned),
+                schemas: self.schemas(entry, dataset),
+            });
         }
         Ok(())
     }
@@ -266,7 +270,9 @@ fn is_named(entry: &Entry, name: &str) -> bool {
 /// Databases are mapped by consumer, and paths by name.
 fn fits(entry: &Entry, dataset: &Dataset) -> bool {
     match &dataset.item {
-        Item::Path(path) => entry.name == *path || parent(entry, dataset).is_some(),
+        Item::Path(path) => {
+            entry.name == *path || parent(entry, dataset).or(subpath(entry, dataset)).is_some()
+        }
         Item::Database { .. } => {
             !entry.consumers.is_disjoint(&dataset.consumers)
                 && (dataset.has_writers || !entry.has_writers)
@@ -285,10 +291,19 @@ fn parent<'d>(entry: &Entry, dataset: &'d Dataset) -> Option<&'d str> {
     directory.strip_suffix('/')
 }
 
+/// The path of `dataset` inside the directory of `entry`, without a trailing slash.
+fn subpath<'d>(entry: &Entry, dataset: &'d Dataset) -> Option<&'d str> {
+    let Item::Path(path) = &dataset.item else {
+        return None;
+    };
+    let inner = path.trim_end_matches('/').strip_prefix(&entry.name)?;
+    entry.name.ends_with('/').then_some(inner)
+}
+
 /// The part of `dataset` that `entry` replaces.
 fn target(entry: &Entry, dataset: &Dataset) -> Item {
-    match dataset.item {
-        Item::Path(_) => Item::Path(entry.name.clone()),
-        Item::Database { .. } => dataset.item.clone(),
+    match parent(entry, dataset) {
+        Some(_) => Item::Path(entry.name.clone()),
+        None => dataset.item.clone(),
     }
 }
