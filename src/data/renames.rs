@@ -1,12 +1,38 @@
-//! Gives the records of persistent files to the service that a rename has made their owner. No I/O.
+//! Updates the records of data after a service or a machine was renamed. No I/O.
 //!
-//! The files stay under their former name, which their place then has, until a move copies them.
+//! A service's files stay under their former name, which their place then has, until a move copies them.
 
 use crate::mesh::{Extensions, Mesh};
-use crate::state::data::{DataRecords, ServiceData};
+use crate::state::data::{DataRecords, Place, ServiceData};
+use crate::state::sent::Fleet;
 use crate::types::ServiceName;
 
-pub(super) fn follow(mesh: &Mesh, extensions: &Extensions, records: &mut DataRecords) {
+/// Gives the data on a forgotten machine the name under which its location is declared now.
+pub(super) fn follow_machines(mesh: &Mesh, fleet: &Fleet, records: &mut DataRecords) {
+    let places = records.services.values_mut().flat_map(places_mut);
+    for place in places
+        .filter(|place| !mesh.nodes.contains_key(&place.node) && !fleet.contains_key(&place.node))
+    {
+        let mut nodes = mesh.nodes.values();
+        if let Some(node) =
+            nodes.find(|node| node.host() == place.address && node.root == place.root)
+        {
+            place.node = node.name.clone();
+        }
+    }
+}
+
+fn places_mut(data: &mut ServiceData) -> impl Iterator<Item = &mut Place> {
+    let live = data.copies.iter_mut().map(|copy| &mut copy.place);
+    let former = data.former.iter_mut().map(|copy| &mut copy.place);
+    let parts = data
+        .transfer
+        .iter_mut()
+        .flat_map(|transfer| &mut transfer.parts);
+    live.chain(former).chain(parts.map(|part| &mut part.place))
+}
+
+pub(super) fn follow_services(mesh: &Mesh, extensions: &Extensions, records: &mut DataRecords) {
     let undeclared = records
         .services
         .keys()
@@ -49,13 +75,7 @@ fn renamed(mut data: ServiceData, old: &ServiceName, new: &ServiceName) -> Servi
     for copy in &mut data.copies {
         (copy.destination, copy.is_redundant) = (None, false);
     }
-    let live = data.copies.iter_mut().map(|copy| &mut copy.place);
-    let former = data.former.iter_mut().map(|copy| &mut copy.place);
-    let parts = data
-        .transfer
-        .iter_mut()
-        .flat_map(|transfer| &mut transfer.parts);
-    for place in live.chain(former).chain(parts.map(|part| &mut part.place)) {
+    for place in places_mut(&mut data) {
         place.former_name = Some(place.holder(old).clone()).filter(|name| name != new);
     }
     data

@@ -36,7 +36,8 @@ pub(crate) fn with_known_copies(
             .get(node)
             .is_some_and(|machine| machine.attempt.is_some())
     });
-    super::renames::follow(mesh, extensions, &mut records);
+    super::renames::follow_machines(mesh, &state.fleet, &mut records);
+    super::renames::follow_services(mesh, extensions, &mut records);
     for (name, service) in &mesh.services {
         if !is_sql(service) && extensions.service(name).persist.is_empty() {
             records

@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use crate::mesh::Loaded;
+use crate::data::inventory::deployed_kind;
+use crate::data::tracking::with_known_copies;
+use crate::mesh::{Loaded, Move};
 use crate::state::deployment::DeploymentUpdate;
 use crate::state::sent::Machine;
 use crate::store::{Change, State, Touch, Touched};
@@ -56,9 +58,42 @@ pub(crate) fn forgettable(state: &State) -> BTreeMap<&NodeName, &Machine> {
         .collect()
 }
 
+/// If `node` was renamed: its new name, and a service that must keep running there until its successor works.
+/// A take-over cannot keep a service that is no longer assigned to the machine.
+pub(crate) fn unfinished_handover<'a>(
+    loaded: &'a Loaded,
+    state: &'a State,
+    node: &NodeName,
+) -> Option<(&'a NodeName, &'a ServiceName)> {
+    let mesh = &loaded.mesh;
+    let machine = state
+        .fleet
+        .get(node)
+        .filter(|_| !mesh.nodes.contains_key(node))?;
+    let new_name = machine.declared_there(mesh)?;
+    if state
+        .fleet
+        .get(new_name)
+        .is_some_and(|new| new.sent.is_some())
+    {
+        return None;
+    }
+    let handovers = with_known_copies(mesh, &loaded.extensions(), state).handovers;
+    let (service, _) = machine.services().find(|(name, held)| {
+        let successor = mesh.services.get(handovers.current_name(mesh, name));
+        successor.is_some_and(|successor| {
+            let leaves = successor.name != **name || !successor.nodes.contains(new_name);
+            let must_wait =
+                successor.moves == Move::StartFirst || deployed_kind(name, held).is_some();
+            leaves && must_wait && !successor.nodes.is_empty()
+        })
+    })?;
+    Some((new_name, service))
+}
+
 /// Records where the data is before the machines that show it are forgotten.
 pub(crate) fn keep_data_record(loaded: &Loaded, state: &State) -> Option<Change> {
-    let data = crate::data::tracking::with_known_copies(&loaded.mesh, &loaded.extensions(), state);
+    let data = with_known_copies(&loaded.mesh, &loaded.extensions(), state);
     (data != state.deployments.data).then(|| {
         Change::Deployments(DeploymentUpdate {
             data: Some(data),

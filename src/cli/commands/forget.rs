@@ -11,8 +11,8 @@ use crate::cli::context::Context;
 use crate::cli::exit::CommandError;
 use crate::cli::output::phrases::{list, short_list};
 use crate::cli::view::Changed;
-use crate::mesh::Mesh;
-use crate::ops::forget::{Scope, forgettable};
+use crate::mesh::{Loaded, Mesh};
+use crate::ops::forget::{Scope, forgettable, unfinished_handover};
 use crate::state::sent::Machine;
 use crate::store::{State, Store as _};
 use crate::types::{NodeName, ServiceName, nearest};
@@ -73,6 +73,9 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
         ))
         .hint("check `grid status`, then run this command again"));
     }
+    for (node, _) in known.iter().filter(|_| matches!(scope, Scope::Machine)) {
+        check_handovers(&writing.loaded, &writing.state, node)?;
+    }
     let untracked = match scope {
         Scope::Machine => declared_names(mesh, &known),
         Scope::Service(_) | Scope::LeftBehind => Vec::new(),
@@ -107,6 +110,18 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
         changed.collect(),
         &untracked,
     )
+}
+
+fn check_handovers(loaded: &Loaded, state: &State, node: &NodeName) -> Result<(), CommandError> {
+    let Some((new, service)) = unfinished_handover(loaded, state, node) else {
+        return Ok(());
+    };
+    Err(CommandError::failed(format!(
+        "nothing was forgotten: {service} is leaving {node}, and a take-over as {new} would stop it before its successor works"
+    ))
+    .hint(format!(
+        "rename {new} back to {node} until {service} has left; if {service} may stop, run `grid forget {node} --service {service}` first"
+    )))
 }
 
 /// The names under which the machines are declared now, which differ after a rename.

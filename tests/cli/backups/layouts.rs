@@ -169,6 +169,27 @@ fn a_push_fails_if_the_first_machine_leaves_the_declaration() {
 }
 
 #[test]
+fn a_renamed_machine_loses_a_moving_service_only_on_request() {
+    let bench = with_data("");
+    bench.grid(&["assign", "app", "n"]).exits(0);
+    bench.edit("[nodes.m]", "[nodes.o]\naddress = 'm'");
+    bench
+        .grid(&["forget", "m", "--yes"])
+        .exits(1)
+        .prints("app is leaving m");
+    bench
+        .grid(&["forget", "m", "--service", "app", "--yes"])
+        .exits(0);
+    bench.grid(&["forget", "m", "--yes"]).exits(0);
+    bench
+        .grid(&["push", "o", "--take-over"])
+        .exits(4)
+        .prints("grid move app");
+    bench.grid(&["move", "--yes"]).exits(0);
+    assert_data(&bench, "n", "first");
+}
+
+#[test]
 fn a_renamed_service_keeps_its_files_and_backups() {
     let bench = with_data("");
     bench.grid(&["backup", "--all", "backups"]).exits(0);
