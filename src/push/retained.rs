@@ -81,7 +81,7 @@ pub(crate) fn notes(world: &World<'_>, extensions: &Extensions) -> Vec<String> {
             )
         }
         None => format!(
-            "{node} still serves {domain}: leave the domain's DNS record as it is until the new balancers work"
+            "{node} is still a balancer of {domain}: leave the domain's DNS record as it is until the new balancers work"
         ),
     };
     let retained = world.handovers().retained.iter();
