@@ -146,6 +146,17 @@ has_conflict() {
 	is_file "$1/$path" && is_file "$2" || return 0
 	[ "$(sha256sum <"$1/$path")" != "$(sha256sum <"$2")" ] && ! is_as_delivered "$1"
 }
+# Sets $data to the directory of $stored. Fails for a link out of the service's own directories.
+locate_own_data() {
+	data=$(cd -P "$stored" && pwd) || return 1
+	case ${data#"$(cd -P "$root" && pwd)"/} in "data/$svc/"* | releases/*/services/"$svc"/*) ;; *) return 1 ;; esac
+}
+# Whether $stored has earlier files, to which those of $path in directory $1 can be added. After a conflict, the files
+# of two different databases could end up in one directory.
+can_merge() {
+	local data
+	locate_own_data && list_directory "$data" && [ "$entries" ] && ! has_conflict "$1" "$data"
+}
 was_persistent() { has_line "$(each_persistent "$releases/$old" print_persistent)" "$path"; }
 # Whether the data in directory $1 replaces that of $stored.
 supersedes_stored() {
@@ -155,8 +166,7 @@ supersedes_stored() {
 	if was_persistent; then
 		has_replaced_directory "$1"
 	else
-		# Files of two different databases must not end up in one directory.
-		! has_child_entry && has_conflict "$1" "$stored/."
+		! has_child_entry && ! can_merge "$1"
 	fi
 }
 # Adopts $path from the running version, whose directory is $live. A daemon may still run in a twin.
@@ -201,13 +211,9 @@ add_missing_files() {
 		fi
 	done
 }
-# Adds the files of directory $1 to $stored, unless that is a link out of the service's own directories.
 add_to_data() {
 	local data
-	data=$(cd -P "$stored" && pwd) || return 0
-	case ${data#"$(cd -P "$root" && pwd)"/} in
-	"data/$svc/"* | releases/*/services/"$svc"/*) add_missing_files "$1" "" ;;
-	esac
+	! locate_own_data || add_missing_files "$1" ""
 }
 # Gives $stored the delivered file or directory $1 as its initial value, or else creates it.
 initialise_data() {
