@@ -131,21 +131,26 @@ needs_writable_parent() {
 	[ "$kind" = file ] && [ "$data_owner" != - ] && login=$(stat -c %U "$scratch") &&
 		[ "$(stat -c %U:%a "${file%/*}")" = "$login:755" ] && [ "$(stat -c %U "$file")" != "$login" ]
 }
-# Whether the application wrote a file at or below $path in directory $1 that differs from its counterpart $2.
-has_conflict() {
-	local entry parent="$path" path="$path"
-	exists "$2" && [ ! "$1/$path" -ef "$2" ] || return 1
-	if is_directory "$1/$path" && is_directory "$2"; then
-		list_directory "$1/$path"
-		for entry in $entries; do
-			path=$parent/${entry##*/}
-			! has_conflict "$1" "$2/${entry##*/}" || return 0
-		done
-		return 1
-	fi
-	is_file "$1/$path" && is_file "$2" || return 0
-	[ "$(sha256sum <"$1/$path")" != "$(sha256sum <"$2")" ] && ! is_as_delivered "$1"
+# Calls function $1 with each path in the relative directory $2 below $top, until it fails. An upload may have any name.
+each_child() {
+	local visit="$1" child
+	set +f
+	set -- "$top/$2".[!.]* "$top/$2"..?* "$top/$2"*
+	set -f
+	for child; do ! exists "$child" || "$visit" "${child#"$top"/}" || return 1; done
 }
+# Whether the application wrote nothing at the relative path $1 below $top that differs from a file of $data.
+is_compatible() {
+	exists "$data/$1" && [ ! "$top/$1" -ef "$data/$1" ] || return 0
+	if is_directory "$top/$1" && is_directory "$data/$1"; then
+		each_child is_compatible "$1/"
+	else
+		local path="$path/$1"
+		is_file "$top/$1" && is_file "$data/$1" || return 1
+		[ "$(sha256sum <"$top/$1")" = "$(sha256sum <"$data/$1")" ] || { ! has_newline "$1" && is_as_delivered "$live"; }
+	fi
+}
+has_newline() { case $1 in *"$nl"*) ;; *) return 1 ;; esac }
 # Sets $data to the directory of $stored. Fails for a link out of the service's own directories.
 locate_own_data() {
 	data=$(cd -P "$stored" && pwd) || return 1
@@ -154,8 +159,8 @@ locate_own_data() {
 # Whether $stored has earlier files, to which those of $path in directory $1 can be added. After a conflict, the files
 # of two different databases could end up in one directory.
 can_merge() {
-	local data
-	locate_own_data && list_directory "$data" && [ "$entries" ] && ! has_conflict "$1" "$data"
+	local data top="$1/$path"
+	is_directory "$top" && locate_own_data && (top=$data && ! each_child false "") && each_child is_compatible ""
 }
 was_persistent() { has_line "$(each_persistent "$releases/$old" print_persistent)" "$path"; }
 # Whether the data in directory $1 replaces that of $stored.
@@ -198,22 +203,18 @@ adopt_live_data() {
 		add_to_data "$other"
 	}
 }
-# Moves the files of directory $1 that the data lacks into it, below the relative path $2.
-add_missing_files() {
-	local entry
-	list_directory "$1"
-	for entry in $entries; do
-		if is_directory "$entry"; then
-			add_missing_files "$entry" "$2${entry##*/}/"
-		else
-			exists "$data/$2${entry##*/}" ||
-				(enter "$data" "$2${entry##*/}" create && mv -nT -- "$entry" "./$name") || :
-		fi
-	done
+# Gives $data the files that it lacks at the relative path $1 below $top.
+add_if_missing() {
+	if is_directory "$top/$1"; then
+		each_child add_if_missing "$1/"
+	elif ! exists "$data/$1"; then
+		link_out "$top" "$1" "$scratch/added" && (enter "$data" "$1" create && mv -nT "$scratch/added" "./$name")
+		rm -f "$scratch/added"
+	fi
 }
 add_to_data() {
-	local data
-	! locate_own_data || add_missing_files "$1" ""
+	local data top="$1"
+	! locate_own_data || each_child add_if_missing ""
 }
 # Gives $stored the delivered file or directory $1 as its initial value, or else creates it.
 initialise_data() {

@@ -356,12 +356,12 @@ fn returning_directory_has_its_earlier_and_later_files(shell: Shell) {
     upload("earlier");
     fs::write(media.join("index"), "written").unwrap();
     bed.applied(&[app("2", "meida/")]);
-    upload("later");
+    upload("later\n..");
     for code in ["2", "3", "4"] {
         bed.applied(&[app(code, "media/")]);
         for (path, text) in [
             ("2026/earlier", "earlier"),
-            ("2026/later", "later"),
+            ("2026/later\n..", "later\n.."),
             ("index", "written"),
         ] {
             assert_eq!(fs::read_to_string(media.join(path)).unwrap(), text);
