@@ -126,9 +126,9 @@ is_untouched() {
 }
 # Records the files of the selected directory as deployed. Without room for the names, only the time is known.
 record_files() {
-		umask 077
+	umask 077
 	print_listing /dev/null >"$record.files" || rm -f "$record.files"
-umask 022
+	umask 022
 }
 record_deployed_state() { true >"$record.time" && record_files; }
 has_new_files() { ! is_untouched && case $nl$(print_listing /dev/null) in *"$nl+"*) ;; *) return 1 ;; esac }
@@ -153,7 +153,15 @@ print_written() {
 	for path in $files; do path=${path#services/"$svc"/} && say "$path$nl$path"; done |
 		{ cat && say "$written"; } | select_lines -u
 }
-link_aside() { cp -alf --parents -- "$@" "$aside/" || cp -af --parents -- "$@" "$aside/"; }
+link_aside() {
+	local file
+	# BusyBox's cp refuses a file that an adoption has already linked there.
+	for file; do
+		shift
+		[ "./$file" -ef "$aside/$file" ] || set -- "$@" "$file"
+	done
+	[ $# = 0 ] || cp -alf --parents -- "$@" "$aside/" || cp -af --parents -- "$@" "$aside/"
+}
 # Sets aside the files that were written in the selected directory. They are linked, since old workers may still use
 # them. $1 is the directory's sums file, if any.
 set_aside_written() {
