@@ -27,7 +27,7 @@ impl<'a> Ledger<'a> {
         }
     }
 
-    pub(super) fn record(&mut self, change: impl FnOnce(&mut DataRecords)) -> Result<()> {
+    pub fn record(&mut self, change: impl FnOnce(&mut DataRecords)) -> Result<()> {
         let mut records = self.records.clone();
         change(&mut records);
         let update = DeploymentUpdate {

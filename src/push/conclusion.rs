@@ -19,8 +19,8 @@ pub(crate) struct PushResult {
     pub report: Report,
     /// The problems that the push answers for.
     pub problems: Vec<OpenProblem>,
-    /// Whether this push found a known machine without a release, and sent one.
-    pub has_rebuilt_machine: bool,
+    /// Whether this push found a known machine without a release.
+    pub has_found_empty_machine: bool,
 }
 
 impl PushResult {
@@ -72,8 +72,7 @@ pub(super) fn conclude(
     report.push = state.push;
     report.out_of_rounds = left.clone();
     let inspection_errors = std::mem::take(&mut progress.data.errors);
-    let is_rebuilt = |node| progress.emptied.contains(node) || progress.found_empty.contains(node);
-    let has_rebuilt_machine = progress.sent.iter().any(is_rebuilt);
+    let has_found_empty_machine = !progress.emptied.is_empty() || !progress.found_empty.is_empty();
     add_progress(&mut report, progress);
     if inputs.gate.is_shut() || inputs.gate.is_narrow() {
         let behind = report.behind.keys().filter(|node| !left.contains(*node));
@@ -97,7 +96,7 @@ pub(super) fn conclude(
     PushResult {
         report,
         problems,
-        has_rebuilt_machine,
+        has_found_empty_machine,
     }
 }
 

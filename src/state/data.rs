@@ -31,6 +31,9 @@ pub(crate) struct DataRecords {
     pub failed_pushes: BTreeMap<NodeName, BTreeMap<Digest, BTreeSet<NodeName>>>,
     #[serde(default, skip_serializing_if = "Handovers::is_empty")]
     pub handovers: Handovers,
+    /// Whether `grid restore --all` has found a lost store or machine, and has yet to finish.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_recovering: bool,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -72,6 +72,21 @@ fn the_recovery_of_a_machine_without_data_succeeds() {
 }
 
 #[test]
+fn the_repeated_recovery_of_a_machine_without_data_succeeds_once() {
+    let bench = with_data(
+        r#"check = ['sh', '-c', 'test ! -e media/broken']
+limits.check = '1s'"#,
+    );
+    save(&bench, 0);
+    lose(&bench, &["n"]);
+    bench.file("m/data/app/media/broken", "");
+    bench.grid(&RECOVER).exits(4);
+    std::fs::remove_file(bench.path("m/data/app/media/broken")).unwrap();
+    bench.grid(&RECOVER).exits(0);
+    bench.grid(&RECOVER).exits(4).prints("no data is missing");
+}
+
+#[test]
 fn only_a_new_location_counts_as_a_recovered_machine() {
     let bench =
         with_data("[services.other]\nnode = 'n'\nfiles = [{ path = 'a', content = 'one' }]");

@@ -16,7 +16,7 @@ use crate::cli::output::summary;
 use crate::cli::ui::Line;
 use crate::cli::view::backup::RestoreView;
 use crate::ops::backup::directory::BackupDirectory;
-use crate::ops::restore::recovery::{Recovery, RecoveryReport};
+use crate::ops::restore::recovery::{Recovery, RecoveryReport, track_loss};
 use crate::ops::store::import::Import;
 use crate::ops::store::ownership;
 use crate::ops::text::quoted;
@@ -36,7 +36,10 @@ pub(super) fn run(context: &mut Context, path: &Path, is_forced: bool) -> crate:
     confirm(context, &statement, "Continue?")?;
 
     let is_imported = import_store(context, &folder, &directory.store())?;
-    let (writing, installed) = push_all(context)?;
+    let (mut writing, installed) = push_all(context)?;
+    let is_found = is_imported || installed.has_found_empty_machine;
+    let has_loss = track_loss(&mut writing.store, |was_found| was_found || is_found)
+        .map_err(CommandError::failed)?;
     // The services that wait for their data leave this push incomplete.
     if !matches!(Exit::of_push(&installed), Exit::Done | Exit::Incomplete) {
         return conclude(
@@ -54,12 +57,15 @@ pub(super) fn run(context: &mut Context, path: &Path, is_forced: bool) -> crate:
             directory.path.display()
         ));
     }
-    if !is_imported && !installed.has_rebuilt_machine && report.has_only_kept_data() {
+    if !has_loss && report.has_only_kept_data() {
         report
             .problems
             .push("nothing was restored, because no data is missing".to_owned());
     }
-    let (writing, started) = push_all(context)?;
+    let (mut writing, started) = push_all(context)?;
+    if Exit::of_push(&started) == Exit::Done {
+        track_loss(&mut writing.store, |_| false).map_err(CommandError::failed)?;
+    }
     conclude(context, &writing, &started, &directory, report)
 }
 
