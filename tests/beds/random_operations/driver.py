@@ -5,7 +5,7 @@ import time
 from dataclasses import dataclass
 from pathlib import Path
 
-from checker import Checker
+from checker import Checker, Violation
 from clients import Clients, scan_ports
 from controller import Controller, Fault, Result
 from events import Command, Discard, Restore, Routine, Store
@@ -225,7 +225,10 @@ class Driver:
                 self.expect(0, ["backup", name, str(directory / f"{name}.age")])
         else:
             self.complete(["backup", "--all", str(directory), *flags])
-            directory = max(directory.glob("bed-*Z"))
+            complete = [path for path in directory.iterdir() if path.suffix != ".incomplete"]
+            if not complete:
+                raise Violation("`grid backup --all` exited with 0, but left no complete backup")
+            directory = max(complete)
         return Backup(directory, start, time.monotonic())
 
     def complete(self, arguments: list[str]) -> None:
