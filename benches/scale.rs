@@ -1,7 +1,7 @@
 //! Controller performance on meshes of 1,000 and 10,000 machines with five accounts each.
 //!
 //! `cargo bench --bench scale`; needs 3 GiB in /dev/shm for the machines. `GRID_BASELINE=PROGRAM` compares with another
-//! build of grid.
+//! build of grid. `-- --small` stops after 1,000 machines.
 //!
 //! `cargo bench --bench scale -- --etcd [MACHINES...]` instead compares sled with an etcd on its default limits.
 #![allow(
@@ -48,7 +48,9 @@ fn main() {
         return etcd::compare();
     }
     compare(1_000, &["push", "--behind", "--quiet"]);
-    compare(10_000, &["status", "--exit-code", "--quiet"]);
+    if !std::env::args().any(|argument| argument == "--small") {
+        compare(10_000, &["status", "--exit-code", "--quiet"]);
+    }
 }
 
 /// Pushes to `count` local machines, then measures a command that finds all of them current.

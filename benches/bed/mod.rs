@@ -95,9 +95,14 @@ pub fn middle(mut all: Vec<Used>, of: fn(&Used) -> f64) -> Used {
     all[all.len() / 2]
 }
 
-/// The binary that is measured.
+/// The binary that is measured. `GRID` selects another build, such as the packaged one.
 pub fn grid() -> &'static Path {
-    Path::new(env!("CARGO_BIN_EXE_grid"))
+    static PROGRAM: std::sync::OnceLock<PathBuf> = std::sync::OnceLock::new();
+    PROGRAM.get_or_init(|| {
+        let selected =
+            std::env::var_os("GRID").unwrap_or_else(|| env!("CARGO_BIN_EXE_grid").into());
+        std::fs::canonicalize(selected).unwrap()
+    })
 }
 
 /// Another build of grid to compare with.
