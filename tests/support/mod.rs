@@ -94,7 +94,8 @@ impl Bench {
             .env("XDG_CONFIG_HOME", self.dir.path().join("config"))
             .env("TMPDIR", self.dir.path().join("tmp"))
             .env("USER", "maria")
-            .env("LC_ALL", "C.UTF-8")
+            // The other categories of this locale equal those of C, and only slow down each process start.
+            .env("LC_CTYPE", "C.UTF-8")
             .env("AWS_EC2_METADATA_DISABLED", "true")
             .envs(&self.variables)
             // No repository above the temporary folder is asked.

@@ -99,7 +99,10 @@ impl Bed<'_> {
             command.env("GRID_RABBITMQ", "public");
         }
         // As over ssh: no locale.
-        command.env_remove("LANG").env_remove("LC_ALL");
+        command
+            .env_remove("LANG")
+            .env_remove("LC_ALL")
+            .env_remove("LC_CTYPE");
         let mut child = command
             .args(&self.way.shell[1..])
             .args(["-c", &script.0])
