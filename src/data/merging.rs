@@ -18,14 +18,18 @@ impl DataControl<'_> {
         }
         let (mut all, mut gains_files) =
             (self.list(&route.from, &route.items, CopyRole::Live)?, false);
-        let mut conflict = None;
+        // A failure waits until every source is marked, or the push would remove the later ones.
+        let mut result = Ok(());
         for copy in std::mem::take(&mut route.merged) {
             let listed = self
                 .check_source(&copy, &route.items)
                 .and_then(|_| self.list(&copy.place, &route.items, CopyRole::Live));
             let listing = match listed {
                 Ok(listing) => listing,
-                Err(error) if copy.is_unique => return Err(error),
+                Err(error) if copy.is_unique => {
+                    result = result.and(Err(error));
+                    continue;
+                }
                 Err(error) => {
                     (self.note)(format!("the files on {} stay behind: {error}", copy.place));
                     continue;
@@ -36,15 +40,13 @@ impl DataControl<'_> {
                 // The machine must keep the service if this merge fails.
                 self.record(ledger, |data| data.keep_files(&copy.place))?;
             }
-            conflict = conflict.or(self
-                .add_listing(&mut all, listing, route, &copy.place)
-                .err());
+            result = result.and(self.add_listing(&mut all, listing, route, &copy.place));
             route.merged.push(copy);
         }
         if route.from == route.to && !gains_files {
             route.merged.clear();
         }
-        conflict.map_or(Ok(()), Err)
+        result
     }
 
     fn add_listing(

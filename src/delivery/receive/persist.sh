@@ -156,11 +156,12 @@ locate_own_data() {
 	data=$(cd -P "$stored" && pwd) || return 1
 	case ${data#"$(cd -P "$root" && pwd)"/} in "data/$svc/"* | releases/*/services/"$svc"/*) ;; *) return 1 ;; esac
 }
+is_empty_data() (top=$data && each_child false "")
 # Whether $stored has earlier files, to which those of $path in directory $1 can be added. After a conflict, the files
 # of two different databases could end up in one directory.
 can_merge() {
 	local data top="$1/$path"
-	is_directory "$top" && locate_own_data && (top=$data && ! each_child false "") && each_child is_compatible ""
+	is_directory "$top" && locate_own_data && ! is_empty_data && each_child is_compatible ""
 }
 was_persistent() { has_line "$(each_persistent "$releases/$old" print_persistent)" "$path"; }
 # Whether the data in directory $1 replaces that of $stored.
@@ -200,7 +201,7 @@ adopt_live_data() {
 	other=$root/set-aside/$svc/$run_name/$path
 	[ "$source" ] || ! is_directory "$other" || was_persistent || has_child_entry || {
 		note "$path of $svc has its earlier data again"
-		add_to_data "$other"
+		add_to_data "$other" || note "failed to add some later files to $path of $svc: they are in $other"
 	}
 }
 # Gives $data the files that it lacks at the relative path $1 below $top.
@@ -208,13 +209,13 @@ add_if_missing() {
 	if is_directory "$top/$1"; then
 		each_child add_if_missing "$1/"
 	elif ! exists "$data/$1"; then
-		link_out "$top" "$1" "$scratch/added" && (enter "$data" "$1" create && mv -nT "$scratch/added" "./$name")
+		link_out "$top" "$1" "$scratch/added" && (enter "$data" "$1" create && mv -nT "$scratch/added" "./$name") || is_whole=""
 		rm -f "$scratch/added"
 	fi
 }
 add_to_data() {
-	local data top="$1"
-	! locate_own_data || each_child add_if_missing ""
+	local data top="$1" is_whole=1
+	locate_own_data && each_child add_if_missing "" && [ "$is_whole" ]
 }
 # Gives $stored the delivered file or directory $1 as its initial value, or else creates it.
 initialise_data() {
@@ -225,7 +226,7 @@ initialise_data() {
 		mv -T -- "$1" "$stored"
 		return
 	fi
-	! is_directory "$1" || add_to_data "$1"
+	! is_directory "$1" || add_to_data "$1" || :
 	rm -rf -- "$1"
 }
 prepare_path() {
