@@ -3,9 +3,6 @@
 # needs: root ip nsenter cgroup2 bare
 # tier: all
 # slow
-# all: full
-#
-# The variant `full` adds the cases that wait for minutes.
 # shellcheck source=tests/beds/bed.sh
 . "$(dirname "$0")/bed.sh"
 # shellcheck source=tests/beds/bare.sh
@@ -162,8 +159,6 @@ release 6
 grid 0 push one
 expect 2 at one sh -c 'ls /var/lib/grid/bed/releases | wc -l'
 seen "a job's timeout and failure outlast a push and a reboot; a slow one is overdue, and finishes in its directory after a rename"
-
-[ "$BED_VARIANT" = full ] || exit 0
 
 declare_app 'run.w = { command = ["sh", "-c", "trap : TERM; while :; do sleep 1; done"], systemd.Service.TimeoutStopSec = "2" }'
 grid 0 push one

@@ -3,9 +3,9 @@
 # needs: root ip nsenter cgroup2 curl openssl python3 bare
 # tier: all
 # slow
-# all: full several settings faults
+# all: several settings faults
 #
-# `full` has an application that takes 10 s to start, also without overlap, and `several` the same on three machines with two
+# The application takes 10 s to start, also without overlap. `several` has the same on three machines with two
 # balancers. `settings` has the other keys and the conflicts, and `faults` killed controllers and reboots.
 # shellcheck source=tests/beds/bed.sh
 . "$(dirname "$0")/bed.sh"
@@ -16,7 +16,7 @@
 
 is_variant() { [[ " $* " == *" ${BED_VARIANT:-default} "* ]]; }
 if is_variant several; then balancers=(box edge) servers=(web1 web2 web3); else balancers=(box) servers=(box); fi
-if is_variant full several; then start_seconds=10; else start_seconds=3; fi
+if is_variant default several; then start_seconds=10; else start_seconds=3; fi
 quoted() { printf '"%s",' "$@"; }
 
 declare_site() { # KEYS OF `web`
@@ -58,7 +58,7 @@ survived() { # WHAT VERSION [LONGEST]
   ! grep FAILED "$B/requests" >"$OUT" || fail "$1, but requests failed"
   longest=$(sort -n "$B/requests" | tail -n 1 | cut -d' ' -f1)
   # A request that had waited for a start would have taken this long.
-  is_variant default || [ "${longest%.*}" -lt "${3:-$start_seconds}" ] || fail "$1, but a request took $longest s"
+  [ "${longest%.*}" -lt "${3:-$start_seconds}" ] || fail "$1, but a request took $longest s"
   seen "$1: $(wc -l <"$B/requests") requests, the longest $longest s"
   : >"$B/requests"
 }
@@ -108,7 +108,7 @@ grid 0 push --all
 start_load
 survived "deployed with a valid certificate" v1
 
-if is_variant default full several; then
+if is_variant default several; then
   expect v1 fetch shop.example "/cart?token=private" -H "Host: shop.example." -H "Cookie: a=$(printf %016384d 0)"
   at box journalctl --sync
   grid 0 logs app-web --since 10m
@@ -142,7 +142,7 @@ if is_variant default full several; then
   survived "added staging, whose failed order the timer repeated" v2
 fi
 
-if is_variant full several; then
+if is_variant default several; then
   grid 0 rollback app
   survived "rolled back" v1
   for overlap in true false; do
