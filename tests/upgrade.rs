@@ -211,9 +211,8 @@ fn the_site_check_passes_while_the_released_daemon_still_runs() {
     fixture.grid(&["site", "check", "--config", SITE_CONFIG]);
 }
 
-/// The bed `upgrade-web` runs this plan. `fixtures/upgrade/generate-web.sh` describes the fixture.
-#[test]
-fn the_plan_after_30900c1_restarts_only_the_services_with_run_or_image() {
+/// The output of a dry run on the fixture of `fixtures/upgrade/generate-web.sh`.
+fn on_web_fixture(arguments: &[&str]) -> String {
     let repository = env!("CARGO_MANIFEST_DIR");
     let archive = format!("{repository}/tests/fixtures/upgrade/30900c1-web.tar.gz");
     let directory = tempfile::tempdir().unwrap();
@@ -223,7 +222,26 @@ fn the_plan_after_30900c1_restarts_only_the_services_with_run_or_image() {
     bench.mesh = directory.path().join("mesh");
 
     let identity = ("GRID_IDENTITY", &*format!("{path}/mesh/identity.txt"));
-    let plan = bench.grid_with(identity, &["plan"]).exits(0).all();
+    bench.grid_with(identity, arguments).exits(0).all()
+}
+
+/// A new version would end a rollback, and the next rollback would return to the same code.
+#[test]
+fn an_unchanged_service_keeps_the_version_that_30900c1_gave_it() {
+    for service in ["app", "worker"] {
+        let differs_from_declared = |push| {
+            on_web_fixture(&["rollback", service, "--to", push, "--dry-run"])
+                .contains("rolled back to the version")
+        };
+        assert!(differs_from_declared("1"), "{service}");
+        assert!(!differs_from_declared("2"), "{service}");
+    }
+}
+
+/// The bed `upgrade-web` runs this plan.
+#[test]
+fn the_plan_after_30900c1_restarts_only_the_services_with_run_or_image() {
+    let plan = on_web_fixture(&["plan"]);
     let steps = plan.split("restart ").skip(1);
     let restarted = steps.filter_map(|step| step.split([',', ';', ' ', '\n']).next());
     // Applying the route only reloads the balancer, as the bed `upgrade-web` shows.

@@ -40,7 +40,7 @@ use super::templates::Templates;
 use super::versions::DeclaredVersions;
 use super::{ComposeError, World};
 use crate::kinds::{self, Account, Provider};
-use crate::mesh::{DeployPolicies, FileContent, Node, Service};
+use crate::mesh::{DeployPolicies, FileContent, Limits, Node, Service};
 use crate::provision::secrets;
 use crate::state::bundle::{Bundle, Content};
 use crate::state::manifest::{
@@ -355,6 +355,8 @@ impl Composer {
         grants: Option<&Grants>,
         files: &mut Files<'_>,
     ) -> Result<ServiceManifest, ComposeError> {
+        let extensions = self.sources.extensions();
+        let settings = extensions.service(&service.name);
         let bindings = self.bindings(world, node, service, bound, files)?;
         self.own_files(world, node, service, &bindings, files)?;
         self.generated_files(world, node, service, &bindings, files)?;
@@ -371,26 +373,17 @@ impl Composer {
             let kind = provides.provider.kind();
             let runs = &provides.runs;
             let mut connection = connection::of_provider(world, node, service, provides);
-            let extensions = self.sources.extensions();
-            connection.endpoint = extensions
-                .service(&service.name)
-                .admin_endpoint(connection.endpoint);
+            connection.endpoint = settings.admin_endpoint(connection.endpoint);
             let [load, check] = kind.scripts(owner, connection);
             let mut load = runs.of(load).0;
-            if self
-                .sources
-                .extensions()
-                .service(&service.name)
-                .setup
-                .sets_admin_password()
-            {
+            if settings.setup.sets_admin_password() {
                 load = super::application::with_password_change(&load, service, provides.port);
             }
             files.command(Step::Load.name(), &load)?;
             files.command(Step::Verify.name(), &runs.of(check).0)?;
         }
         serving::add_markers(files)?;
-        files.data_rules(self.sources.extensions().service(&service.name), service)?;
+        files.data_rules(settings, service)?;
         let held = world.machine(&node.name).holds_composed(&service.name);
         let former_provider = held.filter(|_| service.provides.is_none() && grants.is_some());
         if let (Some(held), Some(grants)) = (former_provider, grants) {
@@ -416,7 +409,10 @@ impl Composer {
             },
             grants: grants.cloned(),
             files: files.take().into(),
-            limits: seconds(service.limits),
+            limits: seconds(Limits {
+                test: service.limits.test.max(settings.min_test_timeout),
+                ..service.limits
+            }),
             again: 0,
             reloads: 0,
         })
@@ -674,7 +670,7 @@ impl Composer {
                 endpoint: None,
                 grants: None,
                 files: FileList::default(),
-                limits: seconds(crate::mesh::Limits::default()),
+                limits: seconds(Limits::default()),
                 again: 0,
                 reloads: 0,
             });

@@ -88,6 +88,8 @@ pub(crate) struct ServiceExtensions {
     pub image_source: Option<image::ImageSource>,
     /// Whether the provider's scripts run in the service's container.
     pub is_administered_inside: bool,
+    /// A longer default for `limits.test`. In `limits`, it would change the version of an unchanged service.
+    pub min_test_timeout: std::time::Duration,
 }
 
 impl ServiceExtensions {

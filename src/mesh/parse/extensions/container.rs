@@ -146,7 +146,7 @@ fn publish_by_default(draft: &mut Draft<'_>) {
 
 fn extend_test_timeout(draft: &mut Draft<'_>) {
     if !declares(draft, "limits", "test") {
-        draft.service.limits.test = FIRST_START;
+        draft.extensions.min_test_timeout = FIRST_START;
     }
 }
 

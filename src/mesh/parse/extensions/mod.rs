@@ -67,6 +67,7 @@ pub(crate) fn service(raw: &raw::Service, problems: &mut Vec<Problem>) -> Servic
         route: None,
         image_source: None,
         is_administered_inside: false,
+        min_test_timeout: std::time::Duration::ZERO,
     }
 }
 
