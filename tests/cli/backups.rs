@@ -63,7 +63,7 @@ fn on_two_machines() -> Bench {
 }
 
 /// Puts a script in the place of `program` for the machines. It reaches the real one as `$real`.
-fn wrap(bench: &mut Bench, program: &str, script: &str) {
+pub(super) fn wrap(bench: &mut Bench, program: &str, script: &str) {
     use std::os::unix::fs::PermissionsExt as _;
     let (path, file) = (std::env::var("PATH").unwrap(), format!("bin/{program}"));
     bench.file(

@@ -4,6 +4,7 @@
 
 mod commands;
 mod pushes;
+mod restores;
 mod servers;
 
 use std::collections::BTreeSet;
@@ -27,15 +28,17 @@ const NEED_A_SERVER: [&str; 6] = [
     "store import",
     "trust",
 ];
-/// Commands that notes mention, or that a hint only asks to repeat or to run for its output.
-const NOT_SUGGESTED: [&str; 7] = [
+/// Commands that notes or the help mention, or that a hint only asks to repeat or to run for its output.
+const NOT_SUGGESTED: [&str; 9] = [
     "evidence report",
     "restart",
     "revoke",
     "rotate",
     "rotate --all",
     "rotate --ca",
+    "signals --help",
     "store readmit",
+    "try --signals",
 ];
 /// Commands that report on an absent cluster or daemon here. They must be accepted, and then fail.
 const REPORT_A_FAILURE: [&str; 3] = [
@@ -239,6 +242,7 @@ fn every_suggested_command_is_accepted_and_makes_progress() {
             pushes::CASES
                 .iter()
                 .chain(commands::CASES)
+                .chain(restores::CASES)
                 .filter(is_chosen)
         };
         let share = move |first| {
