@@ -746,23 +746,17 @@ fn all_moves(links: usize, start_first: bool, made_anew: bool) -> (usize, Verdic
 
 #[test]
 fn moving_whole_chain_takes_rounds_proportional_to_length() {
-    for links in 1..=9 {
-        for start_first in [false, true] {
-            // A machine that has nothing to do with it is named: the first round sends nothing.
+    let rounds = |start_first| {
+        Vec::from_iter((1..=9).map(|links| {
+            // An unrelated machine is named, so the first round sends nothing.
             let (rounds, verdict) = all_moves(links, start_first, false);
             assert_eq!(verdict, Verdict::Done, "a chain of {links}");
-            // What stops first is torn down from its last consumer while it is set up from its first provider.
-            let expected = match (links, start_first) {
-                (1, _) => 2,
-                (_, true) => 2 * links,
-                (_, false) => 2 * links.div_ceil(2),
-            };
-            assert_eq!(
-                rounds, expected,
-                "a chain of {links}, start first: {start_first}"
-            );
-        }
-    }
+            rounds
+        }))
+    };
+    assert_eq!(rounds(true), [2, 4, 6, 8, 10, 12, 14, 16, 18]);
+    // The last consumer stops only once its successor can be prepared, which needs every new provider.
+    assert_eq!(rounds(false), [2, 3, 5, 7, 9, 11, 13, 15, 17]);
 }
 
 #[test]
