@@ -7,6 +7,8 @@ TOOLS=${GRID_TEST_TOOLS:-$REPOSITORY/target/tools}
 # No test may contact a cloud metadata address.
 export AWS_EC2_METADATA_DISABLED=true
 export PATH=$PATH:/usr/sbin:/sbin:$TOOLS/nextest/bin
+# Loading a whole locale slows each process start.
+[ "${LANG:-}" != C.UTF-8 ] || export LANG=C LC_CTYPE=C.UTF-8
 # A version manager's shim takes longer to start than most of the scripts take to run.
 if python=$(python3 -c 'import sys; print(sys.executable)' 2>/dev/null) && [ "$python" != "$(command -v python3)" ]; then
   PATH=${python%/*}:$PATH
