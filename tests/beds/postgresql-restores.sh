@@ -15,7 +15,8 @@ start_server db1
 server_stop "$B/db1"
 mv "$B/db1/data/pg_wal" "$B/wal"
 ln -s "$B/wal" "$B/db1/data/pg_wal"
-postgresql_start "$B/db1" "$PORT" -h "$(address db1)" -c fsync=off -c max_prepared_transactions=2
+# A timed checkpoint on the full disk would stop the server, whatever grid does.
+postgresql_start "$B/db1" "$PORT" -h "$(address db1)" -c fsync=off -c checkpoint_timeout=1d -c max_prepared_transactions=2
 grid 0 push --all
 create_schema
 back_up 0
