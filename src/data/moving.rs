@@ -47,6 +47,25 @@ impl Route {
     }
 }
 
+/// Routes to one server share its part. Ending a part loads the accounts, which would create an empty database in the
+/// place of one that has yet to switch.
+fn parts_of(routes: &[Route]) -> Vec<Part> {
+    let mut parts: Vec<Part> = Vec::new();
+    for part in routes.iter().flat_map(Route::parts) {
+        let is_shared =
+            |other: &&mut Part| part.place.server.is_some() && other.place == part.place;
+        match parts
+            .iter_mut()
+            .filter(|other| other.is_target == part.is_target)
+            .find(is_shared)
+        {
+            Some(shared) => shared.items.extend(part.items),
+            None => parts.push(part),
+        }
+    }
+    parts
+}
+
 /// Makes the copies at the targets of `routes` the live ones.
 pub(crate) fn record_move(data: &mut ServiceData, routes: &[Route], number: u64, tag: &str) {
     for route in routes {
@@ -145,7 +164,7 @@ impl<'a> DataControl<'a> {
             self.check_merge(ledger, &mut route)?;
             routes.extend(route.carries_data().then_some(route));
         }
-        let parts = Vec::from_iter(routes.iter().flat_map(Route::parts));
+        let parts = parts_of(&routes);
         self.reach(&parts)?;
         Ok(CheckedMove {
             control: self,

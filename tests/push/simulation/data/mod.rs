@@ -15,7 +15,9 @@ mod world;
 use std::collections::BTreeSet;
 
 /// Histories that have found faults, such as a reinstall, a new consumer or a lost answer during a move.
-const RARE_HISTORIES: &[u64] = &[98, 128, 250, 286, 687, 741, 933, 1002, 1968, 3758, 5213];
+const RARE_HISTORIES: &[u64] = &[
+    98, 128, 250, 286, 360, 454, 521, 687, 741, 933, 1002, 1968, 3758, 5213,
+];
 const EXPECTED_EVENTS: [&str; 10] = [
     "a database moves",
     "a plan shows a wait",

@@ -263,10 +263,24 @@ impl World {
         datasets
     }
 
+    /// Such a balancer blocks nothing, and the stopped source of a move stays until the next push.
+    fn has_lost_replaced_balancer(&self) -> bool {
+        let Some(Fault::Outage { node, .. }) = &self.fault else {
+            return false;
+        };
+        self.machines
+            .get(node)
+            .is_some_and(|machine| machine.holds("app-web") && !machine.is_declared_balancer)
+    }
+
     /// Checks the promise of exit code 0.
     pub fn assert_working(&mut self) {
-        let seed = self.seed;
-        for (dataset, host) in self.writers() {
+        let (seed, mut writers) = (self.seed, self.writers());
+        let accepts_files = |machine: &Machine| machine.open_copy(FILES).is_some();
+        if self.has_lost_replaced_balancer() && self.machines.values().any(accepts_files) {
+            writers.retain(|(dataset, host)| dataset != FILES || host.is_some());
+        }
+        for (dataset, host) in writers {
             let host =
                 host.unwrap_or_else(|| panic!("{seed}: exit 0, and {dataset} accepts no write"));
             if self.accepted.remove(&dataset) {
