@@ -5,13 +5,15 @@ use std::collections::BTreeSet;
 use super::standby::Arrivals;
 use super::{Planner, Step};
 use crate::compose::World;
+use crate::compose::handovers::domains::route_of;
 use crate::compose::rules::data::{awaited, is_sql, missing};
 use crate::compose::rules::services::has_revoked_account;
 use crate::compose::schedule::Outlook;
 use crate::data::moving::{Moves, Route};
 use crate::data::relocations::{group_of, relocated, routes, users};
+use crate::mesh::Service;
 use crate::state::data::{Finding, ServiceData};
-use crate::types::ServiceName;
+use crate::types::{NodeName, ServiceName};
 
 impl<'a> Planner<'a> {
     /// The moves into copies that are live already. They come before the sends that would remove their sources.
@@ -28,11 +30,35 @@ impl<'a> Planner<'a> {
     pub(super) fn move_steps(&self) -> Vec<Step> {
         let step = |moves: Moves| {
             let arrivals = self.waiting_users(&moves);
-            let is_ready = self.unprepared(&arrivals).is_empty();
+            let is_ready = self.unprepared(&arrivals).is_empty()
+                && arrivals
+                    .iter()
+                    .all(|(service, nodes)| self.can_reroute(service, nodes));
             self.standby(&arrivals, Outlook::AfterMoves)
                 .or(is_ready.then_some(Step::MoveData(moves)))
         };
         self.possible_moves().into_iter().filter_map(step).collect()
+    }
+
+    /// The route that must change when `service` starts on `nodes`.
+    pub(super) fn changing_route(
+        &self,
+        service: &Service,
+        nodes: &[NodeName],
+    ) -> Option<ServiceName> {
+        let world = self.world();
+        let is_new = |node| world.machine(node).holds(&service.name).is_none();
+        route_of(&service.name).filter(|name| {
+            self.extensions.service(name).route.is_some() && nodes.iter().any(is_new)
+        })
+    }
+
+    /// A machine that has failed gets no further send, so visitors could stay routed to the stopped instance.
+    fn can_reroute(&self, service: &Service, nodes: &[NodeName]) -> bool {
+        let mut failed = self.progress.failed.keys();
+        self.changing_route(service, nodes).is_none_or(|route| {
+            !failed.any(|node| nodes.contains(node) || self.is_assigned(&route, node))
+        })
     }
 
     fn possible_moves(&self) -> Vec<Moves> {

@@ -73,6 +73,22 @@ impl<'a> Planner<'a> {
         self.standby(&self.stop_first_arrivals(), Outlook::AfterRemovals)
     }
 
+    /// A balancer's new route shares a send with its own instance, so that instance must build before the pause.
+    fn add_balancers_to_waves(&self, arrivals: &Arrivals<'_>, schedule: &mut Schedule) {
+        let handovers = &self.state.deployments.data.handovers;
+        for (service, nodes) in arrivals {
+            if let Some(wave) = schedule.waves.get_mut(&service.name)
+                && wave.nodes.iter().any(|node| self.is_available(node))
+                && let Some(route) = self.changing_route(service, nodes)
+            {
+                let is_balancer = |node: &&NodeName| {
+                    self.is_assigned(&route, node) || handovers.has_extra_route(&route, node)
+                };
+                wave.nodes.extend(nodes.iter().filter(is_balancer).cloned());
+            }
+        }
+    }
+
     /// The sends for those of `arrivals` that would start under `outlook`.
     pub(super) fn standby(&self, arrivals: &Arrivals<'_>, outlook: Outlook) -> Option<Step> {
         let mut wanted = BTreeMap::<&NodeName, BTreeSet<&ServiceName>>::new();
@@ -93,6 +109,9 @@ impl<'a> Planner<'a> {
             ..Schedule::default()
         };
         schedule.waves = self.version_waves(&schedule);
+        if outlook == Outlook::AfterMoves {
+            self.add_balancers_to_waves(arrivals, &mut schedule);
+        }
         let (world, mut batch) = (
             self.state.world(self.mesh).with_schedule(&schedule),
             Batch::default(),

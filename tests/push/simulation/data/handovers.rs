@@ -60,6 +60,30 @@ fn one_edit_moves_everything_and_a_failed_build_pauses_nothing() {
 }
 
 #[test]
+fn a_failed_build_on_one_of_two_machines_pauses_nothing() {
+    for (broken, has_files, migrates) in
+        [("m2", true, false), ("m2", true, true), ("m0", false, true)]
+    {
+        let layout = Layout {
+            servers: nodes(&["m1"]),
+            on: nodes(&["m2"]),
+            has_files,
+            migrates,
+            ..Layout::default()
+        };
+        let mut operator = Operator::deploy(layout, has_files);
+        operator.edit(|layout| {
+            (layout.db, layout.servers, layout.version) = (1, nodes(&["m0", "m2"]), 1)
+        });
+        operator.controller.network.world().broken_builder = Some(broken.to_owned());
+        assert!(!operator.move_data(None));
+        assert_eq!(holders(&operator, "app"), ["m1"]);
+        assert!(operator.move_data(None));
+        assert_eq!(holders(&operator, "app"), ["m0", "m2"]);
+    }
+}
+
+#[test]
 fn a_replaced_balancer_follows_deploys_and_blocks_nothing_when_dead() {
     let mut operator = Operator::deploy(
         Layout {
