@@ -13,6 +13,8 @@ engine=podman engine_packages="podman catatonit"
 case ${BED_VARIANT-} in
 docker*) engine=docker engine_packages=docker.io ;;
 containerd) engine=docker engine_packages="docker.io docker-cli docker-buildx" ;;
+# A RUN step needs nft, which this podman does not depend on.
+podman-testing) engine_packages+=" nftables" ;;
 esac
 case ${BED_VARIANT-} in containerd | podman-testing) export BM_DIR=$TOOLS/bare-testing ;; esac
 
