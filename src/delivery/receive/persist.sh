@@ -209,7 +209,9 @@ add_if_missing() {
 	if is_directory "$top/$1"; then
 		each_child add_if_missing "$1/"
 	elif ! exists "$data/$1"; then
-		link_out "$top" "$1" "$scratch/added" && (enter "$data" "$1" create && mv -nT "$scratch/added" "./$name") || is_whole=""
+		link_out "$top" "$1" "$scratch/added" &&
+			(enter "$data" "$1" create && mv -nT "$scratch/added" "./$name") ||
+			is_whole=""
 		rm -f "$scratch/added"
 	fi
 }
