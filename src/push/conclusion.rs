@@ -72,6 +72,7 @@ pub(super) fn conclude(
     report.push = state.push;
     report.out_of_rounds = left.clone();
     let inspection_errors = std::mem::take(&mut progress.data.errors);
+    let required_balancers = std::mem::take(&mut progress.data.required_balancers);
     let has_found_empty_machine = !progress.emptied.is_empty() || !progress.found_empty.is_empty();
     add_progress(&mut report, progress);
     if inputs.gate.is_shut() || inputs.gate.is_narrow() {
@@ -84,6 +85,14 @@ pub(super) fn conclude(
     }
     let mut problems = open_problems(&world, &report);
     problems.retain(|problem| is_answerable(problem, &report));
+    for node in required_balancers {
+        if report.on_hold.contains_key(&node) {
+            let problem = OpenProblem::of_held_balancer(&node);
+            inputs.note(problem.message.clone());
+            problems.push(problem);
+        }
+    }
+    problems.sort_by_key(|problem| problem.kind);
     for problem in &mut problems {
         if let (ProblemKind::Data, Some(name)) = (problem.kind, &problem.service) {
             if let Some(error) = inspection_errors.get(name) {

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use super::{DeployOptions, Hooks, PushOptions, Remote};
 use crate::compose::Composer;
 use crate::compose::sources::Sources;
-use crate::delivery::traffic::TrafficControl;
+use crate::delivery::traffic::{Operation, TrafficControl};
 use crate::delivery::{Dispatch, Gate, Secrets, Target};
 use crate::mesh::{Extensions, Mesh};
 use crate::state::manifest::Manifest;
@@ -95,6 +95,18 @@ impl<'a> Inputs<'a> {
             machines: Arc::clone(&self.remote.machines),
             secrets: self.secrets(state, sent.map(|sent| &**sent.manifest)),
         }
+    }
+
+    /// Logs in to those of `nodes` that are not on hold, and returns each failure with its cause.
+    pub fn unreachable(&self, nodes: &BTreeSet<NodeName>) -> Vec<(NodeName, String)> {
+        let active = nodes.iter().filter(|node| !self.is_on_hold(node));
+        let targets = Vec::from_iter(active.filter_map(|node| self.target(node)));
+        let machines = &self.remote.machines;
+        let answers = machines.run(Operation::Reach, &targets, &Secrets::default());
+        answers
+            .into_iter()
+            .filter_map(|(node, answer)| Some((node, answer.err()?.cause)))
+            .collect()
     }
 
     pub fn lose_balancer(&self, node: NodeName, is_only_balancer: bool) {

@@ -96,6 +96,11 @@ impl OpenProblem {
         )
     }
 
+    pub(super) fn of_held_balancer(node: &NodeName) -> Self {
+        let predicate = "is on hold, so the move cannot update its balancer and has not started";
+        Self::of_machine(ProblemKind::OnHold, node, predicate)
+    }
+
     fn of_data(problem: DataProblem) -> Self {
         Self {
             state: Some(problem.state),
@@ -119,6 +124,14 @@ pub(crate) fn data_problems(problems: &[OpenProblem]) -> Vec<DataProblem> {
         })
     };
     problems.iter().filter_map(convert).collect()
+}
+
+/// The machines that are needed, but on hold.
+pub(crate) fn blocking_holds(problems: &[OpenProblem]) -> impl Iterator<Item = NodeName> {
+    problems
+        .iter()
+        .filter(|problem| problem.kind == ProblemKind::OnHold)
+        .filter_map(|problem| problem.node.clone())
 }
 
 pub(crate) fn verdict(problems: &[OpenProblem]) -> Verdict {

@@ -5,30 +5,16 @@ use std::collections::BTreeSet;
 use super::inputs::Inputs;
 use crate::compose::World;
 use crate::compose::rules::handover::is_only_retained;
-use crate::delivery::Secrets;
-use crate::delivery::traffic::Operation;
 use crate::mesh::{Extensions, Node};
 use crate::types::NodeName;
 
 /// Leaves the balancers that do not answer out of the rest of the push.
 pub(super) fn reach(inputs: &Inputs<'_>, world: &World<'_>, nodes: &BTreeSet<NodeName>) {
-    if nodes.is_empty() {
-        return;
-    }
-    let targets = Vec::from_iter(nodes.iter().filter_map(|node| inputs.target(node)));
-    for (node, answer) in
-        inputs
-            .remote
-            .machines
-            .run(Operation::Reach, &targets, &Secrets::default())
-    {
-        if let Err(error) = answer {
-            inputs.note(format!(
-                "the replaced balancer on {node} is left out: {}",
-                error.cause
-            ));
-            inputs.lose_balancer(node.clone(), is_only_retained(world, &node));
-        }
+    for (node, cause) in inputs.unreachable(nodes) {
+        inputs.note(format!(
+            "the replaced balancer on {node} is left out: {cause}"
+        ));
+        inputs.lose_balancer(node.clone(), is_only_retained(world, &node));
     }
 }
 

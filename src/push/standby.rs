@@ -1,6 +1,6 @@
-//! Runs standby sends. They change no release, so they record no attempt, and a failure leaves the machine certain.
+//! Prepares a handover. Its sends change no release, so they record no attempt, and a failure leaves the machine certain.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::planner::{Batch, Omission, Send};
@@ -8,7 +8,7 @@ use super::report::{Failures, Problem};
 use super::run::Run;
 use super::send::load_kept_contents;
 use super::{PushError, images};
-use crate::delivery::{Outcome, SendRequest};
+use crate::delivery::{FailedStep, Outcome, SendRequest, failure};
 use crate::types::{NodeName, ServiceName};
 
 impl Run<'_> {
@@ -50,6 +50,23 @@ impl Run<'_> {
             );
         }
         self.state.is_scheduled = false;
+        Ok(failures)
+    }
+
+    pub(super) fn require_balancers(
+        &mut self,
+        nodes: BTreeSet<NodeName>,
+    ) -> Result<Failures, PushError> {
+        self.state.before_contact()?;
+        let mut failures = Failures::new();
+        for (node, cause) in self.inputs.unreachable(&nodes) {
+            let cause = format!("the move cannot update this balancer: {cause}");
+            failures.push((
+                node,
+                Problem::NotReached(failure(FailedStep::Connect, cause)),
+            ));
+        }
+        self.progress.data.required_balancers.extend(nodes);
         Ok(failures)
     }
 

@@ -21,6 +21,7 @@ enum StepKey {
     InspectPredecessors(ServiceName),
     MoveData(BTreeSet<(ServiceName, String)>),
     ReachBalancers,
+    RequireBalancers(BTreeSet<NodeName>),
     StandBy,
     AwaitDumps(ServiceName, ServiceName),
     Send(bool, BTreeSet<NodeName>),
@@ -55,6 +56,7 @@ impl StepKey {
                 Self::MoveData(sources.collect())
             }
             Step::ReachBalancers(_) => Self::ReachBalancers,
+            Step::RequireBalancers(nodes) => Self::RequireBalancers(nodes.clone()),
             Step::StandBy(_) => Self::StandBy,
             Step::AwaitDumps(wait) => Self::AwaitDumps(wait.service.clone(), wait.provider.clone()),
             Step::Send(batch) => Self::Send(

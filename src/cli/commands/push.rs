@@ -30,7 +30,7 @@ use crate::ops::push::{
 use crate::ops::store::{MAX_JOURNAL_ENTRIES, record_checkout, superseded_by};
 use crate::push::DataOptions;
 use crate::push::pending_images;
-use crate::push::problems::data_problems;
+use crate::push::problems::{blocking_holds, data_problems};
 use crate::push::{
     DeployOptions, DryRunDispatch, Event, Hooks, Named, Ports, PushOptions, PushResult, Superseded,
     push_with_hooks,
@@ -220,6 +220,7 @@ pub(super) fn run_after(
 
 pub(super) fn causes(result: &PushResult) -> StoredCauses {
     StoredCauses {
+        blocking_holds: blocking_holds(&result.problems).collect(),
         data_hints: data::hints(&data_problems(&result.problems)),
         ..StoredCauses::default()
     }

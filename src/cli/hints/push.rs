@@ -15,6 +15,8 @@ use crate::types::{NodeName, ServiceName};
 pub(crate) struct StoredCauses {
     /// The machines for which the journal records a `grid forget`.
     pub forgotten: BTreeSet<NodeName>,
+    /// The machines that are needed, but on hold.
+    pub blocking_holds: BTreeSet<NodeName>,
     pub data_hints: BTreeSet<String>,
 }
 
@@ -26,7 +28,7 @@ pub(crate) fn after_push(
     stored: &StoredCauses,
 ) -> Vec<String> {
     let mut hints = failure_hints(mesh, report, &stored.forgotten);
-    hints.extend(hold_hints(report, held_by_default));
+    hints.extend(hold_hints(report, held_by_default, &stored.blocking_holds));
     hints.extend(service_hints(report));
     hints.extend(rollouts::hints(&report.rollouts, |rollout| {
         rollout
@@ -113,10 +115,17 @@ fn failure_hints(mesh: &Mesh, report: &Report, forgotten: &BTreeSet<NodeName>) -
 }
 
 /// Hints for holds that block a change or keep an old secret valid.
-fn hold_hints(report: &Report, held_by_default: &BTreeSet<NodeName>) -> Vec<String> {
+fn hold_hints(
+    report: &Report,
+    held_by_default: &BTreeSet<NodeName>,
+    blocking: &BTreeSet<NodeName>,
+) -> Vec<String> {
     let mut hints = Vec::new();
     for (node, held) in &report.on_hold {
-        let matters = held.named || !held.owes.is_empty() || !held.shut_out.is_empty();
+        let matters = held.named
+            || !held.owes.is_empty()
+            || !held.shut_out.is_empty()
+            || blocking.contains(node);
         if matters && held_by_default.contains(node) {
             hints.push(format!(
                 "{node} inherits its hold from `[defaults]`: remove `hold` there or move it to individual nodes, \

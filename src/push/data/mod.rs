@@ -58,6 +58,8 @@ pub(super) struct DataProgress {
     pub inspected: BTreeSet<(NodeName, ServiceName)>,
     /// The machines whose files were compared with those of the remaining ones.
     pub compared: BTreeSet<(NodeName, ServiceName)>,
+    /// The balancers that a move must update. Each was tested, or is on hold.
+    pub required_balancers: BTreeSet<NodeName>,
     pub pauses: Vec<Pause>,
     /// The providers that have loaded or verified a grant list.
     pub loaded: BTreeSet<ServiceName>,

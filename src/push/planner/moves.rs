@@ -28,16 +28,36 @@ impl<'a> Planner<'a> {
 
     /// The other moves. They come after every possible send, so that none of those adds to the pause.
     pub(super) fn move_steps(&self) -> Vec<Step> {
-        let step = |moves: Moves| {
-            let arrivals = self.waiting_users(&moves);
-            let is_ready = self.unprepared(&arrivals).is_empty()
-                && arrivals
-                    .iter()
-                    .all(|(service, nodes)| self.can_reroute(service, nodes));
-            self.standby(&arrivals, Outlook::AfterMoves)
-                .or(is_ready.then_some(Step::MoveData(moves)))
-        };
+        let step = |moves| self.next_move_step(moves);
         self.possible_moves().into_iter().filter_map(step).collect()
+    }
+
+    fn next_move_step(&self, moves: Moves) -> Option<Step> {
+        let arrivals = self.waiting_users(&moves);
+        if let Some(standby) = self.standby(&arrivals, Outlook::AfterMoves) {
+            return Some(standby);
+        }
+        if !self.unprepared(&arrivals).is_empty() {
+            return None;
+        }
+        let mut balancers = BTreeSet::new();
+        for (service, nodes) in &arrivals {
+            let Some(route) = self.changing_route(service, nodes) else {
+                continue;
+            };
+            // A failed machine halts the rollout, so visitors could stay routed to the stopped instance.
+            if nodes.iter().any(|node| self.has_failed(node)) {
+                return None;
+            }
+            balancers.extend(self.required_balancers(&route));
+        }
+        let mut untested = &balancers - &self.progress.data.required_balancers;
+        untested.retain(|node| !self.has_failed(node));
+        if !untested.is_empty() {
+            return Some(Step::RequireBalancers(untested));
+        }
+        let can_reroute = balancers.iter().all(|node| self.is_available(node));
+        can_reroute.then_some(Step::MoveData(moves))
     }
 
     /// The route that must change when `service` starts on `nodes`.
@@ -53,12 +73,15 @@ impl<'a> Planner<'a> {
         })
     }
 
-    /// A machine that has failed gets no further send, so visitors could stay routed to the stopped instance.
-    fn can_reroute(&self, service: &Service, nodes: &[NodeName]) -> bool {
-        let mut failed = self.progress.failed.keys();
-        self.changing_route(service, nodes).is_none_or(|route| {
-            !failed.any(|node| nodes.contains(node) || self.is_assigned(&route, node))
-        })
+    /// The balancers without which `route` must not change. A dead replaced one blocks nothing, but one on hold serves.
+    fn required_balancers(&self, route: &ServiceName) -> Vec<NodeName> {
+        let handovers = &self.state.deployments.data.handovers;
+        let lost = self.inputs.lost_balancers();
+        let is_required = |node: &&NodeName| {
+            let is_held = self.is_on_hold(node) && !lost.contains(*node);
+            self.is_assigned(route, node) || (is_held && handovers.has_extra_route(route, node))
+        };
+        Vec::from_iter(self.mesh.nodes.keys().filter(is_required).cloned())
     }
 
     fn possible_moves(&self) -> Vec<Moves> {

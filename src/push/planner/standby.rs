@@ -41,7 +41,11 @@ impl<'a> Planner<'a> {
     }
 
     pub(super) fn is_available(&self, node: &NodeName) -> bool {
-        !self.is_on_hold(node) && !self.progress.failed.contains_key(node)
+        !self.is_on_hold(node) && !self.has_failed(node)
+    }
+
+    pub(super) fn has_failed(&self, node: &NodeName) -> bool {
+        self.progress.failed.contains_key(node)
     }
 
     fn is_prepared(&self, name: &ServiceName, node: &NodeName) -> bool {

@@ -47,6 +47,8 @@ pub(in crate::push) enum Step {
     MoveData(crate::data::moving::Moves),
     /// Tests whether these retained balancers answer.
     ReachBalancers(BTreeSet<NodeName>),
+    /// Tests the balancers that a move must update, just before its pause. One that does not answer fails.
+    RequireBalancers(BTreeSet<NodeName>),
     /// Installs and builds services without starting them.
     StandBy(Batch),
     Send(Batch),

@@ -81,8 +81,7 @@ fn load(declaration: &str) -> (Loaded, Arc<dyn Sources>) {
     trace(format_args!("{}", declaration.replace('\n', " ")));
     let directory = tempfile::tempdir().unwrap();
     let path = Utf8Path::from_path(directory.path()).unwrap();
-    let text =
-        format!("mesh.name = 'sim'\nnodes = {{ m0 = {{}}, m1 = {{}}, m2 = {{}} }}\n{declaration}");
+    let text = format!("mesh.name = 'sim'\n[nodes.m0]\n[nodes.m1]\n[nodes.m2]\n{declaration}");
     std::fs::write(path.join("mesh.toml"), text).unwrap();
     let loaded = crate::mesh::load(path).unwrap();
     let sources = FsSources::for_declaration(

@@ -4,6 +4,7 @@ use super::history::NODES;
 use super::layouts::{Layout, Operator, nodes};
 use super::world::{FILES, Fault};
 use crate::push::DataOptions;
+use crate::push::problems::blocking_holds;
 
 fn on_one_machine(has_files: bool, has_uploads: bool) -> Operator {
     Operator::deploy(
@@ -81,6 +82,104 @@ fn a_failed_build_on_one_of_two_machines_pauses_nothing() {
         assert!(operator.move_data(None));
         assert_eq!(holders(&operator, "app"), ["m0", "m2"]);
     }
+}
+
+/// The hold lasts until the next edit.
+fn hold_m2(operator: &mut Operator) {
+    let text = operator.layout.text() + "[nodes.m2.hold]\nreason = 'repair'";
+    operator.controller.declare(&text);
+}
+
+/// Runs `grid move` while m2, the only balancer, is unreachable or on hold, and again when m2 is back.
+fn move_without_balancer(layout: Layout, change: fn(&mut Layout)) {
+    for is_on_hold in [false, true] {
+        let layout = Layout {
+            on: nodes(&["m2"]),
+            ..layout.clone()
+        };
+        let has_uploads = layout.has_files;
+        let mut operator = Operator::deploy(layout, has_uploads);
+        operator.edit(change);
+        if is_on_hold {
+            hold_m2(&mut operator);
+        } else {
+            let node = "m2".to_owned();
+            operator.controller.network.world().fault = Some(Fault::Outage { node, step: 0 });
+        }
+        operator.move_data(None);
+        {
+            let world = operator.controller.network.world();
+            let is_up = world.site.as_ref().unwrap().is_up(&world.machines);
+            assert!(is_up, "the site is down; on hold: {is_on_hold}");
+        }
+        operator.edit(|_| {});
+        assert!(operator.move_data(None));
+    }
+}
+
+fn on_servers(servers: &[&str], has_files: bool) -> Layout {
+    Layout {
+        servers: nodes(servers),
+        has_files,
+        ..Layout::default()
+    }
+}
+
+#[test]
+fn a_move_of_files_waits_for_its_balancer() {
+    move_without_balancer(on_servers(&["m0"], true), |layout| {
+        layout.servers = nodes(&["m1"])
+    });
+}
+
+#[test]
+fn a_move_waits_for_a_replaced_balancer_on_hold_and_names_it() {
+    let layout = Layout {
+        on: nodes(&["m2"]),
+        ..on_servers(&["m0"], true)
+    };
+    let mut operator = Operator::deploy(layout, true);
+    operator.edit(|layout| layout.on = nodes(&["m1"]));
+    assert!(operator.push());
+    operator.edit(|layout| layout.servers = nodes(&["m1"]));
+    hold_m2(&mut operator);
+    let options = operator.controller.move_options(None);
+    let result = operator.controller.push(&[], options).unwrap();
+    let held = Vec::from_iter(blocking_holds(&result.problems).map(|node| node.to_string()));
+    assert_eq!(held, ["m2"]);
+    assert_eq!(holders(&operator, "app"), ["m0"]);
+    operator.edit(|_| {});
+    assert!(operator.move_data(None));
+}
+
+#[test]
+fn a_stop_first_move_waits_for_its_balancer() {
+    let layout = Layout {
+        stops_first: true,
+        ..on_servers(&["m0"], false)
+    };
+    move_without_balancer(layout, |layout| layout.servers = nodes(&["m1"]));
+}
+
+#[test]
+fn a_rename_waits_for_its_balancer() {
+    for has_files in [false, true] {
+        move_without_balancer(on_servers(&["m0"], has_files), |layout| layout.name = 1);
+    }
+}
+
+#[test]
+fn a_move_of_a_database_without_the_balancer_keeps_the_site_up() {
+    for servers in [&["m0"][..], &["m0", "m1"]] {
+        move_without_balancer(on_servers(servers, false), |layout| layout.db = 1);
+    }
+}
+
+#[test]
+fn a_merge_without_the_balancer_keeps_the_site_up() {
+    move_without_balancer(on_servers(&["m0", "m1"], true), |layout| {
+        layout.servers = nodes(&["m1"])
+    });
 }
 
 #[test]
