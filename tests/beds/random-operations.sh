@@ -26,6 +26,10 @@ elif [ "${SEED:-}${OPERATIONS:-}" ] || [ "${BED_VARIANT:-}" = long ]; then
   selection=(--seed "${SEED:-$SRANDOM}" --operations "${OPERATIONS:-25}")
 elif [ "${BED_VARIANT:-}" = regressions ]; then
   selection=("$sources"/histories/*.txt)
+  # `long` can draw any seed, so the generator must handle rare combinations of edits.
+  PYTHONPATH=$sources python3 -B -c 'from generator import Generator
+for seed in range(100):
+    assert len(Generator(seed, set()).generate(25)) >= 25'
 else
   selection=("$sources/default.txt") extras=""
 fi

@@ -179,7 +179,15 @@ class Driver:
             return True
         stops_first = any("stop-first" in service.keys for service in self.mesh.services) and "place" in kinds
         has_pause = is_move or stops_first or self.cuts_account() or "rename-service" in kinds
-        return has_pause and result.fault not in (None, "late-dns")
+        return has_pause and result.fault not in (None, "late-dns") and not self.starts_without_balancer()
+
+    def starts_without_balancer(self) -> bool:
+        """Whether a declared balancer is unreachable from the start, so that no pause may begin."""
+        fault = self.operation.fault
+        if not fault or fault.kind != "unreachable":
+            return False
+        delay, machine = fault.arguments
+        return delay == "0" and all(machine in service.balancers for service in self.mesh.services)
 
     def deploy_edits(self) -> None:
         for machine in self.operation.subjects("remove-machine"):

@@ -55,6 +55,7 @@ def main() -> None:
     unsupported = UNSUPPORTED.get(version.strip(), set())
     histories = {file.name: parse_history(file.read_text()) for file in arguments.files}
     if not histories:
+        print(f"   generating SEED={arguments.seed} OPERATIONS={arguments.operations}", flush=True)
         histories[f"seed {arguments.seed}"] = Generator(arguments.seed, unsupported).generate(arguments.operations)
     passed = True
     for name, history in histories.items():

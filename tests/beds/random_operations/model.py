@@ -111,11 +111,11 @@ class Mesh:
                 raise InvalidOperation(f"{action}: {error!r}") from error
         for name in operation.subjects("remove-machine"):
             require(name in self.machines.keys() - self.used_machines, "a machine is emptied before it is removed")
+        mesh.validate()
         for identity in self.identities & mesh.identities:
             if "rollback" not in operation.kinds:
                 track_versions(self.service(identity), mesh.service(identity))
                 mesh.track_images(identity, self, operation)
-        mesh.validate()
         return mesh
 
     def track_images(self, identity: str, before: "Mesh", operation: Operation) -> None:
