@@ -82,7 +82,8 @@ def snapshot(server: Server, database: str) -> list[str]:
         f"SELECT '{name}', {stable_columns(server, name)} FROM information_schema.{name} WHERE {column} = DATABASE();"
         for name, column in CATALOGUES.items()
     ]
-    lines = server.sql("\n".join([SESSION, *definitions, *row_queries(server, database)]), database).split("\n")
+    # The rows come first: MySQL shows AUTO_INCREMENT one too low for a table that is not open.
+    lines = server.sql("\n".join([SESSION, *row_queries(server, database), *definitions]), database).split("\n")
     # SHOW CREATE spells out this default of Aria.
     lines = [line.replace("page_checksum=1 ", "") if line.startswith("TABLES\t") else line for line in lines]
     # A sequence has no text, so the collation that follows its engine means nothing.
