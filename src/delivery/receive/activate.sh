@@ -141,6 +141,7 @@ mark_applied() {
 }
 clean_up() {
 	end_overlaps
+	each_new_service own_late_data
 	delete_backups "$old_installs" "$new_installs"
 	each_new_service report_dropped_paths
 	[ ! -d "$releases/$current/view" ] || discard "$releases/$current/view"

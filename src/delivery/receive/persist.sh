@@ -262,12 +262,23 @@ give_to_user() {
 	return 0
 }
 read_data_owner() { owner=$data_owner; }
+# Whether release $1 gives $svc a user that its old version lacks.
+has_new_user() {
+	local user old_user
+	[ -f "$releases/$old/commands/$svc/persist" ] || return 1
+	read_user "$releases/$old"
+	old_user=$user
+	read_user "$releases/$1"
+	[ "$user" ] && [ "$user" != "$old_user" ]
+}
 # Gives the data of $svc to its owner in release $1.
 own_data() {
 	# A restore leaves this file if the owner did not exist yet.
 	local owner=- unowned="$root/data/.unowned.$svc"
 	each_persistent "$releases/$1" read_data_owner
-	[ "$owner" != - ] && { [ -f "$unowned" ] || [ "$(stat -c %U "$root/data/$svc")" != "${owner%:*}" ]; } || return 0
+	[ "$owner" != - ] || return 0
+	# The directory keeps its owner while the service runs without `user`.
+	[ -f "$unowned" ] || has_new_user "$1" || [ "$(stat -c %U "$root/data/$svc")" != "${owner%:*}" ] || return 0
 	{
 		[ ! -f "$releases/$1/commands/$svc/user" ] && [ ! -f "$unowned" ] || each_persistent "$releases/$1" give_to_user
 		chown -- "$owner" "$root/data/$svc" && rm -f "$unowned"
@@ -275,6 +286,8 @@ own_data() {
 }
 own_new_data() { own_data "$new"; }
 own_old_data() { own_data "$old"; }
+# The old version creates files as its own user until it stops.
+own_late_data() { ! has_new_user "$new" || own_data "$new"; }
 # A version that is running keeps its data until the migration or the activation.
 own_unused_data() { [ -f "$releases/$old/commands/$svc/persist" ] || own_data "$new"; }
 # Connects the staged release and the running version of $svc to its data.

@@ -503,3 +503,23 @@ fn failed_change_of_user_leaves_the_data_with_the_running_version() {
     bed.applied(&[app("bin").command("build", build)]);
     assert_eq!(owner(), 2);
 }
+
+#[test]
+fn returning_user_gets_the_files_that_root_wrote_until_the_restart() {
+    require!("root");
+    let mut bed = Bed::new(Shell::Dash);
+    let paths = "directory\tmedia\tmedia\n";
+    let as_daemon = || {
+        service("app")
+            .file("code", "1")
+            .command("user", "daemon\n")
+            .command("persist", format!("owner\tdaemon\n{paths}"))
+    };
+    let media = bed.root.join("data/app/media");
+    bed.applied(&[as_daemon()]);
+    bed.applied(&[app("1").command("persist", paths)]);
+    fs::write(media.join("early"), "").unwrap();
+    let apply = format!("cd {media:?} && [ $(stat -c %U early) = daemon ] && touch late");
+    bed.applied(&[as_daemon().command("apply", apply)]);
+    assert_eq!(fs::metadata(media.join("late")).unwrap().uid(), 1);
+}
