@@ -141,7 +141,7 @@ mark_applied() {
 }
 clean_up() {
 	end_overlaps
-	each_new_service own_late_data
+	each_new_service own_late_data || { note "$failure_service: $failure_text" && clear_failure; }
 	delete_backups "$old_installs" "$new_installs"
 	each_new_service report_dropped_paths
 	[ ! -d "$releases/$current/view" ] || discard "$releases/$current/view"

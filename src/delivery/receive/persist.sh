@@ -240,6 +240,17 @@ prepare_path() {
 	fi || return 1
 	[ -z "$live" ] || link_if_missing "$live"
 }
+# Gives the tree $1 to $data_owner. A running version may delete files meanwhile, and a mount that refuses `chown` may
+# not need it.
+give_tree() {
+	local line foreign
+	for line in $(LC_ALL=C chown -hR -- "$data_owner" "$1" 2>&1); do
+		case $line in *": No such file or directory") continue ;; esac
+		foreign=$(find "$1" ! -user "${data_owner%:*}" ! -perm -002 2>&1) && [ -z "$foreign" ] && return
+		say "$line" >&2
+		return 1
+	done
+}
 # Gives the data to a new `user`, including the directory in which SQLite creates journals.
 give_to_user() {
 	local release sibling
@@ -247,7 +258,7 @@ give_to_user() {
 	list_directory "${stored%/*}"
 	for sibling in $entries; do
 		case $sibling in "$stored" | "$stored%2F"*)
-			(cd "${stored%/*}" && chown -hR -- "$data_owner" "./${sibling##*/}")
+			(cd "${stored%/*}" && give_tree "./${sibling##*/}") || is_given=""
 			;;
 		esac
 	done
@@ -255,39 +266,41 @@ give_to_user() {
 	for release in $entries; do
 		is_adopted_in "$release/services/$svc" || continue
 		(
-			enter "$release/services/$svc" "$path" && chown -hR -- "$data_owner" "./$name" || exit
+			enter "$release/services/$svc" "$path" || exit 0
+			give_tree "./$name" || exit
 			[ "$kind" != file ] || chown -- "$data_owner" .
-		)
+		) || is_given=""
 	done
 	return 0
 }
 read_data_owner() { owner=$data_owner; }
-# Whether release $1 gives $svc a user that its old version lacks.
-has_new_user() {
+# Whether the old and the new version of $svc write its data as different users.
+changes_user() {
 	local user old_user
-	[ -f "$releases/$old/commands/$svc/persist" ] || return 1
+	[ -f "$releases/$old/commands/$svc/persist" ] && [ -f "$releases/$new/commands/$svc/persist" ] || return 1
 	read_user "$releases/$old"
 	old_user=$user
-	read_user "$releases/$1"
-	[ "$user" ] && [ "$user" != "$old_user" ]
+	read_user "$releases/$new"
+	[ "$user" != "$old_user" ]
 }
 # Gives the data of $svc to its owner in release $1.
 own_data() {
-	# A restore leaves this file if the owner did not exist yet.
-	local owner=- unowned="$root/data/.unowned.$svc"
+	# A failed attempt leaves the file $unowned, as does a restore if the owner did not exist yet.
+	local owner=- is_given=1 unowned="$root/data/.unowned.$svc"
 	each_persistent "$releases/$1" read_data_owner
 	[ "$owner" != - ] || return 0
 	# The directory keeps its owner while the service runs without `user`.
-	[ -f "$unowned" ] || has_new_user "$1" || [ "$(stat -c %U "$root/data/$svc")" != "${owner%:*}" ] || return 0
+	[ -f "$unowned" ] || changes_user || [ "$(stat -c %U "$root/data/$svc")" != "${owner%:*}" ] || return 0
 	{
 		[ ! -f "$releases/$1/commands/$svc/user" ] && [ ! -f "$unowned" ] || each_persistent "$releases/$1" give_to_user
-		chown -- "$owner" "$root/data/$svc" && rm -f "$unowned"
-	} 2>&6 || read_error || fail_persist
+		[ "$is_given" ] || true >"$unowned"
+		chown -- "$owner" "$root/data/$svc" && [ "$is_given" ] && rm -f "$unowned"
+	} 2>&6 || read_error || fail persist "$svc" "failed to give the persistent data to $owner: $error" root-io
 }
 own_new_data() { own_data "$new"; }
 own_old_data() { own_data "$old"; }
-# The old version creates files as its own user until it stops.
-own_late_data() { ! has_new_user "$new" || own_data "$new"; }
+# The replaced version creates files as its own user until it stops.
+own_late_data() { ! changes_user || own_data "$current"; }
 # A version that is running keeps its data until the migration or the activation.
 own_unused_data() { [ -f "$releases/$old/commands/$svc/persist" ] || own_data "$new"; }
 # Connects the staged release and the running version of $svc to its data.

@@ -20,6 +20,7 @@ roll_back() {
 	restore_files || status=1 files_restored=""
 	[ -z "$damaged" ] || repair_damaged_links "$damaged" || status=1
 	restore_services || status=1
+	each_new_service own_late_data || status=1
 	#@ back-applied
 	[ $status = 0 ] || return 1
 	failure_step=$cause_step failure_service=$cause_service failure_text=$cause_text
@@ -98,15 +99,14 @@ restore_files() {
 	#@ back-switched
 	announce verify - 0
 	damaged=$(print_damaged_links)
+	each_new_service own_old_data || status=1
 	each_new_service return_data || status=1
 	[ -z "$exhausted" ] || each_new_service free_failed_directory
 	uninstall_files "$new_installs" "$old_installs" "$old_services" || status=1
 	install_files "$old" "$old_installs" "$new_installs" || status=1
 	return $status
 }
-return_data() {
-	has "$changes" new || { own_old_data && hand_over_data "$new" "$old"; }
-}
+return_data() { has "$changes" new || hand_over_data "$new" "$old"; }
 # The old version needs room to start.
 free_failed_directory() {
 	select_directory "$releases/$new"

@@ -2,7 +2,7 @@
 
 use std::fs;
 use std::io::{BufRead as _, BufReader};
-use std::os::unix::fs::MetadataExt as _;
+use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
 use std::process::{Command, Stdio};
 
 use super::directories::{files_with, mesh};
@@ -522,4 +522,57 @@ fn returning_user_gets_the_files_that_root_wrote_until_the_restart() {
     let apply = format!("cd {media:?} && [ $(stat -c %U early) = daemon ] && touch late");
     bed.applied(&[as_daemon().command("apply", apply)]);
     assert_eq!(fs::metadata(media.join("late")).unwrap().uid(), 1);
+}
+
+#[test]
+fn rollback_returns_the_files_that_root_wrote_until_the_restart() {
+    require!("root");
+    let mut bed = Bed::new(Shell::Dash);
+    let paths = "directory\tmedia\tmedia\n";
+    let media = bed.root.join("data/app/media");
+    let apply = format!("cd {media:?} && [ ! -e early ] || stat -c %U early >late");
+    bed.applied(&[service("app")
+        .file("code", "1")
+        .command("user", "daemon\n")
+        .command("persist", format!("owner\tdaemon\n{paths}"))
+        .command("apply", apply)]);
+    bed.rolled_back(&[service("app")
+        .file("code", "2")
+        .command("persist", format!("owner\t-\n{paths}"))
+        .command("apply", "touch media/early; false")]);
+    assert_eq!(fs::read_to_string(media.join("late")).unwrap(), "daemon\n");
+    assert_eq!(fs::metadata(media.join("late")).unwrap().uid(), 1);
+}
+
+#[test]
+fn change_of_user_fails_while_a_file_cannot_get_its_owner() {
+    require!("root");
+    let mut bed = Bed::new(Shell::Dash);
+    let app = |user: &str| {
+        let persist = format!("owner\t{user}\ndirectory\tmedia\tmedia\n");
+        service("app")
+            .file("code", user)
+            .command("user", format!("{user}\n"))
+            .command("persist", persist)
+    };
+    bed.applied(&[app("daemon")]);
+    let chown = bed.dir.path().join("chown");
+    bed.instead = vec![("chown", chown.clone())];
+    let fail_with = |cause: &str| {
+        let script = format!(
+            "#!/bin/sh\n[ \"$3 $4\" = 'bin ./media' ] || exec /bin/chown \"$@\"\n\
+             echo 'chown: ./media/photo: {cause}' >&2\nexit 1\n"
+        );
+        fs::write(&chown, script).unwrap();
+        fs::set_permissions(&chown, fs::Permissions::from_mode(0o755)).unwrap();
+    };
+    fail_with("Operation not permitted");
+    for _ in 0..2 {
+        let cause = bed.refused(&[app("bin")]).cause;
+        assert!(cause.contains("photo: Operation not permitted"), "{cause}");
+        assert_eq!(fs::metadata(bed.root.join("data/app")).unwrap().uid(), 1);
+    }
+    // The running version has deleted the file.
+    fail_with("No such file or directory");
+    bed.applied(&[app("bin")]);
 }
