@@ -123,6 +123,7 @@ pub(crate) enum ActionKind {
     AwaitDumps,
     PrepareService,
     BuildEarly,
+    TestBalancer,
 }
 
 #[derive(Debug, Default)]
@@ -144,6 +145,11 @@ impl Plan {
                 self.add(ActionKind::InspectData, name, Some(&place.node))
             }
             Step::InspectPredecessors(name) => self.add(ActionKind::InspectData, name, None),
+            Step::RequireBalancers(balancers) => {
+                for (node, name) in balancers {
+                    self.add(ActionKind::TestBalancer, name, Some(node));
+                }
+            }
             Step::MoveData(moves) => {
                 for (name, routes) in moves {
                     for route in routes {

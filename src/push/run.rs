@@ -123,7 +123,9 @@ impl<'a> Run<'a> {
                 self.state.before_contact()?;
                 retained::reach(self.inputs, &self.state.world(self.inputs.mesh), &nodes);
             }
-            Step::RequireBalancers(nodes) => failures = self.require_balancers(nodes)?,
+            Step::RequireBalancers(nodes) => {
+                failures = self.require_balancers(nodes.into_keys().collect())?
+            }
             Step::StandBy(batch) => failures = self.stand_by(batch)?,
             Step::AwaitDumps(wait) => self.data(&wait.provider).await_dumps(&wait)?,
             Step::Send(batch) => {

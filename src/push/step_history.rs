@@ -56,7 +56,9 @@ impl StepKey {
                 Self::MoveData(sources.collect())
             }
             Step::ReachBalancers(_) => Self::ReachBalancers,
-            Step::RequireBalancers(nodes) => Self::RequireBalancers(nodes.clone()),
+            Step::RequireBalancers(nodes) => {
+                Self::RequireBalancers(nodes.keys().cloned().collect())
+            }
             Step::StandBy(_) => Self::StandBy,
             Step::AwaitDumps(wait) => Self::AwaitDumps(wait.service.clone(), wait.provider.clone()),
             Step::Send(batch) => Self::Send(

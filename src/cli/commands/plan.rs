@@ -195,6 +195,7 @@ fn action_line(action: &PlannedAction) -> Line {
         ActionKind::PrepareImage => "prepare the image of",
         ActionKind::ResumeTransfer => "finish or undo the transfer of",
         ActionKind::InspectData => "inspect the data of",
+        ActionKind::TestBalancer => "test the connection to the balancer of",
         ActionKind::MoveData => "copy the data of",
         ActionKind::PrepareService => "install and build, without starting,",
         ActionKind::BuildEarly => "meanwhile build",

@@ -122,10 +122,7 @@ fn hold_hints(
 ) -> Vec<String> {
     let mut hints = Vec::new();
     for (node, held) in &report.on_hold {
-        let matters = held.named
-            || !held.owes.is_empty()
-            || !held.shut_out.is_empty()
-            || blocking.contains(node);
+        let matters = !held.shut_out.is_empty() || blocking.contains(node);
         if matters && held_by_default.contains(node) {
             hints.push(format!(
                 "{node} inherits its hold from `[defaults]`: remove `hold` there or move it to individual nodes, \

@@ -1,6 +1,6 @@
 //! Plans the moves of data. The pause of a move begins only when its servers are installed and its users are built.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::standby::Arrivals;
 use super::{Planner, Step};
@@ -40,7 +40,7 @@ impl<'a> Planner<'a> {
         if !self.unprepared(&arrivals).is_empty() {
             return None;
         }
-        let mut balancers = BTreeSet::new();
+        let mut balancers = BTreeMap::new();
         for (service, nodes) in &arrivals {
             let Some(route) = self.changing_route(service, nodes) else {
                 continue;
@@ -49,14 +49,17 @@ impl<'a> Planner<'a> {
             if nodes.iter().any(|node| self.has_failed(node)) {
                 return None;
             }
-            balancers.extend(self.required_balancers(&route));
+            for node in self.required_balancers(&route) {
+                balancers.insert(node, service.name.clone());
+            }
         }
-        let mut untested = &balancers - &self.progress.data.required_balancers;
-        untested.retain(|node| !self.has_failed(node));
+        let tested = &self.progress.data.required_balancers;
+        let mut untested = balancers.clone();
+        untested.retain(|node, _| !tested.contains(node) && !self.has_failed(node));
         if !untested.is_empty() {
             return Some(Step::RequireBalancers(untested));
         }
-        let can_reroute = balancers.iter().all(|node| self.is_available(node));
+        let can_reroute = balancers.keys().all(|node| self.is_available(node));
         can_reroute.then_some(Step::MoveData(moves))
     }
 

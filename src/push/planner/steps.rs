@@ -48,7 +48,8 @@ pub(in crate::push) enum Step {
     /// Tests whether these retained balancers answer.
     ReachBalancers(BTreeSet<NodeName>),
     /// Tests the balancers that a move must update, just before its pause. One that does not answer fails.
-    RequireBalancers(BTreeSet<NodeName>),
+    /// Each comes with a service whose route changes.
+    RequireBalancers(BTreeMap<NodeName, ServiceName>),
     /// Installs and builds services without starting them.
     StandBy(Batch),
     Send(Batch),

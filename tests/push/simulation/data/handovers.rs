@@ -4,6 +4,7 @@ use super::history::NODES;
 use super::layouts::{Layout, Operator, nodes};
 use super::world::{FILES, Fault};
 use crate::push::DataOptions;
+use crate::push::plan::ActionKind::{MoveData, TestBalancer};
 use crate::push::problems::blocking_holds;
 
 fn on_one_machine(has_files: bool, has_uploads: bool) -> Operator {
@@ -150,6 +151,20 @@ fn a_move_waits_for_a_replaced_balancer_on_hold_and_names_it() {
     assert_eq!(holders(&operator, "app"), ["m0"]);
     operator.edit(|_| {});
     assert!(operator.move_data(None));
+}
+
+#[test]
+fn the_plan_of_a_rename_tests_the_balancer_before_the_copy() {
+    let mut operator = on_one_machine(true, true);
+    operator.edit(|layout| layout.name = 1);
+    let (plan, _) = operator.controller.plan(&NODES);
+    let position = |kind| {
+        plan.actions
+            .iter()
+            .position(|one| one.action == kind)
+            .unwrap()
+    };
+    assert!(position(TestBalancer) < position(MoveData));
 }
 
 #[test]
