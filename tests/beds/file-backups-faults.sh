@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # bed: a restore of files that is killed or finds the disk full leaves the old data or the new
 # needs: root
+# slow
 # tier: all
 # shellcheck source=tests/beds/files/machines.sh
 . "$(dirname "$0")/files/machines.sh"

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # bed: data moves between bare machines under outside writers, and a controller killed at each phase loses no write (without a variant: PostgreSQL)
 # needs: root ip nsenter cgroup2 bare
+# slow
 # tier: all
 # all: mariadb files
 #
