@@ -45,7 +45,8 @@ bed_close() {
   local broker pid close
   for broker in "${BROKERS[@]:-}"; do [ -z "$broker" ] || [ -L "$broker" ] || rabbitmq_stop "$broker"; done
   for pid in "$B"/sshd/*.pid "$B"/*.pid; do [ ! -s "$pid" ] || kill "$(cat "$pid")" 2>/dev/null; done
-  jobs -p | xargs -r kill 2>/dev/null
+  # A plain `jobs -p` lists finished jobs too, whose process IDs may now belong to another bed.
+  jobs -pr | xargs -r kill 2>/dev/null
   for close in sites_close apart_close bare_close minio_close; do
     if declare -F "$close" >/dev/null; then "$close"; fi
   done
