@@ -73,13 +73,16 @@ done
 
 server_stop "$B/db1"
 mysql_start "$B/db1" "$PORT" --bind-address="$(address db1)" --log-bin --server-id=1 --max-allowed-packet=16M
-as shop "CREATE TABLE ballast AS WITH RECURSIVE r (n) AS (SELECT 1 UNION SELECT n + 1 FROM r WHERE n < 200)
-  SELECT n, REPEAT('x', 100000) AS text FROM r; ANALYZE TABLE ballast" >/dev/null
+# The server reports this table as empty, as it does any table for some seconds after a load.
+as shop "CREATE TABLE ballast (n int, text longtext) STATS_AUTO_RECALC = 0;
+  INSERT INTO ballast WITH RECURSIVE r (n) AS (SELECT 1 UNION SELECT n + 1 FROM r WHERE n < 400)
+  SELECT n, REPEAT('x', 100000) FROM r"
 grid 0 backup db "$B/large.age"
 order shop 1
+# Enough for one copy and too little for two, even if an undo tablespace grows or shrinks by 16 MiB.
 leave_little_room() {
   rm -f "$B/db1/filler"
-  fallocate -l $(($(df -B1 --output=avail "$B/db1" | tail -1) - 96 * 1024 * 1024)) "$B/db1/filler"
+  fallocate -l $(($(df -B1 --output=avail "$B/db1" | tail -1) - 128 * 1024 * 1024)) "$B/db1/filler"
 }
 leave_little_room
 grid 1 restore db "$B/large.age" --yes
@@ -107,5 +110,5 @@ leave_little_room
 grid 0 "${restore_arguments[@]}"
 matches 'replaced copy of shop is kept in .*/shop.sql'
 is_whole 4
-expect 200 as shop 'SELECT COUNT(*) FROM ballast'
+expect 400 as shop 'SELECT COUNT(*) FROM ballast'
 seen "without room for two copies, only a forced restore replaced the tables, and its undo loaded their dump"

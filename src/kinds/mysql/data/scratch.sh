@@ -18,6 +18,9 @@ size_of() { echo "(SELECT IFNULL(SUM(DATA_LENGTH + INDEX_LENGTH), 0) FROM $(tabl
 # Whether a second copy of the live tables would fill the disk, and dropping them would help.
 lacks_room() {
 	find_disks && free=$(eval "$free_space") && [ "$free" ] || return
+	# InnoDB's sizes lag behind a load. If they cannot be refreshed, they are still the best estimate.
+	generate "SELECT CONCAT('ANALYZE LOCAL TABLE \`$db\`.', $(identifier TABLE_NAME), ';') FROM $(tables_of "$db")
+AND ENGINE = 'InnoDB'" >/dev/null 2>&1
 	[ "$(sql "SELECT size * (1 + @@log_bin) > spare AND spare + size > size * (1 + @@log_bin) / 2
 FROM (SELECT $(size_of "$db") / 1024 AS size, $free - $reserve_mebibytes * 1024 AS spare) room")" = 1 ]
 }
