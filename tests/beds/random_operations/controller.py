@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from hosts import limit_disk, run_on
-from operations import Action
+from operations import DATABASE_CRASH, Action
 
 COMMAND_SECONDS = 900
 
@@ -48,6 +48,8 @@ class Fault:
             run_on(self.host, "systemctl stop ssh; pkill -KILL -x sshd || :")
         elif self.kind == "full-disk":
             limit_disk(self.host, self.free_kib)
+        elif self.kind == DATABASE_CRASH:
+            run_on(self.host, "pkill -KILL -x 'postgres|mariadbd'")
         elif process:
             process.send_signal(signal.SIGKILL if self.kind == "kill" else signal.SIGTERM)
 

@@ -11,7 +11,7 @@ from controller import Controller, Fault, Result
 from events import Command, Discard, Restore, Routine, Store
 from hosts import Hosts, bare, run_on
 from model import Mesh, Service
-from operations import Operation
+from operations import DATABASE_CRASH, Operation
 from project import Project
 
 MAX_SUGGESTIONS = 3
@@ -164,7 +164,7 @@ class Driver:
             self.patience = RECOVERY_SECONDS if result.fault == "full-disk" else 0
             if result.code == 0:
                 return results
-            if not any(map(self.may_be_down, results)):
+            if not any(self.may_be_down(each) or self.has_crashed_database(each) for each in results):
                 self.visit_earlier_sites()
             arguments = following[0]
 
@@ -180,6 +180,15 @@ class Driver:
         stops_first = any("stop-first" in service.keys for service in self.mesh.services) and "place" in kinds
         has_pause = is_move or stops_first or self.cuts_account() or "rename-service" in kinds
         return has_pause and result.fault not in (None, "late-dns") and not self.starts_without_balancer()
+
+    def has_crashed_database(self, result: Result) -> bool:
+        """Whether the fault left the server down. Debian does not restart a PostgreSQL that a full disk has stopped."""
+        fault = self.operation.fault
+        if not fault or result.fault not in ("full-disk", DATABASE_CRASH):
+            return False
+        # A server that was stopped on purpose is inactive, not failed.
+        script = f"systemctl list-units --failed --no-legend '{self.mesh.server}*'"
+        return bool(run_on(self.mesh.machines[fault.arguments[1]], script).strip())
 
     def starts_without_balancer(self) -> bool:
         """Whether a declared balancer is unreachable from the start, so that no pause may begin."""

@@ -20,6 +20,8 @@ COMMANDS = (
 # The first argument is the number of lines that grid prints before the fault starts. Unlike a time, that number
 # selects the same step on a busy machine.
 FAULTS = ("kill", "terminate", "unreachable", "full-disk", "late-dns")
+# A full disk stops a database server only by chance. A kept history uses this fault to repeat that.
+DATABASE_CRASH = "database-crash"
 
 
 class InvalidOperation(Exception):
@@ -53,7 +55,7 @@ class Operation:
         kinds = EDITS if ";" in actions else EDITS + COMMANDS
         return Operation(
             tuple(Action.parse(text, kinds) for text in actions.split(";")),
-            Action.parse(fault, FAULTS) if fault else None,
+            Action.parse(fault, (*FAULTS, DATABASE_CRASH)) if fault else None,
         )
 
     @property
