@@ -8,7 +8,8 @@ const SCRIPT: &str = r#"
 there=$(cd -P "$GRID_RELEASE/../../../../../.." && pwd)
 [ ! -e "$there/fails.$2.$1" ] || { echo "it is to fail"; exit 1; }
 case $1 in
-load) cat >"$there/$2.accounts" ;;
+# Atomic, because a check on another machine may read the list meanwhile.
+load) cat >"$there/$2.$$" && mv "$there/$2.$$" "$there/$2.accounts" ;;
 verify) cmp -s - "$there/$2.accounts" ;;
 check)
 	for given in "$GRID_RELEASE"/bindings/*/; do
