@@ -34,8 +34,12 @@ grid 0 restart app
 expect /root at one cat /srv/stopped
 seen "a worker behind a script without exec gets SIGTERM before its own child, time to finish, and a HOME"
 
+# systemd's "Started" line may come before or after the worker's output.
+grid 0 logs app --since 1h -n 1000
+last_lines=$(tail -n 2 "$OUT")
 grid 0 logs app --since 1h -n 2
-expect "39 40" eval "grep -o '[0-9]*$' '$OUT' | xargs"
+expect "$last_lines" cat "$OUT"
+matches ': 40$'
 seen "grid logs -n shows the last lines"
 
 declare_app 'run.w = { command = ["./start.sh"], systemd.Unit.Requires = "missing.service" }'
