@@ -108,6 +108,16 @@ grid 0 push --all
 expect "" at box dpkg --audit
 seen "the push after a timeout inside dpkg finished the installation"
 
+# A full disk leaves this state: a small package is unpacked, and its larger dependency is not.
+at box sh -ec 'cd /opt; dpkg --remove slow; mkdir -p small/DEBIAN
+  { sed s/slow/small/ slow/DEBIAN/control; echo "Depends: slow"; } >small/DEBIAN/control
+  dpkg-deb --build small; dpkg --unpack small.deb' >/dev/null
+sed -i 's/^packages = \["slow"\]/packages = ["small"]/' "$MESH/mesh.toml"
+grid 0 push --all
+expect "" at box dpkg --audit
+expect "ii ii " at box dpkg-query --show --showformat '${db:Status-Abbrev}' slow small
+seen "a push installed the missing dependency of an unpacked package"
+
 if [ "$BED_VARIANT" != testing ]; then
   for setting in requiretty noexec; do
     at box sh -c "echo 'Defaults $setting' >/etc/sudoers.d/setting"

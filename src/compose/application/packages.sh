@@ -37,8 +37,6 @@ resume_dpkg() (
 )
 apt_install() (
 	never_ask
-	# Packages that were unpacked without their dependencies block every other installation.
-	[ -z "$(dpkg --audit)" ] || set -- --fix-broken "$@"
 	# apt does not wait for the lock on its lists. After another error, such as one dead mirror, they may still suffice.
 	waiting=""
 	until output=$(apt-get -qq update 2>&1); do
@@ -47,7 +45,13 @@ apt_install() (
 		waiting=1
 		sleep 2
 	done
+	# Packages that were unpacked without their dependencies block every other installation. apt fetches those
+	# dependencies only if no package is named.
+	[ -z "$(dpkg --audit)" ] || run_apt_install --fix-broken
+	run_apt_install "$@"
+)
+run_apt_install() {
 	# Without Pattern-Only, an unknown name is tried as a regular expression. The step's timeout bounds the wait.
 	apt-get install -qq --no-upgrade --no-remove -o APT::Cmd::Pattern-Only=true -o DPkg::Lock::Timeout=-1 -o Dpkg::Use-Pty=0 \
 		-o Dpkg::Options::=--force-confdef -o Dpkg::Options::=--force-confold "$@"
-)
+}
