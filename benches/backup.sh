@@ -4,10 +4,10 @@
 #   GRID=PROGRAM benches/backup.sh [MEBIBYTES]
 #
 # Needs root, openssh-server, postgresql and age, and three times the size, by default 1024, in temporary space.
-. "$(dirname "$0")/../tests/beds/bed.sh"
+. "$(dirname "$0")/../tests/beds/support/bed.sh"
 BED_VARIANT=postgresql
-# shellcheck source=tests/beds/database/two-servers.sh
-. "$BEDS/database/two-servers.sh"
+# shellcheck source=tests/beds/support/database/two-servers.sh
+. "$BEDS/support/database/two-servers.sh"
 start_server db1
 grid 0 push --all
 as shop "CREATE UNLOGGED TABLE ballast AS SELECT n, repeat(md5(n::text), 32) AS text FROM generate_series(1, ${1:-1024} * 1024) n"

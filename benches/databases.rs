@@ -19,12 +19,13 @@ use std::time::Instant;
 use grid::kinds::{Account, Connection, Owner};
 use grid::types::{Era, Generation, Salt, Secret, ServiceName};
 
-/// A server from `tests/beds/database-servers.sh`. Stopped on drop.
+/// A server from `tests/beds/support/database-servers.sh`. Stopped on drop.
 struct Server(tempfile::TempDir);
 
 impl Server {
     fn shell(&self, line: &str) -> Output {
-        let script = format!("set -e; . tests/tools.sh; . tests/beds/database-servers.sh; {line}");
+        let script =
+            format!("set -e; . tests/tools.sh; . tests/beds/support/database-servers.sh; {line}");
         Command::new("bash")
             .current_dir(env!("CARGO_MANIFEST_DIR"))
             .args(["-c", &script])

@@ -75,14 +75,14 @@ class Bed:
         return result.stdout
 
     def bare(self, *arguments: str) -> str:
-        return self.run(REPOSITORY / "tests/beds/bare-machines.sh", *arguments).strip()
+        return self.run(REPOSITORY / "tests/beds/support/bare-machines.sh", *arguments).strip()
 
     def write(self, path: str, text: str) -> None:
         (self.directory / path).parent.mkdir(parents=True, exist_ok=True)
         (self.directory / path).write_text(text)
 
     def create_project(self) -> None:
-        subprocess.run([REPOSITORY / "tests/beds/bare-machines.sh", "wheels", *REQUIREMENTS], env={**os.environ, "BM_DIR": str(BARE)}, check=True)
+        subprocess.run([REPOSITORY / "tests/beds/support/bare-machines.sh", "wheels", *REQUIREMENTS], env={**os.environ, "BM_DIR": str(BARE)}, check=True)
         subprocess.run([sys.executable, "-m", "venv", self.directory / "tools"], check=True)
         subprocess.run([self.directory / "tools/bin/pip", "install", "-q", "ansible-core==2.19.*", REQUIREMENTS[0]], check=True)
         self.run("tools/bin/django-admin", "startproject", "shop")

@@ -5,11 +5,11 @@
 #
 # Needs root and `tests/setup`.
 # shellcheck disable=SC2016
-. "$(dirname "$0")/../tests/beds/bed.sh"
-# shellcheck source=tests/beds/bare.sh
-. "$BEDS/bare.sh"
-# shellcheck source=tests/beds/containers.sh
-. "$BEDS/containers.sh"
+. "$(dirname "$0")/../tests/beds/support/bed.sh"
+# shellcheck source=tests/beds/support/bare.sh
+. "$BEDS/support/bare.sh"
+# shellcheck source=tests/beds/support/containers.sh
+. "$BEDS/support/containers.sh"
 machines box builder
 for name in box builder; do
   allow_containers "$name"
@@ -31,7 +31,7 @@ sed -i "s/^$(address box) /[127.0.0.1]:$port /" "$HOME/.ssh/known_hosts"
 grid 0 init "$B/fresh"
 printf '[mesh]\nname = "bench"\n[nodes.box]\naddress = "127.0.0.1"\nport = %s\nuser = "root"\n[services.app]\nnode = "box"\nimage = "localhost/app"\nrun.web = { command = ["sleep", "1d"], systemd.Service.TimeoutStopSec = 1 }\n' "$port" >"$MESH/mesh.toml"
 export TMPDIR=$B/disks/builder/upper/shared GRID_ENGINE=$B/engine
-printf '#!/bin/bash\nexec "%s" at builder podman "${@/#%s//shared}"\n' "$BEDS/bare-machines.sh" "${TMPDIR//\//\\/}" | install /dev/stdin "$GRID_ENGINE"
+printf '#!/bin/bash\nexec "%s" at builder podman "${@/#%s//shared}"\n' "$BEDS/support/bare-machines.sh" "${TMPDIR//\//\\/}" | install /dev/stdin "$GRID_ENGINE"
 release() {
   at builder sh -ec 'mkdir -p /app; cd /app; cp -r /usr/share/perl5 .; cp /usr/bin/bash perl5; date +%N >perl5/version
     printf "FROM localhost/base\nCOPY perl5 /app\n" >Containerfile; podman build --quiet --tag localhost/app . >/dev/null'

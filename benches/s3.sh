@@ -4,9 +4,9 @@
 #   [GRID=PROGRAM] benches/s3.sh [MACHINES [PUSHES [ARTIFACT_KB]]]
 #
 # The defaults are 1000, 200 and 20000, which need 5 GB of temporary space. VERBOSE=1 lists the requests.
-. "$(dirname "$0")/../tests/beds/bed.sh"
-# shellcheck source=tests/beds/minio.sh
-. "$BEDS/minio.sh"
+. "$(dirname "$0")/../tests/beds/support/bed.sh"
+# shellcheck source=tests/beds/support/minio.sh
+. "$BEDS/support/minio.sh"
 count=${1:-1000} pushes=${2:-200} artifact_kb=${3:-20000}
 minio_start --round-trip-ms 50
 grid 0 init "$B/fresh"

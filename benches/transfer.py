@@ -109,7 +109,7 @@ class Bed:
 def sshd(directory: Path) -> Iterator[int]:
     with socket.create_server(("127.0.0.1", 0)) as probe:
         port = probe.getsockname()[1]
-    script = REPOSITORY / "tests/beds/sshd.sh"
+    script = REPOSITORY / "tests/beds/support/sshd.sh"
     subprocess.run(["sh", "-c", '. "$0"; sshd_start "$1" "$2"', script, directory, str(port)], check=True)
     try:
         yield port

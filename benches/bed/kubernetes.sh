@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
 # Starts an API server and a site daemon under the chart's service account. Prints the daemon's address and identity
 # directory, and once standard input closes, the sequence numbers stored in the GridNetwork.
-# shellcheck source=tests/beds/bed.sh
-. "$(dirname "$0")/../../tests/beds/bed.sh"
-# shellcheck source=tests/beds/kube.sh
-. "$BEDS/kube.sh"
+# shellcheck source=tests/beds/support/bed.sh
+. "$(dirname "$0")/../../tests/beds/support/bed.sh"
+# shellcheck source=tests/beds/support/kube.sh
+. "$BEDS/support/kube.sh"
 
 {
   kube_start

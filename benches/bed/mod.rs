@@ -222,7 +222,7 @@ impl Drop for Sshd {
 }
 
 fn bed(line: &str) -> bool {
-    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/beds/sshd.sh");
+    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/beds/support/sshd.sh");
     let status = Command::new("sh")
         .args(["-c", &format!(". '{script}'; {line}")])
         .status();

@@ -1,4 +1,4 @@
-//! Debug builds only: pauses a push at a given event, so that `tests/beds/killed-controller.sh` can kill it there.
+//! Debug builds only: pauses a push at a given event, so that `tests/beds/faults/killed-controller.sh` can kill it there.
 //!
 //! `GRID_STOP_AFTER=N` stops after the N-th event of a push; the event's name is written to `GRID_STOP_FILE`.
 

@@ -1,4 +1,4 @@
-//! Backups, restores and moves of `persist` paths. tests/beds/backups.sh covers databases.
+//! Backups, restores and moves of `persist` paths. tests/beds/backups/backups.sh covers databases.
 
 mod inputs;
 mod layouts;

@@ -1,4 +1,4 @@
-//! Declarations, bindings and grant lists of the database kinds. `tests/beds/databases.sh` tests them on real servers.
+//! Declarations, bindings and grant lists of the database kinds. `tests/beds/databases/databases.sh` tests them on real servers.
 
 use crate::support::Bench;
 

@@ -1,4 +1,4 @@
-//! `grid signals render` and `grid signals crd`. tests/beds/kube-signals.sh applies their output to a real API server.
+//! `grid signals render` and `grid signals crd`. tests/beds/kubernetes/kube-signals.sh applies their output to a real API server.
 
 use crate::support::Bench;
 use base64::Engine as _;

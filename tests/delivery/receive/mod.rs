@@ -23,7 +23,7 @@ fn the_scripts_are_clean_under_shellcheck() {
     let directory = tempfile::tempdir().unwrap();
     let receiver = directory.path().join("receiver.sh");
     std::fs::write(&receiver, crate::support::delivery::receiver_source()).unwrap();
-    let sshd = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/beds/sshd.sh");
+    let sshd = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/beds/support/sshd.sh");
     for path in [receiver, sshd] {
         match std::process::Command::new("shellcheck")
             .args(["--shell=sh", "--severity=style"])

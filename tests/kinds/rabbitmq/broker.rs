@@ -1,4 +1,4 @@
-//! The broker: started by `tests/beds/rabbitmq.sh`, in a folder and with ports of its own.
+//! The broker: started by `tests/beds/support/rabbitmq.sh`, in a folder and with ports of its own.
 
 use std::fs;
 use std::io::{BufRead as _, BufReader};
@@ -39,7 +39,7 @@ impl Broker {
             .env("GRID_RABBITMQ_NODE", &node)
             .arg("-c")
             .arg(
-                ". tests/beds/rabbitmq.sh && rabbitmq_start \"$1\" \"$2\" && echo up
+                ". tests/beds/support/rabbitmq.sh && rabbitmq_start \"$1\" \"$2\" && echo up
                  read -r _ || rabbitmq_stop \"$1\"",
             )
             .args(["bash", folder.to_str().unwrap(), &port.to_string()])

@@ -1,4 +1,4 @@
-//! Clients: `tests/beds/amqp.py`, which knows nothing but a binding's folder.
+//! Clients: `tests/beds/support/amqp.py`, which knows nothing but a binding's folder.
 
 use std::fs;
 use std::io::{BufRead as _, BufReader, Write as _};
@@ -12,11 +12,15 @@ use super::broker::Broker;
 /// No wait is longer.
 pub const LONGEST: Duration = Duration::from_secs(60);
 
-/// `tests/beds/amqp.py`.
+/// `tests/beds/support/amqp.py`.
 pub fn amqp(arguments: &[&str], binding: &Path) -> Command {
     let mut command = Command::new("bash");
     command
-        .args(["-c", ". tests/beds/client.sh && amqp \"$@\"", "bash"])
+        .args([
+            "-c",
+            ". tests/beds/support/client.sh && amqp \"$@\"",
+            "bash",
+        ])
         .args(arguments)
         .arg(binding);
     command

@@ -1,6 +1,6 @@
 //! The kind `rabbitmq` against a real broker: `tests/run beds kind-rabbitmq`.
 //!
-//! One broker, started by `tests/beds/rabbitmq.sh` in a folder and with ports of its own; lists and scripts
+//! One broker, started by `tests/beds/support/rabbitmq.sh` in a folder and with ports of its own; lists and scripts
 //! of the library; clients that know nothing but a binding's folder. Each way of loading gets a mesh of its
 //! own on that broker, so that meshes share one all along.
 
@@ -501,7 +501,7 @@ fn a_real_broker_admits_exactly_the_list() {
     let installed = Command::new("bash")
         .args([
             "-c",
-            "command -v busybox dash >/dev/null && . tests/beds/client.sh && client_install",
+            "command -v busybox dash >/dev/null && . tests/beds/support/client.sh && client_install",
         ])
         .status()
         .unwrap();

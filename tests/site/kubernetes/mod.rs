@@ -1,4 +1,4 @@
-//! `grid site run --kubernetes` with a failing API server or invalid resources. tests/beds/kube-daemon.sh uses a real one.
+//! `grid site run --kubernetes` with a failing API server or invalid resources. tests/beds/kubernetes/kube-daemon.sh uses a real one.
 
 mod api_server;
 mod readiness;

@@ -1,4 +1,4 @@
-//! The readiness probe. tests/beds/kube-pod.sh runs it under a kubelet.
+//! The readiness probe. tests/beds/kubernetes/kube-pod.sh runs it under a kubelet.
 
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;

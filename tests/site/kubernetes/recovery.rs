@@ -1,4 +1,4 @@
-//! Failures that last, and credential plugins. tests/beds/kube-access.sh has the cases for a real API server.
+//! Failures that last, and credential plugins. tests/beds/kubernetes/kube-access.sh has the cases for a real API server.
 
 use std::fs;
 use std::io::{BufRead as _, BufReader, Write as _};

@@ -16,7 +16,7 @@ pub struct Sshd {
 }
 
 fn bed_script(line: &str) -> bool {
-    let bed = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/beds/sshd.sh");
+    let bed = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/beds/support/sshd.sh");
     Command::new("sh")
         .args(["-c", &format!(". '{bed}'; {line}")])
         .status()

@@ -1,0 +1,184 @@
+#!/usr/bin/env bash
+# bed: databases are backed up, restored and moved, and no consumer gets an empty or outdated one (without a variant: PostgreSQL)
+# needs: root sshd postgresql
+# slow
+# all: mariadb postgresql+managed mariadb+managed postgresql-18 postgresql-18+managed mysql-9 mysql-9+managed
+# needs@mariadb: root sshd mariadbd
+# needs@mariadb+managed: root sshd mariadbd
+# needs@postgresql-18: root sshd postgresql conda:postgresql-18
+# needs@postgresql-18+managed: root sshd postgresql conda:postgresql-18
+# needs@mysql-9: root sshd conda:mysql-9
+# needs@mysql-9+managed: root sshd conda:mysql-9
+. "$(dirname "$0")/../support/bed.sh"
+# shellcheck source=tests/beds/support/database/two-servers.sh
+. "$BEDS/support/database/two-servers.sh"
+start_server db1
+start_server db2
+grid 0 push --all
+create_schema
+cp "$MESH/mesh.toml" "$B/mesh.toml"
+sed -i '/services.shop/,$d' "$MESH/mesh.toml"
+grid 0 backup db "$B/db.age" --verify
+says 'backed up and verified shop on db1'
+cp "$B/mesh.toml" "$MESH/mesh.toml"
+seen "an unpushed edit hid no database from a backup, and the archive passed its rehearsal"
+
+order shop 10
+grid 0 rotate db/shop
+grid 0 push --behind
+
+head -c -20 "$B/db.age" >"$B/cut.age"
+grid 1 restore db "$B/cut.age" --yes
+says truncated
+GRID_IDENTITY=$B/other.key grid 0 init "$B/other"
+GRID_IDENTITY=$B/other.key grid 1 restore db "$B/db.age" --yes
+says 'other recipients'
+grid 2 restore db "$B/db.age"
+has_total shop 22
+kill_at switching restore db "$B/db.age" --yes
+is_refused shop || fail "a writer logged in during the restore"
+grid 6 status --exit-code
+says 'writers of db are shut out'
+grid 0 push db1
+says 'replaced copy of shop is kept'
+grid 0 status --probe
+says 'replaced copy of db on db1'
+has_total shop 2
+seen "a damaged archive changed nothing, and the next push finished a killed restore after a rotation"
+
+sed 's/services.shop/services.store/; /services.reports/,$d' -i.before "$MESH/mesh.toml"
+grid 0 plan
+says 'if shop was renamed, keep its data with'
+mv "$MESH/mesh.toml.before" "$MESH/mesh.toml"
+
+mkdir "$MESH/env"
+stage() { # OPTIONS OF SHOP, DATABASE OF REPORTS
+  {
+    printf '[mesh]\nname = "staging"\n[nodes]\ndb2 = false\n'
+    for name in db1 web; do echo "$name = { address = \"$(address $name)\", root = \"$B/machines/staging-$name\" }"; done
+    printf '[services]\ndb.node = "db1"\nshop.consumes = { db = { %s } }\nreports.consumes = { db = { database = "%s", access = "read" } }\n' "$1" "$2"
+  } >"$MESH/env/staging.toml"
+}
+stage '' shop
+grid 4 --env staging push --all
+# shellcheck disable=SC2016
+says 'belongs to grid.bed.db: give shop its own with `database = "staging_shop"`'
+silent 'existing = true'
+stage 'existing = true' shop
+"$GRID" --mesh "$MESH" --env staging push --all >"$OUT" 2>&1 || :
+says 'shop can change and delete the rows of database shop on db, which belongs to grid.bed.db'
+grid 1 --env staging restore db "$B/db.age" --yes
+says 'belongs to grid.bed.db'
+stage 'database = "staging_shop"' staging_shop
+grid 0 --env staging push --all
+"$GRID" --mesh "$MESH" backup db 2>"$OUT" | "$GRID" --mesh "$MESH" --env staging restore db - --yes >>"$OUT" 2>&1 || fail "the pipe failed"
+order staging/shop 100
+has_total staging/shop 202
+has_total shop 2
+seen "staging was told whose database it named, and got a copy of its own"
+
+grid 0 assign db db2
+grid 0 plan
+says 'the databases of db stay behind on db1'
+grid 4 push --behind
+says 'database shop of db is empty on db2'
+order shop 2
+kill_at verifying move db
+is_refused shop || fail "a writer logged in during the move"
+grid 4 push --behind
+order shop 3
+grid 0 move db
+expect "$(address db2)" cat "$(binding web shop db)/host"
+order shop 4
+has_total shop 20
+has_total staging/shop 202
+seen "a plain push waited, a killed move was undone, and a move carried the data"
+
+[ "${GRID_TEST_TIER:-}" = all ] || exit 0
+
+grid 0 assign db db1
+grid 4 push --behind
+says 'is an outdated copy on db1'
+grid 0 move db
+has_total shop 20
+order shop 5
+grid 0 assign db db2
+cut_off db1
+grid 4 push --behind --accept-data db
+has_total shop 20
+start_sshd db1
+grid 0 push --all
+seen "the copy that a move left was used only with the flag, which an unreachable old machine did not block"
+
+admin db2 'DROP DATABASE shop'
+grid 4 push db2
+says 'is empty on db2'
+is_refused shop || fail "the consumer reached an empty database"
+grid 1 backup db "$B/empty.age"
+grid 0 restore db "$B/db.age" --yes
+grid 0 push --behind
+has_total shop 2
+seen "a lost database kept its consumer out until it was restored"
+
+# No push has seen the tables of this database before it is dropped.
+cat >>"$MESH/mesh.toml" <<END
+[services.blog]
+node = "web"
+consumes = ["db"]
+END
+grid 0 push --behind
+as blog 'CREATE TABLE posts (n int); INSERT INTO posts VALUES (7)'
+grid 0 backup db "$B/both.age"
+admin db2 'DROP DATABASE blog'
+grid 1 backup db "$B/empty.age"
+for _ in 1 2; do
+  grid 4 push db2
+  says 'database blog of db is empty on db2'
+done
+order shop 1
+grid 0 restore db "$B/both.age" --only blog --yes
+grid 0 push --behind
+expect 7 as blog 'SELECT n FROM posts'
+has_total shop 4
+seen "a database that was dropped by hand stayed missing until it alone was restored"
+
+sed -i '/services.blog/,$d' "$MESH/mesh.toml"
+grid 0 push --behind
+grid 1 restore db "$B/both.age" --yes
+says 'db has no database for blog'
+has_total shop 4
+grid 0 --env staging restore db "$B/both.age" --yes
+says 'blog is not restored'
+has_total staging/shop 2
+seen "a consumer that the mesh lacks failed the restore, and was only named in another environment"
+
+# The dump exceeds every buffer on its way, so it runs until its output is read.
+as shop "CREATE TABLE ballast (n int, filler text);
+  $(head -c 12000000 /dev/urandom | base64 -w 60000 | sed "s/.*/INSERT INTO ballast VALUES (1, '&');/")"
+read_slowly() {
+  head -c 100000
+  touch "$B/dumping"
+  within 300 test -e "$B/resume"
+  cat
+}
+"$GRID" --mesh "$MESH" backup db 2>"$B/dump.log" | read_slowly >/dev/null &
+dump=$!
+within 120 test -e "$B/dumping"
+sed -i "/services.shop/a migrate = ['touch', '$B/migrated']" "$MESH/mesh.toml"
+"$GRID" --mesh "$MESH" push --behind >"$OUT" 2>&1 </dev/null &
+within 120 grep -q 'a dump that runs on db2' "$OUT"
+[ ! -e "$B/migrated" ] || fail "the migration did not wait for the dump"
+touch "$B/resume"
+wait $! || fail "the push failed"
+wait "$dump" || fail "the backup failed: $(cat "$B/dump.log")"
+rm "$B/migrated"
+seen "a migration waited for a running dump"
+
+grid 4 restore db "$B/db.age" --yes
+says 'the schema may not match the code of shop'
+grid 4 push --all
+says 'grid rollback shop'
+[ ! -e "$B/migrated" ] || fail "a restore caused a migration"
+grid 0 push --behind --migrate shop
+rm "$B/migrated"
+seen "an older backup was named until its migration had run"

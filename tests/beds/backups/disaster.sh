@@ -1,0 +1,144 @@
+#!/usr/bin/env bash
+# bed: the timer and the two commands of docs/backups.md bring back a destroyed mesh (without a variant: PostgreSQL)
+# needs: root ip nsenter cgroup2 curl bare
+# tier: all
+# all: mariadb
+# shellcheck source=tests/beds/support/bed.sh
+. "$(dirname "$0")/../support/bed.sh"
+# shellcheck source=tests/beds/support/bare.sh
+. "$BEDS/support/bare.sh"
+manual=$BEDS/../../docs/backups.md
+if [ "${BED_VARIANT-}" = mariadb ]; then
+  kind=mysql server=mariadb-server client=mariadb-client
+  cat <<'END'
+cd bindings/db || exit
+MYSQL_PWD=$(cat password) exec mariadb -NB -h "$(cat host)" -u "$(cat username)" -e "$1" "$(cat database)"
+END
+else
+  kind=postgresql server=postgresql client=postgresql-client
+  cat <<'END'
+exec psql -qAtc "$1" "$(cat bindings/db/uri)"
+END
+fi >"$MESH/sql"
+
+# Prints the manual's code block that contains $2.
+block() { awk -v RS='```' -v start="^$1\n" -v text="$2" 'sub(start, "") && index($0, text)' "$manual"; } # KIND TEXT
+follow() { # TEXT
+  local words
+  read -ra words < <(block sh "$1")
+  grid 0 "${words[@]:1}"
+}
+# Makes the machine vault a controller with the manual's units.
+install_timer() {
+  local unit home=/home/deploy
+  at vault useradd -m deploy
+  at vault install -D /dev/stdin /usr/local/bin/grid <"$GRID"
+  at vault install -D -m 600 /dev/stdin $home/.config/grid/identity.txt <"$XDG_CONFIG_HOME/grid/identity.txt"
+  at vault mkdir $home/mesh
+  tar -cC "$MESH" . | at vault tar -xC $home/mesh
+  tar -cC "$HOME" .ssh | at vault tar -xC $home
+  at vault chown -R deploy: $home
+  for unit in /etc/systemd/system/grid-backup.{service,timer}; do
+    block ini "$unit" | at vault tee "$unit" >/dev/null
+  done
+  # The timer catches up with the run that it has missed since.
+  at vault mkdir -p /var/lib/systemd/timers
+  at vault touch -d '2 days ago' /var/lib/systemd/timers/stamp-grid-backup.timer
+  at vault systemctl enable --quiet --now grid-backup.timer
+}
+has_finished() { at vault journalctl --unit grid-backup >"$OUT" && grep -qE 'Finished|Failed' "$OUT"; }
+replace() { # MACHINE...: by bare ones, at the same addresses unless others are free
+  local name
+  for name; do
+    bare down "$name"
+    ssh-keygen -R "$(address "$name")" -f "$HOME/.ssh/known_hosts" >/dev/null 2>&1
+  done
+  mapfile -t MACHINES < <(printf '%s\n' "${MACHINES[@]}" | grep -vxF "$(printf '%s\n' "$@")" || :)
+  machines "$@"
+}
+declare_mesh() {
+  cat <<END
+[mesh]
+name = "bed"
+[defaults]
+user = "root"
+[nodes]
+atlas = { address = "$(address atlas)" }
+web = { address = "$(address web)" }
+[secrets]
+key.generate = 32
+[services.db]
+node = "atlas"
+packages = ["$server"]
+provides = { kind = "$kind" }
+[services.shop]
+node = "web"
+packages = ["$client"]
+user = "shop"
+consumes = ["db"]
+persist = ["media/"]
+files = [{ path = "server.pl", source = "server.pl" }, { path = "sql", source = "sql" }]
+env = { KEY = "{{ secrets.key }}" }
+migrate = ["sh", "sql", "CREATE TABLE IF NOT EXISTS orders (id serial)"]
+run.web = ["perl", "server.pl"]
+check = { http = "http://127.0.0.1:8000/", contains = "orders" }
+END
+} >"$MESH/mesh.toml"
+cat >"$MESH/server.pl" <<'END'
+use IO::Socket;
+my $listener = IO::Socket::INET->new(LocalPort => 8000, Listen => 8, ReuseAddr => 1) or die $!;
+while (my $client = $listener->accept) {
+  my $request = <$client>;
+  while (<$client>) { last if /^\r$/ }
+  system 'sh sql "INSERT INTO orders VALUES (DEFAULT)" && echo "$KEY" >>media/receipts' if $request =~ /order/;
+  print $client "HTTP/1.0 200 -\r\n\r\n",
+    `sh sql "SELECT concat(count(*), ' orders') FROM orders"; grep -c -e "\$KEY" media/receipts`;
+}
+END
+page() { get web ":8000/${1-}" | xargs; }
+mkdir "$B/safe" && cd "$B/safe"
+machines atlas web
+grid 0 init "$B/fresh"
+declare_mesh
+grid 0 push --all
+page order >/dev/null
+follow 'grid backup --all'
+says 'backed up and verified shop on atlas'
+expect "2 orders 2" page order
+
+machines vault
+install_timer
+within 300 has_finished
+says Finished
+at web systemctl stop ssh
+! at vault systemctl start grid-backup 2>/dev/null || fail "an incomplete backup did not fail the unit"
+at vault tar -cC /home/deploy backups | tar -x
+expect "db.age index.json store.grid" sh -c 'cd backups/*.incomplete && echo *'
+seen "the timer saved the mesh, and an unreachable machine left a backup of the rest"
+
+rm -rf "$MESH/.grid"
+replace web atlas
+declare_mesh
+GRID_STOP_AT='copying media' GRID_STOP_FILE=$B/stopped \
+  "$GRID" --mesh "$MESH" restore --all backups --yes >"$OUT" 2>&1 </dev/null &
+within 600 test -e "$B/stopped"
+kill -KILL $!
+wait $! 2>/dev/null || :
+follow 'grid restore --all'
+silent 'next: delete'
+expect "3 orders 3" page order
+follow 'grid restore --all'
+expect "3 orders 3" page
+grid 0 status --probe --exit-code
+seen "rows, uploads and the generated secret came back on new machines, with a killed and a repeated recovery"
+
+replace atlas
+grid 4 push --all
+says 'database shop of db is empty on atlas'
+answer=$(at web sh -c 'cd /var/lib/grid/bed/current/services/shop && sh sql "SELECT 1"' 2>&1 || :)
+[[ $answer =~ FATAL|denied|not\ allowed ]] ||
+  fail "the running application reached an empty database"
+grid 0 push --behind --accept-data db
+says 'ran the migration of shop'
+expect "1 orders 4" page order
+seen "a reinstalled server kept the application out until the flag, which ran its migration"

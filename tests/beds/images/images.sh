@@ -1,0 +1,195 @@
+#!/usr/bin/env bash
+# bed: an image whose process ignores SIGTERM is built, deployed, rotated and rolled back, and no request fails
+# needs: root ip nsenter cgroup2 curl bare
+# slow
+# all: docker podman+faults docker+faults
+#
+# The controller is a bare machine too, for its engine. The variants with `faults` deploy from an OCI directory,
+# on the machine's network.
+# shellcheck disable=SC2016
+# shellcheck source=tests/beds/support/bed.sh
+. "$(dirname "$0")/../support/bed.sh"
+# shellcheck source=tests/beds/support/bare.sh
+. "$BEDS/support/bare.sh"
+# shellcheck source=tests/beds/support/containers.sh
+. "$BEDS/support/containers.sh"
+# shellcheck source=tests/beds/support/engines.sh
+. "$BEDS/support/engines.sh"
+
+machines box
+allow_containers box
+[ "$engine" = podman ] || apt_install box "$engine_packages"
+grid 0 init "$B/fresh"
+program_layer "$MESH/base" /bin/sh /bin/cat /usr/bin/perl /usr/bin/id /usr/bin/stat /bin/sleep
+mkdir -p "$MESH"/{base/etc,app/app}
+echo 'app:x:4321:4321::/app:/bin/sh' >"$MESH/base/etc/passwd"
+cat >"$MESH/app/app/server.pl" <<'END'
+$SIG{TERM} = "IGNORE";
+my $version = `cat /app/version`;
+die "cannot start\n" if $version =~ /crashing/;
+socket(S, 2, 1, 0) && setsockopt(S, 1, 2, 1) && bind(S, pack("S n x12", 2, $ENV{PORT} // 80))
+  && listen(S, 64) or die $!;
+while (accept(C, S)) {
+  while (<C>) { last if /^\r$/ }
+  syswrite C, "HTTP/1.0 200 -\r\n\r\n$version";
+  close C;
+}
+END
+cat >"$MESH/mesh.toml" <<END
+[mesh]
+name = "bed"
+[nodes]
+box = { address = "$(address box)", user = "root" }
+[secrets]
+key.generate = 24
+[services.accounts]
+node = "box"
+provides = { kind = "custom", port = 1, template = "accounts.j2", load = ["true"], check = ["true"] }
+[services.app]
+nodes = ["box"]
+image = { build = ".", port = 80 }
+consumes = ["accounts"]
+persist = ["/app/media/"]
+env = { KEY = "{{ secrets.key }}", LINES = "one\ntwo", PATH = "/bin:/usr/bin" }
+migrate = ["sh", "-c", "cat /app/version >>/app/media/migrations"]
+run.web = { command = ["perl", "/app/server.pl"], systemd.Service.TimeoutStopSec = 2 }
+run.job = { command = ["sh", "-c", "id -u >/app/media/job"], schedule = "yearly" }
+check = { http = "/" }
+limits.check = "20s"
+web = { domains = ["$(address box)"], https = false, overlap = true }
+END
+touch "$MESH/accounts.j2"
+containers() { at box "$engine" ps --all --format '{{.Names}}' | grep -v ^grid-network | xargs; }
+load() {
+  until [ -e "$B/stop" ]; do
+    get box >/dev/null 2>>"$B/failures" || :
+    sleep 0.1
+  done
+}
+serves() { # VERSION
+  expect "$1" get box
+  expect grid.bed.app.web containers
+  [ ! -s "$B/failures" ] || fail "requests failed: $(sort "$B/failures" | uniq -c)"
+}
+sent() { sed -n 's/.*loaded the image of app, \([0-9]*\) KiB sent/\1/p' "$OUT"; }
+
+if [[ $BED_VARIANT = *+faults ]]; then
+  sed -i 's/^image = .*/image = { path = "oci" }/' "$MESH/mesh.toml"
+  release() {
+    echo "$1" >"$MESH/app/app/version"
+    oci_layout "$MESH/oci" "${CONFIG:-{\"User\":\"app\"\}}" "$MESH/base" "$MESH/app"
+  }
+  release v1
+  grid 0 push --all
+  load &
+  ARCHITECTURE=s390x release v2
+  grid 4 push --all
+  says "the image is for linux/s390x"
+  release v3
+  sed -i 's/cannot start/cannot stary/' "$MESH"/oci/blobs/sha256/*
+  grid 4 push --all
+  says "is corrupt"
+  serves v1
+  seen "a wrong architecture and a damaged layer were refused"
+
+  release v4
+  at box sh -c 'for path in /var/tmp /var/lib/docker/tmp; do
+      [ ! -d $path ] || mount -t tmpfs -o size=8k tmpfs $path; done'
+  grid 4 push --all
+  matches '[Nn]o space left'
+  at box sh -c 'umount /var/tmp /var/lib/docker/tmp 2>/dev/null || :'
+  serves v1
+  for version in v4 v5 v6; do
+    release $version
+    grid 0 push --all
+  done
+  serves v6
+  expect 3 at box sh -c "$engine images --quiet | wc -l"
+  seen "a full disk was named, and old images were pruned"
+
+  CONFIG='{"User":"app","Volumes":{"/app/media/nested":{}}}' release v7
+  grid 4 push --all
+  says "a restart would empty its volume /app/media/nested"
+  CONFIG='{"User":"4322"}' release v7
+  grid 4 push --all
+  says "two versions cannot share /app/media"
+  serves v6
+  expect "4321 4321" inside app 'stat -c %u /app/media /app/media/migrations'
+  release v6
+  seen "an undeclared volume was refused, and a migration under another user left the data to the running version"
+
+  sed -i 's/^run.web = .*/&\ntest = ["sleep", "1000"]\nlimits.test = "5s"/' "$MESH/mesh.toml"
+  grid 4 push --all
+  serves v6
+  sed -i '/test = /d' "$MESH/mesh.toml"
+  touch "$B/stop"
+  grid 0 backup app "$B/app.age"
+  inside app 'echo later >/app/media/migrations' >/dev/null
+  grid 0 restore app "$B/app.age" --yes
+  inside app 'echo restored >>/app/media/migrations; cat /app/media/migrations' | grep -qx 'v1 v4 v5 v6 v7.* restored'
+  CONFIG='{}' release root
+  grid 0 push --all
+  expect "0 4321" inside app 'id -u; stat -c %u /app/media'
+  grid 0 unassign app
+  grid 0 push --all
+  expect "" at box sh -c "$engine ps --all --quiet; $engine images --quiet"
+  seen "a timeout left no container, a backup was restored, and the removal left no image"
+  exit
+fi
+
+machines builder
+install_engine builder
+build_on builder
+printf 'FROM scratch\nCOPY base /\nCOPY app /\nUSER app\n' >"$MESH/Containerfile"
+echo '**/*.log' >"$MESH/.dockerignore"
+echo private >"$MESH/app/app/debug.log"
+release() { echo "$1" >"$MESH/app/app/version"; }
+release v1
+grid 0 status
+says "app needs a build"
+grid 0 push --all
+first=$(sent)
+load &
+expect "4321 one two ignored" inside app 'id -u; echo "$LINES"; test -s $SERVICE_BINDING_ROOT/accounts/password &&
+  cat $SERVICE_BINDING_ROOT/accounts/password >/dev/null && ! test -e /app/debug.log && echo ignored'
+at box systemctl start grid.bed.app.job
+expect 4321 inside app 'cat /app/media/job'
+release v2
+earlier=$(logins box)
+grid 0 push --behind
+expect $((earlier + 1)) logins box
+says "was killed"
+[ "$(sent)" -lt $((first / 50)) ] || fail "$(sent) KiB were sent for a small layer, after $first"
+serves v2
+seen "built and deployed twice, the second time with one layer"
+
+key=$(inside app 'echo $KEY')
+grid 0 rotate --secret key
+GRID_ENGINE=missing grid 0 push --behind
+[ "$(inside app 'echo $KEY')" != "$key" ] || fail "the container has the old secret"
+key=$(inside app 'echo $KEY')
+! at box sh -c 'cat /proc/[0-9]*/cmdline /etc/systemd/system/grid*' 2>/dev/null | grep -aqF -e "$key" ||
+  fail "the secret is in an argument or a unit"
+release crashing
+GRID_ENGINE=missing grid 4 push --behind
+says "no container engine"
+grid 4 push --behind
+says "cannot start"
+serves v2
+GRID_ENGINE=missing grid 0 rollback app --to 1
+silent "loaded the image"
+serves v1
+expect "v1 v2 crashing" inside app 'cat /app/media/migrations'
+seen "rotated and rolled back without an engine, and survived an image that crashes"
+
+touch "$B/stop"
+bare reboot box
+within 90 is v1 get box 2>/dev/null
+expect grid.bed.app.web containers
+within 30 probes_are_healthy
+sed -i "s/^box = .*/&\nbuilder = { address = \"$(address builder)\", user = \"root\" }/
+  s/^nodes = .*/nodes = [\"box\", \"builder\"]/" "$MESH/mesh.toml"
+at builder "$engine" system prune --all --force >/dev/null
+GRID_ENGINE=missing grid 0 push builder
+expect v1 get builder / -H "Host: $(address box)"
+seen "came back after a reboot, and a new machine got the image from the first"

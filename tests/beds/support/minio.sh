@@ -1,0 +1,28 @@
+# shellcheck shell=bash
+# A MinIO server with an empty bucket named `grid`, in $B/minio. Source it after bed.sh.
+
+export AWS_ACCESS_KEY_ID=grid-test AWS_SECRET_ACCESS_KEY=grid-test-secret AWS_REGION=us-east-1
+unset AWS_SESSION_TOKEN AWS_ENDPOINT_URL_S3
+MINIO_PORT=$((PORT_BASE + 1))
+MINIO_PROXY_PORT=$((PORT_BASE + 2))
+
+s3() { # PATH CURL_OPTION...
+  curl -fs -m 60 --noproxy '*' --aws-sigv4 aws:amz:us-east-1:s3 -u "$AWS_ACCESS_KEY_ID:$AWS_SECRET_ACCESS_KEY" \
+    -H 'x-amz-content-sha256: UNSIGNED-PAYLOAD' "http://127.0.0.1:$MINIO_PORT/${1//@/%40}" "${@:2}"
+}
+
+# During a graceful shutdown, MinIO would still write to the directory that the bed deletes.
+minio_close() { [ -z "${minio_pid:-}" ] || kill -KILL "$minio_pid"; }
+
+# Starts MinIO behind s3_proxy.py, which logs to $B/requests, and points grid at the proxy.
+minio_start() { # PROXY_OPTION...
+  MINIO_ROOT_USER=$AWS_ACCESS_KEY_ID MINIO_ROOT_PASSWORD=$AWS_SECRET_ACCESS_KEY \
+    MINIO_UPDATE=off MINIO_BROWSER=off MINIO_CALLHOME_ENABLE=off \
+    "$TOOLS/minio/bin/minio" server --quiet --address "127.0.0.1:$MINIO_PORT" --certs-dir "$B/certs" "$B/minio" >"$B/minio.log" 2>&1 &
+  minio_pid=$!
+  disown
+  python3 "$BEDS/support/s3_proxy.py" "$MINIO_PROXY_PORT" "$MINIO_PORT" "$@" >>"$B/requests" 2>"$B/proxy.log" &
+  export AWS_ENDPOINT_URL=http://127.0.0.1:$MINIO_PROXY_PORT
+  within 90 s3 grid -X PUT
+  within 30 curl -fs --noproxy '*' "$AWS_ENDPOINT_URL/minio/health/live"
+}
