@@ -12,7 +12,101 @@
 #
 # Performance: starting processes (1 to 2 ms each) dominates, so built-ins are preferred to commands and subshells.
 #
-# shellcheck shell=sh disable=SC2015,SC2030,SC2031,SC2086,SC2119,SC2120,SC2154,SC2317,SC3013,SC3043
+# Variables that several files share follow. A flag is 1 or empty. Many have no initial value on purpose: "set -u" then
+# stops a function that reads one too early, before it can act on an empty path.
+#
+# Constants
+#   nl, tab                     a newline and a tab
+#   root                        the directory of this mesh on the machine
+#   releases, dependencies      its directories of releases and of built dependencies
+#   scratch, staging            this run's temporary files, and the release that is being unpacked
+#
+# The machine and this run
+#   held_token                  the token of the last send, or "-"
+#   current, current_target     the current release or "-", and the text of its link
+#   invalid_current             the error, if grid did not make that link
+#   login_owner                 the login's UID:GID
+#   lock_number                 the number of the lock, once this run holds it
+#   started_at, run_name        this run's time in the log, and its name in set-aside/
+#   end_marker                  the line that ends a command's output
+#   early_watcher               the ID of the process that cancels an early build
+#   is_standby                  flag: the send builds, and activates nothing
+#   recovering                  flag: an earlier, interrupted send is being completed or undone
+#   rolling_back                flag: the machine is returning to $old
+#   applies_all                 flag: $old may not be fully active, so unchanged services are applied too
+#   is_slow                     flag: a long step ran, during which the controller may have left
+#   has_built                   flag: a `build` ran
+#   overlaps                    flag: a second instance of a service may be running
+#   files_restored              flag: the rollback has restored every file
+#   failure_*                   the step, service, text and codes of the first failure
+#
+# The releases
+#   old, new                    the digests of the releases before and after the send, or "-"
+#   old_services, new_services  the service lines of their plans
+#   old_installs, new_installs  the lines of their files at absolute paths
+#   new_directories             the lines of the directories that $new declares
+#   active_services             while pruning: the service lines of the release that stays
+#   batches                     the files of the requested release, in groups with equal attributes
+#   transfer                    the last archive that was received: "delta", "all" or none
+#   swaps                       the files to replace in kept directories
+#
+# Services, as names separated by spaces
+#   kept_services               keep their directory
+#   fresh_services              get a new directory
+#   reused_services             return to a directory that $new had before
+#   prebuilt_services           take the directory of a standby send or an early build
+#   drifted_services            had files repaired, and must be applied
+#   removed_services            have begun their removal
+#   skipped                     are unchanged, and their files are not verified
+#   load_attempts               have begun to load a grant list; "*" if unknown
+#   apply_attempts              have begun `apply`; "*" if unknown
+#   loaded_providers            have loaded their new grant list
+#   closed_early                loaded it before the other services were prepared
+#   kept_lists                  keep it although the send failed
+#   failed_providers            failed to load a list during the rollback
+#
+# The disk
+#   unsynced                    the directories outside the root with unsynced changes
+#   token_stored                flag: the token is written, so the run must end with a sync
+#   trash, late_trash           the paths to delete before the result is reported, and a directory to delete after
+#   has_built_trash             flag: $trash has the output of a build, which may be large
+#
+# The selection on which functions act
+#   svc, svc_*                  a service's name, and its steps, grant list, digests and timeouts (parse_service)
+#   changes                     its steps whose inputs have changed (compare_service)
+#   directory, record           its real directory, and the prefix of the files that describe it (select_directory)
+#   workdir                     the directory in which its commands run (select_workdir)
+#   user                        its user, if any (read_user)
+#   list, list_commands         its grant list, and the directory of the scripts for that list (select_list)
+#   live                        the directory of its running version, if any (prepare_data, print_listing)
+#   pinned                      the adopted data in $directory (find_pinned)
+#   caches                      the patterns of its disposable files (read_caches)
+#   aside                       the directory for the files that this run sets aside (open_set_aside)
+#   kind, path                  a persistent path's type, and its place in the directory (each_persistent)
+#   stored, data_owner          that path's entry in data/, and its owner (each_persistent)
+#   file_*                      an installed file's mode, owner, hash, service, path and source (parse_install)
+#   permissions                 the attributes that installed files keep from their originals (read_permissions)
+#   batch_*                     a batch's mode, owner, service and origin in each archive (each_batch)
+#
+# Results, which the next call overwrites
+#   error                       the error output of a failed command (read_error, or the caller)
+#   run_code, run_error         the code and the message of a failed script (run_script)
+#   sync_codes, sync_error      the same for a failed sync (sync_disks)
+#   drift, modified             the files that differ from the release, and those whose content does (find_drift)
+#   install_drift               the installed files that differ (find_install_drift)
+#   plan_*                      the service, directory and install lines of a plan (read_plan)
+#   kept_mode, kept_owner       the attributes that $file_path keeps, or "-" (find_kept_permissions)
+#   kept_result                 its resulting mode (find_kept_permissions)
+#   full_owner                  a declared owner as USER:GROUP (resolve_owner)
+#   temporary                   a temporary file beside an installed one (name_temporary)
+#   name                        the last component of a path (enter)
+#   relative                    a path within its service's directory (split_path)
+#   entries                     the paths in a directory (list_directory)
+#   first_line                  the first line of a file (read_line)
+#   reversed                    a list in reverse order (reverse)
+#   now                         the seconds since the machine started (read_clock)
+#
+# shellcheck shell=sh disable=SC2015,SC2030,SC2031,SC2086,SC2119,SC2120,SC2317,SC3013,SC3043
 set -uf
 umask 022
 nl="

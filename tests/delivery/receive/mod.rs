@@ -17,12 +17,24 @@ mod trees;
 
 use std::path::Path;
 
+/// An assignment for each field of a request, so that shellcheck reports any other variable that is never set.
+fn request_assignments() -> String {
+    include_str!("../../../src/delivery/protocol/request.rs")
+        .split('(')
+        .filter_map(|rest| rest.trim_start().strip_prefix('"')?.split_once("\","))
+        .filter(|(name, _)| name.chars().all(|c| c.is_ascii_lowercase() || c == '_'))
+        .map(|(name, _)| format!("request_{name}=$1\n"))
+        .collect()
+}
+
 #[test]
 fn the_scripts_are_clean_under_shellcheck() {
     require!("shellcheck");
     let directory = tempfile::tempdir().unwrap();
     let receiver = directory.path().join("receiver.sh");
-    std::fs::write(&receiver, crate::support::delivery::receiver_source()).unwrap();
+    // The fields come last, because the receiver's directive applies to the whole file only at its start.
+    let source = crate::support::delivery::receiver_source() + &request_assignments();
+    std::fs::write(&receiver, source).unwrap();
     let sshd = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/beds/support/sshd.sh");
     for path in [receiver, sshd] {
         match std::process::Command::new("shellcheck")
