@@ -4,7 +4,8 @@ use std::fmt;
 
 use super::hints;
 use crate::mesh::{Diagnostics, EditError, SelectError};
-use crate::push::{Problem, PushError, Report, Verdict};
+use crate::ops::push::Refusal;
+use crate::push::{PushError, Report, Verdict};
 use crate::store::{BackendError, IdentityError, LockError, StoreError};
 
 /// The process exit code. The numbers are stable.
@@ -42,9 +43,8 @@ impl Exit {
     }
 
     pub(crate) fn of_verdict(verdict: Verdict, report: &Report) -> Self {
-        let over_limit = |problem: &Problem| matches!(problem, Problem::Uncomposable(error) if error.is_template_limit());
         match verdict {
-            Verdict::Incomplete if report.failed.values().any(over_limit) => Self::Declaration,
+            Verdict::Incomplete if report.exceeds_template_limit() => Self::Declaration,
             verdict => verdict.into(),
         }
     }
@@ -210,6 +210,24 @@ impl From<EditError> for CommandError {
 impl From<SelectError> for CommandError {
     fn from(error: SelectError) -> Self {
         Self::new(Exit::Usage, error)
+    }
+}
+
+impl From<Refusal> for CommandError {
+    fn from(refusal: Refusal) -> Self {
+        match refusal {
+            Refusal::Renamed { old, message } => {
+                let error = Self::new(Exit::Declaration, anyhow::anyhow!(message));
+                super::hints::mesh::renamed(&old)
+                    .into_iter()
+                    .fold(error, Self::hint)
+            }
+            Refusal::Superseded(superseded) => {
+                let remedy = super::context::superseded_hint(&superseded);
+                let hint = format!("{remedy}; to deploy this version anyway, add `--older`");
+                Self::new(Exit::Locked, *superseded).hint(hint)
+            }
+        }
     }
 }
 

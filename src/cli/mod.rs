@@ -6,6 +6,7 @@ pub mod context;
 mod duration;
 mod environment;
 pub mod exit;
+mod frontend;
 pub mod git;
 mod help;
 mod hints;

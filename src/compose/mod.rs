@@ -9,12 +9,12 @@ pub mod environment;
 mod error;
 mod files;
 pub(crate) mod firewall;
-pub(crate) mod handovers;
 pub(crate) mod includes;
 mod masking;
 pub mod parts;
 pub(crate) mod providers;
 pub mod render;
+pub(crate) mod replacements;
 pub mod resources;
 pub mod rules;
 #[cfg(test)]

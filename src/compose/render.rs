@@ -30,7 +30,7 @@ use self::versioned::VersionRenderers;
 use super::files::{Files, locate, seconds};
 use super::parts::Parts;
 use super::rules::closed_accounts::locked_out_services;
-use super::rules::provider_handover::{account_endpoint, continuing_providers};
+use super::rules::provider_departure::{account_endpoint, continuing_providers};
 use super::rules::services::{Outline, Placed, Wait, keep_until_wave, outline_with};
 use super::rules::{kind_change, leaders};
 use super::serving::Serving;

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock, OnceLock};
 
 use super::ComposeError;
-use super::rules::handover::serving_at_former_locations;
 use super::rules::identities::Slowest;
+use super::rules::predecessors::serving_at_former_locations;
 use super::rules::rollouts::Goals;
 use super::rules::serving::{Listings, ServingLists};
 use super::rules::uses::Uses;

@@ -6,24 +6,30 @@ use super::Result;
 use super::action::{Action, Call, CopyRole};
 use super::control::DataControl;
 use super::listing::Listing;
-use super::moving::Route;
+use super::moving::Relocation;
 use super::transfer::Ledger;
 use crate::state::data::Place;
 
 impl DataControl<'_> {
     /// Looks for conflicts while the service still runs. Leaves out the sources that cannot be read and may stay behind.
-    pub(super) fn check_merge(&self, ledger: &mut Ledger<'_>, route: &mut Route) -> Result<()> {
-        if route.merged.is_empty() {
+    pub(super) fn check_merge(
+        &self,
+        ledger: &mut Ledger<'_>,
+        relocation: &mut Relocation,
+    ) -> Result<()> {
+        if relocation.merged.is_empty() {
             return Ok(());
         }
-        let (mut all, mut gains_files) =
-            (self.list(&route.from, &route.items, CopyRole::Live)?, false);
+        let (mut all, mut gains_files) = (
+            self.list(&relocation.from, &relocation.items, CopyRole::Live)?,
+            false,
+        );
         // A failure waits until every source is marked, or the push would remove the later ones.
         let mut result = Ok(());
-        for copy in std::mem::take(&mut route.merged) {
+        for copy in std::mem::take(&mut relocation.merged) {
             let listed = self
-                .check_source(&copy, &route.items)
-                .and_then(|_| self.list(&copy.place, &route.items, CopyRole::Live));
+                .check_source(&copy, &relocation.items)
+                .and_then(|_| self.list(&copy.place, &relocation.items, CopyRole::Live));
             let listing = match listed {
                 Ok(listing) => listing,
                 Err(error) if copy.is_unique => {
@@ -40,11 +46,11 @@ impl DataControl<'_> {
                 // The machine must keep the service if this merge fails.
                 self.record(ledger, |data| data.keep_files(&copy.place))?;
             }
-            result = result.and(self.add_listing(&mut all, listing, route, &copy.place));
-            route.merged.push(copy);
+            result = result.and(self.add_listing(&mut all, listing, relocation, &copy.place));
+            relocation.merged.push(copy);
         }
-        if route.from == route.to && !gains_files {
-            route.merged.clear();
+        if relocation.from == relocation.to && !gains_files {
+            relocation.merged.clear();
         }
         result
     }
@@ -53,41 +59,45 @@ impl DataControl<'_> {
         &self,
         all: &mut Listing,
         listing: Listing,
-        route: &Route,
+        relocation: &Relocation,
         source: &Place,
     ) -> Result<()> {
         all.merge(listing).map_err(|path| {
             format!(
                 "cannot merge the files of {} on {source} with those for {}: {path} has different contents; rename one of the two files",
-                self.service.name, route.to.node
+                self.service.name, relocation.to.node
             )
         })
     }
 
-    pub(super) fn merge(&self, route: &Route, tag: &str) -> Result<()> {
-        if route.merged.is_empty() {
+    pub(super) fn merge(&self, relocation: &Relocation, tag: &str) -> Result<()> {
+        if relocation.merged.is_empty() {
             return Ok(());
         }
-        let mut all = self.list(&route.from, &route.items, CopyRole::Live)?;
-        for source in route.merged.iter().map(|copy| &copy.place) {
+        let mut all = self.list(&relocation.from, &relocation.items, CopyRole::Live)?;
+        for source in relocation.merged.iter().map(|copy| &copy.place) {
             (self.note)(format!(
                 "adding the files of {} from {}",
                 self.service.name, source.node
             ));
-            let listing = self.list(source, &route.items, CopyRole::Live)?;
-            self.add_listing(&mut all, listing, route, source)?;
-            for item in route.items.chunks(1) {
+            let listing = self.list(source, &relocation.items, CopyRole::Live)?;
+            self.add_listing(&mut all, listing, relocation, source)?;
+            for item in relocation.items.chunks(1) {
                 let dump = Call::new(Action::Dump, source, item)
                     .in_transfer(tag)
                     .reading(CopyRole::Old);
                 self.feed(
-                    Call::new(Action::Merge, &route.to, item).in_transfer(tag),
+                    Call::new(Action::Merge, &relocation.to, item).in_transfer(tag),
                     |input| self.refuse_defects(dump, &self.stream(dump, input)?),
                 )?;
             }
         }
-        match all.first_missing_from(&self.list(&route.to, &route.items, CopyRole::New)?) {
-            Some(path) => Err(format!("the merged copy on {} lacks {path}", route.to)),
+        match all.first_missing_from(&self.list(
+            &relocation.to,
+            &relocation.items,
+            CopyRole::New,
+        )?) {
+            Some(path) => Err(format!("the merged copy on {} lacks {path}", relocation.to)),
             None => Ok(()),
         }
     }

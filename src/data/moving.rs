@@ -16,12 +16,12 @@ use crate::delivery::sanitize;
 use crate::state::data::{Item, LiveCopy, Part, Place, ServiceData};
 use crate::types::ServiceName;
 
-/// The routes of the services that move together.
-pub(crate) type Moves = BTreeMap<ServiceName, Vec<Route>>;
+/// The relocations of the services that move together.
+pub(crate) type Moves = BTreeMap<ServiceName, Vec<Relocation>>;
 
 /// The copies that go from one place to another.
 #[derive(Debug, Clone)]
-pub(crate) struct Route {
+pub(crate) struct Relocation {
     pub from: Place,
     pub to: Place,
     pub items: Vec<Item>,
@@ -31,7 +31,7 @@ pub(crate) struct Route {
     pub merged: Vec<LiveCopy>,
 }
 
-impl Route {
+impl Relocation {
     pub fn carries_data(&self) -> bool {
         self.from != self.to || !self.merged.is_empty()
     }
@@ -49,9 +49,9 @@ impl Route {
 
 /// Routes to one server share its part. Ending a part loads the accounts, which would create an empty database in the
 /// place of one that has yet to switch.
-fn parts_of(routes: &[Route]) -> Vec<Part> {
+fn parts_of(relocations: &[Relocation]) -> Vec<Part> {
     let mut parts: Vec<Part> = Vec::new();
-    for part in routes.iter().flat_map(Route::parts) {
+    for part in relocations.iter().flat_map(Relocation::parts) {
         let is_shared =
             |other: &&mut Part| part.place.server.is_some() && other.place == part.place;
         match parts
@@ -66,17 +66,22 @@ fn parts_of(routes: &[Route]) -> Vec<Part> {
     parts
 }
 
-/// Makes the copies at the targets of `routes` the live ones.
-pub(crate) fn record_move(data: &mut ServiceData, routes: &[Route], number: u64, tag: &str) {
-    for route in routes {
-        for index in &route.copies {
-            data.relocate(*index, &route.to, number, Some(tag));
+/// Makes the copies at the targets of `relocations` the live ones.
+pub(crate) fn record_move(
+    data: &mut ServiceData,
+    relocations: &[Relocation],
+    number: u64,
+    tag: &str,
+) {
+    for relocation in relocations {
+        for index in &relocation.copies {
+            data.relocate(*index, &relocation.to, number, Some(tag));
             if let Some(copy) = data.copies.get_mut(*index) {
-                copy.is_unique |= route.merged.iter().any(|source| source.is_unique);
+                copy.is_unique |= relocation.merged.iter().any(|source| source.is_unique);
             }
         }
     }
-    for source in routes.iter().flat_map(|route| &route.merged) {
+    for source in relocations.iter().flat_map(|relocation| &relocation.merged) {
         data.retire_files(&source.place, Some(tag));
     }
 }
@@ -84,7 +89,7 @@ pub(crate) fn record_move(data: &mut ServiceData, routes: &[Route], number: u64,
 /// One service's share of a move, after its checks.
 struct CheckedMove<'a> {
     control: DataControl<'a>,
-    routes: Vec<Route>,
+    relocations: Vec<Relocation>,
     parts: Vec<Part>,
     /// The highest number of a copy.
     highest: u64,
@@ -95,17 +100,19 @@ fn copy_and_commit(ledger: &mut Ledger<'_>, moves: &[CheckedMove<'_>], tag: &str
         control.shut(ledger, "move", parts, tag)?;
     }
     for CheckedMove {
-        control, routes, ..
+        control,
+        relocations,
+        ..
     } in moves
     {
-        routes
+        relocations
             .iter()
-            .try_for_each(|route| control.copy_route(route, tag))?;
+            .try_for_each(|relocation| control.copy_route(relocation, tag))?;
     }
     ledger.record(|records| {
         for CheckedMove {
             control,
-            routes,
+            relocations,
             highest,
             ..
         } in moves
@@ -115,7 +122,7 @@ fn copy_and_commit(ledger: &mut Ledger<'_>, moves: &[CheckedMove<'_>], tag: &str
                 .entry(control.service.name.clone())
                 .or_default();
             let number = control.mark_committed(data, *highest);
-            record_move(data, routes, number, tag);
+            record_move(data, relocations, number, tag);
         }
     })
 }
@@ -124,15 +131,15 @@ impl<'a> DataControl<'a> {
     /// Returns the time at which the pause began, if anything had to be copied.
     pub fn move_copies(&self, ledger: &mut Ledger<'_>, moves: &Moves) -> Result<Option<Instant>> {
         let mut checked = Vec::new();
-        for (name, routes) in moves {
+        for (name, relocations) in moves {
             let service = self
                 .mesh
                 .services
                 .get(name)
                 .ok_or_else(|| format!("{name} is not declared"))?;
-            checked.push(Self { service, ..*self }.check_move(ledger, routes)?);
+            checked.push(Self { service, ..*self }.check_move(ledger, relocations)?);
         }
-        checked.retain(|one| !one.routes.is_empty());
+        checked.retain(|one| !one.relocations.is_empty());
         if checked.is_empty() {
             return Ok(None);
         }
@@ -147,45 +154,49 @@ impl<'a> DataControl<'a> {
         self.outcome(ledger, worked, settled).map(|()| Some(start))
     }
 
-    fn check_move(self, ledger: &mut Ledger<'_>, planned: &[Route]) -> Result<CheckedMove<'a>> {
-        let (mut routes, mut highest) = (Vec::new(), 0);
-        for mut route in planned.iter().cloned() {
-            highest = highest.max(self.check_route(ledger, &route)?);
-            if route.from.server.is_some() {
+    fn check_move(
+        self,
+        ledger: &mut Ledger<'_>,
+        planned: &[Relocation],
+    ) -> Result<CheckedMove<'a>> {
+        let (mut relocations, mut highest) = (Vec::new(), 0);
+        for mut relocation in planned.iter().cloned() {
+            highest = highest.max(self.check_route(ledger, &relocation)?);
+            if relocation.from.server.is_some() {
                 highest += 1;
-                if *self.renumber(ledger, &route, highest)? == route.to {
+                if *self.renumber(ledger, &relocation, highest)? == relocation.to {
                     (self.note)(format!(
                         "{} and {} share their databases, so nothing is copied",
-                        route.from, route.to
+                        relocation.from, relocation.to
                     ));
                     continue;
                 }
             }
-            self.check_merge(ledger, &mut route)?;
-            routes.extend(route.carries_data().then_some(route));
+            self.check_merge(ledger, &mut relocation)?;
+            relocations.extend(relocation.carries_data().then_some(relocation));
         }
-        let parts = parts_of(&routes);
+        let parts = parts_of(&relocations);
         self.reach(&parts)?;
         Ok(CheckedMove {
             control: self,
-            routes,
+            relocations,
             parts,
             highest,
         })
     }
 
-    fn copy_route(&self, route: &Route, tag: &str) -> Result<()> {
-        for item in route.items.chunks(1) {
-            self.copy_item(route, item, tag)?;
+    fn copy_route(&self, relocation: &Relocation, tag: &str) -> Result<()> {
+        for item in relocation.items.chunks(1) {
+            self.copy_item(relocation, item, tag)?;
         }
         (self.note)(format!(
             "verifying the copy of {} on {}",
-            self.service.name, route.to.node
+            self.service.name, relocation.to.node
         ));
-        for item in route.items.chunks(1) {
-            self.compare_item(route, item, tag)?;
+        for item in relocation.items.chunks(1) {
+            self.compare_item(relocation, item, tag)?;
         }
-        self.merge(route, tag)
+        self.merge(relocation, tag)
     }
 
     /// Refuses a place that has lost `copy`.
@@ -205,16 +216,16 @@ impl<'a> DataControl<'a> {
     }
 
     /// Refuses a source without the live copy, and another mesh's databases. Returns the highest number of a copy.
-    fn check_route(&self, ledger: &Ledger<'_>, route: &Route) -> Result<u64> {
-        let target = self.inspect(&route.to, &route.items)?;
-        let copies = route
+    fn check_route(&self, ledger: &Ledger<'_>, relocation: &Relocation) -> Result<u64> {
+        let target = self.inspect(&relocation.to, &relocation.items)?;
+        let copies = relocation
             .copies
             .iter()
             .filter_map(|index| self.data(ledger)?.copies.get(*index));
         let mut highest = 0;
         for copy in copies {
             highest = highest.max(copy.highest_number());
-            let source = self.check_source(copy, &route.items)?;
+            let source = self.check_source(copy, &relocation.items)?;
             for found in std::iter::once(&source).chain(target.get(&copy.database)) {
                 if let Some((owner, name)) = self.other_owner(found).zip(copy.database.as_ref()) {
                     return Err(format!("cannot move {name}: it belongs to {owner}"));
@@ -230,38 +241,44 @@ impl<'a> DataControl<'a> {
     fn renumber<'r>(
         &self,
         ledger: &mut Ledger<'_>,
-        route: &'r Route,
+        relocation: &'r Relocation,
         number: u64,
     ) -> Result<&'r Place> {
-        self.record(ledger, |data| data.reserve_number(&route.items, number))?;
-        self.mark(&route.from, &route.items, number)?;
-        let target = self.inspect(&route.to, &route.items)?;
-        let is_shared = target.values().all(|found| found.number == Some(number));
-        let live = if is_shared { &route.to } else { &route.from };
         self.record(ledger, |data| {
-            for index in &route.copies {
+            data.reserve_number(&relocation.items, number)
+        })?;
+        self.mark(&relocation.from, &relocation.items, number)?;
+        let target = self.inspect(&relocation.to, &relocation.items)?;
+        let is_shared = target.values().all(|found| found.number == Some(number));
+        let live = if is_shared {
+            &relocation.to
+        } else {
+            &relocation.from
+        };
+        self.record(ledger, |data| {
+            for index in &relocation.copies {
                 data.relocate(*index, live, number, None);
             }
         })?;
         Ok(live)
     }
 
-    fn copy_item(&self, route: &Route, item: &[Item], tag: &str) -> Result<()> {
+    fn copy_item(&self, relocation: &Relocation, item: &[Item], tag: &str) -> Result<()> {
         let read = |action| {
-            Call::new(action, &route.from, item)
+            Call::new(action, &relocation.from, item)
                 .in_transfer(tag)
                 .reading(CopyRole::Old)
         };
         let description = self.ask(read(Action::Describe))?;
-        let load = Call::new(Action::Load, &route.to, item).in_transfer(tag);
+        let load = Call::new(Action::Load, &relocation.to, item).in_transfer(tag);
         self.load(load, description.trim(), |input| {
             let defects = self.stream(read(Action::Dump), input)?;
             self.refuse_defects(read(Action::Dump), &defects)
         })
     }
 
-    fn compare_item(&self, route: &Route, item: &[Item], tag: &str) -> Result<()> {
-        let Route { from, to, .. } = route;
+    fn compare_item(&self, relocation: &Relocation, item: &[Item], tag: &str) -> Result<()> {
+        let Relocation { from, to, .. } = relocation;
         let summarize = |place, copy| {
             self.ask(
                 Call::new(Action::Summarize, place, item)

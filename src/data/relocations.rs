@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::moving::Route;
+use super::moving::Relocation;
 use super::problems::{DataState, problems};
 use super::tracking::items;
 use crate::compose::World;
@@ -61,13 +61,13 @@ pub(crate) fn group_of(
 }
 
 /// The copies of `service` that are flagged or take the files of other machines, by their place and destination.
-pub(crate) fn routes(
+pub(crate) fn relocations(
     world: &World<'_>,
     extensions: &Extensions,
     service: &Service,
     data: &ServiceData,
-) -> Vec<Route> {
-    let (items, mut routes) = (items(world, extensions, service), BTreeMap::new());
+) -> Vec<Relocation> {
+    let (items, mut relocations) = (items(world, extensions, service), BTreeMap::new());
     let target = merge_target(world.mesh, service, data);
     for (index, copy) in data.copies.iter().enumerate() {
         let needed = copy.select(&items);
@@ -79,17 +79,19 @@ pub(crate) fn routes(
             continue;
         }
         if let Some(to) = destination(world.mesh, service, data, copy) {
-            let route = Route {
+            let relocation = Relocation {
                 from: copy.place.clone(),
                 to,
                 items: Vec::new(),
                 copies: Vec::new(),
                 merged,
             };
-            let route = routes.entry(copy.place.to_string()).or_insert(route);
-            route.items.extend(needed);
-            route.copies.push(index);
+            let relocation = relocations
+                .entry(copy.place.to_string())
+                .or_insert(relocation);
+            relocation.items.extend(needed);
+            relocation.copies.push(index);
         }
     }
-    routes.into_values().collect()
+    relocations.into_values().collect()
 }

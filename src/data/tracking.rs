@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::compose::World;
-use crate::compose::handovers;
+use crate::compose::replacements;
 use crate::compose::rules::data::{
     database_of, destination, is_served_on, is_sql, leftovers, place_on,
 };
@@ -25,11 +25,7 @@ pub(crate) fn with_known_copies(
     state: &State,
 ) -> DataRecords {
     let mut records = state.deployments.data.clone();
-    records.untested_routes.retain(|(node, name)| {
-        mesh.services
-            .get(name)
-            .is_some_and(|route| route.nodes.contains(node))
-    });
+
     records.clones.retain(|node| {
         state
             .fleet
@@ -58,7 +54,7 @@ pub(crate) fn with_known_copies(
     records
         .services
         .retain(|_, data| *data != ServiceData::default());
-    records.handovers = handovers::track(mesh, extensions, &state.fleet, &records);
+    records.handovers = replacements::track(mesh, extensions, &state.fleet, &records);
     records
 }
 

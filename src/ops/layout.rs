@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::compose::rules::data::leftovers;
-use crate::compose::rules::handover::is_only_retained;
+use crate::compose::rules::predecessors::is_only_retained;
 use crate::data::relocations::{group_of, relocated};
 use crate::data::tracking::with_known_copies;
 use crate::mesh::{Extensions, Loaded, Mesh, Service};

@@ -1,6 +1,7 @@
 //! `grid restore`. Nothing changes before the whole archive is verified and has its targets.
 
 pub(crate) mod recovery;
+pub(crate) mod sequence;
 
 use std::fs::File;
 use std::io;
@@ -20,7 +21,7 @@ use crate::data::{DataControl, Ledger, Result, tracking};
 use crate::delivery::Couriers;
 use crate::delivery::traffic::TrafficControl;
 use crate::mesh::Service;
-use crate::push::health::health_test;
+use crate::push::health_test;
 use crate::store::{Identity, JournalRecord, State, Store};
 use crate::types::{EnvironmentName, MeshName, NodeName, ServiceName};
 

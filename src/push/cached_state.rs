@@ -4,7 +4,7 @@ use std::cell::OnceCell;
 use std::ops::Deref;
 use std::sync::Arc;
 
-use super::behind::{Survey, survey};
+use super::rounds::behind::{Survey, survey};
 use crate::compose::schedule::Schedule;
 use crate::compose::{Composer, World};
 use crate::mesh::Mesh;

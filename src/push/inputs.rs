@@ -4,7 +4,8 @@ use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::{DeployOptions, Hooks, PushOptions, Remote};
+use super::remote::Remote;
+use super::{DeployOptions, Hooks, PushOptions};
 use crate::compose::Composer;
 use crate::compose::sources::Sources;
 use crate::delivery::traffic::{Operation, TrafficControl};

@@ -3,79 +3,55 @@
 //! A machine is behind relative to its last acknowledged release, not to the start of this push. Composition alone
 //! decides the desired state, and the order of sends follows from it.
 
-mod aliases;
-mod behind;
-mod blocker;
+mod accounts;
 mod cached_state;
-mod conclusion;
-mod container_notes;
 mod data;
-#[cfg(test)]
-#[path = "../../tests/push/simulation/data/mod.rs"]
-mod data_simulation;
-mod diff;
 mod dry_run;
-mod early_builds;
-mod event;
 mod fence;
 mod firewall;
-pub(crate) mod health;
-mod held_credentials;
-mod identities;
+mod handover;
+mod health;
 mod images;
 mod inputs;
-mod load_reports;
-pub(crate) mod maintenance;
-mod migrations;
-mod mint;
-mod open_accounts;
-mod outcome;
-mod persist;
-pub(crate) mod plan;
 mod planner;
-pub(crate) mod problems;
 mod progress;
-mod provider_files;
-mod recovery;
 mod remote;
 mod report;
-mod restarts;
-pub(crate) mod retained;
-mod rollback;
-mod rollout_status;
-mod rollouts;
+mod rollout;
+mod rounds;
 mod run;
-mod scope;
-mod send;
-mod settle;
-#[cfg(test)]
-#[path = "../../tests/push/simulation/traffic.rs"]
-mod simulation;
-mod standby;
+mod stages;
+mod step;
 mod step_history;
 mod stored_state;
 mod superseded;
 mod traffic;
-mod verify;
+mod verification;
 mod versions;
-mod watch;
+
+#[cfg(test)]
+#[path = "../../tests/push/simulation/data/mod.rs"]
+mod data_simulation;
+#[cfg(test)]
+#[path = "../../tests/push/simulation/traffic.rs"]
+mod simulation;
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-pub use behind::{NodeEvaluation, NodeSummary, Reason, Survey, evaluate, survey};
-pub use blocker::{Blocker, blockers};
-pub use diff::{Difference, SiteChange, differences};
+pub use accounts::held_credentials::{locked_out, pending_lockouts, still_granted};
 pub use dry_run::DryRunDispatch;
-pub use event::{Event, SendReason};
-pub use fence::{FenceOwner, fence_owner};
-pub use held_credentials::{locked_out, pending_lockouts, still_granted};
+pub use fence::owner::{FenceOwner, fence_owner};
+pub use report::blocker::{Blocker, blockers};
+pub use report::diff::{Difference, SiteChange, differences};
+pub use report::event::{Event, SendReason};
 pub use report::{Problem, Report, Verdict, Waiting, owes};
-pub use rollback::{RollbackError, roll_back};
-pub(crate) use rollback::{roll_back_services, with_followers};
-pub(crate) use rollout_status::rollout_statuses;
-pub use rollout_status::{HeldService, RolloutStatus};
+pub use rollout::rollback::{RollbackError, roll_back};
+pub(crate) use rollout::rollback::{roll_back_services, with_followers};
+pub(crate) use rollout::status::rollout_statuses;
+pub use rollout::status::{HeldService, RolloutStatus};
+pub use rounds::behind::{NodeEvaluation, NodeSummary, Reason, Survey, evaluate, survey};
 pub use superseded::{CommitRelation, Origin, Superseded, superseded};
 pub(crate) use superseded::{History, Repository, compare_checkout, superseded_copy};
 pub use versions::retained_contents;
@@ -87,15 +63,18 @@ use crate::mesh::Mesh;
 use crate::provision::certificate::CertificateError;
 use crate::store::{Store, StoreError};
 use crate::types::{Digest, NodeName, RandomSource};
-pub(crate) use conclusion::PushResult;
 pub(crate) use data::DataOptions;
-pub(crate) use images::pending_images;
+pub(crate) use data::persist::undelivered;
+pub(crate) use handover::retained;
+pub(crate) use health::selection::health_test;
+pub(crate) use images::execution::pending_images;
 use inputs::Inputs;
-pub(crate) use persist::undelivered;
 pub(crate) use remote::Remote;
-pub(crate) use report::report;
+pub(crate) use report::conclusion::PushResult;
+pub(crate) use report::{plan, problems, report};
 use run::Run;
 use stored_state::StoredState;
+pub(crate) use traffic::maintenance;
 
 /// The targets of a push.
 #[derive(Debug, Clone, PartialEq, Eq)]

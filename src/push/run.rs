@@ -4,21 +4,21 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::conclusion::{PushResult, conclude};
-use super::data::DataSteps;
-use super::event::Event;
-use super::fence::fence_owner;
+use super::accounts::load_reports::partial_loads;
+use super::fence::owner::fence_owner;
+use super::images::execution::outdated_machines;
 use super::inputs::Inputs;
-use super::mint::Minter;
-use super::planner::{Planner, Step};
-use super::progress::{Observations, Progress};
+use super::planner::Planner;
+use super::progress::Progress;
+use super::report::conclusion::{PushResult, conclude};
+use super::report::event::Event;
 use super::report::{Failures, Problem};
-use super::rollouts::Rollouts;
+use super::rollout::migrations::start_migrations;
+use super::step::{Step, StepResult};
 use super::step_history::{Revision, StepHistory};
 use super::stored_state::StoredState;
-use super::traffic::{AssetExchanges, Drains};
-use super::watch::HealthTests;
-use super::{PushError, aliases, images, load_reports, migrations, persist, retained, versions};
+use super::traffic::AssetExchanges;
+use super::{PushError, versions};
 use crate::data::tracking;
 use crate::delivery::Dispatch;
 use crate::store::StoreError;
@@ -35,8 +35,7 @@ pub(super) struct Run<'a> {
     pub assets: AssetExchanges,
 }
 
-impl<'a> Run<'a> {
-    /// The couriers are no field, because their callbacks borrow the run mutably.
+impl Run<'_> {
     pub fn execute(mut self, couriers: &mut dyn Dispatch) -> Result<PushResult, PushError> {
         self.prepare(couriers)?;
         let mut history = StepHistory::default();
@@ -46,7 +45,7 @@ impl<'a> Run<'a> {
             let next = self
                 .planner()
                 .steps()
-                .find(|step| history.admit(step, revision));
+                .find(|step| history.admit(step.as_ref(), revision));
             match next {
                 Some(step) => self.run_step(step, couriers)?,
                 None => return self.finish(),
@@ -62,6 +61,7 @@ impl<'a> Run<'a> {
             tracking::with_known_copies(self.inputs.mesh, &self.inputs.extensions, &self.state);
         tracking::mark_unique_files(&mut records);
         self.state.set_data(records);
+        self.health().forget_unassigned_routes();
         for step in self.planner().preparations() {
             self.run_step(step, couriers)?;
         }
@@ -78,95 +78,25 @@ impl<'a> Run<'a> {
         self.minter().mint_identities()?;
         self.rollouts().start()?;
         self.update_schedule()?;
-        Ok(migrations::start_migrations(self.inputs, &mut self.state)?)
+        Ok(start_migrations(self.inputs, &mut self.state)?)
     }
 
-    fn run_step(&mut self, step: Step, couriers: &mut dyn Dispatch) -> Result<(), PushError> {
-        if let Step::Send(batch) = &step
-            && !persist::review(self.inputs, &mut self.state, batch)?
-        {
+    fn run_step(&mut self, mut step: Box<dyn Step>, couriers: &mut dyn Dispatch) -> StepResult {
+        if !step.review(self)? {
             return Ok(());
         }
         if let Some(plan) = self.inputs.hooks.plan {
-            plan.borrow_mut().record(&step);
+            plan.borrow_mut().record(step.describe());
         }
-        let mut failures = Failures::new();
-        match step {
-            Step::PrepareImage(name) => images::prepare(
-                self.inputs,
-                &mut self.state,
-                &mut self.progress.images,
-                &name,
-            )?,
-            Step::LocateImage(name) => images::locate(
-                self.inputs,
-                &mut self.state,
-                &mut self.progress.images,
-                &name,
-            )?,
-            Step::ResumeTransfer(name) => failures = self.data(&name).resume_transfer()?,
-            Step::OpenRound(round, awaited) => self.progress.open_round(round, awaited),
-            Step::Mint(accounts) => self.minter().mint_accounts(accounts)?,
-            Step::ListServers(services) => self.drains().list_servers(services),
-            Step::RetryReturns => _ = self.drains().end_all()?,
-            Step::InspectData(name, place) | Step::RecordContent(name, place) => {
-                self.data(&name).inspect(&place)?
-            }
-            Step::CompareFiles(name, place) => self.data(&name).compare_files(&place)?,
-            Step::InspectPredecessors(name) => self.data(&name).inspect_predecessors()?,
-            Step::MoveData(moves) => {
-                if let Some(name) = moves.keys().next() {
-                    failures = self.data(name).move_copies(&moves)?;
-                }
-            }
-            Step::ReachBalancers(nodes) => {
-                self.state.before_contact()?;
-                retained::reach(self.inputs, &self.state.world(self.inputs.mesh), &nodes);
-            }
-            Step::RequireBalancers(nodes) => {
-                failures = self.require_balancers(nodes.into_keys().collect())?
-            }
-            Step::StandBy(batch) => failures = self.stand_by(batch)?,
-            Step::AwaitDumps(wait) => self.data(&wait.provider).await_dumps(&wait)?,
-            Step::Send(batch) => {
-                self.progress.observed = Observations::default();
-                self.run_batch(batch, couriers)?;
-                // A new authority issues once all have acknowledged it.
-                self.minter().mint_identities()?;
-            }
-            Step::Forecast(name, batches) => {
-                self.progress.service(&name).is_forecast = true;
-                for batch in batches {
-                    self.run_batch(batch, couriers)?;
-                }
-            }
-            Step::Watch(watch) => {
-                for pause in &mut self.progress.data.pauses {
-                    pause.observe_wave(&watch.service);
-                }
-                self.health().watch(&watch)?
-            }
-            Step::TestFirewall(test) => self.health().test_firewall(&test)?,
-            Step::FinalTest(subjects, test) => self.health().final_test(&subjects, &test)?,
-            Step::DetectClone(node, other) => {
-                if aliases::are_distinct(self.inputs, &node, &other) {
-                    self.record_clone(node, &other)?;
-                }
-            }
-        }
-        self.fail_all(failures);
-        Ok(())
+        step.execute(self, couriers)
     }
 
     /// These failures come last, because a machine that has failed gets no further send.
     fn finish(mut self) -> Result<PushResult, PushError> {
         let (left, _) = self.planner().next_targets();
-        let mut failures = load_reports::partial_loads(&self.progress);
+        let mut failures = partial_loads(&self.progress);
         failures.extend(self.health().failures()?);
-        failures.extend(images::outdated_machines(
-            self.inputs,
-            &self.progress.images,
-        ));
+        failures.extend(outdated_machines(self.inputs, &self.progress.images));
         self.fail_all(failures);
         let drained = self.drains().finish()?;
         self.fail_all(drained);
@@ -220,7 +150,7 @@ impl<'a> Run<'a> {
         });
         self.progress.failed.insert(node.clone(), problem);
         // A prepared machine that fails no longer lets the old one stop.
-        self.state.is_scheduled &= self.progress.prepared.is_empty();
+        self.state.is_scheduled &= self.progress.handover.prepared.is_empty();
         if self
             .inputs
             .options
@@ -242,48 +172,5 @@ impl<'a> Run<'a> {
 
     pub(super) fn planner(&self) -> Planner<'_> {
         Planner::new(self.inputs, &self.state, &self.progress)
-    }
-
-    fn minter(&mut self) -> Minter<'_, 'a> {
-        Minter {
-            inputs: self.inputs,
-            state: &mut self.state,
-            random: self.random,
-            emit: self.emit,
-            minted: &mut self.progress.minted,
-        }
-    }
-
-    fn data<'r>(&'r mut self, name: &'r ServiceName) -> DataSteps<'r, 'a> {
-        DataSteps {
-            inputs: self.inputs,
-            state: &mut self.state,
-            progress: &mut self.progress,
-            name,
-        }
-    }
-
-    pub(super) fn rollouts(&mut self) -> Rollouts<'_, 'a> {
-        Rollouts {
-            inputs: self.inputs,
-            state: &mut self.state,
-            progress: &mut self.progress,
-        }
-    }
-
-    pub(super) fn drains(&mut self) -> Drains<'_, 'a> {
-        Drains {
-            inputs: self.inputs,
-            state: &mut self.state,
-            progress: &mut self.progress,
-        }
-    }
-
-    pub(super) fn health(&mut self) -> HealthTests<'_, 'a> {
-        HealthTests {
-            inputs: self.inputs,
-            state: &mut self.state,
-            progress: &mut self.progress,
-        }
     }
 }

@@ -8,6 +8,7 @@ use super::versions::Catalog;
 use crate::state::data::DataRecords;
 use crate::state::deployment::{Deployment, DeploymentUpdate};
 use crate::state::drains::OpenDrain;
+use crate::state::health::HealthRecords;
 use crate::state::images::ImageRecord;
 use crate::state::sent::Machine;
 use crate::store::{Change, Contents, Store, StoreError};
@@ -194,6 +195,15 @@ impl<'a> StoredState<'a> {
         let mut records = self.state.deployments.data.clone();
         edit(&mut records);
         self.set_data(records);
+    }
+
+    pub fn edit_health(&mut self, edit: impl FnOnce(&mut HealthRecords)) {
+        let mut records = self.state.deployments.health.clone();
+        edit(&mut records);
+        if records != self.state.deployments.health {
+            self.state.edit().deployments.health.clone_from(&records);
+            self.deployment_update.health = Some(records);
+        }
     }
 
     pub fn add_image(&mut self, name: &ServiceName, record: ImageRecord) {

@@ -48,7 +48,7 @@ pub(crate) fn split(input: impl Read, average: usize) -> io::Result<Vec<Chunk>> 
 }
 
 /// The key under which a release's masks refer to the list of the file with digest `file`. It is no file's digest. As a
-/// mask, the list is stored and retained with the release, also by older versions of grid, and stays out of the manifest.
+/// mask, the list is stored and kept with the release, also by older versions of grid, and stays out of the manifest.
 pub(crate) fn mask_key(file: &Digest) -> Digest {
     Digest::of(
         &[

@@ -19,16 +19,6 @@ pub(crate) struct DataRecords {
     pub services: BTreeMap<ServiceName, ServiceData>,
     /// The fenced machines whose disk is a clone of another machine's.
     pub clones: BTreeSet<NodeName>,
-    /// The routes that a balancer may have got since their last test, which also orders their certificates.
-    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
-    pub untested_routes: BTreeSet<(NodeName, ServiceName)>,
-    /// For each machine: the clients that have not connected since its firewall changed.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub untested_firewalls: BTreeMap<NodeName, BTreeSet<NodeName>>,
-    /// For each unhealthy machine: the pushes that it has failed, by the digest of their targets, each with the
-    /// machines that it left unfinished.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub failed_pushes: BTreeMap<NodeName, BTreeMap<Digest, BTreeSet<NodeName>>>,
     #[serde(default, skip_serializing_if = "Handovers::is_empty")]
     pub handovers: Handovers,
     /// Whether `grid restore --all` has found a lost store or machine, and has yet to finish.

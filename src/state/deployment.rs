@@ -2,26 +2,27 @@
 //!
 //! The serialized types may only gain optional fields.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
 use super::data::DataRecords;
 use super::drains::OpenDrains;
+use super::health::HealthRecords;
 use super::version::{Chunks, Version};
 use crate::types::{Digest, NodeName, ServiceName};
-use std::collections::BTreeSet;
 
-/// The rollouts, rollbacks and retained versions of a mesh.
+/// The rollouts, rollbacks and kept versions of a mesh.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Deployments {
     /// The services that have a deploy policy, are rolled back, or share a source with an unfinished version.
     pub(crate) services: BTreeMap<ServiceName, Deployment>,
-    /// The list of every service's retained versions. Composition does not need it, so it is loaded on demand.
+    /// The list of every service's kept versions. Composition does not need it, so it is loaded on demand.
     pub(crate) catalog: Chunks,
     pub(crate) drains: OpenDrains,
     pub(crate) data: DataRecords,
+    pub(crate) health: HealthRecords,
     pub(crate) images: super::images::ImageRecords,
 }
 
@@ -33,6 +34,7 @@ pub struct DeploymentUpdate {
     pub(crate) catalog: Option<Chunks>,
     pub(crate) drains: Option<OpenDrains>,
     pub(crate) data: Option<DataRecords>,
+    pub(crate) health: Option<HealthRecords>,
     pub(crate) images: Option<super::images::ImageRecords>,
 }
 
@@ -53,6 +55,9 @@ impl Deployments {
         }
         if let Some(images) = &update.images {
             self.images.clone_from(images);
+        }
+        if let Some(health) = &update.health {
+            self.health.clone_from(health);
         }
         if let Some(data) = &update.data {
             self.data.clone_from(data);

@@ -1,8 +1,11 @@
-//! Verification failures that have not been repaired.
+//! Verification failures that have not been repaired, and the tests that are due.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::types::ServiceName;
+use serde::{Deserialize, Serialize};
+
+use crate::mesh::Mesh;
+use crate::types::{Digest, NodeName, ServiceName};
 
 /// A machine's failed checks, each with the number of the push that last found it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -57,6 +60,31 @@ impl FailedChecks {
 // Paths released in 0.1.0.
 #[doc(hidden)]
 pub use self::FailedChecks as Unwell;
+
+/// The tests that are due, and the pushes that failed one. It is stored, so it may only gain optional fields.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct HealthRecords {
+    /// The routes that a balancer may have got since their last test, which also orders their certificates.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub untested_routes: BTreeSet<(NodeName, ServiceName)>,
+    /// For each machine: the clients that have not connected since its firewall changed.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub untested_firewalls: BTreeMap<NodeName, BTreeSet<NodeName>>,
+    /// For each unhealthy machine: the pushes that it has failed, by the digest of their targets, each with the
+    /// machines that it left unfinished.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub failed_pushes: BTreeMap<NodeName, BTreeMap<Digest, BTreeSet<NodeName>>>,
+}
+
+impl HealthRecords {
+    /// The untested routes that are still assigned to their balancers.
+    pub fn due_routes(&self, mesh: &Mesh) -> impl Iterator<Item = &(NodeName, ServiceName)> {
+        self.untested_routes.iter().filter(|(node, name)| {
+            let route = mesh.services.get(name);
+            route.is_some_and(|route| route.nodes.contains(node))
+        })
+    }
+}
 
 #[cfg(test)]
 mod tests {

@@ -26,7 +26,7 @@ pub(crate) struct Version {
     pub variable_names: Option<BTreeSet<String>>,
     /// The values of those variables, with a layer for each of the service's machines and their tags.
     pub variables: Variables,
-    /// The retained files that exceed the size of one stored content.
+    /// The kept files that exceed the size of one stored content.
     pub large_files: BTreeMap<Digest, Chunks>,
 }
 

@@ -133,7 +133,7 @@ pub struct State {
     pub identities: Identities,
     /// The recorded state of each machine.
     pub fleet: Fleet,
-    /// Rollouts, rollbacks and retained versions.
+    /// Rollouts, rollbacks and kept versions.
     pub deployments: Deployments,
 }
 
@@ -230,7 +230,7 @@ pub enum Change {
     KeepContents(BTreeSet<Digest>),
     /// Appends a journal entry. The store numbers and chains it.
     Journal(Entry),
-    /// Updates rollouts, rollbacks and retained versions.
+    /// Updates rollouts, rollbacks and kept versions.
     Deployments(DeploymentUpdate),
 }
 

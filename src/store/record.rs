@@ -28,7 +28,7 @@ use crate::state::manifest::Manifest;
 use crate::types::{Digest, Era, FormatHeader, Generation, NodeName, Salt, Secret, StoreId};
 
 pub(super) use deployment::{
-    CatalogRecord, DataRecord, DeploymentRecord, DrainsRecord, ImagesRecord,
+    CatalogRecord, DataAndHealth, DataRecord, DeploymentRecord, DrainsRecord, ImagesRecord,
 };
 pub(super) use identities::{AuthoritiesRecord, IdentityRecord};
 pub(super) use machine::MachineRecord;
@@ -55,7 +55,7 @@ pub(super) mod name {
     pub const AUTHORITIES: &str = "authorities";
     /// The commit that was pushed last. Optional.
     pub const CHECKOUT: &str = "checkout";
-    /// The location of the list of retained versions. Optional.
+    /// The location of the list of kept versions. Optional.
     pub const CATALOG: &str = "catalog";
     /// The machines that may be out of their load balancers. Optional.
     pub const DRAINS: &str = "drains";

@@ -221,7 +221,8 @@ impl<'a> Vault<'a> {
             state.deployments.images = images;
         }
         if let Some(record::DataRecord { data, .. }) = self.record(name::DATA)? {
-            state.deployments.data = data;
+            state.deployments.data = data.records;
+            state.deployments.health = data.health;
         }
         if let Some(record::DrainsRecord { drains, .. }) = self.record(name::DRAINS)? {
             state.deployments.drains = drains;

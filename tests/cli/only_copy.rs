@@ -98,6 +98,7 @@ fn a_path_that_leaves_persist_is_planned_and_leaves_no_drift() {
         .grid(&["plan"])
         .exits(0)
         .prints("media of app leaves `persist`")
+        .prints("leave media of app behind in ")
         .prints("restart app");
     bench.grid(&["push", "--behind"]).exits(0);
     bench.grid(&["status", "--probe", "--exit-code"]).exits(0);

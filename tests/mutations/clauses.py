@@ -3,14 +3,14 @@
 (clause, file, the text that states it, what stands there instead). In the latter OLD is the text itself and MUT holds while this
 clause is the one that is out."""
 
-GRANTS, BINDINGS, SERVICES, SENT, USES, LOCATION, WORLD, GOES_ON = (f"src/{name}.rs" for name in ("compose/rules/grants", "compose/rules/bindings", "compose/rules/services", "state/sent", "compose/rules/uses", "state/location", "compose/world", "compose/rules/provider_handover"))
-OUTCOME = "src/push/outcome.rs"
+GRANTS, BINDINGS, SERVICES, SENT, USES, LOCATION, WORLD, GOES_ON = (f"src/{name}.rs" for name in ("compose/rules/grants", "compose/rules/bindings", "compose/rules/services", "state/sent", "compose/rules/uses", "state/location", "compose/world", "compose/rules/provider_departure"))
+OUTCOME = "src/push/rounds/outcome.rs"
 MANIFEST, MINT, GENERATION = "src/state/manifest.rs", "src/provision/mint.rs", "src/provision/generation.rs"
-BEHIND, CONTACT, KNOWN, SEND, RUN, SETTLE, PROBLEMS, PUSH = (f"src/push/{name}.rs" for name in ("behind", "verify", "cached_state", "send", "run", "settle", "problems", "mod"))
-PLANNER, VERIFICATION, BATCHES, TRAFFIC = (f"src/push/planner/{name}.rs" for name in ("mod", "verification", "batches", "traffic"))
+BEHIND, CONTACT, KNOWN, SEND, RUN, SETTLE, PROBLEMS, PUSH = (f"src/push/{name}.rs" for name in ("rounds/behind", "verification/execution", "cached_state", "rounds/send", "run", "fence/settle", "report/problems", "mod"))
+PLANNER, VERIFICATION, BATCHES, TRAFFIC = (f"src/push/{name}.rs" for name in ("rounds/planning", "verification/planning", "traffic/batches", "traffic/planning"))
 VERSIONS, WAVES, LEADERS, SERVING = (f"src/compose/rules/{name}.rs" for name in ("rollouts", "waves", "leaders", "serving"))
-STORED, SCOPE, DATA_STEPS, HISTORY = (f"src/push/{name}.rs" for name in ("stored_state", "scope", "planner/data", "step_history"))
-DATA, HANDOVER = "src/compose/rules/data.rs", "src/compose/rules/handover.rs"
+STORED, SCOPE, DATA_STEPS, HISTORY = (f"src/push/{name}.rs" for name in ("stored_state", "health/scope", "data/planning", "step_history"))
+DATA, HANDOVER = "src/compose/rules/data.rs", "src/compose/rules/predecessors.rs"
 DECISION, TRANSFER, MOVING = (f"src/data/{name}.rs" for name in ("decision", "transfer", "moving"))
 
 def without(new): return "(if MUT { " + new + " } else { OLD })"
@@ -92,10 +92,10 @@ CLAUSES = [
     ("mint: for the consumers of the targets' services", MINT, "mesh.services.get(&id.provider).is_some_and(here)", NEVER),
     ("mint: not for a consumer on no machine", MINT, "!service.nodes.is_empty()", ALWAYS),
     ("mint: only what is lacking", MINT, ".map(|(_, id)| id)\n        .filter(|id| lacks(provisions, id))", ".map(|(_, id)| id)\n        .filter(|id| MUT || lacks(provisions, id))"),
-    ("mint: stored before anything is sent", "src/push/mint.rs", "self.state.commit_in_batches(changes)?;", skipped()),
+    ("mint: stored before anything is sent", "src/push/accounts/mint.rs", "self.state.commit_in_batches(changes)?;", skipped()),
     ("attempts are recorded", SEND, "stored_contents(&requests).chain(attempts)", "OLD.filter(|_| !MUT)"),
 
-    ("attempts: none for a machine that is not behind", PLANNER, "if !needs_send {", "if !MUT && !needs_send {"),
+    ("attempts: none for a machine that is not behind", "src/push/rounds/composition.rs", "if !needs_send {", "if !MUT && !needs_send {"),
     ("attempts: what they bring is gone no more", SENT, "self.forgotten = gone;", "self.forgotten = gone;\n        if MUT { self.forgotten.extend(again.iter().cloned()); }"),
     ("record: what was said to be gone still is, where nothing was received", OUTCOME, "machine.forgotten.extend(redelivered);", skipped()),
     ("attempts: the number of the push is stored with the first", STORED, "if !self.is_numbered {", "if !MUT && !self.is_numbered {"),
@@ -170,10 +170,10 @@ CLAUSES = [
     ("contact: what an earlier send has verified is verified", CONTACT, "before.retain(|service| left.contains(service))", "*before = if MUT { left } else { before.intersection(&left).cloned().collect() }"),
     ("contact: nobody twice", VERIFICATION, "!progress.contacted.contains(*node)", ALWAYS),
     ("contact: not one on hold", VERIFICATION, "self.is_reachable(node)", ALWAYS),
-    ("contact: who turns out to hold nothing is behind", PLANNER, "if pending.is_empty()", "OLD || (MUT && self.progress.is_verifying)"),
-    ("contact: named machines", VERIFICATION, "let Named::Nodes(named) = &self.options.named else {", "if MUT { return None; }\n        OLD"),
-    ("prune: not the generations in use", "src/push/mint.rs", "in_use.contains(&generation)", NEVER),
-    ("prune: all others but the newest", "src/push/mint.rs", "in_use.contains(&generation)", ALWAYS),
+    ("contact: who turns out to hold nothing is behind", PLANNER, "if pending.is_empty()", "OLD || (MUT && self.progress.verification.is_running)"),
+    ("contact: named machines", VERIFICATION, "let Named::Nodes(named) = &self.options.named else {", "if MUT { return Steps::new(); }\n        OLD"),
+    ("prune: not the generations in use", "src/push/accounts/mint.rs", "in_use.contains(&generation)", NEVER),
+    ("prune: all others but the newest", "src/push/accounts/mint.rs", "in_use.contains(&generation)", ALWAYS),
 
     ("goes on: where another machine is to have it at that place", GOES_ON, "    is_assigned_there\n", "    (!MUT && is_assigned_there)\n"),
     ("goes on: or one that somebody uses keeps it there", GOES_ON, "is_kept_there(world, name, other)", NEVER),
@@ -225,7 +225,7 @@ CLAUSES = [
     ("9: the source of a move stays closed", TRANSFER, "Action::Retire", without("Action::Undo")),
     ("9: only the live copy moves", MOVING, "found.is_of(copy)", ALWAYS),
     ("a migration waits for a dump", DATA_STEPS, "|_| !batch.is_verification", "OLD && !MUT"),
-    ("a step that changed nothing does not run again", HISTORY, "self.0.insert((key, revision))", ALWAYS),
+    ("a step that changed nothing does not run again", HISTORY, "self.0.insert((kind, key.subject, revision))", ALWAYS),
     ("health: a push answers for its balancers", SCOPE, "self.dependencies.contains(name)", NEVER),
     ("health: and for its earlier failure", SCOPE, "progress.sent.is_subset(unfinished)", NEVER),
 ]

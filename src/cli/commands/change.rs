@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use camino::Utf8Path;
 
-use super::{kept, renamed};
+use super::kept;
 use crate::cli::context::{Context, Writing};
 use crate::cli::exit::{CommandError, Exit};
 use crate::cli::hints::mesh as mesh_hints;
@@ -15,7 +15,7 @@ use crate::cli::view::{ChangeView, Changed};
 use crate::compose::rules::services::revoked_accounts;
 use crate::compose::{Composer, World};
 use crate::mesh::{Loaded, Mesh};
-use crate::ops::push::previous_name;
+use crate::ops::push::{previous_name, rename_warning};
 use crate::provision::ProvisionId;
 use crate::push::{Reason, Survey, pending_lockouts, survey};
 use crate::store::{Change, State, Store as _};
@@ -77,9 +77,9 @@ pub(super) fn report(
     let exit = match previous_name(mesh, &state.fleet) {
         Some((old, nodes)) if !view.behind.is_empty() && !context.ui.json => {
             show(context, &view)?;
-            let note = Line::note(renamed::warning(mesh, old, &nodes));
+            let note = Line::note(rename_warning(mesh, old, &nodes));
             context.ui.note(&note);
-            for hint in renamed::hints(old) {
+            for hint in mesh_hints::renamed(old) {
                 context.ui.hint(&hint);
             }
             Exit::Done

@@ -5,9 +5,11 @@ use std::sync::atomic::AtomicBool;
 
 use camino::Utf8PathBuf;
 
-use super::push::{Arguments, DEFAULT_PARALLEL, push_locked};
+use super::push::targets;
 use crate::cli::context::Context;
 use crate::cli::exit::CommandError;
+use crate::cli::frontend::Terminal;
+use crate::ops::push::{PushRequest, no_preparation, run_push};
 use crate::ops::text::quoted;
 use crate::push::{Event, Report};
 use crate::types::EnvironmentName;
@@ -87,17 +89,22 @@ impl Push {
         };
         let mut context = Context::for_library(self.directory, self.identity, self.stop, typed);
         context.select_environment(self.environment);
-        let arguments = Arguments {
-            behind: self.machines.is_empty(),
-            nodes: self.machines,
-            parallel: DEFAULT_PARALLEL,
-            ..Arguments::default()
+        let (directory, loaded) = context.load()?;
+        let request = PushRequest::new(targets(
+            &context,
+            (&directory, &loaded),
+            &self.machines,
+            false,
+        )?);
+        let mut terminal = Terminal {
+            context: &mut context,
+            listener: Some(&mut on_event),
         };
-        let pushed = push_locked(
-            &mut context,
-            &arguments,
-            &|_, _, _| Ok(()),
-            Some(&mut on_event),
+        let pushed = run_push(
+            &mut terminal,
+            (directory, loaded),
+            &request,
+            &no_preparation,
         );
         pushed.map(|(_, result)| result.report)
     }

@@ -10,6 +10,8 @@ use crate::cli::context::Context;
 use crate::cli::duration::parse_wait;
 use crate::mesh::set_nodes_in;
 use crate::ops::layout::services_to_move;
+use crate::ops::push::{PushRequest, Targets, no_preparation};
+use crate::push::DataOptions;
 
 /// Arguments of `grid move`.
 #[derive(Debug, Args)]
@@ -64,12 +66,15 @@ pub(in crate::cli) fn run(context: &mut Context, arguments: &Arguments) -> crate
     {
         confirm_stopped(context, &reading.loaded, other)?;
     }
-    let push_arguments = push::Arguments {
-        behind: true,
-        parallel: push::DEFAULT_PARALLEL,
+    let request = PushRequest {
         wait: arguments.wait,
-        moves,
-        ..push::Arguments::default()
+        keeps_image_names: true,
+        data: DataOptions {
+            moves,
+            ..DataOptions::default()
+        },
+        ..PushRequest::new(Targets::Behind)
     };
-    push::run(context, &push_arguments)
+    let declaration = context.load()?;
+    push::deploy(context, declaration, &request, &no_preparation)
 }

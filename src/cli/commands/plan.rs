@@ -5,21 +5,17 @@ use clap::Args;
 use super::push;
 use crate::cli::context::{Context, recipients};
 use crate::cli::exit::Exit;
+use crate::cli::frontend::Terminal;
 use crate::cli::output::{phrases, summary};
 use crate::cli::ui::{Line, TextStyle};
-use crate::cli::view::plan::PlanView;
+use crate::cli::view::plan::{PlanView, RELEASED_ACTIONS};
 use crate::cli::view::{AccessView, PushSummary};
 use crate::compose::Composer;
-use crate::delivery::Gate;
-use crate::ops::push::preview;
+use crate::ops::push::{DryRun, Observer, PushRequest};
 use crate::ops::status::rollouts;
 use crate::provision::ProvisionId;
-use crate::push::plan::{
-    ActionKind, Deferral, FileChange, Plan, PlannedAction, PlannedSend, PlannedStep,
-};
-use crate::push::{Difference, DryRunDispatch, Event, Hooks, Ports};
-use crate::store::SystemRandom;
-use std::cell::RefCell;
+use crate::push::plan::{Deferral, FileChange, Plan, PlannedSend, PlannedStep};
+use crate::push::{Difference, Event};
 
 /// The number of files listed per send without `--verbose`.
 const MAX_FILES: usize = 12;
@@ -60,23 +56,37 @@ pub struct Arguments {
 }
 
 pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Result {
-    let arguments = push::Arguments {
-        behind: arguments.behind || (arguments.nodes.is_empty() && !arguments.all),
-        nodes: arguments.nodes,
-        all: arguments.all,
+    let (directory, loaded) = context.load()?;
+    let targets = push::targets(
+        context,
+        (&directory, &loaded),
+        &arguments.nodes,
+        arguments.all,
+    )?;
+    let request = PushRequest {
         resume: arguments.resume,
-        older: arguments.older,
-        dry_run: true,
-        ..push::Arguments::default()
+        allows_older: arguments.older,
+        ..PushRequest::new(targets)
     };
-    let push::DryRun {
-        reading,
-        options,
-        mut store,
-        sources,
-    } = push::prepare_dry_run(context, &arguments)?;
+    let mut dry_run = DryRun::open(&mut Terminal::new(context), (directory, loaded), &request)?;
+    let (mut accounts, print_note) = (Vec::new(), context.ui.stderr_printer());
+    let (Plan { rounds, actions }, result) = dry_run.plan(Observer {
+        event: &mut |event| {
+            if let Event::Minted {
+                provider, consumer, ..
+            } = event
+            {
+                accounts.push(ProvisionId {
+                    provider: provider.clone(),
+                    consumer: consumer.clone(),
+                });
+            }
+        },
+        note: &|note| print_note(&Line::note(note)),
+    })?;
+    let reading = &dry_run.reading;
     let mesh = &reading.loaded.mesh;
-    let composer = Composer::new(mesh, sources.clone());
+    let composer = Composer::new(mesh, dry_run.sources.clone());
     let earlier = rollouts(&composer, mesh, &reading.state, context.today);
     let earlier = earlier.into_iter().filter(|(_, rollout)| {
         !rollout.unsoaked.is_empty() && (arguments.resume || rollout.halted.is_none())
@@ -84,38 +94,19 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
     let pending_soaks = earlier
         .map(|(service, rollout)| (service, rollout.unsoaked))
         .collect();
-    let (mut accounts, plan) = (Vec::new(), RefCell::default());
-    let ports = Ports {
-        store: &mut store,
-        couriers: &mut DryRunDispatch,
-        sources,
-        chance: &mut SystemRandom,
-        gate: Gate::default(),
-        hear: &mut |event| {
-            if let Event::Minted {
-                provider, consumer, ..
-            } = event
-            {
-                accounts.push(ProvisionId { provider, consumer });
-            }
-        },
-    };
-    let print_note = context.ui.stderr_printer();
-    let hooks = Hooks {
-        note: Some(&|note| print_note(&Line::note(note))),
-        plan: Some(&plan),
-        ..Hooks::default()
-    };
-    let result = preview(mesh, &options, arguments.deploy_options(), ports, hooks)?;
+
     let access = context.pending_access();
-    let Plan { rounds, actions } = plan.into_inner();
+
+    let mut released = actions.clone();
+    released.retain(|planned| RELEASED_ACTIONS.contains(&planned.action.name));
     let view = PlanView {
         access: AccessView::of(&access),
         mesh: mesh.name.clone(),
         accounts,
         pending_soaks,
         rounds,
-        actions,
+        actions: released,
+        steps: actions,
         problems: result.problems.clone(),
         verified: result.report.contacted.clone(),
         summary: PushSummary::of_result(&result, true),
@@ -155,10 +146,10 @@ fn lines(view: &PlanView, max_files: usize) -> Vec<Line> {
         Line::of(format!("soak {service} on {}", phrases::short_list(nodes)))
     }));
     let actions_after = |rounds| {
-        view.actions
+        view.steps
             .iter()
             .filter(move |action| action.after_rounds == rounds)
-            .map(action_line)
+            .map(|planned| Line::of(&planned.action.description))
     };
     for (index, round) in view.rounds.iter().enumerate() {
         lines.extend(actions_after(index));
@@ -188,25 +179,6 @@ fn lines(view: &PlanView, max_files: usize) -> Vec<Line> {
         )));
     }
     lines
-}
-
-fn action_line(action: &PlannedAction) -> Line {
-    let verb = match action.action {
-        ActionKind::PrepareImage => "prepare the image of",
-        ActionKind::ResumeTransfer => "finish or undo the transfer of",
-        ActionKind::InspectData => "inspect the data of",
-        ActionKind::TestBalancer => "test the connection to the balancer of",
-        ActionKind::MoveData => "copy the data of",
-        ActionKind::PrepareService => "install and build, without starting,",
-        ActionKind::BuildEarly => "meanwhile build",
-        ActionKind::AwaitDumps => "wait for any running dump of",
-    };
-    let place = action.node.as_ref().map(|node| format!(" on {node}"));
-    Line::of(format!(
-        "{verb} {}{}",
-        action.service,
-        place.unwrap_or_default()
-    ))
 }
 
 fn reason(deferral: &Deferral) -> String {
@@ -264,6 +236,12 @@ fn steps(send: &PlannedSend, max_files: usize) -> Vec<String> {
             true => format!("do not drain {name}: no other machine serves it"),
             false => format!("drain {name} from {} on {balancers}", drain.via),
         });
+    }
+    for work in &send.conditional {
+        steps.push(format!(
+            "{} (skipped if {})",
+            work.description, work.skipped_if
+        ));
     }
     for (verb, services) in [
         ("start", &send.starts),

@@ -11,6 +11,7 @@ use crate::cli::duration::parse_wait;
 use crate::cli::exit::CommandError;
 use crate::cli::output::phrases::first_of;
 use crate::compose::Composer;
+use crate::ops::push::{Preparation, PushRequest, Targets};
 use crate::ops::restart;
 
 /// Arguments of `grid restart`.
@@ -45,7 +46,7 @@ pub(in crate::cli) fn run(context: &mut Context, arguments: &Arguments) -> crate
     let (mesh, today) = (&loaded.mesh, context.today);
     let (service, mut nodes) =
         context.choose_service(&directory, mesh, &arguments.service, &arguments.nodes)?;
-    let name = &service.name;
+    let name = &service.name.clone();
     if service.apply.is_none() && loaded.extensions().service(name).application.run.is_empty() {
         return Err(CommandError::usage(format!(
             "cannot restart {name}: it has neither `run` nor `apply`"
@@ -61,14 +62,12 @@ pub(in crate::cli) fn run(context: &mut Context, arguments: &Arguments) -> crate
             "cannot restart {name}: the machines are on hold"
         )));
     }
-    let push_arguments = push::Arguments {
-        nodes: nodes.iter().map(ToString::to_string).collect(),
-        dry_run: arguments.dry_run,
-        parallel: push::DEFAULT_PARALLEL,
+    let request = PushRequest {
         wait: arguments.wait,
-        ..push::Arguments::default()
+        keeps_image_names: true,
+        ..PushRequest::new(Targets::selected(&nodes))
     };
-    push::run_after(context, &push_arguments, &|mesh, store, sources| {
+    let prepare: Preparation<'_, CommandError> = &|mesh, store, sources| {
         let state = store.load()?;
         let composer = Composer::new(mesh, Arc::clone(sources));
         let pending = restart::with_pending_changes(&composer, mesh, &state, today);
@@ -81,5 +80,11 @@ pub(in crate::cli) fn run(context: &mut Context, arguments: &Arguments) -> crate
                 .hint("`grid diff` shows them; add --flush to deploy them"));
         }
         Ok(store.commit(&restart::changes(&state, name, &nodes))?)
-    })
+    };
+    let execute = if arguments.dry_run {
+        push::dry_run
+    } else {
+        push::deploy
+    };
+    execute(context, (directory, loaded), &request, prepare)
 }

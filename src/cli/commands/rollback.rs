@@ -11,6 +11,7 @@ use crate::cli::exit::CommandError;
 use crate::cli::ui::Line;
 use crate::delivery::{CourierSettings, Gate};
 use crate::mesh::{Mesh, Service};
+use crate::ops::push::{Preparation, PushRequest, Targets};
 use crate::push::{RollbackError, roll_back_services, with_followers};
 use crate::types::{ServiceName, nearest};
 
@@ -50,19 +51,17 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
     let nodes = affected.iter().flat_map(|service| &service.nodes);
     let nodes = nodes.filter_map(|node| loaded.mesh.nodes.get(node));
     let nodes = nodes.filter(|node| node.hold_in_force(context.today).is_none());
-    let push_arguments = push::Arguments {
-        nodes: nodes.map(|node| node.name.to_string()).collect(),
-        dry_run: arguments.dry_run,
-        parallel: push::DEFAULT_PARALLEL,
-        older: arguments.older,
+    let request = PushRequest {
+        allows_older: arguments.older,
         wait: arguments.wait,
-        ..push::Arguments::default()
+        keeps_image_names: true,
+        ..PushRequest::new(Targets::selected(nodes.map(|node| &node.name)))
     };
-    let mut settings = CourierSettings::new(directory);
+    let mut settings = CourierSettings::new(directory.clone());
     settings.passphrases = context.ui.passphrase_prompt(&Gate::default());
     let couriers = (!arguments.dry_run).then(|| context.couriers(settings, &loaded));
     let print_note = context.ui.stderr_printer();
-    push::run_after(context, &push_arguments, &|mesh, store, sources| {
+    let prepare: Preparation<'_, CommandError> = &|mesh, store, sources| {
         let named = services(mesh, arguments)?;
         let unchanged = roll_back_services(
             mesh,
@@ -83,7 +82,13 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
             )));
         }
         Ok(())
-    })
+    };
+    let execute = if arguments.dry_run {
+        push::dry_run
+    } else {
+        push::deploy
+    };
+    execute(context, (directory, loaded), &request, prepare)
 }
 
 fn refusal(service: &ServiceName, error: &RollbackError, arguments: &Arguments) -> CommandError {

@@ -25,6 +25,15 @@ impl Context {
     /// Fails if the declaration is invalid or the store cannot be read.
     pub fn reading(&self) -> Result<Reading, CommandError> {
         let (folder, loaded) = self.load()?;
+        self.reading_of(folder, loaded)
+    }
+
+    /// Like [`Context::reading`], for a declaration that is already loaded.
+    pub(in crate::cli) fn reading_of(
+        &self,
+        folder: Utf8PathBuf,
+        loaded: Loaded,
+    ) -> Result<Reading, CommandError> {
         let location = self.location_of(&folder, &loaded)?;
         let store = match self.open_reading(&folder, "read") {
             Ok(store) => Some(store),

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::cli::output::phrases::{list, short_list};
 use crate::mesh::Mesh;
 use crate::provision::ProvisionId;
-use crate::types::{NodeName, ServiceName};
+use crate::types::{MeshName, NodeName, ServiceName};
 
 pub(crate) const NO_MACHINES: &str = "this mesh has no machine yet: add [nodes.NAME] to mesh.toml";
 
@@ -133,6 +133,17 @@ pub(crate) fn moved(node: &NodeName, location: &str) -> String {
         "the `address` or `root` of {node} changed: push to use the new location, or correct mesh.toml; if the \
          machine at {location} is gone, run `grid forget {node}`"
     )
+}
+
+/// For a mesh that was renamed after it was deployed as `old`.
+pub(in crate::cli) fn renamed(old: &MeshName) -> [String; 2] {
+    [
+        format!("restore `name = \"{old}\"` in mesh.toml to continue as before"),
+        format!(
+            "to rename the mesh, run `grid unassign SERVICE` for each service and `grid push --behind` as {old} to close the \
+             accounts, then change the name and assign the services again"
+        ),
+    ]
 }
 
 #[cfg(test)]

@@ -7,6 +7,18 @@ use crate::provision::ProvisionId;
 use crate::push::plan::{PlannedAction, PlannedRound};
 use crate::types::{MeshName, NodeName, ServiceName};
 
+/// The schema of 0.1.3 allows no other value in `actions`.
+pub(crate) const RELEASED_ACTIONS: [&str; 8] = [
+    "prepare-image",
+    "resume-transfer",
+    "inspect-data",
+    "move-data",
+    "await-dumps",
+    "prepare-service",
+    "build-early",
+    "test-balancer",
+];
+
 /// The work of a push, assuming that every send succeeds.
 #[derive(Debug, serde::Serialize, schemars::JsonSchema)]
 pub(crate) struct PlanView {
@@ -22,7 +34,10 @@ pub(crate) struct PlanView {
     pub pending_soaks: BTreeMap<ServiceName, BTreeSet<NodeName>>,
     /// The rounds that send anything, in order.
     pub rounds: Vec<PlannedRound>,
-    /// The steps with data and images, in order.
+    /// The steps other than sends, in order. Later releases add kinds of action.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub steps: Vec<PlannedAction>,
+    /// Those of `steps` whose kind of action 0.1.3 had.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub actions: Vec<PlannedAction>,
     /// The named machines that would be verified afterwards.

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::ports::{self, Port, PortKind};
 use crate::compose::World;
-use crate::compose::handovers::domains::route_of;
+use crate::compose::replacements::domains::route_of;
 use crate::compose::rules::grants;
 use crate::mesh::extensions::firewall::Firewall;
 use crate::mesh::extensions::setup::is_loopback;

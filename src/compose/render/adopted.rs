@@ -6,7 +6,7 @@
 
 use super::Composer;
 use crate::compose::files::{Files, seconds};
-use crate::compose::rules::provider_handover::account_endpoint;
+use crate::compose::rules::provider_departure::account_endpoint;
 use crate::compose::{ComposeError, World};
 use crate::mesh::Service;
 use crate::state::manifest::{Bound, Grants, ServiceManifest};

@@ -1,7 +1,7 @@
 //! The parts of rule 10 that enter the files of a route and of its service.
 
 use crate::compose::files::Files;
-use crate::compose::handovers::domains::{backend_of, marker};
+use crate::compose::replacements::domains::{backend_of, marker};
 use crate::compose::{ComposeError, World};
 use crate::mesh::extensions::web::{Route, Tls};
 use crate::types::{NodeName, ServiceName};

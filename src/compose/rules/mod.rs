@@ -5,15 +5,21 @@ pub mod bindings;
 pub mod closed_accounts;
 pub(crate) mod data;
 pub mod grants;
-pub(crate) mod handover;
 pub mod identities;
 pub mod kind_change;
 pub(crate) mod leaders;
 mod outline;
-pub mod provider_handover;
+pub(crate) mod predecessors;
+pub(crate) mod provider_departure;
 pub(crate) mod rollouts;
 pub mod services;
 pub(crate) mod serving;
 pub(crate) mod swim_keys;
 pub mod uses;
 pub(crate) mod waves;
+
+// A released path.
+#[doc(hidden)]
+pub mod provider_handover {
+    pub use super::provider_departure::*;
+}

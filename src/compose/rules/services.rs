@@ -14,7 +14,7 @@ use super::bindings;
 pub use super::outline::{Kept, Outline, Placed, Wait, has_revoked_account, revoked_accounts};
 use super::rollouts::{Goals, select};
 use super::serving::listed_by;
-use super::{data, handover};
+use super::{data, predecessors};
 use crate::compose::World;
 use crate::compose::schedule::Outlook;
 use crate::mesh::Service;
@@ -25,9 +25,9 @@ fn removals_to_await(world: &World<'_>, service: &Service, node: &NodeName) -> B
     if world.outlook().is_some() {
         return BTreeSet::new();
     }
-    let mut old = handover::removals_before(world, service, node);
+    let mut old = predecessors::removals_before(world, service, node);
     // One send replaces a predecessor on the same machine.
-    if old.contains(node) && !handover::is_unready(world, service) {
+    if old.contains(node) && !predecessors::is_unready(world, service) {
         old.remove(node);
     }
     old
@@ -36,7 +36,7 @@ fn removals_to_await(world: &World<'_>, service: &Service, node: &NodeName) -> B
 /// Rules 3 and 10: whether a service unassigned from `node` must stay for now.
 fn stays(world: &World<'_>, name: &ServiceName, node: &NodeName) -> bool {
     let assigned = |machine: &NodeName, service: &ServiceName| world.is_assigned(service, machine);
-    handover::awaits_successor(world, name, node) || world.uses.is_kept(name, node, assigned)
+    predecessors::awaits_successor(world, name, node) || world.uses.is_kept(name, node, assigned)
 }
 
 /// Whether a service must stay on `node` regardless of the declaration: it is in use there, or starts elsewhere first.
@@ -92,7 +92,7 @@ fn start(
     }
     let old = removals_to_await(world, service, node);
     // While rule 10 keeps the old instance, its removal is not the cause of the wait.
-    if missing.is_empty() && !old.is_empty() && !handover::is_unready(world, service) {
+    if missing.is_empty() && !old.is_empty() && !predecessors::is_unready(world, service) {
         return Err(Wait::Removal(old));
     }
     let mut bindings = BTreeMap::new();
@@ -185,7 +185,7 @@ fn for_version(
     mut placed: Placed,
 ) -> Option<Placed> {
     if world.is_deferred(&service.name, node)
-        || handover::leads_to_former_location(world, &service.name, node)
+        || predecessors::leads_to_former_location(world, &service.name, node)
     {
         return kept(world, &service.name, node);
     }

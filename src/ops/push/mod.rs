@@ -1,198 +1,22 @@
-//! Store bookkeeping around a push: journaling, content garbage collection and rename detection.
+//! The push as an operation. A command gives a [`PushRequest`], and its [`Frontend`] for the operator's side.
 
+mod dry_run;
 mod dry_run_store;
+mod frontend;
+mod journal;
 mod journaling_store;
+mod locked;
 mod preview;
+mod refusal;
+mod request;
 mod take_over_preview;
 
-use std::collections::{BTreeMap, BTreeSet};
-
+pub(crate) use self::dry_run::DryRun;
 pub(crate) use self::dry_run_store::DryRunStore;
-pub(crate) use self::journaling_store::JournalingStore;
+pub(crate) use self::frontend::{Declaration, Frontend, Notice, Observer, Presentation};
+pub(crate) use self::journal::forgotten;
+pub(super) use self::journal::forgotten_in;
+pub(crate) use self::locked::{Preparation, no_preparation, run_push};
 pub(crate) use self::preview::preview;
-pub(crate) use self::take_over_preview::TakeOverPreview;
-use crate::delivery::Failure;
-use crate::mesh::Mesh;
-use crate::push::{Event, Named, Problem, Report, retained_contents};
-use crate::state::sent::{Fleet, Machine};
-use crate::store::{Change, Entry, Fence, JournalRecord, Store, StoreError, Touch, Touched};
-use crate::types::{MeshName, NodeName};
-
-/// Collects each machine's outcome for the journal.
-#[derive(Debug, Default)]
-pub(crate) struct PushLog {
-    push: Option<u64>,
-    machines: BTreeMap<NodeName, Touched>,
-}
-
-impl PushLog {
-    /// Records an event. `describe` gives a problem's message and underlying failure.
-    pub fn record(&mut self, event: &Event, describe: fn(&Problem) -> (String, Option<&Failure>)) {
-        match event {
-            Event::Began { push, .. } => self.push = Some(*push),
-            Event::Sent { node, .. } => self.touch(node, Touched::new(Touch::Applied)),
-            Event::Contacted { node, applied } => {
-                let how = self.contacted(node);
-                let touched = Touched {
-                    mended: how == Touch::Verified && applied.has_mended(),
-                    ..Touched::new(how)
-                };
-                self.touch(node, touched);
-            }
-            Event::Failed { node, problem, .. } => {
-                let how = match problem {
-                    Problem::Unsettled(_) | Problem::NotReached(_) => Touch::NotReached,
-                    Problem::Uncomposable(_) => Touch::Uncomposed,
-                    Problem::Refused(_) => Touch::Refused,
-                    Problem::Unwell(_) => self.contacted(node),
-                    Problem::RolledBack { .. } => Touch::RolledBack,
-                    Problem::Uncertain(_) => Touch::Uncertain,
-                    Problem::Fenced { .. } => Touch::Fenced,
-                };
-                let (message, failure) = describe(problem);
-                let mut touched = Touched {
-                    why: Some(message),
-                    fence: fence(problem),
-                    ..Touched::new(how)
-                };
-                if let Some(failure) = failure {
-                    touched = touched.printed(&failure.output);
-                    // A failed verification does not block the next send.
-                    let blocks_send = !matches!(problem, Problem::Unwell(_));
-                    touched.hint = failure.hint.clone().filter(|_| blocks_send);
-                }
-                self.touch(node, touched);
-            }
-            _ => {}
-        }
-    }
-
-    /// The outcome after a verification. An earlier send in the same push takes precedence.
-    fn contacted(&self, node: &NodeName) -> Touch {
-        match self.machines.get(node).map(|touched| touched.how) {
-            Some(Touch::Applied) => Touch::Applied,
-            _ => Touch::Verified,
-        }
-    }
-
-    fn touch(&mut self, node: &NodeName, touched: Touched) {
-        self.machines.insert(node.clone(), touched);
-    }
-
-    /// Journals the end of the push, successful or not, and deletes unreferenced contents.
-    pub fn commit(self, store: &mut dyn Store, mut entry: Entry) -> Result<(), StoreError> {
-        let state = store.load()?;
-        entry.push = self.push;
-        entry.machines = self.machines;
-        for (node, touched) in &mut entry.machines {
-            if matches!(touched.how, Touch::Applied | Touch::Verified) {
-                let machine = state.fleet.get(node);
-                let sent = machine.and_then(|machine| machine.sent.as_ref());
-                touched.digest = sent.map(|sent| sent.manifest.digest());
-            }
-        }
-        // Collection reads every content, and a push that touched no machine leaves no garbage.
-        let collect = !entry.machines.is_empty();
-        let push = self.push.unwrap_or(state.push);
-        let mut changes = vec![Change::Push(push), Change::Journal(entry)];
-        if collect {
-            changes.push(Change::KeepContents(retained_contents(store, &state)?));
-        }
-        store.commit(&changes)
-    }
-}
-
-/// The machines on which a push also verifies the files of unchanged services: those named, and those whose last
-/// verification failed.
-pub(crate) fn fully_verified(named: &Named, fleet: &Fleet) -> BTreeSet<NodeName> {
-    let failed = fleet.iter().filter(|(_, machine)| !machine.unwell.is_no());
-    let mut nodes: BTreeSet<NodeName> = failed.map(|(node, _)| node.clone()).collect();
-    if let Named::Nodes(named) = named {
-        nodes.extend(named.iter().cloned());
-    }
-    nodes
-}
-
-fn fence(problem: &Problem) -> Option<Fence> {
-    match problem {
-        Problem::Fenced { held, log, .. } => Some(Fence {
-            held: *held,
-            log: last_accepted(log).cloned(),
-        }),
-        _ => None,
-    }
-}
-
-/// The line of a machine's log for the last send it accepted, or the last line if it accepted none.
-fn last_accepted(log: &[String]) -> Option<&String> {
-    let is_refused = |line: &&String| line.ends_with(" fenced") || line.contains(" refused (");
-    let last_accepted = log.iter().rev().find(|line| !is_refused(line));
-    last_accepted.or(log.last())
-}
-
-/// The fenced machines in `report` that were forgotten within the last `max_entries` journal entries.
-pub(crate) fn forgotten(
-    store: &mut dyn Store,
-    max_entries: usize,
-    report: &Report,
-) -> Result<BTreeSet<NodeName>, StoreError> {
-    let is_fenced =
-        |node: &NodeName| matches!(report.failed.get(node), Some(Problem::Fenced { .. }));
-    if !report.failed.keys().any(is_fenced) {
-        return Ok(BTreeSet::new());
-    }
-    Ok(forgotten_in(&store.journal(max_entries)?, &is_fenced))
-}
-
-/// The selected machines that `records` show as forgotten.
-pub(super) fn forgotten_in(
-    records: &[JournalRecord],
-    is_selected: &dyn Fn(&NodeName) -> bool,
-) -> BTreeSet<NodeName> {
-    let touched = records.iter().flat_map(|record| &record.entry.machines);
-    touched
-        .filter(|(node, touched)| touched.is_forgotten_whole() && is_selected(node))
-        .map(|(node, _)| node.clone())
-        .collect()
-}
-
-/// If the mesh was renamed: its previous name and the machines that still have services under that name.
-pub(crate) fn previous_name<'a>(
-    mesh: &Mesh,
-    fleet: &'a Fleet,
-) -> Option<(&'a MeshName, Vec<&'a NodeName>)> {
-    let holding = |node: &'a NodeName, machine: &'a Machine| {
-        let sent = machine.sent.as_ref().map(|sent| &sent.manifest);
-        let attempted = machine.attempt.as_ref().map(|attempt| &attempt.manifest);
-        let mut held = sent.into_iter().chain(attempted);
-        let found = held.find(|held| held.mesh != mesh.name && !held.services.is_empty())?;
-        Some((&found.mesh, node))
-    };
-    let found: Vec<_> = fleet
-        .iter()
-        .filter_map(|(node, machine)| holding(node, machine))
-        .collect();
-    let (old, _) = *found.first()?;
-    Some((old, found.into_iter().map(|(_, node)| node).collect()))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::last_accepted;
-
-    #[test]
-    fn last_accepted_skips_refused_sends() {
-        let log =
-            |lines: &[&str]| -> Vec<String> { lines.iter().map(|&line| line.to_owned()).collect() };
-        let both = log(&[
-            "day maria@a push 1: 12ab applied",
-            "day maria@a push 2: 34cd rolled-back (check web it exited with 1)",
-            "day fred@b push 1: 56ef fenced",
-            "day fred@b push 2: 56ef refused (lock - it is held)",
-        ]);
-        assert_eq!(last_accepted(&both), both.get(1));
-        let only = log(&["day fred@b push 1: 56ef fenced"]);
-        assert_eq!(last_accepted(&only), only.first());
-        assert_eq!(last_accepted(&[]), None);
-    }
-}
+pub(crate) use self::refusal::{Refusal, previous_name, refuse_renamed, rename_warning};
+pub(crate) use self::request::{DEFAULT_PARALLEL, PushRequest, Targets};

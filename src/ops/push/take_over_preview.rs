@@ -6,6 +6,7 @@ use crate::delivery::{
     Answer, DeliveryEvent, Dispatch, ProbeResult, QueryMode, QueryRequest, RemoteState, SendRequest,
 };
 use crate::mesh::{Mesh, SecretSource};
+use crate::ops::text::short_list;
 use crate::push::DryRunDispatch;
 use crate::state::sent::{Fleet, Machine};
 use crate::types::{NodeName, SecretName};
@@ -15,9 +16,9 @@ pub(crate) struct TakeOverPreview<'a> {
     couriers: &'a mut dyn Dispatch,
     fleet: &'a Fleet,
     /// The machines whose release this store never sent.
-    pub foreign: BTreeSet<NodeName>,
+    foreign: BTreeSet<NodeName>,
     /// The machines that could not be inspected.
-    pub unreached: BTreeSet<NodeName>,
+    unreached: BTreeSet<NodeName>,
 }
 
 impl<'a> TakeOverPreview<'a> {
@@ -30,8 +31,32 @@ impl<'a> TakeOverPreview<'a> {
         }
     }
 
+    /// Names the releases and secrets that the take-over would replace.
+    pub fn losses(&self, mesh: &Mesh) -> Vec<String> {
+        let mut notes = Vec::new();
+        if !self.foreign.is_empty() {
+            notes.push(format!(
+                "the take-over replaces a release that this store never sent on {}",
+                short_list(&self.foreign)
+            ));
+        }
+        if !self.unreached.is_empty() {
+            notes.push(format!(
+            "failed to inspect {}, so the take-over may send more than is shown; `grid status --probe` gives the cause",
+            short_list(&self.unreached)
+        ));
+        }
+        notes.extend(self.secrets_at_risk(mesh).into_iter().map(|secret| {
+        format!(
+            "the generated secret {secret} would get this store's value; if it was created or rotated elsewhere, that \
+             value is lost, so copy it from a machine first"
+        )
+    }));
+        notes
+    }
+
     /// The generated secrets that may have another value on a machine than in the store.
-    pub fn secrets_at_risk<'m>(&self, mesh: &'m Mesh) -> Vec<&'m SecretName> {
+    fn secrets_at_risk<'m>(&self, mesh: &'m Mesh) -> Vec<&'m SecretName> {
         if self.foreign.is_empty() && self.unreached.is_empty() {
             return Vec::new();
         }

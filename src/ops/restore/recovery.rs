@@ -8,10 +8,10 @@ use std::slice;
 
 use super::{Restore, RestoredArchive, open_archive};
 use crate::compose::rules::data::missing;
+use crate::data::Result;
 use crate::data::archive::Archive;
 use crate::data::problems::DataState;
 use crate::data::restore::{Replacement, Selection};
-use crate::data::{Ledger, Result};
 use crate::mesh::Service;
 use crate::ops::backup::directory::BackupDirectory;
 use crate::ops::data::DataAccess;
@@ -46,21 +46,6 @@ impl RecoveryReport {
         let has_failure = !self.problems.is_empty() || !pushed.report.failed.is_empty();
         pushed.report.interrupted || (lacks_data && has_failure)
     }
-}
-
-/// Remembers a loss until its recovery ends, since a repeated command no longer finds the loss.
-/// Returns the result of `update`.
-pub(crate) fn track_loss(store: &mut dyn Store, update: impl FnOnce(bool) -> bool) -> Result<bool> {
-    let records = store
-        .load()
-        .map_err(|error| error.to_string())?
-        .deployments
-        .data;
-    let is_recovering = update(records.is_recovering);
-    if is_recovering != records.is_recovering {
-        Ledger::new(store, records).record(|records| records.is_recovering = is_recovering)?;
-    }
-    Ok(is_recovering)
 }
 
 /// The verified archives of a backup directory.

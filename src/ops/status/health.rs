@@ -7,7 +7,7 @@ use crate::delivery::traffic::TrafficControl;
 use crate::delivery::traffic::health::Fact;
 use crate::delivery::{Couriers, Secrets};
 use crate::mesh::Loaded;
-use crate::push::health::health_test;
+use crate::push::health_test;
 use crate::store::State;
 use crate::types::{NodeName, ServiceName};
 

@@ -10,9 +10,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::civil::Date;
 
 pub(crate) use self::journal::{Fenced, LastPush, annotate};
-use crate::compose::rules::handover::is_only_retained;
 use crate::compose::rules::identities;
 use crate::compose::rules::identities::IdentityStatus;
+use crate::compose::rules::predecessors::is_only_retained;
 use crate::compose::rules::services::{Kept, Wait};
 use crate::compose::{Composer, World};
 use crate::mesh::Mesh;

@@ -1,8 +1,8 @@
 //! Moves the paths that leave `persist` in the edit of a move, so that correcting a typo finds their data.
 
-use super::DataSteps;
+use super::execution::DataSteps;
+use super::persist::is_within;
 use crate::data::moving::Moves;
-use crate::push::persist::is_within;
 use crate::state::data::{Item, Place};
 use crate::state::persist;
 use crate::store::StoreError;
@@ -11,15 +11,15 @@ use crate::types::ServiceName;
 impl DataSteps<'_, '_> {
     pub(super) fn with_dropped_paths(&mut self, moves: &Moves) -> Result<Moves, StoreError> {
         let mut moves = moves.clone();
-        for (name, routes) in &mut moves {
-            for route in routes {
-                for item in self.dropped_paths(name, &route.from, &route.items)? {
+        for (name, relocations) in &mut moves {
+            for relocation in relocations {
+                for item in self.dropped_paths(name, &relocation.from, &relocation.items)? {
                     self.inputs.note_once(format!(
                         "{} of {name} leaves `persist`: its data moves to {}, but {name} starts without it",
                         item.name(),
-                        route.to.node
+                        relocation.to.node
                     ));
-                    route.items.push(item);
+                    relocation.items.push(item);
                 }
             }
         }

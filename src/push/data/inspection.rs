@@ -2,13 +2,13 @@
 //!
 //! The decision is stored before any send relies on it.
 
-use super::DataSteps;
+use super::execution::DataSteps;
 use super::owners::ownership_notes;
 use crate::compose::rules::data::{awaited, destination, is_served_on};
-use crate::data::Observations;
 use crate::data::decision::{Candidate, Decision, Inspection, Usage};
-use crate::data::tracking::{self, databases};
-use crate::push::migrations::repeat_migration;
+use crate::data::tracking::databases;
+use crate::data::{Observations, tracking};
+use crate::push::rollout::migrations::repeat_migration;
 use crate::state::data::{Finding, FormerCopy, Item, LiveCopy, Place, ServiceData};
 use crate::state::manifest::Grant;
 use crate::store::StoreError;
@@ -122,7 +122,7 @@ impl DataSteps<'_, '_> {
         };
         match decision {
             Decision::Use | Decision::Accept => {
-                self.progress.has_released |= copy.finding_at(place) != Finding::Usable
+                self.progress.rounds.has_released |= copy.finding_at(place) != Finding::Usable
             }
             Decision::Wait(Finding::Empty)
                 if candidate.lacks_database() && candidate.usage == Usage::Installed =>

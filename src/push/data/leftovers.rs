@@ -2,7 +2,7 @@
 //!
 //! Files count as expendable only after a whole answer has shown so, or on the operator's order.
 
-use super::DataSteps;
+use super::execution::DataSteps;
 use crate::compose::rules::data::{merge_target, place_on};
 use crate::data::decision::{Assumption, Intent};
 use crate::data::tracking;
@@ -21,7 +21,7 @@ impl DataSteps<'_, '_> {
             .insert((place.node.clone(), name.clone()));
         let is_accepted = self.inputs.hooks.data.intent(name) == Intent::Accept;
         let is_redundant = !is_accepted && self.has_no_unique_file(place)?;
-        self.progress.has_released |= is_accepted || is_redundant;
+        self.progress.rounds.has_released |= is_accepted || is_redundant;
         self.state.edit_data(|records| {
             let copies = records
                 .services

@@ -1,33 +1,21 @@
-//! Runs the data steps of a push: unfinished transfers, inspections, moves, and the wait for a dump.
-//!
-//! A machine with an unfinished transfer gets no send, which could let writers back in.
+//! Data: inspects and moves databases and persistent paths.
 
 mod dropped_paths;
+mod execution;
 mod inspection;
 mod leftovers;
+mod moves;
 mod owners;
 mod pause;
+pub(super) mod persist;
+mod planning;
+mod steps;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::{Duration, Instant};
 
 use self::pause::Pause;
-use super::inputs::Inputs;
-use super::planner::DumpWait;
-use super::progress::Progress;
-use super::report::{Failures, Problem};
-use super::stored_state::StoredState;
-use crate::compose::rules::data::awaited;
 use crate::data::decision::Intent;
-use crate::data::moving::{Moves, record_move};
-use crate::data::relocations::users;
-use crate::data::{DataControl, Ledger};
-use crate::delivery::{FailedStep, failure};
-use crate::state::data::Place;
-use crate::store::StoreError;
 use crate::types::{NodeName, ServiceName};
-
-const DUMP_INTERVAL: Duration = Duration::from_secs(2);
 
 /// The operator's decisions about data.
 #[derive(Debug, Clone, Default)]
@@ -58,8 +46,7 @@ pub(super) struct DataProgress {
     pub inspected: BTreeSet<(NodeName, ServiceName)>,
     /// The machines whose files were compared with those of the remaining ones.
     pub compared: BTreeSet<(NodeName, ServiceName)>,
-    /// The balancers that a move must update. Each was tested, or is on hold.
-    pub required_balancers: BTreeSet<NodeName>,
+
     pub pauses: Vec<Pause>,
     /// The providers that have loaded or verified a grant list.
     pub loaded: BTreeSet<ServiceName>,
@@ -67,204 +54,4 @@ pub(super) struct DataProgress {
     pub errors: BTreeMap<ServiceName, String>,
     /// The migrations that must not run, each with the cause.
     pub blocked_migrations: BTreeMap<ServiceName, String>,
-}
-
-/// The steps for the data of the service `name`.
-pub(super) struct DataSteps<'a, 's> {
-    pub inputs: &'a Inputs<'a>,
-    pub state: &'a mut StoredState<'s>,
-    pub progress: &'a mut Progress,
-    pub name: &'a ServiceName,
-}
-
-impl DataSteps<'_, '_> {
-    /// Runs `work` on the machines, and takes over the records that it has stored.
-    fn act<T>(
-        &mut self,
-        work: impl FnOnce(&DataControl<'_>, &mut Ledger<'_>) -> Result<T, String>,
-    ) -> Result<Result<T, String>, StoreError> {
-        let (inputs, name) = (self.inputs, self.name);
-        let Some(service) = inputs.mesh.services.get(name) else {
-            return Ok(Err(format!(
-                "the data of {name} cannot be reached: the service is no longer declared"
-            )));
-        };
-        self.state.before_contact()?;
-        let control = DataControl {
-            mesh: inputs.mesh,
-            service,
-            sources: &*inputs.sources,
-            machines: &*inputs.remote.data,
-            secrets: &inputs.traffic_control(self.state).secrets,
-            gate: &inputs.gate,
-            store: self.state.id,
-            is_forced: false,
-            note: inputs
-                .hooks
-                .note
-                .filter(|_| !inputs.remote.machines.is_dry_run())
-                .unwrap_or(&drop),
-        };
-        let records = self.state.deployments.data.clone();
-        let mut ledger = Ledger::new(self.state.store, records);
-        let result = work(&control, &mut ledger);
-        let Ledger {
-            records,
-            unfinished,
-            ..
-        } = ledger;
-        self.state.set_data(records);
-        // The send repeats the step that failed, and reports the cause.
-        for (service, place) in unfinished {
-            self.state
-                .machine(&place.node)
-                .force_reapply([place.holder(&service)]);
-        }
-        self.state.record_all()?;
-        Ok(result)
-    }
-
-    /// Finishes or undoes the transfer that an earlier command left.
-    pub fn resume_transfer(&mut self) -> Result<Failures, StoreError> {
-        if let Err(error) = self.act(|control, ledger| control.settle(ledger))? {
-            self.inputs.note(error);
-        }
-        let failures = self.unfinished_places(self.name);
-        if self.inputs.hooks.data.intent(self.name) == Intent::Accept {
-            self.abandon_former_places();
-        }
-        Ok(failures)
-    }
-
-    /// Moves the data of this service, and of the others in `moves`.
-    pub fn move_copies(&mut self, moves: &Moves) -> Result<Failures, StoreError> {
-        let moves = &self.with_dropped_paths(moves)?;
-        self.progress.has_released = true;
-        for (name, routes) in moves {
-            for route in routes {
-                self.progress
-                    .data
-                    .inspected
-                    .remove(&(route.to.node.clone(), name.clone()));
-            }
-        }
-        if self.inputs.remote.data.assumption().is_some() {
-            self.state.edit_data(|records| {
-                for (name, routes) in moves {
-                    record_move(
-                        records.services.entry(name.clone()).or_default(),
-                        routes,
-                        0,
-                        "",
-                    );
-                }
-            });
-            return Ok(Failures::new());
-        }
-        let (world, mut services) = (
-            self.state.world(self.inputs.mesh),
-            BTreeSet::from_iter(moves.keys().cloned()),
-        );
-        let mut stopped = BTreeSet::new();
-        for user in users(world.mesh, &services) {
-            let waiting = user
-                .nodes
-                .iter()
-                .filter(|node| !awaited(&world, user, node).is_empty());
-            stopped.extend(waiting.map(|node| (node.clone(), user.name.clone())));
-            services.insert(user.name.clone());
-        }
-        match self.act(|control, ledger| control.move_copies(ledger, moves))? {
-            Ok(start) => self
-                .progress
-                .data
-                .pauses
-                .extend(start.map(|start| Pause::new(services, stopped, start))),
-            Err(error) => self.inputs.note(error),
-        }
-        Ok(moves
-            .keys()
-            .flat_map(|name| self.unfinished_places(name))
-            .collect())
-    }
-
-    /// The machines on which the transfer of `name` is unfinished.
-    fn unfinished_places(&self, name: &ServiceName) -> Failures {
-        let transfer = self
-            .state
-            .deployments
-            .data
-            .services
-            .get(name)
-            .and_then(|data| data.transfer.as_ref());
-        let places = transfer
-            .into_iter()
-            .flat_map(|transfer| &transfer.parts)
-            .map(|part| &part.place);
-        let cause = format!("a transfer of the data of {name} is unfinished here");
-        let problem = Problem::NotReached(failure(FailedStep::Start, cause));
-        places
-            .filter(|place| is_declared(self.inputs, place))
-            .map(|place| (place.node.clone(), problem.clone()))
-            .collect()
-    }
-
-    /// Ends the transfer at the places that the service has left.
-    fn abandon_former_places(&mut self) {
-        let (inputs, name) = (self.inputs, self.name);
-        self.state.edit_data(|records| {
-            if let Some((data, service)) = records
-                .services
-                .get_mut(name)
-                .zip(inputs.mesh.services.get(name))
-            {
-                data.end_parts(|part| {
-                    !service.nodes.contains(&part.place.node) || !is_declared(inputs, &part.place)
-                });
-            }
-        });
-    }
-
-    /// A migration that queues behind the locks of a dump would block the application's reads.
-    pub fn await_dumps(&mut self, wait: &DumpWait) -> Result<(), StoreError> {
-        let (inputs, service) = (self.inputs, &wait.service);
-        if inputs.remote.data.assumption().is_some() {
-            return Ok(());
-        }
-        let dump = format!("a dump that runs on {}", wait.place);
-        // Simulated machines need no real time.
-        let (started, mut slept) = (Instant::now(), Duration::ZERO);
-        while !inputs.gate.is_shut() {
-            match self.act(|control, _| control.has_running_dump(&wait.place, &wait.items))? {
-                Ok(false) => break,
-                Ok(true) if started.elapsed().max(slept) >= wait.timeout => {
-                    let seconds = wait.timeout.as_secs();
-                    let cause = format!(
-                        "the migration of {service} timed out after {seconds} s of waiting for {dump}"
-                    );
-                    self.progress
-                        .data
-                        .blocked_migrations
-                        .insert(service.clone(), cause);
-                    break;
-                }
-                Ok(true) => {
-                    inputs.note_once(format!("the migration of {service} waits for {dump}"))
-                }
-                // The migration needs only the server, not a login on its machine.
-                Err(error) => {
-                    inputs.note_once(error);
-                    break;
-                }
-            }
-            inputs.remote.machines.sleep(DUMP_INTERVAL);
-            slept += DUMP_INTERVAL;
-        }
-        Ok(())
-    }
-}
-
-fn is_declared(inputs: &Inputs<'_>, place: &Place) -> bool {
-    let declared = inputs.mesh.nodes.get(&place.node);
-    declared.is_some_and(|node| node.host() == place.address)
 }

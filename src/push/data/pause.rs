@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Instant;
 
-use crate::compose::handovers::domains::backend_of;
+use crate::compose::replacements::domains::backend_of;
 use crate::delivery::SendRequest;
 use crate::types::{NodeName, ServiceName};
 

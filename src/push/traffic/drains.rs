@@ -1,22 +1,22 @@
 //! Stores drains, and returns machines to their balancers. A drain stays stored until every balancer has ended it.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use super::hook::{BatchHook, SendLog};
 use crate::delivery::traffic::health::HealthTest;
 use crate::delivery::traffic::{Member, TrafficControl};
 use crate::delivery::{FailedStep, Outcome, SendRequest, Target, failure};
 use crate::mesh::extensions::drain::Drain;
-use crate::push::health::is_retained;
+use crate::push::health::selection::is_retained;
 use crate::push::inputs::Inputs;
 use crate::push::progress::Progress;
 use crate::push::report::{Failures, Problem};
+use crate::push::run::Run;
 use crate::push::stored_state::StoredState;
 use crate::state::drains::{OpenDrain, OpenDrains};
 use crate::store::StoreError;
 use crate::types::{NodeName, ServiceName};
-use std::collections::BTreeMap;
-use std::sync::Arc;
 
 fn find(drains: &OpenDrains, node: &NodeName, service: &ServiceName) -> Option<OpenDrain> {
     drains.get(node)?.get(service).cloned()
@@ -50,9 +50,19 @@ pub(in crate::push) struct Drains<'a, 's> {
     pub progress: &'a mut Progress,
 }
 
+impl<'a> Run<'a> {
+    pub fn drains(&mut self) -> Drains<'_, 'a> {
+        Drains {
+            inputs: self.inputs,
+            state: &mut self.state,
+            progress: &mut self.progress,
+        }
+    }
+}
+
 impl Drains<'_, '_> {
     /// Stores every drain that the batch may start.
-    pub(in crate::push) fn open_drains(&mut self, hook: &BatchHook) -> Result<(), StoreError> {
+    pub fn open_drains(&mut self, hook: &BatchHook) -> Result<(), StoreError> {
         for (node, tasks) in &hook.tasks {
             for (service, task) in tasks.drains.iter().filter(|(_, task)| !task.is_last) {
                 let mut balancers = names(&task.balancers);
@@ -67,7 +77,7 @@ impl Drains<'_, '_> {
     }
 
     /// Returns the machines of a finished batch that work. `earlier` has the drains from before the batch.
-    pub(in crate::push) fn close_drains(
+    pub fn close_drains(
         &mut self,
         batch: &[SendRequest],
         hook: &BatchHook,
@@ -160,17 +170,14 @@ impl Drains<'_, '_> {
         for (name, (drain, balancers)) in services {
             let answers = control.active_servers(&drain, &balancers).into_values();
             self.progress
-                .observed
+                .traffic
                 .servers
                 .insert(name, answers.flatten().collect());
         }
     }
 
     /// Returns the causes for the services that stay drained.
-    pub(in crate::push) fn end_drains_of(
-        &mut self,
-        node: &NodeName,
-    ) -> Result<Vec<String>, StoreError> {
+    pub fn end_drains_of(&mut self, node: &NodeName) -> Result<Vec<String>, StoreError> {
         let Some(services) = self.state.deployments.drains.get(node).cloned() else {
             return Ok(Vec::new());
         };
@@ -277,8 +284,8 @@ impl Drains<'_, '_> {
         }
         let key = (service.clone(), node.clone());
         match &result {
-            Ok(()) => self.progress.unreturned.remove(&key),
-            Err(cause) => self.progress.unreturned.insert(key, cause.clone()),
+            Ok(()) => self.progress.traffic.unreturned.remove(&key),
+            Err(cause) => self.progress.traffic.unreturned.insert(key, cause.clone()),
         };
         result
     }

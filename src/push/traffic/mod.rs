@@ -3,18 +3,33 @@
 //! A drain is stored before its batch, starts and usually ends in the [`hook`], and is closed after the batch.
 
 mod assets;
+mod batches;
 mod drains;
 mod hook;
+pub(crate) mod maintenance;
+pub(super) mod planning;
+mod steps;
+pub(super) mod tasks;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-pub(super) use self::assets::AssetExchanges;
-pub(super) use self::drains::Drains;
-pub(super) use self::hook::BatchHook;
 use super::inputs::Inputs;
-use super::planner::Send;
+use super::rounds::batch::Send;
 use crate::store::State;
+use crate::types::{NodeName, ServiceName};
+
+pub(super) use self::assets::AssetExchanges;
+pub(super) use self::hook::BatchHook;
+
+#[derive(Debug, Default)]
+pub(super) struct TrafficProgress {
+    /// By service: the names and addresses of the active servers, for each balancer that has answered since the last
+    /// batch began.
+    pub servers: BTreeMap<ServiceName, Vec<BTreeSet<String>>>,
+    /// The working machines that a balancer failed to take back, each with the cause.
+    pub unreturned: BTreeMap<(ServiceName, NodeName), String>,
+}
 
 /// Takes the tasks of `sends`. `None` if no service has any.
 pub(super) fn batch_hook(

@@ -1,4 +1,4 @@
-//! The list of each service's retained versions. It is stored, so it may only gain optional fields.
+//! The list of each service's kept versions. It is stored, so it may only gain optional fields.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -118,7 +118,7 @@ impl Catalog {
             self.is_modified |= is_everywhere && !current.is_everywhere;
             current.is_everywhere |= is_everywhere;
             if !version.large_files.is_empty() {
-                // A deploy policy may have raised the limit on retained files.
+                // A deploy policy may have raised the limit on kept files.
                 current.document = write_document(version, &mut self.unsaved);
                 self.is_modified = true;
             }
@@ -174,7 +174,7 @@ fn drop_oldest(entries: &mut Vec<CatalogEntry>) {
     }
 }
 
-/// The contents that [`Change::KeepContents`] should keep: [`State::contents`] and the versions retained for rollbacks.
+/// The contents that [`Change::KeepContents`] should keep: [`State::contents`] and the versions kept for rollbacks.
 ///
 /// # Errors
 /// If the store cannot be read.
@@ -184,14 +184,14 @@ pub fn retained_contents(
 ) -> Result<BTreeSet<Digest>, StoreError> {
     let catalog = Catalog::load(store, state)?;
     let entries = || catalog.services.values().flatten();
-    let mut retained = state.contents();
-    retained.extend(entries().flat_map(|entry| &entry.document));
+    let mut kept = state.contents();
+    kept.extend(entries().flat_map(|entry| &entry.document));
     let documents: BTreeSet<&Chunks> = entries()
         .filter(|entry| entry.has_contents)
         .map(|entry| &entry.document)
         .collect();
     read_documents(store, &Vec::from_iter(documents), |version: Version| {
-        retained.extend(version.contents())
+        kept.extend(version.contents())
     })?;
-    Ok(retained)
+    Ok(kept)
 }

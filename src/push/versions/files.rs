@@ -16,7 +16,7 @@ use crate::state::version::{Chunks, Version};
 use crate::store::{Change, Contents, Store, StoreError};
 use crate::types::{Digest, Hasher};
 
-/// The total size of the large files retained per version, for a service with a deploy policy.
+/// The total size of the large files kept per version, for a service with a deploy policy.
 const MAX_BYTES_WITH_POLICY: u64 = 256 * 1024 * 1024;
 /// The same limit for other services.
 const MAX_BYTES: u64 = 8 * 1024 * 1024;
@@ -101,18 +101,18 @@ fn copy(
     Ok((hasher.finish() == digest).then_some(all))
 }
 
-/// Reads the retained large files among `wanted`.
+/// Reads the kept large files among `wanted`.
 pub(in crate::push) fn load_large_files(
     store: &mut dyn Store,
     deployments: &Deployments,
     wanted: &BTreeSet<Digest>,
 ) -> Result<Contents, StoreError> {
-    let retained: BTreeMap<&Digest, &Chunks> = deployments
+    let kept: BTreeMap<&Digest, &Chunks> = deployments
         .versions()
         .flat_map(|version| &version.large_files)
         .collect();
     let mut found = Contents::new();
-    for (digest, chunks) in retained {
+    for (digest, chunks) in kept {
         if wanted.contains(digest) {
             found.extend(chunks::read(store, chunks)?.map(|bytes| (*digest, Arc::new(bytes))));
         }

@@ -3,10 +3,11 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::{Catalog, store_files};
+use super::catalog::Catalog;
+use super::files::store_files;
 use crate::mesh::Service;
-use crate::push::Survey;
 use crate::push::inputs::Inputs;
+use crate::push::rounds::behind::Survey;
 use crate::push::stored_state::StoredState;
 use crate::state::version::Version;
 use crate::store::StoreError;

@@ -1,9 +1,11 @@
-//! The records of rollouts, rollbacks, drains and retained versions.
+//! The records of rollouts, rollbacks, drains and kept versions.
 
 use serde::{Deserialize, Serialize};
 
+use crate::state::data::DataRecords;
 use crate::state::deployment::Deployment;
 use crate::state::drains::OpenDrains;
+use crate::state::health::HealthRecords;
 use crate::state::version::Chunks;
 
 #[derive(Serialize, Deserialize)]
@@ -27,7 +29,16 @@ pub(in crate::store) struct DrainsRecord {
 #[derive(Serialize, Deserialize)]
 pub(in crate::store) struct DataRecord {
     pub format: u32,
-    pub data: crate::state::data::DataRecords,
+    pub data: DataAndHealth,
+}
+
+/// Format 1 has the fields of both in one object.
+#[derive(Clone, Default, Serialize, Deserialize)]
+pub(in crate::store) struct DataAndHealth {
+    #[serde(flatten)]
+    pub records: DataRecords,
+    #[serde(flatten)]
+    pub health: HealthRecords,
 }
 
 #[derive(Serialize, Deserialize)]

@@ -12,7 +12,8 @@ use crate::store::random::SystemRandom;
 use crate::store::record::compression;
 use crate::store::record::secret::SecretRecord;
 use crate::store::record::{
-    self, AuthoritiesRecord, HeadRecord, IdentityRecord, MachineRecord, ProvisionRecord, name,
+    self, AuthoritiesRecord, DataAndHealth, DataRecord, HeadRecord, IdentityRecord, MachineRecord,
+    ProvisionRecord, name,
 };
 use crate::store::{Change, StoreError, check_contents};
 use crate::types::{Digest, NodeName};
@@ -23,6 +24,8 @@ pub(super) struct Plan<'v, 'r> {
     log: &'v ContentLog,
     changed: WriteBatch,
     head: HeadRecord,
+    /// The record `data`, if this commit has changed it.
+    data: Option<DataAndHealth>,
 }
 
 impl<'v, 'r> Plan<'v, 'r> {
@@ -38,6 +41,7 @@ impl<'v, 'r> Plan<'v, 'r> {
             log,
             changed: WriteBatch::new(),
             head: vault.head()?,
+            data: None,
         };
         for change in changes {
             plan.add(change)?;
@@ -105,7 +109,10 @@ impl<'v, 'r> Plan<'v, 'r> {
                 }
             }
             Change::KeepContents(kept) => self.keep_contents(kept)?,
-            Change::Deployments(update) => self.deployments(update),
+            Change::Deployments(update) => {
+                self.deployments(update);
+                self.data_and_health(update)?;
+            }
             Change::Journal(entry) => self.journal(entry),
         }
         Ok(())
@@ -225,12 +232,7 @@ impl<'v, 'r> Plan<'v, 'r> {
                 &record::encode(&record::ImagesRecord { format, images }),
             );
         }
-        if let Some(data) = update.data.clone() {
-            self.put(
-                name::DATA.to_owned(),
-                &record::encode(&record::DataRecord { format, data }),
-            );
-        }
+
         match update.drains.clone() {
             Some(drains) if drains.is_empty() => {
                 self.changed.insert(name::DRAINS.to_owned(), None);
@@ -247,6 +249,31 @@ impl<'v, 'r> Plan<'v, 'r> {
                 &record::encode(&record::CatalogRecord { format, chunks }),
             );
         }
+    }
+
+    /// The two share a record, so a change of one keeps the other.
+    fn data_and_health(&mut self, update: &DeploymentUpdate) -> Result<(), StoreError> {
+        if update.data.is_none() && update.health.is_none() {
+            return Ok(());
+        }
+        let earlier = match self.data.take() {
+            Some(changed) => changed,
+            None => {
+                let stored: Option<DataRecord> = self.vault.record(name::DATA)?;
+                stored.map(|stored| stored.data).unwrap_or_default()
+            }
+        };
+        let data = DataAndHealth {
+            records: update.data.clone().unwrap_or(earlier.records),
+            health: update.health.clone().unwrap_or(earlier.health),
+        };
+        let changed = DataRecord {
+            format: record::FORMAT,
+            data,
+        };
+        self.put(name::DATA.to_owned(), &record::encode(&changed));
+        self.data = Some(changed.data);
+        Ok(())
     }
 
     fn journal(&mut self, entry: &Entry) {

@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex};
 use camino::Utf8PathBuf;
 use fastrand::Rng;
 
-use super::plan::{ActionKind, Plan};
+use super::plan::Plan;
 use super::{
     DeployOptions, DryRunDispatch, Hooks, Named, Ports, PushOptions, Remote, Report, Verdict,
     push_with_hooks,
@@ -766,9 +766,11 @@ fn assert_planned_early_builds(plan: &Plan, executed: &BTreeSet<(NodeName, usize
     let planned = plan
         .actions
         .iter()
-        .filter(|one| one.action == ActionKind::BuildEarly);
+        .filter(|one| one.action.name == "build-early");
     assert_eq!(
-        BTreeSet::from_iter(planned.map(|one| (one.node.clone().unwrap(), one.after_rounds - 1))),
+        BTreeSet::from_iter(
+            planned.map(|one| (one.action.node.clone().unwrap(), one.after_rounds - 1))
+        ),
         BTreeSet::from_iter(
             executed
                 .iter()

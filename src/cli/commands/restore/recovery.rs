@@ -1,6 +1,4 @@
-//! `grid restore --all`: imports the store, installs the servers, restores the data and starts the services.
-//!
-//! Each step skips the work that is done, so the command can be repeated.
+//! `grid restore --all`: confirms a recovery, and prints its result.
 
 use std::path::Path;
 use std::time::Duration;
@@ -12,19 +10,26 @@ use crate::cli::commands::data::{access, confirm, report_problems};
 use crate::cli::commands::push;
 use crate::cli::context::{Context, Writing};
 use crate::cli::exit::{CommandError, Exit};
+use crate::cli::frontend::Terminal;
 use crate::cli::output::summary;
 use crate::cli::ui::Line;
 use crate::cli::view::backup::RestoreView;
+use crate::delivery::Gate;
+use crate::mesh::{Loaded, Recipient};
 use crate::ops::backup::directory::BackupDirectory;
-use crate::ops::restore::recovery::{Recovery, RecoveryReport, track_loss};
+use crate::ops::data::DataAccess;
+use crate::ops::push::Declaration;
+use crate::ops::restore::RestoredArchive;
+use crate::ops::restore::recovery::{Recovery, RecoveryReport};
+use crate::ops::restore::sequence::{Recovered, RecoveryFrontend, recover};
 use crate::ops::store::import::Import;
 use crate::ops::store::ownership;
 use crate::ops::text::quoted;
 use crate::push::{Event, PushResult};
-use crate::store::{Export, MeshStore, Store as _, StoreError};
+use crate::store::{Export, MeshStore, State, Store as _, StoreError};
 
 pub(super) fn run(context: &mut Context, path: &Path, is_forced: bool) -> crate::cli::Result {
-    let (folder, loaded) = context.load()?;
+    let (_, loaded) = context.load()?;
     let directory = BackupDirectory::find(path, &loaded).map_err(CommandError::failed)?;
     let recovery = Recovery::open(&directory, &context.identity()?, is_forced)
         .map_err(CommandError::failed)?;
@@ -35,41 +40,42 @@ pub(super) fn run(context: &mut Context, path: &Path, is_forced: bool) -> crate:
     );
     confirm(context, &statement, "Continue?")?;
 
-    let is_imported = import_store(context, &folder, &directory.store())?;
-    let (mut writing, installed) = push_all(context)?;
-    let is_found = is_imported || installed.has_found_empty_machine;
-    let has_loss = track_loss(&mut writing.store, |was_found| was_found || is_found)
-        .map_err(CommandError::failed)?;
-    // The services that wait for their data leave this push incomplete.
-    if !matches!(Exit::of_push(&installed), Exit::Done | Exit::Incomplete) {
-        return conclude(
-            context,
-            &writing,
-            &installed,
-            &directory,
-            RecoveryReport::default(),
-        );
-    }
-    let mut report = restore_data(context, writing, &recovery)?;
-    if !directory.is_complete() {
-        report.problems.push(format!(
-            "{} is an incomplete backup",
-            directory.path.display()
-        ));
-    }
-    if !has_loss && report.has_only_kept_data() {
-        report
-            .problems
-            .push("nothing was restored, because no data is missing".to_owned());
-    }
-    let (mut writing, started) = push_all(context)?;
-    if Exit::of_push(&started) == Exit::Done {
-        track_loss(&mut writing.store, |_| false).map_err(CommandError::failed)?;
-    }
-    conclude(context, &writing, &started, &directory, report)
+    // The JSON output is one document, without the events of a push.
+    let ignore: &mut dyn FnMut(&Event) = &mut |_| {};
+    let listener = context.ui.json.then_some(ignore);
+    let Recovered {
+        writing,
+        pushed,
+        report,
+    } = recover(&mut Terminal { context, listener }, &directory, &recovery)?;
+    conclude(context, &writing, &pushed, &directory, report)
 }
 
-/// Imports the export, unless its store still exists. Returns whether it did.
+impl RecoveryFrontend for Terminal<'_> {
+    fn declaration(&self) -> Result<Declaration, CommandError> {
+        self.context.load()
+    }
+
+    fn import_store(&mut self, file: &Path) -> Result<bool, CommandError> {
+        let folder = self.context.folder()?;
+        import_store(self.context, &folder, file)
+    }
+
+    fn data_access<'a>(
+        &self,
+        declaration: (&Utf8Path, &'a Loaded),
+        recipients: &[Recipient],
+        state: &State,
+        gate: Gate,
+    ) -> DataAccess<'a> {
+        access(self.context, declaration, recipients, state, gate)
+    }
+
+    fn show_restored(&mut self, archive: &RestoredArchive) -> Result<(), CommandError> {
+        print_restored(self.context, archive)
+    }
+}
+
 fn import_store(
     context: &mut Context,
     folder: &Utf8Path,
@@ -106,41 +112,6 @@ fn import_store(
         file.display()
     )));
     Ok(true)
-}
-
-fn push_all(context: &mut Context) -> Result<(Writing, PushResult), CommandError> {
-    let arguments = push::Arguments {
-        all: true,
-        parallel: push::DEFAULT_PARALLEL,
-        resolves_images: true,
-        ..push::Arguments::default()
-    };
-    // The JSON output is one document, without the events of a push.
-    let ignore: &mut dyn FnMut(&Event) = &mut |_| {};
-    let listener = context.ui.json.then_some(ignore);
-    push::push_locked(context, &arguments, &|_, _, _| Ok(()), listener)
-}
-
-/// Runs under the lock of the first push, and releases it.
-fn restore_data(
-    context: &mut Context,
-    mut writing: Writing,
-    recovery: &Recovery,
-) -> Result<RecoveryReport, CommandError> {
-    let gate = context.gate()?.while_allowed(writing.store.watch_lock()?);
-    let state = writing.store.load()?;
-    let access = access(
-        context,
-        (&writing.folder, &writing.loaded),
-        &writing.sealed_for,
-        &state,
-        gate,
-    );
-    let report = recovery.restore(&access, &mut writing.store);
-    for archive in &report.archives {
-        print_restored(context, archive)?;
-    }
-    Ok(report)
 }
 
 fn conclude(

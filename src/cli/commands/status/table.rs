@@ -8,17 +8,16 @@ use jiff::civil::Date;
 use super::hints::hints;
 use super::probe::describe_probe;
 use super::{MeshStatus, Row, left_behind, previous_location};
-use crate::cli::commands::renamed;
 use crate::cli::context::{Context, Reading, superseded_hint};
 use crate::cli::exit::CommandError;
-use crate::cli::output::phrases;
+use crate::cli::hints::mesh as mesh_hints;
 use crate::cli::output::phrases::count;
-use crate::cli::output::{rollouts, set_aside};
+use crate::cli::output::{phrases, rollouts, set_aside};
 use crate::cli::ui::{Line, TextStyle, clean};
 use crate::cli::view::{MachineState, ProbeView};
 use crate::compose::rules::identities::needs_authority;
 use crate::mesh::Node;
-use crate::ops::push::previous_name;
+use crate::ops::push::{previous_name, rename_warning};
 use crate::ops::status::{Fenced, LastPush};
 use crate::push::Reason;
 use crate::state::health::FailedChecks;
@@ -263,7 +262,7 @@ pub(super) fn print(
     rollouts::hints(&overall.rollouts, |_| None).for_each(|hint| context.ui.hint(&hint));
     let renamed = previous_name(mesh, &reading.state.fleet);
     if let Some((old, nodes)) = &renamed {
-        let warning = renamed::warning(mesh, old, nodes);
+        let warning = rename_warning(mesh, old, nodes);
         context.ui.note(&Line::note(warning));
     }
     let authorities = reading.state.identities.authorities();
@@ -287,7 +286,7 @@ pub(super) fn print(
         return Ok(());
     }
     if let Some((old, _)) = &renamed {
-        renamed::hints(old)
+        mesh_hints::renamed(old)
             .iter()
             .for_each(|hint| context.ui.hint(hint));
         return Ok(());

@@ -8,6 +8,7 @@ use crate::cli::exit::{CommandError, Exit};
 use crate::cli::output::phrases::list;
 use crate::cli::view::StoreView;
 use crate::mesh::Recipient;
+use crate::ops::push::refuse_renamed;
 use crate::store::StoreLocation;
 
 pub(super) fn run(
@@ -33,7 +34,7 @@ pub(super) fn run(
         let hint = superseded_hint(&superseded);
         return Err(CommandError::new(Exit::Locked, superseded).hint(hint));
     }
-    super::super::renamed::refuse_renamed(&writing.loaded.mesh, &writing.state.fleet)?;
+    refuse_renamed(&writing.loaded.mesh, &writing.state.fleet)?;
     context.commit(&mut writing, Vec::new(), [])?;
     let names = list(named.iter().map(recipients::describe));
     let view = StoreView::of(location);

@@ -4,7 +4,6 @@ use super::history::NODES;
 use super::layouts::{Layout, Operator, nodes};
 use super::world::{FILES, Fault};
 use crate::push::DataOptions;
-use crate::push::plan::ActionKind::{MoveData, TestBalancer};
 use crate::push::problems::blocking_holds;
 
 fn on_one_machine(has_files: bool, has_uploads: bool) -> Operator {
@@ -161,10 +160,10 @@ fn the_plan_of_a_rename_tests_the_balancer_before_the_copy() {
     let position = |kind| {
         plan.actions
             .iter()
-            .position(|one| one.action == kind)
+            .position(|one| one.action.name == kind)
             .unwrap()
     };
-    assert!(position(TestBalancer) < position(MoveData));
+    assert!(position("test-balancer") < position("move-data"));
 }
 
 #[test]

@@ -110,3 +110,31 @@ fn a_migration_waits_for_a_dump_until_its_timeout() {
     assert_eq!(controller.network.world().sends, []);
     assert_eq!(push(&mut controller, &[]), Done);
 }
+
+#[test]
+fn the_plan_shows_the_paths_that_enter_and_leave_a_container() {
+    let text = Declaration {
+        has_image: true,
+        has_files: true,
+        ..Declaration::default()
+    }
+    .text();
+    let mut controller = Controller::new(&text);
+    assert_eq!(
+        controller
+            .push(&["m0"], DataOptions::default())
+            .unwrap()
+            .verdict(),
+        Done
+    );
+    controller.declare(&text.replace("/media/", "/srv/uploads/"));
+    let (plan, _) = controller.plan(&["m0"]);
+    let work = plan.rounds[0].sends[0].conditional.iter();
+    assert_eq!(
+        Vec::from_iter(work.map(|one| (one.work, one.paths[0].as_str()))),
+        [
+            ("copy-from-container", "/srv/uploads"),
+            ("drop-paths", "media")
+        ]
+    );
+}

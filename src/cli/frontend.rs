@@ -1,0 +1,215 @@
+//! Connects a push to the operator's identity, prompts and output.
+
+use std::sync::Arc;
+
+use camino::Utf8Path;
+use jiff::civil::Date;
+
+use super::context::{Context, InProgress, recipients};
+use super::exit::{CommandError, Exit};
+use super::output::narrator::{Heading, Narrator};
+use super::output::phrases;
+use super::ui::{Line, Ui, clean};
+use super::view::{PushEvent, PushOutput, PushSummary};
+use crate::delivery::{CourierSettings, Couriers, Failure, Gate};
+use crate::mesh::{Loaded, Recipient};
+use crate::ops::git::GitCheckout;
+use crate::ops::push::{Declaration, Frontend, Notice, Observer, Presentation, PushRequest};
+use crate::ops::sources::FsSources;
+use crate::ops::store::{Reading, Writing};
+use crate::push::{Event, Problem, PushError, PushResult};
+use crate::store::{Entry, Holder, MeshStore};
+
+const MAX_SENDER_CHARS: usize = 400;
+
+pub(super) struct Terminal<'a> {
+    pub context: &'a mut Context,
+    /// Replaces the progress output.
+    pub listener: Option<&'a mut dyn FnMut(&Event)>,
+}
+
+impl<'a> Terminal<'a> {
+    pub fn new(context: &'a mut Context) -> Self {
+        Self {
+            context,
+            listener: None,
+        }
+    }
+}
+
+impl Frontend for Terminal<'_> {
+    type Error = CommandError;
+
+    fn today(&self) -> Date {
+        self.context.today
+    }
+
+    fn sender(&self, git: Option<&GitCheckout>) -> String {
+        let (who, typed) = (self.context.holder("").who, &self.context.typed);
+        let mut parts = vec![format!("{who} grid {} {typed}", env!("CARGO_PKG_VERSION"))];
+        parts.extend(git.map(ToString::to_string));
+        parts.extend(super::who::ci_job());
+        clean(&parts.join(", "))
+            .chars()
+            .take(MAX_SENDER_CHARS)
+            .collect()
+    }
+
+    fn lock(
+        &mut self,
+        (directory, loaded): Declaration,
+        request: &PushRequest,
+    ) -> Result<Writing, CommandError> {
+        let wait = request.wait.unwrap_or_default();
+        self.context.set_take_over(request.take_over);
+        self.context
+            .writing_to(directory, loaded, Holder::PUSH, wait)
+    }
+
+    fn read(
+        &self,
+        (directory, loaded): Declaration,
+    ) -> Result<(Reading, Option<MeshStore>), CommandError> {
+        let reading = self.context.reading_of(directory, loaded)?;
+        let open = || self.context.open_reading(&reading.folder, "read");
+        let store = reading.has_store.then(open).transpose()?;
+        Ok((reading, store))
+    }
+
+    fn gate(&mut self) -> Result<Gate, CommandError> {
+        self.context.gate()
+    }
+
+    fn couriers(&self, mut settings: CourierSettings, loaded: &Loaded) -> Couriers {
+        settings.passphrases = self.context.ui.passphrase_prompt(&settings.gate);
+        self.context.couriers(settings, loaded)
+    }
+
+    fn sources(
+        &self,
+        directory: &Utf8Path,
+        loaded: &Loaded,
+        recipients: &[Recipient],
+    ) -> Arc<FsSources> {
+        self.context.sources_of(directory, loaded, recipients)
+    }
+
+    fn entry(
+        &self,
+        writing: &Writing,
+        outcome: Option<&Result<PushResult, CommandError>>,
+    ) -> Entry {
+        let exit = match outcome {
+            None => Exit::Done,
+            Some(Ok(result)) => Exit::of_push(result),
+            Some(Err(error)) => error.exit,
+        };
+        self.context.entry(writing, exit)
+    }
+
+    fn describe(problem: &Problem) -> (String, Option<&Failure>) {
+        (phrases::problem(problem), phrases::failure_of(problem))
+    }
+
+    fn notify(&mut self, notice: Notice) {
+        match notice {
+            Notice::Warning(text) => self.context.ui.note(&Line::note(text)),
+            Notice::Remark(text) => self.context.ui.chat(&Line::note(text)),
+            Notice::PendingAccess(access) => recipients::note_pending(self.context, &access),
+        }
+    }
+
+    fn present(
+        &mut self,
+        presentation: Presentation<'_>,
+        push: impl FnOnce(Observer<'_>) -> Result<PushResult, PushError>,
+    ) -> Result<PushResult, CommandError> {
+        let print_note = self.context.ui.stderr_printer();
+        let in_progress = self.context.under_way.clone();
+        let run = |print: &mut dyn FnMut(&Event)| {
+            push(Observer {
+                event: &mut |event| {
+                    track_sends(&in_progress, event);
+                    print(event);
+                },
+                note: &|note| {
+                    print_note(&Line::note(&note));
+                    #[cfg(debug_assertions)]
+                    super::stop_after::on_note(&note);
+                },
+            })
+        };
+        match &mut self.listener {
+            Some(listener) => Ok(run(*listener)?),
+            None if self.context.ui.json => print_json(&mut self.context.ui, &presentation, run),
+            None => narrate(self.context, &presentation, run),
+        }
+    }
+}
+
+fn track_sends(in_progress: &InProgress, event: &Event) {
+    match event {
+        Event::Sending { node, .. } => in_progress.send_started(node),
+        Event::Sent { node, .. }
+        | Event::Failed { node, .. }
+        | Event::Emptied { node }
+        | Event::KeptBack { node } => in_progress.send_finished(node),
+        _ => {}
+    }
+}
+
+fn print_json(
+    ui: &mut Ui,
+    presentation: &Presentation<'_>,
+    run: impl FnOnce(&mut dyn FnMut(&Event)) -> Result<PushResult, PushError>,
+) -> Result<PushResult, CommandError> {
+    let mut output_error: Option<CommandError> = None;
+    let result = run(&mut |event| {
+        let mut milliseconds = 0;
+        if let Event::Sent { node, .. } = event {
+            let took = (presentation.send_time)(node).unwrap_or_default();
+            milliseconds = u64::try_from(took.as_millis()).unwrap_or(u64::MAX);
+        }
+        if !matches!(event, Event::Ended(_))
+            && let Some(view) = PushEvent::of(event, milliseconds, presentation.is_dry_run)
+            && let Err(error) = ui.json(&view, true)
+        {
+            output_error.get_or_insert(error);
+        }
+    })?;
+    let last = PushOutput {
+        event: PushEvent::Ended(Box::new(PushSummary::of_result(
+            &result,
+            presentation.is_dry_run,
+        ))),
+        problems: result.problems.clone(),
+    };
+    ui.json(&last, true)?;
+    output_error.map_or(Ok(result), Err)
+}
+
+fn narrate(
+    context: &mut Context,
+    presentation: &Presentation<'_>,
+    run: impl FnOnce(&mut dyn FnMut(&Event)) -> Result<PushResult, PushError>,
+) -> Result<PushResult, CommandError> {
+    let heading = Heading {
+        git: presentation.git.map(ToString::to_string),
+        who: context.holder("").who,
+        dry_run: presentation.is_dry_run,
+    };
+    let (mesh, extensions) = (&presentation.loaded.mesh, presentation.loaded.extensions());
+    let send_time = presentation.send_time;
+    let mut narrator = Narrator::new(&mut context.ui, mesh, &extensions, heading, send_time);
+    #[cfg(debug_assertions)]
+    let stop_after = crate::cli::stop_after::StopAfter::default();
+    let result = run(&mut |event| {
+        narrator.on_event(event);
+        #[cfg(debug_assertions)]
+        stop_after.on_event(event);
+    });
+    let finished = narrator.finish();
+    let result = result?;
+    finished?;
+    Ok(result)
+}

@@ -1,0 +1,131 @@
+//! A push against a copy of the state in memory, without the lock.
+
+use std::cell::RefCell;
+use std::sync::Arc;
+
+use super::refusal::refuse_superseded;
+use super::take_over_preview::TakeOverPreview;
+use super::{
+    Declaration, DryRunStore, Frontend, Notice, Observer, Preparation, Presentation, PushRequest,
+    preview, refuse_renamed,
+};
+use crate::compose::sources::Sources;
+use crate::delivery::{Dispatch, Gate};
+use crate::ops::lint::hazards;
+use crate::ops::persist::data_left_behind;
+use crate::ops::store::{Reading, superseded_by};
+use crate::push::plan::Plan;
+use crate::push::{
+    DryRunDispatch, Hooks, Ports, PushError, PushOptions, PushResult, pending_images,
+};
+use crate::store::{MeshStore, SystemRandom};
+
+pub(crate) struct DryRun<'a> {
+    pub reading: Reading,
+    pub sources: Arc<dyn Sources>,
+    request: &'a PushRequest,
+    options: PushOptions,
+    store: DryRunStore<Box<MeshStore>>,
+}
+
+impl<'a> DryRun<'a> {
+    /// Refuses the same declarations as a push, and gives the same warnings.
+    pub fn open<F: Frontend>(
+        frontend: &mut F,
+        declaration: Declaration,
+        request: &'a PushRequest,
+    ) -> Result<Self, F::Error> {
+        let (reading, mut real) = frontend.read(declaration)?;
+        let (directory, loaded, state) = (&reading.folder, &reading.loaded, &reading.state);
+        let (mesh, git) = (&loaded.mesh, reading.git.as_ref());
+        refuse_renamed(mesh, &state.fleet)?;
+        if let Some(store) = real.as_mut().filter(|_| !request.allows_older) {
+            refuse_superseded(superseded_by(directory, loaded, git, store)?)?;
+        }
+        let sources = frontend.sources(directory, loaded, &reading.sealed_for);
+        sources.preload(loaded, &state.fleet);
+        let sources: Arc<dyn Sources> = sources;
+        let warnings = [
+            data_left_behind(loaded, &state.fleet),
+            pending_images(&state.world(mesh), &loaded.extensions()),
+            hazards(directory, loaded, &sources),
+        ];
+        for warning in warnings.concat() {
+            frontend.notify(Notice::Warning(warning));
+        }
+        Ok(Self {
+            options: request.options(mesh, frontend.sender(git), frontend.today())?,
+            store: DryRunStore::new(state.clone(), real.map(Box::new)),
+            reading,
+            sources,
+            request,
+        })
+    }
+
+    /// Records the steps of the push.
+    pub fn plan(&mut self, observer: Observer<'_>) -> Result<(Plan, PushResult), PushError> {
+        let plan = RefCell::default();
+        let ports = Ports {
+            store: &mut self.store,
+            couriers: &mut DryRunDispatch,
+            sources: Arc::clone(&self.sources),
+            chance: &mut SystemRandom,
+            gate: Gate::default(),
+            hear: &mut |event| (observer.event)(&event),
+        };
+        let hooks = Hooks {
+            plan: Some(&plan),
+            ..self.request.hooks(observer.note)
+        };
+        let (mesh, deploy) = (&self.reading.loaded.mesh, self.request.deploy_options());
+        let result = preview(mesh, &self.options, deploy, ports, hooks)?;
+        Ok((plan.into_inner(), result))
+    }
+
+    /// Shows the progress of the push. A take-over inspects the machines.
+    pub fn run<F: Frontend>(
+        &mut self,
+        frontend: &mut F,
+        prepare: Preparation<'_, F::Error>,
+    ) -> Result<PushResult, F::Error> {
+        let (reading, request) = (&self.reading, self.request);
+        let mesh = &reading.loaded.mesh;
+        prepare(mesh, &mut self.store, &self.sources)?;
+        let mut inspectors = request.take_over.then(|| {
+            let settings = request.courier_settings(&reading.folder, Gate::default());
+            frontend.couriers(settings, &reading.loaded)
+        });
+        let mut take_over = inspectors
+            .as_mut()
+            .map(|couriers| TakeOverPreview::new(couriers, &reading.state.fleet));
+        let couriers: &mut dyn Dispatch = match &mut take_over {
+            Some(take_over) => take_over,
+            None => &mut DryRunDispatch,
+        };
+        let presentation = Presentation {
+            loaded: &reading.loaded,
+            git: reading.git.as_ref(),
+            is_dry_run: true,
+            send_time: &|_| None,
+        };
+        let result = frontend.present(presentation, |observer| {
+            let ports = Ports {
+                store: &mut self.store,
+                couriers,
+                sources: Arc::clone(&self.sources),
+                chance: &mut SystemRandom,
+                gate: Gate::default(),
+                hear: &mut |event| (observer.event)(&event),
+            };
+            let hooks = Hooks {
+                keeps_image_names: true,
+                ..request.hooks(observer.note)
+            };
+            preview(mesh, &self.options, request.deploy_options(), ports, hooks)
+        })?;
+        for loss in take_over.iter().flat_map(|found| found.losses(mesh)) {
+            frontend.notify(Notice::Warning(loss));
+        }
+        Ok(result)
+    }
+}

@@ -1,0 +1,133 @@
+//! A push that changes machines: takes the lock, refuses a stale declaration, pushes and journals the result.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use super::journal::PushLog;
+use super::journaling_store::JournalingStore;
+use super::refusal::refuse_superseded;
+use super::{Declaration, Frontend, Notice, Presentation, PushRequest, refuse_renamed};
+use crate::compose::sources::Sources;
+use crate::mesh::Mesh;
+use crate::ops::lint::hazards;
+use crate::ops::persist::data_left_behind;
+use crate::ops::store::{Writing, record_checkout};
+use crate::ops::swim_keys;
+use crate::push::{Named, Ports, PushResult, push_with_hooks};
+use crate::state::sent::Fleet;
+use crate::store::{Store, SystemRandom};
+use crate::types::NodeName;
+
+/// A change to the store that precedes a push, under the same lock.
+pub(crate) type Preparation<'a, E> =
+    &'a dyn Fn(&Mesh, &mut dyn Store, &Arc<dyn Sources>) -> Result<(), E>;
+
+pub(crate) fn no_preparation<E>(
+    _: &Mesh,
+    _: &mut dyn Store,
+    _: &Arc<dyn Sources>,
+) -> Result<(), E> {
+    Ok(())
+}
+
+/// The returned store still holds the lock.
+pub(crate) fn run_push<F: Frontend>(
+    frontend: &mut F,
+    declaration: Declaration,
+    request: &PushRequest,
+    prepare: Preparation<'_, F::Error>,
+) -> Result<(Writing, PushResult), F::Error> {
+    let mut writing = frontend.lock(declaration, request)?;
+    check_declaration(frontend, &mut writing, request)?;
+    let (directory, loaded, fleet) = (&writing.folder, &writing.loaded, &writing.state.fleet);
+    let gate = frontend.gate()?.while_allowed(writing.store.watch_lock()?);
+    let sender = frontend.sender(writing.git.as_ref());
+    let options = request.options(&loaded.mesh, sender, frontend.today())?;
+    let mut couriers = frontend
+        .couriers(request.courier_settings(directory, gate.clone()), loaded)
+        .fully_verifying(fully_verified(&options.named, fleet));
+    let sources = frontend.sources(directory, loaded, &writing.sealed_for);
+    sources.preload_into(&mut writing.store, loaded, fleet)?;
+    let sources: Arc<dyn Sources> = sources;
+    for warning in warnings(&writing, request, &sources) {
+        frontend.notify(Notice::Warning(warning));
+    }
+    prepare(&loaded.mesh, &mut writing.store, &sources)?;
+    record_checkout(&mut writing)?;
+
+    let (mesh, mut log) = (&writing.loaded.mesh, PushLog::default());
+    let start_entry = frontend.entry(&writing, None);
+    let presentation = Presentation {
+        loaded: &writing.loaded,
+        git: writing.git.as_ref(),
+        is_dry_run: false,
+        send_time: &couriers.send_times(),
+    };
+    let pushed = frontend.present(presentation, |observer| {
+        let ports = Ports {
+            store: &mut JournalingStore::new(&mut writing.store, start_entry),
+            couriers: &mut couriers,
+            sources,
+            chance: &mut SystemRandom,
+            gate,
+            hear: &mut |event| {
+                log.record(&event, F::describe);
+                (observer.event)(&event);
+            },
+        };
+        let hooks = request.hooks(observer.note);
+        push_with_hooks(mesh, &options, request.deploy_options(), ports, hooks)
+    });
+    for note in couriers.fallback_notes() {
+        frontend.notify(Notice::Remark(note));
+    }
+
+    let entry = frontend.entry(&writing, Some(&pushed));
+    let journaled = log.commit(&mut writing.store, entry);
+    let result = pushed?;
+    journaled?;
+    if let Some(note) = swim_keys::stored_note(mesh, &mut writing.store)? {
+        frontend.notify(Notice::Warning(note));
+    }
+    Ok((writing, result))
+}
+
+fn check_declaration<F: Frontend>(
+    frontend: &mut F,
+    writing: &mut Writing,
+    request: &PushRequest,
+) -> Result<(), F::Error> {
+    let mesh = &writing.loaded.mesh;
+    refuse_renamed(mesh, &writing.state.fleet)?;
+    if !request.allows_older {
+        refuse_superseded(writing.superseded.take())?;
+    } else if writing.superseded.is_some() {
+        // This push keeps the recipients, but the next one from the same declaration will not.
+        let access = writing.store.access_changes(&mesh.recipients)?;
+        frontend.notify(Notice::PendingAccess(access));
+    }
+    Ok(())
+}
+
+fn warnings(writing: &Writing, request: &PushRequest, sources: &Arc<dyn Sources>) -> Vec<String> {
+    let mut warnings = hazards(&writing.folder, &writing.loaded, sources);
+    let records = writing.state.deployments.data.services.values();
+    let is_moving = records
+        .flat_map(|data| &data.transfer)
+        .any(|transfer| transfer.committed.is_some());
+    if request.data.moves.is_empty() && !is_moving {
+        warnings.extend(data_left_behind(&writing.loaded, &writing.state.fleet));
+    }
+    warnings
+}
+
+/// The machines on which a push also verifies the files of unchanged services: those named, and those whose last
+/// verification failed.
+fn fully_verified(named: &Named, fleet: &Fleet) -> BTreeSet<NodeName> {
+    let failed = fleet.iter().filter(|(_, machine)| !machine.unwell.is_no());
+    let mut nodes: BTreeSet<NodeName> = failed.map(|(node, _)| node.clone()).collect();
+    if let Named::Nodes(named) = named {
+        nodes.extend(named.iter().cloned());
+    }
+    nodes
+}

@@ -1,0 +1,122 @@
+//! The order of a recovery: imports the store, installs the servers, restores the data and starts the services.
+//!
+//! Each step skips the work that is done, so a recovery can be repeated.
+
+use std::path::Path;
+
+use camino::Utf8Path;
+
+use super::RestoredArchive;
+use super::recovery::{Recovery, RecoveryReport};
+use crate::delivery::Gate;
+use crate::mesh::{Loaded, Recipient};
+use crate::ops::backup::directory::BackupDirectory;
+use crate::ops::data::DataAccess;
+use crate::ops::push::{Declaration, Frontend, PushRequest, Targets, no_preparation, run_push};
+use crate::ops::store::Writing;
+use crate::push::{PushResult, Verdict};
+use crate::state::deployment::DeploymentUpdate;
+use crate::store::{Change, State, Store, StoreError};
+
+pub(crate) trait RecoveryFrontend: Frontend {
+    fn declaration(&self) -> Result<Declaration, Self::Error>;
+
+    /// Imports the export, unless its store still exists. Returns whether it did.
+    fn import_store(&mut self, file: &Path) -> Result<bool, Self::Error>;
+
+    fn data_access<'a>(
+        &self,
+        declaration: (&Utf8Path, &'a Loaded),
+        recipients: &[Recipient],
+        state: &State,
+        gate: Gate,
+    ) -> DataAccess<'a>;
+
+    fn show_restored(&mut self, archive: &RestoredArchive) -> Result<(), Self::Error>;
+}
+
+pub(crate) struct Recovered {
+    pub writing: Writing,
+    /// The last push.
+    pub pushed: PushResult,
+    pub report: RecoveryReport,
+}
+
+pub(crate) fn recover<F: RecoveryFrontend>(
+    frontend: &mut F,
+    directory: &BackupDirectory,
+    recovery: &Recovery,
+) -> Result<Recovered, F::Error> {
+    let is_imported = frontend.import_store(&directory.store())?;
+    let (mut writing, pushed) = push_all(frontend)?;
+    let is_found = is_imported || pushed.has_found_empty_machine;
+    let has_loss = track_loss(&mut writing.store, |was_found| was_found || is_found)?;
+    // The services that wait for their data leave this push incomplete.
+    if !matches!(pushed.verdict(), Verdict::Done | Verdict::Incomplete)
+        || pushed.report.exceeds_template_limit()
+    {
+        return Ok(Recovered {
+            writing,
+            pushed,
+            report: RecoveryReport::default(),
+        });
+    }
+    let mut report = restore_data(frontend, writing, recovery)?;
+    if !directory.is_complete() {
+        let problem = format!("{} is an incomplete backup", directory.path.display());
+        report.problems.push(problem);
+    }
+    if !has_loss && report.has_only_kept_data() {
+        let problem = "nothing was restored, because no data is missing";
+        report.problems.push(problem.to_owned());
+    }
+    let (mut writing, pushed) = push_all(frontend)?;
+    if pushed.verdict() == Verdict::Done {
+        track_loss(&mut writing.store, |_| false)?;
+    }
+    Ok(Recovered {
+        writing,
+        pushed,
+        report,
+    })
+}
+
+fn push_all<F: RecoveryFrontend>(frontend: &mut F) -> Result<(Writing, PushResult), F::Error> {
+    let (declaration, request) = (frontend.declaration()?, PushRequest::new(Targets::All));
+    run_push(frontend, declaration, &request, &no_preparation)
+}
+
+/// Runs under the lock of the first push, and releases it.
+fn restore_data<F: RecoveryFrontend>(
+    frontend: &mut F,
+    mut writing: Writing,
+    recovery: &Recovery,
+) -> Result<RecoveryReport, F::Error> {
+    let gate = frontend.gate()?.while_allowed(writing.store.watch_lock()?);
+    let state = writing.store.load()?;
+    let declaration = (writing.folder.as_path(), &writing.loaded);
+    let access = frontend.data_access(declaration, &writing.sealed_for, &state, gate);
+    let report = recovery.restore(&access, &mut writing.store);
+    for archive in &report.archives {
+        frontend.show_restored(archive)?;
+    }
+    Ok(report)
+}
+
+/// Remembers a loss until its recovery ends, since a repeated command no longer finds the loss.
+/// Returns the result of `update`.
+fn track_loss(
+    store: &mut dyn Store,
+    update: impl FnOnce(bool) -> bool,
+) -> Result<bool, StoreError> {
+    let mut records = store.load()?.deployments.data;
+    let is_recovering = update(records.is_recovering);
+    if is_recovering != records.is_recovering {
+        records.is_recovering = is_recovering;
+        store.commit(&[Change::Deployments(DeploymentUpdate {
+            data: Some(records),
+            ..DeploymentUpdate::default()
+        })])?;
+    }
+    Ok(is_recovering)
+}

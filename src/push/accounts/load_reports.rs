@@ -1,0 +1,275 @@
+//! Grant lists that loaded except for some accounts, and the warnings of load scripts.
+//!
+//! The machine activates its release after such a load, so that one account blocks no other service. The failed
+//! accounts are not acknowledged, the machine stays behind, and the push fails once the remaining rounds have run.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::delivery::{Failure, MAX_OUTPUT_LINES, Outcome, Progress, SendRequest};
+use crate::kinds::{Account, FailedAccounts, LoadReport, Owner};
+use crate::push::report::{Failures, Problem};
+use crate::push::run::Run;
+use crate::state::data::ServiceData;
+use crate::state::manifest::{Grant, Grants, Step};
+use crate::store::State;
+use crate::types::{NodeName, ServiceName};
+
+/// Limits the notes and failures that are kept for one machine.
+const MAX_REPORTS: usize = 100;
+/// A load script gives this advice without knowing whose database it is. The inspection that follows does know.
+const EXISTING_ADVICE: &str = "; set `existing = true` to use it";
+
+/// The output of a provider's last load.
+#[derive(Debug, Default)]
+struct Load {
+    is_running: bool,
+    /// The last lines, without their prefixes.
+    output: Vec<String>,
+    all_failed: bool,
+    failed_users: BTreeSet<String>,
+}
+
+impl Load {
+    fn is_partial(&self) -> bool {
+        self.all_failed || !self.failed_users.is_empty()
+    }
+
+    fn push_line(&mut self, line: &str) {
+        // Accounts that share a database share its error.
+        if self.output.last().is_none_or(|last| last != line) {
+            self.output.push(line.to_owned());
+        }
+        if self.output.len() > MAX_OUTPUT_LINES {
+            self.output.remove(0);
+        }
+    }
+}
+
+/// What the load scripts of one machine reported in this push.
+#[derive(Debug, Default)]
+pub(in crate::push) struct LoadReports {
+    /// The loads of the send in progress.
+    loads: BTreeMap<ServiceName, Load>,
+    /// Every note so far, of which the first `shown` were passed on. Several rounds may repeat a note.
+    notes: Vec<String>,
+    shown: usize,
+    /// The partial loads of the last send, if its release is active.
+    pub failure: Option<Failure>,
+}
+
+impl LoadReports {
+    pub(in crate::push) fn observe(&mut self, progress: &Progress) {
+        match progress {
+            Progress::Step { step, service } => {
+                self.loads
+                    .values_mut()
+                    .for_each(|load| load.is_running = false);
+                if let Some(service) = service.as_ref().filter(|_| step == Step::Load.name()) {
+                    let load = Load {
+                        is_running: true,
+                        ..Load::default()
+                    };
+                    self.loads.insert(service.clone(), load);
+                }
+            }
+            Progress::Output { service, line } => self.observe_line(service, line),
+            Progress::Retrying { .. } | Progress::Sent { .. } => {}
+        }
+    }
+
+    fn observe_line(&mut self, service: &ServiceName, line: &str) {
+        let load = self.loads.get_mut(service).filter(|load| load.is_running);
+        match (LoadReport::parse(line), load) {
+            (LoadReport::Note(text), _) => {
+                let note = format!("{service}: {text}");
+                if self.notes.len() < MAX_REPORTS && !self.notes.contains(&note) {
+                    self.notes.push(note);
+                }
+            }
+            (LoadReport::Failed(accounts, text), Some(load)) => {
+                load.push_line(text.trim_end_matches(EXISTING_ADVICE));
+                match accounts {
+                    FailedAccounts::Named(user) if load.failed_users.len() < MAX_REPORTS => {
+                        load.failed_users.insert(user.to_owned());
+                    }
+                    _ => load.all_failed = true,
+                }
+            }
+            (LoadReport::Text(text), Some(load)) => load.push_line(text),
+            (_, None) => {}
+        }
+    }
+
+    /// Adds the new notes to an outcome. A failed send also shows the output of its partial loads.
+    fn annotate(&mut self, outcome: &mut Outcome, partial: &BTreeMap<ServiceName, Load>) {
+        let notes = self.notes.iter().skip(self.shown).cloned();
+        match outcome {
+            Outcome::Applied(applied) => applied.notes.extend(notes),
+            Outcome::Refused(failure)
+            | Outcome::RolledBack { failure, .. }
+            | Outcome::Uncertain(failure) => {
+                let lines = std::mem::take(&mut failure.output);
+                failure.output.extend(lines.iter().filter_map(|line| {
+                    match LoadReport::parse(line) {
+                        LoadReport::Failed(_, text) | LoadReport::Text(text) => {
+                            Some(text.trim_end_matches(EXISTING_ADVICE).to_owned())
+                        }
+                        LoadReport::Note(_) => None,
+                    }
+                }));
+                let errors = partial
+                    .values()
+                    .flat_map(|load| load.output.iter().cloned());
+                let room = MAX_OUTPUT_LINES.saturating_sub(failure.output.len());
+                let new = errors
+                    .chain(notes)
+                    .filter(|line| !failure.output.contains(line));
+                let new = Vec::from_iter(new.take(room.max(MAX_OUTPUT_LINES / 4)));
+                failure.output.extend(new);
+                let excess = failure.output.len().saturating_sub(MAX_OUTPUT_LINES);
+                failure.output.drain(..excess);
+            }
+            Outcome::KeptBack | Outcome::NotReached(_) | Outcome::Fenced { .. } => return,
+        }
+        self.shown = self.notes.len();
+    }
+}
+
+impl Run<'_> {
+    /// Passes an outcome to `record`, then withdraws the acknowledgement of the accounts that failed to load.
+    pub fn record_with_loads(
+        &mut self,
+        node: &NodeName,
+        request: &SendRequest,
+        mut outcome: Outcome,
+        record: fn(&mut Self, &NodeName, &SendRequest, Outcome),
+    ) {
+        let reports = self
+            .progress
+            .accounts
+            .load_reports
+            .entry(node.clone())
+            .or_default();
+        let mut partial = std::mem::take(&mut reports.loads);
+        let data = &mut self.progress.data;
+        for name in request.bundle.manifest.services.keys() {
+            let is_loaded = partial.contains_key(name);
+            if is_loaded || self.progress.verification.is_running {
+                data.loaded.insert(name.clone());
+            }
+            let records = self.state.deployments.data.services.get(name);
+            let is_flagged = records.is_some_and(ServiceData::is_flagged);
+            // The send may have started the server.
+            let has_error = data.errors.contains_key(name);
+            if is_loaded || is_flagged || has_error || matches!(outcome, Outcome::Fenced { .. }) {
+                data.inspected.remove(&(node.clone(), name.clone()));
+            }
+        }
+        partial.retain(|_, load| load.is_partial());
+        reports.annotate(&mut outcome, &partial);
+        if matches!(outcome, Outcome::Applied(_)) {
+            reports.failure = partial_failure(&partial, request);
+        } else if !matches!(outcome, Outcome::RolledBack { .. }) {
+            partial.clear();
+        }
+        let before: Vec<Grants> = partial
+            .keys()
+            .map(|provider| acknowledged(&self.state, node, provider))
+            .collect();
+        record(self, node, request, outcome);
+        for ((provider, load), before) in partial.iter().zip(before) {
+            let mut grants = acknowledged(&self.state, node, provider);
+            // An account that was loaded earlier stays usable, so its consumer need not wait.
+            grants.retain(|grant| {
+                before.contains(grant) || !has_failed(&self.state, request, provider, grant, load)
+            });
+            let sent = self.state.machine(node).sent.as_mut();
+            if let Some(sent) = sent.filter(|sent| sent.grants(provider).is_some()) {
+                sent.lists.insert(provider.clone(), grants);
+            }
+        }
+    }
+}
+
+/// One failure for all partial loads of a send, attributed to the first provider.
+fn partial_failure(
+    partial: &BTreeMap<ServiceName, Load>,
+    request: &SendRequest,
+) -> Option<Failure> {
+    let (first, load) = partial.first_key_value()?;
+    let provides = request
+        .bundle
+        .manifest
+        .services
+        .get(first)
+        .and_then(|service| service.provides.as_ref());
+    let share = (MAX_OUTPUT_LINES / partial.len()).max(1);
+    let output = partial.iter().flat_map(|(provider, load)| {
+        let lines = load
+            .output
+            .iter()
+            .skip(load.output.len().saturating_sub(share));
+        lines.map(move |line| match provider == first {
+            true => line.clone(),
+            false => format!("{provider}: {line}"),
+        })
+    });
+    Some(Failure {
+        output: output.collect(),
+        hint: provides.and_then(|provides| provides.kind().diagnose(first, &load.output)),
+        ..Failure::partial_load(first.clone())
+    })
+}
+
+fn acknowledged(state: &State, node: &NodeName, provider: &ServiceName) -> Grants {
+    let grants = state
+        .fleet
+        .get(node)
+        .and_then(|machine| machine.admits(provider));
+    grants
+        .into_iter()
+        .flat_map(|grants| grants.iter().cloned())
+        .collect()
+}
+
+fn has_failed(
+    state: &State,
+    request: &SendRequest,
+    provider: &ServiceName,
+    grant: &Grant,
+    load: &Load,
+) -> bool {
+    let username = || {
+        let provides = request
+            .bundle
+            .manifest
+            .services
+            .get(provider)?
+            .provides
+            .as_ref()?;
+        let provision = state.provisions.get(provider, &grant.consumer)?;
+        let credential = provision.get(grant.generation)?;
+        Some(provides.kind().username(&Account {
+            owner: Owner {
+                mesh: &request.target.mesh,
+                provider,
+            },
+            consumer: &grant.consumer,
+            generation: grant.generation,
+            secret: &credential.secret,
+            salt: credential.salt,
+            wants: &grant.wants,
+        }))
+    };
+    load.all_failed || username().is_none_or(|name| load.failed_users.contains(&name))
+}
+
+/// The machines whose last send left a list partly loaded.
+pub(in crate::push) fn partial_loads(progress: &crate::push::progress::Progress) -> Failures {
+    let reports = progress.accounts.load_reports.iter();
+    reports
+        .filter_map(|(node, reports)| {
+            Some((node.clone(), Problem::Unwell(reports.failure.clone()?)))
+        })
+        .collect()
+}

@@ -1,0 +1,180 @@
+//! The steps that inspect and move data.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use crate::data::moving::{Moves, Relocation};
+use crate::delivery::Dispatch;
+use crate::push::report::plan::ActionKind;
+use crate::push::run::Run;
+use crate::push::step::{Description, Step, StepKey, StepResult};
+use crate::state::data::{Item, Place};
+use crate::types::ServiceName;
+
+const RESUME_TRANSFER: ActionKind = ActionKind {
+    name: "resume-transfer",
+    verb: "finish or undo the transfer of",
+};
+const INSPECT_DATA: ActionKind = ActionKind {
+    name: "inspect-data",
+    verb: "inspect the data of",
+};
+const MOVE_DATA: ActionKind = ActionKind {
+    name: "move-data",
+    verb: "copy the data of",
+};
+const AWAIT_DUMPS: ActionKind = ActionKind {
+    name: "await-dumps",
+    verb: "wait for any running dump of",
+};
+
+/// Finishes or undoes the transfer that an earlier command left.
+pub(in crate::push) struct ResumeTransfer(pub ServiceName);
+
+impl Step for ResumeTransfer {
+    fn key(&self) -> StepKey {
+        StepKey::repeatable(&self.0)
+    }
+
+    fn describe(&self) -> Description<'_> {
+        Description::Actions(vec![RESUME_TRANSFER.of(&self.0, None)])
+    }
+
+    fn execute(self: Box<Self>, run: &mut Run<'_>, _: &mut dyn Dispatch) -> StepResult {
+        let failures = run.data(&self.0).resume_transfer()?;
+        run.fail_all(failures);
+        Ok(())
+    }
+}
+
+/// Looks for the live copy of a service's data at a place.
+pub(in crate::push) struct InspectData(pub ServiceName, pub Place);
+
+impl Step for InspectData {
+    fn key(&self) -> StepKey {
+        let Self(name, place) = self;
+        StepKey::repeatable((name, &place.node))
+    }
+
+    fn describe(&self) -> Description<'_> {
+        let Self(name, place) = self;
+        Description::Actions(vec![INSPECT_DATA.of(name, Some(&place.node))])
+    }
+
+    fn execute(self: Box<Self>, run: &mut Run<'_>, _: &mut dyn Dispatch) -> StepResult {
+        let Self(name, place) = *self;
+        Ok(run.data(&name).inspect(&place)?)
+    }
+}
+
+/// Records that the databases at a place have got their first content.
+pub(in crate::push) struct RecordContent(pub ServiceName, pub Place);
+
+impl Step for RecordContent {
+    fn key(&self) -> StepKey {
+        StepKey::once(&self.0)
+    }
+
+    fn describe(&self) -> Description<'_> {
+        let Self(name, place) = self;
+        Description::Actions(vec![INSPECT_DATA.of(name, Some(&place.node))])
+    }
+
+    fn execute(self: Box<Self>, run: &mut Run<'_>, _: &mut dyn Dispatch) -> StepResult {
+        let Self(name, place) = *self;
+        Ok(run.data(&name).inspect(&place)?)
+    }
+}
+
+/// Looks at a place that a service leaves for files that its remaining machines lack.
+pub(in crate::push) struct CompareFiles(pub ServiceName, pub Place);
+
+impl Step for CompareFiles {
+    fn key(&self) -> StepKey {
+        let Self(name, place) = self;
+        StepKey::repeatable((name, place.to_string()))
+    }
+
+    fn describe(&self) -> Description<'_> {
+        let Self(name, place) = self;
+        Description::Actions(vec![INSPECT_DATA.of(name, Some(&place.node))])
+    }
+
+    fn execute(self: Box<Self>, run: &mut Run<'_>, _: &mut dyn Dispatch) -> StepResult {
+        let Self(name, place) = *self;
+        Ok(run.data(&name).compare_files(&place)?)
+    }
+}
+
+/// Looks for files of the services that this one replaces without `renamed_from`.
+pub(in crate::push) struct InspectPredecessors(pub ServiceName);
+
+impl Step for InspectPredecessors {
+    fn key(&self) -> StepKey {
+        StepKey::once(&self.0)
+    }
+
+    fn describe(&self) -> Description<'_> {
+        Description::Actions(vec![INSPECT_DATA.of(&self.0, None)])
+    }
+
+    fn execute(self: Box<Self>, run: &mut Run<'_>, _: &mut dyn Dispatch) -> StepResult {
+        Ok(run.data(&self.0).inspect_predecessors()?)
+    }
+}
+
+pub(in crate::push) struct MoveData(pub Moves);
+
+impl MoveData {
+    fn relocations(&self) -> impl Iterator<Item = (&ServiceName, &Relocation)> {
+        let services = self.0.iter();
+        services.flat_map(|(name, all)| all.iter().map(move |one| (name, one)))
+    }
+}
+
+impl Step for MoveData {
+    fn key(&self) -> StepKey {
+        let sources = self
+            .relocations()
+            .map(|(name, one)| (name, one.from.to_string()));
+        StepKey::once(BTreeSet::from_iter(sources))
+    }
+
+    fn describe(&self) -> Description<'_> {
+        let actions = self
+            .relocations()
+            .map(|(name, one)| MOVE_DATA.of(name, Some(&one.to.node)));
+        Description::Actions(actions.collect())
+    }
+
+    fn execute(self: Box<Self>, run: &mut Run<'_>, _: &mut dyn Dispatch) -> StepResult {
+        if let Some(name) = self.0.keys().next() {
+            let failures = run.data(name).move_copies(&self.0)?;
+            run.fail_all(failures);
+        }
+        Ok(())
+    }
+}
+
+/// The wait of a migration for the dumps that run on its database.
+pub(in crate::push) struct AwaitDumps {
+    pub service: ServiceName,
+    pub provider: ServiceName,
+    pub place: Place,
+    pub items: Vec<Item>,
+    pub timeout: Duration,
+}
+
+impl Step for AwaitDumps {
+    fn key(&self) -> StepKey {
+        StepKey::repeatable((&self.service, &self.provider))
+    }
+
+    fn describe(&self) -> Description<'_> {
+        Description::Actions(vec![AWAIT_DUMPS.of(&self.provider, Some(&self.place.node))])
+    }
+
+    fn execute(self: Box<Self>, run: &mut Run<'_>, _: &mut dyn Dispatch) -> StepResult {
+        Ok(run.data(&self.provider).await_dumps(&self)?)
+    }
+}

@@ -1,0 +1,115 @@
+//! Prepares a handover. Its sends change no release, so they record no attempt, and a failure leaves the machine certain.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use crate::delivery::{Outcome, SendRequest};
+use crate::push::PushError;
+use crate::push::images::execution::deliver_images;
+use crate::push::report::{Failures, Problem};
+use crate::push::rounds::batch::{Batch, Omission, Send};
+use crate::push::rounds::send::load_kept_contents;
+use crate::push::run::Run;
+use crate::types::{NodeName, ServiceName};
+
+impl Run<'_> {
+    pub fn stand_by(&mut self, mut batch: Batch) -> Result<Failures, PushError> {
+        let mut failures = deliver_images(self.inputs, &mut self.state, &mut batch.sends)?;
+        for (node, omission) in batch.omitted {
+            if let Omission::Fails(problem) = omission {
+                failures.push((node, problem));
+            }
+        }
+        load_kept_contents(&mut self.state, &mut batch.sends)?;
+        let mut requests = Vec::new();
+        for send in batch.sends {
+            let names = send.bundle.manifest.services.keys();
+            self.progress
+                .handover
+                .prepared
+                .extend(names.map(|name| (send.node().clone(), name.clone())));
+            if send.target.node.is_observed() && self.inputs.remote.machines.can_stand_by() {
+                let names = Vec::from_iter(
+                    send.bundle
+                        .manifest
+                        .services
+                        .keys()
+                        .map(ServiceName::as_str),
+                );
+                self.inputs
+                    .note(format!("preparing {} on {}", names.join(", "), send.node()));
+                requests.push(self.standby_request(send));
+            }
+        }
+        if !requests.is_empty() {
+            self.state.store_push_number()?;
+            self.state.before_contact()?;
+        }
+        for (node, outcome) in self.send_standby(requests) {
+            failures.extend(
+                self.standby_problem(&node, outcome)
+                    .map(|problem| (node, problem)),
+            );
+        }
+        self.state.is_scheduled = false;
+        Ok(failures)
+    }
+
+    pub fn standby_request(&mut self, send: Send) -> SendRequest {
+        let node = send.node().clone();
+        SendRequest {
+            secrets: self.inputs.secrets(&self.state, [&**send.bundle.manifest]),
+            token: self.draw_token(),
+            replaces: Vec::from_iter(
+                self.state
+                    .fleet
+                    .get(&node)
+                    .and_then(|machine| machine.token),
+            ),
+            take_over: self.inputs.options.takes_over(&node),
+            sender: self.inputs.options.sender.clone(),
+            awaited: true,
+            target: send.target,
+            bundle: Arc::new(send.bundle),
+            base: send.base,
+        }
+    }
+
+    /// A reinstalled machine can be prepared too. Its next regular send records the loss of its release.
+    fn send_standby(&self, mut requests: Vec<SendRequest>) -> BTreeMap<NodeName, Outcome> {
+        let machines = &self.inputs.remote.machines;
+        let mut outcomes = machines.stand_by(requests.clone());
+        requests.retain(|request| {
+            matches!(
+                outcomes.get(&request.target.node.name),
+                Some(Outcome::Fenced { held: None, .. })
+            )
+        });
+        for request in &mut requests {
+            (request.replaces, request.base) = (Vec::new(), None);
+        }
+        outcomes.append(&mut machines.stand_by(requests));
+        outcomes
+    }
+
+    fn standby_problem(&self, node: &NodeName, outcome: Outcome) -> Option<Problem> {
+        match outcome {
+            Outcome::Applied(applied) => {
+                applied
+                    .notes
+                    .iter()
+                    .for_each(|note| self.inputs.note(format!("{node}: {note}")));
+                None
+            }
+            Outcome::NotReached(failure) | Outcome::Uncertain(failure) => {
+                Some(Problem::NotReached(failure))
+            }
+            Outcome::Refused(failure) | Outcome::RolledBack { failure, .. } => {
+                Some(Problem::Refused(failure))
+            }
+            Outcome::Fenced { held, log } => Some(self.fenced(node, held, log)),
+            // The push was interrupted, and starts nothing else.
+            Outcome::KeptBack => None,
+        }
+    }
+}

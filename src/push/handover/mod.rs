@@ -1,0 +1,19 @@
+//! Handovers: prepares a successor and its balancers before the old instance stops.
+
+mod execution;
+pub(super) mod planning;
+pub(crate) mod retained;
+pub(super) mod steps;
+
+use std::collections::BTreeSet;
+
+use super::health::selection::Subjects;
+use crate::types::NodeName;
+
+#[derive(Debug, Default)]
+pub(super) struct HandoverProgress {
+    /// The services that a standby send has dealt with.
+    pub prepared: Subjects,
+    /// The balancers that a move must update. Each was tested, or is on hold.
+    pub required_balancers: BTreeSet<NodeName>,
+}

@@ -1,0 +1,77 @@
+//! Retained balancers: the replaced ones that serve until the operator has changed DNS. A dead one blocks nothing.
+
+use std::collections::BTreeSet;
+
+use crate::compose::World;
+use crate::compose::rules::predecessors::is_only_retained;
+use crate::mesh::{Extensions, Node};
+use crate::push::inputs::Inputs;
+use crate::types::NodeName;
+
+/// Leaves the balancers that do not answer out of the rest of the push.
+pub(in crate::push) fn reach(inputs: &Inputs<'_>, world: &World<'_>, nodes: &BTreeSet<NodeName>) {
+    for (node, cause) in inputs.unreachable(nodes) {
+        inputs.note(format!(
+            "the replaced balancer on {node} is left out: {cause}"
+        ));
+        inputs.lose_balancer(node.clone(), is_only_retained(world, &node));
+    }
+}
+
+/// The declared balancers of `domain`, once all of them have passed the test of its route.
+pub(crate) fn proven_balancers<'a>(
+    world: &World<'a>,
+    extensions: &Extensions,
+    domain: &String,
+) -> Option<Vec<&'a Node>> {
+    let mut routes = extensions.services.iter();
+    let (name, _) = routes.find(|(_, settings)| {
+        settings
+            .route
+            .as_ref()
+            .is_some_and(|route| route.domains.contains(domain))
+    })?;
+    let proven = |node: &NodeName| {
+        let machine = world.machine(node);
+        let is_tested = !world
+            .deployments
+            .health
+            .untested_routes
+            .contains(&(node.clone(), name.clone()));
+        let works =
+            machine.surely_holds(name) && is_tested && !machine.unwell.services.contains_key(name);
+        world.mesh.nodes.get(node).filter(|_| works)
+    };
+    world
+        .mesh
+        .services
+        .get(name)?
+        .nodes
+        .iter()
+        .map(proven)
+        .collect()
+}
+
+/// The next step for each domain of each retained balancer.
+pub(crate) fn notes(world: &World<'_>, extensions: &Extensions) -> Vec<String> {
+    let note = |node: &NodeName, domain: &String| match proven_balancers(world, extensions, domain)
+    {
+        Some(new) => {
+            let new = Vec::from_iter(
+                new.iter()
+                    .map(|new| format!("{} ({})", new.name, new.host())),
+            )
+            .join(" and ");
+            format!(
+                "{node} still serves {domain}: point the domain's DNS record to {new}, wait for its TTL, then run `grid push --release {node}`"
+            )
+        }
+        None => format!(
+            "{node} is still a balancer of {domain}: leave the domain's DNS record as it is until the new balancers work"
+        ),
+    };
+    let retained = world.handovers().retained.iter();
+    retained
+        .flat_map(|(node, domains)| domains.iter().map(move |domain| note(node, domain)))
+        .collect()
+}

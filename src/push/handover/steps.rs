@@ -1,0 +1,93 @@
+//! The steps that precede the end of an old instance.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::retained::reach;
+use crate::delivery::{Dispatch, FailedStep, failure};
+use crate::push::report::Problem;
+use crate::push::report::plan::ActionKind;
+use crate::push::rounds::batch::Batch;
+use crate::push::run::Run;
+use crate::push::step::{Description, Step, StepKey, StepResult};
+use crate::types::{NodeName, ServiceName};
+
+const PREPARE_SERVICE: ActionKind = ActionKind {
+    name: "prepare-service",
+    verb: "install and build, without starting,",
+};
+const TEST_BALANCER: ActionKind = ActionKind {
+    name: "test-balancer",
+    verb: "test the connection to the balancer of",
+};
+
+/// Installs and builds services without starting them.
+pub(in crate::push) struct StandBy(pub Batch);
+
+impl Step for StandBy {
+    fn key(&self) -> StepKey {
+        StepKey::repeatable(())
+    }
+
+    fn describe(&self) -> Description<'_> {
+        let actions = self.0.sends.iter().flat_map(|send| {
+            let names = send.bundle.manifest.services.keys();
+            names.map(|name| PREPARE_SERVICE.of(name, Some(send.node())))
+        });
+        Description::Actions(actions.collect())
+    }
+
+    fn execute(self: Box<Self>, run: &mut Run<'_>, _: &mut dyn Dispatch) -> StepResult {
+        let failures = run.stand_by(self.0)?;
+        run.fail_all(failures);
+        Ok(())
+    }
+}
+
+/// Tests whether retained balancers answer.
+pub(in crate::push) struct ReachBalancers(pub BTreeSet<NodeName>);
+
+impl Step for ReachBalancers {
+    fn key(&self) -> StepKey {
+        StepKey::repeatable(())
+    }
+
+    fn describe(&self) -> Description<'_> {
+        // A failure changes nothing for the other machines.
+        Description::Silent
+    }
+
+    fn execute(self: Box<Self>, run: &mut Run<'_>, _: &mut dyn Dispatch) -> StepResult {
+        run.state.before_contact()?;
+        reach(run.inputs, &run.state.world(run.inputs.mesh), &self.0);
+        Ok(())
+    }
+}
+
+/// Tests the balancers that a move must update, just before its pause. One that does not answer fails.
+/// Each comes with a service whose route changes.
+pub(in crate::push) struct RequireBalancers(pub BTreeMap<NodeName, ServiceName>);
+
+impl Step for RequireBalancers {
+    fn key(&self) -> StepKey {
+        StepKey::repeatable(Vec::from_iter(self.0.keys()))
+    }
+
+    fn describe(&self) -> Description<'_> {
+        let action = |(node, name)| TEST_BALANCER.of(name, Some(node));
+        Description::Actions(self.0.iter().map(action).collect())
+    }
+
+    fn execute(self: Box<Self>, run: &mut Run<'_>, _: &mut dyn Dispatch) -> StepResult {
+        let nodes = BTreeSet::from_iter(self.0.into_keys());
+        run.state.before_contact()?;
+        for (node, cause) in run.inputs.unreachable(&nodes) {
+            let cause = format!("the move cannot update this balancer: {cause}");
+            run.fail(
+                &node,
+                Problem::NotReached(failure(FailedStep::Connect, cause)),
+            );
+        }
+        run.progress.handover.required_balancers.extend(nodes);
+        Ok(())
+    }
+}

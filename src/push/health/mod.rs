@@ -1,0 +1,17 @@
+//! Health: tests services between waves and at the end of a push.
+
+pub(super) mod execution;
+mod planning;
+mod scope;
+pub(super) mod selection;
+pub(super) mod steps;
+
+use self::selection::Subjects;
+use crate::delivery::traffic::health::Findings;
+
+#[derive(Debug, Default)]
+pub(super) struct HealthProgress {
+    pub unhealthy: Findings,
+    /// The services whose check has passed since the last batch began.
+    pub checked: Subjects,
+}

@@ -1,0 +1,221 @@
+//! Plans the health tests of a push: of earlier waves before a later one, the last soak, and the final test.
+
+use std::cell::LazyCell;
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use super::scope::Scope;
+use super::selection::{Subjects, health_test};
+use super::steps::{FinalTest, Watch};
+use crate::compose::rules::rollouts::updated;
+use crate::delivery::traffic::health::HealthTest;
+use crate::push::Named;
+use crate::push::planner::Planner;
+use crate::push::rounds::batch::Send;
+use crate::types::{NodeName, ServiceName};
+
+impl Planner<'_> {
+    pub fn health_test(&self, subjects: &Subjects) -> HealthTest {
+        let is_reachable = |node: &NodeName| self.is_reachable(node);
+        health_test(&self.world(), self.extensions, subjects, is_reachable)
+    }
+
+    /// The machines that have the version of a rollout in progress, which a failed test would revert.
+    fn on_trial(&self, name: &ServiceName) -> BTreeSet<NodeName> {
+        let stored = self
+            .state
+            .deployments
+            .services
+            .get(name)
+            .filter(|stored| stored.is_on_trial() && stored.halt.is_none());
+        let declared = stored.zip(self.mesh.services.get(name));
+        declared.map_or_else(BTreeSet::new, |(stored, service)| {
+            updated(&self.world(), service, stored.target)
+        })
+    }
+
+    fn soak(&self, name: &ServiceName) -> Option<Duration> {
+        self.composer.policies.get(name)?.soak
+    }
+
+    /// The test of the earlier waves of `name`, unless they have passed it.
+    fn watch(&self, name: &ServiceName) -> Option<Watch> {
+        let (progress, stored) = (
+            self.progress.rollout.services.get(name),
+            self.state.deployments.services.get(name)?,
+        );
+        let (on_trial, restarted) = (
+            self.on_trial(name),
+            progress.filter(|progress| !progress.has_failed_restart),
+        );
+        let mut earlier = on_trial.clone();
+        earlier.extend(
+            restarted
+                .into_iter()
+                .flat_map(|progress| progress.waved.iter().cloned()),
+        );
+        earlier.retain(|node| !self.is_on_hold(node));
+        let has_passed = |node: &NodeName| match progress {
+            Some(progress) if progress.tested.contains(node) => true,
+            Some(progress) if progress.waved.contains(node) => false,
+            _ => stored.soaked.contains(node),
+        };
+        if !self.tests_health || self.gate.is_shut() || earlier.iter().all(has_passed) {
+            return None;
+        }
+        let subjects = earlier
+            .iter()
+            .map(|node| (node.clone(), name.clone()))
+            .collect();
+        let mut test = self.health_test(&subjects);
+        // A new balancer may still wait for its own send.
+        test.backends
+            .iter_mut()
+            .for_each(|backend| backend.requires_listing = false);
+        Some(Watch {
+            service: name.clone(),
+            nodes: earlier,
+            on_trial,
+            soak: self.soak(name),
+            test,
+        })
+    }
+
+    /// The services whose next wave is open, but must wait for the test of the earlier ones.
+    pub fn gates(&self) -> Vec<Watch> {
+        let schedule = &self.state.schedule;
+        let names = BTreeSet::from_iter(schedule.waves.keys().chain(schedule.restarts.keys()));
+        let starts_wave = |name: &&ServiceName| {
+            let done = match schedule.waves.contains_key(*name) {
+                true => self.on_trial(name).len(),
+                false => self
+                    .progress
+                    .rollout
+                    .services
+                    .get(*name)
+                    .map_or(0, |progress| progress.waved.len()),
+            };
+            self.composer.has_rollout(name)
+                && done
+                    .checked_sub(1)
+                    .is_some_and(|before| self.wave_size(name, before) == 1)
+        };
+        names
+            .into_iter()
+            .filter(starts_wave)
+            .filter_map(|name| self.watch(name))
+            .collect()
+    }
+
+    /// The soak of a wave that no other follows.
+    pub fn last_soak(&self) -> Option<Watch> {
+        let mut names = self
+            .composer
+            .policies
+            .keys()
+            .filter(|name| self.soak(name).is_some());
+        names.find_map(|name| self.watch(name))
+    }
+
+    /// The soaks that follow `send`, in seconds.
+    pub fn soaks_after(&self, send: &Send) -> Vec<(ServiceName, u64)> {
+        let names = send.bundle.manifest.services.keys().filter(|name| {
+            let stored = self.state.deployments.services.get(*name);
+            let is_tried = stored.is_some_and(|stored| {
+                !stored.is_reverted
+                    && (stored.is_on_trial() || !self.state.schedule.waves.contains_key(*name))
+            });
+            is_tried && self.state.schedule.has_wave(name, send.node())
+        });
+        names
+            .filter_map(|name| Some((name.clone(), self.soak(name)?.as_secs())))
+            .collect()
+    }
+
+    /// Whether the push has changed or verified the service on `node`, or has changed its balancer.
+    fn is_affected(&self, node: &NodeName, name: &ServiceName) -> bool {
+        let (progress, settings) = (self.progress, self.extensions.service(name));
+        let balancer = settings.drain.as_ref().map(|drain| &drain.via);
+        let backend = settings.route.as_ref().map(|route| &route.service);
+        let mut partners = balancer.into_iter().chain(backend);
+        progress.changed.contains(name)
+            || partners
+                .any(|other| progress.changed.contains(other) || progress.contacted.contains(node))
+    }
+
+    /// Whether the last test of the service on `node` failed or did not take place.
+    fn is_in_doubt(&self, node: &NodeName, name: &ServiceName) -> bool {
+        let has_failed = self
+            .state
+            .fleet
+            .get(node)
+            .is_some_and(|machine| machine.unwell.services.contains_key(name));
+        has_failed
+            || self
+                .state
+                .deployments
+                .health
+                .untested_routes
+                .contains(&(node.clone(), name.clone()))
+    }
+
+    /// The services that the push has affected, and those in its scope whose health is in doubt.
+    fn final_subjects(&self) -> Subjects {
+        let scope = LazyCell::new(|| Scope::new(self.inputs, self.state, self.progress));
+        // Such a push has no other purpose than to try again.
+        let is_retry = self.progress.sent.is_empty() && self.options.named == Named::Behind;
+        let held = self
+            .state
+            .fleet
+            .iter()
+            .flat_map(|(node, machine)| machine.services().map(move |(name, _)| (node, name)));
+        let is_retested = |&(node, name): &(&NodeName, &ServiceName)| {
+            self.is_in_doubt(node, name) && (is_retry || scope.covers(node, Some(name)))
+        };
+        let (retested, mut others): (Vec<_>, Vec<_>) = held.partition(is_retested);
+        others.retain(|(node, name)| {
+            // The test of a backend is also that of its balancer.
+            let drain = self.extensions.service(name).drain.as_ref();
+            let has_retested_balancer =
+                drain.is_some_and(|drain| retested.iter().any(|(_, other)| **other == drain.via));
+            has_retested_balancer || self.is_affected(node, name)
+        });
+        retested
+            .into_iter()
+            .chain(others)
+            .map(|(node, name)| (node.clone(), name.clone()))
+            .collect()
+    }
+
+    pub fn final_test(&self) -> Option<FinalTest> {
+        let progress = self.progress;
+        if !self.tests_health || self.gate.is_shut() {
+            return None;
+        }
+        let mut subjects = self.final_subjects();
+        subjects.retain(|(node, _)| !progress.failed.contains_key(node));
+        subjects.retain(|subject| !progress.health.unhealthy.contains_key(subject));
+        let mut test = self.health_test(&subjects);
+        test.orders_certificates = true;
+        test.machines.retain(|node, (_, services)| {
+            services.retain(|name, _| {
+                self.extensions.service(name).route.is_some()
+                    || self.is_in_doubt(node, name)
+                    || !progress
+                        .health
+                        .checked
+                        .contains(&(node.clone(), name.clone()))
+            });
+            !services.is_empty()
+        });
+        let survey = self.state.survey(self.mesh, self.composer);
+        for backend in &mut test.backends {
+            let mut balancers = backend
+                .balancers
+                .iter()
+                .filter_map(|balancer| survey.get(&balancer.node.name));
+            backend.requires_listing &= balancers.all(|summary| !summary.is_behind());
+        }
+        (!test.is_empty()).then_some(FinalTest { subjects, test })
+    }
+}

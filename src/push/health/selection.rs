@@ -1,0 +1,127 @@
+//! Selects the tests that decide whether services are healthy, for a push and for `grid status --probe`.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use crate::compose::World;
+use crate::compose::rules::closed_accounts::has_closed_account;
+use crate::compose::rules::serving::has_acknowledged;
+use crate::delivery::Target;
+use crate::delivery::traffic::health::{BackendTest, HealthTest};
+use crate::mesh::extensions::drain::DrainMethod;
+use crate::mesh::{CourierKind, Extensions, Mesh};
+use crate::state::manifest::Step;
+use crate::state::steps::REQUIRE;
+use crate::types::{NodeName, ServiceName};
+
+/// Services on machines.
+pub(crate) type Subjects = BTreeSet<(NodeName, ServiceName)>;
+
+/// The time in which a managed balancer must find a server healthy, whatever the limit of its drains.
+const MANAGED_SECONDS: u64 = 30;
+
+/// Whether `name` is a route that `node` holds without being one of its declared balancers.
+pub(in crate::push) fn is_retained(
+    mesh: &Mesh,
+    extensions: &Extensions,
+    node: &NodeName,
+    name: &ServiceName,
+) -> bool {
+    let declared = mesh.services.get(name);
+    extensions.service(name).route.is_some()
+        && declared.is_some_and(|route| !route.nodes.contains(node))
+}
+
+/// The test of `subjects`. Services with a closed account are exempt, and so are the machines that are not `reachable`.
+pub(crate) fn health_test(
+    world: &World<'_>,
+    extensions: &Extensions,
+    subjects: &Subjects,
+    reachable: impl Fn(&NodeName) -> bool,
+) -> HealthTest {
+    let target = |node: &NodeName, service: &ServiceName| {
+        let declared = world
+            .mesh
+            .nodes
+            .get(node)
+            .filter(|node| node.courier != CourierKind::Manifests)?;
+        let is_settled =
+            has_acknowledged(world, service, node) && world.machine(node).attempt.is_none();
+        (is_settled && reachable(node)).then(|| Target {
+            mesh: world.mesh.name.clone(),
+            node: Arc::new(declared.clone()),
+        })
+    };
+    let (mut test, mut members) = (HealthTest::default(), BTreeMap::<_, Vec<_>>::new());
+    for (name, _) in extensions
+        .services
+        .iter()
+        .filter(|(_, settings)| settings.route.is_some())
+    {
+        let retained = world
+            .uses
+            .holders(name)
+            .filter(|node| is_retained(world.mesh, extensions, node, name));
+        test.retained
+            .extend(retained.map(|node| (node.clone(), name.clone())));
+    }
+    for (node, name) in subjects {
+        let held = world
+            .machine(node)
+            .holds(name)
+            .filter(|held| !has_closed_account(world, name, held));
+        let Some((held, target)) = held.zip(target(node, name)) else {
+            continue;
+        };
+        if world
+            .mesh
+            .services
+            .get(name)
+            .is_some_and(|service| service.nodes.contains(node))
+        {
+            members.entry(name).or_default().push(target.clone());
+        }
+        if [REQUIRE.name, Step::Check.name(), Step::Verify.name()]
+            .iter()
+            .any(|step| held.command(name, step).is_some())
+        {
+            let (_, services) = test
+                .machines
+                .entry(node.clone())
+                .or_insert((target, BTreeMap::new()));
+            services.insert(
+                name.clone(),
+                held.limits
+                    .check
+                    .max(held.grants.as_ref().map_or(1, |_| held.limits.load)),
+            );
+        }
+    }
+    for (name, members) in members {
+        let drain = extensions.service(name).drain.as_ref();
+        let Some(drain) = drain.filter(|drain| matches!(drain.method, DrainMethod::Haproxy { .. }))
+        else {
+            continue;
+        };
+        let holders = Vec::from_iter(world.uses.holders(&drain.via));
+        let balancers = Vec::from_iter(holders.iter().filter_map(|node| target(node, &drain.via)));
+        if !balancers.is_empty() {
+            let is_declared =
+                |node: &&NodeName| !is_retained(world.mesh, extensions, node, &drain.via);
+            let requires_listing =
+                balancers.len() == holders.len() && holders.iter().any(is_declared);
+            let mut drain = drain.clone();
+            if drain.is_managed() {
+                drain.timeout_seconds = MANAGED_SECONDS;
+            }
+            test.backends.push(BackendTest {
+                service: name.clone(),
+                drain,
+                balancers,
+                members,
+                requires_listing,
+            });
+        }
+    }
+    test
+}

@@ -1,0 +1,69 @@
+//! Names the declared limits and files that do not reach a container, and those that reach it for the first time.
+
+use crate::compose::ContainerLimits;
+use crate::mesh::Extensions;
+use crate::mesh::extensions::application::Application;
+use crate::mesh::extensions::image::{MAX_MOUNTS, MOUNTS_DIRECTORY};
+use crate::push::rounds::batch::Send;
+use crate::state::images::{CONTROL_FILE, marked};
+use crate::state::manifest::ServiceManifest;
+use crate::types::ServiceName;
+
+pub(in crate::push) fn of_send(extensions: &Extensions, send: &Send) -> Vec<String> {
+    let mut notes = Vec::new();
+    for (name, service) in &send.bundle.manifest.services {
+        if !send.images.contains_key(name) || !send.changes(name) {
+            continue;
+        }
+        let held = send.base.as_ref().and_then(|base| base.services.get(name));
+        let is_upgrade =
+            held.is_some_and(|held| is_unconfined(name, held)) && !is_unconfined(name, service);
+        notes.extend(limits(
+            name,
+            &extensions.service(name).application,
+            is_upgrade,
+        ));
+        notes.extend(mounts(name, service, is_upgrade));
+    }
+    notes
+}
+
+/// Whether a release of grid that gave containers neither limits nor mounts has composed `service`.
+fn is_unconfined(name: &ServiceName, service: &ServiceManifest) -> bool {
+    marked(name, service).is_some() && service.command(name, CONTROL_FILE).is_none()
+}
+
+fn limits(name: &ServiceName, application: &Application, is_upgrade: bool) -> Vec<String> {
+    let mut notes = Vec::new();
+    for (key, process) in &application.run {
+        let limits = ContainerLimits::of(process);
+        let (applied, ignored) = (
+            limits.translated.join(", "),
+            limits.ineffective().join(", "),
+        );
+        if is_upgrade && !applied.is_empty() {
+            notes.push(format!("{name}: the container of {key} now gets {applied}"));
+        }
+        if !ignored.is_empty() {
+            notes.push(format!(
+                "{name}: the container of {key} does not get {ignored}"
+            ));
+        }
+    }
+    notes
+}
+
+fn mounts(name: &ServiceName, service: &ServiceManifest, is_upgrade: bool) -> Option<String> {
+    let prefix = format!("services/{name}/{MOUNTS_DIRECTORY}");
+    let mounts = Vec::from_iter(
+        service
+            .files
+            .iter()
+            .filter_map(|file| file.path.as_str().strip_prefix(&prefix)),
+    );
+    if !mounts.is_empty() {
+        return is_upgrade.then(|| format!("{name}: its containers now get {}", mounts.join(", ")));
+    }
+    let installed = service.files.iter().filter(|file| file.install.is_some());
+    (installed.count() > MAX_MOUNTS).then(|| format!("{name}: its containers get no file at an absolute path, because there are over {MAX_MOUNTS}"))
+}

@@ -1,0 +1,293 @@
+//! Runs the image steps of a push. An image's ID is stored, and the machine has the image, before a release names it.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::ImageProgress;
+use crate::compose::World;
+use crate::delivery::invocation::ScriptError;
+use crate::delivery::{FailedStep, Target, failure};
+use crate::image::{Delivery, Images, Lookup, Resolution};
+use crate::mesh::extensions::image::ImageSource;
+use crate::mesh::{Extensions, Service};
+use crate::provision::secrets;
+use crate::push::inputs::Inputs;
+use crate::push::report::{Failures, Problem};
+use crate::push::rounds::batch::Send;
+use crate::push::stored_state::StoredState;
+use crate::store::StoreError;
+use crate::types::{Digest, NodeName, Secret, SecretName, ServiceName, parallel};
+
+const PARALLEL_TRANSFERS: usize = 8;
+
+/// A note for each image that the next push has to build or look up.
+pub(crate) fn pending_images(world: &World<'_>, extensions: &Extensions) -> Vec<String> {
+    let assigned = world
+        .mesh
+        .services
+        .values()
+        .filter(|service| !service.nodes.is_empty());
+    let notes = assigned.filter_map(|Service { name, .. }| {
+        let settings = extensions.service(name);
+        let is_known = world
+            .deployments
+            .images
+            .id(name, settings.application.image.as_ref()?)
+            .is_some();
+        match settings.image_source.as_ref()? {
+            ImageSource::Name(image) => Some(format!(
+                "{name}: only a push looks for a new image named {}",
+                image.name
+            )),
+            ImageSource::Build(_) if !is_known => Some(format!("{name} needs a build")),
+            _ => None,
+        }
+    });
+    notes.collect()
+}
+
+/// Gets and stores the ID of a service's image. A failure is left to the sends that need the image.
+pub(in crate::push) fn prepare(
+    inputs: &Inputs<'_>,
+    state: &mut StoredState<'_>,
+    progress: &mut ImageProgress,
+    name: &ServiceName,
+) -> Result<(), StoreError> {
+    let settings = inputs.extensions.service(name);
+    let (Some(image), Some(source)) = (&settings.application.image, &settings.image_source) else {
+        return Ok(());
+    };
+    state.store.idle();
+    let known = state.deployments.images.id(name, image);
+    let lookup = Lookup {
+        mesh: &inputs.mesh.name,
+        service: name,
+        source,
+        key: image.key,
+        known,
+        is_lost: progress.lost.contains(name),
+        secret: &|secret| read_secret(inputs, state, secret),
+        earlier: state.deployments.images.of(name),
+        note: &|text| inputs.note(text),
+    };
+    match inputs.remote.images.resolve(&lookup) {
+        Ok(Resolution::New(record)) => state.add_image(name, record),
+        Ok(Resolution::Unchanged) => {}
+        Ok(Resolution::Kept(cause)) => inputs.note(format!(
+            "{name} keeps its image: {}",
+            cause.replace('\n', "; ")
+        )),
+        Ok(Resolution::Assumed) => _ = progress.assumed.insert(name.clone()),
+        Err(log) => {
+            let (earlier, last) = log.rsplit_once('\n').unwrap_or(("", &log));
+            earlier
+                .lines()
+                .for_each(|line| inputs.note(format!("{name} | {line}")));
+            let cause = match known {
+                Some(_) if progress.lost.contains(name) => {
+                    format!("failed to replace the lost image of {name}: {last}")
+                }
+                Some(_) => format!("failed to export the new image of {name}: {last}"),
+                None => format!("{name} has no image: {last}"),
+            };
+            progress.errors.insert(name.clone(), cause);
+            progress.outdated.extend(known.map(|_| name.clone()));
+        }
+    }
+    state.commit(Vec::new())
+}
+
+fn read_secret(
+    inputs: &Inputs<'_>,
+    state: &StoredState<'_>,
+    name: &SecretName,
+) -> Result<Secret, String> {
+    match secrets::current(inputs.mesh, &state.provisions.secrets).get(name) {
+        Some(generated) => Ok(generated.clone()),
+        None => inputs
+            .sources
+            .secret(name)
+            .map_err(|error| error.to_string()),
+    }
+}
+
+/// Builds or pulls the declared image of a service again, if it exists nowhere.
+pub(in crate::push) fn locate(
+    inputs: &Inputs<'_>,
+    state: &mut StoredState<'_>,
+    progress: &mut ImageProgress,
+    name: &ServiceName,
+) -> Result<(), StoreError> {
+    let image = inputs.extensions.service(name).application.image.as_ref();
+    let Some(id) = image.and_then(|image| state.deployments.images.id(name, image)) else {
+        return Ok(());
+    };
+    state.before_contact()?;
+    if progress.errors.contains_key(name) || !is_lost(inputs, state, name, id) {
+        return Ok(());
+    }
+    inputs.note(format!(
+        "neither this computer nor a machine has the image {} of {name}, so it is replaced",
+        id.short()
+    ));
+    progress.lost.insert(name.clone());
+    prepare(inputs, state, progress, name)
+}
+
+/// Whether this computer and every holder have answered that they lack the image.
+fn is_lost(inputs: &Inputs<'_>, state: &StoredState<'_>, name: &ServiceName, id: Digest) -> bool {
+    let targets = possible_holders(inputs, state, name);
+    let queries = Vec::from_iter(targets.iter().map(|target| Delivery {
+        target,
+        service: name,
+        id,
+        source: None,
+        holders: &[],
+        store: state.id,
+        takes_over: false,
+        gate: &inputs.gate,
+    }));
+    let images = &*inputs.remote.images;
+    let lacks_image = |query: &Delivery<'_>| {
+        let node = &query.target.node.name;
+        let answer = if inputs.is_on_hold(node) {
+            None
+        } else {
+            images.is_on_machine(query)
+        };
+        answer.map_or_else(|| !holds(state, node, name), |has_image| !has_image)
+    };
+    queries
+        .first()
+        .is_some_and(|query| images.is_missing_here(query))
+        && queries.iter().all(lacks_image)
+}
+
+fn holds(state: &StoredState<'_>, node: &NodeName, name: &ServiceName) -> bool {
+    state
+        .fleet
+        .get(node)
+        .is_some_and(|machine| machine.holds(name).is_some())
+}
+
+/// The machines that hold a service, and then its other machines, on which a failed send may have left the image.
+fn possible_holders(
+    inputs: &Inputs<'_>,
+    state: &StoredState<'_>,
+    name: &ServiceName,
+) -> Vec<Target> {
+    let holders = state.fleet.keys().filter(|node| holds(state, node, name));
+    let assigned = inputs
+        .mesh
+        .services
+        .get(name)
+        .into_iter()
+        .flat_map(|service| &service.nodes);
+    let others = assigned.filter(|node| !holds(state, node, name));
+    holders
+        .chain(others)
+        .filter_map(|node| inputs.target(node))
+        .collect()
+}
+
+/// The machines that look current only because a newer image could not be exported.
+pub(in crate::push) fn outdated_machines(
+    inputs: &Inputs<'_>,
+    progress: &ImageProgress,
+) -> Failures {
+    let mut failures = Failures::new();
+    for name in &progress.outdated {
+        if let Some((service, cause)) = inputs
+            .mesh
+            .services
+            .get(name)
+            .zip(progress.errors.get(name))
+        {
+            let problem = Problem::Refused(failure(FailedStep::Source, cause));
+            let nodes = service.nodes.iter().filter(|node| !inputs.is_on_hold(node));
+            failures.extend(nodes.map(|node| (node.clone(), problem.clone())));
+        }
+    }
+    failures
+}
+
+/// Copies the images of `sends`. Returns, and takes out of `sends`, each machine that did not get one.
+pub(in crate::push) fn deliver_images(
+    inputs: &Inputs<'_>,
+    state: &mut StoredState<'_>,
+    sends: &mut Vec<Send>,
+) -> Result<Failures, StoreError> {
+    let names = BTreeSet::from_iter(sends.iter().flat_map(|send| send.images.keys()));
+    if names.is_empty() {
+        return Ok(Failures::new());
+    }
+    state.before_contact()?;
+    for send in sends.iter() {
+        super::container_notes::of_send(&inputs.extensions, send)
+            .into_iter()
+            .for_each(|note| inputs.note_once(note));
+    }
+    let holders = BTreeMap::from_iter(names.into_iter().map(|name| {
+        let mut targets = possible_holders(inputs, state, name);
+        targets.retain(|target| !inputs.is_on_hold(&target.node.name));
+        (name, targets)
+    }));
+    let jobs = sends.iter().map(|send| {
+        let deliveries = send.images.iter().filter_map(|(service, id)| {
+            Some(Delivery {
+                target: &send.target,
+                service,
+                id: (*id)?,
+                source: inputs.extensions.service(service).image_source.as_ref(),
+                holders: holders.get(service)?,
+                store: state.id,
+                takes_over: inputs.options.takes_over(send.node()),
+                gate: &inputs.gate,
+            })
+        });
+        (send.node().clone(), Vec::from_iter(deliveries))
+    });
+    let images = &*inputs.remote.images;
+    let results = parallel::map(jobs.collect(), PARALLEL_TRANSFERS, |(node, deliveries)| {
+        (node, deliver_in_turn(images, &deliveries))
+    });
+    let mut failures = Failures::new();
+    for (node, result) in BTreeMap::from_iter(results) {
+        match result {
+            Ok(notes) => notes
+                .iter()
+                .for_each(|note| inputs.note(format!("{node}: {note}"))),
+            Err(error) if error.has_started => failures.push((
+                node,
+                Problem::Refused(failure(FailedStep::Unpack, error.cause)),
+            )),
+            Err(error) => failures.push((
+                node,
+                Problem::NotReached(failure(FailedStep::Connect, error.cause)),
+            )),
+        }
+    }
+    sends.retain(|send| failures.iter().all(|(node, _)| node != send.node()));
+    Ok(failures)
+}
+
+/// One machine's images go one after the other, since the first may install the engine. Returns a note for each load.
+fn deliver_in_turn(
+    images: &dyn Images,
+    deliveries: &[Delivery<'_>],
+) -> Result<Vec<String>, ScriptError> {
+    let mut notes = Vec::new();
+    for delivery in deliveries {
+        let name = delivery.service;
+        let sent = images.deliver(delivery).map_err(|error| ScriptError {
+            cause: format!("failed to load the image of {name}: {}", error.cause),
+            ..error
+        })?;
+        notes.extend(sent.map(|bytes| {
+            format!(
+                "loaded the image of {name}, {} KiB sent",
+                bytes.div_ceil(1024)
+            )
+        }));
+    }
+    Ok(notes)
+}

@@ -1,0 +1,22 @@
+//! Images: gives each one an ID, and copies it to the machines.
+
+mod container_notes;
+pub(super) mod execution;
+mod planning;
+mod steps;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::types::ServiceName;
+
+#[derive(Debug, Default)]
+pub(super) struct ImageProgress {
+    /// The reason that a service cannot get its declared image.
+    pub errors: BTreeMap<ServiceName, String>,
+    /// The services among those whose name stands for a newer image than the stored one.
+    outdated: BTreeSet<ServiceName>,
+    /// The services whose stored image exists nowhere.
+    lost: BTreeSet<ServiceName>,
+    /// The images that a dry run has left to the push.
+    pub assumed: BTreeSet<ServiceName>,
+}

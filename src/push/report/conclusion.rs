@@ -1,0 +1,167 @@
+//! Builds the result of a push from its final state. The report and the open problems give the same verdict.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::problems::{OpenProblem, ProblemKind, open_problems, verdict};
+use super::{Report, Verdict, Waiting, report};
+use crate::compose::rules::predecessors::is_only_retained;
+use crate::compose::rules::services::Wait;
+use crate::mesh::Mesh;
+use crate::push::accounts::open_accounts::open_accounts;
+use crate::push::cached_state::CachedState;
+use crate::push::handover::retained;
+use crate::push::inputs::Inputs;
+use crate::push::progress::Progress;
+use crate::push::rollout::status::final_statuses;
+use crate::types::{NodeName, ServiceName};
+
+#[derive(Debug, Clone)]
+pub(crate) struct PushResult {
+    pub report: Report,
+    /// The problems that the push answers for.
+    pub problems: Vec<OpenProblem>,
+    /// Whether this push found a known machine without a release.
+    pub has_found_empty_machine: bool,
+}
+
+impl PushResult {
+    pub fn verdict(&self) -> Verdict {
+        verdict(&self.problems)
+    }
+
+    /// Marks the problems of a plan as assumed, except for `certain`: those that it has if all data is available.
+    pub fn assume_all_but(&mut self, certain: Vec<OpenProblem>) {
+        let all = std::mem::replace(&mut self.problems, certain);
+        for problem in all {
+            if !self.problems.contains(&problem) {
+                self.problems.push(OpenProblem {
+                    assumed: true,
+                    ..problem
+                });
+            }
+        }
+    }
+}
+
+/// `left` has the machines for which the rounds ran out.
+pub(in crate::push) fn conclude(
+    inputs: &Inputs<'_>,
+    state: &CachedState,
+    mut progress: Progress,
+    left: &BTreeSet<NodeName>,
+) -> PushResult {
+    let world = state.scheduled_world(inputs.mesh);
+    for accounts in state
+        .fleet
+        .keys()
+        .flat_map(|node| open_accounts(&world, node))
+    {
+        inputs.note(accounts.to_string());
+    }
+    for pause in &progress.data.pauses {
+        inputs.note(pause.describe(|node| progress.failed.contains_key(node)));
+    }
+    retained::notes(&world, &inputs.extensions)
+        .into_iter()
+        .for_each(|note| inputs.note(note));
+    progress
+        .failed
+        .retain(|node, _| !is_only_retained(&world, node));
+    let survey = state.survey(inputs.mesh, &inputs.composer);
+    let mut report = report(&world, &survey, &inputs.options.named, inputs.options.today);
+    report.rollouts = final_statuses(
+        inputs,
+        &world,
+        state.push,
+        &progress.rollout.ended_rollbacks,
+    );
+    report.push = state.push;
+    report.out_of_rounds = left.clone();
+    let inspection_errors = std::mem::take(&mut progress.data.errors);
+    let required_balancers = std::mem::take(&mut progress.handover.required_balancers);
+    let has_found_empty_machine =
+        !progress.fence.emptied.is_empty() || !progress.fence.found_empty.is_empty();
+    add_progress(&mut report, progress);
+    if inputs.gate.is_shut() || inputs.gate.is_narrow() {
+        let behind = report.behind.keys().filter(|node| !left.contains(*node));
+        report.kept_back.extend(behind.cloned());
+    }
+    if inputs.gate.is_shut() {
+        report.interrupted = true;
+        report.out_of_rounds.clear();
+    }
+    let mut problems = open_problems(&world, &report);
+    problems.retain(|problem| is_answerable(problem, &report));
+    for node in required_balancers {
+        if report.on_hold.contains_key(&node) {
+            let problem = OpenProblem::of_held_balancer(&node);
+            inputs.note(problem.message.clone());
+            problems.push(problem);
+        }
+    }
+    problems.sort_by_key(|problem| problem.kind);
+    for problem in &mut problems {
+        if let (ProblemKind::Data, Some(name)) = (problem.kind, &problem.service) {
+            if let Some(error) = inspection_errors.get(name) {
+                problem.message += &format!(" ({error})");
+            }
+            inputs.note(problem.message.clone());
+            add_data_wait(&mut report, inputs.mesh, name);
+        }
+    }
+    PushResult {
+        report,
+        problems,
+        has_found_empty_machine,
+    }
+}
+
+/// A problem of health has failed its machine if it is in the scope of the push.
+fn is_answerable(problem: &OpenProblem, report: &Report) -> bool {
+    match (problem.kind, &problem.node) {
+        (ProblemKind::Unhealthy | ProblemKind::Drained | ProblemKind::Untested, Some(node)) => {
+            report.failed.contains_key(node)
+        }
+        _ => true,
+    }
+}
+
+fn add_progress(report: &mut Report, progress: Progress) {
+    report.rounds = progress.round_number();
+    report.minted = progress.accounts.minted;
+    for (node, problem) in progress.failed {
+        let is_current = report.behind.remove(&node).is_none()
+            && !report.rolled_back.contains(&node)
+            && !report.on_hold.contains_key(&node);
+        if is_current && !report.waiting.contains_key(&node) {
+            report.current = report.current.saturating_sub(1);
+        }
+        if is_current {
+            report.failed_current.insert(node.clone());
+        }
+        report.failed.insert(node, problem);
+    }
+    let failed = report.failed.keys().cloned().collect();
+    report.contacted = &progress.contacted - &failed;
+    // A skipped machine may have been sent to later, once a consumer waited for it.
+    report.kept_back = &(&progress.skipped - &progress.sent) - &failed;
+    report.mended = &progress.verification.repaired - &progress.sent;
+    report.sent = progress.sent;
+}
+
+/// The report has no field for data. If only outside clients use the data, the provider itself counts as waiting.
+fn add_data_wait(report: &mut Report, mesh: &Mesh, name: &ServiceName) {
+    let node = mesh
+        .services
+        .get(name)
+        .and_then(|service| service.nodes.first());
+    if let Some(node) = node.filter(|_| report.waiting.is_empty()) {
+        let waiting = Waiting {
+            wait: Wait::Grant(BTreeSet::from([name.clone()])),
+            blocked: BTreeMap::new(),
+        };
+        report
+            .waiting
+            .insert(node.clone(), BTreeMap::from([(name.clone(), waiting)]));
+    }
+}

@@ -1,0 +1,139 @@
+//! Plans the builds that the machines of later waves run while a wave activates or soaks.
+//!
+//! An early build has the release of the machine's own wave. It is planned only if building needs no other change.
+
+use std::collections::BTreeSet;
+
+use crate::compose::World;
+use crate::delivery::skippable_steps;
+use crate::push::planner::Planner;
+use crate::push::report::plan::{Action, ActionKind};
+use crate::push::rounds::batch::{Batch, Send};
+use crate::state::persist;
+use crate::state::steps::{Effect, SETUP, USER_FILE};
+use crate::types::{NodeName, ServiceName};
+
+/// With one, builds that outlast an activation would still run one wave after the other. With more, a heavy build
+/// would load most machines at once.
+pub(in crate::push) const WAVES_AHEAD: usize = 2;
+
+const BUILD_EARLY: ActionKind = ActionKind {
+    name: "build-early",
+    verb: "meanwhile build",
+};
+
+#[derive(Debug)]
+pub(crate) struct EarlyBuilds {
+    /// The machine of the batch that must have built and migrated first.
+    pub after: NodeName,
+    pub sends: Vec<Send>,
+}
+
+impl EarlyBuilds {
+    pub fn actions(&self) -> impl Iterator<Item = Action> {
+        self.sends.iter().flat_map(|send| {
+            let names = send.built_services().into_iter();
+            names.map(|name| BUILD_EARLY.of(name, Some(send.node())))
+        })
+    }
+}
+
+impl Send {
+    /// The services whose `dependencies` or `build` may run.
+    pub fn built_services(&self) -> BTreeSet<&ServiceName> {
+        let steps = skippable_steps(&self.bundle, self.base.as_deref()).into_iter();
+        steps
+            .filter(|(step, _)| step.effect == Effect::Rebuild)
+            .map(|(_, name)| name)
+            .collect()
+    }
+
+    /// Whether `name` can be prepared without `setup` and without its data, which a build may read or write.
+    fn can_prepare_early(&self, name: &ServiceName) -> bool {
+        let old = self.base.as_ref().and_then(|base| base.services.get(name));
+        old.zip(self.bundle.manifest.services.get(name))
+            .is_some_and(|(old, new)| {
+                let is_same = |file: &str| old.command(name, file) == new.command(name, file);
+                let has_data = [old, new]
+                    .iter()
+                    .any(|one| one.command(name, persist::FILE).is_some());
+                is_same(SETUP.name) && is_same(USER_FILE) && old.grants == new.grants && !has_data
+            })
+    }
+
+    /// A rollback needs no early build, since the machine keeps its previous directory.
+    fn can_build_early(&self) -> bool {
+        let release = &self.bundle.manifest;
+        let mut changed = release.services.keys().filter(|name| self.changes(name));
+        self.target.node.is_observed()
+            && self.images.keys().all(|name| !self.changes(name))
+            && changed
+                .all(|name| self.can_prepare_early(name) && !release.rolled_back.contains(name))
+    }
+}
+
+impl Planner<'_> {
+    pub fn early_builds(&self, batch: &Batch) -> Option<EarlyBuilds> {
+        let waves = &self.state.schedule.waves;
+        let (leader, names) = batch.sends.iter().find_map(|send| {
+            let open = waves
+                .iter()
+                .filter(|(_, wave)| wave.nodes.contains(send.node()));
+            let names = BTreeSet::from_iter(open.map(|(name, _)| name));
+            (!names.is_empty() && !names.is_disjoint(&send.built_services()))
+                .then_some((send, names))
+        })?;
+        let mut schedule = self.state.schedule.without_waves();
+        let mut nodes = Vec::new();
+        for name in names {
+            let upcoming = Vec::from_iter(
+                self.upcoming_waves(name, 1 + WAVES_AHEAD)
+                    .into_iter()
+                    .flatten(),
+            );
+            schedule.open_wave(name, upcoming.iter().cloned());
+            nodes.extend(upcoming);
+        }
+        let mut seen = BTreeSet::from_iter(batch.sends.iter().map(|send| send.node().clone()));
+        nodes.retain(|node| seen.insert(node.clone()));
+        self.early_builds_on(
+            &self.state.world(self.mesh).with_schedule(&schedule),
+            leader,
+            &nodes,
+        )
+    }
+
+    /// The early builds on `nodes`, which have their wave in `world`, of the services that `leader` builds first.
+    pub fn early_builds_on<'n>(
+        &self,
+        world: &World<'_>,
+        leader: &Send,
+        nodes: impl IntoIterator<Item = &'n NodeName>,
+    ) -> Option<EarlyBuilds> {
+        let proven = leader.built_services();
+        if proven.is_empty() || self.options.take_over || self.gate.is_narrow() {
+            return None;
+        }
+        let mut batch = Batch::default();
+        for node in nodes {
+            let has_begun = |name: &&ServiceName| {
+                self.progress
+                    .rollout
+                    .built_early
+                    .contains(&(node.clone(), (*name).clone()))
+            };
+            if self.is_available(node) && !world.is_uncertain(node) && !proven.iter().any(has_begun)
+            {
+                self.add_send(world, node, &mut batch);
+            }
+        }
+        batch.sends.retain(|send| {
+            let built = send.built_services();
+            !built.is_empty() && built.is_subset(&proven) && send.can_build_early()
+        });
+        (!batch.sends.is_empty()).then(|| EarlyBuilds {
+            after: leader.node().clone(),
+            sends: batch.sends,
+        })
+    }
+}

@@ -1,0 +1,107 @@
+//! Runs a migration again, for a database that is not the one on which it ran.
+
+use crate::compose::rules::data::is_sql;
+use crate::compose::rules::waves::reachable;
+use crate::push::inputs::Inputs;
+use crate::push::rounds::batch::Send;
+use crate::push::stored_state::StoredState;
+use crate::store::{State, StoreError};
+use crate::types::ServiceName;
+
+/// Applies `--migrate`, and chooses the machine again for the migrations that an earlier push left.
+pub(in crate::push) fn start_migrations(
+    inputs: &Inputs<'_>,
+    state: &mut StoredState<'_>,
+) -> Result<(), StoreError> {
+    let stored = state.deployments.services.iter();
+    let due = stored.filter(|(name, stored)| {
+        stored.migrates_on.is_some() || inputs.hooks.data.migrated.contains(*name)
+    });
+    for name in Vec::from_iter(due.map(|(name, _)| name.clone())) {
+        if inputs.hooks.data.migrated.contains(&name) {
+            state.edit_deployment(&name, |deployment| deployment.halt = None);
+        }
+        repeat_migration(inputs, state, &name)?;
+    }
+    Ok(())
+}
+
+fn has_migration(inputs: &Inputs<'_>, name: &ServiceName) -> bool {
+    inputs
+        .composer
+        .policies
+        .get(name)
+        .is_some_and(|policy| policy.migrate.is_some())
+}
+
+pub(in crate::push) fn repeat_migration(
+    inputs: &Inputs<'_>,
+    state: &mut StoredState<'_>,
+    name: &ServiceName,
+) -> Result<(), StoreError> {
+    let has_run = state
+        .deployments
+        .services
+        .get(name)
+        .is_some_and(|stored| stored.is_migrated);
+    let service = inputs
+        .mesh
+        .services
+        .get(name)
+        .filter(|_| has_run && has_migration(inputs, name));
+    let Some(node) = service.and_then(|service| {
+        reachable(
+            &state.scheduled_world(inputs.mesh),
+            service,
+            inputs.options.today,
+        )
+        .next()
+        .cloned()
+    }) else {
+        return Ok(());
+    };
+    state.edit_deployment(name, |deployment| {
+        deployment.migrates_on = Some(node.clone())
+    });
+    state.machine(&node).force_reapply([name]);
+    state.record_all()
+}
+
+/// Ends a repeated migration, and the mismatch that a restore has recorded.
+pub(in crate::push) fn record_migration(state: &mut StoredState<'_>, name: &ServiceName) {
+    state.edit_deployment(name, |deployment| deployment.migrates_on = None);
+    state.edit_data(|records| {
+        for data in records.services.values_mut() {
+            data.restored_schemas.remove(name);
+        }
+    });
+}
+
+/// Names a skipped migration if the service starts afresh, and grid cannot vouch for its database.
+pub(in crate::push) fn note_skipped_migrations(inputs: &Inputs<'_>, state: &State, send: &Send) {
+    let (node, release) = (send.node(), &send.bundle.manifest);
+    for name in release.services.keys() {
+        if !has_migration(inputs, name) || release.migrations().contains_key(name) {
+            continue;
+        }
+        let providers = inputs
+            .mesh
+            .services
+            .get(name)
+            .into_iter()
+            .flat_map(|service| service.consumes.keys());
+        let is_inspected = providers
+            .filter_map(|provider| inputs.mesh.services.get(provider))
+            .any(is_sql);
+        if !is_inspected
+            && state
+                .fleet
+                .values()
+                .all(|machine| machine.holds(name).is_none())
+        {
+            inputs.note_once(format!(
+                    "{name} starts on {node} without its migration, which has run before; if its database is new, push with `--migrate {name}`"
+                ));
+        }
+    }
+}

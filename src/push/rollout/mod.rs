@@ -1,0 +1,48 @@
+//! Rollouts: the waves of versions and restarts, migrations, halts and rollbacks.
+
+pub(super) mod deployments;
+pub(super) mod early_builds;
+mod forecast;
+pub(super) mod migrations;
+pub(super) mod restarts;
+pub(super) mod rollback;
+mod schedule;
+pub(super) mod status;
+mod steps;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::health::selection::Subjects;
+use crate::types::{NodeName, ServiceName};
+
+#[derive(Debug, Default)]
+pub(super) struct RolloutProgress {
+    pub services: BTreeMap<ServiceName, ServiceProgress>,
+    /// The services that rule 7 holds.
+    pub held: BTreeSet<ServiceName>,
+    /// The rollbacks that this push ended, each with the push that it had returned to.
+    pub ended_rollbacks: BTreeMap<ServiceName, u64>,
+    /// The services whose early build was planned.
+    pub built_early: Subjects,
+}
+
+impl RolloutProgress {
+    pub fn service(&mut self, name: &ServiceName) -> &mut ServiceProgress {
+        self.services.entry(name.clone()).or_default()
+    }
+}
+
+/// The waves of restarts and repairs of a service with `rollout`. Each push begins with the first wave.
+#[derive(Debug, Default)]
+pub(super) struct ServiceProgress {
+    pub restarted: BTreeSet<NodeName>,
+    /// The machines whose restart in a wave has succeeded.
+    pub waved: BTreeSet<NodeName>,
+    /// The machines that have passed a health test since their last restart.
+    pub tested: BTreeSet<NodeName>,
+    pub has_failed_restart: bool,
+    pub verified: usize,
+    pub has_failed_repair: bool,
+    /// Whether a dry run has tried to plan the remaining waves together.
+    pub is_forecast: bool,
+}

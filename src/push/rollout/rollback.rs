@@ -1,0 +1,369 @@
+//! Makes a kept version the target of a service. The next push delivers it.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use camino::Utf8PathBuf;
+
+use crate::compose::render::MAX_STORED_BYTES;
+use crate::compose::rules::leaders::leaders;
+use crate::compose::rules::rollouts::missing_provider;
+use crate::compose::sources::{SourceError, Sources};
+use crate::compose::{ComposeError, Composer};
+use crate::delivery::{Couriers, Gate, Target};
+use crate::image::{Delivery, Engines};
+use crate::mesh::{Extensions, Mesh, Service};
+use crate::push::versions::{Catalog, CatalogEntry, store_files};
+use crate::state::deployment::{Deployment, DeploymentUpdate, Rollback};
+use crate::state::version::Version;
+use crate::store::{Change, State, Store, StoreError};
+use crate::types::{Digest, ServiceName};
+
+/// Why a rollback was refused.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum RollbackError {
+    /// A store operation failed.
+    #[error(transparent)]
+    Store(#[from] StoreError),
+    /// The declared version cannot be read.
+    #[error(transparent)]
+    Source(#[from] SourceError),
+    /// The version does not render with the current declaration.
+    #[error(transparent)]
+    Compose(Box<ComposeError>),
+    /// The requested version is not kept.
+    #[error("{}", describe_missing(*.push, .kept))]
+    NotKept {
+        /// The requested push, if any.
+        push: Option<u64>,
+        /// The pushes whose versions are kept.
+        kept: Vec<u64>,
+    },
+    /// The version needs a provider that the service no longer consumes.
+    #[error("that version needs {0}, which is no longer in `consumes`")]
+    MissingProvider(ServiceName),
+    /// A file of the version is neither in the store nor in the checkout.
+    #[error(
+        "that version's {0} was too large to keep, and the checkout no longer has the same file"
+    )]
+    MissingFile(Utf8PathBuf),
+}
+
+fn describe_missing(push: Option<u64>, kept: &[u64]) -> String {
+    let missing = match push {
+        Some(push) => format!("no version from push {push} is kept"),
+        None => "no earlier version is kept".to_owned(),
+    };
+    let kept: Vec<String> = kept.iter().map(u64::to_string).collect();
+    match kept.as_slice() {
+        [] => missing,
+        [only] => format!("{missing}; the only version is from push {only}"),
+        _ => format!(
+            "{missing}; the kept versions are from pushes {}",
+            kept.join(", ")
+        ),
+    }
+}
+
+/// Rolls `service` back to its version at push `to`, or else to the one before the version last pushed. Its followers
+/// return to the versions that they had at that push. The rollback stays in force until the declared version changes.
+/// The caller must hold the mesh lock.
+///
+/// # Errors
+/// See [`RollbackError`]. All targets are then unchanged.
+pub fn roll_back(
+    mesh: &Mesh,
+    service: &Service,
+    to: Option<u64>,
+    store: &mut dyn Store,
+    sources: &Arc<dyn Sources>,
+) -> Result<(), RollbackError> {
+    match roll_back_services(mesh, &[service], to, store, sources, None) {
+        Ok(_) => Ok(()),
+        Err((_, error)) => Err(error),
+    }
+}
+
+/// Like [`roll_back`], for all of `named` or none. Returns the followers that stay as they are, because they had no
+/// version at their leader's push. An error comes with the service that caused it, if any.
+/// With `couriers`, a version whose image is lost is refused.
+pub(crate) fn roll_back_services<'a>(
+    mesh: &'a Mesh,
+    named: &[&Service],
+    to: Option<u64>,
+    store: &mut dyn Store,
+    sources: &Arc<dyn Sources>,
+    couriers: Option<&Couriers>,
+) -> Result<Vec<&'a ServiceName>, (Option<&'a ServiceName>, RollbackError)> {
+    let store_error = |error: StoreError| (None, error.into());
+    let state = store.load().map_err(store_error)?;
+    let mut batch = RollbackBatch {
+        mesh,
+        sources: sources.as_ref(),
+        engines: couriers.cloned().map(Engines::new),
+        composer: Composer::new(mesh, Arc::clone(sources)),
+        catalog: Catalog::load(store, &state).map_err(store_error)?,
+        state,
+        store,
+        update: DeploymentUpdate::default(),
+        changes: Vec::new(),
+    };
+    let extensions = sources.extensions();
+    let services = with_followers(mesh, &extensions, named);
+    let mut pushes: BTreeMap<&ServiceName, u64> = BTreeMap::new();
+    let mut unchanged = Vec::new();
+    for service in &services {
+        let name = &service.name;
+        let is_named = named.iter().any(|other| other.name == *name);
+        let leader_push = leaders(&extensions, name).find_map(|leader| pushes.get(leader).copied());
+        let followed = leader_push.and_then(|push| {
+            let mut entries = batch.catalog.entries(name).iter();
+            entries.rfind(|entry| entry.since <= push).cloned()
+        });
+        let follows_leader = followed.is_some();
+        let entry = match followed {
+            Some(entry) => Ok(entry),
+            None if is_named => batch.entry(name, to),
+            None if batch.catalog.is_full(name) => Err(batch.not_kept(name, leader_push)),
+            None => {
+                unchanged.push(name);
+                continue;
+            }
+        };
+        let entry = entry.map_err(|error| (Some(name), error))?;
+        pushes.insert(name, leader_push.or(to).unwrap_or(entry.since));
+        batch
+            .add(service, &entry, follows_leader)
+            .map_err(|error| (Some(name), error))?;
+    }
+    batch.commit(&services)?;
+    Ok(unchanged)
+}
+
+/// The `named` services and their followers, leaders first.
+pub(crate) fn with_followers<'a>(
+    mesh: &'a Mesh,
+    extensions: &Extensions,
+    named: &[&Service],
+) -> Vec<&'a Service> {
+    let is_named = |name: &ServiceName| named.iter().any(|service| service.name == *name);
+    let mut services: Vec<&Service> = mesh.services.values().collect();
+    services.retain(|service| {
+        is_named(&service.name) || leaders(extensions, &service.name).any(is_named)
+    });
+    services.sort_by_key(|service| leaders(extensions, &service.name).count());
+    services
+}
+
+/// Rollbacks that are committed together.
+struct RollbackBatch<'a> {
+    mesh: &'a Mesh,
+    sources: &'a dyn Sources,
+    engines: Option<Engines>,
+    composer: Composer,
+    store: &'a mut dyn Store,
+    state: State,
+    catalog: Catalog,
+    update: DeploymentUpdate,
+    changes: Vec<Change>,
+}
+
+impl RollbackBatch<'_> {
+    fn next_push(&self) -> u64 {
+        self.state.push.saturating_add(1)
+    }
+
+    fn not_kept(&self, name: &ServiceName, push: Option<u64>) -> RollbackError {
+        let entries = self.catalog.entries(name).iter();
+        RollbackError::NotKept {
+            push,
+            kept: entries.map(|entry| entry.since).collect(),
+        }
+    }
+
+    /// The version of push `to`, or else the previous one.
+    fn entry(&self, name: &ServiceName, to: Option<u64>) -> Result<CatalogEntry, RollbackError> {
+        let entries = self.catalog.entries(name);
+        let entry = match to {
+            Some(push) => entries.iter().rfind(|entry| {
+                (entry.since..entry.until.unwrap_or(self.next_push())).contains(&push)
+            }),
+            None => previous(entries, self.state.deployments.services.get(name)),
+        };
+        entry.cloned().ok_or_else(|| self.not_kept(name, to))
+    }
+
+    /// The version's image, if it exists nowhere. A machine that is on hold or gives no answer may have it.
+    fn lost_image(&mut self, service: &Service, version: &Version) -> Option<Digest> {
+        let (name, state) = (&service.name, &self.state);
+        let image = version.definition.application.as_ref()?.image.as_ref()?;
+        let id = state.deployments.images.id_in_version(name, image)?;
+        let holders = self.mesh.nodes.values().filter(|node| {
+            let held = state
+                .fleet
+                .get(&node.name)
+                .and_then(|machine| machine.holds(name));
+            held.is_some() || service.nodes.contains(&node.name)
+        });
+        let targets = Vec::from_iter(holders.map(|node| Target {
+            mesh: self.mesh.name.clone(),
+            node: Arc::new(node.clone()),
+        }));
+        if targets.iter().any(|target| target.node.hold.is_some()) {
+            return None;
+        }
+        let (extensions, gate) = (self.sources.extensions(), Gate::default());
+        let queries = Vec::from_iter(targets.iter().map(|target| Delivery {
+            target,
+            service: name,
+            id,
+            source: extensions.service(name).image_source.as_ref(),
+            holders: &[],
+            store: state.id,
+            takes_over: false,
+            gate: &gate,
+        }));
+        self.store.idle();
+        self.engines.as_ref()?.is_lost(&queries).then_some(id)
+    }
+
+    fn add(
+        &mut self,
+        service: &Service,
+        entry: &CatalogEntry,
+        follows_leader: bool,
+    ) -> Result<(), RollbackError> {
+        let (name, next_push) = (&service.name, self.next_push());
+        let found = Catalog::versions(self.store, [entry])?.pop_first();
+        let (id, version) = found.ok_or_else(|| self.not_kept(name, Some(entry.since)))?;
+        check_available(&version, service, self.sources)?;
+        let lost_image = self.lost_image(service, &version);
+        let has_policy = self.composer.policies.contains_key(name);
+        let stored = self.state.deployments.services.get(name);
+        let mut next = Deployment {
+            stable: Some(id),
+            is_migrated: true,
+            ..Deployment::start(Arc::new(version), next_push, stored)
+        };
+        if !has_policy {
+            next.unmarked = Some(id);
+        }
+        let declared = self.composer.versions.get(
+            (self.mesh, &self.state.deployments.images),
+            service,
+            Some(&next),
+        )?;
+        // Only the declared image is built again. Any other target would fail every later push.
+        if let Some(image) = lost_image.filter(|_| declared.id != id) {
+            return Err(RollbackError::Source(SourceError {
+                what: format!("the image {}", image.short()),
+                why: "neither this computer nor a machine of the service has it".to_owned(),
+                remedy: Some("revert the code and push".to_owned()),
+            }));
+        }
+        if !next.versions.contains_key(&declared.id) {
+            let known: Vec<&Version> = next.versions.values().map(Arc::as_ref).collect();
+            let kept = store_files(
+                self.store,
+                self.sources,
+                &declared,
+                &known,
+                has_policy,
+                &mut self.changes,
+            )?;
+            next.versions.insert(declared.id, Arc::new(kept));
+        }
+        next.rollback = (declared.id != id).then_some(Rollback {
+            to: entry.since,
+            declared: declared.id,
+            follows_leader,
+        });
+        self.catalog.undo_after(name, id, entry.since);
+        self.catalog.supersede(name, id, next_push);
+        self.update.services.insert(name.clone(), Some(next));
+        Ok(())
+    }
+
+    /// Commits the rollbacks, if the machines of `services` compose with them.
+    fn commit<'m>(
+        mut self,
+        services: &[&'m Service],
+    ) -> Result<(), (Option<&'m ServiceName>, RollbackError)> {
+        self.update.catalog = self.catalog.save(&mut self.changes);
+        self.state.deployments.apply(&self.update);
+        let world = self.state.world(self.mesh);
+        for service in services {
+            for node in &service.nodes {
+                let composed = self.composer.release(&world, node);
+                composed.map_err(|error| {
+                    (Some(&service.name), RollbackError::Compose(Box::new(error)))
+                })?;
+            }
+        }
+        self.changes.push(Change::Deployments(self.update));
+        self.store
+            .commit(&self.changes)
+            .map_err(|error| (None, error.into()))
+    }
+}
+
+/// The newest entry before the version that was last pushed, except those that a rollback undid.
+fn previous<'a>(
+    entries: &'a [CatalogEntry],
+    stored: Option<&Deployment>,
+) -> Option<&'a CatalogEntry> {
+    let current = entries.last().filter(|entry| entry.until.is_none());
+    let last_pushed = stored
+        .map(|stored| stored.target)
+        .or(current.map(|entry| entry.id));
+    let before = stored
+        .and_then(|stored| stored.rollback)
+        .map_or(u64::MAX, |rollback| rollback.to);
+    entries
+        .iter()
+        .rfind(|entry| !entry.is_undone && entry.since < before && Some(entry.id) != last_pushed)
+}
+
+fn check_available(
+    version: &Version,
+    service: &Service,
+    sources: &dyn Sources,
+) -> Result<(), RollbackError> {
+    if let Some(provider) = missing_provider(version, service) {
+        return Err(RollbackError::MissingProvider(provider.clone()));
+    }
+    // The balancers follow the declaration, and would not find the version's process.
+    let has_web = version
+        .definition
+        .application
+        .as_ref()
+        .is_some_and(|application| application.web.is_some());
+    if has_web
+        != sources
+            .extensions()
+            .service(&service.name)
+            .application
+            .web
+            .is_some()
+    {
+        return Err(RollbackError::Source(SourceError {
+            what: "`web`".to_owned(),
+            why: format!(
+                "that version was deployed {} this key",
+                if has_web { "with" } else { "without" }
+            ),
+            remedy: Some(format!(
+                "{} `web` first, or revert the code and push",
+                if has_web { "add" } else { "remove" }
+            )),
+        }));
+    }
+    for (path, digest, size) in version.sources() {
+        let is_stored = size <= MAX_STORED_BYTES || version.large_files.contains_key(&digest);
+        if !is_stored && !sources.file(path).is_ok_and(|file| file.digest == digest) {
+            return Err(RollbackError::MissingFile(path.to_owned()));
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,213 @@
+//! Computes the schedule, which limits composition to the open waves, from the acknowledged releases.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::restarts::pending_restarts;
+use crate::compose::World;
+use crate::compose::rules::rollouts::select;
+use crate::compose::rules::services::has_revoked_account;
+use crate::compose::rules::waves::next_waves;
+use crate::compose::schedule::{RestartWave, Schedule, Wave};
+use crate::push::accounts::provider_files::awaited_files;
+use crate::push::planner::Planner;
+use crate::push::rounds::batch::Deferral;
+use crate::types::{NodeName, ServiceName};
+
+impl Planner<'_> {
+    /// The schedule, and the services whose restart halt ends because its input has changed.
+    pub fn schedule(&self) -> (Schedule, Vec<ServiceName>) {
+        let has_deployments = !self.state.deployments.services.is_empty();
+        let mut schedule = Schedule {
+            unprepared: self.unprepared_for_removals(),
+            lost_balancers: self.inputs.lost_balancers(),
+            ..Schedule::default()
+        };
+        if has_deployments {
+            schedule.waves = self.version_waves(&schedule);
+        }
+        if self.has_unbound_consumer() {
+            let world = self.state.world(self.mesh).with_schedule(&schedule);
+            schedule.awaited_files = awaited_files(self.composer, &world);
+        }
+        self.await_admissions(&mut schedule);
+        if !has_deployments {
+            return (schedule, Vec::new());
+        }
+        if !schedule.awaited_files.is_empty() {
+            // A machine that waits must not take up a place in a wave.
+            schedule.waves.clear();
+            schedule.waves = self.version_waves(&schedule);
+        }
+        let lifted = self.schedule_restarts(&mut schedule);
+        (schedule, lifted)
+    }
+
+    /// Whether a machine has yet to bind one of its services. Cheaper than indexing a large mesh.
+    fn has_unbound_consumer(&self) -> bool {
+        let mut consumers = self
+            .mesh
+            .services
+            .values()
+            .filter(|service| !service.consumes.is_empty());
+        consumers.any(|service| {
+            service.nodes.iter().any(|node| {
+                let held = self
+                    .state
+                    .fleet
+                    .get(node)
+                    .and_then(|machine| machine.holds(&service.name));
+                held.is_none_or(|held| !held.bindings.keys().eq(service.consumes.keys()))
+            })
+        })
+    }
+
+    /// `schedule` must have no waves.
+    pub fn version_waves(&self, schedule: &Schedule) -> BTreeMap<ServiceName, Wave> {
+        let world = self.state.world(self.mesh).with_schedule(schedule);
+        let wave =
+            |name: &ServiceName| Some((name.clone(), self.next_waves(&world, name, 1).pop()?));
+        self.composer
+            .goals(&world)
+            .keys()
+            .filter_map(wave)
+            .collect()
+    }
+
+    /// The machines of the open wave of `name` and of those that follow if it succeeds, `count` waves at most.
+    pub fn upcoming_waves(&self, name: &ServiceName, count: usize) -> Vec<BTreeSet<NodeName>> {
+        let closed = Schedule {
+            waves: BTreeMap::new(),
+            restarts: BTreeMap::new(),
+            ..self.state.schedule.clone()
+        };
+        let waves = self.next_waves(
+            &self.state.world(self.mesh).with_schedule(&closed),
+            name,
+            count,
+        );
+        waves.into_iter().map(|wave| wave.nodes).collect()
+    }
+
+    fn next_waves(&self, world: &World<'_>, name: &ServiceName, count: usize) -> Vec<Wave> {
+        let (goals, is_named) = (self.composer.goals(world), |node: &NodeName| {
+            self.options.names(node)
+        });
+        let service = self.mesh.services.get(name);
+        service
+            .and_then(|service| {
+                next_waves(world, goals, service, is_named, self.options.today, count)
+            })
+            .unwrap_or_default()
+    }
+
+    /// Adds the restart waves to `schedule`, which has the version waves. Returns the services whose halt ends.
+    fn schedule_restarts(&self, schedule: &mut Schedule) -> Vec<ServiceName> {
+        let world = self.state.world(self.mesh).with_schedule(schedule);
+        let (mut waves, mut lifted) = (BTreeMap::new(), Vec::new());
+        for (name, pending) in pending_restarts(self.composer, &world, self.options.today) {
+            let stored = world.deployments.services.get(&name);
+            let halt = stored.and_then(|stored| stored.restart_halt.as_ref());
+            let is_halted = halt.is_some_and(|halt| pending.is_halted_by(halt));
+            if halt.is_some() && !is_halted {
+                lifted.push(name.clone());
+            }
+            let version_wave = schedule.waves.get(&name);
+            let mut nodes: Vec<&NodeName> = pending.nodes.keys().collect();
+            nodes.retain(|node| version_wave.is_none_or(|wave| !wave.nodes.contains(*node)));
+            if nodes.is_empty() {
+                continue;
+            }
+            let progress = self.progress.rollout.services.get(&name);
+            let has_failed = progress.is_some_and(|progress| progress.has_failed_restart);
+            let restarted = progress
+                .into_iter()
+                .flat_map(|progress| &progress.restarted);
+            let done = restarted
+                .filter(|node| !pending.nodes.contains_key(*node))
+                .count();
+            let size = match is_halted || has_failed || version_wave.is_some() {
+                true => 0,
+                false => self.wave_size(&name, done),
+            };
+            // An unsettled machine may be restarting, so it takes up a place in the wave.
+            nodes.sort_by_key(|node| {
+                (
+                    world.machine(node).attempt.is_none(),
+                    !self.options.names(node),
+                )
+            });
+            let wave = RestartWave {
+                nodes: nodes.iter().take(size).copied().cloned().collect(),
+                deferred: nodes.iter().skip(size).copied().cloned().collect(),
+            };
+            waves.insert(name, wave);
+        }
+        schedule.restarts = waves;
+        lifted
+    }
+
+    /// Looks up the policy, which sizes the waves of versions, restarts and repairs alike.
+    pub fn wave_size(&self, name: &ServiceName, done: usize) -> usize {
+        let declared = self
+            .composer
+            .policies
+            .get(name)
+            .zip(self.mesh.services.get(name));
+        declared.map_or(usize::MAX, |(policy, service)| {
+            policy.left_in_wave(done, service.nodes.len())
+        })
+    }
+
+    /// The targets whose release would lack a service only because their wave has not opened, while an earlier
+    /// wave is being sent. A machine that may already run the service is never sent such a release, which would remove it.
+    pub fn postponed(
+        &self,
+        targets: &BTreeSet<NodeName>,
+        awaited: &BTreeSet<ServiceName>,
+    ) -> BTreeMap<NodeName, Deferral> {
+        let mut postponed = BTreeMap::new();
+        if self.state.deployments.services.is_empty() {
+            return postponed;
+        }
+        let world = self.world();
+        for (name, goal) in self.composer.goals(&world) {
+            let wave = self.state.schedule.waves.get(name);
+            let Some(service) = self
+                .mesh
+                .services
+                .get(name)
+                .filter(|_| wave.is_some() || goal.is_halted || goal.held.is_some())
+            else {
+                continue;
+            };
+            if has_revoked_account(&world, service) {
+                continue; // no release has the service
+            }
+            let leader_wave = goal
+                .held
+                .as_ref()
+                .and_then(|held| self.state.schedule.waves.get(&held.leader));
+            let is_moving = wave
+                .or(leader_wave)
+                .is_some_and(|wave| !wave.nodes.is_disjoint(targets));
+            for node in service.nodes.intersection(targets) {
+                let machine = world.machine(node);
+                let may_run_service = match machine.sent {
+                    Some(_) => machine.holds(name).is_some(),
+                    None => self.options.takes_over(node),
+                };
+                let lacks_service = machine.holds_composed(name).is_none()
+                    && select(&world, goal, service, node).is_none();
+                // Two rollouts must not postpone each other's waves, nor a follower its leader's provider.
+                let is_needed = self.state.schedule.is_in_version_wave(node)
+                    || (goal.held.is_some()
+                        && leader_wave.is_none()
+                        && self.provides_any(node, awaited));
+                if lacks_service && (is_moving || may_run_service) && !is_needed {
+                    postponed.insert(node.clone(), Deferral::LaterWave(name.clone()));
+                }
+            }
+        }
+        postponed
+    }
+}

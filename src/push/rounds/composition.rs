@@ -1,0 +1,170 @@
+//! Composes the sends of a round's next batch.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use super::batch::{Batch, Deferral, Omission, Send};
+use super::behind::{Reason, evaluate};
+use crate::compose::rules::provider_departure::continuing_providers;
+use crate::compose::rules::services::Wait;
+use crate::compose::{Composition, World};
+use crate::delivery::{FailedStep, failure};
+use crate::push::planner::Planner;
+use crate::push::report::Problem;
+use crate::push::step::{Steps, boxed};
+use crate::push::traffic::tasks::Tasks;
+use crate::types::{NodeName, ServiceName};
+
+impl Planner<'_> {
+    pub(super) fn next_batch(&self, pending: &BTreeSet<NodeName>) -> Steps {
+        let mut batch = Batch {
+            deferred: self.postponed(pending, &self.progress.rounds.awaited),
+            awaited: self.progress.rounds.awaited.clone(),
+            ..Batch::default()
+        };
+        let world = self.world();
+        let nodes = pending.iter().filter(|node| {
+            !batch.deferred.contains_key(*node) && !self.progress.failed.contains_key(*node)
+        });
+        for node in Vec::from_iter(nodes) {
+            self.add_send(&world, node, &mut batch);
+        }
+        for mut send in std::mem::take(&mut batch.sends) {
+            send.is_awaited = self.provides_any(send.node(), &batch.awaited);
+            match self.gate.admits(send.is_awaited) {
+                true => batch.sends.push(send),
+                false => batch.omitted.push((send.node().clone(), Omission::Skipped)),
+            }
+        }
+        let mut gates = self.gates();
+        gates.retain(|gate| self.defer_wave(&gate.service, &mut batch));
+        match gates.pop().filter(|_| batch.sends.is_empty()) {
+            Some(gate) => boxed([gate]),
+            None => self.divide(batch),
+        }
+    }
+
+    /// Defers the sends in the open wave of `name`, and returns whether there were any. A machine that closes an account
+    /// cannot wait, so it goes without the wave's change.
+    fn defer_wave(&self, name: &ServiceName, batch: &mut Batch) -> bool {
+        let schedule = &self.state.schedule;
+        let wave = Vec::from_iter(
+            batch
+                .sends
+                .extract_if(.., |send| schedule.has_wave(name, send.node())),
+        );
+        for send in &wave {
+            batch
+                .deferred
+                .insert(send.node().clone(), Deferral::AfterHealthTest(name.clone()));
+            if send.closes_account()
+                && !self.progress.sent.contains(send.node())
+                && self
+                    .state
+                    .fleet
+                    .get(send.node())
+                    .is_some_and(|machine| machine.holds_composed(name).is_some())
+            {
+                let closed = schedule.without_waves();
+                self.add_send(
+                    &self.state.world(self.mesh).with_schedule(&closed),
+                    send.node(),
+                    batch,
+                );
+            }
+        }
+        !wave.is_empty()
+    }
+
+    /// Composes `node`, and adds its send to `batch` if it needs one.
+    pub fn add_send(&self, world: &World<'_>, node: &NodeName, batch: &mut Batch) {
+        if !self.mesh.nodes.contains_key(node) {
+            return;
+        }
+        let evaluation = evaluate(self.composer, world, node);
+        let needs_send = batch.is_verification || evaluation.is_behind();
+        let composition = match evaluation.composition {
+            Ok(composition) => composition,
+            Err(error) => {
+                return batch.omitted.push((
+                    node.clone(),
+                    Omission::Fails(Problem::Uncomposable(Box::new(error))),
+                ));
+            }
+        };
+        batch.awaited.extend(awaited_by(&composition.outline.waits));
+        if !needs_send {
+            let waits = Some(composition.outline.waits).filter(|waits| !waits.is_empty());
+            return batch
+                .omitted
+                .extend(waits.map(|waits| (node.clone(), Omission::Waits(waits))));
+        }
+        self.add_composed(world, composition, evaluation.reasons, batch);
+    }
+
+    pub fn add_composed(
+        &self,
+        world: &World<'_>,
+        composition: Composition,
+        reasons: Vec<Reason>,
+        batch: &mut Batch,
+    ) {
+        let Composition {
+            mut bundle,
+            outline,
+        } = composition;
+        let node = &bundle.manifest.node.clone();
+        let Some(target) = self.inputs.target(node) else {
+            return;
+        };
+        if self.options.takes_over(node) {
+            bundle.goes_on = continuing_providers(world, node, true);
+        }
+        // A dry run does not settle, so the recorded release may be at a previous location.
+        let sent = world
+            .machine(node)
+            .sent
+            .as_ref()
+            .filter(|sent| sent.at.is_at(&target.node));
+        let send = Send {
+            base: sent.map(|sent| Arc::clone(&sent.manifest)),
+            target,
+            bundle,
+            is_awaited: false,
+            reasons,
+            waits: outline.waits,
+            revoked: outline.revoked,
+            tasks: Tasks::default(),
+            soaks: Vec::new(),
+            images: BTreeMap::new(),
+            conditional: Vec::new(),
+        };
+        match self
+            .check_migrations(&send)
+            .and_then(|()| self.images_of(&send))
+        {
+            Ok(images) => batch.sends.push(Send { images, ..send }),
+            Err(cause) => {
+                let problem = Problem::Refused(failure(FailedStep::Source, cause));
+                batch.omitted.push((node.clone(), Omission::Fails(problem)));
+            }
+        }
+    }
+
+    fn check_migrations(&self, send: &Send) -> Result<(), String> {
+        let mut names = send.bundle.manifest.migrations().keys();
+        match names.find_map(|name| self.progress.data.blocked_migrations.get(name)) {
+            Some(cause) => Err(cause.clone()),
+            None => Ok(()),
+        }
+    }
+}
+
+/// The providers that a machine's services wait for.
+pub(super) fn awaited_by(waits: &BTreeMap<ServiceName, Wait>) -> impl Iterator<Item = ServiceName> {
+    let providers = waits.values().filter_map(|wait| match wait {
+        Wait::Grant(providers) => Some(providers),
+        Wait::Removal(_) => None,
+    });
+    providers.flatten().cloned()
+}

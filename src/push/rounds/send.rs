@@ -1,0 +1,273 @@
+//! Sends one batch, and records what was acknowledged.
+//!
+//! Attempts are committed before anything is sent, so a killed controller knows which machines are uncertain.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use zeroize::Zeroizing;
+
+use super::batch::{Batch, Omission, Send};
+use crate::compose::render::MAX_STORED_BYTES;
+use crate::delivery::{DeliveryEvent, Dispatch, Outcome, SendRequest};
+use crate::push::PushError;
+use crate::push::images::execution::deliver_images;
+use crate::push::report::Failures;
+use crate::push::report::event::{Event, SendReason};
+use crate::push::rollout::early_builds::execution::PendingBuilds;
+use crate::push::run::Run;
+use crate::push::stored_state::StoredState;
+use crate::push::traffic::{BatchHook, batch_hook};
+use crate::state::bundle::Content;
+use crate::state::location::Location;
+use crate::state::sent::Attempt;
+use crate::store::{Change, StoreError};
+use crate::types::{Digest, NodeName};
+
+impl Run<'_> {
+    pub fn run_batch(
+        &mut self,
+        mut batch: Batch,
+        couriers: &mut dyn Dispatch,
+    ) -> Result<(), PushError> {
+        if let Some(round) = &mut self.progress.rounds.current {
+            (round.number, round.pending) = (batch.round, batch.rest());
+        }
+        self.progress.verification.is_running = batch.is_verification;
+        self.progress.rounds.awaited.append(&mut batch.awaited);
+        let mut failures = Failures::new();
+        for (node, omission) in batch.omitted {
+            match omission {
+                Omission::Fails(problem) => failures.push((node, problem)),
+                Omission::Skipped => _ = self.progress.skipped.insert(node),
+                Omission::Waits(waits) => {
+                    let (round, summons) = (batch.round, self.send_reason(&node));
+                    (self.emit)(Event::Waits {
+                        node,
+                        round,
+                        summons,
+                        waits,
+                    });
+                }
+            }
+        }
+        failures.extend(deliver_images(
+            self.inputs,
+            &mut self.state,
+            &mut batch.sends,
+        )?);
+        if batch.is_verification {
+            self.progress
+                .contacted
+                .extend(failures.iter().map(|(node, _)| node.clone()));
+        }
+        self.fail_all(failures);
+        if batch.sends.is_empty() {
+            return Ok(());
+        }
+        self.finish_early_builds(&batch.sends)?;
+        let early = batch
+            .early_builds
+            .map(|planned| self.prepare_early_builds(planned))
+            .transpose()?;
+        self.health().expect_tests(&batch.sends);
+        self.health().expect_firewall_tests(&batch.sends);
+        load_kept_contents(&mut self.state, &mut batch.sends)?;
+        let hook = batch_hook(self.inputs, &self.state, &self.assets, &mut batch.sends);
+        let (mut requests, mut attempts) = (Vec::new(), Vec::new());
+        for send in batch.sends {
+            let node = send.node().clone();
+            let held = self
+                .state
+                .fleet
+                .get(&node)
+                .and_then(|machine| machine.token);
+            let request = SendRequest {
+                secrets: self.inputs.secrets(&self.state, [&**send.bundle.manifest]),
+                // A verification repeats the machine's token.
+                token: held
+                    .filter(|_| batch.is_verification)
+                    .unwrap_or_else(|| self.draw_token()),
+                replaces: held.into_iter().collect(),
+                take_over: self.inputs.options.takes_over(&node),
+                sender: self.inputs.options.sender.clone(),
+                awaited: send.is_awaited,
+                target: send.target,
+                bundle: Arc::new(send.bundle),
+                base: send.base,
+            };
+            if batch.is_verification {
+                self.count_verification(&request);
+            } else {
+                let (round, summons) = (batch.round, self.send_reason(&node));
+                let machine = self.state.edit().fleet.entry(node.clone()).or_default();
+                self.redelivered
+                    .insert(node.clone(), machine.begin(attempt_of(&request)));
+                attempts.push(Change::Machine(node.clone(), machine.clone()));
+                (self.emit)(Event::Sending {
+                    node,
+                    round,
+                    summons,
+                    reasons: send.reasons,
+                    waits: send.waits,
+                    revoked: send.revoked,
+                });
+            }
+            requests.push(request);
+        }
+        if !batch.is_verification {
+            // Contents come first, so that no stored attempt lacks its files.
+            self.state
+                .commit_in_batches(stored_contents(&requests).chain(attempts))?;
+        }
+        let Some(hook) = hook else {
+            return self.deliver(&requests, couriers, None, early);
+        };
+        let earlier = self.state.deployments.drains.clone();
+        self.drains().open_drains(&hook)?;
+        let sent = self.deliver(&requests, couriers, Some(&hook), early);
+        let closed = self.drains().close_drains(&requests, &hook, &earlier);
+        sent.and(closed.map_err(PushError::from))
+    }
+
+    fn send_reason(&self, node: &NodeName) -> SendReason {
+        match self.inputs.options.names(node) {
+            true => SendReason::Named,
+            false => SendReason::Flushed,
+        }
+    }
+
+    /// Sends in parallel. Acknowledgements that arrive together share one commit.
+    fn deliver(
+        &mut self,
+        requests: &[SendRequest],
+        couriers: &mut dyn Dispatch,
+        hook: Option<&Arc<BatchHook>>,
+        mut early: Option<PendingBuilds>,
+    ) -> Result<(), PushError> {
+        self.state.store_push_number()?;
+        let by_node: BTreeMap<&NodeName, &SendRequest> = requests
+            .iter()
+            .map(|request| (&request.target.node.name, request))
+            .collect();
+        let record = match self.progress.verification.is_running {
+            true => Self::record_verification,
+            false => Self::record,
+        };
+        let (machines, pause) = (
+            Arc::clone(&self.inputs.remote.machines),
+            hook.map(|hook| Arc::clone(hook) as _),
+        );
+        let mut store_error: Option<StoreError> = None;
+        self.state.store.idle();
+        let inputs = self.inputs;
+        let mut on_event = |node: &NodeName, event| match event {
+            DeliveryEvent::Progress(progress) => {
+                let reports = self
+                    .progress
+                    .accounts
+                    .load_reports
+                    .entry(node.clone())
+                    .or_default();
+                reports.observe(&progress);
+                (self.emit)(Event::Progress {
+                    node: node.clone(),
+                    progress,
+                });
+            }
+            DeliveryEvent::Settled(mut outcome) => {
+                if let Some(hook) = hook {
+                    hook.observe(node, &mut outcome);
+                }
+                let Some(request) = by_node.get(node) else {
+                    return;
+                };
+                if let (Outcome::Applied(applied), Some(pause)) =
+                    (&outcome, self.progress.data.pauses.last_mut())
+                {
+                    pause.observe(request, &applied.applied);
+                }
+                if store_error.is_none() {
+                    self.record_with_loads(node, request, outcome, record);
+                }
+            }
+            DeliveryEvent::Lull => {
+                if store_error.is_none() {
+                    store_error = self.state.record_all().err();
+                    self.state.store.idle();
+                }
+                // Start no new sends after a store write fails.
+                if store_error.is_some() {
+                    self.inputs.gate.shut();
+                }
+            }
+            DeliveryEvent::Answered(_) => {}
+        };
+        machines.send(couriers, requests.to_vec(), pause, &mut |node, event| {
+            if let Some(due) = early.take_if(|early| early.is_due(node, &event)) {
+                due.start(inputs);
+            }
+            on_event(node, event);
+        });
+        store_error.map_or_else(|| Ok(self.state.record_all()?), |error| Err(error.into()))
+    }
+
+    /// Records that the gate closed before the send to `node` started.
+    pub fn record_skipped(&mut self, node: &NodeName) {
+        self.progress.skipped.insert(node.clone());
+        (self.emit)(Event::KeptBack { node: node.clone() });
+    }
+}
+
+pub(in crate::push) fn attempt_of(request: &SendRequest) -> Attempt {
+    Attempt {
+        token: request.token,
+        manifest: Arc::clone(&request.bundle.manifest),
+        at: Some(Location::of(&request.target.node)),
+        is_refused: false,
+    }
+}
+
+/// The distinct contents that the store keeps, in the order of its keys.
+fn stored_contents(requests: &[SendRequest]) -> impl Iterator<Item = Change> + '_ {
+    let contents = requests.iter().flat_map(|request| &request.bundle.contents);
+    let stored: BTreeMap<_, _> = contents
+        .filter_map(|(digest, content)| match content {
+            Content::Bytes(bytes) if fits(bytes) => Some((digest, bytes)),
+            _ => None,
+        })
+        .collect();
+    stored
+        .into_iter()
+        .map(|(digest, bytes)| Change::Content(*digest, Arc::clone(bytes)))
+}
+
+fn fits(bytes: &Zeroizing<Vec<u8>>) -> bool {
+    u64::try_from(bytes.len()).is_ok_and(|size| size <= MAX_STORED_BYTES)
+}
+
+/// Loads the file contents of kept services from the store, in case a machine has lost them.
+pub(in crate::push) fn load_kept_contents(
+    state: &mut StoredState<'_>,
+    sends: &mut [Send],
+) -> Result<(), PushError> {
+    let is_kept = |content: &Content| matches!(content, Content::Kept);
+    let kept: BTreeSet<Digest> = sends
+        .iter()
+        .flat_map(|send| &send.bundle.contents)
+        .filter(|(_, content)| is_kept(content))
+        .map(|(digest, _)| *digest)
+        .collect();
+    if kept.is_empty() {
+        return Ok(());
+    }
+    let stored = state.contents(&kept)?;
+    for Send { bundle, .. } in sends {
+        for (digest, content) in &mut bundle.contents {
+            if let (true, Some(bytes)) = (is_kept(content), stored.get(digest)) {
+                *content = Content::Bytes(Arc::clone(bytes));
+            }
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,62 @@
+//! The steps that open a round and send its batches.
+
+use std::collections::BTreeSet;
+
+use super::batch::{Batch, Send};
+use super::{Round, RoundProgress};
+use crate::delivery::Dispatch;
+use crate::push::PushError;
+use crate::push::data::persist;
+use crate::push::run::Run;
+use crate::push::step::{Description, Step, StepKey, StepResult};
+use crate::types::ServiceName;
+
+pub(in crate::push) struct OpenRound {
+    pub round: Round,
+    /// The providers that consumers wait for.
+    pub awaited: BTreeSet<ServiceName>,
+}
+
+impl Step for OpenRound {
+    fn key(&self) -> StepKey {
+        StepKey::repeatable((self.round.number == 0, &self.round.pending, &self.awaited))
+    }
+
+    fn describe(&self) -> Description<'_> {
+        // A round appears with its first batch.
+        Description::Silent
+    }
+
+    fn execute(self: Box<Self>, run: &mut Run<'_>, _: &mut dyn Dispatch) -> StepResult {
+        run.progress.rounds = RoundProgress {
+            current: Some(self.round),
+            awaited: self.awaited,
+            has_released: false,
+        };
+        run.progress.verification.is_running = false;
+        Ok(())
+    }
+}
+
+impl Step for Batch {
+    fn key(&self) -> StepKey {
+        let nodes = BTreeSet::from_iter(self.sends.iter().map(Send::node));
+        StepKey::repeatable((self.is_verification, nodes))
+    }
+
+    fn describe(&self) -> Description<'_> {
+        Description::Batches(std::slice::from_ref(self))
+    }
+
+    fn review(&mut self, run: &mut Run<'_>) -> Result<bool, PushError> {
+        Ok(persist::review(run.inputs, &mut run.state, self)?)
+    }
+
+    fn execute(self: Box<Self>, run: &mut Run<'_>, couriers: &mut dyn Dispatch) -> StepResult {
+        run.progress.traffic.servers.clear();
+        run.progress.health.checked.clear();
+        run.run_batch(*self, couriers)?;
+        // A new authority issues once all have acknowledged it.
+        run.minter().mint_identities()
+    }
+}

@@ -1,0 +1,126 @@
+//! Takes machines out of their balancers for maintenance, and returns them, without a send.
+
+use std::collections::BTreeSet;
+
+use super::drains::Drains;
+use crate::delivery::traffic::Member;
+use crate::mesh::Mesh;
+use crate::push::handover::retained::reach;
+use crate::push::inputs::Inputs;
+use crate::push::progress::Progress;
+use crate::push::{DeployOptions, Hooks, Ports, PushError, PushOptions};
+use crate::state::drains::OpenDrain;
+use crate::types::NodeName;
+
+/// Drains `nodes`, or else returns them. Returns the failures. A stored drain of a machine on hold stays open.
+pub(crate) fn set_drained(
+    mesh: &Mesh,
+    options: &PushOptions,
+    ports: Ports<'_>,
+    hooks: Hooks<'_>,
+    nodes: &BTreeSet<NodeName>,
+    is_drained: bool,
+) -> Result<Vec<String>, PushError> {
+    let mut state = crate::push::begin(mesh, options, ports.store, ports.hear)?;
+    let inputs = Inputs::new(
+        (mesh, ports.sources),
+        (options, DeployOptions::default()),
+        ports.gate,
+        hooks,
+        ports.couriers,
+        &state,
+    );
+    let retained = state
+        .deployments
+        .data
+        .handovers
+        .retained
+        .keys()
+        .filter(|node| !inputs.is_on_hold(node));
+    reach(&inputs, &state.world(mesh), &retained.cloned().collect());
+    let mut drains = Drains {
+        inputs: &inputs,
+        state: &mut state,
+        progress: &mut Progress::default(),
+    };
+    let mut failures = Vec::new();
+    for node in nodes {
+        let found = match is_drained {
+            true => drains.withdraw(node)?,
+            false => drains.end_drains_of(node)?,
+        };
+        failures.extend(found.into_iter().map(|cause| format!("{node}: {cause}")));
+    }
+    Ok(failures)
+}
+
+impl Drains<'_, '_> {
+    fn withdraw(&mut self, node: &NodeName) -> Result<Vec<String>, PushError> {
+        let machine = self
+            .inputs
+            .target(node)
+            .ok_or_else(|| PushError::UnknownNode(node.clone()))?;
+        let (control, extensions, mut failures) = (
+            self.inputs.traffic_control(self.state),
+            self.inputs.extensions.clone(),
+            Vec::new(),
+        );
+        let held = self.state.fleet.get(node).cloned().unwrap_or_default();
+        let drains = Vec::from_iter(
+            held.services()
+                .filter_map(|(name, _)| Some((name, extensions.service(name).drain.as_ref()?))),
+        );
+        failures.extend(
+            drains
+                .is_empty()
+                .then(|| "it runs no service with `web` or `drain`".to_owned()),
+        );
+        for (service, drain) in drains {
+            // The machine may be a balancer itself, and is on hold by now.
+            let mut balancers = self.inputs.holders(&self.state.fleet, &drain.via);
+            balancers.extend(held.holds(&drain.via).map(|_| machine.clone()));
+            let mut open = OpenDrain {
+                drain: drain.clone(),
+                balancers: balancers.iter().map(|one| one.node.name.clone()).collect(),
+            };
+            self.state.set_drain(node, service, open.clone());
+            self.state.commit(Vec::new())?;
+            let member = Member {
+                service,
+                machine: &machine,
+                drain,
+            };
+            for (balancer, answer) in control.disable(member, &balancers, true) {
+                let cause = match answer {
+                    Ok(answer) if answer.is_last => "it is the last server".to_owned(),
+                    Ok(answer) if answer.is_unlisted => "it has no server there".to_owned(),
+                    Ok(_) => continue,
+                    Err(error) => {
+                        failures.push(format!(
+                            "failed to drain {service} on {balancer}: {}",
+                            error.cause
+                        ));
+                        continue;
+                    }
+                };
+                failures.push(format!("{service} was not drained on {balancer}: {cause}"));
+                open.balancers.remove(&balancer);
+            }
+            balancers.retain(|balancer| open.balancers.contains(&balancer.node.name));
+            for (watcher, answer) in control.await_requests(member, &balancers) {
+                match answer {
+                    Ok(notes) => notes
+                        .iter()
+                        .for_each(|note| self.inputs.note(format!("{node}: {note} on {watcher}"))),
+                    Err(error) => failures.push(format!(
+                        "failed to wait for the requests of {service} on {watcher}: {}",
+                        error.cause
+                    )),
+                }
+            }
+            self.state.set_drain(node, service, open);
+            self.state.commit(Vec::new())?;
+        }
+        Ok(failures)
+    }
+}

@@ -1,0 +1,17 @@
+//! Verification: checks and repairs the named machines that are current.
+
+mod execution;
+mod planning;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::types::{NodeName, ServiceName};
+
+#[derive(Debug, Default)]
+pub(super) struct VerificationProgress {
+    /// Whether a verification has started since the round opened.
+    pub is_running: bool,
+    pub repaired: BTreeSet<NodeName>,
+    /// For each machine sent to, the services that no send of this push has verified.
+    pub unverified: BTreeMap<NodeName, BTreeSet<ServiceName>>,
+}

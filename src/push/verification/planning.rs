@@ -1,0 +1,162 @@
+//! Plans the verification of named machines. A send verifies all files but checks only the services that changed, so a
+//! machine is left out only if this push's sends covered everything.
+//!
+//! Providers come first, so that a consumer is not reapplied just because its provider lost its grant list. A repair may
+//! run `apply`, so the machines of a service with `rollout` are verified in its waves.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::push::Named;
+use crate::push::planner::Planner;
+use crate::push::rounds::batch::{Batch, Deferral, Omission};
+use crate::push::rounds::behind::NodeSummary;
+use crate::push::step::Steps;
+use crate::state::Release;
+use crate::types::{NodeName, ServiceName};
+
+impl Planner<'_> {
+    pub fn continue_verification(&self) -> Steps {
+        match self.progress.verification.is_running {
+            true => self.verification(),
+            false => Steps::new(),
+        }
+    }
+
+    /// The next steps of the verification, unless it is complete.
+    pub fn verification(&self) -> Steps {
+        let Named::Nodes(named) = &self.options.named else {
+            return Steps::new();
+        };
+        let survey = self.state.survey(self.mesh, self.composer);
+        let progress = self.progress;
+        let due = named.iter().filter(|node| {
+            progress.verification.unverified.get(*node).is_none_or(|left| !left.is_empty())
+                && !progress.contacted.contains(*node)
+                && !progress.skipped.contains(*node)
+                && self.is_reachable(node)
+                // It failed, or the rounds ran out before it.
+                && !survey.get(*node).is_some_and(NodeSummary::is_behind)
+        });
+        // Without a release, all of the machine's services are waiting.
+        let due: BTreeMap<&NodeName, &Release> = due
+            .filter_map(|node| {
+                let machine = self
+                    .state
+                    .fleet
+                    .get(node)
+                    .filter(|machine| machine.token.is_some())?;
+                Some((node, &*machine.sent.as_ref()?.manifest))
+            })
+            .collect();
+        let later = after_providers(&due);
+        let mut batch = Batch {
+            is_verification: true,
+            ..Batch::default()
+        };
+        let (world, mut places) = (self.world(), BTreeMap::<&ServiceName, usize>::new());
+        for (&node, held) in &due {
+            let services = Vec::from_iter(
+                held.services
+                    .keys()
+                    .filter(|name| self.composer.has_rollout(name)),
+            );
+            let mut waves = services
+                .iter()
+                .filter_map(|name| progress.rollout.services.get(*name));
+            if !self.gate.admits(false) || waves.any(|wave| wave.has_failed_repair) {
+                batch.omitted.push((node.clone(), Omission::Skipped));
+            } else if later.contains(&node) {
+                batch
+                    .deferred
+                    .insert(node.clone(), Deferral::AfterProviders);
+            } else if let Some(name) = services.iter().find(|name| places.get(*name) == Some(&0)) {
+                batch
+                    .deferred
+                    .insert(node.clone(), Deferral::LaterWave((*name).clone()));
+            } else {
+                for name in services {
+                    let verified = progress
+                        .rollout
+                        .services
+                        .get(name)
+                        .map_or(0, |wave| wave.verified);
+                    let left = places
+                        .entry(name)
+                        .or_insert_with(|| self.wave_size(name, verified));
+                    *left = left.saturating_sub(1);
+                }
+                self.add_send(&world, node, &mut batch);
+            }
+        }
+        match due.is_empty() {
+            true => Steps::new(),
+            false => self.divide(batch),
+        }
+    }
+}
+
+/// The machines that use a provider on another one. None if that is all of them, which are then in a cycle.
+fn after_providers<'a>(due: &BTreeMap<&'a NodeName, &Release>) -> BTreeSet<&'a NodeName> {
+    let later = due.iter().filter(|(node, held)| {
+        let bindings = held
+            .services
+            .values()
+            .flat_map(|service| service.bindings.values());
+        let mut providers = bindings.flat_map(|bound| &bound.nodes);
+        providers.any(|other| other != **node && due.contains_key(other))
+    });
+    let later: BTreeSet<&NodeName> = later.map(|(node, _)| *node).collect();
+    Some(later)
+        .filter(|later| later.len() < due.len())
+        .unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::compose::sample::{Sample, bound, with};
+
+    fn waves(sample: &Sample) -> String {
+        let held = sample.fleet.iter();
+        let mut due: BTreeMap<_, _> = held
+            .filter_map(|(node, machine)| Some((node, &*machine.sent.as_ref()?.manifest)))
+            .collect();
+        let mut waves = Vec::new();
+        while !due.is_empty() {
+            let later = after_providers(&due);
+            waves.push(
+                Vec::from_iter(
+                    due.extract_if(.., |node, _| !later.contains(node))
+                        .map(|(node, _)| node.as_str()),
+                )
+                .join(" "),
+            );
+        }
+        waves.join(", ")
+    }
+
+    #[test]
+    fn machines_of_providers_are_contacted_before_those_of_their_consumers() {
+        let sample = Sample::of(&[])
+            .sent("m0", vec![("web", bound("billing:1@m1"))])
+            .sent(
+                "m1",
+                vec![
+                    ("billing", bound("broker:1@m2")),
+                    ("x", bound("billing:1@m1")),
+                ],
+            )
+            .sent("m2", vec![("broker", with("billing:1"))])
+            .sent("m3", vec![("other", bound("gone:1@m9"))]);
+        assert_eq!(waves(&sample), "m2 m3, m1, m0");
+    }
+
+    #[test]
+    fn machines_in_binding_cycle_are_contacted_together() {
+        let sample = Sample::of(&[])
+            .sent("m0", vec![("a", bound("b:1@m1"))])
+            .sent("m1", vec![("b", bound("a:1@m0"))])
+            .sent("m2", vec![("c", with(""))]);
+        assert_eq!(waves(&sample), "m2, m0 m1");
+    }
+}
