@@ -2,6 +2,9 @@
 //!
 //! A grant list is a line with the mark, sorted rows of space-separated fields, and the line `end`. Every field is a
 //! validated name or a hash, so none can contain a space or a quote.
+//!
+//! A load script is `database/prelude.sh`, `database/grant_list.sh`, and the kind's `connect.sh` and `load.sh`. These files
+//! enter release digests with their comments, so any edit reloads the list of every provider.
 
 mod admin;
 pub(super) mod clients;
@@ -32,8 +35,12 @@ pub(super) trait DatabaseKind {
     const NAME: &'static str;
     const PORT: u16;
     const MAX_USERNAME_BYTES: usize;
-    /// Loads or checks the list. Runs after `database/prelude.sh`.
+    /// Sets `"$@"` to a client that logs in as the admin, for both [`Self::SCRIPT`] and the kind's data script.
+    const CONNECT: &'static str = "";
+    /// Loads or checks the list.
     const SCRIPT: &'static str;
+    /// The SQL and awk programs of [`Self::SCRIPT`], by the variable that holds each.
+    const PROGRAMS: &'static [(&'static str, &'static str)] = &[];
     /// The rows of the list that is loaded when the provider leaves a machine.
     const REMOVAL_ROWS: &'static str = "";
 
@@ -87,7 +94,14 @@ pub(super) fn admin_port(admin: Option<&AdminLogin>, to: &Connection) -> u16 {
     admin.and_then(AdminLogin::port).unwrap_or(to.endpoint.port)
 }
 
-fn script<K: DatabaseKind>(kind: &K, owner: Owner<'_>, to: &Connection, mode: &str) -> Script {
+/// The variables, the declared client and the prelude, with which every script of a kind starts.
+fn script_start(
+    kind: &impl DatabaseKind,
+    owner: Owner<'_>,
+    to: &Connection,
+    mode: &str,
+    programs: &[(&str, &str)],
+) -> ShellScript {
     let admin = kind.admin();
     let host = admin.map(|admin| admin.host().unwrap_or(&to.endpoint.host));
     let tls = admin.and_then(AdminLogin::tls).unwrap_or(to.tls);
@@ -106,10 +120,23 @@ fn script<K: DatabaseKind>(kind: &K, owner: Owner<'_>, to: &Connection, mode: &s
     for (name, value) in &variables {
         script.set(name, value);
     }
+    for (name, source) in programs {
+        script.set(name, source);
+    }
     script
         .line(format!("set -- {client}"))
         .text(include_str!("database/prelude.sh"));
-    Script(script.text(K::SCRIPT).finish())
+    script
+}
+
+fn script<K: DatabaseKind>(kind: &K, owner: Owner<'_>, to: &Connection, mode: &str) -> Script {
+    Script(
+        script_start(kind, owner, to, mode, K::PROGRAMS)
+            .text(include_str!("database/grant_list.sh"))
+            .text(K::CONNECT)
+            .text(K::SCRIPT)
+            .finish(),
+    )
 }
 
 fn grant_list(owner: Owner<'_>, rows: &str) -> GrantList {

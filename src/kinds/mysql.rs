@@ -45,7 +45,10 @@ impl DatabaseKind for Mysql {
     const NAME: &'static str = "mysql";
     const PORT: u16 = 3306;
     const MAX_USERNAME_BYTES: usize = 32;
+    const CONNECT: &'static str = include_str!("mysql/connect.sh");
     const SCRIPT: &'static str = include_str!("mysql/load.sh");
+    const PROGRAMS: &'static [(&'static str, &'static str)] =
+        &[("plan_awk", include_str!("mysql/plan.awk"))];
     const REMOVAL_ROWS: &'static str = "leaving\n";
 
     fn client(&self) -> Option<&Command> {
@@ -66,7 +69,6 @@ impl DatabaseKind for Mysql {
                 flag(to.tls && self.require_tls.unwrap_or(true)),
             ),
             ("machine", Digest::of(machine.as_bytes()).to_string()),
-            ("plan_awk", include_str!("mysql/plan.awk").to_owned()),
         ]
     }
 

@@ -58,7 +58,16 @@ impl DatabaseKind for Postgresql {
     const NAME: &'static str = "postgresql";
     const PORT: u16 = 5432;
     const MAX_USERNAME_BYTES: usize = 63;
+    const CONNECT: &'static str = include_str!("postgresql/connect.sh");
     const SCRIPT: &'static str = include_str!("postgresql/load.sh");
+    const PROGRAMS: &'static [(&'static str, &'static str)] = &[
+        ("session_sql", include_str!("postgresql/session.sql")),
+        ("close_sql", include_str!("postgresql/close.sql")),
+        ("accounts_sql", include_str!("postgresql/accounts.sql")),
+        ("warnings_sql", include_str!("postgresql/warnings.sql")),
+        ("objects_sql", include_str!("postgresql/objects.sql")),
+        ("replica_sql", include_str!("postgresql/replica.sql")),
+    ];
 
     fn client(&self) -> Option<&Command> {
         self.client.as_ref()
@@ -78,27 +87,6 @@ impl DatabaseKind for Postgresql {
                 flag(to.tls && self.require_tls.unwrap_or(true)),
             ),
             ("pooler", pooler.to_owned()),
-            (
-                "session_sql",
-                include_str!("postgresql/session.sql").to_owned(),
-            ),
-            ("close_sql", include_str!("postgresql/close.sql").to_owned()),
-            (
-                "accounts_sql",
-                include_str!("postgresql/accounts.sql").to_owned(),
-            ),
-            (
-                "warnings_sql",
-                include_str!("postgresql/warnings.sql").to_owned(),
-            ),
-            (
-                "objects_sql",
-                include_str!("postgresql/objects.sql").to_owned(),
-            ),
-            (
-                "replica_sql",
-                include_str!("postgresql/replica.sql").to_owned(),
-            ),
         ]
     }
 

@@ -78,7 +78,7 @@ impl TlsProvider {
         &self.inner
     }
 
-    fn secure(&self, connection: Connection) -> Connection {
+    pub(super) fn secure(&self, connection: Connection) -> Connection {
         Connection {
             tls: true,
             ca: self.ca.as_ref().map(|CaBundle(text)| text.clone()),

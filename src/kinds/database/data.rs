@@ -1,11 +1,27 @@
 //! The scripts that inspect, dump and load the databases of an SQL provider.
 
-use super::{DatabaseKind as _, bounded_name};
+use super::{DatabaseKind, bounded_name, script_start};
 use crate::kinds::{Connection, Owner, Provider, Script, SqlWants, Wants};
 use crate::types::shell::ShellScript;
 
 /// Leaves room for a suffix with a transfer's tag in PostgreSQL's 63 bytes.
 const MAX_STEM_BYTES: usize = 38;
+
+const POSTGRESQL_ACTIONS: &str = concat!(
+    include_str!("../postgresql/data/session.sh"),
+    include_str!("../postgresql/data/inspect.sh"),
+    include_str!("../postgresql/data/dump.sh"),
+    include_str!("../postgresql/data/summary.sh"),
+    include_str!("../postgresql/data/disk.sh"),
+    include_str!("../postgresql/data/archive.sh"),
+    include_str!("../postgresql/data/database.sh"),
+    include_str!("../postgresql/data/roles.sh"),
+    include_str!("../postgresql/data/history.sh"),
+    include_str!("../postgresql/data/timestamps.sh"),
+    include_str!("../postgresql/data/restore.sh"),
+    include_str!("../postgresql/data/switch.sh"),
+    "run_action\n",
+);
 
 const MYSQL_ACTIONS: &str = concat!(
     include_str!("../mysql/data/session.sh"),
@@ -53,59 +69,30 @@ impl Provider {
         }
     }
 
-    /// The script of `data.sh`. It connects with the start of the load script, whose text is fixed by release digests.
+    /// The script of `data.sh`. `None` unless the provider is an SQL server.
     pub(crate) fn data_script(
         &self,
         owner: Owner<'_>,
         to: Connection,
         variables: &[(&str, &str)],
     ) -> Option<Script> {
-        let (programs, start, end, actions) = match self.without_tls() {
-            Self::Postgresql(_) => (
-                "\nsession_sql=",
-                "export PGCONNECT_TIMEOUT",
-                "# A later -d",
-                concat!(
-                    include_str!("../postgresql/data/session.sh"),
-                    include_str!("../postgresql/data/inspect.sh"),
-                    include_str!("../postgresql/data/dump.sh"),
-                    include_str!("../postgresql/data/summary.sh"),
-                    include_str!("../postgresql/data/disk.sh"),
-                    include_str!("../postgresql/data/archive.sh"),
-                    include_str!("../postgresql/data/database.sh"),
-                    include_str!("../postgresql/data/roles.sh"),
-                    include_str!("../postgresql/data/history.sh"),
-                    include_str!("../postgresql/data/timestamps.sh"),
-                    include_str!("../postgresql/data/restore.sh"),
-                    include_str!("../postgresql/data/switch.sh"),
-                    "run_action\n",
-                ),
-            ),
-            Self::Mysql(_) => (
-                "\nplan_awk=",
-                "default_socket=\n",
-                "set -- \"$@\" --batch",
+        let (mut script, programs, actions) = match self {
+            Self::Tls(tls) => return tls.inner().data_script(owner, tls.secure(to), variables),
+            Self::Postgresql(kind) => {
+                (connect(kind, owner, &to), [].as_slice(), POSTGRESQL_ACTIONS)
+            }
+            Self::Mysql(kind) => (
+                connect(kind, owner, &to),
+                MYSQL_PROGRAMS.as_slice(),
                 MYSQL_ACTIONS,
             ),
             _ => return None,
         };
-        let [Script(load), _] = self.kind().scripts(owner, to);
-        let (prelude, rest) = load.split_once("# Missing or truncated input")?;
-        // The last variables are the load's programs. With `as` and `via`, they would not fit in one argument.
-        let (settings, prelude) = prelude.split_once(programs)?;
-        let prelude = prelude.get(prelude.find("\nset -- ")?..)?;
-        let mut script = ShellScript::default();
-        script
-            .text(settings)
-            .text(prelude)
-            .text(rest.get(rest.find(start)?..rest.find(end)?)?);
         for (name, value) in variables {
             script.set(name, value);
         }
-        if matches!(self.without_tls(), Self::Mysql(_)) {
-            for (name, source) in MYSQL_PROGRAMS {
-                script.set(name, &ShellScript::default().include(source).finish());
-            }
+        for (name, source) in programs {
+            script.set(name, &ShellScript::default().include(source).finish());
         }
         Some(Script(
             script
@@ -114,6 +101,13 @@ impl Provider {
                 .finish(),
         ))
     }
+}
+
+/// Connects as a load does, but without its programs: with `as` and `via`, they would not fit in one argument.
+fn connect<K: DatabaseKind>(kind: &K, owner: Owner<'_>, to: &Connection) -> ShellScript {
+    let mut script = script_start(kind, owner, to, "load", &[]);
+    script.include(K::CONNECT);
+    script
 }
 
 /// A database as the script takes it. `account` becomes the definer of its objects on MySQL.

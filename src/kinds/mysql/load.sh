@@ -1,23 +1,3 @@
-# shellcheck shell=sh disable=SC2154
-default_socket=
-if [ $# = 0 ]; then
-	find_client mariadb mysql
-	# A password in an option file would override the admin password.
-	if [ "$admin" ]; then set -- "$program" --no-defaults; else set -- "$program" && default_socket=1; fi
-fi
-if [ "$admin" ]; then
-	export MYSQL_PWD="$password"
-	case $("$@" --version) in
-	*MariaDB*)
-		verify=--ssl-verify-server-cert
-		# Since version 11.4, the client verifies by default.
-		[ "$tls" ] || set -- "$@" --skip-ssl-verify-server-cert
-		;;
-	*) verify=--ssl-mode=VERIFY_IDENTITY && set -- "$@" --get-server-public-key ;;
-	esac
-	set -- "$@" --protocol=tcp --host="$host" --port="$port" --user="$admin"
-	[ -z "$tls" ] || { find_ca && set -- "$@" "$verify" --ssl-ca="$ca_file"; }
-fi
 set -- "$@" --batch --skip-column-names --connect-timeout=10
 
 # The first line of every session. Without NO_AUTO_CREATE_USER, MariaDB's GRANT creates a user that has no password.
