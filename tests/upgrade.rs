@@ -2,6 +2,8 @@
 
 mod data;
 mod deployments;
+mod handovers;
+mod recovery;
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};

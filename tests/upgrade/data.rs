@@ -20,7 +20,7 @@ fn unpack_and_recover() -> Fixture {
 
 impl Fixture {
     #[track_caller]
-    fn assert_data(&self, node: &str, service: &str, text: &str) {
+    pub(super) fn assert_data(&self, node: &str, service: &str, text: &str) {
         for path in ["media/a'b", "var/my db"] {
             let path = format!("machines/{node}/grid/current/services/{service}/{path}");
             assert_eq!(self.bench.read(&path), text, "{path}");

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# bed: a database backup that 30900c1 wrote is restored whole (without a variant: PostgreSQL)
+# bed: the database backups that 30900c1 and 30c51789 wrote are restored whole (without a variant: PostgreSQL)
 # needs: root sshd postgresql
 # default: mariadb
 # all: postgresql+managed mariadb+managed postgresql-18 mysql-9
@@ -12,13 +12,14 @@
 # or later, that program sets up the server, and the bed also finishes a restore during which it was killed.
 # shellcheck source=tests/beds/support/bed.sh
 . "$(dirname "$0")/../support/bed.sh"
-backups=$REPOSITORY/tests/fixtures/upgrade/30900c1-backups
+fixtures=$REPOSITORY/tests/fixtures/upgrade
 export GRID_IDENTITY=$B/identity.txt
-install -m 600 "$backups/identity.txt" "$GRID_IDENTITY"
+# It opens the backups of both releases.
+install -m 600 "$fixtures/30900c1-backups/identity.txt" "$GRID_IDENTITY"
 # shellcheck source=tests/beds/support/database/two-servers.sh
 . "$BEDS/support/database/two-servers.sh"
-backup=$backups/${variant%+managed}.age
-[ "$KIND" != postgresql ] || backup=$backups/postgresql.age
+backup=${variant%+managed}.age
+[ "$KIND" != postgresql ] || backup=postgresql.age
 
 # Independent of `has_total`, which follows the current `create_schema`.
 assert_restored() {
@@ -40,13 +41,15 @@ start_server db1
 GRID=${GRID_BASELINE:-$GRID} grid 0 push --all
 if [ "${GRID_BASELINE:-}" ]; then
   as shop 'CREATE TABLE orders (n int); INSERT INTO orders VALUES (7)'
-  GRID=$GRID_BASELINE kill_at switching restore db "$backup" --yes
+  GRID=$GRID_BASELINE kill_at switching restore db "$fixtures/30900c1-backups/$backup" --yes
   is_refused shop || fail "a writer logged in during the restore"
   grid 0 push --all
   assert_restored
   seen "a push finished the restore of the older program"
 fi
 
-grid 0 restore db "$backup" --yes
-assert_restored
+for file in "$fixtures"/*-backups/"$backup"; do
+  grid 0 restore db "$file" --yes
+  assert_restored
+done
 seen "the rows, the sequence, the view, the routine, the trigger and the settings were restored"
