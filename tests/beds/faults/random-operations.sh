@@ -4,7 +4,7 @@
 # slow
 # all: long regressions
 #
-# Runs random_operations/default.txt. `long` draws a new seed, and `regressions` runs the histories that found faults.
+# Runs support/random_operations/default.txt. `long` draws a new seed; `regressions` replays histories that found faults.
 # SEED=N and OPERATIONS=N select a generated history, and HISTORY=FILE replays one. Both need `tests/setup all`.
 # shellcheck source=tests/beds/support/bed.sh
 . "$(dirname "$0")/../support/bed.sh"
@@ -16,9 +16,11 @@
 . "$BEDS/support/containers.sh"
 
 sources=$BEDS/support/random_operations
-# Installed once for all machines. grid still installs the database servers.
+# Installed once for all machines.
 packages="ca-certificates dehydrated haproxy iproute2 nftables openssl pebble postgresql-client socat zstd"
 extras="catatonit iptables podman galera-4 gawk mariadb-client mariadb-server-core libllvm14 libxslt1.1 locales"
+# A second layer, for the histories with `database SERVER MACHINE preinstalled`. In the others, grid installs the server.
+servers="postgresql mariadb-server"
 
 if [ "${HISTORY:-}" ]; then
   read -ra selection <<<"$HISTORY"
@@ -34,21 +36,34 @@ else
   selection=("$sources/default.txt") extras=""
 fi
 
-save_layer() {
-  machines template
+install_tools() {
   [ -z "$extras" ] || allow_containers template
   install_on template "$packages $extras"
   at template systemctl disable --quiet haproxy
-  bare save template "$layer"
+}
+install_servers() {
+  # As grid does, since the locale decides the encoding of PostgreSQL's cluster.
+  at template sh -c 'echo LANG=C.UTF-8 >>/etc/default/locale'
+  install_on template "$servers"
+  at template systemctl disable --quiet --now postgresql mariadb
+}
+save_layer() { # DIRECTORY FUNCTION
+  [ ! -d "$1" ] || return 0
+  machines template
+  "$2"
+  bare save template "$1"
   bare down template
   MACHINES=()
 }
-layer=$BM_DIR/layer-$(echo "$packages $extras" | cat - "$BM_DIR/repo/debs/Packages" "$BEDS/support/containers.sh" | sha256sum | cut -c-12)
+digest=$(echo "$packages $extras $servers" | cat - "$BM_DIR/repo/debs/Packages" "$BEDS/support/containers.sh" | sha256sum)
+layer=$BM_DIR/layer-${digest:0:12}
 {
   flock --timeout 1200 9
-  [ -d "$layer" ] || save_layer 9>&-
+  save_layer "$layer" install_tools 9>&-
+  export BM_LAYER=$layer
+  [ -z "$extras" ] || save_layer "$layer-servers" install_servers 9>&-
 } 9>"$BM_DIR/layer.lock"
-export BM_LAYER=$layer BM_DISK_SIZE=2g
+export SERVER_LAYERS=$layer-servers:$layer BM_DISK_SIZE=2g
 
 machines ca
 start_authority

@@ -9,7 +9,7 @@ from checker import Checker, Violation
 from clients import Clients, scan_ports
 from controller import Controller, Fault, Result
 from events import Command, Discard, Restore, Routine, Store
-from hosts import Hosts, bare, run_on
+from hosts import Hosts, run_on
 from model import Mesh, Service
 from operations import DATABASE_CRASH, Operation
 from project import Project
@@ -85,9 +85,13 @@ class Driver:
                 if "check" in service.keys and not service.rolled_back:
                     self.checker.record(Routine(service.identity, start, time.monotonic()))
 
-    def prepare(self) -> None:
+    def start_hosts(self) -> None:
         for host in set(self.mesh.machines.values()) - self.hosts.keys.keys():
-            self.hosts.start(host)
+            self.hosts.start(host, self.mesh.is_preinstalled)
+        self.hosts.enable_server(self.mesh.machines[self.mesh.database], self.mesh.server)
+
+    def prepare(self) -> None:
+        self.start_hosts()
         self.project.write(self.mesh)
         self.withdraw_balancers()
         if "late-dns" not in self.operation.kinds:
@@ -124,7 +128,7 @@ class Driver:
                 arguments = [name, str(self.backups[-1].directory / f"{saved.name}.age")]
                 self.restore(self.backups[-1], arguments, [(saved.identity, path) for path in saved.directories])
             case "reboot", (machine,):
-                bare("reboot", f"h{self.mesh.machines[machine]}")
+                self.hosts.reboot(self.mesh.machines[machine])
                 self.patience = RECOVERY_SECONDS
             case "reinstall", (machine,):
                 self.reinstall(machine)
@@ -272,7 +276,7 @@ class Driver:
         backup = self.back_up([])
         self.controller.fault = fault
         self.hosts.destroy(self.mesh.machines[machine])
-        self.hosts.start(self.mesh.machines[machine])
+        self.start_hosts()
         lost = [
             store
             for store, service in stores(self.mesh).items()

@@ -18,6 +18,8 @@ DAMAGES = ("stop", "disable", "crashes", "file", "package", "balancer", "databas
 class Generator:
     def __init__(self, seed: int, unsupported: set[str]) -> None:
         self.random = Random(seed)
+        # Not drawn, so that it has no effect on the operations of a seed.
+        self.is_preinstalled = seed % 4 != 0
         self.unsupported = unsupported
         self.numbers = count(1)
         self.mesh = Mesh()
@@ -59,7 +61,8 @@ class Generator:
     def draw_mesh(self) -> str:
         machines = [self.name("m") for _ in range(self.random.randint(1, MAX_MACHINES))]
         edits = [f"add-machine {name}" for name in machines]
-        edits.append(f"database {self.choose(('postgresql', 'mariadb'))} {self.random.choice(machines)}")
+        database = f"database {self.choose(('postgresql', 'mariadb'))} {self.random.choice(machines)}"
+        edits.append(f"{database} preinstalled" if self.is_preinstalled else database)
         if "firewall" not in self.unsupported:
             edits.append(f"firewall {self.choose(('on', 'off'))}")
         return "; ".join([*edits, self.draw_service(machines)])

@@ -15,8 +15,8 @@ def address(host: int) -> str:
     return f"{os.environ['BM_NET']}.{host}"
 
 
-def bare(*arguments: str, text: str = "") -> str:
-    return subprocess.check_output([SCRIPT, *arguments], input=text, text=True, timeout=300)
+def bare(*arguments: str, text: str = "", env: dict[str, str] | None = None) -> str:
+    return subprocess.check_output([SCRIPT, *arguments], input=text, text=True, env=env, timeout=300)
 
 
 def run_on(host: int, script: str, text: str = "") -> str:
@@ -38,16 +38,31 @@ class Hosts:
         self.bed = bed
         self.keys: dict[int, str] = {}
         self.records: dict[str, int] = {}
+        self.environments: dict[int, dict[str, str]] = {}
+        self.with_disabled_servers: set[int] = set()
 
-    def start(self, host: int) -> None:
+    def start(self, host: int, has_servers: bool) -> None:
         self.keys[host] = ""
-        bare("up", f"h{host}", str(host))
+        self.environments[host] = dict(os.environ)
+        if has_servers:
+            self.environments[host]["BM_LAYER"] = os.environ["SERVER_LAYERS"]
+            self.with_disabled_servers.add(host)
+        bare("up", f"h{host}", str(host), env=self.environments[host])
         # The only trusted root, since OpenSSL parses all of them at each start.
         trust = "tee /etc/ssl/certs/ca-certificates.crt >/usr/local/share/ca-certificates/acme.crt"
         script = f"{trust}; cat /etc/ssh/ssh_host_ed25519_key.pub"
         self.keys[host] = run_on(host, script, (self.bed / "api.pem").read_text())
         known = "".join(f"{address(each)} {key}" for each, key in self.keys.items())
         (Path.home() / ".ssh/known_hosts").write_text(known)
+
+    def enable_server(self, host: int, server: str) -> None:
+        """Starts a preinstalled server as its package would. Only once, since any later repair is grid's job."""
+        if host in self.with_disabled_servers:
+            self.with_disabled_servers.remove(host)
+            run_on(host, f"systemctl enable --quiet --now {server}")
+
+    def reboot(self, host: int) -> None:
+        bare("reboot", f"h{host}", env=self.environments[host])
 
     def destroy(self, host: int) -> None:
         del self.keys[host]

@@ -76,6 +76,7 @@ class Mesh:
     machines: dict[str, int] = field(default_factory=dict)
     last_host: int = 20
     server: str = ""
+    is_preinstalled: bool = False
     database: str = ""
     firewall: bool = False
     services: list[Service] = field(default_factory=list)
@@ -147,6 +148,8 @@ class Mesh:
                 self.rename_machine(old, new)
             case "database", (server, name):
                 self.server, self.database = server, name
+            case "database", (server, name, "preinstalled"):
+                self.server, self.database, self.is_preinstalled = server, name, True
             case "place-database", (name,):
                 self.database = name
             case "firewall", (state,):
