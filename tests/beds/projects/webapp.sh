@@ -115,15 +115,17 @@ fi
 within 60 is "web1 web2 web3" responders
 
 if [ "${GRID_BASELINE:-}" ]; then
-  before=$(server_starts)
+  before=$(server_starts) restarts=0 planned=""
+  # 0.1.3 changed the units of `run`.
+  case $("$GRID_BASELINE" --version) in *0.1.[012]) restarts=1 planned="app app app" ;; esac
   grid 0 plan
-  expect "app app app" eval "grep -oP 'restart \K\w+' '$OUT' | xargs"
+  expect "$planned" eval "{ grep -oP 'restart \K\w+' '$OUT' || :; } | xargs"
   grid 0 push --all
   grid 0 push --all
   grid 0 status --probe --exit-code
-  for name in web1 web2 web3; do expect 2 starts $name grid.webapp.app.web.service; done
+  for name in web1 web2 web3; do expect $((1 + restarts)) starts $name grid.webapp.app.web.service; done
   expect "$before" server_starts
-  survived "upgraded from $("$GRID_BASELINE" --version): only the application restarted, once, as planned"
+  survived "upgraded from $("$GRID_BASELINE" --version): $restarts restarts of the application as planned, and none of a server"
 fi
 
 grid 0 diff --exit-code
