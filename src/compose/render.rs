@@ -155,7 +155,7 @@ impl Composer {
             .get(node)
             .ok_or_else(|| ComposeError::NoNode(node.clone()))?;
         let goals = self.goals(world);
-        let mut outline = outline_with(world, goals, node);
+        let mut outline = outline_with(world, goals, &self.extensions(), node);
         loop {
             let mut waiting = BTreeMap::new();
             let rendered = self.render_outline(

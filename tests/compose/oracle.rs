@@ -44,6 +44,7 @@ struct ToldService {
     #[serde(rename = "move")]
     moves: String,
     ver: u32,
+    has_test: bool,
 }
 
 /// Version, bindings, grants.
@@ -112,6 +113,7 @@ fn declaration(told: &Told) -> Declared {
         start_first: s.moves == "start-first",
         version: s.ver,
         has_shared_source: false,
+        has_test: s.has_test,
     });
     let hold = |(name, machine): (&String, &ToldMachine)| machine.hold.then(|| index(name));
     Declared {

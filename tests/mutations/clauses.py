@@ -38,6 +38,7 @@ CLAUSES = [
     ("2: by every machine of the provider", BINDINGS, "_ => return false,", "_ if MUT => {}\n            OLD"),
     ("2: by one machine at least", BINDINGS, "acknowledging > 0", ALWAYS),
     ("2: or on the list that the same bundle loads first", BINDINGS, "machine == node", NEVER),
+    ("2: but not for a consumer that logs in early", BINDINGS, "is_early && list.contains(grant)", NEVER),
     ("2: a provider taken away acknowledges nothing", BINDINGS, "!has_revoked_account(world, service)", ALWAYS),
     ("2: a further machine does not count against one already bound", BINDINGS, "None if endpoint_unchanged() =>", "None if !MUT && endpoint_unchanged() =>"),
     ("2: but against one that is told another host", BINDINGS, "held.is_told(&consumer.name, provider, &endpoint)", ALWAYS),

@@ -79,7 +79,7 @@ class Told(model.Mesh):
             for p, g in lists.items(): merged[p]["grants"] = g
             assert not sent or merged == self.last[m], (merged, self.last[m])
         TELL(json.dumps(dict(
-            services={s: dict(nodes=sorted(d["nodes"]), provides=d["provides"], consumes=sorted(d["consumes"]), move=d["move"], ver=d["ver"])
+            services={s: dict(nodes=sorted(d["nodes"]), provides=d["provides"], consumes=sorted(d["consumes"]), move=d["move"], ver=d["ver"], has_test=d["has_test"])
                       for s, d in sorted(self.services.items())},
             provisions=[[p, c, v["hand"], v["gens"]] for (p, c), v in sorted(self.prov.items())],
             gone=sorted(map(list, self.gone)),

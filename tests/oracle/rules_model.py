@@ -74,7 +74,7 @@ class Mesh:
 
     def binding(self, p, c, m, here):                                         # rule 2
         """The newest generation, else one in use; acknowledged by every machine of the provider, or on the list that this
-        very bundle loads first."""
+        very bundle loads first. That list comes too late for a consumer with a test."""
         v = self.prov.get((p, c))
         s = self.services.get(p)
         if v is None or s is None or not s["nodes"] or any(self.revoked(q, p) for q in s["consumes"]): return None
@@ -85,8 +85,8 @@ class Mesh:
             counted = 0
             for pm in s["nodes"]:
                 if pm == m:
-                    if p in here and (c, g) in (here[p]["grants"] or ()): counted += 1; continue
-                    ok = False; break
+                    if p not in here or (c, g) not in (here[p]["grants"] or ()): ok = False; break
+                    if not self.services[c]["has_test"]: counted += 1; continue
                 known = self.admits(pm, p)
                 if known is None and bound: continue                          # a further machine that never had a list
                 if known and (c, g) in known: counted += 1
@@ -243,6 +243,7 @@ def history(seed, trace=False):
     names = [f"s{i}" for i in range(rng.randint(2, 6))]
     for i, s in enumerate(names):                    # service-level circles of provider-consumers are refused by the check: keep an order
         w.services[s] = dict(nodes=[rng.choice(w.nodes)], provides=True if i < len(names) - 1 else False, consumes=[], move=rng.choice(["stop-first", "start-first"]), ver=0)
+        w.services[s]["has_test"] = i % 2 == 1
         w.services[s]["consumes"] = rng.sample(names[:i], rng.randint(0, min(2, i)))
         if rng.random() < .15 and len(w.nodes) > 1: w.services[s]["nodes"] = rng.sample(w.nodes, 2)
         if rng.random() < .1: w.services[s]["nodes"] = []

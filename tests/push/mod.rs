@@ -4,6 +4,7 @@ mod assets;
 mod controller_faults;
 mod draining;
 mod drift;
+mod early_logins;
 mod fence;
 mod haproxy_draining;
 mod health;

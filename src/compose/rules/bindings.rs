@@ -4,20 +4,26 @@
 //! acknowledged generation it already uses. A grant list loaded earlier in the same bundle counts as acknowledged. So
 //! no consumer starts before its provider has the account.
 //!
+//! `build`, `test`, `migrate` and a temporary instance run before their release loads any list. A consumer with one of
+//! them *logs in early*, so it keeps its acknowledged generation or waits a round.
+//!
 //! An added provider machine that has never received a grant list blocks a running consumer only if that consumer's
 //! endpoint would change.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use super::outline::{Outline, Placed, has_revoked_account};
+use super::rollouts::Goals;
 use crate::compose::World;
 use crate::compose::schedule::Outlook;
 use crate::kinds::Wants;
-use crate::mesh::{Consumption, Service};
+use crate::mesh::{Consumption, Extensions, Service};
 use crate::provision::Provision;
 use crate::state::manifest::{Bound, Grant};
 use crate::state::sent::AcknowledgedGrants;
 use crate::state::steps::OVERLAP;
+use crate::state::version::Version;
 use crate::types::{NodeName, ServiceName};
 
 /// Binds `consumer` on `node` to `provider`, or returns `None` if it must wait. `here` holds the services placed on
@@ -31,6 +37,55 @@ pub fn bind(
     node: &NodeName,
     here: &BTreeMap<ServiceName, Placed>,
 ) -> Option<Bound> {
+    let is_early = logs_in_early(world, &Goals::new(), &Extensions::default(), consumer, node);
+    bind_with(
+        world,
+        (provider, consumption),
+        consumer,
+        node,
+        here,
+        is_early,
+    )
+}
+
+/// Whether `consumer` may use its accounts while `node` still prepares its release.
+pub(super) fn logs_in_early(
+    world: &World<'_>,
+    goals: &Goals,
+    extensions: &Extensions,
+    consumer: &Service,
+    node: &NodeName,
+) -> bool {
+    let name = &consumer.name;
+    let has_early_step = |version: &Arc<Version>| {
+        let steps = &version.definition;
+        let builds = steps
+            .application
+            .as_ref()
+            .is_some_and(|application| application.build.is_some());
+        builds || steps.test.is_some() || steps.migrate.is_some()
+    };
+    // A rollback or an unfinished rollout delivers another version than the declared one.
+    let stored = world.deployments.services.get(name).into_iter();
+    let mut versions = stored
+        .flat_map(|stored| stored.versions.values())
+        .chain(goals.get(name).map(|goal| &goal.target));
+    let held = world.machine(node).holds(name);
+    consumer.test.is_some()
+        || extensions.service(name).application.build.is_some()
+        || versions.any(has_early_step)
+        || held.is_some_and(|held| held.command(name, OVERLAP.name).is_some())
+}
+
+/// Like [`bind`], for a consumer that logs in early if `is_early`.
+pub(super) fn bind_with(
+    world: &World<'_>,
+    (provider, consumption): (&ServiceName, &Consumption),
+    consumer: &Service,
+    node: &NodeName,
+    here: &BTreeMap<ServiceName, Placed>,
+    is_early: bool,
+) -> Option<Bound> {
     let provision = world.provisions.get(provider, &consumer.name)?;
     let service = world.mesh.services.get(provider)?;
     if service.nodes.is_empty() {
@@ -43,6 +98,9 @@ pub fn bind(
         generation: *generation,
         wants: Wants::clone(wants),
     });
+    // The step may need the new settings, such as another database, and those are only one round away.
+    let needs_settings = is_early && service.nodes.contains(node);
+    let used = used.filter(|grant| !needs_settings || grant.wants == declared.wants);
     // Evaluated lazily because it unpacks the file list.
     let endpoint_unchanged = || {
         let held = world.machine(node).holds_composed(&consumer.name);
@@ -60,7 +118,17 @@ pub fn bind(
         let acknowledged = std::iter::once(declared.clone())
             .chain(used)
             .filter(|grant| provision.is_live(grant.generation))
-            .find(|grant| is_acknowledged(world, service, grant, node, here, &endpoint_unchanged));
+            .find(|grant| {
+                is_acknowledged(
+                    world,
+                    service,
+                    grant,
+                    node,
+                    here,
+                    is_early,
+                    &endpoint_unchanged,
+                )
+            });
         if let Some(grant) = acknowledged {
             return Some(bound(&grant));
         }
@@ -95,27 +163,29 @@ pub fn acknowledged_on<'a>(
     world.machine(machine).admits(provider)
 }
 
-/// Whether every machine of the provider has acknowledged `grant`. For `node` itself, the list in this bundle counts. A
-/// machine that never received a list is skipped if `endpoint_unchanged`, but at least one must have the grant.
+/// Whether every machine of the provider has acknowledged `grant`. For `node` itself, the list in this bundle must have
+/// it, which is enough unless `is_early`. A machine that never received a list is skipped if `endpoint_unchanged`, but
+/// at least one must have the grant.
 fn is_acknowledged(
     world: &World<'_>,
     provider: &Service,
     grant: &Grant,
     node: &NodeName,
     here: &BTreeMap<ServiceName, Placed>,
+    is_early: bool,
     endpoint_unchanged: &dyn Fn() -> bool,
 ) -> bool {
-    // A temporary instance starts before its release loads any list.
-    let held = world.machine(node).holds(&grant.consumer);
-    let overlaps =
-        || held.is_some_and(|held| held.command(&grant.consumer, OVERLAP.name).is_some());
     let mut acknowledging = 0_usize;
     for machine in &provider.nodes {
-        let admits = if machine == node && !overlaps() {
-            let list = here.get(&provider.name).and_then(Placed::grants);
-            Some(list.map_or(AcknowledgedGrants::Nothing, AcknowledgedGrants::List))
+        let acknowledged = || acknowledged_on(world, &provider.name, machine);
+        let admits = if machine == node {
+            match here.get(&provider.name).and_then(Placed::grants) {
+                Some(list) if is_early && list.contains(grant) => acknowledged(),
+                Some(list) => Some(AcknowledgedGrants::List(list)),
+                None => Some(AcknowledgedGrants::Nothing),
+            }
         } else {
-            acknowledged_on(world, &provider.name, machine)
+            acknowledged()
         };
         match admits {
             None if endpoint_unchanged() => {}

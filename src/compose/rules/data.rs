@@ -145,7 +145,7 @@ pub(crate) fn missing<'a>(
 }
 
 /// Whether `consumer` waits for its database on `provider`. `wait = false` does not apply.
-pub(super) fn awaits_database(
+pub(crate) fn awaits_database(
     world: &World<'_>,
     provider: &ServiceName,
     consumer: &Service,

@@ -10,15 +10,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::bindings;
-pub use super::outline::{Kept, Outline, Placed, Wait, has_revoked_account, revoked_accounts};
 use super::rollouts::{Goals, select};
 use super::serving::listed_by;
-use super::{data, predecessors};
+use super::{bindings, data, predecessors};
 use crate::compose::World;
 use crate::compose::schedule::Outlook;
-use crate::mesh::Service;
+use crate::mesh::{Extensions, Service};
 use crate::types::{NodeName, ServiceName};
+
+pub use super::outline::{Kept, Outline, Placed, Wait, has_revoked_account, revoked_accounts};
 
 /// Rule 4: the machines that must acknowledge a removal before `service` first starts on `node`.
 fn removals_to_await(world: &World<'_>, service: &Service, node: &NodeName) -> BTreeSet<NodeName> {
@@ -85,6 +85,7 @@ fn start(
     service: &Service,
     node: &NodeName,
     here: &BTreeMap<ServiceName, Placed>,
+    is_early: bool,
 ) -> Result<Placed, Wait> {
     let mut missing = data::awaited(world, service, node);
     if world.outlook() == Some(Outlook::AfterMoves) && !data::leaves_data(world, &service.name) {
@@ -97,7 +98,14 @@ fn start(
     }
     let mut bindings = BTreeMap::new();
     for (provider, consumption) in &service.consumes {
-        match bindings::bind(world, provider, service, consumption, node, here) {
+        match bindings::bind_with(
+            world,
+            (provider, consumption),
+            service,
+            node,
+            here,
+            is_early,
+        ) {
             Some(bound) => {
                 bindings.insert(provider.clone(), bound);
             }
@@ -127,11 +135,16 @@ fn start(
 /// Applies rules 1 to 5 to `node`.
 #[must_use]
 pub fn outline(world: &World<'_>, node: &NodeName) -> Outline {
-    outline_with(world, &Goals::new(), node)
+    outline_with(world, &Goals::new(), &Extensions::default(), node)
 }
 
 /// Applies all rules to `node`. Placing a provider can unblock local consumers, so this iterates to a fixed point.
-pub(crate) fn outline_with(world: &World<'_>, goals: &Goals, node: &NodeName) -> Outline {
+pub(crate) fn outline_with(
+    world: &World<'_>,
+    goals: &Goals,
+    extensions: &Extensions,
+    node: &NodeName,
+) -> Outline {
     let mut outline = Outline::default();
     let mut todo: Vec<&Service> = world.services_on(node).collect();
     let extra_routes = world
@@ -143,7 +156,7 @@ pub(crate) fn outline_with(world: &World<'_>, goals: &Goals, node: &NodeName) ->
     todo.extend(extra_routes.filter_map(|name| world.mesh.services.get(name)));
     loop {
         let before = todo.len();
-        todo.retain(|service| !try_place(world, goals, service, node, &mut outline));
+        todo.retain(|service| !try_place(world, goals, extensions, service, node, &mut outline));
         if todo.len() == before {
             break;
         }
@@ -223,6 +236,7 @@ pub(crate) fn keep_until_wave(
 fn try_place(
     world: &World<'_>,
     goals: &Goals,
+    extensions: &Extensions,
     service: &Service,
     node: &NodeName,
     outline: &mut Outline,
@@ -237,7 +251,9 @@ fn try_place(
         }
         return true;
     }
-    match start(world, service, node, &outline.services) {
+    let is_early = !service.consumes.is_empty()
+        && bindings::logs_in_early(world, goals, extensions, service, node);
+    match start(world, service, node, &outline.services, is_early) {
         Ok(placed) => {
             outline.waits.remove(name);
             if let Some(placed) = for_version(world, goals, service, node, placed) {

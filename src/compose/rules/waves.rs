@@ -4,14 +4,11 @@
 
 use jiff::civil::Date;
 
-use super::bindings::{acknowledged_on, bind};
-use super::outline::Outline;
 use super::rollouts::{Goals, identify, select, updated};
 use super::services::outline_with;
 use crate::compose::World;
 use crate::compose::schedule::Wave;
-use crate::mesh::Service;
-use crate::state::manifest::Grant;
+use crate::mesh::{Extensions, Service};
 use crate::types::NodeName;
 
 /// Up to `count` waves of `service`, from the open one on. Machines that wait or are on hold are passed over, and named
@@ -19,6 +16,7 @@ use crate::types::NodeName;
 pub(crate) fn next_waves(
     world: &World<'_>,
     goals: &Goals,
+    extensions: &Extensions,
     service: &Service,
     is_named: impl Fn(&NodeName) -> bool,
     today: Date,
@@ -43,12 +41,8 @@ pub(crate) fn next_waves(
     // An unsettled machine may already have the target, so it takes up a place in the wave.
     pending.sort_by_key(|node| (!may_have_target(world, service, node), !is_named(node)));
     let is_ready = |node: &&NodeName| {
-        let outline = outline_with(world, goals, node);
-        !outline.waits.contains_key(name)
-            && !outline.revoked.contains(name)
-            && (!migrates
-                || world.outlook().is_some()
-                || has_local_accounts(world, service, node, &outline))
+        let outline = outline_with(world, goals, extensions, node);
+        !outline.waits.contains_key(name) && !outline.revoked.contains(name)
     };
     let mut ready = pending.into_iter().filter(is_ready);
     let (mut waves, mut done) = (Vec::new(), updated(world, service, goal.target.id).len());
@@ -95,38 +89,4 @@ fn may_have_target(world: &World<'_>, service: &Service, node: &NodeName) -> boo
         .is_some_and(|(attempted, stored)| {
             identify(stored, name, attempted).is_some_and(|found| found.version.id == stored.target)
         })
-}
-
-/// Whether the providers on `node` itself have already loaded the service's accounts. A migration runs before its
-/// release is activated, so a grant list in the same release would come too late.
-fn has_local_accounts(
-    world: &World<'_>,
-    service: &Service,
-    node: &NodeName,
-    outline: &Outline,
-) -> bool {
-    let mut awaited = service
-        .consumes
-        .iter()
-        .filter(|(_, consumption)| consumption.wait);
-    awaited.all(|(provider, consumption)| {
-        let bound = bind(
-            world,
-            provider,
-            service,
-            consumption,
-            node,
-            &outline.services,
-        );
-        bound
-            .filter(|bound| bound.nodes.contains(node))
-            .is_none_or(|bound| {
-                let grant = Grant {
-                    consumer: service.name.clone(),
-                    generation: bound.generation,
-                    wants: bound.wants,
-                };
-                acknowledged_on(world, provider, node).is_some_and(|loaded| loaded.contains(&grant))
-            })
-    })
 }

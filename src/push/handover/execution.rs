@@ -3,13 +3,15 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::delivery::{Outcome, SendRequest};
+use crate::compose::rules::data::awaits_database;
+use crate::delivery::{Failure, Outcome, SendRequest};
 use crate::push::PushError;
 use crate::push::images::execution::deliver_images;
 use crate::push::report::{Failures, Problem};
 use crate::push::rounds::batch::{Batch, Omission, Send};
 use crate::push::rounds::send::load_kept_contents;
 use crate::push::run::Run;
+use crate::state::steps::BUILD;
 use crate::types::{NodeName, ServiceName};
 
 impl Run<'_> {
@@ -92,6 +94,20 @@ impl Run<'_> {
         outcomes
     }
 
+    /// The new server of a database gets the account only with the data, so that nothing writes to an empty copy.
+    fn missing_account_hint(&self, failure: &Failure) -> Option<String> {
+        let is_build = failure.exact_step() == Some(BUILD.name);
+        let name = failure.service.as_ref().filter(|_| is_build)?;
+        let world = self.state.world(self.inputs.mesh);
+        let service = world.mesh.services.get(name)?;
+        let mut providers = service.consumes.keys();
+        let provider = providers.find(|provider| awaits_database(&world, provider, service))?;
+        Some(format!(
+            "the build had no account on {provider}, whose data has yet to move; if the build logs in, move the \
+             database first: undo the changes to {name}, run `grid move {provider}`, and then make them again"
+        ))
+    }
+
     fn standby_problem(&self, node: &NodeName, outcome: Outcome) -> Option<Problem> {
         match outcome {
             Outcome::Applied(applied) => {
@@ -105,7 +121,8 @@ impl Run<'_> {
                 Some(Problem::NotReached(failure))
             }
             Outcome::Refused(failure) | Outcome::RolledBack { failure, .. } => {
-                Some(Problem::Refused(failure))
+                let hint = self.missing_account_hint(&failure).or(failure.hint.clone());
+                Some(Problem::Refused(Failure { hint, ..failure }))
             }
             Outcome::Fenced { held, log } => Some(self.fenced(node, held, log)),
             // The push was interrupted, and starts nothing else.

@@ -436,6 +436,7 @@ impl Courier<'_> {
         let alone = self.left_alone(node, &manifest);
         let drifted = self.drifted(node, &left);
         self.mend(node); // where the send ends otherwise, what somebody changed by hand is not told apart
+        self.check_early_logins(node, &manifest);
         let machine = self.floor.machine(node);
         let was_here = machine.token.is_some();
         if parcel.take_over {
@@ -676,6 +677,43 @@ impl Courier<'_> {
             .filter(|(name, list)| back.previous_lists.get(name) != Some(list))
             .map(|(name, _)| name)
             .collect()
+    }
+
+    /// A test or migration runs before its release loads any list. Accounts on other machines are checked at each step.
+    fn check_early_logins(&mut self, node: &NodeName, release: &grid::state::Release) {
+        let machine = self.floor.machine(node).clone();
+        for (name, service) in &release.services {
+            let test = format!("commands/{name}/test");
+            let has_test = service.files.iter().any(|file| file.path.as_str() == test);
+            if !has_test && !release.migrations().contains_key(name) {
+                continue;
+            }
+            for (provider, bound) in &service.bindings {
+                let held = machine
+                    .running
+                    .get(name)
+                    .and_then(|held| held.bindings.get(provider));
+                let waits = self
+                    .floor
+                    .mesh
+                    .consumption(provider, name)
+                    .is_some_and(|one| one.wait);
+                if !waits || held == Some(bound) || !bound.nodes.iter().eq([node]) {
+                    continue;
+                }
+                let mut loaded = machine.loaded.get(provider).into_iter().flatten();
+                if !loaded.any(|grant| {
+                    grant.consumer == *name
+                        && grant.generation == bound.generation
+                        && grant.wants == bound.wants
+                }) {
+                    self.floor.violate(format!(
+                        "{name} is tested on {node} before {provider} has its account"
+                    ));
+                }
+                self.floor.coverage.saw("test logs in on its machine");
+            }
+        }
     }
 
     /// A machine whose release was not applied to its end finishes it, or puts the previous one back.

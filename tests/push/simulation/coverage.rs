@@ -42,6 +42,7 @@ pub const TO_SEE: &[&str] = &[
     "moved, start first",
     "provider on two machines",
     "circle",
+    "test logs in on its machine",
     "revoked",
     "revoked in use stays",
     "rotated",

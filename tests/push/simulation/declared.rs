@@ -107,6 +107,8 @@ pub struct DeclaredService {
     pub start_first: bool,
     pub version: u32,
     pub has_shared_source: bool,
+    /// Whether the service has a `test`, which logs in to its providers.
+    pub has_test: bool,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -147,6 +149,7 @@ impl Declared {
                 start_first: s.start_first,
                 version: 0,
                 has_shared_source: false,
+                has_test: (index + plan.machines).is_multiple_of(3),
             }
         });
         Self {
@@ -253,7 +256,9 @@ impl Declared {
             consumes: consumes.collect(),
             owner: None,
             files,
-            test: None,
+            test: s
+                .has_test
+                .then(|| Command::new(vec!["true".to_owned()]).unwrap()),
             apply: Some(Command::new(vec!["true".to_owned()]).unwrap()),
             check: None,
             remove: None,

@@ -27,6 +27,7 @@ pub fn history(machines: usize, services: &[(&[usize], &[usize])]) -> History {
         start_first: false,
         version: 0,
         has_shared_source: false,
+        has_test: false,
     });
     let declared = Declared {
         machines,

@@ -309,3 +309,40 @@ fn a_move_merges_the_files_of_every_leaving_machine() {
         NODES.map(|node| world.machine(node).storage(FILES).live.clone().unwrap());
     assert!(!second.is_empty() && merged.is_superset(&(&second | &third)));
 }
+
+#[test]
+fn a_standby_build_without_its_account_asks_to_move_the_database_first() {
+    let layout = Layout {
+        servers: nodes(&["m0"]),
+        on: nodes(&["m0"]),
+        builds: true,
+        ..Layout::default()
+    };
+    let mut operator = Operator::deploy(layout, false);
+    operator.controller.network.world().builds_need_account = true;
+    operator.edit(|layout| (layout.db, layout.servers) = (1, nodes(&["m1"])));
+    let data = DataOptions {
+        moves: ["db".parse().unwrap()].into(),
+        ..DataOptions::default()
+    };
+    let failed = operator.controller.push(&[], data).unwrap().report.failed;
+    assert!(
+        format!("{failed:?}").contains("move the database first"),
+        "{failed:?}"
+    );
+    assert!(
+        operator
+            .controller
+            .network
+            .world()
+            .machine("m0")
+            .open_copy("app")
+            .is_some()
+    );
+
+    operator.edit(|layout| layout.servers = nodes(&["m0"]));
+    assert!(operator.move_data(Some("db")));
+    operator.edit(|layout| layout.servers = nodes(&["m1"]));
+    assert!(operator.push());
+    assert_eq!(holders(&operator, "app"), ["m1"]);
+}

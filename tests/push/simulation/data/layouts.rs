@@ -18,6 +18,7 @@ pub const EXPECTED_EVENTS: [&str; 6] = [
     "a rename completes",
     "files merge",
     "files move",
+    "a build logs in",
 ];
 const NAMES: [&str; 3] = ["app", "shop", "mall"];
 const OPERATIONS: usize = 4;
@@ -40,6 +41,8 @@ pub struct Layout {
     pub version: u32,
     pub has_files: bool,
     pub migrates: bool,
+    pub builds: bool,
+    pub has_test: bool,
     pub stops_first: bool,
 }
 
@@ -76,6 +79,8 @@ impl Layout {
             ),
             (self.has_files, "persist = ['media/']\n".to_owned()),
             (self.migrates, "migrate = ['true']\n".to_owned()),
+            (self.builds, "build = ['true']\n".to_owned()),
+            (self.has_test, "test = ['true']\n".to_owned()),
             (self.stops_first, "move = 'stop-first'\n".to_owned()),
         ];
         keys.into_iter()
@@ -243,6 +248,8 @@ pub fn simulate(seed: u64) -> BTreeSet<&'static str> {
         on: random_nodes(random, &[0, 1]),
         has_files: random.usize(..3) > 0,
         migrates: random.usize(..3) == 0,
+        builds: seed.is_multiple_of(2),
+        has_test: seed.is_multiple_of(3),
         stops_first: random.usize(..4) == 0,
         ..Layout::default()
     };

@@ -68,11 +68,54 @@ fn build(world: &mut World, request: &SendRequest) -> Option<Outcome> {
     fails.then(|| Outcome::Refused(failure(FailedStep::Test, "the build failed")))
 }
 
+/// The first service whose `build` would run, and find its account closed.
+fn locked_out_build(world: &mut World, request: &SendRequest) -> Option<ServiceName> {
+    let held = world
+        .machine(request.target.node.name.as_str())
+        .release
+        .clone();
+    for (name, service) in &request.bundle.manifest.services {
+        let is_changed = held.as_ref().and_then(|held| held.services.get(name)) != Some(service);
+        let Some(bound) = service
+            .bindings
+            .get("db")
+            .filter(|_| is_changed && service.command(name, "build").is_some())
+        else {
+            continue;
+        };
+        world.seen.insert("a build logs in");
+        let mut grants = world
+            .machine(bound.nodes.first().unwrap().as_str())
+            .grants();
+        if !grants.any(|grant| grant.consumer == *name && grant.generation == bound.generation) {
+            return Some(name.clone());
+        }
+    }
+    None
+}
+
+fn stand_by(world: &mut World, request: &SendRequest) -> Option<Outcome> {
+    let node = request.target.node.name.as_str();
+    match locked_out_build(world, request) {
+        Some(name) if world.builds_need_account && !world.machine(node).holds(name.as_str()) => {
+            let mut failed = failure(FailedStep::Test, "authentication failed [grid:build]");
+            failed.service = Some(name);
+            Some(Outcome::Refused(failed))
+        }
+        _ => build(world, request),
+    }
+}
+
 fn receive(world: &mut World, request: &SendRequest) -> Outcome {
     let (node, release) = (request.target.node.name.as_str(), &request.bundle.manifest);
     assert!(
         world.dump_polls == 0 || release.migrations().is_empty(),
         "a migration runs during a dump"
+    );
+    assert_eq!(
+        locked_out_build(world, request),
+        None,
+        "a build on {node} has no account"
     );
     if let Some(refusal) = build(world, request) {
         return refusal;
@@ -217,7 +260,7 @@ impl Machines for Network {
 
     fn stand_by(&self, requests: Vec<SendRequest>) -> BTreeMap<NodeName, Outcome> {
         let outcome = |request: &SendRequest| match self
-            .on(&request.target.node.name, |world| build(world, request))
+            .on(&request.target.node.name, |world| stand_by(world, request))
         {
             Ok(refusal) => refusal.unwrap_or(Outcome::Applied(Applied::default())),
             Err(error) => Outcome::NotReached(failure(FailedStep::Connect, error.cause)),
