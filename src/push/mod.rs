@@ -66,7 +66,7 @@ use crate::types::{Digest, NodeName, RandomSource};
 pub(crate) use data::DataOptions;
 pub(crate) use data::persist::undelivered;
 pub(crate) use handover::retained;
-pub(crate) use health::selection::health_test;
+pub(crate) use health::selection::{health_test, visits};
 pub(crate) use images::execution::pending_images;
 use inputs::Inputs;
 pub(crate) use remote::Remote;

@@ -1,5 +1,8 @@
 //! Shell quoting, and the builder of all generated scripts.
 
+/// Defines `visit_page`, for the check of a site and for the visit through its balancer.
+pub(crate) const PAGE_FUNCTIONS: &str = include_str!("page.sh");
+
 /// Single-quotes `text` for a POSIX shell. The result is part of release digests.
 pub(crate) fn quote(text: &str) -> String {
     format!("'{}'", text.replace('\'', "'\\''"))

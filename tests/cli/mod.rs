@@ -30,6 +30,7 @@ mod moved_data;
 mod next_steps;
 mod only_copy;
 mod operator_identity;
+mod pages;
 mod project_source;
 mod push;
 mod push_notes;

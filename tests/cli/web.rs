@@ -31,6 +31,13 @@ fn invalid_settings_are_reported() {
         (RUN, with("acme = \"http://ca\""), "invalid URL"),
         (RUN, with("haproxy = [\"listen x\"]"), "invalid directive"),
         (RUN, with("proxies = [\"edge\"]"), "network"),
+        (RUN, with("pages = ['login']"), "invalid path"),
+        (RUN, with("pages = ['/a b']"), "invalid path"),
+        (
+            RUN,
+            with(&format!("pages = {:?}", ["/"; 17])),
+            "more than 16",
+        ),
         (RUN, with("timeout = '25h'"), "must be between"),
         (RUN, with("drain_timeout = '2h'"), "must be between"),
         (RUN, with("on = \"edge\""), "edge"),

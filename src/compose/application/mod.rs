@@ -141,16 +141,16 @@ impl Commands<'_> {
                 web.require_listener(&mut script);
             }
         }
+        let lists = [
+            self.packaged.map(|_| "$units"),
+            self.units.map(|_| "$daemons"),
+        ];
+        let units = Vec::from_iter(lists.into_iter().flatten()).join(" ");
         if let Some(request) = self.request {
-            let lists = [
-                self.packaged.map(|_| "$units"),
-                self.units.map(|_| "$daemons"),
-            ];
-            request.check(
-                &Vec::from_iter(lists.into_iter().flatten()).join(" "),
-                self.web.is_some(),
-                &mut script,
-            );
+            request.check(&units, self.web.is_some(), &mut script);
+        }
+        if let Some(web) = self.web {
+            web.check_pages(web.web.port, &units, &mut script);
         }
         self.end_in_context(script, self.service.check.as_ref())
     }
@@ -209,6 +209,7 @@ impl Commands<'_> {
             }
             .check("$unit", true, &mut script);
         }
+        web.check_pages(port, "$unit", &mut script);
         Some(script.with_prelude())
     }
 

@@ -9,7 +9,7 @@ pub(super) use self::route::route_files;
 use crate::mesh::extensions::application::HttpCheck;
 use crate::mesh::extensions::web::{DRAIN_SECONDS, Overlap, WebProcess, route_key};
 use crate::state::steps::{BALANCER_FILE, WEB_MARKER};
-use crate::types::shell::ShellScript;
+use crate::types::shell::{PAGE_FUNCTIONS, ShellScript, quote};
 use crate::types::{Digest, MeshName, ServiceName};
 
 /// A hop answers 425 only for a request that has reached no process, so the public balancer may send it elsewhere.
@@ -101,6 +101,21 @@ impl WebService<'_> {
         script
             .include(include_str!("ports.sh"))
             .line(format!("require_listener {}", self.web.port));
+    }
+
+    /// A failure also shows the journal of `units`, a list for the shell.
+    pub fn check_pages(&self, port: u16, units: &str, script: &mut ShellScript) {
+        let Some(pages) = &self.web.pages else {
+            return;
+        };
+        let paths = Vec::from_iter(pages.paths.iter().map(|path| quote(path))).join(" ");
+        script
+            .set("port", &port.to_string())
+            .set("domains", &pages.domains.join(" "))
+            .set("scheme", &pages.scheme)
+            .include(PAGE_FUNCTIONS)
+            .include(include_str!("pages.sh"))
+            .line(format!("check_pages \"{units}\" {paths}"));
     }
 
     /// The hop outlives `overlap`, because the balancers use it until they have the next list.

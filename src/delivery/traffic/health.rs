@@ -169,8 +169,7 @@ impl TrafficControl {
     fn unhealthy(&self, output: &str, service: &ServiceName) -> Option<Failure> {
         let lines =
             fields(output, "unhealthy").filter_map(|line| fields(line, service.as_str()).next());
-        let mut lines =
-            Vec::from_iter(lines.map(|line| sanitize(&self.secrets.redact(line.to_owned()))));
+        let mut lines = Vec::from_iter(lines.map(|line| self.printable(line)));
         let last = lines.pop()?;
         let cause = match last.strip_prefix("exit ") {
             Some("124" | "137") => "its check timed out".to_owned(),

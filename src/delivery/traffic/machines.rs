@@ -2,23 +2,22 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use super::assets::{AssetAction, AssetDirectories};
 use super::balancer::{BalancerAction, Member, haproxy};
 use super::health::{BackendTest, HealthTest};
+use super::visit::Visit;
 use super::{Results, ScriptError};
-use crate::delivery::Progress;
-use crate::delivery::SendHook;
 use crate::delivery::invocation::Invocation;
 use crate::delivery::worker::uses_ssh;
 use crate::delivery::{
-    ActivationHook, Answer, Couriers, DeliveryEvent, Dispatch, FailedStep, Outcome, QueryMode,
-    QueryRequest, Secrets, SendRequest, Target, failure,
+    ActivationHook, Answer, Couriers, DeliveryEvent, Dispatch, FailedStep, Outcome, Progress,
+    QueryMode, QueryRequest, Secrets, SendHook, SendRequest, Target, failure,
 };
 use crate::mesh::Mesh;
 use crate::mesh::extensions::drain::Drain;
 use crate::types::{Digest, NodeName};
-use std::time::Duration;
 
 const LOGIN_TIMEOUT: Duration = Duration::from_secs(10);
 const NAMES_TIMEOUT: Duration = Duration::from_secs(30);
@@ -37,6 +36,9 @@ pub(crate) enum Operation<'a> {
     Assets(AssetAction<'a>, AssetDirectories<'a>),
     MachineHealth(&'a HealthTest),
     BackendHealth(&'a BackendTest),
+    Visit(&'a Visit),
+    /// Reads the journal of the visited service.
+    Journal(&'a Visit),
     /// Appends the machine's name to this file in its root, and prints the file.
     AppendName(&'a str),
     RemoveNames(&'a str),
@@ -202,6 +204,8 @@ impl Machines for Couriers {
                 &[file, target.node.name.as_str()],
                 NAMES_TIMEOUT,
             )),
+            Operation::Visit(visit) => Some(visit.request()),
+            Operation::Journal(visit) => Some(visit.journal()),
             Operation::Reach => Some(Invocation::new(":", &[], LOGIN_TIMEOUT)),
             Operation::Firewall(action) => action.invocation(target),
             Operation::RemoveNames(file) => {

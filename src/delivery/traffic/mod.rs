@@ -4,6 +4,7 @@ pub(crate) mod assets;
 pub(crate) mod balancer;
 pub(crate) mod firewall;
 pub(crate) mod health;
+pub(crate) mod visit;
 
 mod machines;
 mod public_ports;
@@ -52,6 +53,10 @@ impl TrafficControl {
         results
             .map(|(node, result)| (node, result.map(|output| parse(&output))))
             .collect()
+    }
+
+    fn printable(&self, line: &str) -> String {
+        sanitize(&self.secrets.redact(line.to_owned()))
     }
 
     fn run_on(&self, target: &Target, operation: Operation<'_>) -> Result<String, String> {

@@ -7,7 +7,7 @@ use crate::delivery::traffic::TrafficControl;
 use crate::delivery::traffic::health::Fact;
 use crate::delivery::{Couriers, Secrets};
 use crate::mesh::Loaded;
-use crate::push::health_test;
+use crate::push::{health_test, visits};
 use crate::store::State;
 use crate::types::{NodeName, ServiceName};
 
@@ -60,7 +60,7 @@ pub(crate) fn probe(
         secrets,
     };
     let mut machines = BTreeMap::<NodeName, MachineHealth>::new();
-    let findings = control.test_health_with(&test, &mut |node, service, fact| {
+    let mut record = |node: &NodeName, service: &ServiceName, fact| {
         let machine = machines.entry(node.clone()).or_default();
         match fact {
             Fact::Certificate(expiry) => machine.certificates.insert(service.clone(), expiry),
@@ -71,7 +71,20 @@ pub(crate) fn probe(
             }
             Fact::NoTraffic(cause) => machine.unhealthy.insert(service.clone(), cause),
         };
-    });
+    };
+    let findings = control.test_health_with(&test, &mut record);
+    let is_healthy =
+        |node: &NodeName, name: &ServiceName| !findings.contains_key(&(node.clone(), name.clone()));
+    for visit in visits(&loaded.extensions(), &test, is_healthy) {
+        // The balancer may not be among the probed machines.
+        if let Some((problem, server)) = control.visit(&visit).zip(visit.servers.first()) {
+            record(
+                &server.node.name,
+                &visit.route.service,
+                Fact::Warning(problem),
+            );
+        }
+    }
     for ((node, service), failure) in findings {
         machines
             .entry(node)

@@ -136,11 +136,24 @@ impl HealthTests<'_, '_> {
             });
     }
 
-    /// Stores the routes that `sends` change, so that the next push tests them if this one ends early.
+    /// Notes the sites that `sends` change. Routes are stored, so that the next push tests them if this one ends early.
     pub fn expect_tests(&mut self, sends: &[Send]) {
         for send in sends {
             for name in send.bundle.manifest.services.keys() {
-                if self.inputs.extensions.service(name).route.is_some() && send.changes(name) {
+                let settings = self.inputs.extensions.service(name);
+                let site = match &settings.route {
+                    Some(route) => &route.service,
+                    None if settings.application.web.is_some() => name,
+                    None => continue,
+                };
+                if !send.changes(name) {
+                    continue;
+                }
+                self.progress
+                    .health
+                    .changed_sites
+                    .insert((send.node().clone(), site.clone()));
+                if settings.route.is_some() {
                     let route = (send.node().clone(), name.clone());
                     self.state
                         .edit_health(|records| _ = records.untested_routes.insert(route));

@@ -14,4 +14,6 @@ pub(super) struct HealthProgress {
     pub unhealthy: Findings,
     /// The services whose check has passed since the last batch began.
     pub checked: Subjects,
+    /// The services with `web` that a send to the machine changes, or whose route it changes.
+    pub changed_sites: Subjects,
 }

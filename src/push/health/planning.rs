@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::scope::Scope;
-use super::selection::{Subjects, health_test};
-use super::steps::{FinalTest, Watch};
+use super::selection::{Subjects, health_test, visits};
+use super::steps::{FinalTest, VisitSites, Watch};
 use crate::compose::rules::rollouts::updated;
 use crate::delivery::traffic::health::HealthTest;
 use crate::push::Named;
@@ -185,6 +185,41 @@ impl Planner<'_> {
             .chain(others)
             .map(|(node, name)| (node.clone(), name.clone()))
             .collect()
+    }
+
+    /// The visit of the sites that the push has changed or repaired.
+    pub fn site_visits(&self) -> Option<VisitSites> {
+        let progress = self.progress;
+        if !self.tests_health || self.gate.is_shut() {
+            return None;
+        }
+        let sent = progress
+            .health
+            .changed_sites
+            .iter()
+            .filter(|(node, _)| progress.sent.contains(node));
+        let mut names = BTreeSet::from_iter(sent.map(|(_, name)| name).chain(&progress.changed));
+        names.retain(|name| self.extensions.service(name).application.web.is_some());
+        let mut subjects = Subjects::new();
+        for service in names
+            .into_iter()
+            .filter_map(|name| self.mesh.services.get(name))
+        {
+            subjects.extend(
+                service
+                    .nodes
+                    .iter()
+                    .map(|node| (node.clone(), service.name.clone())),
+            );
+        }
+        if subjects.is_empty() {
+            return None;
+        }
+        let is_healthy = |node: &NodeName, name: &ServiceName| {
+            !self.has_failed(node) && !self.is_in_doubt(node, name)
+        };
+        let visits = visits(self.extensions, &self.health_test(&subjects), is_healthy);
+        (!visits.is_empty()).then_some(VisitSites(visits))
     }
 
     pub fn final_test(&self) -> Option<FinalTest> {

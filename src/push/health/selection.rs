@@ -8,6 +8,8 @@ use crate::compose::rules::closed_accounts::has_closed_account;
 use crate::compose::rules::serving::has_acknowledged;
 use crate::delivery::Target;
 use crate::delivery::traffic::health::{BackendTest, HealthTest};
+use crate::delivery::traffic::visit::Visit;
+use crate::mesh::extensions::application::unit_prefix;
 use crate::mesh::extensions::drain::DrainMethod;
 use crate::mesh::{CourierKind, Extensions, Mesh};
 use crate::state::manifest::Step;
@@ -124,4 +126,31 @@ pub(crate) fn health_test(
         }
     }
     test
+}
+
+/// The visit of each site in `test` that has a healthy server and balancer. Any other has a finding already.
+pub(crate) fn visits(
+    extensions: &Extensions,
+    test: &HealthTest,
+    is_healthy: impl Fn(&NodeName, &ServiceName) -> bool,
+) -> Vec<Visit> {
+    let visit = |backend: &BackendTest| {
+        let (name, via) = (&backend.service, &backend.drain.via);
+        let route = extensions.service(via).route.clone()?;
+        let balancer = backend.balancers.iter().find(|balancer| {
+            let node = &balancer.node.name;
+            is_healthy(node, via) && !test.retained.contains(&(node.clone(), via.clone()))
+        })?;
+        let mut servers = backend.members.clone();
+        servers.retain(|server| is_healthy(&server.node.name, name));
+        let mut units = extensions.service(name).application.units.clone();
+        units.push(unit_prefix(&balancer.mesh, name) + "*");
+        (!servers.is_empty()).then(|| Visit {
+            route,
+            balancer: balancer.clone(),
+            servers,
+            units,
+        })
+    };
+    test.backends.iter().filter_map(visit).collect()
 }

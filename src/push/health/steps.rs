@@ -6,6 +6,8 @@ use std::time::Duration;
 use super::selection::Subjects;
 use crate::delivery::Dispatch;
 use crate::delivery::traffic::health::HealthTest;
+use crate::delivery::traffic::visit::Visit;
+use crate::push::plan::ActionKind;
 use crate::push::run::Run;
 use crate::push::step::{Description, Step, StepKey, StepResult};
 use crate::types::{NodeName, ServiceName};
@@ -56,5 +58,41 @@ impl Step for FinalTest {
 
     fn execute(self: Box<Self>, run: &mut Run<'_>, _: &mut dyn Dispatch) -> StepResult {
         Ok(run.health().final_test(&self.subjects, &self.test)?)
+    }
+}
+
+const VISIT_SITE: ActionKind = ActionKind {
+    name: "visit-site",
+    verb: "request the home page of",
+};
+
+/// An error is only a warning, since a maintenance page is legitimate.
+pub(in crate::push) struct VisitSites(pub Vec<Visit>);
+
+impl Step for VisitSites {
+    fn key(&self) -> StepKey {
+        StepKey::once(())
+    }
+
+    fn describe(&self) -> Description<'_> {
+        let action =
+            |visit: &Visit| VISIT_SITE.of(&visit.route.service, Some(&visit.balancer.node.name));
+        Description::Actions(self.0.iter().map(action).collect())
+    }
+
+    fn execute(self: Box<Self>, run: &mut Run<'_>, _: &mut dyn Dispatch) -> StepResult {
+        run.state.before_contact()?;
+        let control = run.inputs.traffic_control(&run.state);
+        for visit in self.0.iter().take_while(|_| !run.inputs.gate.is_shut()) {
+            if let Some(problem) = control.visit(visit) {
+                for line in control.journal_of(visit) {
+                    run.inputs.note(line);
+                }
+                let name = &visit.route.service;
+                run.inputs
+                    .note(format!("warning: {name} is deployed, but {problem}"));
+            }
+        }
+        Ok(())
     }
 }

@@ -19,6 +19,8 @@ pub(crate) struct WebProcess {
     pub process: Option<ProcessName>,
     pub port: u16,
     pub overlap: Option<Overlap>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pages: Option<Pages>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -30,6 +32,14 @@ pub(crate) struct Overlap {
     /// The declared `drain_timeout`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub drain_seconds: Option<u64>,
+}
+
+/// The pages that are part of the check, with the addresses under which this version serves them.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Pages {
+    pub paths: Vec<String>,
+    pub domains: Vec<String>,
+    pub scheme: String,
 }
 
 /// The settings of the generated service that runs on the balancers.
@@ -47,6 +57,16 @@ pub(crate) struct Route {
     pub silence_seconds: Option<u64>,
     /// The declared `drain_timeout`.
     pub drain_seconds: Option<u64>,
+}
+
+impl Route {
+    /// The scheme by which visitors arrive. Another proxy is taken to serve HTTPS.
+    pub fn scheme(&self) -> &'static str {
+        match self.tls == Tls::None && self.proxies.is_empty() {
+            true => "http",
+            false => "https",
+        }
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]

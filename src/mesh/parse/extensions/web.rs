@@ -6,8 +6,9 @@ use super::setup::network;
 use crate::mesh::diagnostics::span::{At, Problem, Span};
 use crate::mesh::extensions::application::ProcessName;
 use crate::mesh::extensions::drain::{Drain, DrainMethod};
-use crate::mesh::extensions::web::DRAIN_SECONDS;
-use crate::mesh::extensions::web::{Overlap, Route, Tls, WebProcess, route_key};
+use crate::mesh::extensions::web::{
+    DRAIN_SECONDS, Overlap, Pages, Route, Tls, WebProcess, route_key,
+};
 use crate::mesh::parse::raw::web::Web;
 use crate::mesh::parse::read_error::quoted;
 use crate::mesh::parse::service::{Draft, Drafts};
@@ -17,6 +18,8 @@ const LETS_ENCRYPT: &str = "https://acme-v02.api.letsencrypt.org/directory";
 /// Each service takes three ports from here on, all below the kernel's ephemeral range.
 const FIRST_PORT: u16 = 20_000;
 const PORT_SLOTS: u16 = 4_000;
+const MAX_PAGES: usize = 16;
+const MAX_PATH_BYTES: usize = 2048;
 /// A line of HAProxy's configuration has at most 64 words.
 const MAX_ENTRIES: usize = 40;
 const SECTIONS: [&str; 14] = [
@@ -194,17 +197,13 @@ fn configure(
     }
     if let Some(check) = check {
         check.url.insert_str(0, &format!("http://127.0.0.1:{port}"));
-        let scheme = if route.tls == Tls::None && route.proxies.is_empty() {
-            "http"
-        } else {
-            "https"
-        };
+
         for (name, value) in [
             (
                 "host",
                 route.domains.first().map_or("localhost", String::as_str),
             ),
-            ("x-forwarded-proto", scheme),
+            ("x-forwarded-proto", route.scheme()),
         ] {
             check
                 .headers
@@ -231,9 +230,41 @@ fn configure(
         process,
         port,
         overlap,
+        pages: pages(web, route)?,
     });
     settings.add_overlap_packages();
     Ok(())
+}
+
+fn pages(web: &Web, route: &Route) -> Result<Option<Pages>, (String, &'static str)> {
+    if web.pages.len() > MAX_PAGES {
+        return Err((
+            format!("`web.pages` has more than {MAX_PAGES} pages"),
+            "every check requests all of them, so list only the main ones",
+        ));
+    }
+    for path in &web.pages {
+        let is_plain = path
+            .chars()
+            .all(|c| c.is_ascii_graphic() && !"#{}".contains(c));
+        if !path.starts_with('/') || !is_plain {
+            return Err((
+                format!("`web.pages`: invalid path {}", quoted(path)),
+                "write a percent-encoded path without the domain, like \"/login\"",
+            ));
+        }
+        if path.len() > MAX_PATH_BYTES {
+            return Err((
+                format!("`web.pages`: a path exceeds {MAX_PATH_BYTES} bytes"),
+                "list a shorter one",
+            ));
+        }
+    }
+    Ok((!web.pages.is_empty()).then(|| Pages {
+        paths: web.pages.clone(),
+        domains: route.domains.clone(),
+        scheme: route.scheme().to_owned(),
+    }))
 }
 
 /// The first of the three ports of the route `key`.

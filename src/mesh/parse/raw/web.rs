@@ -32,6 +32,9 @@ pub(crate) struct Web {
     pub port: Option<Port>,
     /// The process in `run` that listens on `$PORT`. Default: "web", or the only one.
     pub process: Option<ServiceName>,
+    /// Paths that are part of the check, like "/". Each must lead to a status below 500, after any redirects within `domains`.
+    #[serde(default)]
+    pub pages: Vec<String>,
     /// Lets a temporary instance of the new version serve while the web process restarts.
     #[serde(default)]
     pub overlap: bool,

@@ -1,0 +1,76 @@
+//! The check of `web.pages`, against a local server. The bed `web-pages` covers the rollback and the balancer.
+
+use std::io::{BufRead, BufReader, Write};
+use std::net::TcpListener;
+use std::process::Command;
+
+fn respond(head: &[String]) -> &'static str {
+    let has = |line: &str| head.iter().any(|other| other == line);
+    match head[0].split(' ').nth(1).unwrap() {
+        "/ok" if has("Host: shop.example") && has("X-Forwarded-Proto: https") => "200 OK",
+        "/missing" => "404 Not Found",
+        "/hints" => "103 Early Hints\r\n\r\nHTTP/1.1 502 Bad Gateway",
+        "/absolute" => "302 Found\r\nlocation: https://WWW.shop.example:443/error?token=secret#top",
+        "/a/b/relative" => "303 See Other\r\nLocation: .././../ok",
+        "/a/sibling" => "307\r\nLocation: error",
+        "/away" => "302 Found\r\nLocation: https://shop.example.invalid/error",
+        "/loop" => "301 Moved\r\nLocation: /loop",
+        "/session" if has("Cookie: id=1") => "200 OK",
+        "/session" => "302 Found\r\nSet-Cookie: id=1; Path=/\r\nLocation: /session",
+        "/silent" => "",
+        _ => "500 Internal Server Error",
+    }
+}
+
+#[test]
+fn a_page_passes_if_its_redirects_end_below_status_500() {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let port = listener.local_addr().unwrap().port();
+    std::thread::spawn(move || {
+        for mut client in listener.incoming().flatten() {
+            let lines = BufReader::new(&client).lines().map_while(Result::ok);
+            let response = respond(&Vec::from_iter(lines.take_while(|line| !line.is_empty())));
+            if !response.is_empty() {
+                drop(write!(client, "HTTP/1.1 {response}\r\n\r\nbody"));
+            }
+        }
+    });
+    let script = concat!(
+        include_str!("../../src/types/prelude.sh"),
+        include_str!("../../src/types/page.sh"),
+        include_str!("../../src/compose/web/pages.sh"),
+        "check_pages '' /ok \"$0\" 2>&1"
+    );
+    for (path, problem) in [
+        ("/missing", ""),
+        ("/away", ""),
+        ("/session", ""),
+        ("/a/b/relative", ""),
+        ("/", "https://shop.example/ answered with status 500"),
+        ("/hints", "status 502"),
+        (
+            "/absolute",
+            "to https://www.shop.example/error, which answered with status 500",
+        ),
+        ("/a/sibling", "to https://shop.example/a/error, which"),
+        ("/loop", "still redirects after 10 requests"),
+        ("/silent", "gave no HTTP response"),
+    ] {
+        let output = Command::new("sh")
+            .args(["-c", script, path])
+            .env("port", port.to_string())
+            .env("domains", "shop.example www.shop.example")
+            .env("scheme", "https")
+            .output()
+            .unwrap();
+        assert_eq!(
+            output.status.success(),
+            problem.is_empty(),
+            "{path}: {output:?}"
+        );
+        assert!(
+            String::from_utf8_lossy(&output.stdout).contains(problem),
+            "{path}: {output:?}"
+        );
+    }
+}
