@@ -13,6 +13,10 @@ mod release_7864271;
 #[path = "released_api/30900c1.rs"]
 mod release_30900c1;
 
+#[rustfmt::skip]
+#[path = "released_api/30c51789.rs"]
+mod release_30c51789;
+
 use grid::cli::commands::{Command as _, Shell as _, completions as _, man_pages as _};
 use grid::cli::context::{Context as _, Reading as _, Writing as _};
 use grid::cli::exit::{CommandError as _, Exit as _};
