@@ -11,7 +11,7 @@ use super::archive::{Archive, Entry, FILES, Header, Writer};
 use super::control::{DataControl, Defects, Observations};
 use super::inventory::{Dataset, Inventory};
 use super::transfer::Ledger;
-use super::{Result, schema};
+use super::{DataError, Result, schema};
 use crate::mesh::Recipient;
 use crate::state::data::{Item, LiveCopy, Part, Place};
 use crate::types::NodeName;
@@ -30,7 +30,7 @@ pub(crate) struct Source {
 pub(crate) struct Survey {
     pub sources: Vec<Source>,
     /// The causes for the data that cannot be read.
-    pub failures: Vec<String>,
+    pub failures: Vec<DataError>,
 }
 
 /// The result of the dumps so far.
@@ -50,7 +50,10 @@ impl DataControl<'_> {
         will_stop: bool,
     ) -> Result<Survey> {
         if let Some(transfer) = &inventory.records.transfer {
-            return Err(format!("its {} is unfinished", transfer.command));
+            return Err(DataError::Refused(format!(
+                "its {} is unfinished",
+                transfer.command
+            )));
         }
         self.note_unused_databases(inventory);
         let mut survey = Survey::default();
@@ -58,9 +61,9 @@ impl DataControl<'_> {
             .unrecorded_machines()
             .filter(|node| is_selected(node))
         {
-            survey
-                .failures
-                .push(format!("the store has no record of its data on {node}"));
+            survey.failures.push(DataError::Missing(format!(
+                "the store has no record of its data on {node}"
+            )));
         }
         let places = inventory.items_by_place();
         for (place, items) in places.iter().filter(|(place, _)| is_selected(&place.node)) {
@@ -124,7 +127,10 @@ impl DataControl<'_> {
             }
         };
         if description.trim().is_empty() {
-            return Err(format!("{} does not exist on {place}", item.name()));
+            return Err(DataError::Missing(format!(
+                "{} does not exist on {place}",
+                item.name()
+            )));
         }
         let entry = Entry {
             name: item.name().to_owned(),
@@ -217,11 +223,11 @@ fn require_live(copy: &LiveCopy, dataset: &Dataset, found: &Observations) -> Res
         .is_some_and(|found| found.is_of(copy))
     {
         true => Ok(()),
-        false => Err(format!(
+        false => Err(DataError::Missing(format!(
             "{} no longer has the live copy of {}",
             copy.place,
             dataset.item.name()
-        )),
+        ))),
     }
 }
 
@@ -234,6 +240,6 @@ fn part(sources: &[Source]) -> Option<Part> {
     })
 }
 
-fn write_error(error: std::io::Error) -> String {
-    format!("failed to write the archive: {error}")
+fn write_error(error: std::io::Error) -> DataError {
+    DataError::stream("write the archive")(error)
 }

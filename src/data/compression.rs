@@ -7,7 +7,7 @@ use std::time::Duration;
 use flate2::write::GzDecoder;
 use zstd::stream::{raw, zio};
 
-use super::Result;
+use super::{DataError, Result};
 use crate::delivery::compression::{Codec, Compressor};
 use crate::delivery::exec::{Input, InputEvent};
 use crate::delivery::invocation::Invocation;
@@ -30,7 +30,7 @@ pub(super) fn detect(couriers: &Couriers, target: &Target) -> Result<Option<Code
     let invocation = Invocation::new(WRAPPER, &["detect"], DETECTION_TIMEOUT);
     let exit = invocation
         .run(couriers, target, None)
-        .map_err(|error| error.cause)?;
+        .map_err(DataError::Connection)?;
     Ok(exit.text.lines().find_map(Codec::of_program))
 }
 

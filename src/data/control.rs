@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::io::{self, Write};
 use std::sync::mpsc;
 
-use super::Result;
 use super::action::{Action, Call, DataMachines, Request};
 use super::decision::Observation;
 use super::streams::{Answer, FRAME_BYTES, Frames, Interruptible};
+use super::{DataError, Result};
 use crate::compose::sources::Sources;
 use crate::delivery::exec::InputEvent;
 use crate::delivery::invocation::ScriptExit;
@@ -70,17 +70,30 @@ impl DataControl<'_> {
         }
     }
 
-    pub(super) fn error(&self, call: Call<'_>, cause: &str) -> String {
-        let (verb, name) = (call.action.verb(), &self.service.name);
-        format!(
-            "failed to {verb} the data of {name} on {}: {cause}",
-            call.place
-        )
+    pub(super) fn error(&self, call: Call<'_>, cause: &str) -> DataError {
+        self.action_error(call, DataError::Script(cause.to_owned()))
+    }
+
+    fn action_error(&self, call: Call<'_>, source: DataError) -> DataError {
+        DataError::Action {
+            action: call.action,
+            service: self.service.name.clone(),
+            place: Box::new(call.place.clone()),
+            source: Box::new(source),
+        }
+    }
+
+    /// An interruption reaches a stream as a failed write.
+    fn stream_error(&self, error: DataError) -> DataError {
+        match self.gate.is_shut() {
+            true => DataError::Interrupted(Some(Box::new(error))),
+            false => error,
+        }
     }
 
     /// Shows a script's notes, and turns any exit code but 0 into an error.
     fn interpret(&self, call: Call<'_>, exit: Result<ScriptExit>) -> Result<Defects> {
-        let exit = exit.map_err(|cause| self.error(call, &cause))?;
+        let exit = exit.map_err(|cause| self.action_error(call, cause))?;
         let (mut errors, mut defects) = (Vec::new(), Defects::new());
         for line in exit.text.lines().filter(|line| !line.trim().is_empty()) {
             let line = sanitize(&self.secrets.redact(line.to_owned()));
@@ -127,10 +140,9 @@ impl DataControl<'_> {
             output,
             gate: self.gate,
         };
-        self.interpret(
-            call,
-            self.machines.run_action(self.request(call), None, output),
-        )
+        let exit = self.machines.run_action(self.request(call), None, output);
+        self.interpret(call, exit)
+            .map_err(|error| self.stream_error(error))
     }
 
     /// Runs an action on the bytes that `produce` writes, and returns its output. If `produce` fails, the script is
@@ -163,13 +175,14 @@ impl DataControl<'_> {
             drop(sender);
             let exit = consumer
                 .join()
-                .unwrap_or_else(|_| Err("the thread stopped".to_owned()));
+                .unwrap_or_else(|_| Err(DataError::Io(io::Error::other("the thread stopped"))));
             // The side that failed first has the cause.
             match is_closed || is_complete {
                 true => self.interpret(call, exit).and(produced),
                 false => produced.and_then(|()| self.interpret(call, exit).map(drop)),
             }
-        })?;
+        })
+        .map_err(|error| self.stream_error(error))?;
         Ok(String::from_utf8_lossy(&answer.bytes).into_owned())
     }
 
@@ -186,7 +199,7 @@ impl DataControl<'_> {
         }
         self.feed(call, |input| {
             if call.place.server.is_some() {
-                writeln!(input, "{description}").map_err(|error| error.to_string())?;
+                writeln!(input, "{description}").map_err(DataError::Io)?;
             }
             produce(input)
         })

@@ -3,10 +3,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::Result;
 use super::archive::FILES;
 use super::control::DataControl;
 use super::tracking::{with_known_copies, writes};
+use super::{DataError, Result};
 use crate::compose::rules::data::{database_of, is_sql};
 use crate::compose::rules::grants;
 use crate::kinds::Account;
@@ -77,9 +77,9 @@ impl<'a> Inventory<'a> {
             };
             match deployed_kind(name, held) {
                 Some(kind) if kind != kind_of(service) => {
-                    return Err(format!(
+                    return Err(DataError::Refused(format!(
                         "its data on {node} is of the kind {kind}, which is no longer declared"
-                    ));
+                    )));
                 }
                 Some(FILES) => {
                     _ = paths.insert(node.clone(), acknowledged_paths(store, name, held)?)
@@ -173,10 +173,10 @@ fn acknowledged_paths(
     let Some(file) = held.command(name, persist::FILE) else {
         return Ok(Vec::new());
     };
-    let content = store
-        .content(&file.sha256)
-        .map_err(|error| error.to_string())?;
-    let content = content.ok_or("the store lacks the list of its deployed paths")?;
+    let content = store.content(&file.sha256)?;
+    let content = content.ok_or_else(|| {
+        DataError::Missing("the store lacks the list of its deployed paths".to_owned())
+    })?;
     let paths = persist::as_declared(&String::from_utf8_lossy(&content));
     Ok(paths.into_iter().map(Dataset::path).collect())
 }

@@ -17,6 +17,9 @@ const DIRECTORY: &str = "directory";
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Listing(BTreeMap<Vec<u8>, String>);
 
+#[derive(Debug)]
+pub(super) struct ConflictingPath(pub String);
+
 fn shown(path: &[u8]) -> String {
     sanitize(&String::from_utf8_lossy(path))
 }
@@ -49,13 +52,13 @@ impl Listing {
     }
 
     /// Adds the files of `other`. If a path has different contents in both, returns it and changes nothing.
-    pub fn merge(&mut self, mut other: Self) -> Result<()> {
+    pub fn merge(&mut self, mut other: Self) -> std::result::Result<(), ConflictingPath> {
         let conflict = other
             .0
             .iter()
             .find(|(path, content)| self.0.get(*path).is_some_and(|own| own != *content));
         if let Some((path, _)) = conflict {
-            return Err(shown(path));
+            return Err(ConflictingPath(shown(path)));
         }
         self.0.append(&mut other.0);
         Ok(())
@@ -132,7 +135,9 @@ mod tests {
     fn a_conflict_merges_nothing() {
         let mut all = listing("1  ./b\n");
         assert_eq!(
-            all.merge(listing("1  ./a\ndirectory  ./b\n")).unwrap_err(),
+            all.merge(listing("1  ./a\ndirectory  ./b\n"))
+                .unwrap_err()
+                .0,
             "uploads/b"
         );
         all.merge(listing("1  ./b\n2  ./c\n")).unwrap();

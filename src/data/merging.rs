@@ -2,12 +2,12 @@
 //!
 //! No file replaces one with other contents, and the new copy is read back against the files of all sources.
 
-use super::Result;
 use super::action::{Action, Call, CopyRole};
 use super::control::DataControl;
-use super::listing::Listing;
+use super::listing::{ConflictingPath, Listing};
 use super::moving::Relocation;
 use super::transfer::Ledger;
+use super::{DataError, Result};
 use crate::state::data::Place;
 
 impl DataControl<'_> {
@@ -62,11 +62,11 @@ impl DataControl<'_> {
         relocation: &Relocation,
         source: &Place,
     ) -> Result<()> {
-        all.merge(listing).map_err(|path| {
-            format!(
+        all.merge(listing).map_err(|ConflictingPath(path)| {
+            DataError::Refused(format!(
                 "cannot merge the files of {} on {source} with those for {}: {path} has different contents; rename one of the two files",
                 self.service.name, relocation.to.node
-            )
+            ))
         })
     }
 
@@ -97,7 +97,10 @@ impl DataControl<'_> {
             &relocation.items,
             CopyRole::New,
         )?) {
-            Some(path) => Err(format!("the merged copy on {} lacks {path}", relocation.to)),
+            Some(path) => Err(DataError::Mismatch(format!(
+                "the merged copy on {} lacks {path}",
+                relocation.to
+            ))),
             None => Ok(()),
         }
     }

@@ -9,6 +9,7 @@ pub(crate) mod backup;
 mod compression;
 mod control;
 pub(crate) mod decision;
+mod error;
 pub(crate) mod inventory;
 mod listing;
 mod merging;
@@ -24,7 +25,7 @@ pub(crate) mod tracking;
 mod transfer;
 
 pub(crate) use self::control::{DataControl, Observations};
+pub(crate) use self::error::DataError;
 pub(crate) use self::transfer::Ledger;
 
-/// The error says what failed, where and why.
-pub(crate) type Result<T> = std::result::Result<T, String>;
+pub(crate) type Result<T> = std::result::Result<T, DataError>;

@@ -6,11 +6,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Instant;
 
-use super::Result;
 use super::action::{Action, Call, CopyRole, new_tag};
 use super::control::DataControl;
 use super::decision::Observation;
 use super::transfer::Ledger;
+use super::{DataError, Result};
 use crate::compose::rules::data::is_sql;
 use crate::delivery::sanitize;
 use crate::state::data::{Item, LiveCopy, Part, Place, ServiceData};
@@ -136,7 +136,7 @@ impl<'a> DataControl<'a> {
                 .mesh
                 .services
                 .get(name)
-                .ok_or_else(|| format!("{name} is not declared"))?;
+                .ok_or_else(|| DataError::Refused(format!("{name} is not declared")))?;
             checked.push(Self { service, ..*self }.check_move(ledger, relocations)?);
         }
         checked.retain(|one| !one.relocations.is_empty());
@@ -208,10 +208,10 @@ impl<'a> DataControl<'a> {
         found
             .filter(|found| found.is_of(copy) || self.other_owner(found).is_some())
             .ok_or_else(|| {
-                format!(
+                DataError::Missing(format!(
                     "cannot move {name}: {} no longer has the live copy",
                     copy.place
-                )
+                ))
             })
     }
 
@@ -228,7 +228,9 @@ impl<'a> DataControl<'a> {
             let source = self.check_source(copy, &relocation.items)?;
             for found in std::iter::once(&source).chain(target.get(&copy.database)) {
                 if let Some((owner, name)) = self.other_owner(found).zip(copy.database.as_ref()) {
-                    return Err(format!("cannot move {name}: it belongs to {owner}"));
+                    return Err(DataError::Refused(format!(
+                        "cannot move {name}: it belongs to {owner}"
+                    )));
                 }
                 highest = highest.max(found.number.unwrap_or(0));
             }
@@ -299,8 +301,8 @@ impl<'a> DataControl<'a> {
             None if old.is_empty() => "no answer".to_owned(),
             None => return Ok(()),
         };
-        Err(format!(
+        Err(DataError::Mismatch(format!(
             "the copy on {to} differs from the data on {from}: {difference}"
-        ))
+        )))
     }
 }

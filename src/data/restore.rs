@@ -5,11 +5,11 @@
 mod plan;
 
 pub(crate) use self::plan::{Mapping, Plan, Replacement, Selection};
-use super::Result;
 use super::action::{Action, Call};
 use super::archive::Archive;
 use super::control::DataControl;
 use super::transfer::Ledger;
+use super::{DataError, Result};
 use crate::compose::rules::data::destination;
 use crate::state::data::{LiveCopy, Part, ServiceData};
 
@@ -44,9 +44,9 @@ impl DataControl<'_> {
             for (database, found) in self.inspect(place, items)? {
                 if let Some(owner) = self.other_owner(&found) {
                     let database = database.unwrap_or_default();
-                    return Err(format!(
+                    return Err(DataError::Refused(format!(
                         "the database {database} on {place} belongs to {owner}"
-                    ));
+                    )));
                 }
                 highest = highest.max(found.number.unwrap_or(0));
             }
@@ -62,7 +62,7 @@ impl DataControl<'_> {
         let entry = header
             .entries
             .get(*index)
-            .ok_or("the archive lacks an entry")?;
+            .ok_or_else(|| DataError::Missing("the archive lacks an entry".to_owned()))?;
         let is_same = header.mesh == self.mesh.name
             && header.service == self.service.name
             && entry.name == item.name();

@@ -3,10 +3,10 @@
 use std::io::Write;
 use std::sync::Arc;
 
-use super::Result;
 use super::action::{Action, DataMachines, InputQueue, Request};
 use super::compression::{self, Compression};
 use super::streams::QueuedInput;
+use super::{DataError, Result};
 use crate::delivery::invocation::ScriptExit;
 use crate::delivery::{Couriers, Target};
 use crate::kinds::{Connection, Endpoint, Owner, Provider, data_argument};
@@ -14,8 +14,6 @@ use crate::mesh::{Mesh, Node};
 use crate::state::data::{Item, Place};
 use crate::state::persist;
 use crate::types::shell::ShellScript;
-
-const NO_DATABASES: &str = "the service no longer provides SQL databases";
 
 impl DataMachines for Couriers {
     fn run_action(
@@ -46,7 +44,7 @@ impl DataMachines for Couriers {
             }
         };
         let compression = choose_compression(self, &target, request)?;
-        let failed = |error| format!("failed to pass the dump on: {error}");
+        let failed = DataError::stream("pass the dump on");
         let input = Box::new(QueuedInput::new(first_line, input));
         let mut output = compression.output(output).map_err(failed)?;
         let mut invocation = compression.invocation(&script, call.action.timeout());
@@ -55,7 +53,7 @@ impl DataMachines for Couriers {
         invocation.shares_session = false;
         let exit = invocation
             .run(self, &target, Some(output.writer()))
-            .map_err(|error| error.cause)?;
+            .map_err(DataError::Connection)?;
         if exit.code == 0 {
             output.finish().map_err(failed)?;
         }
@@ -83,6 +81,10 @@ fn choose_compression(
     Ok(compression::detect(couriers, target)?.map_or(Compression::None, direction))
 }
 
+fn no_databases() -> DataError {
+    DataError::Refused("the service no longer provides SQL databases".to_owned())
+}
+
 fn flag(is_set: bool) -> &'static str {
     if is_set { "1" } else { "" }
 }
@@ -90,10 +92,10 @@ fn flag(is_set: bool) -> &'static str {
 /// The machine of `place`, which may have a former address or root.
 fn target(mesh: &Mesh, place: &Place) -> Result<Target> {
     let Some(mut node): Option<Node> = mesh.nodes.get(&place.node).cloned() else {
-        return Err(format!(
+        return Err(DataError::Refused(format!(
             "{} is no longer declared, so it cannot be reached",
             place.node
-        ));
+        )));
     };
     if node.host() != place.address {
         node.address = Some(place.address.clone());
@@ -125,7 +127,7 @@ fn add_server_actions(
     request: Request<'_>,
     server: &Endpoint,
 ) -> Result<()> {
-    let provides = request.service.provides.as_ref().ok_or(NO_DATABASES)?;
+    let provides = request.service.provides.as_ref().ok_or_else(no_databases)?;
     let variables = [
         ("tag", request.call.tag),
         ("number", &request.call.number.to_string()),
@@ -138,7 +140,7 @@ fn add_server_actions(
     let engine = provides
         .provider
         .data_script(owner(request), connection, &variables)
-        .ok_or(NO_DATABASES)?;
+        .ok_or_else(no_databases)?;
     let loads_in_place = matches!(provides.provider.without_tls(), Provider::Mysql(_));
     script
         .set("engine", &provides.runs.of(engine).0)
@@ -150,13 +152,10 @@ fn add_server_actions(
 
 /// The admin's password, or an empty line.
 fn password_line(request: Request<'_>) -> Result<Vec<u8>> {
-    let provides = request.service.provides.as_ref().ok_or(NO_DATABASES)?;
+    let provides = request.service.provides.as_ref().ok_or_else(no_databases)?;
     let mut line = Vec::new();
     if let Some(name) = provides.provider.kind().admin_secret() {
-        let secret = request
-            .sources
-            .secret(name)
-            .map_err(|error| error.to_string())?;
+        let secret = request.sources.secret(name)?;
         line.extend(secret.expose().bytes());
     }
     line.push(b'\n');

@@ -2,9 +2,9 @@
 
 use std::io::Write;
 
-use super::Result;
 use super::action::{Action, Call, CopyRole, new_tag};
 use super::control::DataControl;
+use super::{DataError, Result};
 use crate::state::data::{DataRecords, Item, Part, Place, ServiceData, Transfer};
 use crate::state::deployment::DeploymentUpdate;
 use crate::store::{Change, Store};
@@ -34,9 +34,7 @@ impl<'a> Ledger<'a> {
             data: Some(records.clone()),
             ..DeploymentUpdate::default()
         };
-        self.store
-            .commit(&[Change::Deployments(update)])
-            .map_err(|error| error.to_string())?;
+        self.store.commit(&[Change::Deployments(update)])?;
         self.store.idle();
         self.records = records;
         Ok(())
@@ -124,14 +122,17 @@ impl DataControl<'_> {
         worked: Result<()>,
         settled: Result<()>,
     ) -> Result<()> {
-        match (worked, settled) {
+        match (worked.map_err(Box::new), settled) {
             // This includes a forced load that has deleted the old data.
-            (Err(error), Ok(())) if !ledger.unfinished.is_empty() => Err(format!(
-                "{error}; then {} failed to resume",
-                self.service.name
-            )),
-            (Err(error), Ok(())) => Err(format!("{error}; the data is as it was")),
-            (Err(error), Err(cause)) => Err(format!("{error}; then {cause}")),
+            (Err(source), Ok(())) if !ledger.unfinished.is_empty() => Err(DataError::NotResumed {
+                source,
+                service: self.service.name.clone(),
+            }),
+            (Err(source), Ok(())) => Err(DataError::Undone(source)),
+            (Err(source), Err(settling)) => Err(DataError::Unsettled {
+                source,
+                settling: Box::new(settling),
+            }),
             (Ok(()), settled) => settled,
         }
     }

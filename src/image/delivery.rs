@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex, OnceLock};
 use camino::Utf8Path;
 
 use super::transfer::Transfer;
-use super::{Engine, ImageFiles, Result};
+use super::{Engine, ImageError, ImageFiles, Result};
 use crate::delivery::invocation::ScriptError;
 use crate::delivery::{Couriers, Gate, Target};
 use crate::mesh::extensions::image::{BuildContext, ImageName, ImageSource};
@@ -39,7 +39,7 @@ pub(crate) enum Resolution {
     New(ImageRecord),
     Unchanged,
     /// This computer cannot look the name up, so the known image stays. The value is the cause.
-    Kept(String),
+    Kept(ImageError),
     /// A dry run expects the push to get the image.
     Assumed,
 }
@@ -134,7 +134,9 @@ impl Lookup<'_> {
     fn is_known(&self, engine: &Engine, local: &str) -> bool {
         self.known.is_some_and(|id| {
             local.ends_with(&id.to_string())
-                || engine.inspect(&self.tag(id)).as_deref() == Ok(local)
+                || engine
+                    .inspect(&self.tag(id))
+                    .is_ok_and(|tagged| tagged == local)
         })
     }
 
@@ -156,11 +158,14 @@ impl Lookup<'_> {
 
 fn read(path: &Utf8Path) -> Result<ImageFiles> {
     let verified = ImageFiles::open(path.as_ref()).and_then(|files| files.verify().map(|()| files));
-    verified.map_err(|error| format!("failed to read {path}: {error}"))
+    verified.map_err(|source| ImageError::Archive {
+        path: path.to_owned(),
+        source,
+    })
 }
 
 /// The first machine that needs an archive opens it for all.
-type SharedArchive = Arc<OnceLock<Result<ImageFiles>>>;
+type SharedArchive = Arc<OnceLock<Option<ImageFiles>>>;
 
 /// The engines of this computer and of the real machines.
 pub(crate) struct Engines {
@@ -218,7 +223,7 @@ impl Images for Engines {
             },
         };
         let resolution = lookup.resolution(&files);
-        self.archive(files.id()).get_or_init(|| Ok(files));
+        self.archive(files.id()).get_or_init(|| Some(files));
         Ok(resolution)
     }
 
@@ -229,7 +234,7 @@ impl Images for Engines {
             archive
                 .get_or_init(|| find_image(&transfer))
                 .as_ref()
-                .map_err(Clone::clone)
+                .ok_or(ImageError::NotFound(delivery.id))
         })
     }
 
@@ -254,7 +259,7 @@ fn open_declared(source: Option<&ImageSource>) -> Option<ImageFiles> {
 }
 
 /// Looks in the declared path, the controller's engine and the other machines.
-fn find_image(transfer: &Transfer<'_>) -> Result<ImageFiles> {
+fn find_image(transfer: &Transfer<'_>) -> Option<ImageFiles> {
     let Delivery {
         source,
         holders,
@@ -269,11 +274,5 @@ fn find_image(transfer: &Transfer<'_>) -> Result<ImageFiles> {
         .filter(|other| other.node.name != target.node.name);
     let from_machines = others.map(|holder| transfer.fetch(holder).ok());
     let mut found = from_path.chain(from_engine).chain(from_machines).flatten();
-    found.find(|files| files.id() == *id).ok_or_else(|| {
-        format!(
-            "neither this computer nor a reachable machine has the image {}; if it is the declared one, \
-             `grid push --all` on a computer with an engine replaces it once every machine of the service answers",
-            id.short()
-        )
-    })
+    found.find(|files| files.id() == *id)
 }

@@ -7,7 +7,8 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-use super::{ImageFiles, Result};
+use super::error::EngineFailure;
+use super::{ImageError, ImageFiles, Result};
 use crate::delivery::sanitize;
 use crate::mesh::extensions::image::{BuildContext, ContextFile, ImageName};
 use crate::types::{Digest, Secret, child};
@@ -50,10 +51,7 @@ impl Engine {
                 Err(cause) => causes.push(cause),
             }
         }
-        Err(format!(
-            "this computer has no container engine: {}",
-            causes.join("; ")
-        ))
+        Err(ImageError::NoEngine(causes))
     }
 
     fn run(&self, arguments: &[&str], timeout: Duration) -> Result<String> {
@@ -69,9 +67,15 @@ impl Engine {
         timeout: Duration,
     ) -> Result<String> {
         let verb = arguments.first().unwrap_or(&"");
-        let failed = |cause: String| format!("`{} {verb}` {cause}", self.program);
-        let log =
-            tempfile::tempfile().map_err(|error| failed(format!("has no log file: {error}")))?;
+        let name = || format!("{} {verb}", self.program);
+        let log = tempfile::tempfile().map_err(|source| ImageError::CreateLog {
+            command: name(),
+            source,
+        })?;
+        let stderr = log.try_clone().map_err(|source| ImageError::ShareLog {
+            command: name(),
+            source,
+        })?;
         let mut command = Command::new("sh");
         command
             .args(["-c", r#"[ "$1" != build ] || exec >&2; exec "$0" "$@""#])
@@ -79,9 +83,15 @@ impl Engine {
             .args(arguments)
             .envs(variables.iter().copied())
             .stdin(Stdio::null())
-            .stderr(log.try_clone().map_err(|error| failed(error.to_string()))?);
-        let output = child::run(&mut command, timeout, MAX_OUTPUT_BYTES, drop)
-            .map_err(|error| failed(format!("{error}: {}", last_lines(log, secrets))))?;
+            .stderr(stderr);
+        let output =
+            child::run(&mut command, timeout, MAX_OUTPUT_BYTES, drop).map_err(|cause| {
+                ImageError::Engine(EngineFailure {
+                    command: name(),
+                    cause,
+                    log: last_lines(log, secrets),
+                })
+            })?;
         Ok(String::from_utf8_lossy(&output).trim().to_owned())
     }
 
@@ -95,7 +105,7 @@ impl Engine {
         let directory = tempfile::Builder::new()
             .permissions(Permissions::from_mode(0o700))
             .tempdir()
-            .map_err(|error| format!("failed to create a temporary directory: {error}"))?;
+            .map_err(ImageError::io("create a temporary directory"))?;
         let (root, file) = (
             directory.path().join("context"),
             directory.path().join("Containerfile"),
@@ -104,21 +114,21 @@ impl Engine {
             .and_then(|()| fs::write(&file, &context.instructions))
             // Otherwise the engine would apply a .dockerignore that another file overrides.
             .and_then(|()| fs::write(file.with_extension("dockerignore"), ".git\n"))
-            .map_err(|error| format!("failed to copy the context: {error}"))?;
+            .map_err(ImageError::io("copy the context"))?;
         for (path, kind) in &context.files {
             copy(
                 context.directory.join(path).as_std_path(),
                 (&root, path),
                 kind,
             )
-            .map_err(|error| format!("failed to copy {path}: {error}"))?;
+            .map_err(ImageError::io(format!("copy {path}")))?;
         }
         let (root, file) = (root.to_string_lossy(), file.to_string_lossy());
         let mut options = build_options(context);
         for (id, secret) in secrets {
             let path = directory.path().join(format!("secret.{id}"));
             fs::write(&path, secret.expose())
-                .map_err(|error| format!("failed to write the build secret {id}: {error}"))?;
+                .map_err(ImageError::io(format!("write the build secret {id}")))?;
             options.push(format!("--secret=id={id},src={}", path.display()));
         }
         let mut arguments = vec!["build", "--force-rm", "--tag", tag, "--file", &file];
@@ -150,7 +160,9 @@ impl Engine {
         };
         match pull(&image.name) {
             // Unlike Docker, podman has no default registry.
-            Err(cause) if self.is_podman && cause.contains("short-name") => {
+            Err(ImageError::Engine(failure))
+                if self.is_podman && failure.mentions("short-name") =>
+            {
                 pull(&format!("docker.io/{}", image.name))
             }
             result => result,
@@ -164,9 +176,9 @@ impl Engine {
             let format = "{{.Os}}/{{.Architecture}}";
             let found = self.run(&["image", "inspect", "--format", format, name], TIMEOUT)?;
             if !platform.split('/').take(2).eq(found.split('/')) {
-                return Err(sanitize(&format!(
+                return Err(ImageError::Platform(sanitize(&format!(
                     "this computer has {name} only for {found}"
-                )));
+                ))));
             }
         }
         self.inspect(name)
@@ -213,7 +225,7 @@ fn build_options(context: &BuildContext) -> Vec<String> {
 }
 
 /// The end of `log`, without the `secrets` that a build has printed.
-fn last_lines(mut log: File, secrets: &[(&str, Secret)]) -> String {
+fn last_lines(mut log: File, secrets: &[(&str, Secret)]) -> Vec<String> {
     let is_cut = log.seek(io::SeekFrom::End(-MAX_LOG_BYTES)).is_ok();
     if !is_cut {
         let _ = log.rewind();
@@ -233,18 +245,17 @@ fn last_lines(mut log: File, secrets: &[(&str, Secret)]) -> String {
     let whole = text.lines().skip(usize::from(is_cut));
     let lines = Vec::from_iter(whole.filter(|line| !line.trim().is_empty()));
     let omitted = lines.len().saturating_sub(MAX_LOG_LINES);
-    Vec::from_iter(lines.into_iter().skip(omitted).map(sanitize)).join("\n")
+    Vec::from_iter(lines.into_iter().skip(omitted).map(sanitize))
 }
 
 impl ImageFiles {
     /// Opens the archive that `write` creates at a temporary path.
     pub(super) fn temporary(write: impl FnOnce(&Path) -> Result<()>) -> Result<Self> {
-        let directory = tempfile::tempdir()
-            .map_err(|error| format!("failed to create a temporary directory: {error}"))?;
+        let directory =
+            tempfile::tempdir().map_err(ImageError::io("create a temporary directory"))?;
         let path = directory.path().join("image.tar");
         write(&path)?;
-        let mut files = Self::open(&path)
-            .map_err(|error| format!("failed to read the saved image: {error}"))?;
+        let mut files = Self::open(&path).map_err(ImageError::io("read the saved image"))?;
         files.temporary = Some(directory);
         Ok(files)
     }

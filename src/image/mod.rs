@@ -5,11 +5,12 @@
 mod archive;
 mod delivery;
 mod engine;
+mod error;
 mod transfer;
 
 use self::archive::ImageFiles;
 pub(crate) use self::delivery::{Delivered, Delivery, Engines, Images, Lookup, Resolution};
 use self::engine::Engine;
+pub(crate) use self::error::ImageError;
 
-/// An error is a complete message.
-type Result<T> = std::result::Result<T, String>;
+type Result<T> = std::result::Result<T, ImageError>;

@@ -4,7 +4,7 @@ use std::fs::File;
 use std::io::{self, BufWriter, Read as _, Seek as _, Write};
 use std::time::Duration;
 
-use super::{Delivered, Delivery, ImageFiles, Result};
+use super::{Delivered, Delivery, ImageError, ImageFiles, Result};
 use crate::delivery::exec::{Input, InputEvent};
 use crate::delivery::invocation::{Invocation, ScriptError};
 use crate::delivery::{Couriers, Gate, Secrets, Target, sanitize};
@@ -53,15 +53,15 @@ impl Inventory {
         let machine = self
             .fields("machine ")
             .next()
-            .ok_or("the machine's answer is incomplete")?;
+            .ok_or(ImageError::IncompleteAnswer)?;
         let platform = format!("linux/{}", architecture(machine));
         if files.platform == platform {
             return Ok(());
         }
-        Err(sanitize(&format!(
+        Err(ImageError::Platform(sanitize(&format!(
             "the image is for {}, and the machine is {platform}",
             files.platform
-        )))
+        ))))
     }
 
     /// The number of leading layers that an image on the machine shares with `files`.
@@ -194,11 +194,10 @@ impl Transfer<'_> {
             true => files.write_oci(&tag, known, output),
             false => files.write(&tag, known, output),
         };
-        let failed = |error: io::Error| format!("failed to pack the image: {error}");
-        let (archive, size) = compress(write, is_zstd).map_err(failed)?;
+        let (archive, size) = compress(write, is_zstd).map_err(ImageError::io("pack the image"))?;
         match self.ask(Action::Load { archive, is_zstd })?.has("present") {
             true => Ok(Some(size)),
-            false => Err("the machine did not confirm the load".to_owned().into()),
+            false => Err(ImageError::UnconfirmedLoad.into()),
         }
     }
 
@@ -206,14 +205,16 @@ impl Transfer<'_> {
     pub fn fetch(&self, target: &Target) -> Result<ImageFiles> {
         let files = ImageFiles::temporary(|path| {
             let mut output = flate2::write::GzDecoder::new(
-                File::create(path).map_err(|error| error.to_string())?,
+                File::create(path).map_err(ImageError::io("save the image"))?,
             );
             self.run(target, Action::Save, &mut output)
-                .map_err(|error| error.cause)?;
-            output.try_finish().map_err(|error| error.to_string())
+                .map_err(ImageError::Script)?;
+            output
+                .try_finish()
+                .map_err(ImageError::io("save the image"))
         })?;
         // Earlier releases left empty layers in containerd's store.
-        files.verify().map_err(|error| error.to_string())?;
+        files.verify().map_err(ImageError::io("verify the image"))?;
         Ok(files)
     }
 }

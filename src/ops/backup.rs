@@ -5,7 +5,7 @@ mod mesh;
 
 use std::collections::BTreeSet;
 use std::fs::File;
-use std::io::{self, Write};
+use std::io::Write;
 use std::path::{Path, PathBuf};
 
 use jiff::Timestamp;
@@ -16,7 +16,7 @@ use crate::compose::rules::data::is_sql;
 use crate::data::archive::{Archive, Header};
 use crate::data::backup::{Progress, Source, Survey};
 use crate::data::inventory::{Inventory, kind_of};
-use crate::data::{Ledger, Result};
+use crate::data::{DataError, Ledger, Result};
 use crate::mesh::{Recipient, Service};
 use crate::state::deployment::DeploymentUpdate;
 use crate::store::{Change, Identity, MeshStore, Store, StoreError};
@@ -90,10 +90,10 @@ impl Backup<'_> {
     ) -> Result<()> {
         let Survey { sources, failures } = self.survey(service, nodes)?;
         if !failures.is_empty() {
-            return Err(failures.join("; "));
+            return Err(DataError::Unreadable(failures));
         }
         if sources.is_empty() {
-            return Err(NO_DATA.to_owned());
+            return Err(DataError::Missing(NO_DATA.to_owned()));
         }
         let mut archive = self.write(service, &sources, destination, &mut Progress::default())?;
         archive.complete &= nodes.is_none_or(|nodes| *nodes == service.nodes);
@@ -111,7 +111,7 @@ impl Backup<'_> {
         if !self.stops || is_sql(service) {
             return work(None);
         }
-        let state = self.store.load().map_err(|error| error.to_string())?;
+        let state = self.store.load()?;
         let mut ledger = Ledger::new(self.store, state.deployments.data);
         let result = work(Some(&mut ledger));
         for (_, place) in ledger.unfinished {
@@ -128,7 +128,7 @@ impl Backup<'_> {
         self.with_ledger(service, |ledger| {
             ledger.map_or(Ok(()), |ledger| control.settle(ledger))
         })?;
-        let state = self.store.load().map_err(|error| error.to_string())?;
+        let state = self.store.load()?;
         let inventory = Inventory::load(self.store, &state, &control)?;
         self.store.idle();
         control.survey(
@@ -180,11 +180,13 @@ impl Backup<'_> {
         };
         let control = self.access.control(service);
         let failures = match File::open(path)
+            .map_err(DataError::Io)
             .and_then(|file| Archive::verify(file, identity.clone()))
         {
             Ok(archive) => {
                 let rehearse = |(index, source)| control.rehearse(&archive, index, source).err();
-                sources.iter().enumerate().filter_map(rehearse).collect()
+                let errors = sources.iter().enumerate().filter_map(rehearse);
+                errors.map(|error| error.to_string()).collect()
             }
             Err(cause) => vec![format!("failed to verify {}: {cause}", path.display())],
         };
@@ -238,7 +240,7 @@ pub(crate) fn record(
 
 /// Replaces the file at `path` only once `write` has succeeded. A pipe or device is written directly.
 fn write_atomically(path: &Path, write: impl FnOnce(&mut dyn Write) -> Result<()>) -> Result<()> {
-    let failed = |error: io::Error| format!("failed to write {}: {error}", path.display());
+    let failed = DataError::file("write", path);
     let target = std::fs::canonicalize(path).unwrap_or_else(|_| path.to_owned());
     if target.metadata().is_ok_and(|found| !found.is_file()) {
         return write(&mut File::options().write(true).open(&target).map_err(failed)?);

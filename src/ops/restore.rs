@@ -4,7 +4,6 @@ pub(crate) mod recovery;
 pub(crate) mod sequence;
 
 use std::fs::File;
-use std::io;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -17,7 +16,7 @@ use crate::data::archive::Archive;
 use crate::data::inventory::Inventory;
 use crate::data::problems::{DataProblem, DataState, problems};
 use crate::data::restore::{Mapping, Plan, Selection};
-use crate::data::{DataControl, Ledger, Result, tracking};
+use crate::data::{DataControl, DataError, Ledger, Result, tracking};
 use crate::delivery::Couriers;
 use crate::delivery::traffic::TrafficControl;
 use crate::mesh::Service;
@@ -62,17 +61,22 @@ pub(crate) fn open_archive(path: &Path, identity: Identity) -> Result<Archive> {
     } else {
         path
     };
-    let archive = File::open(source).and_then(|file| verify(file, identity));
-    archive.map_err(|cause| format!("cannot restore {}: {cause}", path.display()))
+    let archive = File::open(source)
+        .map_err(DataError::Io)
+        .and_then(|file| verify(file, identity));
+    archive.map_err(|cause| DataError::Archive {
+        path: path.to_owned(),
+        source: Box::new(cause),
+    })
 }
 
 /// A restore reads its archive several times, so a stream is copied. It may take half of the free temporary space.
-fn verify(file: File, identity: Identity) -> io::Result<Archive> {
-    if file.metadata()?.is_file() {
+fn verify(file: File, identity: Identity) -> Result<Archive> {
+    if file.metadata().map_err(DataError::Io)?.is_file() {
         return Archive::verify(file, identity);
     }
-    let copy = tempfile::tempfile()?;
-    let space = rustix::fs::fstatvfs(&copy)?;
+    let copy = tempfile::tempfile().map_err(DataError::Io)?;
+    let space = rustix::fs::fstatvfs(&copy).map_err(|error| DataError::Io(error.into()))?;
     Archive::spool(
         file,
         copy,
@@ -98,7 +102,7 @@ impl<'a> Restore<'a> {
         archive: &'a Archive,
         selection: &Selection,
     ) -> Result<Self> {
-        let mut state = store.load().map_err(|error| error.to_string())?;
+        let mut state = store.load()?;
         // Only a push may drop the records of data that is no longer declared.
         let tracked = tracking::track(control.mesh, &control.sources.extensions(), &state);
         let records = &mut state.deployments.data;
@@ -142,7 +146,10 @@ impl<'a> Restore<'a> {
             world.is_uncertain(node) || (is_sql(service) && !self.is_deployed_on(node))
         };
         match self.nodes().find(is_unready) {
-            Some(node) => Err(format!("{} is not deployed on {node}", service.name)),
+            Some(node) => Err(DataError::Refused(format!(
+                "{} is not deployed on {node}",
+                service.name
+            ))),
             None => Ok(()),
         }
     }
@@ -264,9 +271,7 @@ impl<'a> Restore<'a> {
 }
 
 fn first_push_after(store: &mut dyn Store, time: Timestamp) -> Result<Option<u64>> {
-    let journal = store
-        .journal(JournalRecord::MAX_LISTED)
-        .map_err(|error| error.to_string())?;
+    let journal = store.journal(JournalRecord::MAX_LISTED)?;
     let mut later = journal.iter().filter(|record| record.entry.started > time);
     Ok(later.find_map(|record| record.entry.push))
 }

@@ -3,12 +3,13 @@
 use std::io::Write;
 use std::sync::Arc;
 
+use crate::data::DataError;
 use crate::data::action::{DataMachines, InputQueue, Request};
 use crate::data::decision::Assumption;
 use crate::delivery::Dispatch;
 use crate::delivery::invocation::ScriptExit;
 use crate::delivery::traffic::{Machines, PlainDispatch};
-use crate::image::{Delivered, Delivery, Engines, Images, Lookup, Resolution};
+use crate::image::{Delivered, Delivery, Engines, ImageError, Images, Lookup, Resolution};
 use crate::mesh::Mesh;
 
 #[derive(Clone)]
@@ -65,10 +66,12 @@ impl DataMachines for Offline {
         _: Request<'_>,
         _: Option<InputQueue>,
         _: &mut dyn Write,
-    ) -> Result<ScriptExit, String> {
+    ) -> Result<ScriptExit, DataError> {
         match self.is_dry_run {
             true => Ok(ScriptExit::default()),
-            false => Err("this dispatcher does not implement `Dispatch::couriers`".to_owned()),
+            false => Err(DataError::Refused(
+                "this dispatcher does not implement `Dispatch::couriers`".to_owned(),
+            )),
         }
     }
 
@@ -78,7 +81,7 @@ impl DataMachines for Offline {
 }
 
 impl Images for Offline {
-    fn resolve(&self, lookup: &Lookup<'_>) -> Result<Resolution, String> {
+    fn resolve(&self, lookup: &Lookup<'_>) -> Result<Resolution, ImageError> {
         lookup.preview()
     }
 

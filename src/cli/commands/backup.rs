@@ -13,6 +13,7 @@ use crate::cli::output::phrases::{bytes, short_list};
 use crate::cli::ui::Line;
 use crate::cli::view::backup::BackupView;
 use crate::compose::rules::data::is_sql;
+use crate::data::DataError;
 use crate::data::archive::FILES;
 use crate::mesh::Service;
 use crate::ops::backup::{self, Backup, BackupReport, Destination, NO_DATA, SavedArchive};
@@ -87,11 +88,12 @@ fn save_service(
         .as_deref()
         .filter(|file| *file != Path::new("-"));
     check_destination(context, arguments, file)?;
-    let failed = |cause: String| CommandError::failed(format!("failed to back up {name}: {cause}"));
+    let failed =
+        |cause: DataError| CommandError::failed(format!("failed to back up {name}: {cause}"));
     if !reading.has_store {
-        return Err(failed(NO_DATA.to_owned()));
+        return Err(failed(DataError::Missing(NO_DATA.to_owned())));
     }
-    let mut output = super::exec::binary_output().map_err(|error| failed(error.to_string()))?;
+    let mut output = super::exec::binary_output().map_err(|error| failed(DataError::Io(error)))?;
     let destination = file.map_or(Destination::Stream(&mut output), Destination::File);
     let ((), view) = with_backup(context, reading, arguments, &[service], |backup| {
         backup
@@ -146,7 +148,8 @@ fn save_mesh(
     })?;
     if let Some(keep) = arguments.keep {
         let pruned = directory.prune(loaded, keep.into(), &mut view.removed);
-        view.problems.extend(pruned.err());
+        view.problems
+            .extend(pruned.err().map(|error| error.to_string()));
     }
     view.unsupported = backup::unsupported(loaded, state);
     view.directory = Some(directory.path);

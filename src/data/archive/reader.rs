@@ -9,6 +9,7 @@ use age::stream::StreamReader;
 
 use super::tar_limits::TarLimits;
 use super::{END, FILES, FORMAT, HEADER, Header};
+use crate::data::{DataError, Result};
 use crate::store::Identity;
 
 /// Room for 1,000 recipients.
@@ -25,8 +26,8 @@ pub(crate) struct Archive {
 
 impl Archive {
     /// Authenticates every byte of `file`.
-    pub fn verify(mut file: File, identity: Identity) -> io::Result<Self> {
-        file.rewind()?;
+    pub fn verify(mut file: File, identity: Identity) -> Result<Self> {
+        file.rewind().map_err(DataError::Io)?;
         let header = authenticate(&file, &identity)?;
         Ok(Self {
             file,
@@ -36,12 +37,7 @@ impl Archive {
     }
 
     /// Like [`Self::verify`], for a stream. At most `max_bytes` of it are copied to `file`, still encrypted.
-    pub fn spool(
-        input: impl Read,
-        file: File,
-        max_bytes: u64,
-        identity: Identity,
-    ) -> io::Result<Self> {
+    pub fn spool(input: impl Read, file: File, max_bytes: u64, identity: Identity) -> Result<Self> {
         let mut spool = Spool {
             input,
             file: &file,
@@ -59,14 +55,15 @@ impl Archive {
     }
 
     /// Writes the stream of the entry at `index`.
-    pub fn extract(&self, index: usize, output: &mut dyn Write) -> Result<(), String> {
+    pub fn extract(&self, index: usize, output: &mut dyn Write) -> Result<()> {
         self.copy_members(index, output)
-            .map_err(|error| format!("failed to read the archive: {error}"))
+            .map_err(DataError::stream("read the archive"))
     }
 
     fn copy_members(&self, index: usize, output: &mut dyn Write) -> io::Result<()> {
         (&self.file).rewind()?;
-        let mut archive = tar::Archive::new(decrypt(&self.file, &self.identity)?);
+        let stream = decrypt(&self.file, &self.identity).map_err(io::Error::other)?;
+        let mut archive = tar::Archive::new(stream);
         for member in archive.entries_with_seek()?.raw(true) {
             let mut member = member?;
             if entry_index(&member.path_bytes()) == Some(index) {
@@ -77,15 +74,15 @@ impl Archive {
     }
 }
 
-fn corrupt(cause: impl std::fmt::Display) -> io::Error {
-    io::Error::other(format!("it is truncated, corrupt or no backup ({cause})"))
+fn corrupt(cause: impl std::fmt::Display) -> DataError {
+    DataError::DamagedArchive(cause.to_string())
 }
 
-fn decrypt<R: Read>(input: R, identity: &Identity) -> io::Result<StreamReader<BufReader<R>>> {
+fn decrypt<R: Read>(input: R, identity: &Identity) -> Result<StreamReader<BufReader<R>>> {
     let stream = age::Decryptor::new_buffered(BufReader::new(input))
         .and_then(|file| file.decrypt(identity.keys()));
     stream.map_err(|error| match error {
-        age::DecryptError::NoMatchingKeys => io::Error::other(format!(
+        age::DecryptError::NoMatchingKeys => DataError::Refused(format!(
             "it is encrypted for other recipients; your identity is {}",
             identity.public()
         )),
@@ -93,7 +90,7 @@ fn decrypt<R: Read>(input: R, identity: &Identity) -> io::Result<StreamReader<Bu
     })
 }
 
-fn authenticate(input: impl Read, identity: &Identity) -> io::Result<Header> {
+fn authenticate(input: impl Read, identity: &Identity) -> Result<Header> {
     // age keeps its whole header in memory.
     let remaining = &Cell::new(MAX_AGE_HEADER_BYTES);
     let mut archive = tar::Archive::new(decrypt(Limited { input, remaining }, identity)?);
@@ -103,8 +100,8 @@ fn authenticate(input: impl Read, identity: &Identity) -> io::Result<Header> {
     let mut members = archive.entries().map_err(corrupt)?.raw(true);
     let header = read_header(&mut members).map_err(corrupt)?;
     if header.format != FORMAT {
-        return Err(io::Error::other(
-            "its format is unknown: upgrade grid to read it",
+        return Err(DataError::Refused(
+            "its format is unknown: upgrade grid to read it".to_owned(),
         ));
     }
     check_entries(&mut members, &header).map_err(corrupt)?;
@@ -176,7 +173,7 @@ struct Spool<'a, R> {
     bytes: u64,
     max_bytes: u64,
     /// Kept here, because the readers above report any error as a corrupt archive.
-    error: Option<io::Error>,
+    error: Option<DataError>,
 }
 
 impl<R> Spool<'_, R> {
@@ -196,10 +193,10 @@ impl<R: Read> Read for Spool<'_, R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let count = self.input.read(buffer)?;
         self.append(buffer.get(..count).unwrap_or_default())
-            .inspect_err(|cause| {
-                self.error = Some(io::Error::other(format!(
-                    "failed to copy the stream to $TMPDIR: {cause}"
-                )));
+            .map_err(|cause| {
+                let kind = cause.kind();
+                self.error = Some(DataError::stream("copy the stream to $TMPDIR")(cause));
+                io::Error::from(kind)
             })?;
         Ok(count)
     }

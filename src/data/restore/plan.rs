@@ -9,7 +9,7 @@ use crate::data::archive::{Entry, FILES, Header};
 use crate::data::control::DataControl;
 use crate::data::inventory::{Dataset, Inventory, kind_of};
 use crate::data::schema::{self, Origin};
-use crate::data::{Result, tracking};
+use crate::data::{DataError, Result, tracking};
 use crate::state::data::{Item, Place, RestoredSchema, SchemaVersion};
 use crate::types::{EnvironmentName, NodeName, ReleasePath, ServiceName};
 
@@ -70,10 +70,10 @@ impl Mapping<'_> {
         }
         self.check_machines(&plan)?;
         match plan.replacements.is_empty() {
-            true => Err(format!(
+            true => Err(DataError::Refused(format!(
                 "nothing in the archive belongs to {}",
                 self.control.service.name
-            )),
+            ))),
             false => Ok(plan),
         }
     }
@@ -111,11 +111,11 @@ impl Mapping<'_> {
     fn check_archive(&self) -> Result<()> {
         let (service, kind) = (self.control.service, &self.header.kind);
         if kind != kind_of(service) {
-            return Err(format!(
+            return Err(DataError::Refused(format!(
                 "the archive is of the kind {kind}, and {} needs {}",
                 service.name,
                 kind_of(service)
-            ));
+            )));
         }
         let is_unknown = |name: &&String| {
             !self
@@ -125,10 +125,10 @@ impl Mapping<'_> {
                 .any(|entry| is_named(entry, name))
         };
         match self.selection.names.iter().find(is_unknown) {
-            Some(name) => Err(format!(
+            Some(name) => Err(DataError::Refused(format!(
                 "the archive has no {name}, only {}",
                 self.list(|entry| &entry.name)
-            )),
+            ))),
             None => Ok(()),
         }
     }
@@ -170,9 +170,9 @@ impl Mapping<'_> {
             .unwrap_or(place.node.as_str());
         if !machines.contains(source) {
             let machines = self.list(|entry| entry.node.as_str());
-            return Err(format!(
+            return Err(DataError::Refused(format!(
                 "the archive has no files from {source}; choose one of {machines} with --from"
-            ));
+            )));
         }
         Ok(Some(source))
     }
@@ -192,10 +192,10 @@ impl Mapping<'_> {
                 .iter()
                 .any(|other| other.place == *place && other.item == item);
             if is_taken || (datasets.len() > 1 && !self.has_files()) {
-                return Err(format!(
+                return Err(DataError::Refused(format!(
                     "the consumers of {} share their databases differently than in the archive",
                     entry.name
-                ));
+                )));
             }
             plan.replacements.push(Replacement {
                 index,
@@ -209,17 +209,17 @@ impl Mapping<'_> {
         Ok(())
     }
 
-    fn no_target(&self, entry: &Entry) -> String {
+    fn no_target(&self, entry: &Entry) -> DataError {
         let name = &self.control.service.name;
         let consumers = Vec::from_iter(entry.consumers.iter().map(ServiceName::as_str)).join(", ");
         let cause = match self.has_files() {
             true => format!("{name} does not persist that path"),
             false => format!("{name} has no database for {consumers}"),
         };
-        format!(
+        DataError::Refused(format!(
             "the archive has {}, but {cause}; choose the other parts with --only",
             entry.name
-        )
+        ))
     }
 
     /// Refuses to leave out the files of a machine, unless the operator chose machines.
@@ -232,10 +232,10 @@ impl Mapping<'_> {
             .selected_entries()
             .find(|(index, _)| !planned.contains(index))
         {
-            Some((_, entry)) => Err(format!(
+            Some((_, entry)) => Err(DataError::Refused(format!(
                 "the archive has files from {}, to which {} is not assigned; choose machines with --node or --from",
                 entry.node, self.control.service.name
-            )),
+            ))),
             None => Ok(()),
         }
     }

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use crate::data::Result;
+use crate::data::{DataError, Result};
 use crate::mesh::Loaded;
 use crate::types::atomic_file::{replace, sync_parent};
 use crate::types::{MeshName, ServiceName};
@@ -37,11 +37,6 @@ pub(crate) struct BackupDirectory {
     pub index: Index,
 }
 
-fn failed(verb: &str, path: &Path) -> impl Fn(io::Error) -> String + use<> {
-    let operation = format!("failed to {verb} {}", path.display());
-    move |error| format!("{operation}: {error}")
-}
-
 impl BackupDirectory {
     pub(super) fn create(parent: &Path, loaded: &Loaded) -> Result<Self> {
         let index = Index {
@@ -53,8 +48,8 @@ impl BackupDirectory {
             complete: false,
         };
         let path = unused_path(parent, &index).with_added_extension(INCOMPLETE);
-        fs::create_dir_all(parent).map_err(failed("create", parent))?;
-        fs::create_dir(&path).map_err(failed("create", &path))?;
+        fs::create_dir_all(parent).map_err(DataError::file("create", parent))?;
+        fs::create_dir(&path).map_err(DataError::file("create", &path))?;
         let directory = Self { path, index };
         directory.write_index().map(|()| directory)
     }
@@ -69,16 +64,18 @@ impl BackupDirectory {
         self.write_index()?;
         if is_complete {
             let path = self.path.with_extension("");
-            fs::rename(&self.path, &path).map_err(failed("rename", &self.path))?;
+            fs::rename(&self.path, &path).map_err(DataError::file("rename", &self.path))?;
             self.path = path;
         }
-        sync_parent(&self.path).map_err(failed("write", &self.path))
+        sync_parent(&self.path).map_err(DataError::file("write", &self.path))
     }
 
     fn write_index(&self) -> Result<()> {
         let path = self.path.join(INDEX);
-        let text = serde_json::to_vec_pretty(&self.index).map_err(|error| error.to_string())?;
-        replace(&path, &path.with_extension("new"), &text, 0o600).map_err(failed("write", &path))
+        let text =
+            serde_json::to_vec_pretty(&self.index).map_err(|error| DataError::Io(error.into()))?;
+        replace(&path, &path.with_extension("new"), &text, 0o600)
+            .map_err(DataError::file("write", &path))
     }
 
     fn open(path: &Path) -> io::Result<Self> {
@@ -98,17 +95,17 @@ impl BackupDirectory {
     /// The backup at `path`, or else the newest complete one of this mesh below it.
     pub fn find(path: &Path, loaded: &Loaded) -> Result<Self> {
         if path.join(INDEX).exists() {
-            return Self::open(path).map_err(failed("read", &path.join(INDEX)));
+            return Self::open(path).map_err(DataError::file("read", &path.join(INDEX)));
         }
         let newest = Self::list(path, loaded)?
             .into_iter()
             .find(Self::is_complete);
         newest.ok_or_else(|| {
-            format!(
+            DataError::Missing(format!(
                 "{} has no complete backup of {}",
                 path.display(),
                 loaded.mesh.name
-            )
+            ))
         })
     }
 
@@ -116,8 +113,8 @@ impl BackupDirectory {
     fn list(parent: &Path, loaded: &Loaded) -> Result<Vec<Self>> {
         let environment = loaded.environment().map(ToString::to_string);
         let mut found = Vec::new();
-        for entry in fs::read_dir(parent).map_err(failed("read", parent))? {
-            let path = entry.map_err(failed("read", parent))?.path();
+        for entry in fs::read_dir(parent).map_err(DataError::file("read", parent))? {
+            let path = entry.map_err(DataError::file("read", parent))?.path();
             found.extend(Self::open(&path).ok().filter(Self::has_dated_name));
         }
         found.retain(|one| {
@@ -168,7 +165,7 @@ impl BackupDirectory {
     /// Deletes the [expired](Self::expired) backups, and adds their paths to `removed`.
     pub fn prune(&self, loaded: &Loaded, keep: usize, removed: &mut Vec<PathBuf>) -> Result<()> {
         for Self { path, .. } in self.expired(loaded, keep)? {
-            fs::remove_dir_all(&path).map_err(failed("remove", &path))?;
+            fs::remove_dir_all(&path).map_err(DataError::file("remove", &path))?;
             removed.push(path);
         }
         Ok(())

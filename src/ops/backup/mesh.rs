@@ -1,12 +1,13 @@
 //! `grid backup --all`. A part that fails becomes a problem, and never keeps another part from being saved.
 
 use std::collections::BTreeSet;
+use std::fmt::Display;
 use std::path::Path;
 
 use super::directory::BackupDirectory;
 use super::{Backup, Destination};
-use crate::data::Result;
 use crate::data::backup::{Progress, Survey};
+use crate::data::{DataError, Result};
 use crate::mesh::Loaded;
 use crate::ops::data::services_with_data;
 use crate::state::persist;
@@ -17,11 +18,11 @@ impl Backup<'_> {
     /// Saves all data and the store in a new directory below `parent`.
     pub fn save_mesh(&mut self, parent: &Path) -> Result<BackupDirectory> {
         let loaded = self.access.loaded;
-        let before = self.store.load().map_err(|error| error.to_string())?;
+        let before = self.store.load()?;
         let mut directory = BackupDirectory::create(parent, loaded)?;
         for name in services_with_data(loaded, &before) {
             if let Err(cause) = self.save_readable_data(name, &directory.archive(name)) {
-                self.add_failure(name, &cause);
+                self.add_failure(name, cause);
             }
         }
         // The store comes last, so that it has every secret that the data may depend on.
@@ -42,7 +43,7 @@ impl Backup<'_> {
         Ok(directory)
     }
 
-    fn add_failure(&mut self, name: &ServiceName, cause: &str) {
+    fn add_failure(&mut self, name: &ServiceName, cause: impl Display) {
         self.report
             .problems
             .push(format!("failed to back up {name}: {cause}"));
@@ -51,7 +52,9 @@ impl Backup<'_> {
     /// An archive lists its entries first, so it is written again without a dump that fails.
     fn save_readable_data(&mut self, name: &ServiceName, file: &Path) -> Result<()> {
         let service = self.access.loaded.mesh.services.get(name);
-        let service = service.ok_or("it is deployed, but no longer declared")?;
+        let service = service.ok_or_else(|| {
+            DataError::Refused("it is deployed, but no longer declared".to_owned())
+        })?;
         self.check_gate()?;
         let earlier_problems = self.report.problems.len();
         let Survey {
@@ -73,7 +76,7 @@ impl Backup<'_> {
                 }
                 Err(cause) if progress.sizes.len() < sources.len() => {
                     let failed = sources.remove(progress.sizes.len());
-                    self.add_failure(name, &format!("{} is left out: {cause}", failed.entry));
+                    self.add_failure(name, format!("{} is left out: {cause}", failed.entry));
                 }
                 Err(cause) => return Err(cause),
             }
@@ -83,7 +86,7 @@ impl Backup<'_> {
 
     fn check_gate(&self) -> Result<()> {
         match self.access.gate.is_shut() {
-            true => Err("interrupted".to_owned()),
+            true => Err(DataError::Interrupted(None)),
             false => Ok(()),
         }
     }

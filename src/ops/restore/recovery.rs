@@ -8,10 +8,10 @@ use std::slice;
 
 use super::{Restore, RestoredArchive, open_archive};
 use crate::compose::rules::data::missing;
-use crate::data::Result;
 use crate::data::archive::Archive;
 use crate::data::problems::DataState;
 use crate::data::restore::{Replacement, Selection};
+use crate::data::{DataError, Result};
 use crate::mesh::Service;
 use crate::ops::backup::directory::BackupDirectory;
 use crate::ops::data::DataAccess;
@@ -80,9 +80,9 @@ impl Recovery {
         let mesh = &access.loaded.mesh;
         for (name, archive) in &self.archives {
             let result = match mesh.services.get(handovers.current_name(mesh, name)) {
-                _ if access.gate.is_shut() => Err("interrupted".to_owned()),
+                _ if access.gate.is_shut() => Err(DataError::Interrupted(None)),
                 Some(service) => self.restore_service(access, store, service, archive, &mut report),
-                None => Err("it is no longer declared".to_owned()),
+                None => Err(DataError::Refused("it is no longer declared".to_owned())),
             };
             if let Err(cause) = result {
                 report
@@ -101,7 +101,7 @@ impl Recovery {
         archive: &Archive,
         report: &mut RecoveryReport,
     ) -> Result<()> {
-        let state = store.load().map_err(|error| error.to_string())?;
+        let state = store.load()?;
         let records = state.deployments.data.services.get(&service.name);
         let was_restored =
             records.is_some_and(|data| data.restored_backup == Some(archive.header.time));
@@ -122,7 +122,7 @@ impl Recovery {
             match is_missing(&restore, &replacement) {
                 Ok(true) => restore.plan.replacements.push(replacement),
                 Ok(false) => _ = report.kept.insert(service.name.clone()),
-                Err(cause) => report.problems.push(cause),
+                Err(cause) => report.problems.push(cause.to_string()),
             }
         }
         if !restore.plan.replacements.is_empty() {

@@ -78,7 +78,9 @@ fn query(
     items: &[Item],
 ) -> Vec<ReplacedCopy> {
     let found = access.control(service).replaced_copies(place, items);
-    let found = found.map_err(&access.note).unwrap_or_default();
+    let found = found
+        .map_err(|error| (access.note)(error.to_string()))
+        .unwrap_or_default();
     let copy = |(location, bytes)| ReplacedCopy {
         service: service.name.clone(),
         node: place.node.clone(),

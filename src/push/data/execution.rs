@@ -11,7 +11,7 @@ use crate::compose::rules::data::awaited;
 use crate::data::decision::Intent;
 use crate::data::moving::{Moves, record_move};
 use crate::data::relocations::users;
-use crate::data::{DataControl, Ledger};
+use crate::data::{DataControl, DataError, Ledger};
 use crate::delivery::{FailedStep, failure};
 use crate::push::inputs::Inputs;
 use crate::push::progress::Progress;
@@ -47,13 +47,13 @@ impl DataSteps<'_, '_> {
     /// Runs `work` on the machines, and takes over the records that it has stored.
     pub(super) fn act<T>(
         &mut self,
-        work: impl FnOnce(&DataControl<'_>, &mut Ledger<'_>) -> Result<T, String>,
-    ) -> Result<Result<T, String>, StoreError> {
+        work: impl FnOnce(&DataControl<'_>, &mut Ledger<'_>) -> Result<T, DataError>,
+    ) -> Result<Result<T, DataError>, StoreError> {
         let (inputs, name) = (self.inputs, self.name);
         let Some(service) = inputs.mesh.services.get(name) else {
-            return Ok(Err(format!(
+            return Ok(Err(DataError::Refused(format!(
                 "the data of {name} cannot be reached: the service is no longer declared"
-            )));
+            ))));
         };
         self.state.before_contact()?;
         let control = DataControl {
@@ -93,7 +93,7 @@ impl DataSteps<'_, '_> {
     /// Finishes or undoes the transfer that an earlier command left.
     pub fn resume_transfer(&mut self) -> Result<Failures, StoreError> {
         if let Err(error) = self.act(|control, ledger| control.settle(ledger))? {
-            self.inputs.note(error);
+            self.inputs.note(error.to_string());
         }
         let failures = self.unfinished_places(self.name);
         if self.inputs.hooks.data.intent(self.name) == Intent::Accept {
@@ -146,7 +146,7 @@ impl DataSteps<'_, '_> {
                 .data
                 .pauses
                 .extend(start.map(|start| Pause::new(services, stopped, start))),
-            Err(error) => self.inputs.note(error),
+            Err(error) => self.inputs.note(error.to_string()),
         }
         Ok(moves
             .keys()
@@ -219,7 +219,7 @@ impl DataSteps<'_, '_> {
                 }
                 // The migration needs only the server, not a login on its machine.
                 Err(error) => {
-                    inputs.note_once(error);
+                    inputs.note_once(error.to_string());
                     break;
                 }
             }

@@ -82,7 +82,10 @@ impl DataSteps<'_, '_> {
         let found = self
             .act(|control, _| control.inspect(place, items))?
             .unwrap_or_else(|error| {
-                self.progress.data.errors.insert(self.name.clone(), error);
+                self.progress
+                    .data
+                    .errors
+                    .insert(self.name.clone(), error.to_string());
                 Observations::new()
             });
         for note in ownership_notes(&self.state.world(self.inputs.mesh), self.name, &found) {
@@ -192,7 +195,7 @@ impl DataSteps<'_, '_> {
         }) = former
             && let Err(error) = self.act(|control, _| control.reopen(place, items, tag))?
         {
-            self.inputs.note_once(error);
+            self.inputs.note_once(error.to_string());
             return Ok(Decision::Wait(Finding::Outdated));
         }
         if copy.database.is_none() {
@@ -214,7 +217,7 @@ impl DataSteps<'_, '_> {
         if !self.grants_of(copy).iter().any(super::owners::is_existing)
             && let Err(error) = self.act(|control, _| control.create(place, items))?
         {
-            self.inputs.note_once(error);
+            self.inputs.note_once(error.to_string());
         }
         Ok(())
     }

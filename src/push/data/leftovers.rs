@@ -57,7 +57,7 @@ impl DataSteps<'_, '_> {
             match self.act(|control, _| control.first_unique_file(place, &target, &items))? {
                 Ok(None) => return Ok(true),
                 Ok(Some(path)) => format!("such as {path}"),
-                Err(error) => error,
+                Err(error) => error.to_string(),
             };
         self.progress.data.errors.insert(name.clone(), obstacle);
         Ok(false)

@@ -6,7 +6,7 @@ use super::ImageProgress;
 use crate::compose::World;
 use crate::delivery::invocation::ScriptError;
 use crate::delivery::{FailedStep, Target, failure};
-use crate::image::{Delivery, Images, Lookup, Resolution};
+use crate::image::{Delivery, ImageError, Images, Lookup, Resolution};
 use crate::mesh::extensions::image::ImageSource;
 use crate::mesh::{Extensions, Service};
 use crate::provision::secrets;
@@ -74,14 +74,15 @@ pub(in crate::push) fn prepare(
         Ok(Resolution::Unchanged) => {}
         Ok(Resolution::Kept(cause)) => inputs.note(format!(
             "{name} keeps its image: {}",
-            cause.replace('\n', "; ")
+            cause.lines().join("; ")
         )),
         Ok(Resolution::Assumed) => _ = progress.assumed.insert(name.clone()),
-        Err(log) => {
-            let (earlier, last) = log.rsplit_once('\n').unwrap_or(("", &log));
-            earlier
-                .lines()
-                .for_each(|line| inputs.note(format!("{name} | {line}")));
+        Err(error) => {
+            let mut log = error.lines();
+            let last = log.pop().unwrap_or_default();
+            for line in log {
+                inputs.note(format!("{name} | {line}"));
+            }
             let cause = match known {
                 Some(_) if progress.lost.contains(name) => {
                     format!("failed to replace the lost image of {name}: {last}")
@@ -100,13 +101,10 @@ fn read_secret(
     inputs: &Inputs<'_>,
     state: &StoredState<'_>,
     name: &SecretName,
-) -> Result<Secret, String> {
+) -> Result<Secret, ImageError> {
     match secrets::current(inputs.mesh, &state.provisions.secrets).get(name) {
         Some(generated) => Ok(generated.clone()),
-        None => inputs
-            .sources
-            .secret(name)
-            .map_err(|error| error.to_string()),
+        None => inputs.sources.secret(name).map_err(ImageError::Secret),
     }
 }
 

@@ -10,11 +10,11 @@ use super::machines::Network;
 use super::trace;
 use super::world::FILES;
 use crate::compose::sources::Sources;
-use crate::data::DataControl;
 use crate::data::archive::{Archive, Header};
 use crate::data::inventory::{Inventory, kind_of};
 use crate::data::restore::Selection;
 use crate::data::tracking::with_known_copies;
+use crate::data::{DataControl, DataError};
 use crate::delivery::{Gate, Secrets};
 use crate::mesh::{Loaded, Recipient};
 use crate::ops::layout;
@@ -243,7 +243,7 @@ impl Controller {
     fn with_data<T>(
         &mut self,
         service: &str,
-        work: impl FnOnce(DataControl<'_>, &mut dyn Store) -> Result<T, String>,
+        work: impl FnOnce(DataControl<'_>, &mut dyn Store) -> Result<T, DataError>,
     ) -> Option<T> {
         let control = DataControl {
             mesh: &self.loaded.mesh,
@@ -268,7 +268,7 @@ impl Controller {
             let survey =
                 control.survey(&Inventory::load(store, &state, &control)?, |_| true, false)?;
             if survey.sources.is_empty() || !survey.failures.is_empty() {
-                return Err(survey.failures.join("; "));
+                return Err(DataError::Unreadable(survey.failures));
             }
             let entries = survey
                 .sources

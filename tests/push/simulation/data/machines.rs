@@ -1,12 +1,13 @@
 //! Answers a push's sends and actions as the scripts do. The database behaves like PostgreSQL's.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::io::Write;
+use std::io::{self, Write};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use super::trace;
 use super::world::{Connection, FILES, Rows, World, files_of};
+use crate::data::DataError;
 use crate::data::action::{Action, Call, CopyRole, DataMachines, InputQueue, Request};
 use crate::delivery::exec::InputEvent;
 use crate::delivery::invocation::ScriptExit;
@@ -15,7 +16,7 @@ use crate::delivery::{
     Answer, Applied, DeliveryEvent, Dispatch, FailedStep, Outcome, Progress, QueryRequest,
     RemoteState, Secrets, SendHook, SendRequest, Target, failure,
 };
-use crate::image::{Delivered, Delivery, Images, Lookup, Resolution};
+use crate::image::{Delivered, Delivery, ImageError, Images, Lookup, Resolution};
 use crate::kinds::Owner;
 use crate::state::images::{ImageRecord, marked};
 use crate::state::persist;
@@ -275,11 +276,13 @@ impl Machines for Network {
 }
 
 impl Images for Network {
-    fn resolve(&self, lookup: &Lookup<'_>) -> Result<Resolution, String> {
+    fn resolve(&self, lookup: &Lookup<'_>) -> Result<Resolution, ImageError> {
         let world = self.world();
         match Digest::of(&[world.image]) {
             id if lookup.known == Some(id) => Ok(Resolution::Unchanged),
-            _ if world.fails_export => Err("no space left".to_owned()),
+            _ if world.fails_export => Err(ImageError::io("save the image")(io::Error::other(
+                "no space left",
+            ))),
             id => Ok(Resolution::New(ImageRecord {
                 key: lookup.key,
                 id,
@@ -306,7 +309,7 @@ impl Images for Network {
 }
 
 /// The rows of a complete dump.
-fn read_dump(input: InputQueue) -> Result<Rows, String> {
+fn read_dump(input: InputQueue) -> Result<Rows, DataError> {
     let mut text = String::new();
     for event in input {
         match event {
@@ -314,7 +317,7 @@ fn read_dump(input: InputQueue) -> Result<Rows, String> {
             _ => return Ok(serde_json::from_str(text.lines().last().unwrap()).unwrap()),
         }
     }
-    Err("the input is incomplete".to_owned())
+    Err(DataError::Io(io::Error::other("the input is incomplete")))
 }
 
 impl DataMachines for Network {
@@ -323,7 +326,7 @@ impl DataMachines for Network {
         request: Request<'_>,
         input: Option<InputQueue>,
         output: &mut dyn Write,
-    ) -> Result<ScriptExit, String> {
+    ) -> Result<ScriptExit, DataError> {
         let (call, dump) = (request.call, input.map(read_dump).transpose()?);
         let mark = Owner {
             mesh: &request.mesh.name,
@@ -355,10 +358,10 @@ impl DataMachines for Network {
             world.write();
             answer
         });
-        match answer.map_err(|error| error.cause)? {
+        match answer.map_err(DataError::Connection)? {
             Ok(lines) => writeln!(output, "{}", lines.join("\n"))
                 .map(|()| ScriptExit::default())
-                .map_err(|error| error.to_string()),
+                .map_err(DataError::Io),
             Err(cause) => Ok(ScriptExit {
                 code: 1,
                 text: cause.to_owned(),

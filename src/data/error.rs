@@ -1,0 +1,96 @@
+//! The failures of backups, restores and moves. Each message includes its cause.
+
+use std::io;
+use std::path::{Path, PathBuf};
+
+use super::action::Action;
+use crate::compose::sources::SourceError;
+use crate::delivery::invocation::ScriptError;
+use crate::state::data::Place;
+use crate::store::StoreError;
+use crate::types::ServiceName;
+
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum DataError {
+    #[error(transparent)]
+    Store(#[from] StoreError),
+    #[error(transparent)]
+    Secret(#[from] SourceError),
+    #[error("failed to {verb} {}: {source}", path.display())]
+    File {
+        verb: &'static str,
+        path: PathBuf,
+        source: io::Error,
+    },
+    #[error("failed to {operation}: {source}")]
+    Stream {
+        operation: &'static str,
+        source: io::Error,
+    },
+    /// The caller names the operation.
+    #[error(transparent)]
+    Io(io::Error),
+    /// A script gave no exit code.
+    #[error("{}", .0.cause)]
+    Connection(ScriptError),
+    /// A script failed, or its answer is unusable.
+    #[error("{0}")]
+    Script(String),
+    #[error("it is truncated, corrupt or no backup ({0})")]
+    DamagedArchive(String),
+    /// Has the failure of the stream that was running, if any.
+    #[error("{}", .0.as_ref().map_or("interrupted".to_owned(), ToString::to_string))]
+    Interrupted(Option<Box<DataError>>),
+    /// The request does not fit the declaration, the records or the archive.
+    #[error("{0}")]
+    Refused(String),
+    /// Data, or the record of it, is absent.
+    #[error("{0}")]
+    Missing(String),
+    /// A new copy differs from its source.
+    #[error("{0}")]
+    Mismatch(String),
+
+    #[error("failed to {} the data of {service} on {place}: {source}", action.verb())]
+    Action {
+        action: Action,
+        service: ServiceName,
+        place: Box<Place>,
+        source: Box<DataError>,
+    },
+    #[error("cannot restore {}: {source}", path.display())]
+    Archive {
+        path: PathBuf,
+        source: Box<DataError>,
+    },
+    /// The causes for the datasets that a backup cannot read.
+    #[error("{}", Vec::from_iter(.0.iter().map(ToString::to_string)).join("; "))]
+    Unreadable(Vec<DataError>),
+    #[error("{0}; the data is as it was")]
+    Undone(#[source] Box<DataError>),
+    #[error("{source}; then {service} failed to resume")]
+    NotResumed {
+        source: Box<DataError>,
+        service: ServiceName,
+    },
+    /// A transfer failed, and so did the attempt to end it.
+    #[error("{source}; then {settling}")]
+    Unsettled {
+        source: Box<DataError>,
+        settling: Box<DataError>,
+    },
+}
+
+impl DataError {
+    pub fn file(verb: &'static str, path: &Path) -> impl Fn(io::Error) -> Self + Copy {
+        move |source| Self::File {
+            verb,
+            path: path.to_owned(),
+            source,
+        }
+    }
+
+    pub(super) fn stream(operation: &'static str) -> impl Fn(io::Error) -> Self + Copy {
+        move |source| Self::Stream { operation, source }
+    }
+}
