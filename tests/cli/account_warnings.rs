@@ -12,6 +12,7 @@ fn admitted(bench: &Bench) -> Vec<String> {
 
 #[test]
 fn failed_consumer_check_suggests_pushing_provider_to_repair_account() {
+    slow!();
     let bench = all_current();
     bench.edit(
         "[services.billing]\n",
@@ -67,6 +68,7 @@ fn failed_consumer_check_suggests_pushing_provider_to_repair_account() {
 
 #[test]
 fn pending_grant_on_held_provider_suggests_unhold() {
+    slow!();
     let bench = all_current();
     bench.grid(&["hold", "atlas", "its disk is full"]).exits(0);
     bench.grid(&["rotate", "accounts/billing"]).exits(0);
@@ -82,6 +84,7 @@ fn pending_grant_on_held_provider_suggests_unhold() {
 
 #[test]
 fn old_secret_kept_open_by_held_machine_is_reported() {
+    slow!();
     let bench = all_current();
     bench
         .grid(&["hold", "borealis", "in the rack on Monday"])
@@ -162,6 +165,7 @@ fn as_rabbitmq(bench: &Bench) {
 
 #[test]
 fn changing_provider_kind_explains_how_to_migrate_consumers() {
+    slow!();
     let bench = all_current();
     let declared = bench.read("mesh.toml");
     as_rabbitmq(&bench);
@@ -263,6 +267,7 @@ fn unused_account_is_closed_before_provider_kind_changes() {
 
 #[test]
 fn forgetting_provider_unblocks_kind_change() {
+    slow!();
     let bench = all_current();
     bench.grid(&["unassign", "billing"]).exits(0);
     as_rabbitmq(&bench);
@@ -386,6 +391,7 @@ fn held_machine_with_closed_account_is_reported_as_locked_out() {
 
 #[test]
 fn unused_account_is_shown_closed_and_secret_is_removed_from_machine() {
+    slow!();
     let bench = crate::support::all_current();
     bench.grid(&["unassign", "billing"]).exits(0);
     bench.grid(&["push", "--behind"]).exits(0);
@@ -541,6 +547,7 @@ fn step_timeout_hint_names_limit_and_not_accounts() {
 
 #[test]
 fn status_reports_consumer_that_keeps_previous_account() {
+    slow!();
     let bench = all_current();
     // The provider cannot load what is asked of it.
     bench.grid(&["rotate", "accounts/billing"]).exits(0);

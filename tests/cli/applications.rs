@@ -147,6 +147,7 @@ fn a_failed_build_stops_at_its_command_and_keeps_the_old_version() {
 
 #[test]
 fn a_rollback_restores_env_and_its_variables_but_not_setup() {
+    slow!();
     let bench = one_service("env = { A = \"one {{ vars.x }}\" }");
     append(
         &bench,
@@ -215,6 +216,7 @@ fn an_http_check_accepts_only_the_declared_statuses_and_text() {
 
 #[test]
 fn an_http_check_sends_the_same_request_with_bash_curl_or_wget() {
+    slow!();
     require!("curl", "busybox");
     let (port, requests) = http_server("HTTP/1.1 200 OK\r\nConnection: close\r\n\r\nshop");
     let bench = one_service(&format!(

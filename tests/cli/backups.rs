@@ -244,6 +244,7 @@ fn verify_reports_an_archive_that_does_not_load() {
 
 #[test]
 fn files_travel_compressed_if_the_machine_can_do_that() {
+    slow!();
     let mut bench = with_data("");
     let (large, wire) = (
         "x".repeat(600_000),

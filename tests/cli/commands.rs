@@ -23,6 +23,7 @@ fn try_runs_demo_and_keeps_mesh() {
 
 #[test]
 fn commands_printed_by_try_can_be_pasted_from_narrow_terminal() {
+    slow!();
     let bench = Bench::bare();
     for folder in ["plain", "with a space"] {
         let folder = bench.path(folder);
@@ -508,6 +509,7 @@ fn issue_rotate_and_revoke_are_deployed_by_next_push() {
 
 #[test]
 fn issuing_declared_account_does_not_make_it_manual() {
+    slow!();
     let bench = all_current();
     bench.grid(&["revoke", "accounts/billing"]).exits(0);
     bench.grid(&["push", "--behind"]).exits(0);
@@ -672,6 +674,7 @@ fn compose_redacts_private_files_of_any_size() {
 
 #[test]
 fn truncated_history_hints_at_last_flag() {
+    slow!();
     let bench = all_current(); // by one push
     let more = "`grid history --last 100` lists older ones too";
     for commands in 2..=21 {
@@ -764,6 +767,7 @@ fn unlock_works_with_invalid_declaration_and_is_journaled() {
 #[cfg(debug_assertions)]
 #[test]
 fn status_does_not_attribute_killed_send_to_newly_started_push() {
+    slow!();
     let bench = three_machines();
     bench.grid(&["push", "--all"]).exits(0);
     kill_a_push_of_cygnus(&bench);
@@ -799,6 +803,7 @@ fn status_does_not_attribute_killed_send_to_newly_started_push() {
 
 #[test]
 fn history_shows_killed_push_as_killed_or_lost() {
+    slow!();
     let bench = three_machines();
     bench.grid(&["push", "--all"]).exits(0);
     kill_a_push_of_cygnus(&bench);

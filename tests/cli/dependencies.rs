@@ -97,6 +97,7 @@ fn a_forgotten_input_fails() {
 
 #[test]
 fn an_interrupted_or_deleted_build_is_made_again() {
+    slow!();
     let bench = with_installer();
     bench.file("interrupt", "");
     bench.grid(&["push", "m"]).exits(4);

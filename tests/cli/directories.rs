@@ -50,6 +50,7 @@ fn a_tree_keeps_executable_bits_and_links_and_loses_deleted_files() {
 
 #[test]
 fn unchanged_files_are_available_for_repair_and_rollback() {
+    slow!();
     let bench = application("path = 'app'");
     // The link and app/run have the same digest.
     symlink("run", bench.path("app/link")).unwrap();
@@ -162,6 +163,7 @@ fn includes_follow_symbolic_links() {
 
 #[test]
 fn a_tree_that_needs_several_commits_is_stored_whole() {
+    slow!();
     let bench = crate::support::one_service("files = [{ path = 'www', source = 'many' }]");
     for n in 0..4200 {
         bench.file(&format!("many/{n}"), &n.to_string());

@@ -38,6 +38,7 @@ const COURIERS: [&str; 3] = ["local", "ssh", "openssh"];
 
 #[test]
 fn large_binary_input_arrives_whole_while_the_command_prints() {
+    slow!();
     require!("root", "sshd");
     let sshd = Sshd::start();
     let bench = all_couriers(&sshd);

@@ -71,6 +71,7 @@ fn push_shows_lint_notes_only_for_failed_service() {
 
 #[test]
 fn status_points_to_history_after_failed_rollback() {
+    slow!();
     let bench = all_current();
     let broken = bench.path("broken");
     bench.edit(
@@ -100,6 +101,7 @@ fn status_points_to_history_after_failed_rollback() {
 
 #[test]
 fn status_omits_older_failure_after_killed_push() {
+    slow!();
     let bench = all_current();
     bench.edit(
         NOTICE,
@@ -121,6 +123,7 @@ fn status_omits_older_failure_after_killed_push() {
 
 #[test]
 fn failed_remove_is_attributed_to_earlier_push_and_forget_unblocks() {
+    slow!();
     let bench = three_machines();
     bench.edit(NOTICE, "[services.notice]\nremove = [\"false\"]\n");
     bench.grid(&["push", "--all"]).exits(0);
@@ -157,6 +160,7 @@ fn failed_remove_is_attributed_to_earlier_push_and_forget_unblocks() {
 
 #[test]
 fn redeclared_root_is_not_reported_as_left_behind() {
+    slow!();
     let bench = all_current();
     let root = |from: &str, to: &str| {
         bench.edit(
@@ -178,6 +182,7 @@ fn redeclared_root_is_not_reported_as_left_behind() {
 
 #[test]
 fn move_blocked_by_held_machine_gets_hint() {
+    slow!();
     let bench = all_current();
     bench.grid(&["assign", "billing", "cygnus"]).exits(0);
     bench.grid(&["hold", "borealis", "down"]).exits(0);
@@ -204,6 +209,7 @@ fn move_blocked_by_held_machine_gets_hint() {
 
 #[test]
 fn provider_that_cannot_close_accounts_gets_forget_hint() {
+    slow!();
     let bench = all_current();
     let (script, gone) = (bench.read("accounts.sh"), bench.path("gone"));
     bench.file(

@@ -14,6 +14,7 @@ const IDENTITY: &str = "../config/grid/identity.txt";
 
 #[test]
 fn every_secret_source_loses_one_line_end() {
+    slow!();
     let bench = one_service(
         "files = [{ path = 'out', template = 'out.j2' }]\n[secrets]\na.file = 'a.age'\nb.env = 'B'\nc.command = ['cat', 'c']",
     );
@@ -258,6 +259,7 @@ fn a_private_file_that_a_template_loads_is_withheld_and_named() {
 
 #[test]
 fn a_private_template_is_named_if_its_output_is_world_readable() {
+    slow!();
     let bench = one_service(
         "files = [{ path = 'out', template = 'out.j2' }]\n[secrets.key]\ngenerate = 32",
     );

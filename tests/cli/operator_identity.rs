@@ -158,6 +158,7 @@ fn a_protected_identity_takes_its_passphrase_from_a_file() {
 
 #[test]
 fn a_protected_identity_is_unlocked_once_at_a_terminal() {
+    slow!();
     require!("python3");
     let bench = all_current();
     protect(&bench);

@@ -344,6 +344,7 @@ fn plaintext_secret_appears_only_in_consumer_binding() {
 
 #[test]
 fn output_distinguishes_provider_load_from_apply() {
+    slow!();
     let bench = all_current();
     bench.edit(
         "[services.accounts.provides]",
@@ -377,6 +378,7 @@ fn output_distinguishes_provider_load_from_apply() {
 
 #[test]
 fn named_machine_has_grant_list_verified_after_unrelated_send() {
+    slow!();
     let bench = all_current();
     bench.edit(
         "node = \"atlas\"\n",

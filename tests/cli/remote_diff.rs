@@ -93,6 +93,7 @@ fn installed_files_are_compared_with_their_kept_mode() {
 
 #[test]
 fn directories_links_and_absent_files_show_their_state() {
+    slow!();
     let bench = one_service(
         "files = [{ path = 'ETC/cache', directory = true, mode = '0750' }, { path = 'ETC/default', absent = true }, \
          { path = 'ETC/enabled', link = 'a' }]",
@@ -181,6 +182,7 @@ fn current_former_and_new_secrets_are_hidden_in_edited_templates() {
 
 #[test]
 fn a_secret_of_several_lines_stays_hidden_when_one_is_edited() {
+    slow!();
     let bench = one_service(&format!(
         "files = [{{ path = 'conf', template = 'conf.j2' }}]\n{KEY}"
     ));
@@ -245,6 +247,7 @@ fn private_files_are_withheld_wherever_they_are_copied() {
 
 #[test]
 fn links_fifos_and_directories_are_not_read() {
+    slow!();
     let paths = ["directory", "fifo", "link", "parent/file", "zero"];
     let bench = with_tree(&paths.map(|path| (path, "a\n")));
     let at = |path: &str| bench.path(&format!("{APP}/{path}"));
@@ -306,6 +309,7 @@ fn installed_files_are_read_only_through_links_of_root() {
 
 #[test]
 fn the_content_of_many_edited_files_is_limited() {
+    slow!();
     let paths: Vec<String> = (0..102).map(|n| format!("f{n}")).collect();
     let bench = with_tree(&Vec::from_iter(
         paths.iter().map(|path| (path.as_str(), "a\n")),

@@ -344,6 +344,7 @@ fn wrong_identity_screen() {
 
 #[test]
 fn coloured_output_differs_only_in_escape_sequences() {
+    slow!();
     if is_run_under_a_shorter_name() {
         return;
     }

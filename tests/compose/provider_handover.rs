@@ -149,6 +149,7 @@ fn provider_returning_to_held_machine_reopens_closed_accounts() {
 
 #[test]
 fn shared_accounts_are_reloaded_after_old_host_closes_them() {
+    slow!();
     let bench = one_database();
     bench.edit("host = \"db\"\n", "host = \"db2\"\n");
     bench.edit(
@@ -225,6 +226,7 @@ fn admitted_on(bench: &Bench) -> [usize; 3] {
 
 #[test]
 fn provider_leaving_host_closes_accounts_on_every_old_machine() {
+    slow!();
     let bench = two_with_their_own();
     bench.edit("host = \"atlas\"\n", "");
     put_on(
@@ -239,6 +241,7 @@ fn provider_leaving_host_closes_accounts_on_every_old_machine() {
 
 #[test]
 fn non_host_machine_closes_its_accounts_when_provider_leaves() {
+    slow!();
     let bench = two_with_their_own();
     put_on(
         &bench,
@@ -287,6 +290,7 @@ fn removing_cluster_member_locks_out_no_consumer() {
 
 #[test]
 fn provider_move_hints_at_new_address_for_outside_accounts() {
+    slow!();
     let bench = all_current();
     bench
         .grid(&["issue", "accounts/report", "--outside"])

@@ -119,6 +119,7 @@ fn mv_without_no_target_directory_option_is_reported(shell: Shell) {
 
 #[test]
 fn each_tool_that_a_machine_lacks_is_named() {
+    slow!();
     for tool in [
         "head",
         "tar",

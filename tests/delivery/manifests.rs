@@ -145,6 +145,7 @@ fn another_store_is_fenced_off_until_it_takes_over() {
 
 #[test]
 fn unobserved_site_keeps_old_pin_until_next_renewal() {
+    slow!();
     let bench = bench();
     bench.grid(&["push", "--all"]).exits(0);
     assert_eq!(pins(&bench), 1);
@@ -168,6 +169,7 @@ fn unobserved_site_keeps_old_pin_until_next_renewal() {
 
 #[test]
 fn second_ca_rotation_requires_renewal_of_unobserved_site() {
+    slow!();
     let bench = bench();
     let push = || bench.grid(&["push", "--behind"]).exits(0);
     push();

@@ -135,18 +135,21 @@ fn tampered(
 
 #[test]
 fn push_killed_at_any_syscall_is_completed_by_next_push() {
+    slow!();
     require!("strace");
     at_each_call("signal=SIGKILL", false);
 }
 
 #[test]
 fn push_killed_at_any_syscall_then_reverted_restores_old_files() {
+    slow!();
     require!("strace");
     at_each_call("signal=SIGKILL", true);
 }
 
 #[test]
 fn push_failing_at_any_syscall_is_completed_by_next_push() {
+    slow!();
     require!("strace");
     at_each_call("error=ENOSPC", false);
 }

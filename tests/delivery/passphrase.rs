@@ -80,6 +80,7 @@ fn passphrase_is_prompted_once_for_all_machines_without_echo() {
 
 #[test]
 fn status_probe_prompts_for_passphrase() {
+    slow!();
     require!("root", "sshd", "python3");
     let (_sshd, bench) = three();
     let seen = typed(&bench, &["status", "--probe"], &[RIGHT]).exits(0);
@@ -90,6 +91,7 @@ fn status_probe_prompts_for_passphrase() {
 
 #[test]
 fn wrong_passphrase_is_prompted_at_most_three_times() {
+    slow!();
     require!("root", "sshd", "python3");
     let (_sshd, bench) = three();
     // One is taken back before it is sent: Ctrl-U, and a letter by backspace.
@@ -116,6 +118,7 @@ fn wrong_passphrase_is_prompted_at_most_three_times() {
 
 #[test]
 fn interrupt_or_eof_stops_passphrase_prompts() {
+    slow!();
     require!("root", "sshd", "python3");
     let (_sshd, bench) = three();
     let seen = pushed(&bench, &["^C"]).exits(130);
@@ -161,6 +164,7 @@ fn no_passphrase_prompt_without_terminal() {
 
 #[test]
 fn evidence_clear_holds_no_lock_during_passphrase_prompt() {
+    slow!();
     require!("root", "sshd");
     let (_sshd, bench) = three();
     let declared = bench.read("mesh.toml");
@@ -193,6 +197,7 @@ fn write_ssh_config(bench: &Bench, text: &str) {
 
 #[test]
 fn the_system_ssh_asks_for_a_passphrase_once_for_all_machines() {
+    slow!();
     require!("root", "sshd", "python3");
     let (_sshd, bench) = three();
     write_ssh_config(&bench, "Match final all\n Ciphers aes256-ctr\n");
@@ -209,6 +214,7 @@ fn the_system_ssh_asks_for_a_passphrase_once_for_all_machines() {
 
 #[test]
 fn one_prompt_unlocks_a_key_for_a_jump_host_and_its_machines() {
+    slow!();
     require!("root", "sshd", "python3");
     let (sshd, bench) = three();
     let key = sshd.home().join(".ssh/id_ed25519");

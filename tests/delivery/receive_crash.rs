@@ -45,6 +45,7 @@ fn places(sample: [&str; 3]) -> impl Iterator<Item = (&'static str, bool)> {
 }
 
 fn crash_at_any_point_is_recovered_by_next_query(shell: Shell) {
+    slow!();
     for (place, new_in_force) in places(["token", "installed", "after-applied"]) {
         let mut bed = Bed::new(shell);
         let at = bed.dir.path().join("installed");

@@ -145,6 +145,7 @@ fn key_pair(folder: &std::path::Path, name: &str, kind: &str) -> String {
 
 #[test]
 fn known_host_key_type_is_negotiated_among_several() {
+    slow!();
     require!("root", "sshd");
     let dir = tempfile::tempdir().unwrap();
     let mut lines = String::new();
@@ -242,6 +243,7 @@ fn mute_agent(socket: &Path, holds: Option<&str>) -> Arc<AtomicUsize> {
 
 #[test]
 fn unresponsive_agent_is_queried_once_and_key_file_is_used() {
+    slow!();
     require!("root", "sshd");
     let sshd = Sshd::start();
     let socket = sshd.dir.path().join("agent");
@@ -267,6 +269,7 @@ fn unresponsive_agent_is_queried_once_and_key_file_is_used() {
 /// As one does that waits for a touch.
 #[test]
 fn agent_that_never_signs_falls_back_to_key_file_or_is_reported() {
+    slow!();
     require!("root", "sshd");
     let sshd = Sshd::start();
     let socket = sshd.dir.path().join("agent");
@@ -319,6 +322,7 @@ fn a_refused_port_is_retried_and_named() {
 
 #[test]
 fn both_couriers_retry_until_machine_accepts_connection() {
+    slow!();
     require!("root", "sshd");
     let sshd = Sshd::start();
     sshd.config("");

@@ -147,6 +147,7 @@ fn no_password_is_read_or_sent_unless_sudo_asks() {
 
 #[test]
 fn one_prompt_serves_all_machines_and_a_typo_can_be_corrected() {
+    slow!();
     require!("root", "sshd", "sudo", "python3");
     let fleet = Fleet::new("'prompt'", &["ssh", "openssh"]);
     fleet

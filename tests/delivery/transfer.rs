@@ -200,12 +200,14 @@ fn random_edits_arrive(tools: &str, first_seed: u64) {
 
 #[test]
 fn random_edits_on_damaged_bases_arrive_with_coreutils() {
+    slow!();
     require!("zstd");
     random_edits_arrive("zstd grep sed find", 0);
 }
 
 #[test]
 fn random_edits_on_damaged_bases_arrive_with_busybox() {
+    slow!();
     require!("busybox");
     random_edits_arrive("busybox gzip grep sed find", 100);
 }
@@ -229,6 +231,7 @@ fn small_changes_send_few_bytes() {
 
 #[test]
 fn machine_with_an_old_dd_gets_uncompressed_differences() {
+    slow!();
     let mut site = Site::new("gzip", 0);
     site.tool(
         "dd",
@@ -340,6 +343,7 @@ fn plain_stream_that_is_cut_between_entries_changes_nothing() {
 
 #[test]
 fn decompressor_that_does_not_run_is_not_used() {
+    slow!();
     let site = Site::new("", 0);
     site.tool("zstd", "exit 127");
     site.tool("gzip", "exit 127");
@@ -348,6 +352,7 @@ fn decompressor_that_does_not_run_is_not_used() {
 
 #[test]
 fn flush_leaves_an_unchanged_service_unverified_unless_its_directory_is_gone() {
+    slow!();
     let site = Site::new("gzip grep", 0);
     site.push("atlas");
     let large = site.delivered().join("large");
@@ -393,6 +398,7 @@ fn files_written_into_a_large_service_are_set_aside() {
 
 #[test]
 fn machines_that_share_frames_each_get_the_tree() {
+    slow!();
     let site = Site::new("gzip", 0);
     let second = "[nodes.borealis]\ncourier = 'local'\nroot = 'second'\n\
         [services.app]\nnodes = ['atlas', 'borealis']";
@@ -404,6 +410,7 @@ fn machines_that_share_frames_each_get_the_tree() {
 
 #[test]
 fn large_directory_is_deleted_after_the_result_or_by_the_next_push() {
+    slow!();
     let site = Site::new("gzip find", 0);
     for index in 0..500 {
         site.write(&format!("{}/{index}", "x".repeat(240)), b"");
@@ -434,6 +441,7 @@ fn large_directory_is_deleted_after_the_result_or_by_the_next_push() {
 
 #[test]
 fn change_that_is_too_large_for_memory_can_be_rolled_back() {
+    slow!();
     let mut site = Site::new("gzip", 0);
     for index in 0..250 {
         let bytes = site.bytes(60_000);

@@ -285,6 +285,7 @@ fn each_connection_failure_has_specific_message_and_others_are_sent() {
 
 #[test]
 fn push_works_with_fish_login_and_noisy_startup_file() {
+    slow!();
     require!("root", "sshd", "fish");
     let field = Field::new();
     let folder = tempfile::tempdir().unwrap();
@@ -427,6 +428,7 @@ impl Drop for Agent {
 
 #[test]
 fn too_many_agent_keys_are_reported_and_declared_key_is_offered_first() {
+    slow!();
     require!("root", "sshd");
     let field = Field::new();
     let mut keys: Vec<_> = (0..7)

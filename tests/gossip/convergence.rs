@@ -38,6 +38,7 @@ fn sixty_four_sites_converge_with_up_to_30_percent_loss() {
 
 #[test]
 fn a_large_mesh_converges_with_up_to_30_percent_loss() {
+    slow!();
     // 1,000 sites take over ten minutes in a debug build, so the benchmark checks that size.
     converges(by_tier(70, 100, 300), 1, 6);
 }

@@ -268,6 +268,7 @@ fn spiffe_renewal_waits_until_all_sites_trust_new_ca() {
 
 #[test]
 fn pushes_converge_and_no_identity_outlives_ca_over_twenty_years() {
+    slow!();
     for trust in ["pin", "spiffe"] {
         let mut bed = Bed::new(&format!("[signals]\nmode = \"poll\"\ntrust = \"{trust}\""));
         let mut today = TODAY;

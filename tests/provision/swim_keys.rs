@@ -85,6 +85,7 @@ fn one_push_rotates_the_swim_key_without_a_gap() {
 
 #[test]
 fn a_held_site_delays_rotations_and_a_new_site_joins_meanwhile() {
+    slow!();
     let bench = pushed(&SITES[..2], "");
     let old = keys(&bench, "atlas").remove(0);
     run(&bench, "rotate --swim", 0);
@@ -117,6 +118,7 @@ fn removing_a_site_rotates_the_swim_key_and_adding_one_does_not() {
 
 #[test]
 fn a_rotation_waits_for_confirmation_that_manifests_were_applied() {
+    slow!();
     let cluster =
         "[nodes.cluster]\ncourier = \"manifests\"\naddress = \"127.0.0.9\"\nfolder = \"cluster\"";
     let bench = pushed(&SITES, cluster);

@@ -128,6 +128,7 @@ fn an_empty_directory_is_noted_and_an_invalid_one_refused() {
 
 #[test]
 fn a_version_gets_no_sprockets_manifest_of_another() {
+    slow!();
     let bench = declared();
     bench.edit(
         "static/manifest",

@@ -211,6 +211,7 @@ fn init_on_full_disk_leaves_no_partial_file() {
 
 #[test]
 fn clock_jumps_do_not_block_push() {
+    slow!();
     require!("faketime");
     let bench = three_machines();
     let years = bench.grid_at("+1500d", &["push", "--all"]).exits(0);
@@ -334,6 +335,7 @@ fn store_locked_during_push_is_reported_and_next_push_converges() {
 
 #[test]
 fn large_source_is_streamed() {
+    slow!();
     let bench = three_machines();
     let large = std::fs::File::create(bench.path("notice.txt")).unwrap();
     large.set_len(300 << 20).unwrap();

@@ -140,6 +140,7 @@ fn a_bad_build_stays_drained_until_it_is_rolled_back() {
 
 #[test]
 fn a_service_without_a_rollout_keeps_one_machine_serving() {
+    slow!();
     let bench = deployed();
     bench.edit("rollout = { waves = [1] }", "");
     bench.file("build", "v2");
@@ -149,6 +150,7 @@ fn a_service_without_a_rollout_keeps_one_machine_serving() {
 
 #[test]
 fn a_neighbours_change_drains_only_for_drift_and_so_does_a_repair() {
+    slow!();
     let bench = deployed();
     bench.file("machines/web2/current/services/app/build", "edited");
     bench.edit("first", "second");
@@ -251,6 +253,7 @@ fn a_failed_return_halts_the_rollout_and_is_repeated() {
 
 #[test]
 fn a_removal_is_drained_and_the_last_machine_restarts_undrained() {
+    slow!();
     let bench = deployed();
     bench.grid(&["assign", "app", "web1"]).exits(0);
     push(&bench).exits(0);
@@ -267,6 +270,7 @@ fn a_removal_is_drained_and_the_last_machine_restarts_undrained() {
 
 #[test]
 fn a_leaving_machine_serves_while_the_remaining_one_is_upgraded() {
+    slow!();
     let bench = declared();
     let list = "{ path = \"servers\", template = \"servers.j2\" }, { path = \"admin.sh\"";
     bench.edit("{ path = \"admin.sh\"", list);
@@ -330,6 +334,7 @@ fn an_invalid_drain_is_refused() {
 
 #[test]
 fn the_plan_shows_that_drained_machines_go_one_after_the_other() {
+    slow!();
     let bench = declared();
     bench.edit("rollout = { waves = [1] }", "");
     push(&bench).exits(0);
@@ -351,6 +356,7 @@ fn the_plan_shows_that_drained_machines_go_one_after_the_other() {
 
 #[test]
 fn the_plan_shows_no_drain_while_the_other_machine_has_failed_and_is_on_hold() {
+    slow!();
     let bench = deployed();
     bench.file("down-web1", "");
     bench.grid(&["push", "web1"]).exits(4);
@@ -366,6 +372,7 @@ fn the_plan_shows_no_drain_while_the_other_machine_has_failed_and_is_on_hold() {
 
 #[test]
 fn the_plan_shows_setup_and_build() {
+    slow!();
     let bench = deployed();
     bench.edit("rollout =", "setup = ['true']\nrollout =");
     let plan = bench
@@ -383,6 +390,7 @@ fn the_plan_shows_setup_and_build() {
 
 #[test]
 fn a_proxy_and_its_application_are_unassigned_together() {
+    slow!();
     let bench = deployed();
     bench.grid(&["unassign", "app"]).exits(0);
     bench.grid(&["unassign", "proxy"]).exits(0);
@@ -393,6 +401,7 @@ fn a_proxy_and_its_application_are_unassigned_together() {
 
 #[test]
 fn a_machine_returns_before_the_rest_of_its_batch() {
+    slow!();
     let bench = declared();
     bench.edit(
         "[services.db]",

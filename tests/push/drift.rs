@@ -181,6 +181,7 @@ fn edited_or_deleted_files_are_reported_and_repaired() {
 
 #[test]
 fn missing_or_redirected_current_symlink_is_reported_and_repaired() {
+    slow!();
     require!("root", "sshd");
     let field = Field::new();
     let current = field.root().join("current");
@@ -280,6 +281,7 @@ fn directory_in_place_of_current_is_reported_and_not_deleted() {
 
 #[test]
 fn installed_path_switches_between_file_and_directory() {
+    slow!();
     require!("root", "sshd");
     let field = Field::new();
     let at = field.installed();

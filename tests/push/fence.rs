@@ -21,6 +21,7 @@ fn put_in_place(bench: &Bench, store: &str, keep_as: &str) {
 
 #[test]
 fn status_after_fenced_push_shows_other_store_and_hint() {
+    slow!();
     let bench = lost();
     bench.grid(&["push", "cygnus"]).exits(8);
     let seen = bench.grid(&["status", "--exit-code"]).exits(6);
@@ -55,6 +56,7 @@ fn status_after_fenced_push_shows_other_store_and_hint() {
 
 #[test]
 fn fence_shows_last_log_lines_and_log_location() {
+    slow!();
     let bench = three_machines();
     for text in ["1\n", "2\n", "3\n", "4\n", "5\n"] {
         bench.file("notice.txt", text);
@@ -180,6 +182,7 @@ fn take_over_fences_other_store_even_with_identical_release() {
 
 #[test]
 fn status_counts_machines_fenced_by_push_and_probe_together() {
+    slow!();
     let bench = lost();
     bench.grid(&["push", "--all", "--take-over"]).exits(0);
     put_in_place(&bench, "lost", "new");
@@ -205,6 +208,7 @@ fn taking_back_identical_release_fences_other_store() {
 
 #[test]
 fn take_over_without_prior_fence_updates_provider_before_consumer() {
+    slow!();
     let bench = all_current();
     bench.copy(".grid", "copy");
     put_in_place(&bench, "copy", "first");
@@ -226,6 +230,7 @@ fn take_over_without_prior_fence_updates_provider_before_consumer() {
 
 #[test]
 fn two_names_for_one_machine_are_distinguished_from_left_behind_files() {
+    slow!();
     let bench = three_machines();
     // The declaration cannot know that both lead to one folder.
     std::fs::create_dir_all(bench.path("machines/atlas")).unwrap();
@@ -256,6 +261,7 @@ fn two_names_for_one_machine_are_distinguished_from_left_behind_files() {
 
 #[test]
 fn machine_with_damaged_token_is_taken_over_as_hinted() {
+    slow!();
     let bench = all_current();
     for damaged in ["", "1\n"] {
         bench.file("machines/cygnus/grid/token", damaged);
@@ -271,6 +277,7 @@ fn machine_with_damaged_token_is_taken_over_as_hinted() {
 
 #[test]
 fn fenced_and_failed_machines_get_separate_hints() {
+    slow!();
     let bench = all_current();
     bench.file("machines/cygnus/grid/token", "");
     bench.grid(&["push", "cygnus"]).exits(8);

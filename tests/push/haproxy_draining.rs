@@ -234,6 +234,7 @@ fn the_wait_ends_at_the_timeout_and_covers_a_process_that_a_reload_replaced() {
 
 #[test]
 fn an_operators_states_outlast_drains_and_reloads_and_the_last_server_is_not_drained() {
+    slow!();
     require!("haproxy", "perl");
     let site = Site::new(str::to_owned);
     let bench = &site.bench;
@@ -272,6 +273,7 @@ fn a_wave_leaves_a_server_that_haproxy_reports_as_active() {
 
 #[test]
 fn every_machine_of_a_large_wave_is_drained_and_returned() {
+    slow!();
     require!("haproxy", "perl");
     let more = (4..=7).map(|n| format!("web{n} = {{ root = 'machines/web{n}' }}\n"));
     let nodes = format!("[nodes]\n{}", String::from_iter(more));
@@ -293,6 +295,7 @@ fn every_machine_of_a_large_wave_is_drained_and_returned() {
 
 #[test]
 fn the_drain_of_a_killed_controller_outlasts_a_reload_and_turns_away_sticky_requests() {
+    slow!();
     require!("haproxy", "perl");
     let site = Site::new(|config| {
         (config.replace("balance first", "balance first\n    cookie SERVER insert"))
@@ -344,6 +347,7 @@ fn a_missing_state_file_is_noted_and_an_unknown_backend_halts_the_rollout() {
 
 #[test]
 fn a_missing_admin_socket_is_reported_by_check_and_halts_the_rollout() {
+    slow!();
     let bench = declared(str::to_owned);
     assert!(!bench.grid(&["check"]).exits(0).all().contains("drain"));
     let bench = declared(|config| config.replace("level admin", "level user"));
@@ -358,6 +362,7 @@ fn a_missing_admin_socket_is_reported_by_check_and_halts_the_rollout() {
 
 #[test]
 fn a_reload_gives_a_saved_server_its_new_port() {
+    slow!();
     require!("haproxy", "perl");
     let [old, new] = [(); 2].map(|()| listen(Default::default(), None).to_string());
     let site = Site::new(|config| config.replace("DIR/{{ name }}", &format!("127.0.0.1:{old}")));
@@ -463,6 +468,7 @@ fn listen(
 
 #[test]
 fn a_drain_waits_although_a_frontend_has_the_name_of_the_backend() {
+    slow!();
     require!("haproxy", "perl");
     let site = Site::new(|config| {
         config
@@ -474,6 +480,7 @@ fn a_drain_waits_although_a_frontend_has_the_name_of_the_backend() {
 
 #[test]
 fn a_drain_holds_for_a_sticky_server_that_tracks_another_and_against_an_agent() {
+    slow!();
     require!("haproxy", "perl");
     let agent = format!(
         "agent-check agent-addr 127.0.0.1 agent-port {} agent-inter 100ms",
@@ -500,6 +507,7 @@ fn a_drain_holds_for_a_sticky_server_that_tracks_another_and_against_an_agent() 
 
 #[test]
 fn a_drain_covers_the_same_address_and_port_in_a_second_backend() {
+    slow!();
     require!("haproxy", "perl");
     let directory = std::sync::Arc::new(std::sync::OnceLock::new());
     let ports = ["web1", "web2", "web3"].map(|name| listen(directory.clone(), Some(name)));
@@ -522,6 +530,7 @@ fn a_drain_covers_the_same_address_and_port_in_a_second_backend() {
 
 #[test]
 fn the_state_file_undoes_no_change_of_the_configuration() {
+    slow!();
     require!("haproxy", "perl");
     let site = Site::new(|config| {
         config.replace(

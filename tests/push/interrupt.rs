@@ -194,6 +194,7 @@ fn progress_bar_shows_current_step_and_is_cleared_at_end() {
 
 #[test]
 fn a_second_ctrl_c_leaves_no_progress_on_the_terminal() {
+    slow!();
     let bench = two_machines();
     let mut terminal = OnATerminal::pushing(&bench);
     began(&bench);
@@ -245,6 +246,7 @@ fn push_stops_sending_after_losing_lock() {
 
 #[test]
 fn inherited_ignored_sigint_stays_ignored() {
+    slow!();
     let bench = two_machines();
     let grid = bench.command(&["push", "--all"]);
     let line = "trap '' INT; exec \"$0\" \"$@\"";
@@ -350,6 +352,7 @@ fn max_failures_stops_sends_except_to_awaited_providers() {
 
 #[test]
 fn machine_sent_despite_max_failures_is_not_reported_as_skipped() {
+    slow!();
     let bench = crate::support::with_billing();
     bench.edit(
         "[nodes.atlas]",

@@ -134,6 +134,7 @@ fn the_source_of_a_failed_migration_reaches_no_other_service() {
 
 #[test]
 fn a_held_service_gets_new_secrets_and_machines_in_its_old_version() {
+    slow!();
     let bench = deployed("");
     build(&bench, 2);
     bench.file("broken-2-web2", "");
@@ -149,6 +150,7 @@ fn a_held_service_gets_new_secrets_and_machines_in_its_old_version() {
 
 #[test]
 fn a_rolled_back_source_stays_on_services_that_have_it_already() {
+    slow!();
     let bench = deployed("");
     build(&bench, 2);
     push(&bench).exits(0);
@@ -173,6 +175,7 @@ fn two_rollouts_of_one_source_run_in_turn_with_the_migration_first() {
 
 #[test]
 fn a_provider_that_shares_a_source_starts_before_its_consumer_and_upgrades_after_it() {
+    slow!();
     let provides = "provides = { kind = \"custom\", port = 1, host = \"jobs\", template = \"accounts.j2\", load = [\"true\"], check = [\"true\"] }\n";
     let bench = declared(provides);
     bench.file(
@@ -248,6 +251,7 @@ fn a_follower_halts_and_resumes_with_its_leader() {
 
 #[test]
 fn a_follower_returns_to_its_version_at_the_target_push_until_the_rollback_ends() {
+    slow!();
     let bench = deployed_follower();
     build(&bench, 2);
     push(&bench).exits(0);
@@ -272,6 +276,7 @@ fn a_follower_returns_to_its_version_at_the_target_push_until_the_rollback_ends(
 
 #[test]
 fn an_edited_follower_is_held_while_its_leader_is_rolled_back() {
+    slow!();
     let bench = deployed_follower();
     build(&bench, 2);
     bench.file("no-migration", "");
@@ -291,6 +296,7 @@ fn an_edited_follower_is_held_while_its_leader_is_rolled_back() {
 
 #[test]
 fn a_follower_whose_version_is_no_longer_kept_must_be_named() {
+    slow!();
     let bench = deployed_follower();
     for number in 2..=6 {
         bench.file("worker-build", &number.to_string());

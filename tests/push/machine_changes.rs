@@ -21,6 +21,7 @@ fn holds_a_release(bench: &Bench, root: &str) -> bool {
 
 #[test]
 fn unassigned_provider_in_use_is_reported_as_kept_with_hint() {
+    slow!();
     let bench = all_current();
     let unassigned = bench.grid(&["unassign", "accounts"]).exits(0);
     let pushed = bench.grid(&["push", "--behind"]).exits(4);
@@ -104,6 +105,7 @@ fn wiped_named_machine_gets_full_resend_in_same_push() {
 
 #[test]
 fn readdressed_provider_gets_grants_before_consumers_switch() {
+    slow!();
     let bench = all_current();
     bench.edit(
         "root = \"machines/atlas/grid\"",
@@ -227,6 +229,7 @@ fn service_removed_during_root_change_is_reported_as_possibly_running() {
 
 #[test]
 fn corrected_root_typo_needs_no_take_over() {
+    slow!();
     let bench = all_current();
     let there = "root = \"machines/borealis/grid\"";
     bench.edit(there, "root = \"/proc/grid\"");
@@ -323,6 +326,7 @@ fn a_command_of_a_local_machine_inherits_no_variable_that_may_hold_a_secret() {
 
 #[test]
 fn large_source_is_found_from_any_working_directory() {
+    slow!();
     let bench = all_current();
     bench.file("notice.txt", &"x".repeat(70_000));
     let mesh = bench.path("");

@@ -66,6 +66,7 @@ fn a_new_machine_starts_after_the_provider_has_the_template_that_names_it() {
 
 #[test]
 fn a_new_machine_starts_after_the_provider_has_an_edit_that_names_it() {
+    slow!();
     let bench = extended("10.0.0.1");
     bench.file("clients.j2", "10.0.0.1\n10.0.0.3 # web3\n");
     assert_eq!(
@@ -76,6 +77,7 @@ fn a_new_machine_starts_after_the_provider_has_an_edit_that_names_it() {
 
 #[test]
 fn a_provider_on_hold_blocks_a_new_machine_only_with_files_that_name_it() {
+    slow!();
     let bench = extended(FROM_MESH);
     bench.grid(&["hold", "data", "repair"]).exits(0);
     assert_prints(

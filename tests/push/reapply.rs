@@ -90,6 +90,7 @@ fn missing_token_reapplies_all_services() {
 
 #[test]
 fn missing_token_on_uncertain_machine_reapplies_all_services() {
+    slow!();
     let bench = pushed();
     // A send of which nobody knows: its attempt stands in the store, and the machine never heard of it.
     let text = bench.read("mesh.toml");
@@ -111,6 +112,7 @@ fn missing_token_on_uncertain_machine_reapplies_all_services() {
 
 #[test]
 fn changing_root_and_back_reapplies_all_services_each_time() {
+    slow!();
     let bench = pushed();
     bench.edit("root = \"m\"", "root = \"n\"");
     bench.grid(&["push", "--behind"]).exits(0);
@@ -139,6 +141,7 @@ fn changing_root_and_back_reapplies_all_services_each_time() {
 
 #[test]
 fn corrected_root_typo_reapplies_nothing() {
+    slow!();
     let bench = pushed();
     bench.edit("root = \"m\"", "root = \"/proc/grid\"");
     bench.grid(&["push", "--behind"]).exits(4);
@@ -150,6 +153,7 @@ fn corrected_root_typo_reapplies_nothing() {
 
 #[test]
 fn uncertain_machine_with_damaged_manifest_gets_full_resend() {
+    slow!();
     for damage in ["empty", "gone"] {
         let bench = pushed();
         let text = std::fs::read_to_string(bench.path("mesh.toml")).unwrap();

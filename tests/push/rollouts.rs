@@ -255,6 +255,7 @@ fn a_changed_version_ends_a_halt_and_a_rollback_skips_the_failed_version() {
 
 #[test]
 fn an_old_version_that_no_longer_renders_stays_until_its_wave() {
+    slow!();
     let bench = declared(&[ROLLOUT, "[secrets.old]\ngenerate = 16\n"].concat());
     bench.file("part.j2", "{{ secrets.old }}");
     push(&bench).exits(0);
@@ -385,6 +386,7 @@ fn a_rollback_target_that_is_no_longer_kept_is_refused() {
 
 #[test]
 fn a_rollback_never_returns_to_a_version_that_was_rolled_back() {
+    slow!();
     // The sixth version exceeds the number kept.
     for (policy, last) in [("", 3), (ROLLOUT, 6)] {
         let bench = declared(policy);
@@ -406,6 +408,7 @@ fn a_rollback_never_returns_to_a_version_that_was_rolled_back() {
 
 #[test]
 fn a_rollback_names_a_missing_file_or_provider() {
+    slow!();
     let bench = declared("");
     bench.edit(", \"web2\", \"web3\", \"web4\"", "");
     bench.file("large", &"x".repeat(9 << 20));
@@ -437,6 +440,7 @@ fn adding_a_rollout_restarts_nothing() {
 
 #[test]
 fn a_rollout_added_with_a_bad_build_still_rotates_the_old_version() {
+    slow!();
     let bench = deployed("");
     bench.file("mesh.toml", &(bench.read("mesh.toml") + ROLLOUT));
     build(&bench, 2);

@@ -66,6 +66,7 @@ fn a_machine_enters_after_its_check_and_leaves_a_round_before_its_removal() {
 
 #[test]
 fn a_service_stays_while_a_proxy_on_hold_lists_it() {
+    slow!();
     let bench = deployed();
     bench.grid(&["hold", "edge", "down"]).exits(0);
     bench.grid(&["unassign", "app"]).exits(0);
@@ -78,6 +79,7 @@ fn a_service_stays_while_a_proxy_on_hold_lists_it() {
 
 #[test]
 fn one_push_completes_a_move_in_either_order() {
+    slow!();
     let bench = deployed();
     bench.edit("[\"web1\"]", "[\"web2\"]");
     bench.grid(&["push", "web2"]).exits(0);
@@ -89,6 +91,7 @@ fn one_push_completes_a_move_in_either_order() {
 
 #[test]
 fn a_new_proxy_waits_for_a_serving_machine_even_on_its_own() {
+    slow!();
     let bench = declared();
     bench.edit("node = \"edge\"", "node = \"web1\"");
     bench.file("servers.j2", "{{ mesh.services.app.serving[0] }}");
@@ -121,6 +124,7 @@ fn a_service_can_list_its_own_machines() {
 
 #[test]
 fn a_take_over_of_only_the_proxy_keeps_its_servers() {
+    slow!();
     let bench = deployed();
     std::fs::remove_dir_all(bench.path(".grid")).unwrap();
     bench.grid(&["push", "edge", "--take-over"]).exits(8);

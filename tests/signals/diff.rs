@@ -77,6 +77,7 @@ fn trust_change_reloads_under_gossip_and_restarts_under_poll() {
 
 #[test]
 fn renewal_restarts_site_after_peers_reload_pins() {
+    slow!();
     let bench = pushed("mode = \"poll\"");
     bench
         .grid(&["hold", "cygnus", "in the rack on Monday"])

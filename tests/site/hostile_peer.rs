@@ -244,6 +244,7 @@ fn unresponsive_peer_times_out_without_delaying_others() {
 
 #[test]
 fn healthy_peer_stays_fresh_among_110_unresponsive_peers() {
+    slow!();
     let authority = Authority::new();
     let mut site = Site::new("atlas", &authority);
     let mut live = Site::new("z", &authority);

@@ -92,6 +92,7 @@ fn local_callers_are_served_while_peers_are_at_connection_limit() {
 
 #[test]
 fn local_callers_are_served_while_300_stall_in_handshakes() {
+    slow!();
     let (mut site, _) = site(0);
     // Long enough that they stall until all callers were served.
     site.settings.push(("handshake_ms", "10000".to_owned()));
@@ -234,6 +235,7 @@ fn site_without_timeouts(peers: u32) -> (Site, Vec<Certified>) {
 
 #[test]
 fn idle_peers_never_hold_more_than_248_sockets() {
+    slow!();
     for count in [1, 30] {
         let (site, peers) = site_without_timeouts(count);
         let baseline = open_sockets(&site);

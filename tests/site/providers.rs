@@ -181,6 +181,7 @@ fn labels_select_a_pool_and_mistakes_are_logged_once() {
 
 #[test]
 fn truncated_responses_keep_every_signal_exact() {
+    slow!();
     let padding = "q".repeat(200);
     let queues: String = (0..4000)
         .map(|n| format!("rabbitmq_queue_messages_ready{{queue=\"{padding}{n}\"}} 2\n"))

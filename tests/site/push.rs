@@ -133,6 +133,7 @@ fn site_and_ca_rotations_run_one_at_a_time() {
 
 #[test]
 fn status_shows_identity_expiry_and_peers_blocking_renewal() {
+    slow!();
     require!("faketime");
     let bench = two_sites();
     bench.grid(&["push", "--all"]).exits(0);

@@ -149,6 +149,7 @@ fn removed_recipient_loses_access_after_next_push() {
 
 #[test]
 fn any_writing_command_removes_undeclared_recipients() {
+    slow!();
     let bench = all_current();
     let carol = Person::new();
     let all = [
@@ -214,6 +215,7 @@ fn creator_keeps_access_and_undeclared_writer_is_warned() {
 
 #[test]
 fn secret_encryption_hint_includes_store_creator() {
+    slow!();
     let bench = all_current();
     let maker = public_key(&bench.path("../config/grid/identity.txt"));
     let (carol, otto) = (Person::new(), Person::new());
@@ -376,6 +378,7 @@ fn a_removed_key_returns_only_by_readmission() {
 
 #[test]
 fn a_removal_that_only_the_journal_records_counts_too() {
+    slow!();
     use grid::store::{Change, Store as _};
     let carol = Person::new();
     let f = super::contract::Fixture::new(None);
@@ -470,6 +473,7 @@ fn a_damaged_journal_does_not_let_an_import_bring_back_a_removed_key() {
 
 #[test]
 fn a_removal_names_the_other_environments() {
+    slow!();
     let bench = all_current();
     let carol = Person::new();
     bench.file("env/staging.toml", "");

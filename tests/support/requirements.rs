@@ -1,8 +1,20 @@
-//! Skips tests that this machine cannot run, and records the reason for `tests/run`.
+//! Skips tests that this machine cannot run or that belong to a longer tier, and records the reason for `tests/run`.
 
 use std::io::Write as _;
 use std::path::Path;
 use std::process::Command;
+
+/// The one reason that `tests/run` accepts with `CI=true`.
+const LONGER_TIER: &str = "in a longer tier";
+
+/// Returns from the test in `tests/run quick` and `tests/run`. `tests/run all` and a plain `cargo test` run it.
+macro_rules! slow {
+    () => {
+        if $crate::support::requirements::skip_slow_test() {
+            return;
+        }
+    };
+}
 
 /// Returns from the test unless every requirement is met. A requirement is `"root"` or the name of a program.
 macro_rules! require {
@@ -33,10 +45,19 @@ fn tier_is(tier: &str) -> bool {
     std::env::var("GRID_TEST_TIER").is_ok_and(|value| value == tier)
 }
 
+/// Records a skip, and returns `true`, if this tier omits the slow tests.
+pub fn skip_slow_test() -> bool {
+    let is_omitted = tier_is("quick") || tier_is("default");
+    if is_omitted {
+        record_skip(LONGER_TIER);
+    }
+    is_omitted
+}
+
 /// Records a skip if a requirement is not met. With `CI=true`, a skip fails the test.
 pub fn are_met(requirements: &[&str]) -> bool {
     if tier_is("quick") && requirements.contains(&"root") {
-        record_skip("not part of the quick run");
+        record_skip(LONGER_TIER);
         return false;
     }
     let Some(reason) = requirements.iter().find_map(|name| unmet(name)) else {

@@ -218,6 +218,10 @@ mod tests {
 
     #[test]
     fn a_list_of_50000_accounts_renders_unchanged() {
+        // Slow, and `slow!` exists only in the integration tests.
+        if std::env::var("GRID_TEST_TIER").is_ok_and(|tier| tier != "all") {
+            return;
+        }
         let account =
             |n| minijinja::context! { username => format!("prod.s{n}.1"), password => PLANTED };
         let accounts: Value = (0..50_000).map(account).collect();

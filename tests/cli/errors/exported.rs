@@ -13,6 +13,7 @@ fn after_a_try(bench: &Bench, folder: &str, arguments: &[&str]) -> Seen {
 
 #[test]
 fn init_with_identity_from_try_explains_how_to_create_own() {
+    slow!();
     let bench = Bench::bare();
     bench.grid(&["try", "../grid-try-1"]).exits(0);
     bench.grid(&["try", "../play"]).exits(0);

@@ -233,6 +233,7 @@ fn suggested_shapes(path: &Path) -> BTreeSet<String> {
 
 #[test]
 fn every_suggested_command_is_accepted_and_makes_progress() {
+    slow!();
     require!("journalctl");
     let only = &std::env::var("GRID_TEST_CASE").ok();
     let (shapes, failures): (Vec<_>, Vec<_>) = std::thread::scope(|scope| {

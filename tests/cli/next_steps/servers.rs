@@ -20,6 +20,7 @@ fn assert_followed(bench: &Bench, reported_by: &'static [&'static str], command:
 
 #[test]
 fn ssh_failures_suggest_commands_that_are_accepted() {
+    slow!();
     require!("root", "sshd");
     let sshd = Sshd::start();
     let bench = Bench::new(&format!(
@@ -56,6 +57,7 @@ fn ssh_failures_suggest_commands_that_are_accepted() {
 
 #[test]
 fn a_full_etcd_suggests_commands_that_are_accepted() {
+    slow!();
     require!("etcd", "etcdctl");
     let etcd = Etcd::with(
         1,
@@ -91,6 +93,7 @@ fn a_missing_shared_store_suggests_commands_that_are_accepted() {
 
 #[test]
 fn a_cluster_without_definitions_suggests_a_command_that_is_accepted() {
+    slow!();
     let (port, _requests) = crate::cli::applications::http_server(
         "HTTP/1.1 200 OK\r\nConnection: close\r\n\r\n{\"groups\": []}",
     );

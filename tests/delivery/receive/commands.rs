@@ -82,6 +82,7 @@ fn output_is_limited_and_sanitized(shell: Shell) {
 }
 
 fn failure_reason_survives_output_flood_in_every_step(shell: Shell) {
+    slow!();
     let mut bed = Bed::new(shell);
     let floods = "printf 'a\\033[31mred\\377\\n'; yes 'a long line of output' | head -c 500000; \
         echo; printf 'the \\033]0;reason\\377\\n'; exit 3";
@@ -173,6 +174,7 @@ fn long_line_is_truncated_and_next_line_is_kept(shell: Shell) {
 }
 
 fn long_line_does_not_suppress_output_of_other_commands(shell: Shell) {
+    slow!();
     let mut bed = Bed::new(shell);
     let noisy = service("app").command("apply", line_of(800_000));
     let fails = service("web").command("apply", "echo more; echo the reason; exit 3");
@@ -182,6 +184,7 @@ fn long_line_does_not_suppress_output_of_other_commands(shell: Shell) {
 }
 
 fn failure_output_is_shown_after_noisy_commands(shell: Shell) {
+    slow!();
     let mut bed = Bed::new(shell);
     let names = ["a", "b", "c", "d", "e", "f", "g", "h", "i", "j", "k", "l"];
     let noise = "yes \"$(printf %0480d 0)\" | head -n 150";

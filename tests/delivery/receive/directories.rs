@@ -174,6 +174,7 @@ fn generation(bed: &Bed) -> String {
 }
 
 fn credentials_switch_together_at_every_crash_point(shell: Shell) {
+    slow!();
     for (place, apply, expected) in [
         ("redirected", "true", "1"),
         ("swapped", "true", "2"),

@@ -121,6 +121,7 @@ fn installed_files_are_saved_restored_and_removed(shell: Shell) {
 }
 
 fn send_with_many_services_and_files_does_not_time_out(shell: Shell) {
+    slow!();
     let mut bed = Bed::new(shell);
     let etc = bed.dir.path().join("etc");
     let many = |text: &str| -> Vec<Service> {

@@ -61,6 +61,7 @@ fn a_first_install_keeps_a_stricter_mode_and_the_owner() {
 
 #[test]
 fn declared_permissions_win_and_a_wider_mode_is_not_kept() {
+    slow!();
     require!("root");
     for (keys, before, after) in [
         ("mode = '0644'", PRIVATE, (0o644, 4321, 4322)),
@@ -139,6 +140,7 @@ fn a_failed_install_leaves_no_temporary_file() {
 
 #[test]
 fn the_next_push_removes_the_temporary_file_of_a_killed_install() {
+    slow!();
     let (bench, _) = installing("");
     // The local courier gives the script its own process group.
     push_with_failing_rename(&bench, "kill -9 0");

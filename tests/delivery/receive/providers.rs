@@ -232,6 +232,7 @@ fn rollback_of_new_provider_loads_empty_list(shell: Shell) {
 }
 
 fn partly_loaded_first_list_is_emptied_on_rollback(shell: Shell) {
+    slow!();
     let mut bed = Bed::new(shell);
     let list = bed.state().join("broker.list");
     let half_way = format!("cat >'{0}'; grep -q nobody '{0}'", list.display());

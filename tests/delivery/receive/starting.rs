@@ -95,6 +95,7 @@ fn a_machine_with_dropbear_is_pushed_to() {
 
 #[test]
 fn any_login_shell_starts_the_script() {
+    slow!();
     require!("root", "sshd", "tcsh", "fish", "zsh");
     let sshd = Sshd::start();
     let host_key = fs::read_to_string(sshd.dir.path().join("host_key.pub")).unwrap();

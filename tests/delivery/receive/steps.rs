@@ -45,6 +45,7 @@ fn check_that_fails_once_causes_no_apply() {
 
 #[test]
 fn replaced_file_keeps_its_execute_bits_and_never_widens() {
+    slow!();
     for (before, after) in [
         (0o755, 0o750),
         (0o750, 0o750),
@@ -179,6 +180,7 @@ fn setup_runs_only_when_it_changes(shell: Shell) {
 }
 
 fn late_removal_of_an_old_name_restarts_the_renamed_service(shell: Shell) {
+    slow!();
     for has_check in [true, false] {
         let mut bed = Bed::new(shell);
         let running = bed.state().join("running");

@@ -76,12 +76,14 @@ fn a_bastion_drops_no_connection_of_the_built_in_client() {
 
 #[test]
 fn a_bastion_drops_no_connection_of_the_system_ssh() {
+    slow!();
     require!("root", "sshd");
     push_through_a_bastion("openssh");
 }
 
 #[test]
 fn reported_times_exclude_the_wait_in_the_queue() {
+    slow!();
     require!("root", "sshd");
     for json in [false, true] {
         let sshd = Sshd::start();
@@ -149,6 +151,7 @@ fn the_built_in_client_reuses_a_session_and_replaces_one_that_died() {
 
 #[test]
 fn the_system_ssh_reuses_a_session_and_replaces_one_that_died() {
+    slow!();
     require!("root", "sshd");
     sessions_are_reused_and_replaced("openssh");
 }

@@ -79,6 +79,7 @@ fn revoked_host_keys_are_refused() {
 
 #[test]
 fn an_include_with_a_variable_is_left_to_ssh() {
+    slow!();
     require!("root", "sshd");
     let bed = bed("", "");
     bed.file("port", &format!("Port {}\n", bed.sshd.port));
@@ -117,6 +118,7 @@ fn a_user_certificate_is_offered() {
 
 #[test]
 fn a_post_quantum_server_is_pushed_to_trusted_and_probed() {
+    slow!();
     require!("root", "sshd");
     let bed = bed(POST_QUANTUM, "");
     assert_falls_back(&bed, true);
@@ -171,6 +173,7 @@ fn match_blocks_are_evaluated() {
 
 #[test]
 fn mesh_known_hosts_does_not_replace_global_file() {
+    slow!();
     require!("root", "sshd");
     let bed = Bed::new("openssh");
     let key = fs::read_to_string(server_file(&bed, "host_key.pub")).unwrap();
@@ -183,6 +186,7 @@ fn mesh_known_hosts_does_not_replace_global_file() {
 
 #[test]
 fn a_known_host_without_a_port_is_accepted() {
+    slow!();
     require!("root", "sshd");
     let bed = bed("", "");
     let key = fs::read_to_string(server_file(&bed, "host_key.pub")).unwrap();
@@ -213,6 +217,7 @@ fn ordinary_configuration_keeps_the_built_in_client() {
 
 #[test]
 fn failures_show_their_cause_and_no_guess() {
+    slow!();
     require!("root", "sshd");
     for (courier, client, cause) in [
         ("ssh", "", "SSH authentication failed for root@127.0.0.2"),
@@ -277,6 +282,7 @@ fn a_jump_host_is_trusted_by_the_mesh_unless_revoked() {
 
 #[test]
 fn keys_and_known_hosts_are_found_in_a_relocated_home() {
+    slow!();
     require!("root", "sshd");
     for (name, setting) in [
         ("id_ed25519", ""),
@@ -297,12 +303,14 @@ fn keys_and_known_hosts_are_found_in_a_relocated_home() {
 
 #[test]
 fn stdin_null_is_overridden() {
+    slow!();
     require!("root", "sshd");
     assert_falls_back(&bed("", &format!("StdinNull yes\n{MATCH_FINAL}")), true);
 }
 
 #[test]
 fn a_jump_host_may_be_an_ipv6_address_or_any_alias() {
+    slow!();
     require!("root", "sshd");
     let bed = bed("", "");
     let port = bed.sshd.port;

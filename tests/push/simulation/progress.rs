@@ -747,6 +747,7 @@ fn all_moves(links: usize, start_first: bool, made_anew: bool) -> (usize, Verdic
 
 #[test]
 fn moving_whole_chain_takes_rounds_proportional_to_length() {
+    slow!();
     let rounds = |start_first| {
         Vec::from_iter((1..=9).map(|links| {
             // An unrelated machine is named, so the first round sends nothing.

@@ -136,6 +136,7 @@ fn a_plugin_runs_again_after_a_401_and_its_failure_is_named() {
 
 #[test]
 fn the_configuration_ages_until_the_kubeconfig_names_a_working_server() {
+    slow!();
     let (mut fixture, moved) = (Fixture::new(), Fixture::new());
     fixture.start("1");
     fixture.api.state().fault = Some(Fault::Disconnect);
@@ -158,6 +159,7 @@ fn the_configuration_ages_until_the_kubeconfig_names_a_working_server() {
 
 #[test]
 fn a_deeply_nested_site_is_skipped_and_named() {
+    slow!();
     let mut fixture = Fixture::new();
     let nested = (0..130).fold(json!(1), |inner, _| json!({ "a": inner }));
     let site = object("deep", json!({ "gridNetworkRef": "prod", "extra": nested }));
@@ -175,6 +177,7 @@ fn a_deeply_nested_site_is_skipped_and_named() {
 
 #[test]
 fn unreadable_networks_providers_and_secrets_do_not_block_the_removal_of_a_peer() {
+    slow!();
     let mut fixture = Fixture::new();
     fixture.start("1");
     fixture.status_has("\"peers\":1");
@@ -191,6 +194,7 @@ fn unreadable_networks_providers_and_secrets_do_not_block_the_removal_of_a_peer(
 
 #[test]
 fn an_invalid_certificate_does_not_block_the_removal_of_a_peer() {
+    slow!();
     let mut fixture = Fixture::new();
     fixture.start("1");
     let valid = fixture.api.state().documents["identity"].clone();
@@ -225,6 +229,7 @@ fn deleting_the_network_withdraws_its_routes() {
 
 #[test]
 fn deleting_the_definitions_withdraws_the_routes_and_stops_the_daemon() {
+    slow!();
     let mut fixture = Fixture::new();
     fixture.start_with_routes();
     let mut state = fixture.api.state();
@@ -237,6 +242,7 @@ fn deleting_the_definitions_withdraws_the_routes_and_stops_the_daemon() {
 
 #[test]
 fn a_definition_that_moves_during_a_restart_does_not_stop_the_daemon() {
+    slow!();
     let mut fixture = Fixture::new();
     fixture.start_with_routes();
     let has_retried = |fixture: &mut Fixture, cause: &str| {

@@ -40,6 +40,7 @@ fn unlock_clears_the_lease_of_a_killed_push() {
 
 #[test]
 fn one_member_may_hang_but_losing_the_quorum_stops_the_push() {
+    slow!();
     require!("etcd", "etcdctl");
     let etcd = Etcd::with(3, &[]);
     let f = Fixture::new(Some(etcd.url()));
@@ -222,6 +223,7 @@ fn tls_verifies_both_sides() {
 
 #[test]
 fn a_user_needs_only_the_prefix_and_survives_a_revoked_token() {
+    slow!();
     require!("etcd", "etcdctl");
     let etcd = Etcd::start();
     let ctl = |line: &str| etcd.ctl(&line.split(' ').collect::<Vec<_>>());

@@ -36,6 +36,7 @@ fn history_is_discarded_at_half_of_the_configured_quota() {
 
 #[test]
 fn live_data_near_the_quota_causes_a_warning() {
+    slow!();
     require!("etcd", "etcdctl");
     let etcd = Etcd::with(1, &SMALL);
     let f = Fixture::new(Some(etcd.url()));
@@ -49,6 +50,7 @@ fn live_data_near_the_quota_causes_a_warning() {
 /// etcd 3.4 lets any user compact. Current versions allow it, and even the status, only to root.
 #[test]
 fn a_limited_user_compacts_or_is_warned_with_the_setting() {
+    slow!();
     require!("etcd", "etcdctl");
     let etcd = Etcd::with(1, &SMALL);
     let f = Fixture::new(Some(etcd.url()));
@@ -78,6 +80,7 @@ fn a_limited_user_compacts_or_is_warned_with_the_setting() {
 
 #[test]
 fn compact_goes_on_after_a_dead_member_and_names_it() {
+    slow!();
     require!("etcd", "etcdctl");
     let etcd = Etcd::with(1, &["--quota-backend-bytes=1500000", SMALL[1]]);
     let f = Fixture::new(Some(etcd.url()));
@@ -98,6 +101,7 @@ fn compact_goes_on_after_a_dead_member_and_names_it() {
 
 #[test]
 fn a_learner_is_passed_over() {
+    slow!();
     require!("etcd", "etcdctl");
     let mut etcd = Etcd::start();
     let (voter, learner) = (etcd.url(), etcd.add_learner());

@@ -97,6 +97,7 @@ fn if_match_loses_its_quotes_only_for_a_server_that_needs_it() {
 
 #[test]
 fn a_setting_that_the_bucket_needs_is_not_blamed_on_conditional_writes() {
+    slow!();
     require!(minio(), "curl");
     let server = Minio::start();
     let f = Fixture::on_s3(&server, "mesh");

@@ -132,6 +132,7 @@ fn random_commits_read_back_through_layers_and_repacking() {
 
 #[test]
 fn unreferenced_packs_are_deleted_after_the_retention_even_beyond_one_listing() {
+    slow!();
     require!(minio(), "curl");
     let server = Minio::start();
     let f = Fixture::on_s3(&server, "mesh");
