@@ -209,6 +209,8 @@ pub(crate) struct Hooks<'a> {
     pub data: DataOptions,
     /// Whether the names of images keep their stored IDs, as they must for a rollback or a restart.
     pub keeps_image_names: bool,
+    /// Whether a few large files could fill the store.
+    pub has_small_store: bool,
 }
 
 pub(crate) fn push_with_hooks(

@@ -28,6 +28,11 @@ pub(crate) trait ExitRelease: fmt::Debug + Send {
     fn release(&mut self, limit: Duration);
 }
 
+/// `path` is the directory or URL of a store.
+pub(super) fn is_on_etcd(path: &Path) -> bool {
+    path.to_string_lossy().parse::<EtcdUrl>().is_ok()
+}
+
 impl StoreLocation {
     pub fn directory(dir: StoreDir) -> Self {
         Self(Arc::new(dir))
@@ -58,6 +63,11 @@ impl StoreLocation {
     /// Whether the store is on a server that other hosts use too.
     pub fn is_shared(&self) -> bool {
         self.0.is_shared()
+    }
+
+    /// Whether a few large files could fill the store.
+    pub fn has_small_quota(&self) -> bool {
+        is_on_etcd(self.path())
     }
 
     /// The directory or URL.

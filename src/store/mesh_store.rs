@@ -159,6 +159,11 @@ impl MeshStore {
         self.backend.path()
     }
 
+    /// Whether a few large files could fill the store.
+    pub(crate) fn has_small_quota(&self) -> bool {
+        super::location::is_on_etcd(self.path())
+    }
+
     /// The backend's warnings for the operator. Each is returned once.
     pub(crate) fn take_warnings(&self) -> Vec<String> {
         self.backend.take_warnings()

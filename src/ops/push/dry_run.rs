@@ -25,6 +25,7 @@ pub(crate) struct DryRun<'a> {
     pub sources: Arc<dyn Sources>,
     request: &'a PushRequest,
     options: PushOptions,
+    has_small_store: bool,
     store: DryRunStore<Box<MeshStore>>,
 }
 
@@ -55,6 +56,7 @@ impl<'a> DryRun<'a> {
         }
         Ok(Self {
             options: request.options(mesh, frontend.sender(git), frontend.today())?,
+            has_small_store: real.as_ref().is_some_and(MeshStore::has_small_quota),
             store: DryRunStore::new(state.clone(), real.map(Box::new)),
             reading,
             sources,
@@ -75,7 +77,7 @@ impl<'a> DryRun<'a> {
         };
         let hooks = Hooks {
             plan: Some(&plan),
-            ..self.request.hooks(observer.note)
+            ..self.request.hooks(observer.note, self.has_small_store)
         };
         let (mesh, deploy) = (&self.reading.loaded.mesh, self.request.deploy_options());
         let result = preview(mesh, &self.options, deploy, ports, hooks)?;
@@ -119,7 +121,7 @@ impl<'a> DryRun<'a> {
             };
             let hooks = Hooks {
                 keeps_image_names: true,
-                ..request.hooks(observer.note)
+                ..request.hooks(observer.note, self.has_small_store)
             };
             preview(mesh, &self.options, request.deploy_options(), ports, hooks)
         })?;

@@ -56,6 +56,7 @@ pub(crate) fn run_push<F: Frontend>(
     record_checkout(&mut writing)?;
 
     let (mesh, mut log) = (&writing.loaded.mesh, PushLog::default());
+    let has_small_store = writing.store.has_small_quota();
     let start_entry = frontend.entry(&writing, None);
     let presentation = Presentation {
         loaded: &writing.loaded,
@@ -75,7 +76,7 @@ pub(crate) fn run_push<F: Frontend>(
                 (observer.event)(&event);
             },
         };
-        let hooks = request.hooks(observer.note);
+        let hooks = request.hooks(observer.note, has_small_store);
         push_with_hooks(mesh, &options, request.deploy_options(), ports, hooks)
     });
     for note in couriers.fallback_notes() {

@@ -117,11 +117,12 @@ impl PushRequest {
         }
     }
 
-    pub(super) fn hooks<'a>(&self, note: &'a dyn Fn(String)) -> Hooks<'a> {
+    pub(super) fn hooks<'a>(&self, note: &'a dyn Fn(String), has_small_store: bool) -> Hooks<'a> {
         Hooks {
             note: Some(note),
             data: self.data.clone(),
             keeps_image_names: self.keeps_image_names,
+            has_small_store,
             ..Hooks::default()
         }
     }
