@@ -412,7 +412,10 @@ fn a_rollback_names_a_missing_file_or_provider() {
     let bench = declared("");
     bench.edit(", \"web2\", \"web3\", \"web4\"", "");
     bench.file("large", &"x".repeat(9 << 20));
-    push(&bench).exits(0);
+    let warning = "cannot keep this version of app: large is beyond the limit of 8 MiB";
+    bench.grid(&["plan"]).exits(0).prints(warning);
+    push(&bench).exits(0).prints(warning);
+    assert!(!push(&bench).exits(0).all().contains(warning));
     build(&bench, 2);
     push(&bench).exits(0);
     assert_prints(

@@ -57,6 +57,7 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
         keeps_image_names: true,
         ..PushRequest::new(Targets::selected(nodes.map(|node| &node.name)))
     };
+    let has_small_store = context.location(&directory)?.has_small_quota();
     let mut settings = CourierSettings::new(directory.clone());
     settings.passphrases = context.ui.passphrase_prompt(&Gate::default());
     let couriers = (!arguments.dry_run).then(|| context.couriers(settings, &loaded));
@@ -70,6 +71,7 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
             store,
             sources,
             couriers.as_ref(),
+            has_small_store,
         )
         .map_err(|(service, error)| match (service, error) {
             (_, RollbackError::Store(error)) => error.into(),

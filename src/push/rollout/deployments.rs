@@ -14,7 +14,7 @@ use crate::push::progress::Progress;
 use crate::push::report::Problem;
 use crate::push::run::Run;
 use crate::push::stored_state::StoredState;
-use crate::push::versions::{Catalog, store_files};
+use crate::push::versions::{Catalog, SizeLimit, store_files};
 use crate::state::deployment::{Deployment, Halt, RestartHalt};
 use crate::state::manifest::Manifest;
 use crate::state::version::Version;
@@ -84,7 +84,7 @@ impl Rollouts<'_, '_> {
                 }
                 _ => None,
             };
-            if let Some(next) = next.as_mut().filter(|_| self.inputs.deploy.resume) {
+            if let Some(next) = next.as_mut().filter(|next| self.resumes(name, next)) {
                 next.halt = None;
                 next.restart_halt = None;
                 if std::mem::take(&mut next.is_reverted) {
@@ -94,6 +94,15 @@ impl Rollouts<'_, '_> {
             self.state.set_deployment(name, next);
         }
         self.state.commit_catalog(catalog, changes)
+    }
+
+    /// `--accept-data` answers the refusal to delete a database, and so also ends the halt that this caused.
+    fn resumes(&self, name: &ServiceName, deployment: &Deployment) -> bool {
+        let restart_halt = deployment.restart_halt.iter().map(|restart| &restart.halt);
+        let mut halts = deployment.halt.iter().chain(restart_halt);
+        self.inputs.deploy.resume
+            || (self.inputs.hooks.data.accepted.contains(name)
+                && halts.all(|halt| halt.cause.starts_with("persist:")))
     }
 
     fn new_deployment(
@@ -133,14 +142,18 @@ impl Rollouts<'_, '_> {
             .flat_map(|previous| previous.versions.values())
             .map(Arc::as_ref)
             .collect();
+        let limit = SizeLimit::of(declared, has_policy, self.inputs.hooks.has_small_store);
         let target = store_files(
             self.state.store,
             self.inputs.sources.as_ref(),
             declared,
             &known,
-            has_policy,
+            limit,
             changes,
         )?;
+        if let Some(warning) = limit.warning(name, &target) {
+            self.inputs.note_once(warning);
+        }
         if has_policy {
             catalog.supersede(name, target.id, push);
         }

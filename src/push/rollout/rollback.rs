@@ -13,7 +13,7 @@ use crate::compose::{ComposeError, Composer};
 use crate::delivery::{Couriers, Gate, Target};
 use crate::image::{Delivery, Engines};
 use crate::mesh::{Extensions, Mesh, Service};
-use crate::push::versions::{Catalog, CatalogEntry, store_files};
+use crate::push::versions::{Catalog, CatalogEntry, SizeLimit, store_files};
 use crate::state::deployment::{Deployment, DeploymentUpdate, Rollback};
 use crate::state::version::Version;
 use crate::store::{Change, State, Store, StoreError};
@@ -79,7 +79,7 @@ pub fn roll_back(
     store: &mut dyn Store,
     sources: &Arc<dyn Sources>,
 ) -> Result<(), RollbackError> {
-    match roll_back_services(mesh, &[service], to, store, sources, None) {
+    match roll_back_services(mesh, &[service], to, store, sources, None, false) {
         Ok(_) => Ok(()),
         Err((_, error)) => Err(error),
     }
@@ -95,6 +95,7 @@ pub(crate) fn roll_back_services<'a>(
     store: &mut dyn Store,
     sources: &Arc<dyn Sources>,
     couriers: Option<&Couriers>,
+    has_small_store: bool,
 ) -> Result<Vec<&'a ServiceName>, (Option<&'a ServiceName>, RollbackError)> {
     let store_error = |error: StoreError| (None, error.into());
     let state = store.load().map_err(store_error)?;
@@ -106,6 +107,7 @@ pub(crate) fn roll_back_services<'a>(
         catalog: Catalog::load(store, &state).map_err(store_error)?,
         state,
         store,
+        has_small_store,
         update: DeploymentUpdate::default(),
         changes: Vec::new(),
     };
@@ -163,6 +165,7 @@ struct RollbackBatch<'a> {
     engines: Option<Engines>,
     composer: Composer,
     store: &'a mut dyn Store,
+    has_small_store: bool,
     state: State,
     catalog: Catalog,
     update: DeploymentUpdate,
@@ -269,7 +272,7 @@ impl RollbackBatch<'_> {
                 self.sources,
                 &declared,
                 &known,
-                has_policy,
+                SizeLimit::of(&declared, has_policy, self.has_small_store),
                 &mut self.changes,
             )?;
             next.versions.insert(declared.id, Arc::new(kept));

@@ -118,9 +118,14 @@ impl Catalog {
             self.is_modified |= is_everywhere && !current.is_everywhere;
             current.is_everywhere |= is_everywhere;
             if !version.large_files.is_empty() {
-                // A deploy policy may have raised the limit on kept files.
-                current.document = write_document(version, &mut self.unsaved);
-                self.is_modified = true;
+                // The limit on kept files may have risen.
+                let mut contents = Vec::new();
+                let document = write_document(version, &mut contents);
+                if document != current.document {
+                    current.document = document;
+                    self.unsaved.append(&mut contents);
+                    self.is_modified = true;
+                }
             }
             return;
         }

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use camino::Utf8Path;
 use zeroize::Zeroizing;
 
-use super::chunks;
+use super::{SizeLimit, chunks};
 use crate::compose::render::MAX_STORED_BYTES;
 use crate::compose::sources::Sources;
 use crate::state::deployment::Deployments;
@@ -16,10 +16,6 @@ use crate::state::version::{Chunks, Version};
 use crate::store::{Change, Contents, Store, StoreError};
 use crate::types::{Digest, Hasher};
 
-/// The total size of the large files kept per version, for a service with a deploy policy.
-const MAX_BYTES_WITH_POLICY: u64 = 256 * 1024 * 1024;
-/// The same limit for other services.
-const MAX_BYTES: u64 = 8 * 1024 * 1024;
 const BATCH_BYTES: u64 = chunks::BATCH as u64 * MAX_STORED_BYTES;
 
 /// Stores the files of `version` that no `known` version has. Large files are committed here, smallest first and up to
@@ -29,31 +25,19 @@ pub(in crate::push) fn store_files(
     sources: &dyn Sources,
     version: &Version,
     known: &[&Version],
-    has_policy: bool,
+    limit: SizeLimit,
     changes: &mut Vec<Change>,
 ) -> Result<Version, StoreError> {
     let present: BTreeSet<Digest> = known.iter().flat_map(|known| known.contents()).collect();
-    let mut large = BTreeMap::new();
     for (path, digest, size) in version.sources() {
-        if size > MAX_STORED_BYTES {
-            large.insert((size, digest), path);
-        } else if !present.contains(&digest) {
+        if size <= MAX_STORED_BYTES && !present.contains(&digest) {
             let bytes = sources.file(path).ok().and_then(|file| file.bytes);
             changes.extend(bytes.map(|bytes| Change::Content(digest, bytes)));
         }
     }
     let mut stored = version.clone();
-    let mut budget = if has_policy {
-        MAX_BYTES_WITH_POLICY
-    } else {
-        MAX_BYTES
-    };
     let mut batch = Vec::new();
-    for ((size, digest), path) in large {
-        let Some(left) = budget.checked_sub(size) else {
-            break;
-        };
-        budget = left;
+    for (path, digest, size) in limit.select(version) {
         let chunks = match known
             .iter()
             .find_map(|known| known.large_files.get(&digest))

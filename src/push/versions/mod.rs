@@ -3,9 +3,11 @@
 mod catalog;
 mod chunks;
 mod files;
+mod limit;
 mod record;
 
 pub use catalog::retained_contents;
 pub(super) use catalog::{Catalog, CatalogEntry};
 pub(super) use files::{load_large_files, store_files};
+pub(super) use limit::SizeLimit;
 pub(super) use record::record_versions;

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use super::SizeLimit;
 use super::catalog::Catalog;
 use super::files::store_files;
 use crate::mesh::Service;
@@ -42,10 +43,11 @@ pub(in crate::push) fn record_versions(
             ))
         })
         .collect();
+    let limit = |version: &Version| SizeLimit::of(version, false, inputs.hooks.has_small_store);
     let differing = declared.iter().filter_map(|(service, version)| {
         catalog
             .current(&service.name)
-            .filter(|entry| entry.id != version.id)
+            .filter(|entry| entry.id != version.id || limit(version).keeps_more_of(version))
     });
     let previous = Catalog::versions(state.store, differing)?;
     let mut changes = Vec::new();
@@ -66,9 +68,12 @@ pub(in crate::push) fn record_versions(
             .filter(|node| runs_declared(survey, service, node))
             .count();
         let is_everywhere = running == service.nodes.len();
+        let limit = limit(version);
+        let lacks_files =
+            previous.is_some_and(|kept| kept.large_files.len() < limit.select(kept).len());
         if running == 0 {
             catalog.supersede(name, version.id, push);
-        } else if current == Some(version.id) {
+        } else if current == Some(version.id) && !lacks_files {
             catalog.add(name, version, push, is_everywhere);
         } else {
             let mut small_files = Vec::new();
@@ -77,9 +82,12 @@ pub(in crate::push) fn record_versions(
                 inputs.sources.as_ref(),
                 version,
                 previous.as_slice(),
-                false,
+                limit,
                 &mut small_files,
             )?;
+            if let Some(warning) = limit.warning(name, &stored) {
+                inputs.note_once(warning);
+            }
             // A send has stored them already.
             let was_sent = |node| sent.contains(node) && runs_declared(survey, service, node);
             if !service.nodes.iter().any(was_sent) {

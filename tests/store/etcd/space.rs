@@ -7,6 +7,7 @@ use rustix::process::Signal;
 
 use super::server::Etcd;
 use crate::store::contract::{Fixture, contents, says};
+use crate::support::one_service;
 
 /// Commits reach the database file at once, so that its size does not depend on timing.
 const SMALL: [&str; 2] = ["--quota-backend-bytes=16777216", "--backend-batch-limit=1"];
@@ -116,4 +117,23 @@ fn a_learner_is_passed_over() {
     );
     etcd.signal(1, Signal::KILL);
     f.grid("status --exit-code").exits(0);
+}
+
+/// The bed `large-versions` rolls such a service back.
+#[test]
+fn only_etcd_cannot_keep_the_large_binary_of_a_process() {
+    require!("etcd", "etcdctl");
+    let etcd = Etcd::with(1, &SMALL);
+    for (store, is_kept) in [("store".to_owned(), true), (etcd.url(), false)] {
+        let mut bench = one_service("files = []");
+        bench.variables.insert("GRID_STORE".into(), store);
+        bench.grid(&["push", "--all"]).exits(0);
+        bench.file("app", &"x".repeat(9 << 20));
+        bench.edit(
+            "[]",
+            "[{ path = 'app', source = 'app' }]\nrun.web = ['./app']",
+        );
+        let plan = bench.grid(&["plan"]).exits(0).all();
+        assert_ne!(plan.contains("cannot keep this version"), is_kept, "{plan}");
+    }
 }
