@@ -94,6 +94,7 @@ impl DataControl<'_> {
         will_stop: bool,
         survey: &mut Survey,
     ) {
+        self.note_empty_databases(inventory, place, found);
         for copy in inventory
             .records
             .copies

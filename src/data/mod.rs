@@ -9,6 +9,7 @@ pub(crate) mod backup;
 mod compression;
 mod control;
 pub(crate) mod decision;
+mod empty_databases;
 mod error;
 pub(crate) mod inventory;
 mod listing;

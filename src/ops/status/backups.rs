@@ -40,34 +40,47 @@ pub(crate) fn last_backups(
     times
 }
 
-/// Asks the machines in `nodes`. A failure becomes a note.
+/// Asks the machines in `nodes`. A failure becomes a note, and so does a consumer's empty database.
 pub(crate) fn replaced_copies(
     access: &DataAccess<'_>,
     store: &mut dyn Store,
     state: &State,
     nodes: &BTreeSet<NodeName>,
 ) -> BTreeSet<ReplacedCopy> {
-    let mut queries = Vec::new();
+    let mut inventories = Vec::new();
     let names = services_with_data(access.loaded, state);
     for service in names
         .into_iter()
         .filter_map(|name| access.loaded.mesh.services.get(name))
     {
         match Inventory::load(store, state, &access.control(service)) {
-            Ok(inventory) => {
-                let places = inventory.items_by_place().into_iter();
-                queries.extend(places.map(|(place, items)| (service, place.clone(), items)));
-            }
+            Ok(inventory) => inventories.push((service, inventory)),
             Err(cause) => (access.note)(format!(
                 "failed to list the data of {}: {cause}",
                 service.name
             )),
         }
     }
-    queries.retain(|(_, place, _)| nodes.contains(&place.node));
-    let found = parallel::map(queries, MAX_PARALLEL_QUERIES, |(service, place, items)| {
-        query(access, service, &place, &items)
-    });
+    let mut queries = Vec::new();
+    for (service, inventory) in &inventories {
+        let places = inventory.items_by_place().into_iter();
+        queries.extend(places.map(|(place, items)| (*service, inventory, place, items)));
+    }
+    queries.retain(|(.., place, _)| nodes.contains(&place.node));
+    let found = parallel::map(
+        queries,
+        MAX_PARALLEL_QUERIES,
+        |(service, inventory, place, items)| {
+            let control = access.control(service);
+            // The next query reports a server that does not answer.
+            if place.server.is_some()
+                && let Ok(found) = control.inspect(place, &items)
+            {
+                control.note_empty_databases(inventory, place, &found);
+            }
+            query(access, service, place, &items)
+        },
+    );
     found.into_iter().flatten().collect()
 }
 
