@@ -8,7 +8,7 @@ use super::compression::{self, Compression};
 use super::streams::QueuedInput;
 use super::{DataError, Result};
 use crate::delivery::invocation::ScriptExit;
-use crate::delivery::{Couriers, Target};
+use crate::delivery::{Couriers, Target, container_data};
 use crate::kinds::{Connection, Endpoint, Owner, Provider, data_argument};
 use crate::mesh::{Mesh, Node};
 use crate::state::data::{Item, Place};
@@ -166,6 +166,10 @@ fn add_file_actions(script: &mut ShellScript, request: Request<'_>) {
     let owner = request.service.owner.as_ref();
     let extensions = request.sources.extensions();
     let image = &extensions.service(&request.service.name).application.image;
+    if image.is_some() && request.call.action == Action::Shut {
+        container_data::define_in(script)
+            .line(r#"sh -c "$container_script" grid check "$root" "$service" "$root/current" >&2 || exit"#);
+    }
     script
         .set("has_image", flag(image.is_some()))
         .set("items", &item_arguments(request).join("\n"))

@@ -76,3 +76,13 @@ impl DataAccess<'_> {
         }
     }
 }
+
+/// A container may have data without `persist`.
+pub(crate) fn has_image(loaded: &Loaded, service: &Service) -> bool {
+    let extensions = loaded.extensions();
+    extensions
+        .service(&service.name)
+        .application
+        .image
+        .is_some()
+}

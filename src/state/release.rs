@@ -17,7 +17,7 @@ pub struct Release {
     /// Installed paths with a declared `mode`. Marking these in the manifest would change its digest.
     declared_modes: BTreeSet<(AbsolutePath, u16)>,
     /// The paths in service directories that are declared as templates.
-    templates: BTreeSet<String>,
+    pub(crate) templates: BTreeSet<String>,
     /// Applies to one send, so it is neither in the manifest nor stored.
     migrations: BTreeMap<ServiceName, u64>,
     /// For one send: the services with a `test` of their own.
@@ -26,6 +26,8 @@ pub struct Release {
     pub(crate) foreign: Vec<ServiceName>,
     /// For one send: the services that return to an earlier version.
     pub(crate) rolled_back: Vec<ServiceName>,
+    /// For one send: the services that restart even if a database in a container must be set aside.
+    pub(crate) set_aside: Vec<ServiceName>,
     masks: OnceLock<Masks>,
 }
 
@@ -49,6 +51,7 @@ impl Release {
             tested: Vec::new(),
             foreign: Vec::new(),
             rolled_back: Vec::new(),
+            set_aside: Vec::new(),
             masks: OnceLock::new(),
         }
     }

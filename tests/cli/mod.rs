@@ -37,6 +37,7 @@ mod push_notes;
 mod recipes;
 mod remote_diff;
 mod restart;
+mod rewritten_templates;
 mod schemas;
 mod screens;
 mod set_aside;

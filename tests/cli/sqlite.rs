@@ -2,7 +2,8 @@
 
 use std::process::Command;
 
-use crate::support::{Bench, one_service};
+use super::backups::wrap;
+use crate::support::{Bench, Seen, one_service};
 
 const LIVE: &str = "m/current/services/app/db.sqlite3";
 const TABLE: &str = "CREATE TABLE t (x)";
@@ -109,4 +110,54 @@ fn repairs_and_rotations_keep_the_database_and_a_rollback_sets_it_aside() {
     let rolled_back = bench.grid(&["rollback", "app"]).exits(0);
     rolled_back.prints("set aside db.sqlite3");
     assert_eq!(bench.read("m/current/services/app/code"), "1");
+}
+
+/// A machine on which a mock engine reports the file `diff` for a container whose entry in /proc is `process/`.
+/// The bed `images-data` has real engines.
+fn with_mock_container() -> Bench {
+    let mut bench = one_service(
+        "persist = ['srv/db/inner/', 'media/']\napply = ['true', '1']\nfiles = [{ path = '.container', content = '' }]",
+    );
+    bench.grid(&["push", "--all"]).exits(0);
+    let engine = format!(
+        "case $* in diff*) cat '{}' ;; *State.Pid*) echo '..{}' ;; esac",
+        bench.path("diff").display(),
+        bench.path("process").display()
+    );
+    wrap(&mut bench, "mock-engine", &engine);
+    wrap(&mut bench, "systemctl", "echo active");
+    bench.file("process/mountinfo", "");
+    bench.file("process/task/1/root/running", "");
+    bench.file("m/engine", "mock-engine\n");
+    bench.file("run/grid-containers/grid.shop.app.web/.volumes", "");
+    bench.file("process/root/srv/server.js", "code");
+    bench.file("process/root/srv/db/README.md", "no code");
+    bench.edit("'1'", "'2'");
+    bench
+}
+
+fn push_to_mock_container(bench: &Bench) -> Seen {
+    let script = "mount --bind run /run && exec \"$0\" push --all";
+    let mut command = bench.around("unshare");
+    command.args(["--mount", "sh", "-c", script, env!("CARGO_BIN_EXE_grid")]);
+    bench.seen(command.output().unwrap(), &["push"])
+}
+
+#[test]
+fn a_database_in_a_container_blocks_its_restart() {
+    require!("root", "unshare", "sqlite3");
+    let bench = with_mock_container();
+    push_to_mock_container(&bench)
+        .exits(4)
+        .prints("failed to list the files");
+    for (path, remedy) in [
+        ("db/my data", r#"persist = ["/media/", "/srv/db/"]"#),
+        ("my data", "`--accept-data app`"),
+    ] {
+        sql(&bench, &format!("process/root/srv/{path}"), &[TABLE]);
+        bench.file("diff", &format!("C /srv\nA /srv/{path}\n"));
+        push_to_mock_container(&bench).exits(4).prints(remedy);
+    }
+    bench.edit("apply =", "caches = ['my *']\napply =");
+    push_to_mock_container(&bench).exits(0);
 }

@@ -75,7 +75,8 @@ pub struct Arguments {
     /// Wait up to TIME for another push to finish (10m if TIME is omitted)
     #[arg(long, value_name = "TIME", num_args = 0..=1, require_equals = true, default_missing_value = "10m", value_parser = parse_wait)]
     pub wait: Option<Duration>,
-    /// Let SERVICE use an empty or outdated copy of its data, and run the migrations on it
+    /// Let SERVICE use an empty or outdated copy of its data, and run the migrations on it. Sets aside a database
+    /// that its container has outside `persist`
     #[arg(long, value_name = "SERVICE")]
     accept_data: Vec<String>,
     /// Run the `migrate` command of SERVICE although this version has run it before
@@ -97,7 +98,9 @@ impl Arguments {
             let service = context
                 .choose_service(directory, &loaded.mesh, name, &[])?
                 .0;
-            if !crate::ops::layout::may_replace_service(loaded, service) {
+            if !crate::ops::layout::may_replace_service(loaded, service)
+                && !crate::ops::data::has_image(loaded, service)
+            {
                 data::choose(context, (directory, loaded), name, &[])?;
             }
             options.accepted.insert(service.name.clone());

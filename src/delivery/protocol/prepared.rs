@@ -184,6 +184,8 @@ impl<'a> PreparedSend<'a> {
                 tested: texts(&manifest.tested),
                 foreign: texts(&manifest.foreign),
                 rolled_back: texts(&manifest.rolled_back),
+                set_aside: texts(&manifest.set_aside),
+                templates: texts(&manifest.templates),
                 secrets: changes.build_secrets(&request.secrets),
                 has_owners: manifest.files().any(|file| file.owner.is_some()),
                 reserve: MIN_RESERVE_BYTES

@@ -67,6 +67,10 @@ pub(super) struct SendFields {
     pub foreign: Vec<String>,
     /// The services that return to an earlier version.
     pub rolled_back: Vec<String>,
+    /// The services that restart even if a database in a container must be set aside.
+    pub set_aside: Vec<String>,
+    /// The files in service directories that are rendered from templates.
+    pub templates: Vec<String>,
     /// `SERVICE OFFSET LENGTH PATH` for each secret that a build can read.
     pub secrets: Vec<String>,
     pub has_owners: bool,
@@ -126,6 +130,8 @@ impl Request {
             ("tested", send.tested.join(" ")),
             ("foreign", send.foreign.join(" ")),
             ("rolled_back", send.rolled_back.join(" ")),
+            ("set_aside", send.set_aside.join(" ")),
+            ("templates", send.templates.join("\n")),
             ("secrets", send.secrets.join("\n")),
             ("has_owners", u8::from(send.has_owners).to_string()),
             ("reserve", send.reserve.to_string()),

@@ -1,6 +1,5 @@
 # Keeps the files that grid is about to replace or delete although it did not deliver them, in set-aside/SERVICE/RUN/.
 
-default_caches="__pycache__/$nl*.pyc$nl.cache/$nl.pytest_cache/$nl.mypy_cache/$nl*.pid"
 set_aside_warning_kib=102400
 
 # Sets $aside to this run's directory for $svc, and creates the parent of the relative path $1 in it.
@@ -40,27 +39,15 @@ set_aside_file() (
 	for suffix in -wal -shm -journal; do
 		! is_file "./$name$suffix" || mv -T -- "./$name$suffix" "$aside/$2$suffix" || exit 1
 	done
-	announce_set_aside "the modified file $2"
+	announce_set_aside "the modified file $2" "$(! is_template "$2" || print_template_remedy "$2")"
 )
+# Whether the relative path $1 of $svc is rendered from a template, and so cannot be in `persist`.
+is_template() { has_line "$request_templates" "services/$svc/$1"; }
+print_template_remedy() {
+	read_caches "$releases/$new"
+	is_named_cache "$1" || say "; if $svc itself rewrites $1, add \"/$1\" to \`caches\`"
+}
 
-# Sets $caches to the patterns of $svc in the given release directories.
-read_caches() {
-	local release
-	caches=$default_caches
-	for release; do
-		[ ! -f "$release/commands/$svc/caches" ] || caches=$caches$nl$(cat "$release/commands/$svc/caches")
-	done
-}
-# Whether the relative path $1, with a trailing slash for a directory, matches one of $caches.
-is_cache() {
-	local pattern subject
-	for pattern in $caches; do
-		case $pattern in /*) subject=/$1 ;; *) subject=${1%/} && subject=${subject##*/}${1#"${1%/}"} ;; esac
-		# shellcheck disable=SC2254 # a pattern
-		case $subject in $pattern | $pattern/) return 0 ;; esac
-	done
-	return 1
-}
 # Prints the regular files below the relative directory $1 of the working directory: "+PATH" if newer than the file
 # $since, otherwise "=PATH". "*" means that an entry is not clearly older. Skips $caches, $pinned, and hard links into
 # the directory $live. A name that a line cannot hold is represented by its directory.
@@ -165,7 +152,7 @@ link_aside() {
 # Sets aside the files that were written in the selected directory. They are linked, since old workers may still use
 # them. $1 is the directory's sums file, if any.
 set_aside_written() {
-	local listing path files="" count=0 named=""
+	local listing path files="" count=0 named="" remedy="; \`persist\` keeps such paths in place"
 	announce tidy - 300
 	true >"$record.next"
 	! is_untouched || return 0
@@ -174,6 +161,7 @@ set_aside_written() {
 	for path in $(print_written "$listing" "$1"); do
 		files=$files$path$nl count=$((count + 1))
 		[ $count -gt 3 ] || named=$named${named:+, }$path
+		! is_template "$path" || remedy=$(print_template_remedy "$path")
 		# A journal is of no use without its database.
 		case $path in *-wal | *-journal) [ ! -f "$directory/${path%-*}" ] || files=$files${path%-*}$nl ;; esac
 	done
@@ -183,7 +171,7 @@ set_aside_written() {
 			note "kept $directory, because its files $named could not be set aside"
 			return 1
 		}
-		announce_set_aside "$named" "; \`persist\` keeps such paths in place"
+		announce_set_aside "$named" "$remedy"
 	fi
 	# The next pass has no checksums, and must not name a file again.
 	mv -T "$record.next" "$record.time" && record_files

@@ -2,14 +2,6 @@
 # it. A version that needs a new directory is refused until `persist` has the database, and a repair leaves it alone.
 
 is_sqlite() { is_file "$1" && [ "$(timeout 10 head -c 15 -- "$1")" = "SQLite format 3" ]; }
-# Whether the relative path $1 or one of its parent directories matches $caches.
-is_within_cache() {
-	local path="$1"
-	until is_cache "$path"; do
-		path=${path%/}
-		case $path in */*) path=${path%/*}/ ;; *) return 1 ;; esac
-	done
-}
 # Whether the relative path $1 in the selected directory is a database with contents that the sums file $2 lacks.
 # Committed rows may be in the write-ahead log alone. A reader leaves that log empty.
 is_written_database() {
@@ -52,7 +44,7 @@ print_toml_items() {
 		separator=", "
 	done
 }
-refuse_database_loss() {
+refuse_directory_loss() {
 	local databases paths
 	! has "$kept_services" "$svc" || is_prebuilt || return 0
 	! has "$request_rolled_back" "$svc" && locate_directory "$releases/$old" || return 0
@@ -63,5 +55,6 @@ refuse_database_loss() {
 	databases="the SQLite data that $svc has written in $(print_toml_items "$databases")"
 	fail persist "$svc" "the new version would replace $databases; to keep it, set: persist = [$paths]" written-database
 }
+refuse_database_loss() { refuse_directory_loss && refuse_container_loss; }
 # The running version may have written its first row during a build.
-refuse_late_database_loss() { [ -z "$is_slow" ] || refuse_database_loss; }
+refuse_late_database_loss() { { [ -z "$is_slow" ] || refuse_directory_loss; } && refuse_late_container_loss; }

@@ -107,8 +107,8 @@ add_attribute_drift() {
 		has_line "$drift" "$path" || drift=$drift$path$nl
 	done
 }
-# Removes the files that may differ from $drift: persistent paths, live databases, and files that a build rewrote.
-# The services are in release directory $1, and their declarations in $2.
+# Removes the files that may differ from $drift: persistent paths, live databases, and files that a build rewrote or
+# the service may rewrite. The services are in release directory $1, and their declarations in $2.
 drop_exempt_drift() {
 	local path all="$drift" svc=- exempt=""
 	drift=""
@@ -118,7 +118,8 @@ drop_exempt_drift() {
 		services/*/*) svc=${path#services/} && svc=${svc%%/*} && exempt=$(print_exempt "$1" "$2") ;;
 		*) drift=$drift$path$nl && continue ;;
 		esac
-		is_within "$exempt" "${path#services/"$svc"/}" || is_live_database "$1" "$2" "$path" || drift=$drift$path$nl
+		is_within "$exempt" "${path#services/"$svc"/}" || is_live_database "$1" "$2" "$path" ||
+			is_rewritable "$1" "$2" "$path" || drift=$drift$path$nl
 	done
 }
 print_exempt() {

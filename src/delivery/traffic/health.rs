@@ -9,13 +9,16 @@ use super::{Operation, Results, TrafficControl, fields};
 use crate::delivery::invocation::Invocation;
 use crate::delivery::protocol::message::sanitize;
 use crate::delivery::worker::uses_ssh;
-use crate::delivery::{FailedStep, Failure, Target, failure};
+use crate::delivery::{FailedStep, Failure, Target, container_data, failure};
 use crate::mesh::extensions::drain::Drain;
+use crate::types::shell::ShellScript;
 use crate::types::{NodeName, ServiceName};
 
 /// A service has up to three scripts, each tried twice.
 const RUNS_PER_SERVICE: u64 = 6;
 const ORDER_SECONDS: u64 = 600;
+/// The time for listing the files that the containers of one service have written.
+const CONTAINER_SECONDS: u64 = 300;
 
 /// The step of an unhealthy service is [`FailedStep::Check`]. Any other means that its health is unknown.
 pub(crate) type Findings = BTreeMap<(NodeName, ServiceName), Failure>;
@@ -34,6 +37,8 @@ pub(crate) enum Fact {
 pub(crate) struct HealthTest {
     /// The services to test on each machine, with the timeout of their `check` in seconds.
     pub machines: BTreeMap<NodeName, (Target, BTreeMap<ServiceName, u64>)>,
+    /// Those among them whose containers are searched for data that a restart would delete.
+    pub containers: BTreeSet<(NodeName, ServiceName)>,
     pub backends: Vec<BackendTest>,
     /// Whether a missing certificate is ordered.
     pub orders_certificates: bool,
@@ -64,7 +69,7 @@ impl HealthTest {
                 .iter()
                 .map(|(name, seconds)| format!("{name}:{seconds}")),
         );
-        let seconds = services
+        let mut seconds = services
             .values()
             .map(|seconds| (seconds + 5) * RUNS_PER_SERVICE)
             .sum::<u64>()
@@ -75,8 +80,25 @@ impl HealthTest {
             ""
         };
         let arguments = Vec::from_iter([order].into_iter().chain(words.iter().map(String::as_str)));
+        let mut with_image = Vec::new();
+        for name in services.keys() {
+            if self
+                .containers
+                .contains(&(target.node.name.clone(), name.clone()))
+            {
+                with_image.push(name.as_str());
+                seconds += CONTAINER_SECONDS;
+            }
+        }
+        let mut script = ShellScript::default();
+        if !with_image.is_empty() {
+            container_data::define_in(&mut script)
+                .set("with_image", &with_image.join(" "))
+                .set("container_seconds", &CONTAINER_SECONDS.to_string())
+                .include(include_str!("containers.sh"));
+        }
         Some(Invocation::new(
-            include_str!("health.sh"),
+            &script.text(include_str!("health.sh")).finish(),
             &arguments,
             Duration::from_secs(seconds),
         ))

@@ -68,6 +68,8 @@ impl Planner<'_> {
             .map(|node| (node.clone(), name.clone()))
             .collect();
         let mut test = self.health_test(&subjects);
+        // A revert would take the data from the application. The final test reports it.
+        test.containers.clear();
         // A new balancer may still wait for its own send.
         test.backends
             .iter_mut()
@@ -139,6 +141,7 @@ impl Planner<'_> {
         let backend = settings.route.as_ref().map(|route| &route.service);
         let mut partners = balancer.into_iter().chain(backend);
         progress.changed.contains(name)
+            || (settings.application.image.is_some() && self.options.names(node))
             || partners
                 .any(|other| progress.changed.contains(other) || progress.contacted.contains(node))
     }
@@ -235,6 +238,7 @@ impl Planner<'_> {
         test.machines.retain(|node, (_, services)| {
             services.retain(|name, _| {
                 self.extensions.service(name).route.is_some()
+                    || test.containers.contains(&(node.clone(), name.clone()))
                     || self.is_in_doubt(node, name)
                     || !progress
                         .health

@@ -3,6 +3,7 @@
 mod container_notes;
 pub(super) mod execution;
 mod planning;
+mod set_aside;
 mod steps;
 
 use std::collections::{BTreeMap, BTreeSet};

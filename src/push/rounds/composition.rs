@@ -120,6 +120,7 @@ impl Planner<'_> {
         if self.options.takes_over(node) {
             bundle.goes_on = continuing_providers(world, node, true);
         }
+        self.allow_setting_aside(world, &mut bundle.manifest);
         // A dry run does not settle, so the recorded release may be at a previous location.
         let sent = world
             .machine(node)

@@ -11,6 +11,7 @@ use crate::cli::output::phrases;
 use crate::cli::ui::clean;
 use crate::cli::view::{CurrentView, DriftView, MachineState, ProbeView};
 use crate::compose::rules::services::revoked_accounts;
+use crate::mesh::{FileContent, FilePath, Mesh};
 use crate::store::Touch;
 use crate::types::NodeName;
 
@@ -149,6 +150,7 @@ pub(super) fn hints(
             "`grid push {arguments}` repairs the drift on {names}"
         ));
     }
+    hints.extend(rewritten_template_hint(mesh, rows));
     if rows.values().any(|row| row.set_aside.is_some()) {
         hints.push(
             "`grid set-aside` lists the set-aside files, which may be the only copies".to_owned(),
@@ -173,6 +175,23 @@ pub(super) fn hints(
         hints.extend(accounts.map(|id| mesh_hints::reissue(&id)));
     }
     hints
+}
+
+/// A repair does not last if the service itself rewrites the file.
+fn rewritten_template_hint(mesh: &Mesh, rows: &BTreeMap<NodeName, Row>) -> Option<String> {
+    let mut drifted = rows.values().flat_map(|row| match &row.probe {
+        Some(ProbeView::Drifted(drift)) => drift.files.as_slice(),
+        _ => &[],
+    });
+    drifted.find_map(|path| {
+        let (name, path) = path.strip_prefix("services/")?.split_once('/')?;
+        let is_template = mesh.services.get(name)?.files.iter().any(|file| {
+            matches!(file.content, FileContent::Template(_))
+                && matches!(&file.path, FilePath::Release(declared) if declared.as_str() == path)
+        });
+        is_template
+            .then(|| format!("if {name} itself rewrites {path}, add \"/{path}\" to its `caches`"))
+    })
 }
 
 /// Points to the journaled output of uncertain machines, where the rollback may have failed too.

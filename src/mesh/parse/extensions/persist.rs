@@ -157,8 +157,11 @@ fn conflict(draft: &Draft<'_>, entry: &PersistentPath) -> Option<(String, String
             let cause = format!(
                 "{delivered} is a template, and would keep its first secrets and variables"
             );
-            let hint = "give the template another path, or use `source` for an initial value";
-            Some((cause, hint.to_owned()))
+            let hint = format!(
+                "if the service rewrites the file, list \"/{delivered}\" in `caches` instead; \
+                 for an initial value, use `source`, or give the template another path and copy it in `build`"
+            );
+            Some((cause, hint))
         } else {
             None
         }

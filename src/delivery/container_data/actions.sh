@@ -1,0 +1,155 @@
+# shellcheck shell=sh disable=SC2015,SC2016,SC2034,SC2086,SC2154,SC3043
+# Acts on the running containers of a service: ACTION ROOT SERVICE RUNNING [NEXT RUN]
+# RUNNING and NEXT are the release directories before and after a restart, and RUN is a name in set-aside/.
+#
+#   check       fails if a container has an SQLite database that a restart would delete
+#   review      also names the other written directories, each once
+#   check-room  fails if the databases could not be set aside
+#   set-aside   stops each container that has such a database, and saves the database
+#
+# The last line of a failure is its cause. The status 3 means that the cause ends with a `persist` line.
+set +uf
+unset IFS
+running=$4 next=${5:-/dev/null} run_name=${6-} GRID_RELEASE=$current
+at_risk="" data_directories="" code_directories=""
+
+say() { printf '%s\n' "$1"; }
+print_volumes() { cut -s -f3 "$1/commands/$service/persist" 2>/dev/null; }
+
+# Calls function $1 for each container, after `find_written_files`. A job's files never outlast its run.
+for_each_container() {
+	local mesh copy
+	mesh=$(head -qc 300 "$running/manifest.json" "$next/manifest.json" 2>/dev/null |
+		sed -n 's/.*"mesh":"\([^"]*\)".*/\1/p' | head -n 1)
+	for copy in "$copies/grid.$mesh.$service".*/; do
+		container=$(basename "$copy")
+		[ -d "$copy" ] && [ "$(unit_property Type)" != oneshot ] || continue
+		read -r engine <"$root/engine" || exit
+		if ! select_container "$container"; then
+			[ "$(unit_property ActiveState)" != active ] || output=$($engine ps 2>&1) || fail_to_list "$output"
+		elif find_written_files; then
+			"$1"
+		else
+			has_stopped || fail_to_list "\`${engine%% *} diff\` failed"
+		fi
+	done
+}
+fail_to_list() { fail "failed to list the files that $container has written: ${1##*"$nl"}"; }
+
+# --- findings
+
+classify_directory() {
+	if has_code "$1"; then code_directories=$code_directories$1$nl; else data_directories=$data_directories$1$nl; fi
+}
+collect_databases() {
+	[ "$databases" ] || return 0
+	at_risk=$at_risk$databases$nl
+	for_each classify_directory "$(say "$databases" | sed 's,^,/,; s,[^/]*$,,' | sort -u)"
+}
+# No entry of `persist` may lie inside another.
+print_persist_line() {
+	local declared="$volumes" paths
+	[ -d "$next" ] || declared=$(print_volumes "$running")
+	paths=$({ say "$declared" | sed 's,..*,/&/,' && say "$data_directories"; } | LC_ALL=C sort -u |
+		awk '$0 != "" && (last == "" || index($0, last) != 1) { print; last = $0 }')
+	say "persist = [$(with_lines print_toml_items "$paths")]"
+}
+report_databases() {
+	local text accept="push with \`--accept-data $service\`, which sets the database aside" rest=it
+	[ "$at_risk" ] || return 0
+	databases=$(printf %s "$at_risk" | sort -u)
+	text="a restart would delete the SQLite data that $service has written in $(name_databases)"
+	if [ "$code_directories" ]; then
+		text="$text; a volume would hide the code in $(printf %s "$code_directories" | sort -u | print_first 3)"
+		text="$text, so make $service store its data elsewhere, and $accept" rest="the other data"
+	elif [ -d "$next" ] && [ ! -f "$next/services/$service/.container" ]; then
+		fail "$text; the new version has no image, so $accept"
+	fi
+	[ "$data_directories" ] || fail "$text"
+	say "$text; to keep $rest, set: $(print_persist_line)"
+	exit 3
+}
+# Names the directories of the lines $1, from `list_unnamed_files`. $2 ends the note.
+name_once() {
+	local directories
+	[ "$1" ] || return 0
+	directories=$(say "$1" | cut -f1 | sort -u)
+	say "grid-note: each restart deletes the files that $container writes in $(say "$directories" | print_first 8)$2"
+	say "$directories" >>"$named_directories"
+}
+review() {
+	collect_databases
+	name_once "$(list_unnamed_files)" "; \`persist\` keeps a directory"
+}
+
+# --- setting aside
+
+# Runs a command on the container's files whose paths are the input.
+on_files() { (cd "$files" && xargs -r -d '\n' "$@"); }
+# Whether a copy of the files $1 fits. Sets $needed and $free, in KiB.
+has_room_for() {
+	local place="$root/set-aside"
+	[ -d "$place" ] || place=$root
+	needed=$(say "$1" | on_files du -k -- 2>/dev/null | awk '{ sum += $1 } END { printf "%.0f", sum * 1.1 + 1024 }')
+	free=$(df -Pk "$place" | awk 'NR == 2 { print $4 }')
+	[ "$free" -gt "$needed" ]
+}
+require_room_for_databases() {
+	[ -z "$databases" ] || has_room_for "$(print_database_files)" ||
+		fail "setting aside $(name_databases) of $container needs $needed KiB, but $root has $free KiB free"
+}
+# Creates $aside. A send that rolls back stops two containers of the same name.
+create_aside() {
+	local first="$root/set-aside/$service/$run_name/${container##*.}" number=1
+	aside=$first
+	while [ -e "$aside" ]; do aside=$first.$((number += 1)); done
+	make_private "$root/set-aside" && mkdir -p "$aside"
+}
+copy_aside() { printf %s "$1" | on_files cp -pP --parents -t "$aside" -- && sync -f "$aside"; }
+copy_databases() { find_written_files && copy_aside "$(print_database_files)"; }
+# The operator has had no chance to keep a directory that is named only now.
+set_aside_unnamed_files() {
+	local unnamed paths outcome="failed to set aside all of them"
+	unnamed=$(list_unnamed_files)
+	[ "$unnamed" ] || return 0
+	paths=$(say "$unnamed" | cut -f2-)
+	has_room_for "$paths" && { [ "$aside" ] || create_aside; } && copy_aside "$paths" &&
+		outcome="this once, they are set aside in $aside"
+	name_once "$unnamed" "; $outcome"
+}
+# The copy follows the last write. Every failure before the stop leaves the container running.
+stop_and_set_aside() {
+	require_room_for_databases
+	create_aside && scratch=$(mktemp -d "$copies/.keep.XXXXXX") || exit
+	trap 'kill $! 2>/dev/null; rm -rf "$scratch"' EXIT
+	hold_container
+	stop_processes
+	insist copy_databases
+	say "grid-note: set aside $(name_databases) of $container in $aside"
+	set_aside_unnamed_files
+	# `apply` will find no container from which to fill a new volume.
+	insist find_written_paths
+	for_each insist_on_path "$written_paths"
+	exec 7<&- 8<&-
+	kill $!
+	rm -rf "$scratch"
+	trap - EXIT
+	control_unit stop
+}
+set_aside() {
+	aside=""
+	if [ "$databases" ]; then stop_and_set_aside; else set_aside_unnamed_files; fi
+}
+
+# The next version copies the files at its new volumes.
+volumes=""
+[ ! -f "$next/services/$service/.container" ] || volumes=$(print_volumes "$next")
+read_caches "$running" "$next"
+caches=$caches$nl$container_caches
+case $action in
+check) for_each_container collect_databases ;;
+review) for_each_container review ;;
+check-room) for_each_container require_room_for_databases ;;
+set-aside) for_each_container set_aside ;;
+esac
+report_databases

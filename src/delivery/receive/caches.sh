@@ -1,0 +1,37 @@
+# Matches paths with `caches`, the files that a service can recreate.
+
+default_caches="__pycache__/$nl*.pyc$nl.cache/$nl.pytest_cache/$nl.mypy_cache/$nl*.pid"
+
+# Sets $caches to the patterns of $svc in the given release directories.
+read_caches() {
+	local release
+	caches=$default_caches
+	for release; do
+		[ ! -f "$release/commands/$svc/caches" ] || caches=$caches$nl$(cat "$release/commands/$svc/caches")
+	done
+}
+# Whether the relative path $1, with a trailing slash for a directory, matches one of $caches.
+is_cache() {
+	local pattern subject
+	for pattern in $caches; do
+		case $pattern in /*) subject=/$1 ;; *) subject=${1%/} && subject=${subject##*/}${1#"${1%/}"} ;; esac
+		# shellcheck disable=SC2254 # a pattern
+		case $subject in $pattern | $pattern/) return 0 ;; esac
+	done
+	return 1
+}
+# Whether the relative path $1 or one of its parent directories matches $caches.
+is_within_cache() {
+	local path="$1"
+	until is_cache "$path"; do
+		path=${path%/}
+		case $path in */*) path=${path%/*}/ ;; *) return 1 ;; esac
+	done
+}
+is_named_cache() { has_line "$caches" "/$1" || has_line "$caches" "$1"; }
+# Whether the drifted path $3 of release directory $1 is a file that the running version may rewrite. $2 has the
+# declarations. Only an exact name counts, since a pattern or a directory may also match files that need their repair.
+is_rewritable() {
+	local caches
+	is_live "$1/services/$svc" && is_file "$1/$3" && read_caches "$2" && is_named_cache "${3#services/"$svc"/}"
+}

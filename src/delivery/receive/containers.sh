@@ -1,0 +1,41 @@
+# A container loses its files when it stops, so every restart counts as a new directory does in sqlite.sh.
+# container_data/actions.sh describes the actions.
+
+# Whether $svc has an image in release $1 or $2.
+has_image() { [ -f "$releases/$1/services/$svc/.container" ] || [ -f "$releases/$2/services/$svc/.container" ]; }
+# run_on_containers ACTION TIMEOUT FROM TO, where FROM and TO are releases.
+run_on_containers() {
+	local output status=0 line cause="" code=""
+	announce verify - "$2"
+	output=$(
+		timeout -k 5 "$2" sh -c "${container_script:?}" grid "$1" "$root" "$svc" "$releases/$3" "$releases/$4" \
+			"$run_name" </dev/null 2>&1 5>&- 6>&-
+	) || status=$?
+	for line in $output; do
+		case $line in "grid-note: "*) printf "out %s %.500s\n" "$svc" "$line" ;; *) cause=$line ;; esac
+	done
+	case $status in
+	0) return 0 ;;
+	3) code="written-database" ;;
+	124 | 137) cause="reading the files of its containers timed out after $2 s" ;;
+	esac
+	fail persist "$svc" "${cause:-failed to read the files of its containers}" "$code"
+}
+# Fails unless the containers of $svc may restart.
+require_restartable() {
+	local action=check
+	has_image "$old" "$new" || return 0
+	! has "$request_set_aside" "$svc" || action="check-room"
+	run_on_containers "$action" 300 "$old" "$new"
+}
+is_changed() { [ "$applies_all" ] || has "$changes" apply; }
+refuse_container_loss() { ! is_changed || require_restartable; }
+# By now it is also known whether drift causes a restart.
+refuse_late_container_loss() {
+	has_image "$old" "$new" || return 0
+	if is_changed; then [ "$is_slow" ]; else has "$(print_disturbed | tail -n 1)" "$svc"; fi || return 0
+	require_restartable
+}
+# Precedes every stop, since a database may appear at any time. $2 is the release that follows release $1, or "-".
+# The stop and the copy may each take an hour.
+set_aside_container_data() { ! has_image "$1" "$2" || run_on_containers set-aside 7500 "$1" "$2"; }

@@ -1,0 +1,14 @@
+# shellcheck shell=sh disable=SC2154
+# Precedes health.sh, and reports the data in the containers of the services $with_image.
+# Only a push, which passes ORDER, names the other written directories.
+action=${1:+review}
+for service in $with_image; do
+	output=$(timeout -k 5 "$container_seconds" sh -c "$container_script" grid "${action:-check}" \
+		"${GRID_RELEASE%/current}" "$service" "$GRID_RELEASE" 2>&1 </dev/null)
+	case $? in
+	0) ;;
+	124 | 137) echo "unhealthy $service reading the files of its containers timed out" ;;
+	*) printf '%s\n' "$output" | sed -n "\$s/^/unhealthy $service /p" ;;
+	esac
+	printf '%s\n' "$output" | sed -n "s/^grid-note: /warning $service /p"
+done
