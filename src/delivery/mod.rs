@@ -5,6 +5,7 @@
 
 mod activation;
 pub(crate) mod compression;
+pub(crate) mod container_data;
 mod courier;
 mod detail;
 mod dispatch;

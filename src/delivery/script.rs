@@ -45,7 +45,9 @@ const RECEIVER: &[&str] = &[
     include_str!("receive/directories.sh"),
     include_str!("receive/swap.sh"),
     include_str!("receive/persist.sh"),
+    include_str!("receive/caches.sh"),
     include_str!("receive/set_aside.sh"),
+    include_str!("receive/containers.sh"),
     include_str!("receive/sqlite.sh"),
     include_str!("receive/prune.sh"),
     include_str!("receive/permissions.sh"),
@@ -81,8 +83,11 @@ pub(super) fn resumable_script() -> ShellScript {
 
 /// The receiver, without comments and indentation.
 fn receive_script() -> &'static str {
-    static STRIPPED: LazyLock<String> =
-        LazyLock::new(|| resumable_script().include(&RECEIVER.concat()).finish());
+    static STRIPPED: LazyLock<String> = LazyLock::new(|| {
+        super::container_data::define_in(&mut resumable_script())
+            .include(&RECEIVER.concat())
+            .finish()
+    });
     &STRIPPED
 }
 

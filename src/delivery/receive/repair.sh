@@ -83,5 +83,6 @@ repair_service() {
 		steps="apply check verify"
 	fi
 	has "$steps" apply || { run_steps "$current" "$steps"; return; }
+	require_restartable || return 1
 	await_controller && overlap_repair && run_steps "$current" "$steps" && report "applied $svc"
 }

@@ -27,6 +27,7 @@ apply_service() {
 	local other="$old" status=0 is_unused="" is_bridged=""
 	[ "$1" = "$new" ] || other=$new
 	[ "$rolling_back" ] || apply_attempts="$apply_attempts $svc"
+	set_aside_container_data "$other" "$1" || return 1
 	hand_over_data "$other" "$1" bridged && stop_processes "$other" "$1" || return 1
 	# The files of a first apply belong to the deployment, unless the running version has written through "current".
 	if [ "$1" = "$new" ] && has "$fresh_services" "$svc" && locate_directory "$releases/$1"; then
@@ -141,6 +142,7 @@ close_accounts() {
 }
 # Runs the remove command, and uninstalls the files that the install lines $2 have and $3 lack.
 remove_service() {
+	set_aside_container_data "$1" - || ignore_if_forgotten "setting aside its data" || return 1
 	if has_step r; then
 		select_workdir "$1"
 		#@ remove

@@ -12,6 +12,7 @@ use crate::delivery::traffic::visit::Visit;
 use crate::mesh::extensions::application::unit_prefix;
 use crate::mesh::extensions::drain::DrainMethod;
 use crate::mesh::{CourierKind, Extensions, Mesh};
+use crate::state::images::marked;
 use crate::state::manifest::Step;
 use crate::state::steps::REQUIRE;
 use crate::types::{NodeName, ServiceName};
@@ -75,6 +76,9 @@ pub(crate) fn health_test(
         let Some((held, target)) = held.zip(target(node, name)) else {
             continue;
         };
+        if marked(name, held).is_some() {
+            test.containers.insert((node.clone(), name.clone()));
+        }
         if world
             .mesh
             .services
