@@ -69,6 +69,19 @@ impl Bench {
         std::fs::write(path, content).unwrap();
     }
 
+    /// Puts a shell script first on the path of every command.
+    pub fn add_program(&mut self, name: &str, script: &str) {
+        self.file(
+            &format!("programs/{name}"),
+            &format!("#!/bin/sh\n{script}\n"),
+        );
+        let directory = self.path("programs");
+        let executable = std::os::unix::fs::PermissionsExt::from_mode(0o755);
+        std::fs::set_permissions(directory.join(name), executable).unwrap();
+        let path = format!("{}:{}", directory.display(), std::env::var("PATH").unwrap());
+        self.variables.insert("PATH".to_owned(), path);
+    }
+
     /// Reads a file below the declaration's folder.
     pub fn read(&self, path: &str) -> String {
         std::fs::read_to_string(self.path(path)).unwrap_or_default()

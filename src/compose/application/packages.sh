@@ -17,7 +17,10 @@ install_packages() {
 }
 has_package() {
 	case $manager in
-	apt-get) dpkg-query --show --showformat "\${db:Status-Status}\n" "$1" | grep -qx installed || is_provided "$1" ;;
+	apt-get)
+		dpkg-query --show --showformat "\${db:Status-Status}\n" "$1" | grep -qx installed ||
+			is_provided "$1" || is_substituted "$1"
+		;;
 	dnf) rpm --query --whatprovides "$1" ;;
 	apk) apk info --installed "$1" ;;
 	esac >/dev/null 2>&1
@@ -26,6 +29,22 @@ has_package() {
 is_provided() {
 	dpkg-query --show --showformat "\${db:Status-Status},\${Provides}\n" | sed -n 's/ ([^)]*)//g; s/^installed,//p' | tr -s ', ' '\n' |
 		grep -qxF "$1" && ! apt-cache show "$1" | grep -q '^Package:'
+}
+# Whether an installed package stands in for $1, as NodeSource's nodejs does for npm.
+is_substituted() {
+	dpkg-query --show --showformat "\${db:Status-Status};Provides: \${Provides};Conflicts: \${Conflicts};\n" |
+		sed -n 's/^installed;//p' | tr ';' '\n' | print_substituted | grep -qxF "$1"
+}
+# Prints the names that a package among the input's records both provides and conflicts with. A conflict with certain
+# versions does not count, since the real package can still be installed.
+print_substituted() {
+	awk '
+		/^Provides:/ { gsub(/\([^)]*\)|,/, " "); provides = $0 " " }
+		/^Conflicts:/ { count = split(substr($0, 12), conflicts, /, */) }
+		/^$/ {
+			for (; count > 0; count--) if (index(provides, " " conflicts[count] " ")) print conflicts[count]
+			provides = ""
+		}'
 }
 never_ask() { export DEBIAN_FRONTEND=noninteractive APT_LISTCHANGES_FRONTEND=none NEEDRESTART_SUSPEND=1 UCF_FORCE_CONFFOLD=1 LC_ALL=C; }
 # apt refuses to run after dpkg was killed. Any other failure, such as a held lock, is left to apt.
@@ -48,7 +67,13 @@ apt_install() (
 	# Packages that were unpacked without their dependencies block every other installation. apt fetches those
 	# dependencies only if no package is named.
 	[ -z "$(dpkg --audit)" ] || run_apt_install --fix-broken
-	run_apt_install "$@"
+	# A package that another of them stands in for cannot be installed beside that one.
+	substituted=$(apt-cache show --no-all-versions -o APT::Cmd::Pattern-Only=true "$@" 2>/dev/null | print_substituted)
+	first="" rest=""
+	for package; do printf '%s\n' "$substituted" | grep -qxF "$package" || first="$first $package"; done
+	run_apt_install $first || exit
+	for package; do has_package "$package" || rest="$rest $package"; done
+	[ -z "$rest" ] || run_apt_install $rest
 )
 run_apt_install() {
 	# Without Pattern-Only, an unknown name is tried as a regular expression. The step's timeout bounds the wait.
