@@ -29,6 +29,7 @@ unmet() {
   bare-testing) [ -e "$TOOLS/$1/.packages" ] || echo "Debian testing is not installed" ;;
   bare-servers) [ -e "$TOOLS/$1/.packages" ] || echo "the system for pods and Ceph is not installed" ;;
   database-clients) [ -e "$TOOLS/$1/.packages" ] && command -v ruby >/dev/null || echo "the database clients are not installed" ;;
+  runtime-mirror) [ -e "$TOOLS/$1/.packages" ] || echo "the mirror of Python and Node is not built" ;;
   conda:*) [ -e "$TOOLS/${1#*:}/.packages" ] || echo "${1#*:} (conda-forge) is not installed" ;;
   cargo:*) cargo "${1#*:}" --version >/dev/null 2>&1 || echo "cargo ${1#*:} is not installed" ;;
   /*) [ -e "$1" ] || echo "$1 is not installed" ;;

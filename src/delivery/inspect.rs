@@ -68,6 +68,20 @@ pub(crate) struct ProbeDetails {
     pub set_aside_error: Option<String>,
     /// By path in the release, or absolute path.
     pub edited: BTreeMap<String, EditedFile>,
+    pub runtimes: Vec<RuntimeStatus>,
+}
+
+/// An interpreter of a service's `runtime`.
+#[derive(Debug, Clone, Serialize, JsonSchema)]
+pub(crate) struct RuntimeStatus {
+    /// The service.
+    pub service: ServiceName,
+    /// "python" or "node".
+    pub interpreter: String,
+    /// The exact version, as the interpreter reports it.
+    pub version: String,
+    /// Whether the interpreter is the system's own.
+    pub system: bool,
 }
 
 /// The files of a service that one push set aside.
@@ -128,6 +142,7 @@ impl ProbeDetails {
         match header.split_once(' ')? {
             ("set-aside", fields) => self.set_aside.push(set_aside(fields, body)?),
             ("set-aside-error", cause) => self.set_aside_error = Some(sanitize(cause)),
+            ("runtime", fields) => self.runtimes.push(runtime(fields)?),
             ("edited", path) => _ = self.edited.insert(path.to_owned(), edited(body)?),
             _ => return None,
         }
@@ -138,6 +153,17 @@ impl ProbeDetails {
 fn first_line(bytes: &[u8]) -> Option<(String, &[u8])> {
     let (line, rest) = bytes.split_at(memchr::memchr(b'\n', bytes)?);
     Some((String::from_utf8_lossy(line).into_owned(), rest.get(1..)?))
+}
+
+/// Parses `SERVICE INTERPRETER RELEASE DIRECTORY`.
+fn runtime(fields: &str) -> Option<RuntimeStatus> {
+    let mut fields = fields.splitn(4, ' ');
+    Some(RuntimeStatus {
+        service: ServiceName::new(fields.next()?).ok()?,
+        interpreter: sanitize(fields.next()?),
+        version: sanitize(fields.next()?),
+        system: fields.next()?.contains("-system-"),
+    })
 }
 
 /// Parses `SERVICE STAMP COUNT BYTES` and the records `BYTES ./PATH`, of which the last may be truncated.

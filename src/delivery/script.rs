@@ -59,6 +59,7 @@ const RECEIVER: &[&str] = &[
     include_str!("receive/partial_load.sh"),
     include_str!("receive/overlap.sh"),
     include_str!("receive/reach.sh"),
+    include_str!("receive/runtime.sh"),
     include_str!("receive/build.sh"),
     include_str!("receive/prepare.sh"),
     include_str!("receive/activate.sh"),

@@ -51,6 +51,10 @@ pub(crate) const SETUP: DeployStep = DeployStep {
     skipped_if: Some("the machine has run it before"),
     ..step("setup", Phase::Prepare, "setup", Effect::Check)
 };
+pub(crate) const RUNTIME: DeployStep = DeployStep {
+    skipped_if: Some("the machine has it"),
+    ..step("runtime", Phase::Prepare, "setup", Effect::Rebuild)
+};
 pub(crate) const DEPENDENCIES: DeployStep = DeployStep {
     skipped_if: Some("the machine has them"),
     ..step("dependencies", Phase::Prepare, "build", Effect::Rebuild)
@@ -75,6 +79,7 @@ pub(crate) const STOP: DeployStep = step("stop", Phase::Activate, "remove", Effe
 pub(crate) const STEPS: &[DeployStep] = &[
     REQUIRE,
     SETUP,
+    RUNTIME,
     DEPENDENCIES,
     BUILD,
     step("test", Phase::Prepare, "test", Effect::Check),
@@ -94,6 +99,8 @@ pub(crate) const STEPS: &[DeployStep] = &[
 pub(crate) const USER_FILE: &str = "user";
 /// The key and the output of `dependencies`, and their variables. A rotation may change both, and must not build again.
 pub(crate) const DEPENDENCY_FILES: [&str; 2] = ["dependencies.key", "dependencies.env"];
+/// The functions and mirrors of the step `runtime`, whose change must restart nothing.
+pub(crate) const RUNTIME_INSTALLER_FILE: &str = "runtime.installer";
 /// The file that lists `units`.
 pub(crate) const UNITS_FILE: &str = "units";
 /// The file that makes a send prepare the service without starting it.
@@ -120,7 +127,7 @@ impl Effect {
     pub fn of(name: &str) -> Self {
         match name {
             USER_FILE => Self::Rebuild,
-            STANDBY_FILE => Self::None,
+            STANDBY_FILE | RUNTIME_INSTALLER_FILE => Self::None,
             _ if name == BALANCER_FILE
                 || DEPENDENCY_FILES.contains(&name)
                 || name.starts_with(WEB_MARKER) =>

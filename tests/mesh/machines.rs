@@ -312,7 +312,7 @@ PORT = "80"
     mesh.toml:7:15: unknown key `labels`
       7 | [nodes.cygnus.labels]
         |               ^^^^^^
-        = valid keys: `address`, `port`, `user`, `identity`, `root`, `become`, `become_password`, `courier`, `folder`, `sync_timeout`, `firewall`, `tags`, `hold`, `pins`, `region`, `zone`, `gateway`, `site` and `vars`
+        = valid keys: `address`, `port`, `user`, `identity`, `root`, `become`, `become_password`, `courier`, `folder`, `sync_timeout`, `runtime_mirror`, `firewall`, `tags`, `hold`, `pins`, `region`, `zone`, `gateway`, `site` and `vars`
 
     mesh.toml:9:14: unknown key `gatewya`
       9 | [nodes.draco.gatewya]

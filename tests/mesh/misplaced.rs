@@ -150,7 +150,7 @@ owner = "a"
     mesh.toml:9:1: unknown key `foo`
       9 | foo = 1
         | ^^^
-        = valid keys: `address`, `port`, `user`, `identity`, `root`, `become`, `become_password`, `courier`, `folder`, `sync_timeout`, `firewall`, `tags`, `hold`, `pins`, `region`, `zone`, `gateway`, `site` and `vars`
+        = valid keys: `address`, `port`, `user`, `identity`, `root`, `become`, `become_password`, `courier`, `folder`, `sync_timeout`, `runtime_mirror`, `firewall`, `tags`, `hold`, `pins`, `region`, `zone`, `gateway`, `site` and `vars`
     "#);
 }
 

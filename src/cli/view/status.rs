@@ -9,6 +9,7 @@ use super::set_aside::MachineSetAside;
 use super::waiting::WaitingView;
 use crate::compose::rules::identities::IdentityStatus;
 use crate::compose::rules::services::Kept;
+use crate::delivery::inspect::RuntimeStatus;
 use crate::ops::processes::ProcessStatus;
 use crate::ops::status::NodeState;
 use crate::ops::status::probe::{CurrentLink, Finding};
@@ -32,6 +33,9 @@ pub(crate) struct StatusOutput {
     /// With `--probe`: the processes in `run`, by machine.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub processes: BTreeMap<NodeName, Vec<ProcessStatus>>,
+    /// With `--probe`: the interpreters of `runtime`, by machine.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub runtimes: BTreeMap<NodeName, Vec<RuntimeStatus>>,
     /// With `--probe`: the cause for each unhealthy service, by machine. Counted by `--exit-code`.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub unhealthy: BTreeMap<NodeName, BTreeMap<ServiceName, String>>,

@@ -1,6 +1,6 @@
 //! The user and the environment in which an application's commands and processes run.
 
-use super::{ShellScript, sequence_with};
+use super::{ShellScript, runtime, sequence_with};
 use crate::mesh::extensions::application::{Application, Steps};
 use crate::types::{Command, Digest, ServiceName, shell};
 
@@ -60,10 +60,13 @@ impl Context<'_> {
                 "set -a; ! [ -e {file} -o -L {file} ] || . {file}; set +a"
             ));
         }
-        commands
-            .iter()
-            .flat_map(|command| [command, "; "])
-            .collect()
+        let variables = commands.iter().flat_map(|command| [command, "; "]);
+        String::from_iter(variables) + &self.runtime_exports()
+    }
+
+    /// The part of [`Self::exports`] that sets the path.
+    pub(super) fn runtime_exports(&self) -> String {
+        runtime::path_exports(self.service, self.application.runtime.as_ref())
     }
 
     /// These are read under other names, and set through the arguments of `env`, which must not have a secret.

@@ -1,6 +1,6 @@
 //! The script and the key of `dependencies`.
 
-use super::{Context, ShellScript, sequence};
+use super::{Context, ShellScript, runtime, sequence};
 use crate::mesh::extensions::application::{Application, Dependencies};
 use crate::mesh::{FileContent, FilePath, Service};
 use crate::state::manifest::FileEntry;
@@ -13,7 +13,7 @@ fn is_within(path: &str, outer: &str) -> bool {
 /// Reads its variables from the file beside it. A change to `trigger` gives the service a new directory, whose key is then looked up.
 pub(in crate::compose) fn script(
     service: &Service,
-    user: Option<&str>,
+    application: &Application,
     dependencies: &Dependencies,
     trigger: Digest,
 ) -> String {
@@ -25,6 +25,14 @@ pub(in crate::compose) fn script(
             .map(crate::types::ReleasePath::as_str)
     };
     let mut body = ShellScript::default();
+    // The runtime is located before `copy_inputs` replaces GRID_RELEASE, and added after `env`, which may set the path.
+    let mut path = runtime::path_exports(&service.name, application.runtime.as_ref());
+    if !path.is_empty() {
+        body.line(format!(
+            "runtime_path=$(PATH=; {path}printf %s \"$PATH\") || exit"
+        ));
+        "export PATH=\"$runtime_path$PATH\"\n".clone_into(&mut path);
+    }
     body.include(include_str!("dependencies.sh"))
         .line(format!(
             "copy_inputs {}",
@@ -32,7 +40,7 @@ pub(in crate::compose) fn script(
         ))
         .line("variables=$(cat) && exec </dev/null || exit")
         .line(format!(
-            "(set -a; eval \"$variables\"; set +a\n{}) || exit",
+            "(set -a; eval \"$variables\"; set +a\n{path}{}) || exit",
             sequence(&dependencies.build.commands)
         ));
     // A template may hold a secret, which must not outlast its rotation.
@@ -45,7 +53,7 @@ pub(in crate::compose) fn script(
     }
     body.line(format!("seal {}", word(dependencies.output.as_str())));
     let application = Application {
-        user: user.map(str::to_owned),
+        user: application.user.clone(),
         ..Application::default()
     };
     let mut script = ShellScript::default();

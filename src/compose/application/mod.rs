@@ -9,6 +9,7 @@ pub(super) mod dependencies;
 mod http;
 mod listener;
 mod packaged;
+pub(super) mod runtime;
 mod setup;
 mod units;
 
@@ -176,9 +177,10 @@ impl Commands<'_> {
     /// it could otherwise load that user's scripts, modules or configuration.
     fn as_login(&self, command: Option<&Command>) -> Option<String> {
         let line = exec(command?);
+        let path = self.context.runtime_exports();
         Some(match self.context.application.user {
-            Some(_) => format!("cd / && {line}"),
-            None => line,
+            Some(_) => format!("{path}cd / && {line}"),
+            None => path + &line,
         })
     }
 

@@ -11,7 +11,7 @@ use crate::compose::application::{
     Commands, Context, HttpRequest, OpenServer, Units, setup_script,
 };
 use crate::compose::application::{PackagedUnits, requirements_script};
-use crate::compose::application::{dependencies, named_files};
+use crate::compose::application::{dependencies, named_files, runtime};
 use crate::compose::files::{Files, locate};
 use crate::compose::serving::Serving;
 use crate::compose::sources::SourceError;
@@ -33,7 +33,7 @@ use crate::state::images;
 use crate::state::manifest::default_mode;
 use crate::state::steps::OVERLAP;
 use crate::state::steps::{BUILD, RELEASE, REQUIRE, SETUP, STOP, UNITS_FILE, USER_FILE};
-use crate::state::steps::{DEPENDENCIES, DEPENDENCY_FILES};
+use crate::state::steps::{DEPENDENCIES, DEPENDENCY_FILES, RUNTIME, RUNTIME_INSTALLER_FILE};
 use crate::types::{AbsolutePath, Digest, ServiceName};
 
 /// Renders the values of one service on one machine.
@@ -137,6 +137,7 @@ impl Composer {
             Some(build) => Some(context.build(build, renderer.build_inputs(application)?)),
             None => container.as_ref().and_then(Container::build),
         };
+        renderer.runtime(settings, files)?;
         if let Some(dependencies) = &application.dependencies {
             renderer.dependencies(dependencies, settings, files)?;
         }
@@ -346,6 +347,25 @@ impl Renderer<'_> {
         Ok(Digest::of(&json))
     }
 
+    /// Adds the scripts of `runtime`.
+    fn runtime(
+        &self,
+        settings: &ServiceExtensions,
+        files: &mut Files<'_>,
+    ) -> Result<(), ComposeError> {
+        let Some(declared) = &settings.application.runtime else {
+            return Ok(());
+        };
+        if let Some(seconds) = settings.setup.timeout_seconds {
+            files.command(&RUNTIME.timeout_file(), &format!("{seconds}\n"))?;
+        }
+        let extensions = self.composer.sources.extensions();
+        let mirrors = &extensions.node(&self.node.name).runtime_mirrors;
+        let installer = runtime::installer(settings.application.user.as_deref(), mirrors);
+        files.command(RUNTIME_INSTALLER_FILE, &installer)?;
+        files.command(RUNTIME.name, &runtime::script(&self.service.name, declared))
+    }
+
     /// Adds the script, the key and the variables of `dependencies`.
     fn dependencies(
         &self,
@@ -404,7 +424,7 @@ impl Renderer<'_> {
         );
         files.command(
             DEPENDENCIES.name,
-            &dependencies::script(service, user, declared, trigger),
+            &dependencies::script(service, &settings.application, declared, trigger),
         )?;
         if let Some(seconds) = declared.build.timeout_seconds {
             files.command(&DEPENDENCIES.timeout_file(), &format!("{seconds}\n"))?;

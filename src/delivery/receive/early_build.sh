@@ -56,6 +56,7 @@ discard_early_build() {
 	discard_early_archive
 	! is_unused_build "$releases/$request_digest" || mv -T "$releases/$request_digest" "$scratch/discarded"
 	prune_dependencies
+	prune_runtimes
 	announce tidy - 60
 	finish applied
 }

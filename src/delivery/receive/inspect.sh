@@ -6,7 +6,11 @@ max_listed_directories=500 max_listed_files=100 max_described_edits=1000 max_rea
 send_detail() { printf "frame detail - %d\n%s\n" "$(($(printf %s "$1" | wc -c)))" "$1"; }
 inspect() {
 	case $request_inspection in
-	status | set-aside) list_set_aside ;;
+	status)
+		list_set_aside
+		describe_runtimes
+		;;
+	set-aside) list_set_aside ;;
 	remove) remove_set_aside ;;
 	edits) describe_edits ;;
 	esac

@@ -11,6 +11,7 @@ prepare() {
 		each_new_service refuse_database_loss &&
 		each_new_service link_prebuilt_directory &&
 		each_new_service own_unused_data &&
+		each_new_service provide_runtime &&
 		each_new_service link_dependencies &&
 		each_new_service build_service &&
 		each_new_service test_service &&

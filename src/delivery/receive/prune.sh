@@ -43,12 +43,12 @@ delete_directory() {
 		[ "$first_line" = new ] || set_aside_written "$sums" || return 1
 		# An interrupted deletion must not leave a directory that looks reusable.
 		[ ! -s "$record.built" ] || has_built_trash=1
-		for suffix in built state dependencies; do [ ! -s "$record.$suffix" ] || true >"$record.$suffix"; done
+		for suffix in built state dependencies runtime; do [ ! -s "$record.$suffix" ] || true >"$record.$suffix"; done
 		find_pinned
 		[ -z "$pinned" ] || { (cd "$directory" && delete_unpinned ""); true >"$record.time"; return 0; }
 	fi
 	discard "$directory"
-	for suffix in state time next files sums built rewritten dependencies applying standby; do
+	for suffix in state time next files sums built rewritten dependencies runtime applying standby; do
 		[ ! -f "$record.$suffix" ] || discard "$record.$suffix"
 	done
 }
@@ -152,6 +152,7 @@ prune_releases() {
 	#@ retired
 	for release in $all; do [ "$release" = "$releases/$current" ] || strip_release "$release"; done
 	prune_dependencies
+	prune_runtimes
 	list_directory "$root/lists"
 	for release in $entries; do [ "$release" = "$root/lists/$current" ] || discard "$release"; done
 	[ ! -f "$root/in-use" ] || discard "$root/in-use"

@@ -7,8 +7,9 @@ repair_release() {
 	[ "${1-}" = verified ] || repair_files || return 1
 	select_new "$current"
 	select_old "$current"
-	each_new_service repair_setup && each_new_service link_dependencies && each_new_service build_service &&
-		 repair_installed_files && each_new_service repair_service && store_token || return 1
+	each_new_service repair_setup && each_new_service provide_runtime &&
+		each_new_service link_dependencies && each_new_service build_service &&
+		repair_installed_files && each_new_service repair_service && store_token || return 1
 	[ -z "$applies_all" ] || mark_applied
 }
 repair_files() {

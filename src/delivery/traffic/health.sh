@@ -18,7 +18,7 @@ is_healthy() {
 	[ -f "$release/.applied" ] && output="$GRID_RELEASE is missing" &&
 		cd "$GRID_RELEASE" 2>/dev/null || return 1
 	[ ! -L "$GRID_RELEASE" ] || { cd -P . && GRID_RELEASE=$PWD; }
-	passes "$commands/require" /dev/null && passes "$commands/check" /dev/null || return 1
+	for step in require runtime check; do passes "$commands/$step" /dev/null || return 1; done
 	# A grant list that outlasted a rollback replaces that of the release.
 	list=$(readlink "$release") && list=${release%/*}/lists/${list##*/}/$service
 	if [ -f "$list/list" ]; then

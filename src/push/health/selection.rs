@@ -14,7 +14,7 @@ use crate::mesh::extensions::drain::DrainMethod;
 use crate::mesh::{CourierKind, Extensions, Mesh};
 use crate::state::images::marked;
 use crate::state::manifest::Step;
-use crate::state::steps::REQUIRE;
+use crate::state::steps::{REQUIRE, RUNTIME};
 use crate::types::{NodeName, ServiceName};
 
 /// Services on machines.
@@ -87,9 +87,14 @@ pub(crate) fn health_test(
         {
             members.entry(name).or_default().push(target.clone());
         }
-        if [REQUIRE.name, Step::Check.name(), Step::Verify.name()]
-            .iter()
-            .any(|step| held.command(name, step).is_some())
+        if [
+            REQUIRE.name,
+            RUNTIME.name,
+            Step::Check.name(),
+            Step::Verify.name(),
+        ]
+        .iter()
+        .any(|step| held.command(name, step).is_some())
         {
             let (_, services) = test
                 .machines

@@ -21,6 +21,7 @@ use crate::cli::view::{
     StatusView, WaitingView,
 };
 use crate::compose::Composer;
+use crate::delivery::inspect::RuntimeStatus;
 use crate::ops::background::drop_later;
 use crate::ops::processes::ProcessStatus;
 use crate::ops::status::backups::last_backups;
@@ -63,6 +64,7 @@ struct Row {
     probe: Option<ProbeView>,
     set_aside: Option<MachineSetAside>,
     processes: Vec<ProcessStatus>,
+    runtimes: Vec<RuntimeStatus>,
     health: crate::ops::status::health::MachineHealth,
 }
 
@@ -84,6 +86,7 @@ impl Row {
             probe: None,
             set_aside: None,
             processes: Vec::new(),
+            runtimes: Vec::new(),
             health: Default::default(),
         }
     }
@@ -163,6 +166,10 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
         let processes = processes
             .map(|(node, row)| (node.clone(), row.processes.clone()))
             .collect();
+        let runtimes = rows.iter().filter(|(_, row)| !row.runtimes.is_empty());
+        let runtimes = runtimes
+            .map(|(node, row)| (node.clone(), row.runtimes.clone()))
+            .collect();
         let drained = rows
             .iter()
             .filter(|(_, row)| !row.status.drained.is_empty());
@@ -187,6 +194,7 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
             access: crate::cli::view::AccessView::of(&access),
             set_aside,
             processes,
+            runtimes,
             unhealthy,
             certificates,
             route_warnings,

@@ -43,6 +43,7 @@ pub(super) fn probe(context: &mut Context, reading: &Reading, rows: &mut BTreeMa
         if let Some(row) = rows.get_mut(node) {
             row.probe = Some(found);
             row.set_aside = MachineSetAside::take(&mut details);
+            row.runtimes = details.runtimes;
         }
     });
     super::processes::probe(context, &couriers, reading, rows);

@@ -121,6 +121,13 @@ fn details(reading: &Reading, node: &NodeName, row: &Row, today: Date, verbose: 
     let warnings = row.health.warnings.iter();
     details.extend(warnings.map(|(name, text)| format!("warning: {name}: {text}")));
     details.extend(super::processes::describe(&row.processes));
+    details.extend(row.runtimes.iter().map(|runtime| {
+        let origin = if runtime.system { " (system)" } else { "" };
+        format!(
+            "{}: {} {}{origin}",
+            runtime.service, runtime.interpreter, runtime.version
+        )
+    }));
     if let Some(location) = previous_location(reading, node) {
         details.push(format!("last reached at {location}"));
     }

@@ -32,6 +32,8 @@ pub(crate) struct Application {
     pub dependencies: Option<Dependencies>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub image: Option<super::image::Image>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub runtime: Option<super::runtime::Runtime>,
 }
 
 /// Files that are built once for all versions with the same inputs.
@@ -172,6 +174,7 @@ impl Application {
             || self.build.is_some()
             || self.dependencies.is_some()
             || self.image.is_some()
+            || self.runtime.is_some()
             || !self.run.is_empty()
     }
 

@@ -7,6 +7,7 @@ pub(crate) mod drain;
 pub(crate) mod firewall;
 pub(crate) mod image;
 pub(crate) mod persist;
+pub(crate) mod runtime;
 pub(crate) mod setup;
 pub(crate) mod web;
 
@@ -177,6 +178,7 @@ impl ServiceExtensions {
 pub(crate) struct NodeExtensions {
     /// The timeout of each flush of the machine's file systems, in whole seconds.
     pub sync_timeout: Duration,
+    pub runtime_mirrors: runtime::RuntimeMirrors,
     /// Set only with `become = "sudo"`.
     pub become_password: Option<BecomePassword>,
     /// `None` if the key is not set.
@@ -202,6 +204,7 @@ impl Default for NodeExtensions {
     fn default() -> Self {
         Self {
             sync_timeout: Duration::from_secs(20),
+            runtime_mirrors: BTreeMap::new(),
             become_password: None,
             firewall: None,
         }

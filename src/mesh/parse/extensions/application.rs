@@ -52,6 +52,7 @@ pub(super) fn read(raw: &raw::Service, problems: &mut Vec<Problem>) -> Applicati
         docker_env: raw.docker_env,
         web: None,
         image: None,
+        runtime: super::runtime::read(raw, problems),
         units: super::limited("units", &raw.units, problems)
             .iter()
             .filter_map(|name| unit(name, problems))

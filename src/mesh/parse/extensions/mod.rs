@@ -12,6 +12,7 @@ mod follows;
 pub(crate) mod image;
 mod persist;
 pub(crate) mod renamed;
+mod runtime;
 pub(crate) mod setup;
 pub(crate) mod web;
 
@@ -81,6 +82,7 @@ pub(crate) fn node(
     NodeExtensions {
         become_password: become_password::read(raw, items, problems),
         firewall: firewall::read(raw, problems),
+        runtime_mirrors: runtime::mirrors(raw, problems),
         sync_timeout: (raw.sync_timeout.as_ref()).map_or(default.sync_timeout, |limit| limit.0),
     }
 }

@@ -236,6 +236,28 @@ pub(crate) enum NetworkMode {
     Private,
 }
 
+/// The interpreters of a service.
+#[derive(Debug, Clone, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Runtime {
+    /// A series like "3.13", or a release like "3.13.1".
+    pub python: Option<At<Scalar>>,
+    /// A series like "22", or a release like "22.11.0".
+    pub node: Option<At<Scalar>>,
+    /// Change this value to get the newest release of each series.
+    pub revision: Option<Scalar>,
+}
+
+/// The base URLs of the interpreters' downloads.
+#[derive(Debug, Clone, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct RuntimeMirror {
+    /// Replaces `https://releases.astral.sh`.
+    pub python: Option<String>,
+    /// Replaces `https://nodejs.org/dist`.
+    pub node: Option<String>,
+}
+
 /// Libraries that are installed in a directory of their own, and linked into each version.
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]

@@ -179,6 +179,9 @@ pub(crate) struct Node {
     /// The timeout for flushing written files to the machine's disks, up to one hour.
     /// Default: "20s".
     pub sync_timeout: Option<Limit>,
+    /// The base URL from which the machine downloads the interpreters of `runtime`, or a table with one for each.
+    /// Default: the servers of their publishers.
+    pub runtime_mirror: Option<At<application::OrTable<String, application::RuntimeMirror>>>,
     /// Whether the ports that grid opens are closed to all but the machines that need them. A table means true.
     pub firewall: Option<application::OrTable<bool, Firewall>>,
     /// The machine's tags. `@tag` selects all machines with that tag.
@@ -233,6 +236,7 @@ impl Node {
             courier: or(self.courier, &defaults.courier),
             folder: self.folder,
             sync_timeout: or(self.sync_timeout, &defaults.sync_timeout),
+            runtime_mirror: or(self.runtime_mirror, &defaults.runtime_mirror),
             firewall: or(self.firewall, &defaults.firewall),
             tags: or(self.tags, &defaults.tags),
             hold: or(self.hold, &defaults.hold),
@@ -367,6 +371,8 @@ pub(crate) struct Service {
     pub docker_env: bool,
     /// The container image in which the processes and commands run: a name, or a table.
     pub image: Option<At<application::OrTable<String, application::Image>>>,
+    /// The versions of Python and Node that are first on the service's path.
+    pub runtime: Option<At<application::Runtime>>,
     /// Libraries that are installed once for all versions with the same inputs.
     pub dependencies: Option<At<application::Dependencies>>,
     /// A command, or a list of commands, that runs on each machine in a new version's directory, before `test` and
@@ -522,7 +528,7 @@ pub(crate) struct File {
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Limits {
-    /// The timeout for `packages` and `setup` together. Default: "30m".
+    /// The timeout for `packages` and `setup` together, and that for `runtime`. Default: "30m".
     pub setup: Option<Limit>,
     /// The timeout for `build`, and that for `dependencies`. Default: "30m".
     pub build: Option<Limit>,
