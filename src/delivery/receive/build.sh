@@ -23,12 +23,12 @@ build_dependencies() {
 	sync_disks || fail sync - "$sync_error" "$sync_codes" || return
 	ln -sfn "$built" "$dependencies/$1" 2>&6 || read_error || write_failed "the record of the dependencies"
 }
-# A directory keeps its dependencies unless they are gone, or were built for another release of the system.
+# A directory keeps its dependencies unless they are gone, or were built for another runtime or release of the system.
 link_dependencies() {
 	local key output system built
 	[ -f "$releases/$new/commands/$svc/dependencies.key" ] && locate_directory "$releases/$new" || return 0
 	IFS=$tab read -r key output <"$releases/$new/commands/$svc/dependencies.key"
-	system=$(print_system)
+	system=$(print_system)$(print_runtime_tag)
 	read_line "$record.dependencies"
 	built=$first_line
 	[ "${built%%-*}" = "$system" ] && exists "$dependencies/$built/$output" || {

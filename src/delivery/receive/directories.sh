@@ -6,6 +6,7 @@
 #   sums        its checksums, while they are in no release
 #   built       not empty once `build` succeeded
 #   dependencies  the name of the directory in dependencies/ to which it links
+#   runtime     the names of the directories in runtimes/ that it uses
 #   applying    `apply` has started, and the links to persistent directories are not yet restored
 #   standby     the directory was built ahead of its release (standby.sh)
 #   rewritten   the delivered files that `build` changed
