@@ -1,9 +1,19 @@
 //! The starter declaration that `grid init` writes.
+//!
+//! [`formats`] reads a project's files into a [`survey`]. From that, [`recipes`] and [`needs`] fill in a [`draft`].
 
-pub(crate) mod dockerfile;
+mod draft;
+mod formats;
+mod needs;
+mod pattern;
 mod project;
 pub(crate) mod recipe;
+mod recipes;
+mod survey;
+mod variables;
 
+use self::draft::Draft;
+pub(crate) use self::formats::dockerfile;
 use super::parse::raw::schema::schema;
 use crate::types::MeshName;
 
@@ -11,6 +21,7 @@ use crate::types::MeshName;
 const SCHEMA: &str = "schemas/mesh.schema.json";
 
 const EXAMPLE_SITE: Site<'static> = Site {
+    user: "root",
     host: "203.0.113.10",
     domain: "shop.example",
 };
@@ -30,25 +41,30 @@ pub fn starter(name: &MeshName) -> Vec<(&'static str, String)> {
     ]
 }
 
-/// The machine and the domain of an application. Neither needs quoting.
+/// The login, the machine and the domain of an application. None needs quoting.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Site<'a> {
+    pub user: &'a str,
     pub host: &'a str,
     pub domain: &'a str,
 }
 
 /// A declaration with a recipe's `services`, or else with an example. Without a site, it is commented out.
 pub(crate) fn mesh_toml(name: &MeshName, site: Option<Site<'_>>, services: Option<&str>) -> String {
-    let Site { host, domain } = site.unwrap_or(EXAMPLE_SITE);
-    let example = include_str!("init/recipes/example.toml").replace(EXAMPLE_SITE.domain, domain);
+    let Site { user, host, .. } = site.unwrap_or(EXAMPLE_SITE);
+    let example = example(name, site.unwrap_or(EXAMPLE_SITE));
     let services = services.unwrap_or(&example);
+    let sudo = match user {
+        "root" => "  # or your login, with become = \"sudo\"",
+        _ => "\nbecome = \"sudo\"",
+    };
     let form = format!(
         r#"[defaults]
 firewall = true  # closes the ports of applications and databases to other machines
 
 [nodes.box]  # a Debian machine that accepts your SSH key
 address = "{host}"
-user = "root"  # or your login, with become = "sudo"
+user = "{user}"{sudo}
 
 {services}"#
     );
@@ -72,6 +88,13 @@ grid = ">={version}"
         version = env!("CARGO_PKG_VERSION"),
         form = String::from_iter(lines),
     )
+}
+
+fn example(name: &MeshName, site: Site<'_>) -> String {
+    let mut draft = Draft::default();
+    draft.database = Some(needs::database::Engine::Postgresql);
+    recipes::example::ask_for_server(&mut draft);
+    draft.finish(name, site).services
 }
 
 #[cfg(test)]

@@ -1,5 +1,12 @@
 //! `grid init` recognises a project. The beds `django`, `rails` and `express` deploy its declarations.
 
+mod images;
+mod libraries;
+mod limits;
+mod services;
+mod variables;
+mod versions;
+
 use crate::support::Bench;
 
 type File<'a> = (&'a str, &'a str);
@@ -16,6 +23,10 @@ const INIT: [&str; 7] = [
 const MANAGE: File = (
     "manage.py",
     "os.environ.setdefault('DJANGO_SETTINGS_MODULE', 'shop.settings')",
+);
+const NODE: File = (
+    "package.json",
+    r#"{"scripts": {"start": "node ."}, "dependencies": {"pg": "8"}}"#,
 );
 const RAILS: [File; 2] = [
     ("Gemfile", "gem 'rails'"),
@@ -34,12 +45,16 @@ fn project(files: &[File]) -> Bench {
 }
 
 /// Asserts that the project stays unchanged and gets a valid declaration. It, or the output, has each `expected` text.
+/// A text after `!` must be absent.
 #[track_caller]
 fn init(files: &[File], expected: &[&str]) -> Bench {
     let bench = project(files);
     let text = bench.grid(&INIT).exits(0).all() + &bench.read("mesh.toml");
     for part in expected {
-        assert!(text.contains(part), "{part} is not in {text}");
+        match part.strip_prefix('!') {
+            Some(part) => assert!(!text.contains(part), "{part} is in {text}"),
+            None => assert!(text.contains(part), "{part} is not in {text}"),
+        }
     }
     for (path, content) in files {
         assert_eq!(bench.read(path), *content);
@@ -87,21 +102,17 @@ fn django_gets_its_production_settings_and_no_local_files() {
 
 #[test]
 fn libraries_are_installed_from_the_lock_file() {
-    let node = (
-        "package.json",
-        r#"{"scripts": {"start": "node ."}, "dependencies": {"pg": "8"}}"#,
-    );
     for (marker, lock, command) in [
         (MANAGE, "uv.lock", "uv export --frozen"),
         (MANAGE, "poetry.lock", "poetry export"),
         (MANAGE, "Pipfile.lock", "pipenv requirements"),
         (
-            node,
+            NODE,
             "package-lock.json",
             "dependencies.build = [\"npm\", \"ci\"",
         ),
-        (node, "yarn.lock", "yarn@1"),
-        (node, "pnpm-lock.yaml", "pnpm@10"),
+        (NODE, "yarn.lock", "yarn@1"),
+        (NODE, "pnpm-lock.yaml", "pnpm@10"),
     ] {
         init(&[marker, (lock, "")], &[command]);
     }
@@ -119,8 +130,8 @@ fn node_builds_migrates_and_keeps_its_uploads() {
         &[
             r#"["npm", "run", "build"]"#,
             r#"["npm", "run", "db:migrate"]"#,
-            r#"["files/", "uploads/"]"#,
-            "Procfile's worker",
+            r#"persist = ["files/"]"#,
+            r#"run.worker = ["node", "w"]"#,
         ],
     );
 }
@@ -184,17 +195,135 @@ fn a_dockerfile_that_would_lose_the_database_needs_the_flag() {
 
 #[test]
 fn other_directories_get_the_example_and_no_further_file() {
-    init(
-        &[("package.json", "{}")],
-        &["found no Dockerfile", "server.js"],
-    );
+    for file in [
+        ("package.json", "{}"),
+        ("index.php", ""),
+        ("go.mod", "module shop"),
+        ("manage.py", ""),
+    ] {
+        let bench = init(
+            &[file],
+            &[
+                "found  no Dockerfile",
+                "to do  replace FILL-IN",
+                "!nodejs",
+                "!server.js",
+            ],
+        );
+        bench
+            .grid(&["check"])
+            .exits(0)
+            .prints("`run.web` of app is not filled in");
+        bench.edit("\"FILL-IN\"", "'node', 'server.js'");
+        bench
+            .grid(&["check"])
+            .exits(0)
+            .prints("runs server.js, which is not among");
+    }
     init(
         &[("package.json", "{")],
-        &["invalid package.json", "server.js"],
+        &["failed to read package.json", "FILL-IN"],
     );
     let bench = init(
         &[MANAGE, ("mesh.toml", "[mesh]\nname = 'a'")],
         &["kept   mesh.toml"],
     );
     assert!(!bench.path("grid_settings.py").exists());
+}
+
+#[test]
+fn django_settings_are_found_without_a_name_in_manage_py() {
+    let manage = (
+        "manage.py",
+        "# os.environ.setdefault('DJANGO_SETTINGS_MODULE', 'old.settings')",
+    );
+    let base = (
+        "shop/settings/base.py",
+        "INSTALLED_APPS = []\nQUEUE = BASE_DIR / 'data' / 'queue'",
+    );
+    let other = ("shop/settings/ci.py", "A = os.environ['CI_TOKEN']");
+    init(
+        &[manage, base, other],
+        &[
+            "settings shop.settings.base",
+            "names none",
+            "!CI_TOKEN",
+            r#"["data/", "media/"]"#,
+        ],
+    );
+}
+
+#[test]
+fn django_serves_committed_and_compressed_static_files() {
+    let settings = (
+        "shop/settings.py",
+        "STATIC_ROOT = BASE_DIR / 'built'\nSTORAGE = 'ManifestStaticFilesStorage'",
+    );
+    let manifest = ("built/staticfiles.json", "{}");
+    let bench = init(&[MANAGE, settings, manifest], &["!collectstatic"]);
+    assert!(
+        bench
+            .read("grid_settings.py")
+            .contains("STATIC_ROOT = str(_root / \"built\")")
+    );
+    init(
+        &[MANAGE, settings, manifest, (".gitignore", "/built")],
+        &["collectstatic", "!built/"],
+    );
+    init(
+        &[MANAGE, settings, ("built/a.css", "")],
+        &["collectstatic", r#""./built/.", ".static""#],
+    );
+    let compressed = (
+        "shop/settings.py",
+        "INSTALLED_APPS = ['compressor']\nCOMPRESS_OFFLINE = True",
+    );
+    init(&[MANAGE, compressed], &[r#""manage.py", "compress""#]);
+}
+
+#[test]
+fn sveltekit_needs_the_adapter_for_node_and_no_start_script() {
+    let package = (
+        "package.json",
+        r#"{"scripts": {"build": "vite build"}, "devDependencies": {"@sveltejs/kit": "2"}}"#,
+    );
+    let node = (
+        "svelte.config.js",
+        "import adapter from '@sveltejs/adapter-node'",
+    );
+    init(
+        &[package, node],
+        &[
+            r#"run.web = ["node", "build"]"#,
+            "ORIGIN = \"https://shop.example\"",
+            "!to do",
+        ],
+    );
+    init(&[package], &["to do  SvelteKit builds no server"]);
+}
+
+#[test]
+fn each_project_gets_its_own_database_and_the_given_login() {
+    for (name, database) in [("blog", "blog"), ("postgres", "postgres_app")] {
+        let bench = project(&[MANAGE]);
+        let init = |host| {
+            bench.grid(&[
+                "init",
+                "--name",
+                name,
+                "--host",
+                host,
+                "--domain",
+                "a.example",
+            ])
+        };
+        for host in ["@box", "a\"b@box", "a@b@box", "ubuntu@"] {
+            init(host).exits(2);
+        }
+        init("ubuntu@192.0.2.1").exits(0);
+        let text = bench.read("mesh.toml");
+        assert!(text.contains("address = \"192.0.2.1\"\nuser = \"ubuntu\"\nbecome = \"sudo\"\n"));
+        assert!(text.contains(&format!("database = \"{database}\"")));
+        bench.grid(&["check"]).exits(0);
+    }
 }

@@ -28,8 +28,8 @@ use crate::types::MeshName;
     grid init ops/mesh --name prod\n  \
         grid init --inventory hosts.ini\n  \
         ansible-inventory -i aws_ec2.yml --list | grid init --inventory -\n\n\
-        With --host and --domain, recognises a Dockerfile or a Django, Rails or Node project, and declares it for \
-        production. A Django project also gets a settings module that imports its own.\n\n\
+        With --host and --domain, recognises a Dockerfile or a Django, Rails, Python or Node project, and declares it \
+        for production. A Django project also gets a settings module that imports its own.\n\n\
         Writes mesh.toml, its JSON Schema for your editor, and a .gitignore. If you have no identity (the \
         private key that decrypts the store), creates one in ~/.config/grid/identity.txt, readable only by you: back \
         it up. Existing files are never overwritten.")]
@@ -43,7 +43,7 @@ pub struct Arguments {
     /// Convert this Ansible inventory into mesh.d/inventory.toml: INI, YAML or the output of `ansible-inventory --list`
     #[arg(long, value_name = "FILE", value_hint = clap::ValueHint::FilePath)]
     inventory: Option<Utf8PathBuf>,
-    /// Declare an application on this machine, given as an address or a name
+    /// Declare an application on this machine, given as an address or a name. With USER@ before it, grid uses sudo
     #[arg(long, requires = "domain", conflicts_with = "inventory", value_parser = parse_host)]
     host: Option<String>,
     /// The application's domain
@@ -56,8 +56,10 @@ pub struct Arguments {
 
 impl Arguments {
     fn site(&self) -> Option<Site<'_>> {
+        let (user, host) = split_login(self.host.as_deref()?);
         Some(Site {
-            host: self.host.as_deref()?,
+            user,
+            host,
             domain: self.domain.as_deref()?,
         })
     }
@@ -69,11 +71,20 @@ fn parse_domain(text: &str) -> Result<String, &'static str> {
         .ok_or("expected a DNS name like shop.example")
 }
 
+fn split_login(text: &str) -> (&str, &str) {
+    text.split_once('@').unwrap_or(("root", text))
+}
+
 fn parse_host(text: &str) -> Result<String, &'static str> {
-    let is_host = is_domain(text) || text.parse::<std::net::IpAddr>().is_ok();
-    is_host
+    let (user, host) = split_login(text);
+    let is_user = user.starts_with(|c| c != '-')
+        && user
+            .chars()
+            .all(|c| c.is_ascii_alphanumeric() || "._-".contains(c));
+    let is_host = is_domain(host) || host.parse::<std::net::IpAddr>().is_ok();
+    (is_user && is_host)
         .then(|| text.to_owned())
-        .ok_or("expected an IP address or a host name, without a user")
+        .ok_or("expected an IP address or a host name, like 203.0.113.10 or ubuntu@box.example")
 }
 
 const INVENTORY_FILE: &str = "mesh.d/inventory.toml";
@@ -104,22 +115,23 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
         .as_deref()
         .map(|file| convert(file, &dir, &mesh));
     let converted = converted.transpose()?;
-    let proposal = propose(context, &arguments)?;
+    let proposal = propose(&arguments, &mesh)?;
     let mut files: Vec<(&str, String)> = starter(&mesh);
     if let Some((_, text)) = files.first_mut() {
         let services = proposal.as_ref().map(|it| it.services.as_str());
         *text = mesh_toml(&mesh, arguments.site(), services);
     }
-    let mut warnings = Vec::new();
+    let (mut assumptions, mut tasks) = (Vec::new(), Vec::new());
     for finding in proposal.iter().flat_map(|it| &it.findings) {
         match finding {
             Finding::Fact(text) => lines.push(Line::of(format!("found  {text}"))),
-            Finding::Assumption(text) => lines.push(Line::of(format!("assume {text}"))),
-            Finding::Warning(text) => warnings.push(Line::note(text.clone())),
+            Finding::Assumption(text) => assumptions.push(Line::of(format!("assume {text}"))),
+            Finding::Task(text) => tasks.push(Line::of(format!("to do  {text}"))),
             // Before mesh.toml, whose presence keeps a repeated command from adding them.
-            Finding::File { path, content } => files.insert(0, (path.as_str(), content.clone())),
+            Finding::File { path, content } => files.insert(0, (path, content.clone())),
         }
     }
+    lines.extend(assumptions);
     files.extend(
         converted
             .iter()
@@ -145,10 +157,8 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
     let place = context.place(&dir);
     let (line, new_key) = identity(context)?;
     lines.push(line);
+    lines.extend(tasks);
     context.ui.results(&lines)?;
-    for warning in &warnings {
-        context.ui.note(warning);
-    }
     if let Some(converted) = &converted {
         report(context, converted)?;
     }
@@ -181,12 +191,10 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
         ));
         return Ok(Exit::Done);
     }
-    let task = if proposal.is_some() {
+    let task = if arguments.host.is_some() {
         "review"
     } else if converted.is_some() {
         "add your services to"
-    } else if arguments.host.is_some() {
-        "add your application's packages and commands to"
     } else {
         "add your machines to"
     };
@@ -201,7 +209,7 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
 }
 
 /// Inspects the project, unless it has a declaration already.
-fn propose(context: &mut Context, arguments: &Arguments) -> Result<Option<Proposal>, CommandError> {
+fn propose(arguments: &Arguments, mesh: &MeshName) -> Result<Option<Proposal>, CommandError> {
     let directory = &arguments.dir;
     let Some(site) = arguments
         .site()
@@ -209,23 +217,9 @@ fn propose(context: &mut Context, arguments: &Arguments) -> Result<Option<Propos
     else {
         return Ok(None);
     };
-    let chosen = arguments.recipe.as_deref();
-    let cause = match (recipe::propose(directory, site, chosen), chosen) {
-        (Ok(Some(proposal)), _) => return Ok(Some(proposal)),
-        (Ok(None), Some(name)) => format!("found no {name} project in the directory {directory}"),
-        (Ok(None), None) => {
-            "found no Dockerfile, and no Django, Rails or Node project with a start script"
-                .to_owned()
-        }
-        (Err(error), _) => error.to_string(),
-    };
-    if chosen.is_some() {
-        return Err(CommandError::usage(cause));
-    }
-    context.ui.note(&Line::note(format!(
-        "{cause}, so mesh.toml gets an example"
-    )));
-    Ok(None)
+    recipe::propose(directory, mesh, site, arguments.recipe.as_deref())
+        .map(Some)
+        .map_err(CommandError::usage)
 }
 
 /// Converts the inventory before anything is written.

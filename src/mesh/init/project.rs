@@ -1,113 +1,269 @@
-//! The functions with which a recipe inspects a project. They only read, and never run the project's code.
+//! A project's files. They are only read, and never run.
 
+use std::cell::RefCell;
+use std::collections::BTreeSet;
+use std::fmt::Display;
 use std::fs::File;
 use std::io::Read as _;
+use std::rc::Rc;
 
-use camino::Utf8Path;
-use minijinja::{Environment, Error, ErrorKind, Value};
-use regex::RegexBuilder;
+use camino::{Utf8Path, Utf8PathBuf};
+use serde_json::Value;
 
-use super::dockerfile;
-use crate::mesh::corrections;
+use super::formats::code::{Language, SourceFile};
+use super::formats::document;
+use super::pattern::Search as _;
 
-/// A recipe sees this much of a file.
-const MAX_FILE_BYTES: u64 = 1 << 20;
-/// A recipe sees this many matches of a pattern.
-const MAX_PATHS: usize = 200;
+const MAX_FILE_MIB: u64 = 16;
+const MAX_CODE_MIB: usize = 64;
+const MAX_FILES: usize = 200_000;
 
-pub(super) fn register(engine: &mut Environment<'_>, directory: &Utf8Path) {
-    let root = directory.to_owned();
-    engine.add_function("paths", move |patterns: &str| paths(&root, patterns));
-    let root = directory.to_owned();
-    engine.add_function("read", move |patterns: &str| -> Result<String, Error> {
-        let files = paths(&root, patterns)
-            .into_iter()
-            .map(|path| root.join(path));
-        files
-            .filter(|path| path.is_file())
-            .map(|path| read(&path))
-            .collect()
-    });
-    let root = directory.to_owned();
-    engine.add_function("read_json", move |name: &str| -> Result<Value, Error> {
-        let path = root.join(name);
-        let text = if path.is_file() {
-            read(&path)?
-        } else {
-            "{}".to_owned()
+/// Directories whose code does not run on the server.
+const AUXILIARY_DIRECTORIES: [&str; 22] = [
+    "__mocks__",
+    "__tests__",
+    "assets",
+    "benchmarks",
+    "cypress",
+    "dist",
+    "doc",
+    "docs",
+    "e2e",
+    "examples",
+    "fixtures",
+    "mocks",
+    "playwright",
+    "remix.init",
+    "script",
+    "scripts",
+    "spec",
+    "static",
+    "staticfiles",
+    "test",
+    "tests",
+    "vendor",
+];
+const AUXILIARY_FILE: &str = r"(?x) (?:^|[._-])
+    (?:tests?|conftest|spec|min|d|dev|development|example|seeds?|playwright|cypress|jest|vitest)[._]";
+
+pub(crate) struct Project {
+    root: Utf8PathBuf,
+    /// The same directory, relative to the declaration.
+    prefix: Utf8PathBuf,
+    /// The files that git does not ignore, without installed libraries.
+    files: BTreeSet<String>,
+    failures: Rc<RefCell<BTreeSet<String>>>,
+}
+
+impl Project {
+    pub fn open(directory: &Utf8Path) -> Self {
+        let root = directory
+            .canonicalize_utf8()
+            .unwrap_or_else(|_| directory.to_owned());
+        let files = list_files(&root);
+        let project = Self {
+            root,
+            prefix: Utf8PathBuf::new(),
+            files,
+            failures: Rc::default(),
         };
-        serde_json::from_str(&text)
-            .map(from_json)
-            .map_err(|cause| error(format!("invalid {name}: {cause}")))
-    });
-    engine.add_filter("dockerfile", |text: &str| {
-        dockerfile::parse(text).map_err(error)
-    });
-    engine.add_filter("find", find);
-    engine.add_filter("toml", toml);
-}
-
-fn error(cause: impl ToString) -> Error {
-    Error::new(ErrorKind::InvalidOperation, cause.to_string())
-}
-
-/// The relative paths that match the space-separated glob patterns, in the order of the patterns.
-fn paths(root: &Utf8Path, patterns: &str) -> Vec<String> {
-    let Ok(root) = root.canonicalize_utf8() else {
-        return Vec::new();
-    };
-    let prefix = glob::Pattern::escape(root.as_str());
-    let matches = patterns
-        .split_whitespace()
-        .filter_map(|pattern| glob::glob(&format!("{prefix}/{pattern}")).ok());
-    let relative = matches
-        .flatten()
-        .flatten()
-        .filter_map(|path| Some(path.strip_prefix(&root).ok()?.to_str()?.to_owned()));
-    relative.take(MAX_PATHS).collect()
-}
-
-/// The text with Unix line ends. Without its NUL bytes and mark, the UTF-16 that PowerShell writes is readable too.
-fn read(path: &Utf8Path) -> Result<String, Error> {
-    let mut bytes = Vec::new();
-    File::open(path)
-        .and_then(|file| file.take(MAX_FILE_BYTES).read_to_end(&mut bytes))
-        .map_err(|cause| error(format!("failed to read {path}: {cause}")))?;
-    Ok(String::from_utf8_lossy(&bytes).replace(['\r', '\0', '\u{feff}', '\u{fffd}'], "") + "\n")
-}
-
-/// Objects and strings, which is all that recipes read.
-fn from_json(json: serde_json::Value) -> Value {
-    match json {
-        serde_json::Value::Object(entries) => {
-            let entries = entries
-                .into_iter()
-                .map(|(key, value)| (key, from_json(value)));
-            Value::from(std::collections::BTreeMap::from_iter(entries))
+        if project.files.len() == MAX_FILES {
+            project.fail(
+                "the whole project",
+                format!("the limit is {MAX_FILES} files"),
+            );
         }
-        serde_json::Value::String(text) => Value::from(text),
-        serde_json::Value::Null => Value::UNDEFINED,
-        other => Value::from(other.to_string()),
+        project
+    }
+
+    /// The part of the project in `directory`, which is empty for the root.
+    pub fn below(&self, directory: &str) -> Self {
+        Self {
+            root: self.root.join(directory),
+            prefix: self.prefix.join(directory),
+            files: self.files_in(directory).map(str::to_owned).collect(),
+            failures: Rc::clone(&self.failures),
+        }
+    }
+
+    pub fn path_from_top(&self, path: &str) -> String {
+        self.prefix.join(path).into()
+    }
+
+    /// The files that git does not ignore, relative to `directory`.
+    pub fn files_in(&self, directory: &str) -> impl Iterator<Item = &str> + use<'_> {
+        let prefix = match directory {
+            "" => String::new(),
+            _ => format!("{directory}/"),
+        };
+        self.files
+            .range(prefix.clone()..)
+            .map_while(move |file| file.strip_prefix(&prefix))
+    }
+
+    /// Whether a push delivers this file or directory.
+    pub fn has(&self, path: &str) -> bool {
+        self.files.contains(path) || self.files_in(path).next().is_some()
+    }
+
+    pub fn exists(&self, path: &str) -> bool {
+        self.root.join(path).exists()
+    }
+
+    pub fn has_code_in(&self, directory: &str) -> bool {
+        self.files_in(directory)
+            .any(|file| Language::of(file).is_some())
+    }
+
+    /// The matches of a glob pattern, including those that git ignores.
+    fn glob(&self, pattern: &str) -> Vec<String> {
+        let prefix = glob::Pattern::escape(self.root.as_str().trim_end_matches('/'));
+        let matches = glob::glob(&format!("{prefix}/{pattern}"))
+            .into_iter()
+            .flatten()
+            .flatten();
+        matches
+            .filter_map(|path| Some(path.strip_prefix(&self.root).ok()?.to_str()?.to_owned()))
+            .collect()
+    }
+
+    /// The matches of space-separated patterns, in the order of the patterns.
+    pub fn find(&self, patterns: &str) -> Vec<String> {
+        patterns
+            .split_whitespace()
+            .flat_map(|pattern| self.glob(pattern))
+            .collect()
+    }
+
+    pub fn first(&self, patterns: &str) -> Option<String> {
+        self.find(patterns).into_iter().next()
+    }
+
+    /// The matches that a push delivers.
+    pub fn delivered(&self, patterns: &str) -> Vec<String> {
+        self.find(patterns)
+            .into_iter()
+            .filter(|path| self.has(path))
+            .collect()
+    }
+
+    /// The text with Unix line ends. A missing file is empty. So is an unreadable one, which is recorded as a failure.
+    pub fn read(&self, path: &str) -> String {
+        let file = self.root.join(path);
+        if !file.is_file() {
+            return String::new();
+        }
+        let (mut bytes, limit) = (Vec::new(), MAX_FILE_MIB << 20);
+        match File::open(file).and_then(|file| file.take(limit + 1).read_to_end(&mut bytes)) {
+            Ok(length) if length as u64 <= limit => return decode(&bytes),
+            Ok(_) => self.fail(path, format!("the limit is {MAX_FILE_MIB} MiB")),
+            Err(cause) => self.fail(path, cause),
+        }
+        String::new()
+    }
+
+    /// The text without its comments.
+    pub fn code(&self, path: &str) -> String {
+        Language::of(path)
+            .unwrap_or(Language::Shell)
+            .strip_comments(&self.read(path))
+    }
+
+    /// A JSON, YAML or TOML file. A missing or invalid one is null.
+    pub fn document(&self, path: &str) -> Value {
+        let document = document::parse(path, &self.read(path));
+        document
+            .inspect_err(|cause| self.fail(path, cause))
+            .unwrap_or_default()
+    }
+
+    /// The code that may run in production.
+    pub fn sources(&self) -> Vec<SourceFile> {
+        let (mut sources, mut bytes) = (Vec::new(), 0);
+        for path in &self.files {
+            let Some(language) = Language::of(path).filter(|_| !is_auxiliary(path)) else {
+                continue;
+            };
+            let text = self.read(path);
+            bytes += text.len();
+            if bytes > MAX_CODE_MIB << 20 {
+                self.fail(
+                    &format!("the code from {path} on"),
+                    format!("the limit is {MAX_CODE_MIB} MiB"),
+                );
+                break;
+            }
+            sources.push(SourceFile {
+                path: path.clone(),
+                language,
+                code: language.strip_comments(&text),
+            });
+        }
+        sources
+    }
+
+    pub fn fail(&self, subject: &str, cause: impl Display) {
+        self.failures
+            .borrow_mut()
+            .insert(format!("failed to read {subject}: {cause}"));
+    }
+
+    pub fn take_failures(&self) -> BTreeSet<String> {
+        self.failures.take()
     }
 }
 
-/// The first group of each match, or the whole match. `^` and `$` match at each line.
-fn find(text: &str, pattern: &str) -> Result<Vec<String>, Error> {
-    let regex = RegexBuilder::new(pattern)
-        .multi_line(true)
+fn list_files(root: &Utf8Path) -> BTreeSet<String> {
+    let is_own = |entry: &ignore::DirEntry| {
+        let name = entry.file_name();
+        name != ".git" && name != "node_modules" && !entry.path().join("pyvenv.cfg").exists()
+    };
+    let mut walk = ignore::WalkBuilder::new(root);
+    walk.standard_filters(false)
+        .git_ignore(true)
+        .require_git(false)
+        .filter_entry(is_own);
+    let files = walk
         .build()
-        .map_err(error)?;
-    let groups = regex
-        .captures_iter(text)
-        .filter_map(|captures| captures.get(1).or(captures.get(0)));
-    Ok(groups.map(|group| group.as_str().to_owned()).collect())
+        .flatten()
+        .filter(|entry| entry.file_type().is_some_and(|kind| !kind.is_dir()));
+    let paths =
+        files.filter_map(|entry| Some(entry.path().strip_prefix(root).ok()?.to_str()?.to_owned()));
+    paths.take(MAX_FILES).collect()
 }
 
-/// A string, or nested lists of strings.
-fn toml(value: Value) -> Result<String, Error> {
-    if let Some(text) = value.as_str() {
-        return Ok(corrections::string(text));
+/// Without its NUL bytes and mark, the UTF-16 that PowerShell writes is readable too.
+fn decode(bytes: &[u8]) -> String {
+    let text = String::from_utf8_lossy(bytes);
+    text.trim_start_matches(['\u{feff}', '\u{fffd}'])
+        .replace('\r', "")
+        .split('\0')
+        .collect()
+}
+
+pub(super) fn is_auxiliary(path: &str) -> bool {
+    path.split('/')
+        .any(|part| part.starts_with('.') || AUXILIARY_DIRECTORIES.contains(&part))
+        || file_name(path).has_match(AUXILIARY_FILE)
+}
+
+pub(super) fn parent(path: &str) -> &str {
+    path.rsplit_once('/').map_or("", |(parent, _)| parent)
+}
+
+pub(super) fn file_name(path: &str) -> &str {
+    path.rsplit('/').next().unwrap_or(path)
+}
+
+/// A relative path in normal form, in which the root is empty. `None` if the path leaves the project.
+pub(super) fn join(directory: &str, path: &str) -> Option<String> {
+    let mut parts = Vec::new();
+    for part in directory.split('/').chain(path.split('/')) {
+        match part {
+            "" | "." => {}
+            ".." => parts.truncate(parts.len().checked_sub(1)?),
+            _ => parts.push(part),
+        }
     }
-    let items: Result<Vec<_>, _> = value.try_iter()?.map(toml).collect();
-    Ok(format!("[{}]", items?.join(", ")))
+    (!path.starts_with('/')).then(|| parts.join("/"))
 }

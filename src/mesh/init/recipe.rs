@@ -1,49 +1,30 @@
-//! Chooses and renders the recipe for a project. Nothing is written here.
-//!
-//! A recipe is a template that prints services, or nothing if it does not recognise the project. Its statements are lines
-//! that start with `%`, and its expressions are `<< … >>`, since a declaration has templates of its own. It inspects the
-//! project with the functions of [`project`], and reports with `found`, `assume`, `warn` and `add_file`.
-
-use std::sync::mpsc::{self, Sender};
+//! Chooses the recipe for a project, and completes its draft. Nothing is written here.
 
 use camino::Utf8Path;
-use minijinja::syntax::SyntaxConfig;
-use minijinja::{AutoEscape, Environment, UndefinedBehavior, context};
 
-use super::{Site, project};
+use super::Site;
+use super::draft::{Command, Draft};
+use super::needs::{environment, processes, redis, storage};
+use super::project::Project;
+use super::recipes::{django, example, image, node, python, rails};
+use super::survey::Survey;
+use super::variables::Role;
+use crate::types::MeshName;
 
-/// The first recipe that recognises a project is used.
-pub(crate) const RECIPES: [&str; 4] = ["dockerfile", "django", "rails", "node"];
+pub(crate) const RECIPES: [&str; 5] = ["dockerfile", "django", "rails", "python", "node"];
 
-const TEMPLATES: &[(&str, &str)] = &[
-    ("dockerfile", include_str!("recipes/dockerfile.j2")),
-    ("django", include_str!("recipes/django.j2")),
-    (
-        "django-libraries",
-        include_str!("recipes/django-libraries.j2"),
-    ),
-    (
-        "django-middleware",
-        include_str!("recipes/django_middleware.py"),
-    ),
-    (
-        "django-settings",
-        include_str!("recipes/django-settings.j2"),
-    ),
-    ("rails", include_str!("recipes/rails.j2")),
-    ("node", include_str!("recipes/node.j2")),
-    ("shared", include_str!("recipes/shared.j2")),
-];
+/// Stands for a command that only the user knows. `grid check` names it.
+pub(crate) const PLACEHOLDER: &str = "FILL-IN";
 
 /// A result of a recipe, besides its services.
 #[derive(Debug)]
 pub(crate) enum Finding {
     Fact(String),
     Assumption(String),
-    /// A part of the project that the declaration does not cover.
-    Warning(String),
+    /// Work that is left to the user.
+    Task(String),
     File {
-        path: String,
+        path: &'static str,
         content: String,
     },
 }
@@ -54,76 +35,100 @@ pub(crate) struct Proposal {
     pub findings: Vec<Finding>,
 }
 
-#[derive(Debug, thiserror::Error)]
-#[error("failed to inspect the project: {0}")]
-pub(crate) struct RecipeError(String);
-
-impl From<minijinja::Error> for RecipeError {
-    fn from(error: minijinja::Error) -> Self {
-        Self(
-            error
-                .detail()
-                .map_or_else(|| error.to_string(), str::to_owned),
-        )
-    }
+/// A recipe that runs the project without an image.
+struct Recipe {
+    name: &'static str,
+    recognises: fn(&Survey) -> bool,
+    declare: fn(&Survey, &str, &mut Draft),
+    command: fn(&str) -> Command,
 }
 
-/// `None` if no recipe, or not the `chosen` one, recognises the project.
+/// The first that recognises a project is used.
+const NATIVE: [Recipe; 4] = [
+    Recipe {
+        name: "django",
+        recognises: |survey| survey.django.is_some(),
+        declare: django::declare,
+        command: python::command,
+    },
+    Recipe {
+        name: "rails",
+        recognises: rails::recognises,
+        declare: |survey, _, draft| rails::declare(survey, draft),
+        command: rails::command,
+    },
+    Recipe {
+        name: "python",
+        recognises: python::recognises,
+        declare: |survey, _, draft| python::declare(survey, draft),
+        command: python::command,
+    },
+    Recipe {
+        name: "node",
+        recognises: node::recognises,
+        declare: |survey, _, draft| node::declare(survey, draft),
+        command: node::command,
+    },
+];
+
+/// Fails only if the `chosen` recipe does not recognise the project.
 pub(crate) fn propose(
     directory: &Utf8Path,
+    mesh: &MeshName,
     site: Site<'_>,
     chosen: Option<&str>,
-) -> Result<Option<Proposal>, RecipeError> {
-    let (sender, receiver) = mpsc::channel();
-    let mut engine = engine(&sender)?;
-    project::register(&mut engine, directory);
-    engine.add_global("domain", site.domain);
-    engine.add_global("architecture", std::env::consts::ARCH);
-    for name in RECIPES
-        .into_iter()
-        .filter(|name| chosen.is_none_or(|chosen| chosen == *name))
-    {
-        let template = engine.get_template(name)?;
-        let text = template.render(context! { is_chosen => chosen.is_some() })?;
-        if !text.trim().is_empty() {
-            return Ok(Some(Proposal {
-                services: layout(&text),
-                findings: receiver.try_iter().collect(),
-            }));
-        }
-    }
-    Ok(None)
-}
-
-/// Puts an empty line before each table and nowhere else, so that recipes can space their own lines freely.
-fn layout(text: &str) -> String {
-    let lines = text.lines().filter(|line| !line.trim().is_empty());
-    Vec::from_iter(lines).join("\n").replace("\n[", "\n\n[") + "\n"
-}
-
-fn engine(findings: &Sender<Finding>) -> Result<Environment<'static>, minijinja::Error> {
-    let mut engine = Environment::new();
-    let syntax = SyntaxConfig::builder()
-        .variable_delimiters("<<", ">>")
-        .line_statement_prefix("%")
-        .keep_trailing_newline(true)
-        .build()?;
-    engine.set_syntax(syntax);
-    engine.set_auto_escape_callback(|_| AutoEscape::None);
-    engine.set_undefined_behavior(UndefinedBehavior::Chainable);
-    for (name, source) in TEMPLATES {
-        engine.add_template(name, source)?;
-    }
-    let report = |finding: fn(String) -> Finding| {
-        let findings = findings.clone();
-        move |text: String| findings.send(finding(text)).is_ok()
-    };
-    engine.add_function("found", report(Finding::Fact));
-    engine.add_function("assume", report(Finding::Assumption));
-    engine.add_function("warn", report(Finding::Warning));
-    let findings = findings.clone();
-    engine.add_function("add_file", move |path: String, content: String| {
-        findings.send(Finding::File { path, content }).is_ok()
+) -> Result<Proposal, String> {
+    let (root, mut draft) = (Project::open(directory), Draft::default());
+    let mut survey = Survey::new(&root, None);
+    let is_allowed = |name| chosen.is_none_or(|chosen| chosen == name);
+    let native = NATIVE
+        .iter()
+        .find(|recipe| is_allowed(recipe.name) && (recipe.recognises)(&survey));
+    let builds = image::candidates(&root);
+    let build = builds.first().filter(|build| {
+        is_allowed("dockerfile")
+            && (native.is_none() || prefers_image(&build.file, &survey, &mut draft))
     });
-    Ok(engine)
+    if let Some(build) = build {
+        survey = Survey::new(&root, Some(build.clone()));
+        image::declare(&root, &survey, &builds, &mut draft);
+    } else if let Some(recipe) = native {
+        (recipe.declare)(&survey, site.domain, &mut draft);
+        processes::declare(&survey, recipe.command, &mut draft);
+    } else if let Some(name) = chosen {
+        let mut causes = vec![format!(
+            "found no {name} project in the directory {directory}"
+        )];
+        causes.extend(root.take_failures());
+        return Err(causes.join(": "));
+    } else {
+        example::declare(&survey, &mut draft);
+    }
+    redis::declare(&survey, &mut draft);
+    storage::declare(&survey, &mut draft);
+    environment::declare(&survey, site.domain, &mut draft);
+    for failure in root.take_failures() {
+        draft.task(format!("{failure}; the declaration does not cover it"));
+    }
+    Ok(draft.finish(mesh, site))
+}
+
+/// Whether a project that another recipe recognises should run in the image of `file`.
+fn prefers_image(file: &str, survey: &Survey, draft: &mut Draft) -> bool {
+    let reads_url = survey
+        .with_role(Role::Database("uri"))
+        .any(|(_, variable)| variable.is_read);
+    let cause = if file.contains('/') {
+        "it is in a subdirectory"
+    } else if survey.django.is_some() && !reads_url {
+        // The site could keep its data inside the container.
+        "the settings ignore DATABASE_URL"
+    } else {
+        return true;
+    };
+    draft.assume(format!(
+        "{file} is not used, since {cause}: \
+         to use it, delete mesh.toml and add `--recipe dockerfile`"
+    ));
+    false
 }

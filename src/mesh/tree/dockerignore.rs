@@ -1,12 +1,21 @@
 //! The patterns of `.dockerignore`. Unlike git's, all are anchored, and `!` brings back a file below an ignored directory.
 
-use camino::Utf8Path;
+use camino::{Utf8Path, Utf8PathBuf};
 use glob::{MatchOptions, Pattern};
 
 /// Each pattern, and whether it is an exception. The last one that matches decides.
 pub(in crate::mesh) struct DockerIgnore(Vec<(Pattern, bool)>);
 
 impl DockerIgnore {
+    /// The files that may have the patterns for a build. The first that exists applies.
+    pub fn files(context: &Utf8Path, instructions: &Utf8Path) -> [Utf8PathBuf; 3] {
+        [
+            format!("{instructions}.dockerignore").into(),
+            context.join(".containerignore"),
+            context.join(".dockerignore"),
+        ]
+    }
+
     pub fn parse(text: &str) -> Result<Self, String> {
         let lines = text
             .trim_start_matches('\u{feff}')

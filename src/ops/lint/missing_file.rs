@@ -5,7 +5,8 @@ use std::collections::BTreeSet;
 use camino::Utf8Path;
 
 use super::{commands, path_text, program};
-use crate::mesh::{FileMode, FilePath, Service};
+use crate::mesh::recipe::PLACEHOLDER;
+use crate::mesh::{FileMode, FilePath, Loaded, Service};
 use crate::types::{ReleasePath, below_bindings, nearest};
 
 /// Programs whose first argument is the script that they run.
@@ -36,6 +37,31 @@ pub(super) fn run(service: &Service) -> Vec<String> {
                 "`{key}` of {owner} refers to {RELEASE}{path}, but {}",
                 explain(service, path)
             ));
+        }
+    }
+    notes
+}
+
+/// The processes that still have the placeholder of `grid init`, or whose script is not delivered.
+pub(super) fn processes(loaded: &Loaded) -> Vec<String> {
+    let (extensions, mut notes) = (loaded.extensions(), Vec::new());
+    for (owner, service) in &loaded.mesh.services {
+        let settings = extensions.service(owner);
+        let application = &settings.application;
+        let creates_files = application.build.is_some()
+            || application.dependencies.is_some()
+            || application.image.is_some();
+        for (name, process) in &application.run {
+            let words = process.command.words();
+            // Node completes a name without an extension.
+            let script = relative_script(words).filter(|path| path.contains('.') && !creates_files);
+            if words.iter().any(|word| word == PLACEHOLDER) {
+                notes.push(format!("`run.{name}` of {owner} is not filled in: replace {PLACEHOLDER} with its command"));
+            } else if let Some(path) = script.filter(|path| !is_in_release(service, path)) {
+                notes.push(format!(
+                    "`run.{name}` of {owner} runs {path}, which is not among its `files`"
+                ));
+            }
         }
     }
     notes

@@ -53,7 +53,7 @@ grid 0 exec box --service app -- env DJANGO_SUPERUSER_PASSWORD=editor \
   venv/bin/python manage.py createsuperuser --noinput --username editor --email editor@shop.example
 post /admin/login/ --form username=editor --form password=editor
 post /admin/notes/note/add/ --form title=Milk --form "file=@$B/upload.txt"
-expect Milk at box runuser -u postgres -- env -C / psql -d app -Atc 'SELECT title FROM notes_note'
+expect Milk at box runuser -u postgres -- env -C / psql -d shop -Atc 'SELECT title FROM notes_note'
 expect "" at box find /var/lib/grid -name '*.sqlite3'
 expect sandbox site /media/upload.txt --output /dev/null --write-out '%header{content-security-policy}'
 expect 400 site /media/../app.env --path-as-is --no-fail --output /dev/null --write-out '%{http_code}'

@@ -1,4 +1,4 @@
-//! Checks secret files without decrypting them, to catch problems that would otherwise fail a push.
+//! Checks secrets without reading them, to catch problems that would otherwise fail a push.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,7 @@ use camino::Utf8PathBuf;
 use super::MAX_DIAGNOSTICS;
 use crate::cli::output::phrases::short_list;
 use crate::cli::sources::FsSources;
-use crate::mesh::{Diagnostics, Loaded};
+use crate::mesh::{Diagnostics, Loaded, SecretSource};
 use crate::ops::sources::EncryptionProblem;
 
 /// Files encrypted to the same number of keys, which is lower than the number of operators.
@@ -49,8 +49,22 @@ pub(super) fn check(sources: &FsSources, loaded: &Loaded) -> (Diagnostics, Vec<S
     errors.truncate(MAX_DIAGNOSTICS);
     let notes = groups
         .into_iter()
-        .map(|(readers, group)| note(readers, group));
+        .map(|(readers, group)| note(readers, group))
+        .chain(unset_variables(loaded));
     (Diagnostics { errors, omitted }, notes.collect())
+}
+
+/// This is no error, because the push may run elsewhere.
+fn unset_variables(loaded: &Loaded) -> impl Iterator<Item = String> {
+    let notes = loaded.mesh.secrets.iter().filter_map(|(name, source)| {
+        let SecretSource::Environment(variable) = source else {
+            return None;
+        };
+        let is_unset = std::env::var_os(variable).is_none_or(|value| value.is_empty());
+        is_unset
+            .then(|| format!("${variable} is not set, and a push needs it for the secret {name}"))
+    });
+    notes.take(MAX_DIAGNOSTICS)
 }
 
 fn note(readers: usize, group: FileGroup) -> String {

@@ -247,13 +247,11 @@ fn context(
         .or_else(|| find(&["Containerfile", "Dockerfile"]));
     let file =
         file.ok_or_else(|| format!("{source:?} has neither a Containerfile nor a Dockerfile"))?;
-    let patterns = find(&[
-        &format!("{file}.dockerignore"),
-        ".containerignore",
-        ".dockerignore",
-    ])
-    .map(|path| read(&path))
-    .transpose()?;
+    let patterns = DockerIgnore::files(&root, &file)
+        .into_iter()
+        .find(|path| path.exists())
+        .map(|path| read(&path))
+        .transpose()?;
     let ignored = DockerIgnore::parse(&patterns.unwrap_or_default())?;
     let filter = Filter {
         exclusions: Exclusions::new(),

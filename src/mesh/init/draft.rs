@@ -1,0 +1,370 @@
+//! The declaration that a recipe fills in, and its text.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::Site;
+use super::needs::database::Engine;
+use super::recipe::{Finding, Proposal};
+use crate::mesh::corrections::{self, list, string};
+use crate::types::MeshName;
+
+const MAX_INLINE_LIST: usize = 100;
+/// The databases that a new server may have already.
+const SYSTEM_DATABASES: [&str; 6] = ["mysql", "postgres", "sys", "template0", "template1", "test"];
+
+/// A command in TOML.
+#[derive(Clone, PartialEq)]
+pub(crate) struct Command(String);
+
+impl Command {
+    pub fn new(words: impl IntoIterator<Item = impl AsRef<str>>) -> Self {
+        Self(list(words))
+    }
+
+    /// Uses a shell only if the line needs one.
+    pub fn line(line: &str) -> Self {
+        Self(corrections::command(line))
+    }
+}
+
+pub(crate) enum Secret {
+    Generated,
+    /// A variable of the operator's computer.
+    Variable(String),
+    File(String),
+}
+
+pub(crate) struct Dependencies {
+    pub inputs: Vec<String>,
+    pub output: &'static str,
+    pub env: &'static [(&'static str, &'static str)],
+    pub build: Vec<Command>,
+}
+
+#[derive(Default)]
+pub(crate) enum Check {
+    #[default]
+    HomePage,
+    Path(String),
+    Image,
+}
+
+#[derive(Default)]
+pub(crate) struct Draft {
+    pub database: Option<Engine>,
+    /// Options in `consumes`.
+    pub database_options: Vec<(&'static str, String)>,
+    /// The option in `consumes` that grants the keys, if Redis is needed.
+    pub redis: Option<(&'static str, &'static str)>,
+    /// A service whose `setup` tests the machine, in TOML.
+    pub precondition: Option<String>,
+    /// The keys of `image`, with values in TOML. Without any, the project's files are delivered.
+    pub image: Vec<(&'static str, String)>,
+    /// The files that belong to the developer's computer.
+    pub excluded: Vec<String>,
+    pub runtime: Vec<(&'static str, String)>,
+    pub packages: Vec<&'static str>,
+    pub dependencies: Option<Dependencies>,
+    pub optional_variables: Vec<String>,
+    pub persist: BTreeSet<String>,
+    pub build: Vec<Command>,
+    pub assets: Vec<String>,
+    pub caches: Vec<&'static str>,
+    pub migrate: Vec<Command>,
+    pub web: Option<Command>,
+    pub workers: BTreeMap<String, Command>,
+    pub check: Check,
+    pub starts_slowly: bool,
+    /// Two instances could corrupt the data.
+    pub is_exclusive: bool,
+    secrets: BTreeMap<String, Secret>,
+    env: Vec<(String, String)>,
+    findings: Vec<Finding>,
+}
+
+impl Draft {
+    pub fn found(&mut self, text: impl Into<String>) {
+        self.findings.push(Finding::Fact(text.into()));
+    }
+
+    pub fn assume(&mut self, text: impl Into<String>) {
+        self.findings.push(Finding::Assumption(text.into()));
+    }
+
+    pub fn task(&mut self, text: impl Into<String>) {
+        self.findings.push(Finding::Task(text.into()));
+    }
+
+    pub fn add_file(&mut self, path: &'static str, content: impl Into<String>) {
+        self.findings.push(Finding::File {
+            path,
+            content: content.into(),
+        });
+    }
+
+    pub fn exclude(&mut self, patterns: &[&str]) {
+        self.excluded
+            .extend(patterns.iter().copied().map(str::to_owned));
+    }
+
+    pub fn is_set(&self, variable: &str) -> bool {
+        self.env.iter().any(|(name, _)| name == variable)
+    }
+
+    /// Sets a variable to literal text. The first value of a variable stays.
+    pub fn set(&mut self, variable: &str, text: &str) {
+        self.set_template(variable, &text.replace('{', "{{ '{' }}"));
+    }
+
+    pub fn set_template(&mut self, variable: &str, template: &str) {
+        if !self.is_set(variable) {
+            self.env.push((variable.to_owned(), template.to_owned()));
+        }
+    }
+
+    /// Declares a secret for this variable alone.
+    pub fn set_secret(&mut self, variable: &str, name: &str, secret: Secret) {
+        let mut name = label(name);
+        if self.secrets.contains_key(&name) {
+            name = format!("{name}-{}", self.secrets.len());
+        }
+        let template = match name.contains('-') {
+            true => format!("{{{{ secrets['{name}'] }}}}"),
+            false => format!("{{{{ secrets.{name} }}}}"),
+        };
+        self.set_template(variable, &template);
+        self.secrets.insert(name, secret);
+    }
+
+    pub fn finish(mut self, mesh: &MeshName, site: Site<'_>) -> Proposal {
+        if matches!(self.check, Check::HomePage) {
+            self.assume(
+                "a healthy application answers / with a page, a redirect or a request to log in",
+            );
+        }
+        self.assume(format!(
+            "ops@{} is your contact for Let's Encrypt, whose terms a push accepts",
+            site.domain
+        ));
+        let application = [
+            vec!["[services.app]\nnode = \"box\"".to_owned()],
+            self.consumes(mesh),
+            self.installation(),
+            self.variables(),
+            self.operation(),
+            self.exposure(site.domain),
+        ];
+        let mut tables = self.other_tables();
+        tables.push(application.concat().join("\n"));
+        Proposal {
+            services: tables.join("\n\n") + "\n",
+            findings: self.findings,
+        }
+    }
+
+    fn other_tables(&self) -> Vec<String> {
+        let secrets = self.secrets.iter().map(|(name, secret)| {
+            let source = match secret {
+                Secret::Generated => "generate = 64".to_owned(),
+                Secret::Variable(variable) => format!("env = {}", string(variable)),
+                Secret::File(path) => format!("command = {}", list(["cat", path])),
+            };
+            format!("[secrets.{name}]\n{source}")
+        });
+        let provider = |name, package, kind| {
+            format!(
+                "[services.{name}]\nnode = \"box\"\npackages = [\"{package}\"]\n\
+                 provides = {{ kind = \"{kind}\", host = \"127.0.0.1\" }}"
+            )
+        };
+        let database = self
+            .database
+            .and_then(|engine| Some(provider("db", engine.server()?, engine.name())));
+        let redis = self
+            .redis
+            .map(|_| provider("redis", "redis-server", "redis"));
+        secrets
+            .chain(self.precondition.clone())
+            .chain(database)
+            .chain(redis)
+            .collect()
+    }
+
+    /// The database has the name of the mesh, so that several projects can share a server.
+    fn consumes(&self, mesh: &MeshName) -> Vec<String> {
+        let mut lines = Vec::new();
+        if self.database.and_then(Engine::server).is_some() {
+            let suffix = if SYSTEM_DATABASES.contains(&mesh.as_str()) {
+                "_app"
+            } else {
+                ""
+            };
+            let mut options = vec![("database", format!("{mesh}{suffix}"))];
+            options.extend(self.database_options.clone());
+            lines.push(format!(
+                "consumes.db = {}  # gets an account and a DATABASE_URL",
+                string_table(&options)
+            ));
+        }
+        lines.extend(self.redis.map(|option| {
+            format!(
+                "consumes.redis = {}  # gets a REDIS_URL",
+                string_table(&[option])
+            )
+        }));
+        lines
+    }
+
+    fn installation(&self) -> Vec<String> {
+        let mut lines = Vec::new();
+        if self.image.is_empty() {
+            let excluded = [".env", ".env.*"]
+                .into_iter()
+                .chain(self.excluded.iter().map(String::as_str));
+            let excluded = Vec::from_iter(distinct(excluded).map(string)).join(", ");
+            lines.push("user = \"app\"".to_owned());
+            let excluded = match self.excluded.is_empty() {
+                true => excluded,
+                false => format!("\n  {excluded},\n"),
+            };
+            lines.push(format!(r#"files = [{{ path = ".", source = ".", gitignore = true, exclude = [{excluded}] }}]"#));
+        } else {
+            lines.push(format!("image = {}", table(self.image.iter().cloned())));
+        }
+        if !self.runtime.is_empty() {
+            lines.push(format!("runtime = {}", string_table(&self.runtime)));
+        }
+        lines.extend(strings("packages", &self.packages));
+        if let Some(Dependencies {
+            inputs,
+            output,
+            env,
+            build,
+        }) = &self.dependencies
+        {
+            lines.extend(strings("dependencies.inputs", inputs));
+            lines.push(format!(
+                "dependencies.output = \"{output}\"  # built once, and shared by \
+                 all versions with these inputs"
+            ));
+            if !env.is_empty() {
+                lines.push(format!("dependencies.env = {}", string_table(env)));
+            }
+            lines.extend(commands("dependencies.build", build));
+        }
+        lines
+    }
+
+    fn variables(&self) -> Vec<String> {
+        let assignment = |(name, value): &(String, String)| match name.as_str() {
+            "ALLOWED_HOSTS" => format!(
+                "env.{name} = {}  # the domains of `web`, separated by commas",
+                string(value)
+            ),
+            _ => format!("env.{name} = {}", string(value)),
+        };
+        let mut lines = Vec::from_iter(self.env.iter().map(assignment));
+        if !self.optional_variables.is_empty() {
+            lines.push("# The project also has these variables, which are not set:".to_owned());
+        }
+        let rows = self
+            .optional_variables
+            .chunks(4)
+            .map(|names| format!("#   {}", names.join(" ")));
+        lines.extend(rows);
+        lines
+    }
+
+    fn operation(&self) -> Vec<String> {
+        let persist = strings("persist", &Vec::from_iter(&self.persist));
+        let lines = [
+            persist.map(|line| line + "  # outlives versions, and is backed up"),
+            commands("build", &self.build),
+            strings("assets", &self.assets),
+            strings("caches", &self.caches),
+            commands("migrate", &self.migrate),
+            commands("run.web", self.web.as_slice()),
+        ];
+        let workers = self
+            .workers
+            .iter()
+            .map(|(name, command)| format!("run.{name} = {}", command.0));
+        lines.into_iter().flatten().chain(workers).collect()
+    }
+
+    fn exposure(&self, domain: &str) -> Vec<String> {
+        let mut lines = match &self.check {
+            Check::HomePage => {
+                vec![r#"check = { http = "/", status = [200, 302, 303, 307, 401] }"#.to_owned()]
+            }
+            Check::Path(path) => vec![format!("check = {{ http = {} }}", string(path))],
+            Check::Image => Vec::new(),
+        };
+        if self.starts_slowly {
+            lines.push(r#"limits.check = "2m"  # the start is slow on a small machine"#.to_owned());
+        }
+        let overlap = if self.is_exclusive {
+            ""
+        } else {
+            ", overlap = true"
+        };
+        lines.push(format!(
+            r#"web = {{ domains = ["{domain}"], email = "ops@{domain}", pages = ["/"]{overlap} }}"#
+        ));
+        lines
+    }
+}
+
+/// A name for a secret or a process, with room for a suffix.
+pub(super) fn label(text: &str) -> String {
+    let characters = text.chars().map(|c| {
+        if c.is_ascii_alphanumeric() {
+            c.to_ascii_lowercase()
+        } else {
+            '-'
+        }
+    });
+    match String::from_iter(characters.take(56)).trim_matches('-') {
+        "" => "unnamed".to_owned(),
+        label => label.to_owned(),
+    }
+}
+
+fn distinct<'a>(items: impl Iterator<Item = &'a str>) -> impl Iterator<Item = &'a str> {
+    let mut seen = BTreeSet::new();
+    items.filter(move |item| seen.insert(*item))
+}
+
+fn table<'a>(entries: impl Iterator<Item = (&'a str, String)>) -> String {
+    let entries = Vec::from_iter(entries.map(|(key, value)| format!("{key} = {value}")));
+    format!("{{ {} }}", entries.join(", "))
+}
+
+fn string_table(entries: &[(&str, impl AsRef<str>)]) -> String {
+    table(
+        entries
+            .iter()
+            .map(|(key, value)| (*key, string(value.as_ref()))),
+    )
+}
+
+fn strings(key: &str, items: &[impl AsRef<str>]) -> Option<String> {
+    let items = Vec::from_iter(distinct(items.iter().map(AsRef::as_ref)).map(string));
+    match items.join(", ") {
+        line if line.is_empty() => None,
+        line if line.len() <= MAX_INLINE_LIST => Some(format!("{key} = [{line}]")),
+        _ => Some(rows(key, items.chunks(6).map(|row| row.join(", ")))),
+    }
+}
+
+fn commands(key: &str, commands: &[Command]) -> Option<String> {
+    match commands {
+        [] => None,
+        [command] => Some(format!("{key} = {}", command.0)),
+        _ => Some(rows(key, commands.iter().map(|command| command.0.clone()))),
+    }
+}
+
+fn rows(key: &str, rows: impl Iterator<Item = String>) -> String {
+    format!("{key} = [\n  {},\n]", Vec::from_iter(rows).join(",\n  "))
+}

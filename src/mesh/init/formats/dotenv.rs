@@ -1,0 +1,33 @@
+//! Environment files, such as `.env.example`.
+
+pub(crate) fn is_variable_name(name: &str) -> bool {
+    name.len() <= 128
+        && name.starts_with(|c: char| c.is_ascii_alphabetic())
+        && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_')
+}
+
+/// The names and values. References to other variables are not expanded.
+pub(crate) fn parse(text: &str) -> Vec<(&str, &str)> {
+    let mut entries = Vec::new();
+    let mut lines = text.lines();
+    while let Some(line) = lines.next() {
+        let assignment = line.trim().trim_start_matches("export ").split_once('=');
+        let Some((name, value)) = assignment.filter(|(name, _)| is_variable_name(name.trim()))
+        else {
+            continue;
+        };
+        let value = match value.trim().split_at_checked(1) {
+            Some((quote @ ("\"" | "'"), rest)) => match rest.split_once(quote) {
+                Some((value, _)) => value,
+                // A value of several lines is a key or a certificate, which no declaration copies.
+                None => {
+                    lines.find(|line| line.contains(quote));
+                    ""
+                }
+            },
+            _ => value.split(" #").next().unwrap_or_default().trim(),
+        };
+        entries.push((name.trim(), value));
+    }
+    entries
+}

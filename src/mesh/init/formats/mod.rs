@@ -1,0 +1,15 @@
+//! A reader for each format in which a project states its needs. None of them decides anything.
+
+pub(super) mod code;
+pub(super) mod compose;
+pub(super) mod django_settings;
+pub(crate) mod dockerfile;
+pub(super) mod document;
+pub(super) mod dotenv;
+pub(super) mod gemfile;
+pub(super) mod hosting;
+pub(super) mod package_json;
+pub(super) mod prisma;
+pub(super) mod requirements;
+pub(super) mod variable_reads;
+pub(super) mod versions;

@@ -1,0 +1,20 @@
+//! Decisions that are the same in every language. Each module answers one question from the survey.
+
+pub(super) mod database;
+pub(super) mod environment;
+pub(super) mod processes;
+pub(super) mod redis;
+pub(super) mod runtime;
+pub(super) mod storage;
+
+const MAX_LISTED: usize = 12;
+
+/// Names for a message.
+pub(super) fn listed(names: impl IntoIterator<Item = impl AsRef<str>>) -> String {
+    let mut names = names.into_iter().map(|name| name.as_ref().to_owned());
+    let first = Vec::from_iter(names.by_ref().take(MAX_LISTED)).join(", ");
+    match names.count() {
+        0 => first,
+        more => format!("{first} and {more} more"),
+    }
+}

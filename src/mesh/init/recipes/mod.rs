@@ -1,0 +1,10 @@
+//! The parts of a declaration that depend on the project's language or framework.
+
+pub(super) mod django;
+pub(super) mod example;
+pub(super) mod image;
+pub(super) mod node;
+pub(super) mod python;
+pub(super) mod rails;
+mod ruby_version;
+mod virtualenv;

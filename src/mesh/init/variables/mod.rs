@@ -1,0 +1,187 @@
+//! The environment variables of a project, merged from every file that names them.
+
+mod role;
+
+use std::collections::BTreeMap;
+
+pub(super) use self::role::{Role, is_confidential};
+use super::formats::compose::Service;
+use super::formats::{dotenv, variable_reads};
+use super::pattern::Search as _;
+use super::project::Project;
+use super::survey::Survey;
+
+const MAX_VARIABLES: usize = 2000;
+const ENVIRONMENT_FILES: &str = "*env* docker/*env* config/*env* deploy/*env*";
+const EXAMPLE_FILE: &str = r"(?x) \benv\b.*[._-](?:example|sample|template|dist|defaults)(?:[.-][a-z]{3,})?$
+    | \b(?:example|sample|template)\.env$ | env_(?:example|sample)$";
+
+#[derive(Default)]
+pub(crate) struct Variable {
+    pub role: Role,
+    /// The application fails to start without a value.
+    pub is_required: bool,
+    /// Whether the project's own code reads the variable.
+    pub is_read: bool,
+    /// Whether `.env`, which is not delivered, gives it a value.
+    pub is_set_locally: bool,
+    /// The value in the files for another host.
+    pub production: Option<String>,
+    /// The value of the Dockerfile's `ENV`.
+    pub image: Option<String>,
+    /// The code's default. Empty if that is not a literal.
+    pub fallback: Option<String>,
+    pub example: Option<String>,
+}
+
+impl Variable {
+    /// The known values, starting with the nearest to production.
+    pub fn values(&self) -> impl Iterator<Item = &str> {
+        let all = [&self.production, &self.image, &self.fallback, &self.example];
+        all.into_iter()
+            .flatten()
+            .map(String::as_str)
+            .filter(|value| !value.is_empty())
+    }
+
+    /// The value with which the project is deployed elsewhere.
+    pub fn deployed(&self) -> Option<&str> {
+        self.production.as_deref().or(self.image.as_deref())
+    }
+
+    /// The value that applies if the declaration sets none.
+    pub fn built_in(&self) -> Option<&str> {
+        self.image
+            .as_deref()
+            .or(self.fallback.as_deref())
+            .filter(|value| !value.is_empty())
+    }
+}
+
+#[derive(Default)]
+struct Variables(BTreeMap<String, Variable>);
+
+pub(super) fn collect(
+    root: &Project,
+    survey: &Survey,
+    services: &[Service],
+) -> BTreeMap<String, Variable> {
+    let mut all = Variables::default();
+    all.add_code(survey);
+    all.add_libraries(survey);
+    all.add_environment_files(&survey.project);
+    all.add_environment_files(root);
+    for (name, value) in services
+        .iter()
+        .filter(|it| it.build.is_some())
+        .flat_map(|it| &it.environment)
+    {
+        if let Some(variable) = all.0.get_mut(name) {
+            variable.example.get_or_insert(value.clone());
+        }
+    }
+    all.add_deployments(survey);
+    all.0.retain(|name, _| dotenv::is_variable_name(name));
+    if all.0.len() > MAX_VARIABLES {
+        root.fail("all variables", format!("the limit is {MAX_VARIABLES}"));
+    }
+    let classified = all
+        .0
+        .into_iter()
+        .take(MAX_VARIABLES)
+        .map(|(name, mut variable)| {
+            if variable.role == Role::Other {
+                variable.role = Role::of(&name, &variable);
+            }
+            (name, variable)
+        });
+    classified.collect()
+}
+
+impl Variables {
+    fn entry(&mut self, name: &str) -> &mut Variable {
+        self.0.entry(name.to_owned()).or_default()
+    }
+
+    fn add_code(&mut self, survey: &Survey) {
+        for (name, read) in survey.sources.iter().flat_map(variable_reads::find) {
+            let variable = self.entry(&name);
+            variable.is_read = true;
+            variable.is_required |= read.is_required;
+            variable.fallback = variable.fallback.take().max(read.fallback);
+        }
+        let settings = survey.django.as_ref().map_or("", |settings| &settings.code);
+        for name in settings.captures(r#"^SECRET_KEY = [\w.]+[(\[]\s*['"]([A-Z_]+)['"]"#) {
+            self.entry(name).role = Role::SigningKey;
+        }
+    }
+
+    /// Libraries read these variables themselves.
+    fn add_libraries(&mut self, survey: &Survey) {
+        let mut names = match survey.package.major("next-auth") {
+            Some(..=4) => vec!["NEXTAUTH_SECRET", "NEXTAUTH_URL"],
+            _ if survey.uses("next-auth") => vec!["AUTH_SECRET", "AUTH_URL"],
+            _ => Vec::new(),
+        };
+        if survey.uses("better-auth") {
+            names.extend(["BETTER_AUTH_SECRET", "BETTER_AUTH_URL"]);
+        }
+        if survey.package.version("@sveltejs/kit").is_some() {
+            names.push("ORIGIN");
+        }
+        if survey.uses("sidekiq") {
+            names.push("REDIS_URL");
+        }
+        if survey.uses("rq") {
+            names.push("RQ_REDIS_URL");
+        }
+        if survey.django.as_ref().is_some_and(|it| {
+            it.code
+                .has_match(r"dj_database_url\.config\(|env\.db(?:_url)?\((?:\)|\s*default)")
+        }) {
+            names.push("DATABASE_URL");
+        }
+        for name in names {
+            self.entry(name).is_read = true;
+        }
+    }
+
+    fn add_environment_files(&mut self, project: &Project) {
+        let mut examples = project.find(ENVIRONMENT_FILES);
+        examples.retain(|file| file.has_match(EXAMPLE_FILE) && !file.contains("test"));
+        // Among alternatives, prefer the one that grid can provide.
+        examples.sort_by_cached_key(|file| {
+            (
+                !file.contains("prod"),
+                project.code(file).contains("mongodb://"),
+            )
+        });
+        for file in examples {
+            for (name, value) in dotenv::parse(&project.read(&file)) {
+                self.entry(name).example.get_or_insert(value.to_owned());
+            }
+        }
+        // These files may have real passwords, so only their names are used.
+        for file in project.find(".env .env.production") {
+            for (name, value) in dotenv::parse(&project.read(&file)) {
+                self.entry(name).is_set_locally |= !value.is_empty();
+            }
+        }
+    }
+
+    fn add_deployments(&mut self, survey: &Survey) {
+        for setting in &survey.hosting.settings {
+            let variable = self.entry(&setting.name);
+            variable.is_required |= setting.is_required;
+            if setting.is_generated {
+                variable.role = Role::SigningKey;
+            } else if !setting.value.is_empty() && !setting.value.starts_with('$') {
+                variable.production = Some(setting.value.clone());
+            }
+        }
+        for (name, value) in survey.stage().iter().flat_map(|stage| &stage.environment) {
+            self.entry(name).image =
+                Some(value.clone()).filter(|value| !value.is_empty() && !value.starts_with('$'));
+        }
+    }
+}

@@ -1,0 +1,153 @@
+//! Projects with a Dockerfile.
+
+use super::{NODE, init};
+
+#[test]
+fn the_database_is_the_one_that_the_image_uses() {
+    let sqlite = "FROM node\nWORKDIR /app\nENV DATABASE_URL=file:/data/shop.db";
+    init(
+        &[NODE, ("Dockerfile", sqlite)],
+        &["persist = [\"/data/\"]", "!postgresql", "!overlap"],
+    );
+    let beside_code = sqlite.replace("/data/", "/app/");
+    init(
+        &[NODE, ("a.js", ""), ("Dockerfile", &beside_code)],
+        &["persist = [\"/app/data/\"]", "file:/app/data/shop.db"],
+    );
+    init(
+        &[("Dockerfile", "FROM a")],
+        &["needs no database", "!services.db"],
+    );
+    init(
+        &[NODE, ("Dockerfile", "FROM node")],
+        &["to do  the project uses postgresql", "!services.db"],
+    );
+}
+
+#[test]
+fn ignore_files_are_read_as_for_the_build() {
+    for (ignore, expected) in [
+        ((".dockerignore", ".env.example"), "context has .env"),
+        ((".dockerignore", ".env*\n!.env"), "context has .env"),
+        ((".dockerignore", ".*"), "!context has"),
+        (("Dockerfile.dockerignore", "**/.env"), "!context has"),
+    ] {
+        init(
+            &[("Dockerfile", "FROM a\nCOPY . ."), (".env", ""), ignore],
+            &[expected],
+        );
+    }
+}
+
+#[test]
+fn instructions_are_read_in_all_their_forms() {
+    for (text, expected) in [
+        ("EXPOSE 5001/TCP", ["port = 5001", "!exposes none"]),
+        ("EXPOSE 22 4000", ["port = 4000", "!port 22"]),
+        (
+            "VOLUME $HOME/data",
+            ["to do  $HOME/data is not kept", "!persist ="],
+        ),
+        (
+            "ENV HOME /home/a\nVOLUME $HOME/data",
+            ["[\"/home/a/data/\"]", "!to do"],
+        ),
+        (
+            "EXPOSE 81\nRUN <<'END'\nFROM b\nEND",
+            ["port = 81", "!to do"],
+        ),
+        (
+            "FROM a AS production\nEXPOSE 81\nFROM a AS dev",
+            ["port = 81", "target = \"production\""],
+        ),
+        (
+            "COPY dist/api /api\nCOPY --from=b /built /",
+            ["copies dist/api,", "!built"],
+        ),
+        (
+            "CMD wait-for postgres:5432 && serve",
+            ["names postgres:5432", "only in Compose"],
+        ),
+    ] {
+        init(&[("Dockerfile", &format!("FROM a\n{text}"))], &expected);
+    }
+}
+
+#[test]
+fn a_dockerfile_in_a_subdirectory_gets_its_context() {
+    let (code, other) = (
+        ("backend/main.go", "os.Getenv(\"JWT_SECRET\")"),
+        ("admin/Dockerfile", "FROM nginx"),
+    );
+    init(
+        &[
+            code,
+            other,
+            ("backend/Dockerfile", "FROM a\nCOPY main.go ."),
+        ],
+        &[
+            "build = \"backend\"",
+            "env.JWT_SECRET",
+            "to do  no service runs admin/Dockerfile",
+        ],
+    );
+    init(
+        &[code, ("backend/Dockerfile", "FROM a\nCOPY backend .")],
+        &[r#"build = ".", file = "backend/Dockerfile""#],
+    );
+}
+
+#[test]
+fn compose_describes_production_unless_it_mounts_the_code() {
+    let compose = "services:
+  site:
+    build: .
+    ports: ['80:7000']
+    volumes: ['files:/srv/files']
+    environment: ['DB_URL=mysql://a:hunter2@db/a', 'THEME=${THEME:-dark}']
+  mailer: { build: ., command: [send, all mail] }
+  db: { image: mariadb, volumes: ['db:/var/lib/mysql'] }";
+    let dockerfile = ("Dockerfile", "FROM a");
+    init(
+        &[dockerfile, ("compose.yaml", compose)],
+        &[
+            "port = 7000",
+            "persist = [\"/srv/files/\"]",
+            "mariadb-server",
+            "env.DB_URL = \"{{ bindings.db.uri }}\"",
+            "env.THEME = \"dark\"",
+            r#"run.mailer = ["send", "all mail"]"#,
+            r#"run.web = ["{image}"]"#,
+            "!hunter2",
+        ],
+    );
+    init(
+        &[
+            dockerfile,
+            (
+                "compose.yaml",
+                &compose.replace("files:/srv/files", ".:/app"),
+            ),
+        ],
+        &["!persist =", "!dark"],
+    );
+}
+
+#[test]
+fn fly_gives_the_port_the_volume_the_release_and_the_check() {
+    let fly = "deploy.release_command = 'bin/migrate'\nmounts.destination = '/data'\n\
+               http_service = { internal_port = 4001, checks = [{ path = '/alive' }] }";
+    init(
+        &[
+            ("Dockerfile", "FROM a\nENTRYPOINT [\"/server\"]"),
+            ("fly.toml", fly),
+        ],
+        &[
+            "port = 4001",
+            "[\"/data/\"]",
+            "migrate = [\"bin/migrate\"]",
+            "\"/alive\"",
+            "entrypoint = []",
+        ],
+    );
+}

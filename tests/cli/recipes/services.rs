@@ -1,0 +1,76 @@
+//! Workers, Redis and databases.
+
+use super::{MANAGE, NODE, init};
+
+#[test]
+fn a_python_project_runs_its_procfile() {
+    let procfile = "web: uvicorn shop:api --port 8000\nrelease: alembic upgrade head\nmail_worker: rq worker\n# old: x";
+    let code = "os.environ['SQLALCHEMY_DATABASE_URI']\nos.getenv('QUEUE', 'redis://localhost')\nos.getenv('UPLOAD_DIR', 'files')";
+    init(
+        &[
+            ("Procfile", procfile),
+            ("requirements.txt", "fastapi\nrq\nsqlalchemy\nasyncpg"),
+            ("shop.py", code),
+        ],
+        &[
+            "exec venv/bin/uvicorn shop:api --port $PORT",
+            r#"migrate = ["venv/bin/alembic", "upgrade", "head"]"#,
+            r#"run.mail-worker = ["venv/bin/rq", "worker"]"#,
+            "scheme = \"postgresql+asyncpg\"",
+            "env.QUEUE = \"{{ bindings.redis.uri }}\"",
+            "env.RQ_REDIS_URL = \"{{ bindings.redis.uri }}\"",
+            "persist = [\"files/\"]",
+            "!run.old",
+            "!to do",
+        ],
+    );
+}
+
+#[test]
+fn process_managers_give_the_workers() {
+    let uwsgi = "attach-daemon = ./manage.py mail\nif-env = X\nattach-daemon = ./manage.py extra\nendif =\nstatic-map = /i=icons";
+    let worker = r#"run.mail = ["venv/bin/python", "manage.py", "mail"]"#;
+    init(
+        &[MANAGE, ("docker/uwsgi.ini", uwsgi)],
+        &[worker, "!extra", "also serves icons"],
+    );
+    init(
+        &[
+            MANAGE,
+            (
+                "supervisord.conf",
+                "[program:mail]\ncommand=python manage.py mail",
+            ),
+        ],
+        &[worker],
+    );
+}
+
+#[test]
+fn a_variable_that_selects_the_database_agrees_with_the_declaration() {
+    let code = "open(process.env.DB_CLIENT || 'sqlite3', process.env.DB_FILE || 'a.db', process.env.DB_HOST)";
+    init(
+        &[NODE, ("db.js", code)],
+        &["env.DB_FILE = \"data/a.db\"", "!services.db"],
+    );
+    let settings = "if os.getenv('SHOP_DB_ENGINE', 'sqlite') == 'postgres':\n    pass";
+    init(
+        &[MANAGE, ("shop/settings.py", settings)],
+        &["env.SHOP_DB_ENGINE = \"postgres\""],
+    );
+}
+
+#[test]
+fn conflicting_or_missing_evidence_is_a_task() {
+    let package = r#"{"scripts": {"start": "node ."}, "dependencies": {"pg": "8", "mysql2": "3", "ioredis": "5"}}"#;
+    init(
+        &[
+            ("package.json", package),
+            ("a.js", "use(process.env.DB_HOST, process.env.REDIS_HOST)"),
+        ],
+        &[
+            "to do  the project names several databases (postgresql, mysql)",
+            "make it connect to REDIS_URL",
+        ],
+    );
+}

@@ -1,0 +1,130 @@
+//! Every variable of a project gets a value, a secret or a comment.
+
+use super::{MANAGE, NODE, init};
+
+#[test]
+fn addresses_come_from_bindings_and_each_signing_key_is_generated() {
+    let example = "export POSTGRES_URL='postgres://me:hunter2@localhost/x'\nAUTH_SECRET=hunter2 # key\n\
+                   BASE_URL=http://localhost:3000\nTOKEN_LIFETIME=15m\nMAIL_PASSWORD=hunter2\n# OLD_SECRET=\n";
+    let code = "sign(process.env.JWT_SECRET || \"changeme\", process.env\n  .TOKEN_LIFETIME)";
+    for name in [".env.example", ".example.env", "env-example-sql"] {
+        init(
+            &[
+                NODE,
+                (name, example),
+                (".gitignore", ".env*"),
+                ("src/a/b/auth.ts", code),
+            ],
+            &[
+                "env.POSTGRES_URL = \"{{ bindings.db.uri }}\"",
+                "[secrets.auth-secret]\ngenerate",
+                "[secrets.jwt-secret]\ngenerate",
+                "env.JWT_SECRET = \"{{ secrets['jwt-secret'] }}\"",
+                "env.BASE_URL = \"https://shop.example\"",
+                "env.TOKEN_LIFETIME = \"15m\"",
+                "#   MAIL_PASSWORD",
+                "!hunter2",
+                "!changeme",
+                "!OLD_SECRET",
+            ],
+        );
+    }
+}
+
+#[test]
+fn a_value_that_the_start_needs_is_a_secret_of_the_owner() {
+    for file in [
+        (
+            "a.ts",
+            "const key = process.env.PAY_SECRET_KEY!;\nlog(process.env.THEME)",
+        ),
+        (
+            "a.js",
+            "if (!process.env.PAY_SECRET_KEY) {\n  throw 1\n}\nconst { THEME } = process.env",
+        ),
+        (
+            "a.js",
+            "z.object({ PAY_SECRET_KEY: z.string(), THEME: z.string().optional() }).parse(process.env)",
+        ),
+        (
+            "a.js",
+            "use(process.env.PAY_SECRET_KEY ?? 'public', process.env['THEME'] ?? 'dark')",
+        ),
+        (
+            "a.py",
+            "A = env(\n  'PAY_SECRET_KEY',\n)\nif A:\n    B = os.environ['THEME']",
+        ),
+        (
+            "a.py",
+            "class S(BaseSettings):\n    pay_secret_key: str\n    theme: str = 'dark'",
+        ),
+        (
+            "config/a.rb",
+            "ENV.fetch('PAY_SECRET_KEY')\nENV.fetch('THEME') { 'dark' }",
+        ),
+        (
+            "app.json",
+            r#"{"env": {"PAY_SECRET_KEY": {}, "THEME": {"required": false}}}"#,
+        ),
+    ] {
+        let bench = init(
+            &[NODE, file],
+            &[
+                "env = \"PAY_SECRET_KEY\"",
+                "to do  export PAY_SECRET_KEY before",
+                "#   THEME",
+            ],
+        );
+        bench
+            .grid(&["check"])
+            .exits(0)
+            .prints("$PAY_SECRET_KEY is not set");
+        bench.edit("env = \"PAY_SECRET_KEY\"", "env = \"PATH\"");
+        assert!(!bench.grid(&["check"]).exits(0).all().contains("not set"));
+    }
+}
+
+#[test]
+fn local_values_stay_local_and_production_values_stay_text() {
+    let fly = (
+        "fly.toml",
+        "[env]\nTITLE = '{{ 1 }} \"é\"'\nAPI_TOKEN = 'hunter2'",
+    );
+    let code = ("a.js", "use(process.env.PIN)");
+    init(
+        &[NODE, fly, code, (".env", "PIN=918273")],
+        &["production needs: PIN", "!918273", "!hunter2", "env.TITLE", "!{{ 1"],
+    );
+}
+
+#[test]
+fn a_constant_signing_key_is_named() {
+    init(
+        &[NODE, ("a.js", "session({ secret: 'cat' })")],
+        &["to do  a signing key is written in a.js"],
+    );
+}
+
+#[test]
+fn comments_are_not_code() {
+    let settings = "# TODO: read DATABASE_URL\n'''\nos.environ['DATABASE_URL']\n'''\nA = '#' + os.environ['COLOUR']";
+    init(
+        &[
+            MANAGE,
+            ("shop/settings.py", settings),
+            ("Dockerfile", "FROM python"),
+        ],
+        &["Dockerfile is not used", "env.COLOUR"],
+    );
+    let code = "// multer({ dest: \"public/\" })\n/* process.env.OLD */ get('https://é/*', /\\//, process.env.NEW)";
+    init(&[NODE, ("app.js", code)], &["!persist", "!OLD", "#   NEW"]);
+    let schema = "datasource db {\n provider = \"sqlite\" // or \"postgresql\"\n url = env(\"DATABASE_URL\")\n}";
+    init(
+        &[NODE, ("prisma/schema.prisma", schema)],
+        &[
+            "!postgresql",
+            "\"file:../data/app.db\"",
+            "persist = [\"data/\"]",
+        ],
+    );
+}

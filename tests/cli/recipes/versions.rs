@@ -1,0 +1,107 @@
+//! The versions of interpreters.
+
+use super::{MANAGE, NODE, RAILS, init};
+
+#[test]
+fn python_follows_version_files_and_manifests() {
+    for (file, expected) in [
+        ((".python-version", "# 3.9\n3.14.1"), "python = \"3.14\""),
+        (("runtime.txt", "python-3.10.2"), "python = \"3.10\""),
+        (
+            (".tool-versions", "nodejs 20\npython 3.12.1"),
+            "python = \"3.12\"",
+        ),
+        (
+            (
+                "pyproject.toml",
+                "project.requires-python = '>=3.12, <3.13'",
+            ),
+            "python = \"3.12\"",
+        ),
+        (
+            ("pyproject.toml", "project.requires-python = '==3.14.*'"),
+            "python = \"3.14\"",
+        ),
+        (
+            ("pyproject.toml", "project.requires-python = '~=3.9'"),
+            "!runtime",
+        ),
+        (
+            ("pyproject.toml", "project.requires-python = '>=4'"),
+            "to do  no known version",
+        ),
+        (
+            ("requirements.txt", "Django[argon2]>=6.0"),
+            "python = \"3.13\"",
+        ),
+        (("requirements.txt", "django<6"), "!runtime"),
+    ] {
+        init(&[MANAGE, file], &[expected]);
+    }
+}
+
+#[test]
+fn node_follows_version_files_engines_and_libraries() {
+    let package = |range| {
+        format!(r#"{{"scripts": {{"start": "node ."}}, "engines": {{"node": "{range}"}}}}"#)
+    };
+    for (range, expected) in [
+        (">= 20.9", "node = \"22\""),
+        ("16.x || 24.x", "node = \"24\""),
+        ("20.11.0", "node = \"20\""),
+        ("14 - 22", "!runtime"),
+    ] {
+        init(&[("package.json", &package(range))], &[expected]);
+    }
+    init(
+        &[NODE, (".nvmrc", "lts/iron")],
+        &["node = \"20\"", "!nodejs"],
+    );
+    init(
+        &[
+            NODE,
+            (
+                "package-lock.json",
+                r#"{"packages": {"a": {"engines": {"node": ">=24"}}}}"#,
+            ),
+        ],
+        &["node = \"24\""],
+    );
+    init(
+        &[("package.json", &package(">=22")), (".nvmrc", "v18")],
+        &["node = \"22\"", "to do  .nvmrc asks for node 18"],
+    );
+}
+
+#[test]
+fn a_push_tests_ruby_first() {
+    for (gemfile, conditions, fits) in [
+        ("ruby '~> 3.1.0'", r#"">= 3.1.0", "< 3.2"]"#, true),
+        ("ruby file: '.ruby-version'", r#""= 3.4.1"]"#, false),
+        ("# ruby '2.7.0'", r#"">= 3.4"]"#, false),
+    ] {
+        let bench = init(
+            &[
+                RAILS[1],
+                ("Gemfile", gemfile),
+                (".ruby-version", "ruby-3.4.1"),
+            ],
+            &[conditions],
+        );
+        if !std::path::Path::new("/usr/bin/dpkg").exists() {
+            continue;
+        }
+        let arguments: Vec<String> = serde_json::from_str(&format!("[{conditions}")).unwrap();
+        let output = std::process::Command::new("sh")
+            .args(["-c", "ruby() { echo 3.1.2; }; . \"$0\""])
+            .arg(bench.path("grid_ruby.sh"))
+            .args(arguments)
+            .output()
+            .unwrap();
+        assert_eq!(output.status.success(), fits);
+        assert_eq!(
+            String::from_utf8_lossy(&output.stderr).contains("add a Dockerfile"),
+            !fits
+        );
+    }
+}
