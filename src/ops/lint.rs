@@ -77,6 +77,7 @@ pub(crate) fn run(
             .flatten(),
     );
     notes.extend(hazards(directory, loaded, sources));
+    notes.extend(missing_file::processes(loaded));
     notes.extend(unrendered::run(directory, loaded));
     notes.extend(follows::missing(loaded));
     notes.extend(drain::run(directory, loaded));

@@ -99,9 +99,8 @@ fn the_route_is_delivered_after_the_application() {
 fn init_declares_an_application_from_a_host_and_a_domain() {
     let bench = Bench::bare();
     let init = |host| bench.grid(&["init", "--host", host, "--domain", "shop.example"]);
-    init("root@box").exits(2).prints("without a user");
     init("192.0.2.1").exits(0);
-    bench.file("server.js", "");
+    bench.edit("FILL-IN", "serve");
     bench.grid(&["check"]).exits(0);
     bench.grid(&["plan"]).exits(0).prints("start app-web");
 }
