@@ -166,7 +166,7 @@ fn a_dockerfile_gives_the_port_and_the_volumes_of_its_last_stage() {
     );
     init(
         &[("Dockerfile", "FROM a")],
-        &["env.PORT = 8080", "no directory is kept"],
+        &["env.PORT = \"8080\"", "no directory is kept"],
     );
     init(
         &[("Containerfile", "FROM nginx:1\nHEALTHCHECK CMD true")],

@@ -17,12 +17,13 @@ pub(super) fn run(loaded: &Loaded) -> Vec<String> {
         let Some(ImageSource::Build(context)) = &settings.image_source else {
             continue;
         };
+        let stage = dockerfile::last_stage(&context.instructions).unwrap_or_default();
         for volume in settings
             .persist
             .iter()
             .map(|persistent| persistent.path.as_str())
         {
-            warnings.extend(code_below(context, volume).map(|file| {
+            warnings.extend(code_below(context, &stage.workdir, volume).map(|file| {
                 format!("the persistent /{volume}/ of {service} hides later versions of code such as {file}: persist only directories with data")
             }));
         }
@@ -31,9 +32,8 @@ pub(super) fn run(loaded: &Loaded) -> Vec<String> {
 }
 
 /// A file of code that a usual `COPY` puts below `volume`.
-fn code_below<'a>(context: &'a BuildContext, volume: &str) -> Option<&'a Utf8Path> {
-    let stage = dockerfile::last_stage(&context.instructions).ok()?;
-    let is_working_directory = stage.workdir.strip_prefix('/') == Some(volume);
+fn code_below<'a>(context: &'a BuildContext, workdir: &str, volume: &str) -> Option<&'a Utf8Path> {
+    let is_working_directory = workdir.strip_prefix('/') == Some(volume);
     let is_volume = |parent: &Utf8Path| match parent.as_str() {
         "" => is_working_directory,
         _ => Utf8Path::new(volume).ends_with(parent),
