@@ -45,7 +45,7 @@ pub use manifests::NOT_OBSERVED;
 pub(crate) use openssh::askpass_reply;
 pub(crate) use protocol::message::sanitize;
 pub use protocol::plan::{SkippedServices, skipped_services};
-pub(crate) use protocol::plan::{applied_services, skippable_steps};
+pub(crate) use protocol::plan::{applied_services, conditional_builds, skippable_steps};
 pub use protocol::prepared::transfer_size;
 pub use protocol::reader::MAX_OUTPUT_LINES;
 pub(crate) use receipt::failure;

@@ -143,7 +143,12 @@ impl Secrets {
             .windows(MINTED_LEN)
             .enumerate()
             .filter(|(_, window)| is_minted(window));
-        let others = self.others.iter().map(|other| other.0.expose());
+        // An environment file or a string literal escapes these characters, and keeps the parts between them.
+        let others = self.others.iter().flat_map(|other| {
+            let whole = other.0.expose();
+            let parts = whole.split(['"', '\'', '\\', '$', '`']);
+            parts.filter(move |part| *part != whole).chain([whole])
+        });
         let others =
             others.filter(|other| other.len() >= MIN_PREFIX_LEN && !other.starts_with("-----"));
         let others = others

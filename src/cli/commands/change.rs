@@ -62,6 +62,7 @@ pub(super) fn report(
     let forgotten: BTreeSet<NodeName> = forgotten.cloned().collect();
     let mut hints = kept_hints(mesh, &survey, &changed);
     hints.extend(cut_hints(context, &world, &changed));
+    hints.extend(downtime_hints(loaded, &changed));
     hints.extend(revoked_hints(&world, &changed));
     hints.extend(moved_provider_hints(&world, &changed));
     let comes = deferred(&survey, &changed, &behind);
@@ -159,6 +160,23 @@ fn cut_hints(context: &Context, world: &World<'_>, changed: &[Changed]) -> Vec<S
             );
             format!("{node} is on hold: {effect}. {fix}")
         })
+        .collect()
+}
+
+/// Announces that a build may lengthen the downtime of a rotation with `--cut`.
+fn downtime_hints(loaded: &Loaded, changed: &[Changed]) -> BTreeSet<String> {
+    let extensions = loaded.extensions();
+    let consumers = changed.iter().filter_map(|changed| match changed {
+        Changed::Rotated {
+            consumer,
+            cut: true,
+            ..
+        } => Some(consumer),
+        _ => None,
+    });
+    consumers
+        .filter(|name| extensions.service(name).application.build.is_some())
+        .map(|name| format!("if the build of {name} copied the password, {name} is down until the push has built it again"))
         .collect()
 }
 

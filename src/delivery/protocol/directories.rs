@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use super::patch::Patch;
 use crate::state::bundle::{Bundle, Content};
 use crate::state::manifest::{FileEntry, ServiceManifest};
-use crate::state::steps::{Effect, STEPS, USER_FILE};
-use crate::state::{Release, chunk_list, persist};
+use crate::state::steps::{BUILD, Effect, STEPS, USER_FILE};
+use crate::state::{Release, chunk_list, images, persist};
 use crate::types::{ReleasePath, ServiceName};
 
 /// The origin of a file in one transfer.
@@ -56,6 +56,12 @@ fn is_generated(service: &ServiceName, manifest: &ServiceManifest, path: &str) -
         || (manifest.grants.is_some() && path.starts_with("grants."))
         || (path.strip_prefix(service.as_str()))
             .is_some_and(|rest| is_environment(rest) && !rest.contains('/'))
+}
+
+/// Whether the service declares `build`. The step of that name only prepares the image of a container.
+fn has_own_build(name: &ServiceName, service: &ServiceManifest) -> bool {
+    let has = |file| service.command(name, file).is_some();
+    has(BUILD.name) && !has(images::CONTROL_FILE)
 }
 
 /// The differences between a bundle and the release that the machine is expected to have.
@@ -271,9 +277,7 @@ impl<'a> Changes<'a> {
     pub fn build_secrets(&self, secrets: &crate::delivery::Secrets) -> Vec<String> {
         let mut lines = Vec::new();
         let services = self.bundle.manifest.services.iter();
-        for (name, service) in
-            services.filter(|(name, service)| service.command(name, "build").is_some())
-        {
+        for (name, service) in services.filter(|(name, service)| has_own_build(name, service)) {
             for file in service
                 .files
                 .iter()
@@ -290,6 +294,26 @@ impl<'a> Changes<'a> {
             }
         }
         lines
+    }
+
+    /// The services that keep their directory only if their build has copied no secret that changes.
+    pub fn conditional_builds(&self) -> Vec<&'a ServiceName> {
+        let may_be_outdated = |(name, service): &(&ServiceName, &ServiceManifest)| {
+            let mut changed = service.files.iter().filter(|file| !self.is_unchanged(file));
+            let has_credentials = |file: &FileEntry| match relative(name, file) {
+                Some(path) if path.starts_with("bindings/") => true,
+                Some(_) => self.sensitivity(name, service, file) == Sensitivity::Secret,
+                None => false,
+            };
+            self.kept.contains_key(name)
+                && has_own_build(name, service)
+                && changed.any(has_credentials)
+        };
+        let services = self.bundle.manifest.services.iter();
+        services
+            .filter(may_be_outdated)
+            .map(|(name, _)| name)
+            .collect()
     }
 
     /// The providers that close an account while another change, which could fail, is on its way.

@@ -216,6 +216,14 @@ pub(crate) fn skippable_steps<'a>(
     steps
 }
 
+/// The services that a send of `bundle` builds again if the machine finds a copy of a changed secret.
+pub(crate) fn conditional_builds<'a>(
+    bundle: &'a Bundle,
+    base: Option<&'a Release>,
+) -> Vec<&'a ServiceName> {
+    Changes::new(bundle, base).conditional_builds()
+}
+
 fn step_digests(name: &ServiceName, service: &ServiceManifest) -> StepDigests {
     let command = |step: Step| service.command(name, step.name());
     let list = service.grant_file(name);

@@ -76,6 +76,7 @@ build_service() {
 	collect_secrets
 	run_slow_step build "$script" "$directory" || status=1
 	unset GRID_CACHE
+	explain_rebuild
 	[ -w "$directory" ] || chmod u+rwx "$directory"
 	[ $status = 0 ] || return 1
 	[ "$is_standby" ] || each_persistent "$releases/$new" link_path 2>&6 || read_error || fail_persist || return

@@ -52,7 +52,7 @@ keeps_directory() {
 	locate_directory "$releases/$old" || return 1
 	[ "$directory" != "$releases/$new/services/$svc" ] || return 0
 	has "$changes" apply || return 0
-	[ "$request_base" = "$old" ] && has "$request_kept" "$svc"
+	[ "$request_base" = "$old" ] && has "$request_kept" "$svc" && ! has_outdated_build
 }
 # Links the kept directories into the staged release. The files received for them move to swap/.
 attach_kept_directories() {
@@ -60,6 +60,7 @@ attach_kept_directories() {
 	kept_services="" prebuilt_services=""
 	for line in $new_services; do
 		compare_service "$line" "$old_services"
+		record_secret_positions || return 1
 		keeps_directory || find_prebuilt_directory || continue
 		kept_services="$kept_services $svc" targets=$targets../../../${directory#"$root"/}$nl
 		[ ! -d "$staging/services/$svc" ] || received=$received$staging/services/$svc$nl

@@ -3,12 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::diff::{Account, accounts};
-use crate::delivery::{applied_services, skippable_steps};
+use crate::delivery::{applied_services, conditional_builds, skippable_steps};
 use crate::push::rollout::early_builds::planning::EarlyBuilds;
 use crate::push::rollout::restarts::restarted_services;
 use crate::push::rounds::batch::{Batch, Send};
 use crate::push::step::Description;
 use crate::state::manifest::{FileEntry, Grants, Manifest};
+use crate::state::steps::BUILD;
 use crate::types::{NodeName, ServiceName};
 
 pub(crate) use crate::push::rounds::batch::Deferral;
@@ -258,11 +259,17 @@ fn describe(request: &Send, batch: usize) -> PlannedSend {
         service: service.clone(),
         skipped_if: step.skipped_if.unwrap_or_default(),
     });
+    let rebuilds = conditional_builds(&request.bundle, request.base.as_deref()).into_iter();
+    let rebuilds = rebuilds.map(|service| PlannedStep {
+        step: BUILD.name,
+        service: service.clone(),
+        skipped_if: "the last build copied no secret that changes",
+    });
     PlannedSend {
         node: new.node.clone(),
         batch,
         images: request.images.keys().cloned().collect(),
-        steps: steps.collect(),
+        steps: steps.chain(rebuilds).collect(),
         conditional: request.conditional.clone(),
         soaks: request.soaks.iter().cloned().collect(),
         files: file_changes(old, new),
