@@ -82,6 +82,7 @@ pub(crate) fn run(
     notes.extend(follows::missing(loaded));
     notes.extend(drain::run(directory, loaded));
     notes.extend(daemons::untested_backends(directory, loaded));
+    notes.extend(daemons::restored_default_sites(loaded));
     notes.extend(agent_weight::run(directory, mesh));
     notes.extend(persist::unshared_data(loaded));
     notes.extend(persist::shared_by_overlap(loaded));
@@ -113,6 +114,7 @@ pub(crate) fn hazards(
         .into_iter()
         .flatten()
         .chain(daemons::unmanaged(directory, loaded))
+        .chain(daemons::inferred_web_processes(loaded))
         .chain(document_root::run(directory, loaded))
         .chain(logins::without_username(directory, loaded))
         .chain(logins::closed_servers(directory, loaded))

@@ -42,6 +42,13 @@ fn invalid_settings_are_reported() {
         (RUN, with("drain_timeout = '2h'"), "must be between"),
         (RUN, with("on = \"edge\""), "edge"),
         (RUN, with("process = \"api\""), "finds no process"),
+        (RUN, with("process = false"), "needs `web.port`"),
+        (RUN, with("process = true"), "a process, or false"),
+        (
+            RUN,
+            with("process = false, port = 8080, overlap = true"),
+            "needs a process",
+        ),
         ("", SITE.into(), "finds no process"),
         (&format!("{RUN}\nenv.PORT = 1"), SITE.into(), "sets `PORT`"),
         ("run.web = [\"server\"]", with("overlap = true"), "a check"),
@@ -59,6 +66,37 @@ fn invalid_settings_are_reported() {
         let result = declare(&format!("{lines}\nweb = {{ {web} }}")).grid(&["check"]);
         assert_ne!(result.code(), 0, "{web}");
         result.prints(message);
+    }
+}
+
+#[test]
+fn a_worker_beside_a_packaged_server_needs_an_explicit_web_process() {
+    let check = |keys: &str| {
+        let site = "units = ['php8.2-fpm', 'nginx']\nrun.worker = ['work']";
+        let web = "web.domains = ['shop.example']\nweb.https = false\nweb.port = 8080";
+        declare(&format!("{site}\n{web}\n{keys}"))
+            .grid(&["check"])
+            .exits(0)
+            .all()
+    };
+    assert!(check("").contains("set `web.process = false` if nginx listens on port 8080"));
+    // A service with a web process cannot set `PORT`.
+    for keys in [
+        "web.process = false\nenv.PORT = 1",
+        "web.process = 'worker'",
+    ] {
+        assert!(!check(keys).contains("web.process"), "{keys}");
+    }
+}
+
+#[test]
+fn check_names_a_default_site_that_would_return_to_the_port_of_the_balancer() {
+    let file = "files = [{ path = '/etc/nginx/sites-enabled/default', absent = true }]";
+    for (balancer, is_named) in [("box", true), ("edge", false)] {
+        let web = format!("web = {{ {SITE}, port = 8080, on = '{balancer}' }}");
+        let bench = declare(&format!("units = ['nginx']\n{file}\n{web}\n[nodes.edge]"));
+        let output = bench.grid(&["check"]).exits(0).all();
+        assert_eq!(output.contains("default site back"), is_named, "{output}");
     }
 }
 

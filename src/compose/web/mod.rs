@@ -76,7 +76,13 @@ impl WebService<'_> {
         route_key(self.mesh, self.service) + ".local"
     }
 
-    pub fn test(&self, script: &mut ShellScript) {
+    pub fn test(&self, has_units: bool, script: &mut ShellScript) {
+        let hint = match has_units {
+            true => {
+                "set `web.process = false` if that daemon serves the site, or else change `web.port`"
+            }
+            false => "set `web.port`",
+        };
         let owner = format!("/grid[-a-z]*[.]{}[.]", self.mesh);
         let ports = self
             .web
@@ -86,7 +92,7 @@ impl WebService<'_> {
             .chain(self.web.overlap.map(|overlap| overlap.port));
         script.include(include_str!("ports.sh"));
         for port in ports {
-            script.line(format!("require_port {port} '{owner}' '; set `web.port`'"));
+            script.line(format!("require_port {port} '{owner}' '; {hint}'"));
         }
         self.on_hop("test", script);
     }

@@ -1,9 +1,10 @@
-//! Finds the packaged daemons that nothing reloads or checks, and the HAProxy backends that nothing tests.
+//! Finds the packaged daemons that nothing reloads or checks, misidentified web processes, and the HAProxy backends that nothing tests.
 
 use camino::Utf8Path;
 
 use super::drain::configuration;
-use crate::mesh::{Loaded, Service};
+use crate::mesh::{FilePath, Loaded, Service};
+use crate::types::ServiceName;
 
 const DAEMONS: [&str; 9] = [
     "nginx", "apache2", "httpd", "caddy", "haproxy", "lighttpd", "varnish", "uwsgi", "tomcat",
@@ -70,6 +71,56 @@ pub(super) fn unmanaged(directory: &Utf8Path, loaded: &Loaded) -> Vec<String> {
         }
     }
     notes
+}
+
+/// A worker is taken for the web process if it is the only one, although a packaged server has the port.
+pub(super) fn inferred_web_processes(loaded: &Loaded) -> Vec<String> {
+    let extensions = loaded.extensions();
+    let note = |name: &ServiceName| {
+        let settings = extensions.service(name);
+        let web = settings
+            .application
+            .web
+            .as_ref()
+            .filter(|_| settings.has_fixed_port)?;
+        let (process, port) = (web.process.as_ref()?, web.port);
+        let units = settings.application.units.iter();
+        let (_, server) = units
+            .filter_map(|unit| daemon(unit.trim_end_matches(".service")))
+            .find(|(word, _)| *word != "fpm")?;
+        Some(format!(
+            "`run.{process}` of {name} is taken for the web process: \
+             set `web.process = false` if {server} listens on port {port}, or else `web.process = \"{process}\"`"
+        ))
+    };
+    let routes = extensions
+        .services
+        .values()
+        .filter_map(|settings| settings.route.as_ref());
+    routes
+        .filter(|route| route.infers_process)
+        .filter_map(|route| note(&route.service))
+        .collect()
+}
+
+/// A service that leaves restores the files that it replaced, while its balancer may stay on the machine.
+pub(super) fn restored_default_sites(loaded: &Loaded) -> Vec<String> {
+    const LINK: &str = "/etc/nginx/sites-enabled/default";
+    let is_default_site = |path: &FilePath| matches!(path, FilePath::Absolute(path) if [LINK, "/etc/nginx/sites-available/default"].contains(&path.as_str()));
+    let (extensions, services) = (loaded.extensions(), &loaded.mesh.services);
+    let beside_balancer = services.values().filter_map(|balancer| {
+        let route = extensions.service(&balancer.name).route.as_ref()?;
+        services
+            .get(&route.service)
+            .filter(|site| !site.nodes.is_disjoint(&balancer.nodes))
+    });
+    beside_balancer
+        .filter(|site| site.files.iter().any(|file| is_default_site(&file.path)))
+        .map(|site| format!(
+            "if {} moves, nginx gets its default site back, which needs the balancer's port 80: \
+             leave that site out of `files`, and add `setup = [\"rm\", \"-f\", \"{LINK}\"]`", site.name
+        ))
+        .collect()
 }
 
 /// Without `drain`, grid does not know that a balancer decides whether the service is reachable.

@@ -46,6 +46,8 @@ pub(crate) struct Pages {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Route {
     pub service: ServiceName,
+    /// Whether `web.process` is unset.
+    pub infers_process: bool,
     /// In lower case, and without characters that need quoting.
     pub domains: Vec<String>,
     pub tls: Tls,

@@ -9,7 +9,7 @@ use crate::mesh::extensions::drain::{Drain, DrainMethod};
 use crate::mesh::extensions::web::{
     DRAIN_SECONDS, Overlap, Pages, Route, Tls, WebProcess, route_key,
 };
-use crate::mesh::parse::raw::web::Web;
+use crate::mesh::parse::raw::web::{ProcessChoice, Web};
 use crate::mesh::parse::read_error::quoted;
 use crate::mesh::parse::service::{Draft, Drafts};
 use crate::types::{Digest, MeshName, SecretName, ServiceName};
@@ -152,12 +152,9 @@ fn configure(
             .iter()
             .filter(|(_, process)| process.schedule.is_none()),
     );
-    let is_selected = |name: &ProcessName| {
-        web.process
-            .as_ref()
-            .map_or(daemons.len() == 1 || name.as_str() == "web", |wanted| {
-                wanted == name
-            })
+    let is_selected = |name: &ProcessName| match &web.process {
+        Some(ProcessChoice(wanted)) => wanted.as_ref() == Some(name),
+        None => daemons.len() == 1 || name.as_str() == "web",
     };
     let selected = daemons.iter().find(|(name, _)| is_selected(name));
     let socket = selected.and_then(|(_, process)| process.socket.as_ref());
@@ -169,7 +166,21 @@ fn configure(
         .port
         .map(|port| port.0)
         .or(socket.and_then(|socket| socket.rsplit(':').next()?.parse().ok()));
-    if (process.is_none() && fixed.is_none()) || (selected.is_none() && web.process.is_some()) {
+    let is_named = matches!(web.process, Some(ProcessChoice(Some(_))));
+    let is_outside_run = matches!(web.process, Some(ProcessChoice(None)));
+    if is_outside_run && fixed.is_none() {
+        return error(
+            "`web.process = false` needs `web.port`",
+            "set it to the port of the daemon that serves the site",
+        );
+    }
+    if is_outside_run && application.container_port().is_some() {
+        return error(
+            "`web.process = false` leaves no process for `image.port`",
+            "remove one of the two keys",
+        );
+    }
+    if (process.is_none() && fixed.is_none()) || (selected.is_none() && is_named) {
         return error(
             "`web` finds no process that listens on `$PORT`",
             "name it in `web.process`, or set `web.port`",
@@ -448,6 +459,7 @@ None => "write a DNS name in ASCII, like \"shop.example\", without a scheme, a p
         silence_seconds: web.timeout.as_ref().map(|limit| limit.0.as_secs()),
         drain_seconds: web.drain_timeout.as_ref().map(|limit| limit.0.as_secs()),
         service: service.clone(),
+        infers_process: web.process.is_none(),
         domains: web
             .domains
             .value

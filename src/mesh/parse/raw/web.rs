@@ -1,7 +1,8 @@
 //! The `web` table of a service.
 
 use schemars::JsonSchema;
-use serde::Deserialize;
+use serde::de::{self, IntoDeserializer as _};
+use serde::{Deserialize, Deserializer};
 
 use super::application::OneOrMany;
 use super::{At, Limit, Machines, Port};
@@ -30,8 +31,8 @@ pub(crate) struct Web {
     pub on: Option<At<OneOrMany<Machines>>>,
     /// The port of the web process. Default: derived from the names of the mesh and the service.
     pub port: Option<Port>,
-    /// The process in `run` that listens on `$PORT`. Default: "web", or the only one.
-    pub process: Option<ServiceName>,
+    /// The process in `run` that listens on `$PORT`. Default: "web", or the only one. `false`: a daemon outside `run` has `port`.
+    pub process: Option<ProcessChoice>,
     /// Paths that are part of the check, like "/". Each must lead to a status below 500, after any redirects within `domains`.
     #[serde(default)]
     pub pages: Vec<String>,
@@ -45,4 +46,48 @@ pub(crate) struct Web {
     /// Additional lines for HAProxy's backend, like "balance leastconn".
     #[serde(default)]
     pub haproxy: Vec<At<String>>,
+}
+
+/// The name of a process, or `false` for none.
+#[derive(Debug, Clone)]
+pub(crate) struct ProcessChoice(pub Option<ServiceName>);
+
+impl JsonSchema for ProcessChoice {
+    fn schema_name() -> std::borrow::Cow<'static, str> {
+        "ProcessChoice".into()
+    }
+
+    fn json_schema(generator: &mut schemars::SchemaGenerator) -> schemars::Schema {
+        let name = generator.subschema_for::<ServiceName>();
+        schemars::json_schema!({ "anyOf": [name, { "const": false }] })
+    }
+}
+
+impl<'de> Deserialize<'de> for ProcessChoice {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        deserializer.deserialize_any(ProcessChoiceVisitor)
+    }
+}
+
+struct ProcessChoiceVisitor;
+
+impl de::Visitor<'_> for ProcessChoiceVisitor {
+    type Value = ProcessChoice;
+
+    fn expecting(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("the name of a process, or false")
+    }
+
+    fn visit_bool<E: de::Error>(self, value: bool) -> Result<Self::Value, E> {
+        match value {
+            false => Ok(ProcessChoice(None)),
+            true => Err(E::custom(
+                "`web.process` must be the name of a process, or false",
+            )),
+        }
+    }
+
+    fn visit_str<E: de::Error>(self, value: &str) -> Result<Self::Value, E> {
+        ServiceName::deserialize(value.into_deserializer()).map(|name| ProcessChoice(Some(name)))
+    }
 }
