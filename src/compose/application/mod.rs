@@ -82,7 +82,7 @@ impl Commands<'_> {
             units.test(&mut script);
         }
         if let Some(web) = self.web {
-            web.test(&mut script);
+            web.test(self.packaged.is_some(), &mut script);
         }
         if let Some(container) = self.container {
             container.test(&mut script);
