@@ -19,6 +19,7 @@ use crate::ops::sources::FsSources;
 use crate::ops::store::{Reading, Writing};
 use crate::push::{Event, Problem, PushError, PushResult};
 use crate::store::{Entry, Holder, MeshStore};
+use crate::types::ServiceName;
 
 const MAX_SENDER_CHARS: usize = 400;
 
@@ -78,6 +79,13 @@ impl Frontend for Terminal<'_> {
 
     fn gate(&mut self) -> Result<Gate, CommandError> {
         self.context.gate()
+    }
+
+    fn stop_prompt(&self, gate: Gate) -> Box<dyn Fn(&ServiceName) -> bool> {
+        let (is_confirmed, ask) = (self.context.yes, self.context.ui.confirmation_prompt(gate));
+        Box::new(move |name| {
+            is_confirmed || ask(&format!("{}. Is it stopped?", phrases::other_writers(name)))
+        })
     }
 
     fn couriers(&self, mut settings: CourierSettings, loaded: &Loaded) -> Couriers {

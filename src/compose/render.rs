@@ -39,6 +39,7 @@ use super::sources::{Sources, list_template};
 use super::templates::Templates;
 use super::versions::DeclaredVersions;
 use super::{ComposeError, World};
+use crate::compose::rules::predecessors::heirs_after_move;
 use crate::kinds::{self, Account, Provider};
 use crate::mesh::{DeployPolicies, FileContent, Limits, Node, Service};
 use crate::provision::secrets;
@@ -47,6 +48,7 @@ use crate::state::manifest::{
     Bound, FORMAT, FileEntry, Grants, Manifest, ServiceManifest, SiteManifest, Step, default_mode,
 };
 use crate::state::masks::{self, Masks};
+use crate::state::steps::UNITS_FILE;
 use crate::state::{FileList, Release};
 use crate::types::{AbsolutePath, Digest, NodeName, ServiceName};
 
@@ -236,6 +238,7 @@ impl Composer {
             services.insert(name.clone(), manifest);
             masks.extend(files.masks);
         }
+        uninstall_replaced_sites(world, outline, node, &mut services);
         resolve_install_conflicts(&mut services, |name| {
             matches!(outline.services.get(name), Some(Placed::Kept { .. }))
         });
@@ -790,6 +793,23 @@ fn resolve_install_conflicts(
                 file
             });
             service.files = files.collect();
+        }
+    }
+}
+
+/// A renamed service stays until its route has left. Its `units` would meanwhile load both configurations of the site.
+fn uninstall_replaced_sites(
+    world: &World<'_>,
+    outline: &Outline,
+    node: &NodeName,
+    services: &mut BTreeMap<ServiceName, ServiceManifest>,
+) {
+    for (name, service) in services {
+        let is_replaced =
+            heirs_after_move(world, name, node).any(|heir| outline.services.contains_key(heir));
+        if is_replaced && service.command(name, UNITS_FILE).is_some() {
+            let staying = service.files.iter().filter(|file| file.install.is_none());
+            service.files = staying.cloned().collect();
         }
     }
 }

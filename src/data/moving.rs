@@ -128,8 +128,13 @@ fn copy_and_commit(ledger: &mut Ledger<'_>, moves: &[CheckedMove<'_>], tag: &str
 }
 
 impl<'a> DataControl<'a> {
-    /// Returns the time at which the pause began, if anything had to be copied.
-    pub fn move_copies(&self, ledger: &mut Ledger<'_>, moves: &Moves) -> Result<Option<Instant>> {
+    /// Returns the time at which the pause began, if anything had to be copied. `begin_pause` follows all checks.
+    pub fn move_copies(
+        &self,
+        ledger: &mut Ledger<'_>,
+        moves: &Moves,
+        begin_pause: impl FnOnce() -> Result<()>,
+    ) -> Result<Option<Instant>> {
         let mut checked = Vec::new();
         for (name, relocations) in moves {
             let service = self
@@ -146,6 +151,7 @@ impl<'a> DataControl<'a> {
         // Applications stop before their databases close, and start after those have opened.
         checked.sort_by_key(|one| is_sql(one.control.service));
         let start = Instant::now();
+        begin_pause()?;
         let worked = copy_and_commit(ledger, &checked, &new_tag());
         let mut settled = Ok(());
         for one in checked.iter().rev() {

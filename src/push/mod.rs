@@ -62,7 +62,7 @@ use crate::delivery::{Dispatch, Gate};
 use crate::mesh::Mesh;
 use crate::provision::certificate::CertificateError;
 use crate::store::{Store, StoreError};
-use crate::types::{Digest, NodeName, RandomSource};
+use crate::types::{Digest, NodeName, RandomSource, ServiceName};
 pub(crate) use data::DataOptions;
 pub(crate) use data::persist::undelivered;
 pub(crate) use handover::retained;
@@ -202,6 +202,8 @@ pub fn push_with(
 pub(crate) struct Hooks<'a> {
     /// Receives the findings of a take-over and of drains, and at the end the accounts left open.
     pub note: Option<&'a dyn Fn(String)>,
+    /// Asks whether the writers of a service that grid cannot stop are stopped. Default: they are.
+    pub confirm_stopped: Option<&'a dyn Fn(&ServiceName) -> bool>,
     /// Receives each step before it runs.
     pub plan: Option<&'a RefCell<plan::Plan>>,
     /// Default: the machines that the couriers reach.

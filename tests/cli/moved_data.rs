@@ -1,4 +1,4 @@
-//! The warning that persistent data stays behind when a service moves.
+//! The warning that persistent data stays behind when a service moves, and the question before the pause of a move.
 
 use crate::support::{Bench, one_service};
 
@@ -99,4 +99,30 @@ fn the_plan_shows_the_wait_for_data_and_fails_only_once_a_push_has_confirmed_it(
     assert_eq!(problems(&["plan", "--json"], 4), pushed);
     assert_eq!(problems(&["status", "--json"], 0), pushed);
     assert_eq!(problems(&["status", "--json", "--exit-code"], 6), pushed);
+}
+
+#[test]
+fn a_move_at_a_terminal_asks_to_stop_the_writers_after_the_build() {
+    require!("python3");
+    let bench = deployed("persist = ['media/']\nbuild = ['true']");
+    bench.file("m/current/services/app/media/upload", "kept");
+    bench
+        .grid(&["move", "app", "n"])
+        .exits(2)
+        .prints("pass --yes");
+    for (keys, is_moved) in [("n\n", false), ("\x03", false), ("y\n", true)] {
+        let mut python = bench.around("python3");
+        python
+            .arg(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/terminal.py"))
+            .args(["[y/N]", keys, "--", env!("CARGO_BIN_EXE_grid")])
+            .args(["move", "app", "n"]);
+        let output = python.output().unwrap();
+        let shown = String::from_utf8_lossy(&output.stdout);
+        let (before, after) = shown.split_once("[y/N]").expect(&shown);
+        assert!(before.contains("preparing app on n"), "{shown}");
+        assert_eq!(after.contains("shutting the writers"), is_moved, "{shown}");
+        assert_eq!(after.contains("was not moved"), !is_moved, "{shown}");
+        assert_eq!(output.status.success(), is_moved, "{shown}");
+    }
+    assert_eq!(bench.read("n/current/services/app/media/upload"), "kept");
 }

@@ -6,6 +6,7 @@ use camino::Utf8Path;
 
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandError, Exit};
+use crate::cli::output::phrases;
 use crate::cli::ui::Line;
 use crate::data::problems::{DataProblem, DataState};
 use crate::delivery::{CourierSettings, Gate};
@@ -77,10 +78,7 @@ pub(super) fn confirm_stopped(
     if data::can_shut_out(loaded, service) {
         return Ok(());
     }
-    let statement = format!(
-        "grid can stop only the processes in `run`, so anything else that writes the files of {} must be stopped first",
-        service.name
-    );
+    let statement = phrases::other_writers(&service.name);
     confirm(context, &statement, "Is it stopped?")
 }
 

@@ -42,7 +42,9 @@ pub(in crate::cli) fn run(context: &mut Context, arguments: &Arguments) -> crate
         Some(name) => Some(choose(context, (&directory, &loaded), name, &[])?.0),
         None => None,
     };
-    if let Some(service) = service {
+    // At a terminal, the push asks just before the pause.
+    let needs_yes = !context.ui.is_interactive();
+    if let Some(service) = service.filter(|_| needs_yes) {
         confirm_stopped(context, &loaded, service)?;
     }
     if let Some((service, node)) = service.zip(arguments.node.as_ref()) {
@@ -61,7 +63,7 @@ pub(in crate::cli) fn run(context: &mut Context, arguments: &Arguments) -> crate
     let moves = services_to_move(mesh, &reading.loaded.extensions(), &reading.state, named);
     for other in moves
         .iter()
-        .filter(|name| Some(*name) != named)
+        .filter(|name| needs_yes && Some(*name) != named)
         .filter_map(|name| mesh.services.get(name))
     {
         confirm_stopped(context, &reading.loaded, other)?;

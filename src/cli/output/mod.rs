@@ -1,5 +1,6 @@
 //! Terminal output: streams, styling, shared message fragments, and the narration and summary of a push.
 
+mod confirmation;
 mod excerpt;
 pub(super) mod line;
 pub(super) mod narrator;

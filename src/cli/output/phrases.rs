@@ -19,6 +19,13 @@ pub(crate) use failures::{aftermath, failure_of, found_release, problem, step};
 pub(crate) use repeats::folded;
 pub(crate) use sites::{authority, authority_expiry, expiry, identity, renewal};
 
+/// The condition for copying the files of a service that grid cannot stop.
+pub(crate) fn other_writers(service: &ServiceName) -> String {
+    format!(
+        "grid can stop only the processes in `run`, so anything else that writes the files of {service} must be stopped first"
+    )
+}
+
 /// `2 machines`.
 pub(crate) fn count(n: usize, noun: &str) -> String {
     let plural = if n == 1 { "" } else { "s" };

@@ -12,7 +12,7 @@ use serde::Serialize;
 use super::excerpt::excerpt;
 pub use super::line::{Line, TextStyle, clean};
 use super::progress::{SharedBars, lock, with_bars_suspended};
-use super::redact;
+use super::{confirmation, redact};
 use crate::cli::exit::{CommandError, Exit};
 use crate::cli::passphrase::Terminal;
 use crate::delivery::{AskPassphrase, Gate};
@@ -322,6 +322,22 @@ impl Ui {
         io::stderr().is_terminal().then_some(terminal)
     }
 
+    pub(in crate::cli) fn is_interactive(&self) -> bool {
+        self.interactive
+    }
+
+    /// Returns a callback that asks a yes/no question between progress bars, until `gate` closes.
+    pub(in crate::cli) fn confirmation_prompt(&self, gate: Gate) -> impl Fn(&str) -> bool + use<> {
+        let bars = Arc::clone(&self.bars);
+        move |question| {
+            let text = Line::of(question)
+                .plain(" [y/N]")
+                .styled(width_of(&io::stderr()));
+            with_bars_suspended(&bars, || confirmation::ask(text.trim_end(), &gate))
+                .unwrap_or(false)
+        }
+    }
+
     /// Asks a yes/no question. Returns `None` without a terminal.
     pub fn ask(&mut self, question: &str) -> Option<bool> {
         if !self.interactive {
@@ -336,7 +352,7 @@ impl Ui {
         let read =
             io::BufRead::read_line(&mut io::Read::take(io::stdin().lock(), 100), &mut answer);
         read.ok()?;
-        Some(matches!(answer.trim(), "y" | "Y" | "yes"))
+        Some(confirmation::is_yes(&answer))
     }
 
     fn write_out(&mut self, bytes: &[u8]) -> Result<(), CommandError> {

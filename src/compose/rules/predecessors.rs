@@ -126,6 +126,16 @@ fn successors<'a>(
     renamed.filter_map(|(new, _)| world.mesh.services.get(new))
 }
 
+/// The services that have taken over the files of `name` on `node`, which a move has stopped.
+pub(in crate::compose) fn heirs_after_move<'a>(
+    world: &'a World<'_>,
+    name: &'a ServiceName,
+    node: &'a NodeName,
+) -> impl Iterator<Item = &'a ServiceName> {
+    let names = successors(world, name).map(|new| &new.name);
+    names.filter(move |new| data::is_stopped_by_move(world, new, name, node))
+}
+
 /// Whether `name` is a route whose domains, or whose renamed service, have yet to be served by their new route.
 fn awaits_route(world: &World<'_>, name: &ServiceName, node: &NodeName) -> bool {
     let is_pending = |new: &Service| pending_nodes(world, new).next().is_some();

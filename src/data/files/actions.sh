@@ -25,9 +25,17 @@ inspect() {
 
 shut() {
 	[ -d "$commands" ] || return 0
-	mkdir -p "${paused%/*}" && true >"$paused" && sync "$paused" || return
+	mkdir -p "${paused%/*}" && true >>"$paused" && sync "$paused" || return
 	run_step stop || fail "failed to stop the processes of $service"
 }
+# Packaged daemons may still point to the old copy when a reboot, a rollback or another service starts them. So their
+# workers lose access to the service's directory, whose mode is kept in $paused.
+close_directory() {
+	[ -f "$commands/units" ] && [ -f "$paused" ] && [ -d "$live" ] && [ "$(id -u)" = 0 ] || return 0
+	[ -s "$paused" ] || { stat -c %a "$live/" >"$paused" && sync "$paused"; } || return
+	chmod a-x "$live/" && sync "$live/"
+}
+reopen_directory() { [ ! -s "$paused" ] || chmod "$(cat "$paused")" "$live/"; }
 print_linked_directory() { [ "$kind" = file ] || ! is_linked || printf '%s\n' "$path"; }
 restore_link() { ! has_line "$linked" "$path" || link_live_path; }
 # As in a push, a directory that `apply` puts in place of a link does not become the data.
@@ -35,7 +43,7 @@ resume() {
 	local linked
 	[ -f "$paused" ] || return 0
 	linked=$(each_path print_linked_directory)
-	{ run_step apply && load_accounts; } || echo unfinished
+	{ reopen_directory && run_step apply && load_accounts; } || echo unfinished
 	each_path restore_link && rm "$paused"
 }
 undo() {
@@ -75,5 +83,5 @@ rehearse) each_path rehearse_path && echo rehearsed ;;
 replaced) list_replaced ;;
 undo) undo ;;
 finish) finish ;;
-retire) note "the old copy is kept in $data" ;;
+retire) close_directory && note "the old copy is kept in $data" ;;
 esac

@@ -101,7 +101,7 @@ remove_old_services() {
 		report "removed $svc"
 		[ ! -d "$root/data/$svc" ] || note "the persistent data of $svc stays in $root/data/$svc"
 		[ ! -d "$root/cache/$svc" ] || discard "$root/cache/$svc"
-		[ ! -f "$root/paused/$svc" ] || discard "$root/paused/$svc"
+		end_pause
 		[ ! -f "$root/cache/.$svc" ] || discard "$root/cache/.$svc"
 		[ ! -f "$root/setup/$svc" ] || discard "$root/setup/$svc"
 		revive_namesakes "$svc" "${1-}" || return 1

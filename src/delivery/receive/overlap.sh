@@ -24,6 +24,7 @@ start_overlap() {
 	run_overlap start 90 "$workdir" && run_overlap check "$svc_check_timeout" / retry_script
 }
 start_overlap_if_applied() {
+	! is_paused || return 0
 	can_overlap && { [ "$applies_all" ] || has "$changes" apply || has "$drifted_services" "$svc"; } || return 0
 	start_overlap
 }

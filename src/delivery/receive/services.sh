@@ -5,6 +5,13 @@ load_attempts="" apply_attempts="" loaded_providers=""
 
 # A transfer has stopped $svc, whose data may be outdated here.
 is_paused() { [ -f "$root/paused/$svc" ]; }
+# The mark of a move has the mode of the directory that it closed. Adopted data may stay in that directory.
+end_pause() {
+	is_paused || return 0
+	read_line "$root/paused/$svc"
+	[ -z "$first_line" ] || chmod "$first_line" "$releases/$old/services/$svc/"
+	discard "$root/paused/$svc"
+}
 # Runs those of the steps $2 that $svc has. Activation, rollback and repair differ only in the steps that they select.
 # The list is loaded last, since a new provider must start first, and a restart may lose its accounts.
 run_steps() {
@@ -34,6 +41,7 @@ apply_service() {
 		has_new_files || is_unused=1
 	fi
 	if has_step a; then
+		[ "$rolling_back" ] || reload_units_after_pause
 		mark_applying "$1"
 		select_workdir "$1" active
 		#@ apply
@@ -65,6 +73,18 @@ release_units() {
 	[ "$first_line" != "$GRID_UNITS" ] || return 0
 	export GRID_UNITS
 	run_step release "$releases/$1/commands/$svc/release" "$svc_remove_timeout" /
+}
+# `apply` starts the stopped `units` in their listed order, while a running one may still point to the old copy of the
+# data. The script "release" reloads just the running ones. `apply` repeats a reload that fails, and reports it.
+reload_units_after_pause() {
+	local GRID_SCRIPT="$releases/$new/commands/$svc/release"
+	[ -f "$GRID_SCRIPT" ] && has "$changes" new || return 0
+	list_directory "$root/paused"
+	[ "$entries" ] || [ -s "$releases/$new/.former" ] || return 0
+	export GRID_SCRIPT
+	announce apply "$svc" "$svc_apply_timeout"
+	say "exec sh \"\$GRID_SCRIPT\" >/dev/null 2>&1" >"$scratch/reload" &&
+		run_script "$scratch/reload" "$svc_apply_timeout" /
 }
 # Runs the check until it passes or times out.
 passes_check() {

@@ -57,6 +57,8 @@ pub(crate) enum BalancerAction {
     Disable,
     /// Like [`Self::Disable`], for a machine that does not return soon, so no request may wait for it.
     Withdraw,
+    /// Like [`Self::Disable`], for the pause of a move: a managed balancer never returns the machine by itself.
+    Hold,
     Wait,
     Enable,
     BeforeReload,
@@ -72,6 +74,7 @@ impl BalancerAction {
             Self::List => "list",
             Self::Disable => "disable",
             Self::Withdraw => "withdraw",
+            Self::Hold => "hold",
             Self::Wait => "wait",
             Self::Enable => "enable",
             Self::BeforeReload => "before-reload",
@@ -173,6 +176,16 @@ impl TrafficControl {
                 notes: notes(output),
             }
         })
+    }
+
+    /// Makes managed balancers hold the machine's new requests. Each answers whether no request is open.
+    pub fn hold(&self, member: Member<'_>, balancers: &[Target]) -> Results<bool> {
+        let is_idle = |output: &str| fields(output, "idle").next().is_some();
+        self.run(
+            balancers,
+            Operation::Member(BalancerAction::Hold, member),
+            is_idle,
+        )
     }
 
     /// Waits for the machine's open requests, up to the timeout. Returns the notes of the machines that watched.

@@ -6,6 +6,10 @@
 tool=/var/lib/grid-balancer/balancer run=/run/grid-balancer all_marks=/var/lib/grid-balancer/drained
 holding=$run/holding.$declared baseline=$run/reached.$declared.$node new_port=${7-} has_same_check=${8-}
 
+# The action `hold` is a `disable` for the pause of a move, after which the server may have outdated data.
+is_pause=""
+[ "$action" != hold ] || action=disable is_pause=1
+
 set_limit() { limit=$1 end=$(($(date +%s) + $1)); }
 # New requests wait during the drain of the last server, so its default is short.
 last_drain_seconds() (
@@ -39,9 +43,17 @@ takes_requests() {
 }
 hold_requests() {
 	[ "$action" = disable ] && mkdir -p "$marks" || return 1
+	(umask 022 && echo "$$ $(($(last_drain_seconds) + 50))" >"$holding") || return
+	[ -z "$is_pause" ] || { watch_pause; return; }
 	for server in $own; do echo last >>"$marks/$server"; done
-	(umask 022 && echo "$$ $(($(last_drain_seconds) + 50))" >"$holding") &&
-		systemd-run --quiet --collect sh $tool watch "$backend"
+	systemd-run --quiet --collect sh $tool watch "$backend"
+}
+# Ends the hold once the server has left the route, or after a day. The server stays drained.
+watch_pause() {
+	is_current="grep -qsw ^$$ $holding"
+	is_listed="grep -qs '^$node ' /var/lib/grid-balancer/routes/$declared/resolved"
+	systemd-run --quiet --collect sh -c \
+		"seq 86400 | while read -r _ && $is_current && $is_listed; do sleep 1; done; ! $is_current || rm $holding"
 }
 save_state() {
 	[ "$action" != enable ] || rm -f "$holding"

@@ -14,7 +14,7 @@ use crate::ops::sources::FsSources;
 use crate::ops::store::{Reading, Writing};
 use crate::push::{Event, Problem, PushError, PushResult};
 use crate::store::{AccessChanges, Entry, LockError, MeshStore, StoreError};
-use crate::types::NodeName;
+use crate::types::{NodeName, ServiceName};
 
 /// A declaration with its directory.
 pub(crate) type Declaration = (Utf8PathBuf, Loaded);
@@ -43,6 +43,9 @@ pub(crate) trait Frontend {
 
     /// The gate that an interruption closes.
     fn gate(&mut self) -> Result<Gate, Self::Error>;
+
+    /// Asks, until `gate` closes, whether the writers of a service are stopped.
+    fn stop_prompt(&self, gate: Gate) -> Box<dyn Fn(&ServiceName) -> bool>;
 
     fn couriers(&self, settings: CourierSettings, loaded: &Loaded) -> Couriers;
 

@@ -13,7 +13,7 @@ use crate::ops::lint::hazards;
 use crate::ops::persist::data_left_behind;
 use crate::ops::store::{Writing, record_checkout};
 use crate::ops::swim_keys;
-use crate::push::{Named, Ports, PushResult, push_with_hooks};
+use crate::push::{Hooks, Named, Ports, PushResult, push_with_hooks};
 use crate::state::sent::Fleet;
 use crate::store::{Store, SystemRandom};
 use crate::types::NodeName;
@@ -64,6 +64,7 @@ pub(crate) fn run_push<F: Frontend>(
         is_dry_run: false,
         send_time: &couriers.send_times(),
     };
+    let stop_prompt = frontend.stop_prompt(gate.clone());
     let pushed = frontend.present(presentation, |observer| {
         let ports = Ports {
             store: &mut JournalingStore::new(&mut writing.store, start_entry),
@@ -76,7 +77,10 @@ pub(crate) fn run_push<F: Frontend>(
                 (observer.event)(&event);
             },
         };
-        let hooks = request.hooks(observer.note, has_small_store);
+        let hooks = Hooks {
+            confirm_stopped: Some(&*stop_prompt),
+            ..request.hooks(observer.note, has_small_store)
+        };
         push_with_hooks(mesh, &options, request.deploy_options(), ports, hooks)
     });
     for note in couriers.fallback_notes() {

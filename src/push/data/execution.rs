@@ -6,12 +6,13 @@ use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use super::pause::Pause;
-use super::steps::AwaitDumps;
+use super::steps::{AwaitDumps, MoveData};
 use crate::compose::rules::data::awaited;
 use crate::data::decision::Intent;
-use crate::data::moving::{Moves, record_move};
+use crate::data::moving::record_move;
 use crate::data::relocations::users;
 use crate::data::{DataControl, DataError, Ledger};
+use crate::delivery::traffic::TrafficControl;
 use crate::delivery::{FailedStep, failure};
 use crate::push::inputs::Inputs;
 use crate::push::progress::Progress;
@@ -102,9 +103,9 @@ impl DataSteps<'_, '_> {
         Ok(failures)
     }
 
-    /// Moves the data of this service, and of the others in `moves`.
-    pub fn move_copies(&mut self, moves: &Moves) -> Result<Failures, StoreError> {
-        let moves = &self.with_dropped_paths(moves)?;
+    /// Moves the data of this service, and of the others in `step`. Returns whether any was copied.
+    pub fn move_copies(&mut self, step: &MoveData) -> Result<(bool, Failures), StoreError> {
+        let moves = &self.with_dropped_paths(&step.moves)?;
         self.progress.rounds.has_released = true;
         for (name, relocations) in moves {
             for relocation in relocations {
@@ -125,7 +126,7 @@ impl DataSteps<'_, '_> {
                     );
                 }
             });
-            return Ok(Failures::new());
+            return Ok((true, Failures::new()));
         }
         let (world, mut services) = (
             self.state.world(self.inputs.mesh),
@@ -140,18 +141,17 @@ impl DataSteps<'_, '_> {
             stopped.extend(waiting.map(|node| (node.clone(), user.name.clone())));
             services.insert(user.name.clone());
         }
-        match self.act(|control, ledger| control.move_copies(ledger, moves))? {
-            Ok(start) => self
-                .progress
-                .data
-                .pauses
-                .extend(start.map(|start| Pause::new(services, stopped, start))),
-            Err(error) => self.inputs.note(error.to_string()),
-        }
-        Ok(moves
-            .keys()
-            .flat_map(|name| self.unfinished_places(name))
-            .collect())
+        let (inputs, traffic) = (self.inputs, self.inputs.traffic_control(self.state));
+        let begin = || begin_pause(inputs, &traffic, step);
+        let moved = self.act(|control, ledger| control.move_copies(ledger, moves, begin))?;
+        let start = moved.unwrap_or_else(|error| {
+            inputs.note(error.to_string());
+            None
+        });
+        let pause = start.map(|start| Pause::new(services, stopped, start));
+        self.progress.data.pauses.extend(pause);
+        let failures = moves.keys().flat_map(|name| self.unfinished_places(name));
+        Ok((start.is_some(), failures.collect()))
     }
 
     /// The machines on which the transfer of `name` is unfinished.
@@ -230,7 +230,29 @@ impl DataSteps<'_, '_> {
     }
 }
 
-pub(super) fn is_declared(inputs: &Inputs<'_>, place: &Place) -> bool {
+fn begin_pause(
+    inputs: &Inputs<'_>,
+    traffic: &TrafficControl,
+    step: &MoveData,
+) -> Result<(), DataError> {
+    for name in &step.unstoppable {
+        if inputs
+            .hooks
+            .confirm_stopped
+            .is_some_and(|confirm| !confirm(name))
+        {
+            return Err(DataError::Refused(format!(
+                "{name} was not moved, because its writers were not confirmed as stopped"
+            )));
+        }
+    }
+    for warning in step.holds.iter().flat_map(|hold| hold.begin(traffic)) {
+        inputs.note(warning);
+    }
+    Ok(())
+}
+
+fn is_declared(inputs: &Inputs<'_>, place: &Place) -> bool {
     let declared = inputs.mesh.nodes.get(&place.node);
     declared.is_some_and(|node| node.host() == place.address)
 }

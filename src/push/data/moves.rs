@@ -30,7 +30,7 @@ impl<'a> Planner<'a> {
         self.possible_moves()
             .into_iter()
             .filter(is_merge)
-            .map(MoveData)
+            .map(|moves| self.move_step(moves))
             .collect()
     }
 
@@ -68,7 +68,19 @@ impl<'a> Planner<'a> {
             return Some(Box::new(RequireBalancers(untested)));
         }
         let can_reroute = balancers.keys().all(|node| self.is_available(node));
-        can_reroute.then_some(Box::new(MoveData(moves)))
+        can_reroute.then_some(Box::new(self.move_step(moves)))
+    }
+
+    fn move_step(&self, moves: Moves) -> MoveData {
+        let services = moves.keys().filter_map(|name| self.mesh.services.get(name));
+        let unstoppable = services.filter(|service| {
+            !is_sql(service) && !self.extensions.service(&service.name).can_be_stopped()
+        });
+        MoveData {
+            unstoppable: unstoppable.map(|service| service.name.clone()).collect(),
+            holds: self.request_holds(&moves),
+            moves,
+        }
     }
 
     /// The route that must change when `service` starts on `nodes`.

@@ -8,6 +8,7 @@ use crate::delivery::Dispatch;
 use crate::push::report::plan::ActionKind;
 use crate::push::run::Run;
 use crate::push::step::{Description, Step, StepKey, StepResult};
+use crate::push::traffic::holds::RequestHold;
 use crate::state::data::{Item, Place};
 use crate::types::ServiceName;
 
@@ -123,11 +124,16 @@ impl Step for InspectPredecessors {
     }
 }
 
-pub(in crate::push) struct MoveData(pub Moves);
+pub(in crate::push) struct MoveData {
+    pub moves: Moves,
+    /// The services whose files have writers that the operator must stop.
+    pub unstoppable: Vec<ServiceName>,
+    pub holds: Vec<RequestHold>,
+}
 
 impl MoveData {
     fn relocations(&self) -> impl Iterator<Item = (&ServiceName, &Relocation)> {
-        let services = self.0.iter();
+        let services = self.moves.iter();
         services.flat_map(|(name, all)| all.iter().map(move |one| (name, one)))
     }
 }
@@ -148,8 +154,10 @@ impl Step for MoveData {
     }
 
     fn execute(self: Box<Self>, run: &mut Run<'_>, _: &mut dyn Dispatch) -> StepResult {
-        if let Some(name) = self.0.keys().next() {
-            let failures = run.data(name).move_copies(&self.0)?;
+        if let Some(name) = self.moves.keys().next() {
+            run.drains().store_holds(&self.holds)?;
+            let (has_moved, failures) = run.data(name).move_copies(&self)?;
+            run.drains().end_holds(&self.holds, has_moved)?;
             run.fail_all(failures);
         }
         Ok(())

@@ -61,16 +61,25 @@ impl<'a> Run<'a> {
 }
 
 impl Drains<'_, '_> {
+    pub(super) fn add_drain(
+        &mut self,
+        node: &NodeName,
+        service: &ServiceName,
+        drain: &Drain,
+        balancers: &[Target],
+    ) {
+        let (drain, mut balancers) = (drain.clone(), names(balancers));
+        let earlier = find(&self.state.deployments.drains, node, service);
+        balancers.extend(earlier.into_iter().flat_map(|open| open.balancers));
+        self.state
+            .set_drain(node, service, OpenDrain { drain, balancers });
+    }
+
     /// Stores every drain that the batch may start.
     pub fn open_drains(&mut self, hook: &BatchHook) -> Result<(), StoreError> {
         for (node, tasks) in &hook.tasks {
             for (service, task) in tasks.drains.iter().filter(|(_, task)| !task.is_last) {
-                let mut balancers = names(&task.balancers);
-                let earlier = find(&self.state.deployments.drains, node, service);
-                balancers.extend(earlier.into_iter().flat_map(|open| open.balancers));
-                let drain = task.drain.clone();
-                self.state
-                    .set_drain(node, service, OpenDrain { drain, balancers });
+                self.add_drain(node, service, &task.drain, &task.balancers);
             }
         }
         self.state.commit(Vec::new())

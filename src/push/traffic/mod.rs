@@ -5,6 +5,7 @@
 mod assets;
 mod batches;
 mod drains;
+pub(super) mod holds;
 mod hook;
 pub(crate) mod maintenance;
 pub(super) mod planning;

@@ -126,6 +126,27 @@ fn on_servers(servers: &[&str], has_files: bool) -> Layout {
 }
 
 #[test]
+fn each_move_of_a_site_with_units_holds_its_requests_and_leaves_no_drain() {
+    let layout = Layout {
+        has_units: true,
+        ..on_servers(&["m0"], true)
+    };
+    let mut operator = Operator::deploy(layout, true);
+    let changes: [fn(&mut Layout); 3] = [
+        |layout| layout.name = 1,
+        |layout| layout.db = 2,
+        |layout| layout.servers = nodes(&["m1"]),
+    ];
+    for change in changes {
+        operator.edit(change);
+        assert!(operator.move_data(None));
+        let seen = std::mem::take(&mut operator.controller.network.world().seen);
+        assert!(seen.contains("a move holds requests"));
+        assert!(!problems(&mut operator).contains("drain"));
+    }
+}
+
+#[test]
 fn a_move_of_files_waits_for_its_balancer() {
     move_without_balancer(on_servers(&["m0"], true), |layout| {
         layout.servers = nodes(&["m1"])

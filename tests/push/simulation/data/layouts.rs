@@ -44,6 +44,7 @@ pub struct Layout {
     pub builds: bool,
     pub has_test: bool,
     pub stops_first: bool,
+    pub has_units: bool,
 }
 
 impl Layout {
@@ -81,6 +82,7 @@ impl Layout {
             (self.migrates, "migrate = ['true']\n".to_owned()),
             (self.builds, "build = ['true']\n".to_owned()),
             (self.has_test, "test = ['true']\n".to_owned()),
+            (self.has_units, "units = ['nginx']\n".to_owned()),
             (self.stops_first, "move = 'stop-first'\n".to_owned()),
         ];
         keys.into_iter()
@@ -251,6 +253,7 @@ pub fn simulate(seed: u64) -> BTreeSet<&'static str> {
         builds: seed.is_multiple_of(2),
         has_test: seed.is_multiple_of(3),
         stops_first: random.usize(..4) == 0,
+        has_units: seed % 5 < 2,
         ..Layout::default()
     };
     let has_uploads = layout.has_files;

@@ -11,6 +11,7 @@ use crate::data::DataError;
 use crate::data::action::{Action, Call, CopyRole, DataMachines, InputQueue, Request};
 use crate::delivery::exec::InputEvent;
 use crate::delivery::invocation::ScriptExit;
+use crate::delivery::traffic::balancer::BalancerAction;
 use crate::delivery::traffic::{Machines, Operation, Results, ScriptError};
 use crate::delivery::{
     Answer, Applied, DeliveryEvent, Dispatch, FailedStep, Outcome, Progress, QueryRequest,
@@ -245,6 +246,10 @@ impl Machines for Network {
                     true => "end".to_owned(),
                     false => "unhealthy app-web no certificate\nend".to_owned(),
                 }
+            }
+            Operation::Member(BalancerAction::Hold, _) => {
+                world.seen.insert("a move holds requests");
+                "idle".to_owned()
             }
             Operation::Backend(..) => "up m0\nup m1\nup m2".to_owned(),
             _ => operation.assumed_output(),

@@ -1,0 +1,46 @@
+//! Asks a yes/no question during a push, which holds the store's lock and so must not wait forever.
+
+use std::io::{self, Write as _};
+use std::time::{Duration, Instant};
+
+use rustix::event::{PollFd, PollFlags, Timespec, poll};
+use rustix::io::Errno;
+use rustix::termios::{QueueSelector, tcflush};
+
+use crate::delivery::Gate;
+
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(1800);
+const GATE_INTERVAL: Timespec = Timespec {
+    tv_sec: 0,
+    tv_nsec: 100_000_000,
+};
+
+pub(super) fn is_yes(answer: &str) -> bool {
+    matches!(answer.trim(), "y" | "Y" | "yes")
+}
+
+/// The timeout and a closed `gate` count as a no.
+pub(super) fn ask(prompt: &str, gate: &Gate) -> io::Result<bool> {
+    let (input, start) = (io::stdin(), Instant::now());
+    // A key that was pressed during a long build is no answer.
+    tcflush(&input, QueueSelector::IFlush)?;
+    write!(io::stderr(), "{prompt} ")?;
+    while !gate.is_shut() && start.elapsed() < ANSWER_TIMEOUT {
+        match poll(
+            &mut [PollFd::new(&input, PollFlags::IN)],
+            Some(&GATE_INTERVAL),
+        ) {
+            Ok(0) | Err(Errno::INTR) => {}
+            Ok(_) => {
+                let mut line = [0_u8; 100];
+                let length = rustix::io::read(&input, &mut line[..])?;
+                return Ok(is_yes(&String::from_utf8_lossy(
+                    line.get(..length).unwrap_or_default(),
+                )));
+            }
+            Err(error) => return Err(error.into()),
+        }
+    }
+    writeln!(io::stderr())?;
+    Ok(false)
+}
