@@ -6,6 +6,7 @@ mod applications;
 mod backups;
 mod commands;
 mod completions;
+mod copied_secrets;
 mod dependencies;
 mod diff;
 mod directories;

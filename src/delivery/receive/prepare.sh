@@ -163,6 +163,7 @@ run_incoming() {
 	is_live "$releases/$new/services/$svc" || restore_directory_links "$new"
 }
 test_service() {
+	! is_paused || return 0
 	has_step t && { [ "$applies_all" ] || has "$changes" apply || has "$changes" check; } || return 0
 	run_incoming test "$svc_test_timeout"
 }
