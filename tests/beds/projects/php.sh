@@ -6,27 +6,28 @@
 . "$(dirname "$0")/../support/bed.sh"
 # shellcheck source=tests/beds/support/bare.sh
 . "$BEDS/support/bare.sh"
-
-greeting() { get box | cut -d, -f1; }
+# shellcheck source=tests/beds/support/php.sh
+. "$BEDS/support/php.sh"
 
 machines box
-grid 0 init "$B/fresh"
-cp -a "$REPOSITORY/examples/php/." "$MESH"
-sed -i "s/10\.0\.0\.10/$(address box)/" "$MESH/mesh.toml"
+copy_example
+edit 's/^process = false/#&/'
 grid 0 push box
 expect Hello greeting
-sed -i s/Hello/Welcome/ "$MESH/public/index.php"
-grid 0 rotate db/site
-grid 0 push --behind
+sed -i s/Hello/Welcome/ "$MESH/site/public/index.php"
+grid 4 push box
+matches "port 8080 is in use by nginx.*web.process = false"
+edit 's/^#process/process/'
+grid 0 push box
 expect Welcome greeting
-seen "deployed, upgraded and rotated"
+seen "deployed, and upgraded once the worker is no longer taken for the web process"
 
-echo 'syntax error here' >>"$MESH/public/index.php"
+echo 'syntax error here' >>"$MESH/site/public/index.php"
 grid 4 push box
 says "answered with status 500"
 expect Welcome greeting
-sed -i '$d' "$MESH/public/index.php"
-sed -i 's/listen 80 default_server;/& listen 22;/' "$MESH/nginx.conf.j2"
+sed -i '$d' "$MESH/site/public/index.php"
+sed -i 's/listen 8080 default_server;/& listen 22;/' "$MESH/nginx.conf.j2"
 grid 4 push box
 says "nginx.service kept its old workers"
 sed -i 's/ listen 22;//' "$MESH/nginx.conf.j2"
@@ -46,5 +47,5 @@ seen "the probe finds stopped and disabled daemons and a removed package, and a 
 sed -i '/^\[services.site\]/,$d' "$MESH/mesh.toml"
 grid 0 push box
 says "nginx.service still runs"
-get box | grep -q "Welcome to nginx" || fail "nginx still has the site's configuration"
+! at box bash -c ': </dev/tcp/127.0.0.1/8080' 2>/dev/null || fail "nginx still has the site's configuration"
 seen "the removal reloads the daemons and stops none"
