@@ -84,10 +84,13 @@ fn a_push_tests_ruby_first() {
             &[
                 RAILS[1],
                 ("Gemfile", gemfile),
+                ("config/database.yml", "production:\n  adapter: postgresql"),
                 (".ruby-version", "ruby-3.4.1"),
             ],
             &[conditions],
         );
+        let notes = bench.grid(&["check"]).exits(0).all();
+        assert!(!notes.contains("shares the source"), "{notes}");
         if !std::path::Path::new("/usr/bin/dpkg").exists() {
             continue;
         }

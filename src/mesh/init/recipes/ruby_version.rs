@@ -18,6 +18,8 @@ pub(super) fn declare(survey: &Survey, draft: &mut Draft) {
         conditions.join(" and ")
     ));
     draft.add_file(SCRIPT, include_str!("ruby_version.sh"));
+    // A service that shares a source with the application waits for its migration.
+    draft.excluded.push(format!("/{SCRIPT}"));
     let setup = list(
         ["sh", SCRIPT]
             .into_iter()
