@@ -11,7 +11,7 @@ use super::world::Fault;
 use crate::push::{DataOptions, Verdict};
 
 pub const RARE_HISTORIES: &[u64] = &[1006, 1301];
-pub const EXPECTED_EVENTS: [&str; 6] = [
+pub const EXPECTED_EVENTS: [&str; 7] = [
     "a balancer is released",
     "a build fails",
     "a database moves",
