@@ -12,7 +12,7 @@ fn with_local_provider(steps: &[&str]) -> Bench {
     let bench = one_service(&format!(
         "consumes.db = {{ role = 'reader' }}\nfiles = [{{ path = 'login', source = 'login' }}]\n{keys}\
          [services.db]\nnode = 'm'\n\
-         provides = {{ kind = 'custom', port = 1, template = 'list.j2', load = ['sh', '-c', 'cat >LOADED'] }}"
+         provides = {{ kind = 'custom', port = 1, check = ['true'], template = 'list.j2', load = ['sh', '-c', 'cat >LOADED'] }}"
     ));
     bench.edit("LOADED", bench.path("loaded").to_str().unwrap());
     bench.file(

@@ -48,7 +48,7 @@ pub fn bind(
     )
 }
 
-/// Whether `consumer` may use its accounts while `node` still prepares its release.
+/// Whether `consumer` may use an account on `node` itself while the machine still prepares its release.
 pub(super) fn logs_in_early(
     world: &World<'_>,
     goals: &Goals,
@@ -56,6 +56,10 @@ pub(super) fn logs_in_early(
     consumer: &Service,
     node: &NodeName,
 ) -> bool {
+    let mut providers = consumer.consumes.keys();
+    if !providers.any(|provider| world.is_assigned(provider, node)) {
+        return false;
+    }
     let name = &consumer.name;
     let has_early_step = |version: &Arc<Version>| {
         let steps = &version.definition;

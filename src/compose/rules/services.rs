@@ -251,8 +251,7 @@ fn try_place(
         }
         return true;
     }
-    let is_early = !service.consumes.is_empty()
-        && bindings::logs_in_early(world, goals, extensions, service, node);
+    let is_early = bindings::logs_in_early(world, goals, extensions, service, node);
     match start(world, service, node, &outline.services, is_early) {
         Ok(placed) => {
             outline.waits.remove(name);

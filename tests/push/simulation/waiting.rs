@@ -232,8 +232,14 @@ fn admitted(
                 if !here {
                     return None;
                 }
-                admitting += 1;
-                continue;
+                if eye.mesh.services[consumer].test.is_none() {
+                    admitting += 1;
+                    continue;
+                }
+                // A test runs before that load, and needs the declared settings.
+                if grant.wants != consumption.wants {
+                    return None;
+                }
             }
             let place = (machine.clone(), provider.clone());
             if history.floor.emptied.contains(machine)
