@@ -9,6 +9,7 @@ Types each KEYS once EXPECTED has appeared; `resize` enlarges the window instead
 import os
 import pty
 import select
+import signal
 import sys
 import termios
 
@@ -17,6 +18,7 @@ steps, command = sys.argv[1:split], sys.argv[split + 1 :]
 pid, terminal = pty.fork()
 if pid == 0:
     termios.tcsetwinsize(0, (30, 100))
+    signal.signal(signal.SIGINT, signal.SIG_DFL)  # a background job inherits an ignored one
     os.execvp(command[0], command)
 shown = b""
 while True:

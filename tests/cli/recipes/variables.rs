@@ -93,7 +93,13 @@ fn local_values_stay_local_and_production_values_stay_text() {
     let code = ("a.js", "use(process.env.PIN)");
     init(
         &[NODE, fly, code, (".env", "PIN=918273")],
-        &["production needs: PIN", "!918273", "!hunter2", "env.TITLE", "!{{ 1"],
+        &[
+            "production needs: PIN",
+            "!918273",
+            "!hunter2",
+            "env.TITLE",
+            "!{{ 1",
+        ],
     );
 }
 
