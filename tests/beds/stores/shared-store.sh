@@ -23,6 +23,7 @@ start_member() {
   disown
 }
 if [ "${BED_VARIANT:-}" = s3 ]; then
+  # shellcheck source=tests/beds/support/minio.sh
   . "$BEDS/support/minio.sh"
   minio_start --lose-every 7
   store=s3://grid/bed data=$B/minio
