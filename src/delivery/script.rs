@@ -84,11 +84,8 @@ pub(super) fn resumable_script() -> ShellScript {
 
 /// The receiver, without comments and indentation.
 fn receive_script() -> &'static str {
-    static STRIPPED: LazyLock<String> = LazyLock::new(|| {
-        super::container_data::define_in(&mut resumable_script())
-            .include(&RECEIVER.concat())
-            .finish()
-    });
+    static STRIPPED: LazyLock<String> =
+        LazyLock::new(|| resumable_script().include(&RECEIVER.concat()).finish());
     &STRIPPED
 }
 

@@ -163,6 +163,11 @@ impl<'a> PreparedSend<'a> {
             .map(|file| file.size.saturating_add(BYTES_PER_FILE));
         let hashing = sizes.fold(0, u64::saturating_add) / MIN_HASH_RATE;
         let migrations = manifest.migrations().iter();
+        let has_no_image = !request.take_over
+            && base.is_some_and(|base| {
+                let mut files = base.files().chain(manifest.files());
+                !files.any(|file| file.path.as_str().ends_with("/.container"))
+            });
         let fields = Request {
             digest: Some(request.bundle.digest),
             sums: Some(Digest::of(&plan.sums)),
@@ -186,6 +191,7 @@ impl<'a> PreparedSend<'a> {
                 rolled_back: texts(&manifest.rolled_back),
                 set_aside: texts(&manifest.set_aside),
                 templates: texts(&manifest.templates),
+                has_no_image,
                 secrets: changes.build_secrets(&request.secrets),
                 has_owners: manifest.files().any(|file| file.owner.is_some()),
                 reserve: MIN_RESERVE_BYTES

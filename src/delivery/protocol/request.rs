@@ -74,6 +74,8 @@ pub(super) struct SendFields {
     /// `SERVICE OFFSET LENGTH PATH` for each secret that a build can read.
     pub secrets: Vec<String>,
     pub has_owners: bool,
+    /// Whether both releases are known to have no image, so that the script for containers can be left out.
+    pub has_no_image: bool,
     /// The bytes to hold back for a rollback.
     pub reserve: u64,
     /// How long the prepared machine waits for the word `activate`. Zero: it does not wait.
@@ -141,6 +143,9 @@ impl Request {
             ("asset_script", send.assets.text.clone()),
         ] {
             script.set(&format!("request_{name}"), &value);
+        }
+        if !send.has_no_image {
+            crate::delivery::container_data::define_in(&mut script);
         }
         script.line(END).finish()
     }
