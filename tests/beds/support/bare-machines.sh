@@ -5,13 +5,16 @@
 #   BM_DIR=DIR [BM_DISKS=DIR] [BM_PREFIX=NAME] [BM_NET=A.B.C] [BM_SUITE=testing] bare-machines.sh VERB
 #
 # BM_DIR holds the system and the packages, which beds share. The other variables keep parallel beds apart.
-# BM_LAYER=DIR adds a saved disk to the system. BM_DISK_SIZE=SIZE keeps a new machine's disk in memory.
+# BM_LAYER=DIR adds a saved disk to a new machine's system. BM_DISK_SIZE=SIZE keeps a new disk in memory.
 #
 #   base [PACKAGE...]   install the system that all machines share; put PACKAGEs in the offline directory
 #   wheels ARG...       put `pip download ARG...` there too; needs python3-venv among the PACKAGEs
 #   up NAME [NUMBER]    start a machine and print its address, which ends in NUMBER; root accepts the key DIR/key
 #   at NAME COMMAND...  run a command on it, without SSH
 #   reboot NAME         shut it down and start it on the same disk
+#   snapshot NAME DIR   copy its disk while it runs, in the state that a power cut would leave
+#   revert NAME DIR     kill it and start it on that snapshot, at the same address
+#   clone NAME NEW [NUMBER]   start NEW on a snapshot of NAME, with the same host key, and print its address
 #   save NAME DIR       stop it and copy its disk, without its identity, for BM_LAYER
 #   down NAME           kill it and delete its disk; the last one removes the bridge
 set -euo pipefail
@@ -87,9 +90,10 @@ wheels() {
 
 # Runs as process 1 of the new namespaces.
 init() {
-  local root=$disk/root device
+  local root=$disk/root device layer
+  read -r layer <"$disk/layer"
   mount --make-rprivate /
-  mount -t overlay overlay -o "lowerdir=${BM_LAYER:+$BM_LAYER:}$base,upperdir=$disk/upper,workdir=$disk/work" "$root"
+  mount -t overlay overlay -o "lowerdir=${layer:+$layer:}$base,upperdir=$disk/upper,workdir=$disk/work" "$root"
   cd "$root"
   mkdir -p repo
   mount --bind -o ro "$repo" repo
@@ -128,6 +132,7 @@ at() { nsenter -t "$(pid)" --all --root --wd env -i HOME=/root PATH=/usr/sbin:/u
 booted() { [[ $(at systemctl is-system-running) =~ ^(running|degraded)$ ]]; }
 settled() { booted || ! kill -0 "$1"; }
 empty() { grep -q 'populated 0' "$cgroup/cgroup.events"; }
+frozen() { grep -q 'frozen 1' "$cgroup/cgroup.events"; }
 
 start() {
   mkdir "$cgroup"
@@ -153,12 +158,18 @@ cut_power() {
   find "$cgroup" -depth -type d -delete
 }
 
-up() {
+reboot() {
+  stop
+  start
+}
+
+up() { # [NUMBER [SNAPSHOT]]
   local number=${1:-11}
   [ -f "$dir/key" ] || fail "run base first"
   [ ! -d "$disk" ] || fail "$name exists"
   [ -z "${BM_DISK_SIZE:-}" ] || mount --mkdir -t tmpfs -o "size=$BM_DISK_SIZE,mode=755" tmpfs "$disk"
   mkdir -p "$disk"/{upper,work,root}
+  if [ "${2:-}" ]; then cp -a "$2"/{upper,layer} "$disk"; else echo "${BM_LAYER:-}" >"$disk/layer"; fi
   # Fixed hardware addresses keep ARP caches right when machines come and go.
   if [ ! -d "/sys/class/net/${prefix}0" ]; then
     ip link add "${prefix}0" address 02:00:00:00:00:01 up type bridge
@@ -173,6 +184,31 @@ up() {
   echo "$net.$number"
 }
 
+snapshot() { # DIR
+  local code=0
+  mkdir "$1"
+  echo 1 >"$cgroup/cgroup.freeze"
+  within 30 frozen && cp -a "$disk"/{upper,layer} "$1" || code=$?
+  echo 0 >"$cgroup/cgroup.freeze"
+  [ "$code" = 0 ] || fail "failed to take a snapshot of $name"
+}
+
+# The network namespace is replaced too, since it holds the firewall's rules.
+revert() { # DIR
+  local cable
+  [ -d "$1/upper" ] || fail "$1 is not a snapshot"
+  read -r cable <"$disk/cable"
+  down
+  up "${cable#"$prefix"}" "$1" >/dev/null
+}
+
+clone() { # NEW [NUMBER]
+  local copy=$disks/$name.clone
+  trap 'rm -rf "$disks/$name.clone"' EXIT
+  snapshot "$copy"
+  bash "$0" up "$1" "${2:-}" "$copy"
+}
+
 save() {
   stop
   rm -rf "$1.new" "$disk"/upper/{etc/machine-id,etc/ssh/ssh_host_*,root/.ssh,var/lib/dbus,var/log/journal}
@@ -181,7 +217,6 @@ save() {
 }
 
 down() {
-  [ -d "$disk" ] || fail "no machine $name"
   cut_power
   ip link delete "$(cat "$disk/cable")" || :
   ip netns delete "$netns" || :
@@ -190,10 +225,12 @@ down() {
   if rmdir "$disks" 2>/dev/null; then ip link delete "${prefix}0"; fi
 }
 
-case $verb in up | down | reboot | save | at | init) [[ $name =~ ^[a-z0-9-]+$ ]] || fail "$verb needs a name" ;; esac
 case $verb in
+  up | at | init | reboot | snapshot | revert | clone | save | down)
+    [[ $name =~ ^[a-z0-9-]+$ ]] || fail "$verb needs a name"
+    [ "$verb" = up ] || [ -d "$disk" ] || fail "no machine $name"
+    "$verb" "${@:3}"
+    ;;
   base | wheels) "$verb" "${@:2}" ;;
-  up | down | init | save | at) "$verb" "${@:3}" ;;
-  reboot) [ -d "$disk" ] || fail "no machine $name"; stop; start ;;
-  *) fail "verbs: base, wheels, up, at, reboot, save, down" ;;
+  *) fail "verbs: base, wheels, up, at, reboot, snapshot, revert, clone, save, down" ;;
 esac
