@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Compares the p99 latency of the HAProxy configuration in docs/load-balancing.md with plain `leastconn`.
+"""Compares the p99 latency of the HAProxy configuration in docs/tasks/load-balancing.md with plain `leastconn`.
 
 Each trial has three sites on loopback addresses. A site has HAProxy, a daemon with default settings, and one backend per
 setup, which serves a fixed number of requests at once and queues the rest. All setups of a trial get the same requests at
@@ -135,7 +135,7 @@ class Client:
 
 def documented_backend(hosts: dict[str, str], port: int, agent_host: str) -> Iterator[str]:
     """The lines of the documented backend, with the servers of atlas repeated for each site."""
-    manual = (REPOSITORY / "docs/load-balancing.md").read_text()
+    manual = (REPOSITORY / "docs/tasks/load-balancing.md").read_text()
     for line in manual.split("```haproxy\n")[1].split("```")[0].splitlines()[1:]:
         if "atlas" in line:
             for site, host in hosts.items():

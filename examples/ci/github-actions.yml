@@ -1,4 +1,4 @@
-# Copy to .github/workflows/deploy.yml. docs/ci.md lists the secrets and variables to define.
+# Copy to .github/workflows/deploy.yml. docs/tasks/ci.md lists the secrets and variables to define.
 name: Deploy
 
 on:

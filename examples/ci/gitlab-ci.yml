@@ -1,4 +1,4 @@
-# Copy to .gitlab-ci.yml. docs/ci.md lists the CI/CD variables to define; give them the type "Variable", not "File".
+# Copy to .gitlab-ci.yml. docs/tasks/ci.md lists the CI/CD variables to define; give them the type "Variable", not "File".
 default:
   # The runner must reach the store and the machines.
   image: buildpack-deps:bookworm-scm

@@ -203,10 +203,20 @@ fn split(text: &str) -> Vec<String> {
     words
 }
 
+/// The paths of the pages in `docs/` and its directories.
+fn docs() -> Vec<String> {
+    let entries = walkdir::WalkDir::new(root().join("docs")).sort_by_file_name();
+    let paths = entries.into_iter().map(|entry| entry.unwrap().into_path());
+    paths
+        .filter(|path| path.is_file())
+        .map(|path| path.strip_prefix(root()).unwrap().display().to_string())
+        .collect()
+}
+
 /// The paths of the README, the changelog and the pages in `docs/`.
 fn manual() -> Vec<String> {
     let mut paths = vec!["README.md".to_owned(), "CHANGELOG.md".to_owned()];
-    paths.extend(file_names("docs").iter().map(|name| format!("docs/{name}")));
+    paths.extend(docs());
     paths
 }
 
@@ -352,8 +362,8 @@ fn relative_links_resolve() {
 #[test]
 fn readme_links_to_every_page() {
     let readme = read("README.md");
-    for name in file_names("docs") {
-        assert!(readme.contains(&format!("](docs/{name})")), "{name}");
+    for path in docs() {
+        assert!(readme.contains(&format!("]({path})")), "{path}");
     }
 }
 
@@ -381,7 +391,8 @@ fn exit_code_table_is_current() {
         .map(|exit| format!("| {} | {} |", exit.code(), exit.meaning()))
         .collect();
     let header = "| Code | Meaning |\n|---|---|\n";
-    check_section("docs/troubleshooting.md", header, "\n\n", &rows.join("\n"));
+    let page = "docs/tasks/troubleshooting.md";
+    check_section(page, header, "\n\n", &rows.join("\n"));
 }
 
 #[test]

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# bed: the timer and the two commands of docs/backups.md bring back a destroyed mesh (without a variant: PostgreSQL)
+# bed: the timer and the two commands of docs/tasks/backups.md bring back a destroyed mesh (without a variant: PostgreSQL)
 # needs: root ip nsenter cgroup2 curl bare
 # tier: all
 # all: mariadb
@@ -7,7 +7,7 @@
 . "$(dirname "$0")/../support/bed.sh"
 # shellcheck source=tests/beds/support/bare.sh
 . "$BEDS/support/bare.sh"
-manual=$BEDS/../../docs/backups.md
+manual=$BEDS/../../docs/tasks/backups.md
 if [ "${BED_VARIANT-}" = mariadb ]; then
   kind=mysql server=mariadb-server client=mariadb-client
   cat <<'END'

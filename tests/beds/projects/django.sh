@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# bed: the README's example deploys a new Django project, whose data outlives a deploy and, in `all`, the loss of its machine
+# bed: the manual's example deploys a new Django project, whose data outlives a deploy and, in `all`, the loss of its machine
 # needs: root ip nsenter cgroup2 curl openssl python3 bare django
 # slow
 # shellcheck source=tests/beds/support/bed.sh
@@ -20,7 +20,9 @@ has_data() {
   expect Milk first_match "$PAGE" 'name="title" value="\K\w+'
   site "$(first_match "$PAGE" 'href="\K[^"]+upload.txt')" | cmp - "$B/upload.txt"
 }
-readme_block() { awk -v RS='```' -v start="^$1\n" 'sub(start, "") { printf "%s", $0; exit }' "$REPOSITORY/README.md"; }
+manual_block() {
+  awk -v RS='```' -v start="^$1\n" 'sub(start, "") { printf "%s", $0; exit }' "$REPOSITORY/docs/tasks/recipes.md"
+}
 
 python -m django startproject shop .
 python manage.py startapp notes
@@ -44,8 +46,8 @@ python manage.py makemigrations
 machines ca
 initialise
 says "found  a Django project"
-diff <(readme_block toml) <(sed "1,/^$/d; /^grid = /d; s/$(address box)/203.0.113.10/" "$MESH/mesh.toml")
-diff <(readme_block 'text file=grid_requirements.txt') <(sed 1d "$MESH/grid_requirements.txt")
+diff <(manual_block toml) <(sed "1,/^$/d; /^grid = /d; s/$(address box)/203.0.113.10/" "$MESH/mesh.toml")
+diff <(manual_block 'text file=grid_requirements.txt') <(sed 1d "$MESH/grid_requirements.txt")
 first_push
 has_no_debug_page "DEBUG = True"
 

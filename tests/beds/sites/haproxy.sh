@@ -51,7 +51,8 @@ listen metrics
 EOF
 done
 documented_backend() { # with this bed's names and addresses, and faster agent checks
-  awk '/^backend llm$/ { found = 1 } found && !/^(backend| )/ { exit } found' "$BEDS/../../docs/load-balancing.md" |
+  awk '/^backend llm$/ { found = 1 } found && !/^(backend| )/ { exit } found' \
+    "$BEDS/../../docs/tasks/load-balancing.md" |
     sed -e 's|borealis/llm|caelum/tgi|; s|borealis|caelum|g; s|atlas/llm|borealis/vllm|; s|atlas|borealis|g' \
       -e "s|10.0.0.1:8000|$(address borealis):8080|; s|10.0.0.2:8000|$(address caelum):8080|" \
       -e 's|agent-check|& agent-inter 300ms|'

@@ -96,7 +96,7 @@ move_between_primaries() {
   seen "moved between two primaries and back: closing the old server never reached the new one"
 }
 
-# The commands of docs/providers.md.
+# The commands of docs/reference/mysql.md.
 dump() {
   MYSQL_PWD=$(entry "$1" password) mysqldump --no-defaults -h 127.0.0.1 -P "$PORT" -u "$(entry "$1" username)" \
     ${MANAGED:+"--ssl-ca=$B/ca.pem"} --single-transaction --no-tablespaces ${SERVER_BIN:+--set-gtid-purged=OFF} \

@@ -70,7 +70,7 @@ busy_template() {
   seen "a session on template1 blocked nothing, or was named if template0 lacks its objects"
 }
 
-# The commands of docs/providers.md.
+# The commands of docs/reference/postgresql.md.
 dump() { PGSSLROOTCERT=$B/bound/$1/certificates "$(program pg_dump)" -Fc -f "$B/dump" "$(entry "$1" uri)"; }
 restore() {
   "$(program pg_restore)" -l "$B/dump" | grep -v ' EXTENSION ' >"$B/contents"

@@ -29,7 +29,8 @@ def address(machine):
 
 
 def blocks(page):
-    return re.findall(r"^```(\w+)\n(.*?)^```", (beds / "../../docs" / page).read_text(), re.MULTILINE | re.DOTALL)
+    text = (beds / "../../docs/guide" / page).read_text()
+    return re.findall(r"^```(\w+)\n(.*?)^```", text, re.MULTILINE | re.DOTALL)
 
 
 def declare(text):
