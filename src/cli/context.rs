@@ -9,7 +9,7 @@ mod selection;
 mod store;
 
 use std::path::PathBuf;
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use camino::{Utf8Path, Utf8PathBuf};
@@ -18,8 +18,8 @@ use jiff::Timestamp;
 use super::exit::CommandError;
 use super::ui::{Line, TextStyle, Ui};
 use super::{GlobalArgs, interrupt, mesh_dir, who};
-use crate::delivery::Gate;
 use crate::delivery::sudo::SudoPasswords;
+use crate::delivery::{Couriers, Gate};
 use crate::mesh::{self, Loaded, Mesh, Recipient};
 use crate::ops::sources::FsSources;
 use crate::ops::store::IdentityLoader;
@@ -49,6 +49,8 @@ pub struct Context {
     access: recipients::AccessState,
     identity: IdentityLoader,
     sudo_passwords: OnceLock<Arc<SudoPasswords>>,
+    /// Set for a command with several phases: its first couriers, whose sessions the later ones use.
+    first_couriers: Option<OnceLock<Couriers>>,
     interrupted: Option<Arc<AtomicBool>>,
     /// The sends in progress, shared with the signal handler.
     pub(super) under_way: InProgress,
@@ -99,6 +101,7 @@ impl Context {
             identity,
             sudo_passwords: OnceLock::new(),
             environment: None,
+            first_couriers: None,
             interrupted: None,
             under_way: InProgress::default(),
         }
@@ -161,19 +164,23 @@ impl Context {
                      leaves those machines uncertain until the next push",
                 );
                 let (print, under_way) = (self.ui.final_printer(), self.under_way.clone());
+                let is_asking = Arc::clone(&self.ui.is_asking);
                 let on_quit = move || {
                     under_way.clear_lock_record();
-                    let line = Line::new()
-                        .look(TextStyle::Bad, "quit: ")
-                        .plain(under_way.exit_message());
-                    print(&line);
+                    let message = match is_asking.load(Ordering::SeqCst) {
+                        true => "nothing was changed".to_owned(),
+                        false => under_way.exit_message(),
+                    };
+                    print(&Line::new().look(TextStyle::Bad, "quit: ").plain(message));
                 };
+                let on_interrupt = self.ui.announcement(line);
                 let flag =
-                    interrupt::install(self.ui.announcement(line), on_quit).map_err(|error| {
-                        CommandError::failed(format!(
-                            "failed to install the signal handler: {error}"
-                        ))
-                    })?;
+                    interrupt::install(Arc::clone(&self.ui.is_asking), on_interrupt, on_quit)
+                        .map_err(|error| {
+                            CommandError::failed(format!(
+                                "failed to install the signal handler: {error}"
+                            ))
+                        })?;
                 self.interrupted = Some(Arc::clone(&flag));
                 flag
             }

@@ -39,7 +39,10 @@ pub enum Exit {
 impl Exit {
     /// The exit status of a push. A template over its limits is a fault of the declaration, which no retry can fix.
     pub(crate) fn of_push(result: &crate::push::PushResult) -> Self {
-        Self::of_verdict(result.verdict(), &result.report)
+        match result.verdict() {
+            Verdict::Incomplete if result.is_declined => Self::Failed,
+            verdict => Self::of_verdict(verdict, &result.report),
+        }
     }
 
     pub(crate) fn of_verdict(verdict: Verdict, report: &Report) -> Self {

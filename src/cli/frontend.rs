@@ -1,5 +1,6 @@
 //! Connects a push to the operator's identity, prompts and output.
 
+use std::cell::{OnceCell, RefCell};
 use std::sync::Arc;
 
 use camino::Utf8Path;
@@ -11,12 +12,14 @@ use super::output::narrator::{Heading, Narrator};
 use super::output::phrases;
 use super::ui::{Line, Ui, clean};
 use super::view::{PushEvent, PushOutput, PushSummary};
+use crate::data::event::DataEvent;
 use crate::delivery::{CourierSettings, Couriers, Failure, Gate};
 use crate::mesh::{Loaded, Recipient};
 use crate::ops::git::GitCheckout;
 use crate::ops::push::{Declaration, Frontend, Notice, Observer, Presentation, PushRequest};
 use crate::ops::sources::FsSources;
 use crate::ops::store::{Reading, Writing};
+use crate::push::problems::{OpenProblem, ProblemKind};
 use crate::push::{Event, Problem, PushError, PushResult};
 use crate::store::{Entry, Holder, MeshStore};
 use crate::types::ServiceName;
@@ -134,7 +137,8 @@ impl Frontend for Terminal<'_> {
     ) -> Result<PushResult, CommandError> {
         let print_note = self.context.ui.stderr_printer();
         let in_progress = self.context.under_way.clone();
-        let run = |print: &mut dyn FnMut(&Event)| {
+        let print_progress = self.context.ui.progress_printer();
+        let run = |print: &mut dyn FnMut(&Event), print_progress: &dyn Fn(&DataEvent)| {
             push(Observer {
                 event: &mut |event| {
                     track_sends(&in_progress, event);
@@ -145,14 +149,35 @@ impl Frontend for Terminal<'_> {
                     #[cfg(debug_assertions)]
                     super::stop_after::on_note(&note);
                 },
+                progress: &|event| {
+                    print_progress(&event);
+                    in_progress.track_transfer(&event);
+                },
             })
         };
         match &mut self.listener {
-            Some(listener) => Ok(run(*listener)?),
+            Some(listener) => Ok(run(*listener, &print_progress)?),
             None if self.context.ui.json => print_json(&mut self.context.ui, &presentation, run),
-            None => narrate(self.context, &presentation, run),
+            None => narrate(self.context, &presentation, |print| {
+                run(print, &print_progress)
+            }),
         }
     }
+}
+
+/// The open problems of a push, with the cause of each machine's failure.
+pub(super) fn problems_with_causes(result: &PushResult) -> Vec<OpenProblem> {
+    let mut problems = result.problems.clone();
+    for problem in &mut problems {
+        if matches!(problem.kind, ProblemKind::Failed | ProblemKind::Fenced) {
+            let failed = problem
+                .node
+                .as_ref()
+                .and_then(|node| result.report.failed.get(node));
+            problem.cause = failed.map(phrases::problem);
+        }
+    }
+    problems
 }
 
 fn track_sends(in_progress: &InProgress, event: &Event) {
@@ -169,10 +194,15 @@ fn track_sends(in_progress: &InProgress, event: &Event) {
 fn print_json(
     ui: &mut Ui,
     presentation: &Presentation<'_>,
-    run: impl FnOnce(&mut dyn FnMut(&Event)) -> Result<PushResult, PushError>,
+    run: impl FnOnce(&mut dyn FnMut(&Event), &dyn Fn(&DataEvent)) -> Result<PushResult, PushError>,
 ) -> Result<PushResult, CommandError> {
-    let mut output_error: Option<CommandError> = None;
-    let result = run(&mut |event| {
+    let (ui, output_error) = (RefCell::new(ui), OnceCell::new());
+    let keep_error = |printed: Result<(), CommandError>| {
+        if let Err(error) = printed {
+            output_error.get_or_init(|| error);
+        }
+    };
+    let print_event = &mut |event: &Event| {
         let mut milliseconds = 0;
         if let Event::Sent { node, .. } = event {
             let took = (presentation.send_time)(node).unwrap_or_default();
@@ -180,20 +210,22 @@ fn print_json(
         }
         if !matches!(event, Event::Ended(_))
             && let Some(view) = PushEvent::of(event, milliseconds, presentation.is_dry_run)
-            && let Err(error) = ui.json(&view, true)
         {
-            output_error.get_or_insert(error);
+            keep_error(ui.borrow_mut().json(&view, true));
         }
+    };
+    let result = run(print_event, &|event| {
+        keep_error(ui.borrow_mut().json(event, true))
     })?;
     let last = PushOutput {
         event: PushEvent::Ended(Box::new(PushSummary::of_result(
             &result,
             presentation.is_dry_run,
         ))),
-        problems: result.problems.clone(),
+        problems: problems_with_causes(&result),
     };
-    ui.json(&last, true)?;
-    output_error.map_or(Ok(result), Err)
+    ui.borrow_mut().json(&last, true)?;
+    output_error.into_inner().map_or(Ok(result), Err)
 }
 
 fn narrate(

@@ -20,11 +20,13 @@ const QUIT_MESSAGE_TIMEOUT: Duration = Duration::from_millis(500);
 /// Handles SIGINT and SIGTERM for the rest of the process, and returns the flag that they set.
 ///
 /// The first signal calls `on_interrupt`. The second calls `on_quit` with a timeout, then runs the signal's default
-/// action. A third terminates immediately. Signals ignored at startup (`nohup`, a shell's `&`) stay ignored.
+/// action. A third terminates immediately. While `is_asking`, no work is in progress, so the first signal acts as the
+/// second. Signals ignored at startup (`nohup`, a shell's `&`) stay ignored.
 ///
 /// # Errors
 /// If registering a handler or spawning the thread fails.
 pub(super) fn install(
+    is_asking: Arc<AtomicBool>,
     on_interrupt: impl FnOnce() + Send + 'static,
     on_quit: impl FnOnce() + Send + 'static,
 ) -> io::Result<Arc<AtomicBool>> {
@@ -46,10 +48,12 @@ pub(super) fn install(
     let mut signals = Signals::new(handled)?;
     thread::Builder::new().spawn(move || {
         let mut incoming = signals.forever();
-        if incoming.next().is_some() {
+        let mut last = incoming.next();
+        if last.is_some() && !is_asking.load(Ordering::SeqCst) {
             run_with_timeout(on_interrupt, Duration::ZERO);
+            last = incoming.next();
         }
-        if let Some(signal) = incoming.next() {
+        if let Some(signal) = last {
             quitting.store(true, Ordering::SeqCst);
             run_with_timeout(on_quit, QUIT_MESSAGE_TIMEOUT);
             // Does not return for these signals.

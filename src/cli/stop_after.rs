@@ -3,7 +3,7 @@
 //! `GRID_STOP_AFTER=N` stops after the N-th event of a push; the event's name is written to `GRID_STOP_FILE`.
 
 use std::cell::Cell;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use crate::delivery::Progress;
 use crate::push::Event;
@@ -40,9 +40,13 @@ pub(super) fn on_note(note: &str) {
 fn pause(name: &str) {
     if let Ok(file) = std::env::var("GRID_STOP_FILE")
         && std::fs::write(format!("{file}.new"), name).is_ok()
-        && std::fs::rename(format!("{file}.new"), file).is_ok()
+        && std::fs::rename(format!("{file}.new"), &file).is_ok()
     {
-        std::thread::sleep(KILL_TIMEOUT);
+        // A test that only interrupts the command deletes the file.
+        let start = Instant::now();
+        while start.elapsed() < KILL_TIMEOUT && std::fs::exists(&file).unwrap_or(true) {
+            std::thread::sleep(Duration::from_millis(20));
+        }
     }
 }
 

@@ -18,6 +18,8 @@ pub(crate) struct Schedule {
     pub unprepared: BTreeSet<ServiceName>,
     /// The retained balancers that do not answer.
     pub lost_balancers: BTreeSet<NodeName>,
+    /// The databases for which a move's new server gets no account yet, each after its provider and that machine.
+    pub closed_databases: BTreeSet<(ServiceName, NodeName, String)>,
     /// Set for a standby send.
     pub outlook: Option<Outlook>,
 }

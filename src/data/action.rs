@@ -23,6 +23,8 @@ const TRANSFER_TIMEOUT: Duration = Duration::from_secs(24 * 60 * 60);
 pub(crate) enum Action {
     /// Tests the connection and the fence.
     Reach,
+    /// Writes the tag at the machine's root, from where [`Self::Reach`] prints it.
+    Stamp,
     Inspect,
     /// Counts the dumps that are running on each database.
     CountDumps,
@@ -52,6 +54,8 @@ pub(crate) enum Action {
     Finish,
     /// Leaves the source of a move closed.
     Retire,
+    /// Deletes the record of the volumes that the files were on, and prints those.
+    ForgetVolumes,
 }
 
 impl Action {
@@ -59,6 +63,7 @@ impl Action {
     pub(super) fn name(self) -> &'static str {
         match self {
             Self::Reach => "reach",
+            Self::Stamp => "stamp",
             Self::Inspect => "inspect",
             Self::CountDumps => "dumps",
             Self::ListReplaced => "replaced",
@@ -75,6 +80,7 @@ impl Action {
             Self::Undo => "undo",
             Self::Finish => "finish",
             Self::Retire => "retire",
+            Self::ForgetVolumes => "forget-volumes",
         }
     }
 
@@ -88,6 +94,7 @@ impl Action {
             Self::Summarize => "verify",
             Self::Undo => "reopen",
             Self::Finish => "switch to",
+            Self::ForgetVolumes => "forget the volumes of",
             other => other.name(),
         }
     }
@@ -95,6 +102,8 @@ impl Action {
     pub(super) fn timeout(self) -> Duration {
         match self {
             Self::Reach
+            | Self::Stamp
+            | Self::ForgetVolumes
             | Self::Inspect
             | Self::CountDumps
             | Self::ListReplaced

@@ -16,6 +16,7 @@ use serde::{Deserialize, Serialize};
 pub(crate) use self::reader::Archive;
 use crate::mesh::Recipient;
 use crate::state::data::SchemaVersion;
+use crate::store::age_header::check_recipient_count;
 use crate::types::{EnvironmentName, MeshName, NodeName, ServiceName};
 
 /// The kind of an archive of persistent paths.
@@ -49,6 +50,9 @@ pub(crate) struct Entry {
     pub has_writers: bool,
     /// The output of the script's `describe`.
     pub description: String,
+    /// Whether the database had no table, or the path no file.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_empty: bool,
     /// By service with `migrate`: the version that last migrated the data, or `None` for an unknown, earlier one.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub versions: BTreeMap<ServiceName, Option<SchemaVersion>>,
@@ -101,6 +105,7 @@ pub(super) struct Writer<W: Write> {
 
 impl<W: Write> Writer<W> {
     pub fn new(output: W, recipients: &[Recipient], header: &Header) -> io::Result<Self> {
+        check_recipient_count(recipients.len())?;
         let keys = recipients
             .iter()
             .map(|recipient| recipient.key.trim().parse::<age::x25519::Recipient>());

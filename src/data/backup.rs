@@ -9,6 +9,7 @@ use std::slice;
 use super::action::{Action, Call, CopyRole, new_tag};
 use super::archive::{Archive, Entry, FILES, Header, Writer};
 use super::control::{DataControl, Defects, Observations};
+use super::event::Phase;
 use super::inventory::{Dataset, Inventory};
 use super::transfer::Ledger;
 use super::{DataError, Result, schema};
@@ -103,7 +104,10 @@ impl DataControl<'_> {
         {
             for dataset in inventory.datasets_of(copy) {
                 let source = require_live(copy, dataset, found)
-                    .and_then(|()| self.describe(inventory, place, dataset, will_stop));
+                    .and_then(|()| self.is_empty(place, &dataset.item, found))
+                    .and_then(|is_empty| {
+                        self.describe(inventory, place, dataset, will_stop, is_empty)
+                    });
                 match source {
                     Ok(source) => survey.sources.push(source),
                     Err(cause) => survey.failures.push(cause),
@@ -112,12 +116,25 @@ impl DataControl<'_> {
         }
     }
 
+    /// `found` has one answer for all paths together.
+    fn is_empty(&self, place: &Place, item: &Item, found: &Observations) -> Result<bool> {
+        let is_empty = |found: &Observations| {
+            let observation = found.get(&item.database().map(str::to_owned));
+            observation.is_some_and(|found| !found.has_content)
+        };
+        if is_empty(found) || item.database().is_some() {
+            return Ok(is_empty(found));
+        }
+        Ok(is_empty(&self.inspect(place, slice::from_ref(item))?))
+    }
+
     fn describe(
         &self,
         inventory: &Inventory<'_>,
         place: &Place,
         dataset: &Dataset,
         will_stop: bool,
+        is_empty: bool,
     ) -> Result<Source> {
         let item = &dataset.item;
         let (description, defects) = match item {
@@ -139,6 +156,7 @@ impl DataControl<'_> {
             consumers: dataset.consumers.clone(),
             has_writers: dataset.has_writers,
             description: description.trim().to_owned(),
+            is_empty,
             versions: schema::live_versions(inventory, schema::migrators(self.service, dataset)),
         };
         Ok(Source {
@@ -200,7 +218,11 @@ impl DataControl<'_> {
 
     /// Restores the entry at `index` into a scratch place beside its `source`, and removes it again.
     pub fn rehearse(&self, archive: &Archive, index: usize, source: &Source) -> Result<()> {
-        (self.note)(format!("rehearsing the restore of {}", source.entry));
+        self.announce(
+            Phase::Rehearse,
+            &source.place,
+            slice::from_ref(&source.item),
+        );
         let tag = new_tag();
         let call = Call::new(
             Action::Rehearse,

@@ -6,6 +6,7 @@ use std::sync::mpsc;
 
 use super::action::{Action, Call, DataMachines, Request};
 use super::decision::Observation;
+use super::event::{DataEvent, Phase};
 use super::streams::{Answer, FRAME_BYTES, Frames, Interruptible};
 use super::{DataError, Result};
 use crate::compose::sources::Sources;
@@ -41,9 +42,26 @@ pub(crate) struct DataControl<'a> {
     /// See [`Request::is_forced`].
     pub is_forced: bool,
     pub note: &'a dyn Fn(String),
+    pub progress: &'a dyn Fn(DataEvent),
 }
 
 impl DataControl<'_> {
+    pub(super) fn announce(&self, phase: Phase, place: &Place, items: &[Item]) {
+        (self.progress)(DataEvent::Transfer {
+            phase,
+            service: self.service.name.clone(),
+            node: place.node.clone(),
+            names: items.iter().map(|item| item.name().to_owned()).collect(),
+        });
+    }
+
+    pub fn check_gate(&self) -> Result<()> {
+        match self.gate.is_interrupted() {
+            true => Err(DataError::Interrupted(None)),
+            false => Ok(()),
+        }
+    }
+
     pub fn owner(&self) -> Owner<'_> {
         Owner {
             mesh: &self.mesh.name,
@@ -85,7 +103,7 @@ impl DataControl<'_> {
 
     /// An interruption reaches a stream as a failed write.
     fn stream_error(&self, error: DataError) -> DataError {
-        match self.gate.is_shut() {
+        match self.gate.is_interrupted() {
             true => DataError::Interrupted(Some(Box::new(error))),
             false => error,
         }
@@ -256,6 +274,12 @@ impl DataControl<'_> {
     /// Creates empty databases that no account can reach yet.
     pub fn create(&self, place: &Place, items: &[Item]) -> Result<()> {
         self.ask(Call::new(Action::Create, place, items)).map(drop)
+    }
+
+    /// Lets the service start without the volumes that its files were on.
+    pub fn forget_volumes(&self, place: &Place) -> Result<Vec<String>> {
+        let answer = self.ask(Call::new(Action::ForgetVolumes, place, &[]))?;
+        Ok(answer.lines().map(sanitize).collect())
     }
 
     /// Lets writers back into a copy that the move with `tag` left.

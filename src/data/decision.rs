@@ -183,6 +183,15 @@ impl Candidate<'_> {
                 .is_some_and(|found| found.owner.is_none())
     }
 
+    /// The database of a move whose target has a lower number, and so shares no accounts with the live server.
+    pub fn database_on_separate_target(&self) -> Option<&str> {
+        let is_separate = self.intent == Intent::Move
+            && self.copy.place != *self.place
+            && self.observation().is_some()
+            && self.number() < self.copy.number;
+        self.copy.database.as_deref().filter(|_| is_separate)
+    }
+
     /// An inspection fails until the server is installed, so the order applies to the next one.
     fn is_accepted(&self) -> bool {
         let is_premature =

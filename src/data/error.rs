@@ -38,12 +38,21 @@ pub(crate) enum DataError {
     Script(String),
     #[error("it is truncated, corrupt or no backup ({0})")]
     DamagedArchive(String),
+    /// `older` is the newest complete backup before it.
+    #[error("the newest backup, {}, is damaged: {cause}", path.display())]
+    DamagedBackup {
+        path: PathBuf,
+        cause: String,
+        older: Option<PathBuf>,
+    },
     /// Has the failure of the stream that was running, if any.
     #[error("{}", .0.as_ref().map_or("interrupted".to_owned(), ToString::to_string))]
     Interrupted(Option<Box<DataError>>),
     /// The request does not fit the declaration, the records or the archive.
     #[error("{0}")]
     Refused(String),
+    #[error("{0} was not moved, because its writers were not confirmed as stopped")]
+    Declined(ServiceName),
     /// Data, or the record of it, is absent.
     #[error("{0}")]
     Missing(String),
@@ -68,7 +77,9 @@ pub(crate) enum DataError {
     Unreadable(Vec<DataError>),
     #[error("{0}; the data is as it was")]
     Undone(#[source] Box<DataError>),
-    #[error("{source}; then {service} failed to resume")]
+    #[error(
+        "{source}; then {service} failed to resume, and is down until `grid push --all` starts it"
+    )]
     NotResumed {
         source: Box<DataError>,
         service: ServiceName,

@@ -43,7 +43,13 @@ esac
 case $action in
 reach)
 	[ -f "$root/token" ] || echo bare
+	[ ! -f "$root/.stamp" ] || cat "$root/.stamp"
 	exit 0
+	;;
+stamp)
+	[ -f "$root/token" ] || fail "$root has no release"
+	echo "$tag" >"$root/.stamp" && cat "$root/.stamp"
+	exit
 	;;
 shut | load | merge | undo | finish | retire) lock_directory "$root" || fail "another transfer still runs in $root" ;;
 # A rehearsal removes the leftovers of others, and must not delay a restore.

@@ -4,6 +4,7 @@
 
 use super::action::{Action, Call, CopyRole};
 use super::control::DataControl;
+use super::event::Phase;
 use super::listing::{ConflictingPath, Listing};
 use super::moving::Relocation;
 use super::transfer::Ledger;
@@ -11,7 +12,7 @@ use super::{DataError, Result};
 use crate::state::data::Place;
 
 impl DataControl<'_> {
-    /// Looks for conflicts while the service still runs. Leaves out the sources that cannot be read and may stay behind.
+    /// Looks for conflicts while the service still runs.
     pub(super) fn check_merge(
         &self,
         ledger: &mut Ledger<'_>,
@@ -32,12 +33,9 @@ impl DataControl<'_> {
                 .and_then(|_| self.list(&copy.place, &relocation.items, CopyRole::Live));
             let listing = match listed {
                 Ok(listing) => listing,
-                Err(error) if copy.is_unique => {
-                    result = result.and(Err(error));
-                    continue;
-                }
                 Err(error) => {
-                    (self.note)(format!("the files on {} stay behind: {error}", copy.place));
+                    self.record(ledger, |data| data.keep_files(&copy.place))?;
+                    result = result.and(Err(error));
                     continue;
                 }
             };
@@ -76,10 +74,7 @@ impl DataControl<'_> {
         }
         let mut all = self.list(&relocation.from, &relocation.items, CopyRole::Live)?;
         for source in relocation.merged.iter().map(|copy| &copy.place) {
-            (self.note)(format!(
-                "adding the files of {} from {}",
-                self.service.name, source.node
-            ));
+            self.announce(Phase::Merge, source, &relocation.items);
             let listing = self.list(source, &relocation.items, CopyRole::Live)?;
             self.add_listing(&mut all, listing, relocation, source)?;
             for item in relocation.items.chunks(1) {

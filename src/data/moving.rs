@@ -9,6 +9,7 @@ use std::time::Instant;
 use super::action::{Action, Call, CopyRole, new_tag};
 use super::control::DataControl;
 use super::decision::Observation;
+use super::event::Phase;
 use super::transfer::Ledger;
 use super::{DataError, Result};
 use crate::compose::rules::data::is_sql;
@@ -108,6 +109,7 @@ fn copy_and_commit(ledger: &mut Ledger<'_>, moves: &[CheckedMove<'_>], tag: &str
         relocations
             .iter()
             .try_for_each(|relocation| control.copy_route(relocation, tag))?;
+        control.check_gate()?;
     }
     ledger.record(|records| {
         for CheckedMove {
@@ -150,9 +152,14 @@ impl<'a> DataControl<'a> {
         }
         // Applications stop before their databases close, and start after those have opened.
         checked.sort_by_key(|one| is_sql(one.control.service));
+        self.check_gate()?;
         let start = Instant::now();
         begin_pause()?;
         let worked = copy_and_commit(ledger, &checked, &new_tag());
+        if worked.is_ok() {
+            // Only the remaining sends start the services again.
+            self.gate.defer_interruption();
+        }
         let mut settled = Ok(());
         for one in checked.iter().rev() {
             settled = settled.and(one.control.settle(ledger));
@@ -195,10 +202,7 @@ impl<'a> DataControl<'a> {
         for item in relocation.items.chunks(1) {
             self.copy_item(relocation, item, tag)?;
         }
-        (self.note)(format!(
-            "verifying the copy of {} on {}",
-            self.service.name, relocation.to.node
-        ));
+        self.announce(Phase::Verify, &relocation.to, &relocation.items);
         for item in relocation.items.chunks(1) {
             self.compare_item(relocation, item, tag)?;
         }

@@ -17,6 +17,20 @@ pub(crate) struct DataProblem {
     pub state: DataState,
     /// A description, with the places.
     pub message: String,
+    /// Whether the place only awaits its inspection, and so may have intact data.
+    #[serde(skip)]
+    pub is_unconfirmed: bool,
+}
+
+impl DataProblem {
+    fn new(service: &ServiceName, state: DataState, message: String) -> Self {
+        Self {
+            service: service.clone(),
+            state,
+            message,
+            is_unconfirmed: false,
+        }
+    }
 }
 
 /// The kind of a problem with data.
@@ -70,14 +84,11 @@ pub(crate) fn problems(world: &World<'_>) -> Vec<DataProblem> {
 }
 
 fn left_behind(name: &ServiceName, copy: &LiveCopy) -> DataProblem {
-    DataProblem {
-        service: name.clone(),
-        state: DataState::Elsewhere,
-        message: format!(
-            "{name} has persistent files on {} that its remaining machines may lack",
-            copy.place
-        ),
-    }
+    let message = format!(
+        "{name} has persistent files on {} that its remaining machines may lack",
+        copy.place
+    );
+    DataProblem::new(name, DataState::Elsewhere, message)
 }
 
 fn abandoned(world: &World<'_>, name: &ServiceName, succession: &Succession) -> Vec<DataProblem> {
@@ -94,13 +105,10 @@ fn abandoned(world: &World<'_>, name: &ServiceName, succession: &Succession) -> 
             true => other_key,
             false => format!("`renamed_from = \"{old}\"`"),
         };
-        DataProblem {
-            service: name.clone(),
-            state: DataState::Abandoned,
-            message: format!(
-                "{name} would start without {data}; {key} in `[services.{name}]` keeps that data"
-            ),
-        }
+        let message = format!(
+            "{name} would start without {data}; {key} in `[services.{name}]` keeps that data"
+        );
+        DataProblem::new(name, DataState::Abandoned, message)
     };
     let files = succession
         .abandoned_files
@@ -131,11 +139,8 @@ fn unfinished(name: &ServiceName, transfer: &Transfer) -> DataProblem {
         None => "has no whole copy yet",
     };
     let command = &transfer.command;
-    DataProblem {
-        service: name.clone(),
-        state: DataState::ShutOut,
-        message: format!("writers of {name} are shut out on {places}: its {command} {phase}"),
-    }
+    let message = format!("writers of {name} are shut out on {places}: its {command} {phase}");
+    DataProblem::new(name, DataState::ShutOut, message)
 }
 
 fn unmigrated(
@@ -148,18 +153,19 @@ fn unmigrated(
     if !is_in_use || !is_mismatched(schema, world.deployments.services.get(user)?) {
         return None;
     }
-    let version = match schema.last_push {
-        Some(push) => format!("its version of push {push}"),
-        None => "another version".to_owned(),
-    };
-    Some(DataProblem {
-        service: user.clone(),
-        state: DataState::Unmigrated,
-        message: format!(
-            "the schema may not match the code of {user}: {name} was restored to {:.0}, when {user} ran {version}",
+    let cause = match (schema.last_push, schema.is_snapshot) {
+        (Some(push), true) => format!("the machine of {name} has returned to push {push}"),
+        (Some(push), false) => format!(
+            "{name} was restored to {:.0}, when {user} ran its version of push {push}",
             schema.backup
         ),
-    })
+        (None, _) => format!(
+            "{name} was restored to {:.0}, when {user} ran another version",
+            schema.backup
+        ),
+    };
+    let message = format!("the schema may not match the code of {user}: {cause}");
+    Some(DataProblem::new(user, DataState::Unmigrated, message))
 }
 
 fn awaited(name: &ServiceName, copy: &LiveCopy, place: &Place) -> DataProblem {
@@ -177,8 +183,7 @@ fn awaited(name: &ServiceName, copy: &LiveCopy, place: &Place) -> DataProblem {
         ),
     };
     DataProblem {
-        service: name.clone(),
-        state,
-        message: format!("{subject} {found} on {place}{live}"),
+        is_unconfirmed: copy.finding_at(place) == Finding::Unknown,
+        ..DataProblem::new(name, state, format!("{subject} {found} on {place}{live}"))
     }
 }

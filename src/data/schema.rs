@@ -43,15 +43,19 @@ fn code_digest(version: &Version) -> Option<Digest> {
 /// The services whose migrations apply to a dataset of `service`. Those of a service with a database do not apply to
 /// its files.
 pub(super) fn migrators(service: &Service, dataset: &Dataset) -> BTreeSet<ServiceName> {
+    match dataset.item.database() {
+        Some(_) if dataset.has_writers => dataset.consumers.clone(),
+        None if migrates_files(service) => BTreeSet::from([service.name.clone()]),
+        _ => BTreeSet::new(),
+    }
+}
+
+pub(crate) fn migrates_files(service: &Service) -> bool {
     let mut wants = service
         .consumes
         .values()
         .filter_map(|consumption| consumption.wants.sql());
-    match dataset.item.database() {
-        Some(_) if dataset.has_writers => dataset.consumers.clone(),
-        None if !wants.any(|wants| wants.writes()) => BTreeSet::from([service.name.clone()]),
-        _ => BTreeSet::new(),
-    }
+    !wants.any(|wants| wants.writes())
 }
 
 /// The versions that migrated the live data. `None` stands for an unknown, earlier one.
@@ -110,8 +114,23 @@ impl Origin {
             backup: self.time,
             version,
             last_push,
+            is_snapshot: false,
         })
     }
+}
+
+/// The record for data that has returned to the end of `push`, unless the last migration ran before then.
+pub(crate) fn after_snapshot(
+    deployment: &Deployment,
+    push: u64,
+    now: Timestamp,
+) -> Option<RestoredSchema> {
+    (migrated_version(deployment)?.push > Some(push)).then_some(RestoredSchema {
+        backup: now,
+        version: None,
+        last_push: Some(push),
+        is_snapshot: true,
+    })
 }
 
 /// Whether the service may need a migration that the restored data lacks.

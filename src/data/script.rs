@@ -34,6 +34,8 @@ impl DataMachines for Couriers {
             .set("store", &request.store.to_string())
             .include(include_str!("machine.sh"));
         let first_line = match &call.place.server {
+            // Input that a script leaves unread would end its session.
+            _ if matches!(call.action, Action::Reach | Action::Stamp) => Vec::new(),
             Some(server) => {
                 add_server_actions(&mut script, request, server)?;
                 password_line(request)?
@@ -49,8 +51,6 @@ impl DataMachines for Couriers {
         let mut output = compression.output(output).map_err(failed)?;
         let mut invocation = compression.invocation(&script, call.action.timeout());
         invocation.input = Some(compression.input(input).map_err(failed)?);
-        // An action may start the service, whose processes could write to the session.
-        invocation.shares_session = false;
         let exit = invocation
             .run(self, &target, Some(output.writer()))
             .map_err(DataError::Connection)?;
@@ -177,6 +177,7 @@ fn add_file_actions(script: &mut ShellScript, request: Request<'_>) {
         .set("parent", request.call.parent.unwrap_or_default())
         .set("subpath", request.call.subpath.unwrap_or_default())
         .include(include_str!("../delivery/receive/safe_paths.sh"))
+        .include(include_str!("../delivery/receive/volume_record.sh"))
         .include(include_str!("files/paths.sh"))
         .include(include_str!("files/volumes.sh"))
         .include(include_str!("files/sqlite.sh"))

@@ -52,7 +52,7 @@ pub(super) struct Interruptible<'a> {
 
 impl Write for Interruptible<'_> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        match self.gate.is_shut() {
+        match self.gate.is_interrupted() {
             true => Err(io::Error::other("interrupted")),
             false => self.output.write(bytes),
         }

@@ -4,8 +4,9 @@ use std::io::Write;
 
 use super::action::{Action, Call, CopyRole, new_tag};
 use super::control::DataControl;
+use super::event::Phase;
 use super::{DataError, Result};
-use crate::state::data::{DataRecords, Item, Part, Place, ServiceData, Transfer};
+use crate::state::data::{DataRecords, Part, Place, ServiceData, Transfer};
 use crate::state::deployment::DeploymentUpdate;
 use crate::store::{Change, Store};
 use crate::types::ServiceName;
@@ -71,6 +72,7 @@ impl DataControl<'_> {
     ) -> Result<()> {
         self.settle(ledger)?;
         self.reach(parts)?;
+        self.check_gate()?;
         let tag = new_tag();
         let worked = self
             .shut(ledger, command, parts, &tag)
@@ -103,10 +105,7 @@ impl DataControl<'_> {
         };
         self.record(ledger, |data| data.transfer = Some(transfer))?;
         let shut = |part: &Part| {
-            (self.note)(format!(
-                "shutting the writers of {} out on {}",
-                self.service.name, part.place.node
-            ));
+            self.announce(Phase::Pause, &part.place, &part.items);
             self.ask(Call {
                 tag,
                 ..Call::new(Action::Shut, &part.place, &part.items)
@@ -144,11 +143,7 @@ impl DataControl<'_> {
         description: &str,
         produce: impl FnOnce(&mut dyn Write) -> Result<()>,
     ) -> Result<()> {
-        let names = Vec::from_iter(call.items.iter().map(Item::name)).join(", ");
-        (self.note)(format!(
-            "copying {names} of {} to {}",
-            self.service.name, call.place.node
-        ));
+        self.announce(Phase::Copy, call.place, call.items);
         self.feed_dump(call, description, produce).map(drop)
     }
 
@@ -159,6 +154,7 @@ impl DataControl<'_> {
         highest_seen: u64,
         relocate: impl FnOnce(&mut ServiceData, u64),
     ) -> Result<()> {
+        self.check_gate()?;
         self.record(ledger, |data| {
             let number = self.mark_committed(data, highest_seen);
             relocate(data, number);
@@ -200,12 +196,12 @@ impl DataControl<'_> {
             .parts
             .sort_by_key(|part| part.is_target != transfer.committed.is_some());
         for part in &transfer.parts {
-            let (action, doing) = match transfer.committed {
-                None => (Action::Undo, "reopening"),
-                Some(_) if part.is_target => (Action::Finish, "switching to the new copy of"),
-                Some(_) => (Action::Retire, "retiring the old copy of"),
+            let (action, phase) = match transfer.committed {
+                None => (Action::Undo, Phase::Reopen),
+                Some(_) if part.is_target => (Action::Finish, Phase::Switch),
+                Some(_) => (Action::Retire, Phase::Retire),
             };
-            (self.note)(format!("{doing} {name} on {}", part.place.node));
+            self.announce(phase, &part.place, &part.items);
             let stays_closed = action == Action::Undo
                 && self.data(ledger).is_some_and(|data| is_retired(data, part));
             let call = Call {

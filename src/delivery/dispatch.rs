@@ -48,6 +48,12 @@ impl Couriers {
         self
     }
 
+    /// Uses the open sessions of `other`, which saves logins that a firewall may limit.
+    pub(crate) fn sharing_sessions_with(mut self, other: &Self) -> Self {
+        self.0.pool = Arc::clone(&other.0.pool);
+        self
+    }
+
     /// Answers sudo's prompt on the machines that declare `become_password`.
     pub(crate) fn with_sudo_passwords(mut self, passwords: Arc<SudoPasswords>) -> Self {
         self.0.sudo_passwords = Some(passwords);

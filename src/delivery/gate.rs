@@ -10,6 +10,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 #[derive(Debug, Clone, Default)]
 pub struct Gate {
     shut: Arc<AtomicBool>,
+    deferred: Arc<AtomicBool>,
     narrowed: Arc<AtomicBool>,
     allowed: Option<Allowed>,
 }
@@ -49,8 +50,24 @@ impl Gate {
     /// Whether new deliveries are stopped.
     #[must_use]
     pub fn is_shut(&self) -> bool {
-        let is_allowed = || self.allowed.as_ref().is_none_or(|allowed| (allowed.0)());
-        self.shut.load(Ordering::SeqCst) || !is_allowed()
+        match self.deferred.load(Ordering::SeqCst) {
+            true => !self.is_allowed(),
+            false => self.is_interrupted(),
+        }
+    }
+
+    /// Keeps the gate open despite an interrupt, so that stopped services can start again. A lost lock still shuts it.
+    pub(crate) fn defer_interruption(&self) {
+        self.deferred.store(true, Ordering::SeqCst);
+    }
+
+    /// Like [`Self::is_shut`], and also true for an interrupt that is deferred.
+    pub(crate) fn is_interrupted(&self) -> bool {
+        self.shut.load(Ordering::SeqCst) || !self.is_allowed()
+    }
+
+    fn is_allowed(&self) -> bool {
+        self.allowed.as_ref().is_none_or(|allowed| (allowed.0)())
     }
 
     /// Restricts new sends to machines with a provider that a consumer waits for.

@@ -83,8 +83,6 @@ pub(crate) struct Invocation {
     timeout: Duration,
     pub input: Option<Box<dyn Input>>,
     pub max_output_bytes: usize,
-    /// Whether the script may use, and leave open, the session of another one.
-    pub shares_session: bool,
 }
 
 impl Invocation {
@@ -95,7 +93,6 @@ impl Invocation {
             timeout,
             input: None,
             max_output_bytes: MAX_OUTPUT_BYTES,
-            shares_session: true,
         }
     }
 
@@ -140,7 +137,7 @@ impl Invocation {
             },
             input: self.input,
             terminal: None,
-            is_internal: self.shares_session,
+            is_internal: true,
             raw: stream.map(|stream| stream as _),
         };
         let text = RefCell::new(String::new());

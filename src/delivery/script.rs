@@ -45,6 +45,7 @@ const RECEIVER: &[&str] = &[
     include_str!("receive/directories.sh"),
     include_str!("receive/swap.sh"),
     include_str!("receive/persist.sh"),
+    include_str!("receive/volume_record.sh"),
     include_str!("receive/caches.sh"),
     include_str!("receive/set_aside.sh"),
     include_str!("receive/containers.sh"),

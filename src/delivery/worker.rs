@@ -73,7 +73,7 @@ pub(super) struct Worker {
     pub early_builds: Arc<EarlyBuilds>,
     /// Set if the sends are early builds.
     early_action: Option<EarlyAction>,
-    pool: Arc<Pool>,
+    pub(super) pool: Arc<Pool>,
     handshakes: Arc<HandshakeLimiter>,
     pub times: SendTimes,
     pub sudo_passwords: Option<Arc<SudoPasswords>>,

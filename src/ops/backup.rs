@@ -2,6 +2,7 @@
 
 pub(crate) mod directory;
 mod mesh;
+pub(crate) mod retention;
 
 use std::collections::BTreeSet;
 use std::fs::File;
@@ -11,7 +12,7 @@ use std::path::{Path, PathBuf};
 use jiff::Timestamp;
 
 pub(crate) use self::mesh::unsupported;
-use super::data::DataAccess;
+use super::data::{DataAccess, DataFailure};
 use crate::compose::rules::data::is_sql;
 use crate::data::archive::{Archive, Header};
 use crate::data::backup::{Progress, Source, Survey};
@@ -54,12 +55,14 @@ pub(crate) struct SavedEntry {
     pub node: NodeName,
     /// The size of the dump.
     pub bytes: u64,
+    /// Whether the database had no table, or the path no file.
+    pub empty: bool,
 }
 
 #[derive(Debug, Default)]
 pub(crate) struct BackupReport {
     pub archives: Vec<SavedArchive>,
-    pub problems: Vec<String>,
+    pub problems: Vec<DataFailure>,
 }
 
 pub(crate) enum Destination<'a> {
@@ -116,9 +119,12 @@ impl Backup<'_> {
         let result = work(Some(&mut ledger));
         for (_, place) in ledger.unfinished {
             let (name, node) = (&service.name, place.node);
-            self.report.problems.push(format!(
+            let cause = format!(
                 "{name} failed to start again on {node}; `grid restart {name}` shows the cause"
-            ));
+            );
+            self.report
+                .problems
+                .push(DataFailure::new(Some(name), cause));
         }
         result
     }
@@ -169,7 +175,7 @@ impl Backup<'_> {
             }
             Destination::Stream(output) => write(output).map(|()| None)?,
         };
-        self.report.problems.extend_from_slice(&progress.defects);
+        self.add_problems(service, &progress.defects);
         Ok(SavedArchive::new(header, file, progress))
     }
 
@@ -192,7 +198,12 @@ impl Backup<'_> {
         };
         saved.verified = failures.is_empty();
         saved.complete &= saved.verified;
-        self.report.problems.extend(failures);
+        self.add_problems(service, &failures);
+    }
+
+    fn add_problems(&mut self, service: &Service, causes: &[String]) {
+        let problem = |cause| DataFailure::new(Some(&service.name), cause);
+        self.report.problems.extend(causes.iter().map(problem));
     }
 }
 
@@ -203,6 +214,7 @@ impl SavedArchive {
             name: entry.name,
             node: entry.node,
             bytes: *bytes,
+            empty: entry.is_empty,
         });
         Self {
             service: header.service,

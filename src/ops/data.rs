@@ -1,16 +1,19 @@
 //! Finds the services that have data, and connects a command to that data.
 
 use std::collections::BTreeSet;
+use std::fmt::Display;
 use std::sync::Arc;
 
-use crate::compose::rules::data::is_sql;
+use crate::compose::rules::data::{is_sql, place_on};
 use crate::compose::sources::Sources;
 use crate::data::DataControl;
+use crate::data::event::DataEvent;
 use crate::data::inventory::deployed_kind;
 use crate::delivery::{Couriers, Gate, Secrets};
 use crate::mesh::{Loaded, Service};
+use crate::state::data::Place;
 use crate::store::State;
-use crate::types::{ServiceName, StoreId};
+use crate::types::{NodeName, ServiceName, StoreId};
 
 pub(crate) fn has_data(loaded: &Loaded, service: &Service) -> bool {
     is_sql(service)
@@ -50,6 +53,36 @@ pub(crate) fn services_with_data<'s>(
         .collect()
 }
 
+/// A reason that a backup or restore does not succeed.
+#[derive(Debug, Clone, serde::Serialize, schemars::JsonSchema)]
+pub(crate) struct DataFailure {
+    /// The service, if the problem concerns one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub service: Option<ServiceName>,
+    /// The text in `problems`.
+    pub message: String,
+    /// The underlying error.
+    pub cause: String,
+}
+
+impl DataFailure {
+    pub fn new(service: Option<&ServiceName>, cause: impl Display) -> Self {
+        Self {
+            service: service.cloned(),
+            message: cause.to_string(),
+            cause: cause.to_string(),
+        }
+    }
+
+    /// Starts the message with the operation that failed.
+    pub fn during(self, operation: impl Display) -> Self {
+        Self {
+            message: format!("{operation}: {}", self.message),
+            ..self
+        }
+    }
+}
+
 /// The connections and secrets with which a command reaches the data of any service.
 pub(crate) struct DataAccess<'a> {
     pub loaded: &'a Loaded,
@@ -59,6 +92,7 @@ pub(crate) struct DataAccess<'a> {
     pub gate: Gate,
     pub store: StoreId,
     pub note: Box<dyn Fn(String) + Sync>,
+    pub progress: Box<dyn Fn(DataEvent) + Sync>,
 }
 
 impl DataAccess<'_> {
@@ -73,7 +107,29 @@ impl DataAccess<'_> {
             store: self.store,
             is_forced: false,
             note: &*self.note,
+            progress: &*self.progress,
         }
+    }
+
+    /// Lets `service` start without its volumes, on each machine that has it. Returns those volumes.
+    pub fn forget_volumes(
+        &self,
+        service: &Service,
+        state: &State,
+    ) -> crate::data::Result<Vec<(NodeName, String)>> {
+        let mut forgotten = Vec::new();
+        let holders = state.fleet.iter();
+        for (node, _) in holders.filter(|(_, machine)| machine.holds(&service.name).is_some()) {
+            if let Some(place) = place_on(&self.loaded.mesh, service, node) {
+                let place = Place {
+                    server: None,
+                    ..place
+                };
+                let volumes = self.control(service).forget_volumes(&place)?;
+                forgotten.extend(volumes.into_iter().map(|volume| (node.clone(), volume)));
+            }
+        }
+        Ok(forgotten)
     }
 }
 

@@ -11,6 +11,7 @@ use std::time::{Duration, Instant};
 use jiff::Timestamp;
 use jiff::civil::Date;
 
+use super::data::DataFailure;
 use crate::compose::rules::data::is_sql;
 use crate::data::archive::Archive;
 use crate::data::inventory::Inventory;
@@ -196,7 +197,7 @@ impl<'a> Restore<'a> {
     }
 
     /// Replaces the data. Returns a problem for each machine on which the service did not come back.
-    pub fn run(&mut self, store: &mut dyn Store, is_forced: bool) -> Result<Vec<String>> {
+    pub fn run(&mut self, store: &mut dyn Store, is_forced: bool) -> Result<Vec<DataFailure>> {
         let control = DataControl {
             is_forced,
             ..self.control
@@ -205,10 +206,8 @@ impl<'a> Restore<'a> {
         let result = control.restore(&mut ledger, self.archive, &self.plan.replacements);
         self.state.deployments.data = ledger.records;
         let stopped = ledger.unfinished.iter().map(|(_, place)| {
-            format!(
-                "{} failed to resume on {}",
-                control.service.name, place.node
-            )
+            let (name, node) = (&control.service.name, &place.node);
+            DataFailure::new(Some(name), format!("{name} failed to resume on {node}"))
         });
         result.map(|()| stopped.collect())
     }
@@ -230,7 +229,7 @@ impl<'a> Restore<'a> {
     }
 
     /// Tests the service and its consumers, gives them time to reconnect, and describes the unhealthy ones.
-    pub fn test_users(&self, couriers: &Couriers, today: Date) -> Vec<String> {
+    pub fn test_users(&self, couriers: &Couriers, today: Date) -> Vec<DataFailure> {
         let DataControl {
             mesh,
             sources,
@@ -265,7 +264,8 @@ impl<'a> Restore<'a> {
             findings = machines.test_health(&test);
         }
         Vec::from_iter(findings.iter().map(|((node, user), failure)| {
-            format!("{user} is unhealthy on {node}: {}", failure.message())
+            DataFailure::new(Some(user), failure.message())
+                .during(format!("{user} is unhealthy on {node}"))
         }))
     }
 }

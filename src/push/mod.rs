@@ -58,6 +58,7 @@ pub use versions::retained_contents;
 
 pub use crate::compose::rules::rollouts::LeaderState;
 use crate::compose::sources::Sources;
+use crate::data::event::DataEvent;
 use crate::delivery::{Dispatch, Gate};
 use crate::mesh::Mesh;
 use crate::provision::certificate::CertificateError;
@@ -202,6 +203,8 @@ pub fn push_with(
 pub(crate) struct Hooks<'a> {
     /// Receives the findings of a take-over and of drains, and at the end the accounts left open.
     pub note: Option<&'a dyn Fn(String)>,
+    /// Receives the progress of moves.
+    pub progress: Option<&'a dyn Fn(DataEvent)>,
     /// Asks whether the writers of a service that grid cannot stop are stopped. Default: they are.
     pub confirm_stopped: Option<&'a dyn Fn(&ServiceName) -> bool>,
     /// Receives each step before it runs.

@@ -8,6 +8,7 @@ type Stage = fn(&Planner<'_>) -> Steps;
 /// These precede all composition, and are planned once.
 const PREPARATIONS: &[Stage] = &[
     |planner| boxed(planner.unfinished_transfers()),
+    |planner| boxed(planner.relocated_machines()),
     |planner| planner.image_steps(),
     |planner| boxed(planner.retained_balancers()),
 ];

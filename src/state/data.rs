@@ -60,6 +60,9 @@ pub(crate) struct RestoredSchema {
     pub version: Option<SchemaVersion>,
     /// The last push whose migration the data is known to have.
     pub last_push: Option<u64>,
+    /// Whether the data's machine returned to a snapshot instead. `backup` is then the time when grid noticed.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_snapshot: bool,
 }
 
 /// A database server, or a machine's root.
@@ -297,6 +300,20 @@ impl ServiceData {
             .retain(|former| former.database != database || !former.place.is_same_disk(place));
         if !old.is_same_disk(place) {
             self.add_former(database, old, shut_by);
+        }
+    }
+
+    /// Records that `place` has a clone of the copy at `index`, with the same number but perhaps older data.
+    pub fn add_clone(&mut self, index: usize, place: &Place) {
+        let Some(copy) = self.copies.get_mut(index) else {
+            return;
+        };
+        let database = copy.database.clone();
+        if database.is_some() {
+            copy.reserved_number = Some(copy.highest_number().max(copy.number.saturating_add(1)));
+        }
+        if self.former_at(database.as_deref(), place).is_none() {
+            self.add_former(database, place.clone(), None);
         }
     }
 

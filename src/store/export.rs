@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 
 use age::x25519;
 
+use super::age_header::{HeaderLimit, check_recipient_count};
 use super::backend::{RowVisitor, Rows};
 use super::files::FILE_MODE;
 use super::vault::Vault;
@@ -78,6 +79,7 @@ fn encrypt<W: Write>(vault: &Vault<'_>, mut output: W) -> io::Result<age::stream
     let keys = keys
         .collect::<Result<Vec<_>, _>>()
         .map_err(io::Error::other)?;
+    check_recipient_count(keys.len())?;
     write!(output, "{MAGIC}{VERSION}")?;
     age::Encryptor::with_recipients(keys.iter().map(|key| key as &dyn age::Recipient))
         .map_err(io::Error::other)?
@@ -132,6 +134,7 @@ impl Export {
             }
             _ => return Err(invalid(path, "the file is truncated or is not an export")),
         }
+        let file = BufReader::new(HeaderLimit::new(file));
         let stream =
             age::Decryptor::new_buffered(file).and_then(|file| file.decrypt(identity.keys()));
         let mut stream = stream.map_err(|error| match error {

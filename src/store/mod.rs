@@ -6,6 +6,7 @@
 //!   fence stops a new store from overwriting the old one's releases.
 //! - Only names, times and digests can be read without a recipient's identity.
 
+pub(crate) mod age_header;
 mod backend;
 mod cipher;
 mod error;

@@ -1,11 +1,13 @@
 //! Backups, restores and moves of `persist` paths. tests/beds/backups/backups.sh covers databases.
 
 mod inputs;
+mod interruptions;
 mod layouts;
 mod mesh;
+mod retention;
+mod snapshots;
 mod versions;
-
-use std::process::Stdio;
+mod volumes;
 
 use crate::support::{Bench, Seen, one_service, schema};
 
@@ -465,21 +467,7 @@ fn a_reinstall_a_new_root_and_forget_wait_for_the_flag() {
 #[test]
 fn no_repair_restarts_a_service_that_a_killed_move_stopped() {
     let bench = with_data("");
-    let mut command = bench.command(&["move", "app", "n", "--yes"]);
-    command
-        .env("GRID_STOP_AT", "verifying")
-        .env("GRID_STOP_FILE", bench.path("stopped"));
-    let mut controller = command
-        .stdout(Stdio::null())
-        .stderr(Stdio::null())
-        .spawn()
-        .unwrap();
-    while !bench.path("stopped").exists() {
-        assert!(controller.try_wait().unwrap().is_none());
-        std::thread::sleep(std::time::Duration::from_millis(20));
-    }
-    controller.kill().unwrap();
-    controller.wait().unwrap();
+    interruptions::kill_at(&bench, &["move", "app", "n", "--yes"], "verifying");
     bench
         .grid(&["status"])
         .prints("writers of app are shut out on n");

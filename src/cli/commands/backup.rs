@@ -11,13 +11,13 @@ use crate::cli::context::{Context, Reading};
 use crate::cli::exit::{CommandError, Exit};
 use crate::cli::output::phrases::{bytes, short_list};
 use crate::cli::ui::Line;
-use crate::cli::view::backup::BackupView;
+use crate::cli::view::backup::{BackupView, Problems};
 use crate::compose::rules::data::is_sql;
 use crate::data::DataError;
 use crate::data::archive::FILES;
 use crate::mesh::Service;
 use crate::ops::backup::{self, Backup, BackupReport, Destination, NO_DATA, SavedArchive};
-use crate::ops::data::services_with_data;
+use crate::ops::data::{DataFailure, services_with_data};
 use crate::store::{Change, MeshStore, Store as _};
 
 /// Arguments of `grid backup`.
@@ -46,6 +46,10 @@ pub(in crate::cli) struct Arguments {
     /// With --all: after a complete backup, delete those that are older than the newest N complete ones
     #[arg(long, value_name = "N", conflicts_with = "service", value_parser = clap::value_parser!(u16).range(1..))]
     keep: Option<u16>,
+    /// With --all: accept that the parts which are empty now have lost their content, so that --keep may delete the last
+    /// backup that has it
+    #[arg(long, conflicts_with = "service")]
+    accept_empty: bool,
     /// Restore each new archive into a scratch place, check it and remove it
     #[arg(long)]
     verify: bool,
@@ -71,7 +75,12 @@ pub(in crate::cli) fn run(context: &mut Context, arguments: &Arguments) -> crate
         )));
     }
     print(context, arguments, &view)?;
-    Ok(report_problems(context, &view.problems))
+    for part in &view.emptied {
+        context.ui.note(&Line::note(format!(
+            "warning: {part}; --keep leaves that backup, until you accept the loss with --accept-empty"
+        )));
+    }
+    Ok(report_problems(context, &view.problems.0))
 }
 
 fn save_service(
@@ -144,13 +153,20 @@ fn save_mesh(
             .filter_map(|name| loaded.mesh.services.get(name)),
     );
     let (directory, mut view) = with_backup(context, reading, arguments, &services, |backup| {
-        backup.save_mesh(parent).map_err(CommandError::failed)
+        let saved = backup.save_mesh(parent, arguments.accept_empty);
+        saved.map_err(CommandError::failed)
     })?;
-    if let Some(keep) = arguments.keep {
-        let pruned = directory.prune(loaded, keep.into(), &mut view.removed);
-        view.problems
-            .extend(pruned.err().map(|error| error.to_string()));
-    }
+    let handovers = &state.deployments.data.handovers;
+    let pruned = directory.earlier(loaded).and_then(|earlier| {
+        let current_name = |name: &_| handovers.current_name(&loaded.mesh, name).clone();
+        view.emptied = directory.emptied_parts(&earlier, current_name);
+        arguments.keep.map_or(Ok(()), |keep| {
+            directory.prune(&earlier, keep.into(), &view.emptied, &mut view.removed)
+        })
+    });
+    view.problems
+        .0
+        .extend(pruned.err().map(|error| DataFailure::new(None, error)));
     view.unsupported = backup::unsupported(loaded, state);
     view.directory = Some(directory.path);
     Ok(view)
@@ -210,7 +226,7 @@ fn with_backup<T>(
         result,
         BackupView {
             archives,
-            problems,
+            problems: Problems(problems),
             ..BackupView::default()
         },
     ))

@@ -11,7 +11,7 @@ use crate::cli::ui::Line;
 use crate::data::problems::{DataProblem, DataState};
 use crate::delivery::{CourierSettings, Gate};
 use crate::mesh::{Loaded, Recipient, Service};
-use crate::ops::data::{self, DataAccess};
+use crate::ops::data::{self, DataAccess, DataFailure};
 use crate::ops::exec;
 use crate::store::State;
 use crate::types::NodeName;
@@ -94,7 +94,12 @@ pub(super) fn access<'a>(
     settings.passphrases = context.ui.passphrase_prompt(&gate);
     let sources = context.sources_of(directory, loaded, recipients);
     let print = context.ui.stderr_printer();
+    let (print_progress, in_progress) = (context.ui.progress_printer(), context.under_way.clone());
     DataAccess {
+        progress: Box::new(move |event| {
+            print_progress(&event);
+            in_progress.track_transfer(&event);
+        }),
         loaded,
         couriers: context.couriers(settings, loaded),
         secrets: exec::secrets(&loaded.mesh, state, &*sources).0,
@@ -110,9 +115,9 @@ pub(super) fn access<'a>(
 }
 
 /// Prints the problems of a backup or restore, and returns its exit code.
-pub(super) fn report_problems(context: &mut Context, problems: &[String]) -> Exit {
+pub(super) fn report_problems(context: &mut Context, problems: &[DataFailure]) -> Exit {
     for problem in problems {
-        context.ui.error(&CommandError::failed(problem));
+        context.ui.error(&CommandError::failed(&problem.message));
     }
     match problems.is_empty() {
         true => Exit::Done,
@@ -125,10 +130,11 @@ pub(super) fn hints(problems: &[DataProblem]) -> BTreeSet<String> {
         .iter()
         .filter(|problem| problem.state == DataState::Elsewhere);
     let moves_several = BTreeSet::from_iter(misplaced.map(|problem| &problem.service)).len() > 1;
-    let hint = |DataProblem { service, state, .. }: &DataProblem| {
+    let hint = |problem: &DataProblem| {
+        let service = &problem.service;
         let accept =
             format!("to go on without the data, run `grid push --behind --accept-data {service}`");
-        match state {
+        match problem.state {
             DataState::ShutOut => "`grid push --behind` finishes or undoes the transfer".to_owned(),
             DataState::Abandoned => format!("add the key and push again; {accept}"),
             DataState::Elsewhere if moves_several => {
@@ -140,6 +146,10 @@ pub(super) fn hints(problems: &[DataProblem]) -> BTreeSet<String> {
             DataState::Unmigrated => format!(
                 "run `grid push --behind --migrate {service}` to migrate the data, or `grid rollback {service}` to return to its version"
             ),
+            DataState::Lost if problem.is_unconfirmed => {
+                "`grid push --behind` looks for the data, and starts the services that wait for it"
+                    .to_owned()
+            }
             DataState::Lost => format!("run `grid restore {service} FILE` with a backup; {accept}"),
         }
     };

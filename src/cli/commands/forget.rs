@@ -1,5 +1,7 @@
 //! `grid forget`.
 
+mod volume;
+
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -23,8 +25,9 @@ use crate::types::{NodeName, ServiceName, nearest};
         grid forget eridanus --yes                  a permanently lost machine\n  \
         grid forget eridanus --service billing      let a moved service start elsewhere\n  \
         grid forget eridanus --left-behind          clear the warning about a former address or root\n  \
-        grid forget @attic --yes                    all machines with a tag\n\n\
-        No machine is contacted. The next push closes accounts that only this machine used, and starts services that \
+        grid forget @attic --yes                    all machines with a tag\n  \
+        grid forget --volume app                    its data is no longer on a volume\n\n\
+        No machine is contacted, except with --volume. The next push closes accounts that only this machine used, and starts services that \
         were waiting to move off it.\n\n\
         Secrets are not changed: a service that returns, or also runs elsewhere, keeps its account. If the machine may be \
         compromised, run `grid rotate PROVIDER/CONSUMER --cut` or `grid revoke` for each of its accounts.\n\n\
@@ -32,7 +35,8 @@ use crate::types::{NodeName, ServiceName, nearest};
         `grid push NODE --take-over`.")]
 pub struct Arguments {
     /// Machine name or @TAG
-    node: String,
+    #[arg(required_unless_present = "volume")]
+    node: Option<String>,
     // Accepted only so that the error can suggest --service.
     #[arg(hide = true)]
     more: Vec<String>,
@@ -42,30 +46,30 @@ pub struct Arguments {
     /// Forget only the files left at a former address or root
     #[arg(long, conflicts_with = "service")]
     left_behind: bool,
+    /// Let SERVICE start without a volume that its `persist` paths were on. Contacts its machines
+    #[arg(long, value_name = "SERVICE", conflicts_with_all = ["node", "service", "left_behind"])]
+    volume: Option<String>,
 }
 
 pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::Result {
+    if let Some(service) = &arguments.volume {
+        return volume::run(context, service);
+    }
+    let node = arguments.node.as_deref().unwrap_or_default();
     let scope = match &arguments.service {
         Some(text) => Scope::Service(name(text, ServiceName::new)?),
         None if arguments.left_behind => Scope::LeftBehind,
         None => Scope::Machine,
     };
-    check_single_machine(&arguments.node, &arguments.more)?;
+    check_single_machine(node, &arguments.more)?;
     // Confirm before locking, so that an open prompt does not block pushes.
     let confirmed = match context.yes {
         true => None,
-        false => Some(confirm(context, &arguments.node, &scope)?),
+        false => Some(confirm(context, node, &scope)?),
     };
     let mut writing = context.writing("forget", Duration::ZERO)?;
     let mesh = &writing.loaded.mesh;
-    let known = find(
-        context,
-        &writing.folder,
-        mesh,
-        &writing.state,
-        &arguments.node,
-        &scope,
-    )?;
+    let known = find(context, &writing.folder, mesh, &writing.state, node, &scope)?;
     if confirmed.is_some_and(|confirmed| confirmed != known) {
         return Err(CommandError::failed(format!(
             "nothing was forgotten: the state of {} changed before you confirmed",

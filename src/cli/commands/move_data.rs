@@ -37,6 +37,7 @@ pub(in crate::cli) struct Arguments {
 
 pub(in crate::cli) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::Result {
     context.warn_of_mesh_override();
+    context.share_sessions();
     let (directory, loaded) = context.load()?;
     let service = match &arguments.service {
         Some(name) => Some(choose(context, (&directory, &loaded), name, &[])?.0),

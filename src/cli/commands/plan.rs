@@ -71,6 +71,7 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
     let mut dry_run = DryRun::open(&mut Terminal::new(context), (directory, loaded), &request)?;
     let (mut accounts, print_note) = (Vec::new(), context.ui.stderr_printer());
     let (Plan { rounds, actions }, result) = dry_run.plan(Observer {
+        progress: &drop,
         event: &mut |event| {
             if let Event::Minted {
                 provider, consumer, ..

@@ -15,7 +15,8 @@ use crate::cli::output::summary;
 use crate::mesh::Loaded;
 use crate::ops::background::drop_later;
 use crate::ops::push::{
-    DEFAULT_PARALLEL, Declaration, DryRun, Preparation, PushRequest, Targets, forgotten, run_push,
+    DEFAULT_PARALLEL, Declaration, DryRun, Preparation, PushRequest, Targets, forgotten,
+    no_preparation, prepare_fallback, run_push,
 };
 use crate::ops::store::MAX_JOURNAL_ENTRIES;
 use crate::push::problems::{blocking_holds, data_problems};
@@ -216,7 +217,18 @@ pub(super) fn deploy(
             summary::Mode::Push,
         )?;
     }
+    let fallback = prepare_fallback(&mut Terminal::new(context), &mut writing, request, &result)?;
     drop(writing.store);
+    if let Some(request) = fallback {
+        // The declared version has failed, whatever this push achieves.
+        deploy(
+            context,
+            (writing.folder, writing.loaded),
+            &request,
+            &no_preparation,
+        )?;
+        return Ok(exit);
+    }
     drop_later((writing.loaded, writing.state.fleet));
     Ok(exit)
 }

@@ -11,13 +11,15 @@ use super::data::{
     access, choose, choose_deployed, confirm, confirm_stopped, hints, report_problems,
 };
 use crate::cli::context::{Context, Writing};
+use crate::cli::duration::parse_wait;
 use crate::cli::exit::CommandError;
 use crate::cli::output::phrases::short_list;
 use crate::cli::ui::Line;
-use crate::cli::view::backup::RestoreView;
+use crate::cli::view::backup::{Problems, RestoreView};
 use crate::data::archive::Archive;
 use crate::data::restore::Selection;
 use crate::delivery::Couriers;
+use crate::ops::data::DataFailure;
 use crate::ops::restore::{Restore, RestoredArchive, open_archive};
 use crate::store::{Change, Store as _};
 
@@ -58,12 +60,15 @@ pub(in crate::cli) struct Arguments {
     /// Proceed although the restore cannot be rehearsed, or the old data cannot be kept
     #[arg(long)]
     force: bool,
+    /// Wait up to TIME for a push to finish (10m if TIME is omitted)
+    #[arg(long, value_name = "TIME", num_args = 0..=1, require_equals = true, default_missing_value = "10m", value_parser = parse_wait)]
+    wait: Option<Duration>,
 }
 
 pub(in crate::cli) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::Result {
     context.warn_of_mesh_override();
     match (&arguments.all, &arguments.service, &arguments.file) {
-        (Some(directory), ..) => recovery::run(context, directory, arguments.force),
+        (Some(directory), ..) => recovery::run(context, directory, arguments),
         (None, Some(name), Some(file)) => restore_service(context, arguments, name, file),
         _ => Err(CommandError::usage(
             "name a service and a file, or pass --all",
@@ -90,7 +95,8 @@ fn restore_service(
         )?;
     }
     let archive = open_archive(file, context.identity()?).map_err(CommandError::failed)?;
-    let mut writing = context.writing_to(directory, loaded, "restore", Duration::ZERO)?;
+    let wait = arguments.wait.unwrap_or_default();
+    let mut writing = context.writing_to(directory, loaded, "restore", wait)?;
     let result = restore_locked(context, &mut writing, arguments, name, &archive);
     let exit = result
         .as_ref()
@@ -182,7 +188,7 @@ fn report(
     restore: &Restore<'_>,
     couriers: &Couriers,
     needs_push: bool,
-    mut problems: Vec<String>,
+    mut problems: Vec<DataFailure>,
 ) -> crate::cli::Result {
     let summary = restore.summary();
     print_restored(context, &summary)?;
@@ -190,7 +196,11 @@ fn report(
         problems.extend(restore.test_users(couriers, context.today));
     }
     let mismatches = restore.schema_mismatches();
-    problems.extend(mismatches.iter().map(|problem| problem.message.clone()));
+    problems.extend(
+        mismatches
+            .iter()
+            .map(|problem| DataFailure::new(Some(&problem.service), &problem.message)),
+    );
     let exit = report_problems(context, &problems);
     if !mismatches.is_empty() {
         hints(&mismatches)
@@ -207,7 +217,7 @@ fn report(
         let view = RestoreView {
             archives: vec![summary],
             needs_push,
-            problems,
+            problems: Problems(problems),
             ..RestoreView::default()
         };
         context.ui.json(&view, false)?;

@@ -21,9 +21,21 @@ impl Context {
             .sudo_passwords
             .get_or_init(|| Arc::new(self.sudo_passwords(&settings.declaration_dir, loaded)));
         let passwords = Arc::clone(passwords);
-        Couriers::new(settings)
+        let couriers = Couriers::new(settings)
             .with_ssh_fallback(loaded)
-            .with_sudo_passwords(passwords)
+            .with_sudo_passwords(passwords);
+        match &self.first_couriers {
+            Some(first) => {
+                let first = first.get_or_init(|| couriers.clone());
+                couriers.sharing_sessions_with(first)
+            }
+            None => couriers,
+        }
+    }
+
+    /// Keeps sessions open from one push or transfer of this command to the next.
+    pub(in crate::cli) fn share_sessions(&mut self) {
+        self.first_couriers.get_or_insert_default();
     }
 
     fn sudo_passwords(&self, directory: &Utf8Path, loaded: &Loaded) -> SudoPasswords {

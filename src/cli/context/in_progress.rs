@@ -5,8 +5,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use crate::cli::output::phrases;
+use crate::data::event::{DataEvent, Phase};
 use crate::store::{ExitRelease, StoreLock};
-use crate::types::NodeName;
+use crate::types::{NodeName, ServiceName};
 
 const RELEASE_TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -14,6 +15,8 @@ const RELEASE_TIMEOUT: Duration = Duration::from_secs(1);
 #[derive(Debug, Clone, Default)]
 pub(in crate::cli) struct InProgress {
     machines: Arc<Mutex<BTreeSet<NodeName>>>,
+    /// The services whose writers a transfer has shut out, unless they are known to be back.
+    paused: Arc<Mutex<BTreeSet<ServiceName>>>,
     lock: Arc<Mutex<Option<Box<dyn ExitRelease>>>>,
 }
 
@@ -26,6 +29,26 @@ impl InProgress {
     /// Records the end of a send, successful or not.
     pub fn send_finished(&self, node: &NodeName) {
         self.all().remove(node);
+    }
+
+    pub fn track_transfer(&self, event: &DataEvent) {
+        match event {
+            DataEvent::Transfer {
+                phase: Phase::Pause,
+                service,
+                ..
+            } => _ = self.paused().insert(service.clone()),
+            DataEvent::Resumed { services, .. } => {
+                self.paused().retain(|name| !services.contains(name))
+            }
+            DataEvent::Transfer { .. } => {}
+        }
+        #[cfg(debug_assertions)]
+        crate::cli::stop_after::on_note(&event.to_string());
+    }
+
+    fn paused(&self) -> MutexGuard<'_, BTreeSet<ServiceName>> {
+        self.paused.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(super) fn track_lock(&self, lock: &StoreLock) {
@@ -46,7 +69,13 @@ impl InProgress {
     /// Describes the machines that exiting now leaves uncertain.
     pub(super) fn exit_message(&self) -> String {
         let nodes = self.all();
-        let hint = "run `grid push --behind` to resume";
+        let hint = match &*self.paused() {
+            paused if paused.is_empty() => "run `grid push --behind` to resume".to_owned(),
+            paused => format!(
+                "{} may be down until you run `grid push --behind`",
+                phrases::list(paused)
+            ),
+        };
         match nodes.len() {
             0 => format!("no send was in progress; {hint}"),
             _ => format!(

@@ -5,6 +5,7 @@
 use std::io::{self, IsTerminal as _, Write};
 use std::os::fd::AsFd;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use anstream::{AutoStream, ColorChoice};
 use serde::Serialize;
@@ -15,6 +16,7 @@ use super::progress::{SharedBars, lock, with_bars_suspended};
 use super::{confirmation, redact};
 use crate::cli::exit::{CommandError, Exit};
 use crate::cli::passphrase::Terminal;
+use crate::data::event::DataEvent;
 use crate::delivery::{AskPassphrase, Gate};
 
 /// When to use colour.
@@ -81,6 +83,8 @@ pub struct Ui {
     err: AutoStream<io::Stderr>,
     bars: Arc<SharedBars>,
     choice: ColorChoice,
+    /// Set while [`Ui::ask`] waits, for the signal handler.
+    pub(in crate::cli) is_asking: Arc<AtomicBool>,
     /// `--json`.
     pub json: bool,
     /// `-v`.
@@ -116,6 +120,7 @@ impl Ui {
             json: false,
             verbose: false,
             quiet: false,
+            is_asking: Arc::default(),
             environment: None,
             interactive: io::stdin().is_terminal() && io::stderr().is_terminal(),
         }
@@ -296,6 +301,16 @@ impl Ui {
         }
     }
 
+    /// Returns a callback that prints the progress of a transfer to stderr, unless `--quiet` is set.
+    pub(in crate::cli) fn progress_printer(&self) -> impl Fn(&DataEvent) + Send + Sync + 'static {
+        let print = (!self.quiet).then(|| self.stderr_printer());
+        move |event| {
+            if let Some(print) = &print {
+                print(&Line::of(event));
+            }
+        }
+    }
+
     /// Returns a callback that hides the progress bars permanently and prints a final line to stderr.
     pub(crate) fn final_printer(&self) -> impl FnOnce(&Line) + Send + 'static {
         let (bars, print) = (Arc::clone(&self.bars), self.stderr_printer());
@@ -346,11 +361,13 @@ impl Ui {
         let text = Line::of(question)
             .plain(" [y/N]")
             .styled(width_of(&io::stderr()));
+        self.is_asking.store(true, Ordering::SeqCst);
         self.write_err(text.trim_end().as_bytes());
         self.write_err(b" ");
         let mut answer = String::new();
         let read =
             io::BufRead::read_line(&mut io::Read::take(io::stdin().lock(), 100), &mut answer);
+        self.is_asking.store(false, Ordering::SeqCst);
         read.ok()?;
         Some(confirmation::is_yes(&answer))
     }

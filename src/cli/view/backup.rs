@@ -4,6 +4,8 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use crate::ops::backup::SavedArchive;
+use crate::ops::backup::retention::EmptiedPart;
+use crate::ops::data::DataFailure;
 use crate::ops::restore::RestoredArchive;
 use crate::types::ServiceName;
 
@@ -21,8 +23,34 @@ pub(crate) struct BackupView {
     /// With `--keep`: the backups that were deleted.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub removed: Vec<PathBuf>,
-    /// The reasons for the exit code 4.
-    pub problems: Vec<String>,
+    /// With `--all`: the parts that have become empty.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub emptied: Vec<EmptiedPart>,
+    #[serde(flatten)]
+    #[schemars(with = "ProblemsView")]
+    pub problems: Problems,
+}
+
+#[derive(Debug, Clone, Default, serde::Serialize)]
+#[serde(into = "ProblemsView")]
+pub(crate) struct Problems(pub Vec<DataFailure>);
+
+#[derive(serde::Serialize, schemars::JsonSchema)]
+struct ProblemsView {
+    /// The reasons for an exit code other than 0.
+    problems: Vec<String>,
+    /// The same problems, each with its cause.
+    failures: Vec<DataFailure>,
+}
+
+impl From<Problems> for ProblemsView {
+    fn from(Problems(failures): Problems) -> Self {
+        let messages = failures.iter().map(|failure| failure.message.clone());
+        Self {
+            problems: messages.collect(),
+            failures,
+        }
+    }
 }
 
 /// The result of `grid restore`.
@@ -38,6 +66,10 @@ pub(crate) struct RestoreView {
     pub kept: BTreeSet<ServiceName>,
     /// Whether services have waited for the data, and start with the next push.
     pub needs_push: bool,
-    /// The reasons for an exit code other than 0.
-    pub problems: Vec<String>,
+    /// With `--all`: the newer backups that were not used, because they are incomplete.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub passed_over: Vec<PathBuf>,
+    #[serde(flatten)]
+    #[schemars(with = "ProblemsView")]
+    pub problems: Problems,
 }

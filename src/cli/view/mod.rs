@@ -95,6 +95,7 @@ pub fn schemas() -> Vec<(&'static str, schemars::Schema)> {
         ),
         ("site-status", output_schema::<crate::site::SiteStatus>()),
         ("status", output_schema::<StatusOutput>()),
+        ("transfer", output_schema::<crate::data::event::DataEvent>()),
         ("store", output_schema::<StoreView>()),
     ]
 }

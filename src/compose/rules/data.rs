@@ -246,7 +246,7 @@ pub(crate) fn uses_closed_database(world: &World<'_>, name: &ServiceName, node: 
 }
 
 /// Whether a move of the files of `name` has stopped `holder` on `node`.
-pub(super) fn is_stopped_by_move(
+pub(crate) fn is_stopped_by_move(
     world: &World<'_>,
     name: &ServiceName,
     holder: &ServiceName,
@@ -333,7 +333,16 @@ pub(super) fn grants_on(world: &World<'_>, provider: &ServiceName, node: &NodeNa
         }
     };
     let withheld = data.copies.iter().filter(is_withheld);
-    let withheld = BTreeSet::from_iter(withheld.filter_map(|copy| copy.database.as_deref()));
+    let mut withheld = BTreeSet::from_iter(withheld.filter_map(|copy| copy.database.as_deref()));
+    let closed = world
+        .schedule
+        .into_iter()
+        .flat_map(|schedule| &schedule.closed_databases);
+    withheld.extend(
+        closed
+            .filter(|(name, machine, _)| name == provider && machine == node)
+            .map(|(.., database)| database.as_str()),
+    );
     list.retain(|grant| database_of(grant).is_none_or(|database| !withheld.contains(database)));
     list
 }

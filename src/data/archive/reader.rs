@@ -1,7 +1,6 @@
 //! Reads an archive. Nothing is extracted before every byte is authenticated, and invalid input is refused where it
 //! starts, so that it takes neither memory nor disk space.
 
-use std::cell::Cell;
 use std::fs::File;
 use std::io::{self, BufReader, Read, Seek, Write};
 
@@ -11,9 +10,8 @@ use super::tar_limits::TarLimits;
 use super::{END, FILES, FORMAT, HEADER, Header};
 use crate::data::{DataError, Result};
 use crate::store::Identity;
+use crate::store::age_header::HeaderLimit;
 
-/// Room for 1,000 recipients.
-const MAX_AGE_HEADER_BYTES: u64 = 128 << 10;
 const MAX_HEADER_BYTES: u64 = 16 << 20;
 const MAX_PADDING_BYTES: u64 = 1 << 20;
 
@@ -91,10 +89,7 @@ fn decrypt<R: Read>(input: R, identity: &Identity) -> Result<StreamReader<BufRea
 }
 
 fn authenticate(input: impl Read, identity: &Identity) -> Result<Header> {
-    // age keeps its whole header in memory.
-    let remaining = &Cell::new(MAX_AGE_HEADER_BYTES);
-    let mut archive = tar::Archive::new(decrypt(Limited { input, remaining }, identity)?);
-    remaining.set(u64::MAX);
+    let mut archive = tar::Archive::new(decrypt(HeaderLimit::new(input), identity)?);
 
     // Raw members, because the tar crate would read a long name into memory.
     let mut members = archive.entries().map_err(corrupt)?.raw(true);
@@ -149,21 +144,6 @@ fn check_entries(members: &mut tar::Entries<'_, impl Read>, header: &Header) -> 
 fn entry_index(member_name: &[u8]) -> Option<usize> {
     let (index, _) = str::from_utf8(member_name).ok()?.split_once('/')?;
     index.parse().ok()
-}
-
-/// Like [`io::Take`], with a limit that can change after the reader was given away.
-struct Limited<'a, R> {
-    input: R,
-    remaining: &'a Cell<u64>,
-}
-
-impl<R: Read> Read for Limited<'_, R> {
-    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        let mut input = (&mut self.input).take(self.remaining.get());
-        let count = input.read(buffer)?;
-        self.remaining.set(input.limit());
-        Ok(count)
-    }
 }
 
 /// Copies the bytes that are read to a file.

@@ -61,6 +61,14 @@ finish() {
 	[ ! -d "$aside" ] || note "the replaced files are kept in $aside"
 }
 
+forget_volumes() {
+	[ -f "$root/volumes/$service" ] || return 0
+	cat "$root/volumes/$service" && record_volumes "$root" "$service" ""
+}
+
+case $action in
+inspect | list | dump | load) cause=$(observe_volumes "$root" "$service") || fail "$cause" ;;
+esac
 case $action in
 dump | load | rehearse)
 	# Without one of these, the search for databases would find none.
@@ -83,5 +91,6 @@ rehearse) each_path rehearse_path && echo rehearsed ;;
 replaced) list_replaced ;;
 undo) undo ;;
 finish) finish ;;
+forget-volumes) forget_volumes ;;
 retire) close_directory && note "the old copy is kept in $data" ;;
 esac

@@ -107,7 +107,7 @@ write_tar() {
 # Whether the messages $1 say only that files changed or vanished, as they do while the service runs.
 are_only_changes() {
 	local changes='No such file or directory$|file changed as we read it$|File removed before|File shrank by'
-	local endings='previous errors$|^tar exited with [12]$'
+	local endings='previous errors$|^tar exited with [12]$|^xargs exited with 123$'
 	printf '%s\n' "$1" | grep -qE "$changes" && ! printf '%s\n' "$1" | grep -qvE "$changes|$endings"
 }
 dump_path() {

@@ -16,7 +16,7 @@ print_listing() {
 		printf '%.64s  ./\n' "$(print_checksums "$real" | sha256sum)"
 	else
 		walk print_listed_other
-		or_complain walk print_listed_file | xargs -0 -r sha256sum
+		or_complain walk print_listed_file | or_complain xargs -0 -r sha256sum
 	fi
 }
 # Prints "CONTENT  ./NAME" for each file of $path. A running service may delete files meanwhile.

@@ -6,6 +6,8 @@
 #   review      also names the other written directories, each once
 #   check-room  fails if the databases could not be set aside
 #   set-aside   stops each container that has such a database, and saves the database
+#   copy-early  sets aside a copy of the paths that become persistent, while the container runs
+#   drop-early  deletes that copy, unless the container's own files are gone and never reached their volume
 #
 # The last line of a failure is its cause. The status 3 means that the cause ends with a `persist` line.
 set +uf
@@ -141,6 +143,51 @@ set_aside() {
 	if [ "$databases" ]; then stop_and_set_aside; else set_aside_unnamed_files; fi
 }
 
+# --- early copies
+# The final copy follows the container's stop, when a failure can no longer be undone.
+
+early_copies=$root/set-aside/$service/$run_name/before-stop
+copy_path_early() (
+	# The status 1 means that a file changed meanwhile.
+	tar() { command tar "$@" || [ $? = 1 ]; }
+	copy_from_container "$1" "$early_copies/$container/$1"
+)
+require_early_copy() {
+	output=$(copy_path_early "$1" 2>&1) && return
+	fail "failed to copy /$1/ of $container, which keeps running: $(say "$output" | head -n 1)"
+}
+copy_early() {
+	[ "$new_paths" ] || return 0
+	scratch=$(mktemp -d "$copies/.keep.XXXXXX") || exit
+	trap 'rm -rf "$scratch"' EXIT
+	needed=0
+	find_written_paths && for_each require_room "$written_paths" || exit
+	if [ "$written_paths" ]; then
+		make_private "$root/set-aside" && mkdir -p "$early_copies" || exit
+		free=$(df -Pk "$early_copies" | awk 'NR == 2 { print $4 }')
+		[ "$free" -gt "$needed" ] || fail "a first copy of $container needs $needed KiB, but $root has $free KiB free"
+		say "$pid$nl$written_paths" >"$early_copies/$container.paths" || exit
+		for_each require_early_copy "$written_paths"
+	fi
+	rm -rf "$scratch"
+}
+print_if_unsaved() { was_persistent "$1" || cut -d: -f1 "$kept_volumes" 2>/dev/null | grep -qxF "$1" || say "$1"; }
+drop_early() {
+	local list first_pid unsaved
+	for list in "$early_copies"/*.paths; do
+		[ -f "$list" ] && read -r first_pid <"$list" || continue
+		unsaved=$(for_each print_if_unsaved "$(sed 1d "$list")")
+		if [ "$unsaved" ] && [ ! -d "/proc/$first_pid/root" ]; then
+			say "grid-note: the files of $(basename "$list" .paths) from before its stop are in ${list%.paths}"
+		else
+			rm -rf "${list%.paths}"
+		fi
+		rm "$list"
+	done
+	rmdir "$early_copies" "${early_copies%/*}" "$root/set-aside/$service" 2>/dev/null
+	return 0
+}
+
 # The next version copies the files at its new volumes.
 volumes=""
 [ ! -f "$next/services/$service/.container" ] || volumes=$(print_volumes "$next")
@@ -151,5 +198,7 @@ check) for_each_container collect_databases ;;
 review) for_each_container review ;;
 check-room) for_each_container require_room_for_databases ;;
 set-aside) for_each_container set_aside ;;
+copy-early) for_each_container copy_early ;;
+drop-early) drop_early ;;
 esac
 report_databases

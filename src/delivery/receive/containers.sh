@@ -29,7 +29,21 @@ require_restartable() {
 	run_on_containers "$action" 300 "$old" "$new"
 }
 is_changed() { [ "$applies_all" ] || has "$changes" apply; }
-refuse_container_loss() { ! is_changed || require_restartable; }
+refuse_container_loss() { ! is_changed || { require_restartable && copy_new_paths_early; }; }
+
+copied_early=""
+print_persistent_in() { each_persistent "$releases/$1" print_persistent; }
+# A rollback or a revocation must go on.
+copy_new_paths_early() {
+	[ -f "$releases/$old/services/$svc/.container" ] && ! has "$request_set_aside" "$svc" &&
+		[ "$(print_persistent_in "$old")" != "$(print_persistent_in "$new")" ] || return 0
+	copied_early=$copied_early$svc$nl
+	run_on_containers copy-early 7200 "$old" "$new"
+}
+drop_early_copies() {
+	local svc
+	for svc in $copied_early; do run_on_containers drop-early 300 "$old" "$old" || clear_failure; done
+}
 # By now it is also known whether drift causes a restart.
 refuse_late_container_loss() {
 	has_image "$old" "$new" || return 0

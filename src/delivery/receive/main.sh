@@ -12,6 +12,7 @@ send() {
 		prepare && await_controller && each_new_service switch_overlap && commit || abandon
 		activate || roll_back_and_finish
 		announce activated - 0
+		update_volume_records
 	fi
 	clean_up
 	# A resend replaced another store's release, so the unchanged services still need verifying.
@@ -97,6 +98,7 @@ finish() {
 	local status="$1"
 	stop_early_watcher
 	end_overlaps
+	drop_early_copies
 	[ "$request_mode" != send ] || [ "$is_standby" ] || append_log "$request_digest" "$status"
 	# Clean up before the slow sync, so that a kill during it leaves no scratch files.
 	[ -z "$lock_number" ] || empty_trash "$scratch" "$root/lock/new.$$" "$root/lock/$((lock_number - 1))"

@@ -6,7 +6,8 @@ prepare() {
 	select_previous_release
 	receive_release || return 1
 	[ -z "$is_standby" ] || stand_by
-	each_new_service prepare_directory &&
+	each_new_service require_volumes &&
+		each_new_service prepare_directory &&
 		place &&
 		each_new_service refuse_database_loss &&
 		each_new_service link_prebuilt_directory &&

@@ -91,6 +91,7 @@ impl HealthTest {
             }
         }
         let mut script = ShellScript::default();
+        script.include(include_str!("../receive/volume_record.sh"));
         if !with_image.is_empty() {
             container_data::define_in(&mut script)
                 .set("with_image", &with_image.join(" "))

@@ -1,5 +1,5 @@
 # shellcheck shell=sh disable=SC2015
-# Tests the health of services in the current release, and changes nothing: ORDER SERVICE:TIMEOUT...
+# Tests the health of services in the current release, and changes no service: ORDER SERVICE:TIMEOUT...
 # Unless ORDER is empty, a missing certificate is ordered.
 release=$GRID_RELEASE
 export GRID_READ_ONLY=1 GRID_ORDER="$1"
@@ -18,6 +18,7 @@ is_healthy() {
 	[ -f "$release/.applied" ] && output="$GRID_RELEASE is missing" &&
 		cd "$GRID_RELEASE" 2>/dev/null || return 1
 	[ ! -L "$GRID_RELEASE" ] || { cd -P . && GRID_RELEASE=$PWD; }
+	output=$(observe_volumes "${release%/*}" "$service" 2>&1) || return 1
 	for step in require runtime check; do passes "$commands/$step" /dev/null || return 1; done
 	# A grant list that outlasted a rollback replaces that of the release.
 	list=$(readlink "$release") && list=${release%/*}/lists/${list##*/}/$service

@@ -8,12 +8,15 @@ use std::io::{self, BufReader, Read as _};
 use std::path::{Path, PathBuf};
 
 use jiff::Timestamp;
+use jiff::civil::DateTime;
+use jiff::tz::Offset;
 use serde::{Deserialize, Serialize};
 
+use super::SavedArchive;
 use crate::data::{DataError, Result};
 use crate::mesh::Loaded;
 use crate::types::atomic_file::{replace, sync_parent};
-use crate::types::{MeshName, ServiceName};
+use crate::types::{MeshName, NodeName, ServiceName};
 
 const FORMAT: u32 = 1;
 const INDEX: &str = "index.json";
@@ -29,6 +32,37 @@ pub(crate) struct Index {
     pub time: Timestamp,
     pub services: BTreeSet<ServiceName>,
     complete: bool,
+    /// Absent up to grid 0.1.3, whose parts count as having content.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) parts: Option<Vec<Part>>,
+}
+
+/// A database, or a persistent path of one machine.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(super) struct Part {
+    pub service: ServiceName,
+    pub name: String,
+    pub node: NodeName,
+    pub content: Content,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(super) enum Content {
+    Present,
+    Empty,
+    /// Empty, and the operator has accepted the loss of its earlier content.
+    Accepted,
+}
+
+/// The backup for a recovery.
+#[derive(Debug)]
+pub(crate) struct Choice {
+    pub directory: BackupDirectory,
+    /// The newer backups, which are incomplete.
+    pub passed_over: Vec<PathBuf>,
+    /// The older ones, newest first. Empty if the operator has named the backup.
+    pub earlier: Vec<BackupDirectory>,
 }
 
 #[derive(Debug)]
@@ -46,6 +80,7 @@ impl BackupDirectory {
             time: Timestamp::now(),
             services: BTreeSet::new(),
             complete: false,
+            parts: Some(Vec::new()),
         };
         let path = unused_path(parent, &index).with_added_extension(INCOMPLETE);
         fs::create_dir_all(parent).map_err(DataError::file("create", parent))?;
@@ -56,10 +91,27 @@ impl BackupDirectory {
 
     pub(super) fn finish(
         &mut self,
-        services: BTreeSet<ServiceName>,
+        archives: &[SavedArchive],
+        accepts_empty: bool,
         is_complete: bool,
     ) -> Result<()> {
-        self.index.services = services;
+        for SavedArchive {
+            service, entries, ..
+        } in archives
+        {
+            let parts = entries.iter().map(|entry| Part {
+                service: service.clone(),
+                name: entry.name.clone(),
+                node: entry.node.clone(),
+                content: match (entry.empty, accepts_empty) {
+                    (false, _) => Content::Present,
+                    (true, false) => Content::Empty,
+                    (true, true) => Content::Accepted,
+                },
+            });
+            self.index.parts.get_or_insert_default().extend(parts);
+            self.index.services.insert(service.clone());
+        }
         self.index.complete = is_complete;
         self.write_index()?;
         if is_complete {
@@ -92,36 +144,87 @@ impl BackupDirectory {
         }
     }
 
-    /// The backup at `path`, or else the newest complete one of this mesh below it.
-    pub fn find(path: &Path, loaded: &Loaded) -> Result<Self> {
+    /// The backup at `path`, or else the newest complete one of this mesh below it. A newer one that is damaged is an
+    /// error, since only the operator can decide to lose its data.
+    pub fn choose(path: &Path, loaded: &Loaded) -> Result<Choice> {
         if path.join(INDEX).exists() {
-            return Self::open(path).map_err(DataError::file("read", &path.join(INDEX)));
+            return Ok(Choice {
+                directory: Self::open(path).map_err(DataError::file("read", &path.join(INDEX)))?,
+                passed_over: Vec::new(),
+                earlier: Vec::new(),
+            });
         }
-        let newest = Self::list(path, loaded)?
-            .into_iter()
-            .find(Self::is_complete);
-        newest.ok_or_else(|| {
-            DataError::Missing(format!(
-                "{} has no complete backup of {}",
-                path.display(),
-                loaded.mesh.name
-            ))
-        })
+        let mut passed_over = Vec::new();
+        let mut all = Self::scan(path, loaded)?.into_iter();
+        while let Some((path, opened)) = all.next() {
+            let is_incomplete = path.extension().is_some_and(|end| end == INCOMPLETE);
+            let cause = match opened {
+                Ok(directory) if directory.is_complete() => {
+                    return Ok(Choice {
+                        directory,
+                        passed_over,
+                        earlier: all.filter_map(|(_, opened)| opened.ok()).collect(),
+                    });
+                }
+                _ if is_incomplete => {
+                    passed_over.push(path);
+                    continue;
+                }
+                Ok(directory) => match directory.missing_file() {
+                    Some(file) => format!("{} is missing", file.display()),
+                    None => format!("its {INDEX} calls it incomplete"),
+                },
+                Err(error) => format!("failed to read its {INDEX}: {error}"),
+            };
+            let older = all.find(|(_, opened)| opened.as_ref().is_ok_and(Self::is_complete));
+            return Err(DataError::DamagedBackup {
+                path,
+                cause,
+                older: older.map(|(path, _)| path),
+            });
+        }
+        Err(DataError::Missing(format!(
+            "{} has no complete backup of {}",
+            path.display(),
+            loaded.mesh.name
+        )))
     }
 
-    /// The backups of this mesh and environment below `parent`, newest first.
-    fn list(parent: &Path, loaded: &Loaded) -> Result<Vec<Self>> {
+    /// The backups of this mesh and environment below `parent`, newest first, with those that only their name
+    /// identifies.
+    fn scan(parent: &Path, loaded: &Loaded) -> Result<Vec<(PathBuf, io::Result<Self>)>> {
         let environment = loaded.environment().map(ToString::to_string);
+        let is_own = |one: &Self| {
+            one.has_dated_name()
+                && one.index.mesh == loaded.mesh.name
+                && one.index.environment == environment
+        };
         let mut found = Vec::new();
         for entry in fs::read_dir(parent).map_err(DataError::file("read", parent))? {
             let path = entry.map_err(DataError::file("read", parent))?.path();
-            found.extend(Self::open(&path).ok().filter(Self::has_dated_name));
+            let opened = Self::open(&path);
+            let time = match &opened {
+                Ok(one) => is_own(one).then_some(one.index.time),
+                Err(_) => time_in_name(&path, &loaded.mesh.name).filter(|_| path.is_dir()),
+            };
+            found.extend(time.map(|time| (time, path, opened)));
         }
-        found.retain(|one| {
-            one.index.mesh == loaded.mesh.name && one.index.environment == environment
-        });
-        found.sort_by_key(|one| std::cmp::Reverse(one.index.time));
-        Ok(found)
+        found.sort_by_key(|(time, ..)| std::cmp::Reverse(*time));
+        Ok(Vec::from_iter(
+            found.into_iter().map(|(_, path, opened)| (path, opened)),
+        ))
+    }
+
+    /// The readable backups beside this one that precede it, newest first.
+    pub fn earlier(&self, loaded: &Loaded) -> Result<Vec<Self>> {
+        let Some(parent) = self.path.parent() else {
+            return Ok(Vec::new());
+        };
+        let all = Self::scan(parent, loaded)?.into_iter();
+        let readable = all.filter_map(|(_, opened)| opened.ok());
+        Ok(readable
+            .filter(|other| other.index.time < self.index.time)
+            .collect())
     }
 
     /// False for a backup that the operator has renamed, copied or linked to.
@@ -141,35 +244,28 @@ impl BackupDirectory {
         self.path.join("store.grid")
     }
 
+    fn missing_file(&self) -> Option<PathBuf> {
+        let archives = self.index.services.iter().map(|name| self.archive(name));
+        archives.chain([self.store()]).find(|file| !file.is_file())
+    }
+
     pub fn is_complete(&self) -> bool {
-        let has_archive = |service| self.archive(service).is_file();
-        self.index.complete && self.store().is_file() && self.index.services.iter().all(has_archive)
+        self.index.complete && self.missing_file().is_none()
     }
+}
 
-    /// The backups beside this one that are older than the `keep` newest complete ones. None, unless this is complete.
-    fn expired(&self, loaded: &Loaded, keep: usize) -> Result<Vec<Self>> {
-        let Some(parent) = self.path.parent().filter(|_| self.is_complete()) else {
-            return Ok(Vec::new());
-        };
-        let mut all = Self::list(parent, loaded)?;
-        // A date in the future must not displace this backup.
-        all.retain(|other| other.index.time <= self.index.time);
-        let mut complete = all.iter().filter(|one| one.is_complete());
-        let oldest_kept = complete
-            .nth(keep.saturating_sub(1))
-            .map(|one| one.index.time);
-        all.retain(|other| oldest_kept.is_some_and(|kept| other.index.time < kept));
-        Ok(all)
-    }
-
-    /// Deletes the [expired](Self::expired) backups, and adds their paths to `removed`.
-    pub fn prune(&self, loaded: &Loaded, keep: usize, removed: &mut Vec<PathBuf>) -> Result<()> {
-        for Self { path, .. } in self.expired(loaded, keep)? {
-            fs::remove_dir_all(&path).map_err(DataError::file("remove", &path))?;
-            removed.push(path);
-        }
-        Ok(())
-    }
+/// The inverse of [`dated_names`].
+fn time_in_name(path: &Path, mesh: &MeshName) -> Option<Timestamp> {
+    let name = path.file_stem()?.to_str()?;
+    let (second, rest) = name.strip_prefix(&format!("{mesh}-"))?.split_once('Z')?;
+    let nanoseconds = match rest {
+        "" => 0,
+        _ => rest.strip_prefix('-')?.parse().ok()?,
+    };
+    let time = DateTime::strptime("%Y-%m-%dT%H%M%S", second).ok()?;
+    let time = time.with().subsec_nanosecond(nanoseconds).build().ok()?;
+    let is_dated = path.extension().is_none_or(|end| end == INCOMPLETE);
+    Offset::UTC.to_timestamp(time).ok().filter(|_| is_dated)
 }
 
 /// The usual name of a backup, and the one for a further backup in the same second.

@@ -9,14 +9,15 @@ use super::{Backup, Destination};
 use crate::data::backup::{Progress, Survey};
 use crate::data::{DataError, Result};
 use crate::mesh::Loaded;
-use crate::ops::data::services_with_data;
+use crate::ops::data::{DataFailure, services_with_data};
 use crate::state::persist;
 use crate::store::{State, Store as _};
 use crate::types::ServiceName;
 
 impl Backup<'_> {
-    /// Saves all data and the store in a new directory below `parent`.
-    pub fn save_mesh(&mut self, parent: &Path) -> Result<BackupDirectory> {
+    /// Saves all data and the store in a new directory below `parent`. `accepts_empty`: no earlier backup needs to be
+    /// kept for the parts that are empty now.
+    pub fn save_mesh(&mut self, parent: &Path, accepts_empty: bool) -> Result<BackupDirectory> {
         let loaded = self.access.loaded;
         let before = self.store.load()?;
         let mut directory = BackupDirectory::create(parent, loaded)?;
@@ -27,16 +28,11 @@ impl Backup<'_> {
         }
         // The store comes last, so that it has every secret that the data may depend on.
         if let Err(error) = self.store.export(&directory.store()) {
-            self.report
-                .problems
-                .push(format!("failed to export the store: {error}"));
+            let problem = DataFailure::new(None, error).during("failed to export the store");
+            self.report.problems.push(problem);
         }
-        let services = self
-            .report
-            .archives
-            .iter()
-            .map(|archive| archive.service.clone());
-        directory.finish(services.collect(), self.report.problems.is_empty())?;
+        let is_complete = self.report.problems.is_empty();
+        directory.finish(&self.report.archives, accepts_empty, is_complete)?;
         for archive in &mut self.report.archives {
             archive.file = Some(directory.archive(&archive.service));
         }
@@ -44,9 +40,9 @@ impl Backup<'_> {
     }
 
     fn add_failure(&mut self, name: &ServiceName, cause: impl Display) {
-        self.report
-            .problems
-            .push(format!("failed to back up {name}: {cause}"));
+        let problem = DataFailure::new(Some(name), cause);
+        let operation = format!("failed to back up {name}");
+        self.report.problems.push(problem.during(operation));
     }
 
     /// An archive lists its entries first, so it is written again without a dump that fails.
@@ -55,7 +51,7 @@ impl Backup<'_> {
         let service = service.ok_or_else(|| {
             DataError::Refused("it is deployed, but no longer declared".to_owned())
         })?;
-        self.check_gate()?;
+        self.access.control(service).check_gate()?;
         let earlier_problems = self.report.problems.len();
         let Survey {
             mut sources,
@@ -65,7 +61,7 @@ impl Backup<'_> {
             self.add_failure(name, cause);
         }
         while !sources.is_empty() {
-            self.check_gate()?;
+            self.access.control(service).check_gate()?;
             let mut progress = Progress::default();
             match self.write(service, &sources, Destination::File(file), &mut progress) {
                 Ok(mut archive) => {
@@ -82,13 +78,6 @@ impl Backup<'_> {
             }
         }
         Ok(())
-    }
-
-    fn check_gate(&self) -> Result<()> {
-        match self.access.gate.is_shut() {
-            true => Err(DataError::Interrupted(None)),
-            false => Ok(()),
-        }
     }
 }
 

@@ -7,6 +7,7 @@ use camino::{Utf8Path, Utf8PathBuf};
 use jiff::civil::Date;
 
 use super::{PushRequest, Refusal};
+use crate::data::event::DataEvent;
 use crate::delivery::{CourierSettings, Couriers, Failure, Gate};
 use crate::mesh::{Loaded, Recipient, SelectError};
 use crate::ops::git::GitCheckout;
@@ -91,4 +92,5 @@ pub(crate) struct Presentation<'a> {
 pub(crate) struct Observer<'a> {
     pub event: &'a mut dyn FnMut(&Event),
     pub note: &'a dyn Fn(String),
+    pub progress: &'a dyn Fn(DataEvent),
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::journal::PushLog;
 use super::journaling_store::JournalingStore;
 use super::refusal::refuse_superseded;
-use super::{Declaration, Frontend, Notice, Presentation, PushRequest, refuse_renamed};
+use super::{Declaration, Frontend, Notice, Presentation, Purpose, PushRequest, refuse_renamed};
 use crate::compose::sources::Sources;
 use crate::mesh::Mesh;
 use crate::ops::lint::hazards;
@@ -41,6 +41,9 @@ pub(crate) fn run_push<F: Frontend>(
     check_declaration(frontend, &mut writing, request)?;
     let (directory, loaded, fleet) = (&writing.folder, &writing.loaded, &writing.state.fleet);
     let gate = frontend.gate()?.while_allowed(writing.store.watch_lock()?);
+    if request.purpose == Purpose::Fallback {
+        gate.defer_interruption();
+    }
     let sender = frontend.sender(writing.git.as_ref());
     let options = request.options(&loaded.mesh, sender, frontend.today())?;
     let mut couriers = frontend
@@ -79,6 +82,7 @@ pub(crate) fn run_push<F: Frontend>(
         };
         let hooks = Hooks {
             confirm_stopped: Some(&*stop_prompt),
+            progress: Some(observer.progress),
             ..request.hooks(observer.note, has_small_store)
         };
         push_with_hooks(mesh, &options, request.deploy_options(), ports, hooks)
@@ -87,7 +91,9 @@ pub(crate) fn run_push<F: Frontend>(
         frontend.notify(Notice::Remark(note));
     }
 
-    let entry = frontend.entry(&writing, Some(&pushed));
+    let awaits_restore = request.purpose == Purpose::Installation
+        && pushed.as_ref().is_ok_and(PushResult::allows_restore);
+    let entry = frontend.entry(&writing, Some(&pushed).filter(|_| !awaits_restore));
     let journaled = log.commit(&mut writing.store, entry);
     let result = pushed?;
     journaled?;

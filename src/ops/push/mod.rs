@@ -2,6 +2,7 @@
 
 mod dry_run;
 mod dry_run_store;
+mod fallback;
 mod frontend;
 mod journal;
 mod journaling_store;
@@ -13,10 +14,11 @@ mod take_over_preview;
 
 pub(crate) use self::dry_run::DryRun;
 pub(crate) use self::dry_run_store::DryRunStore;
+pub(crate) use self::fallback::prepare_fallback;
 pub(crate) use self::frontend::{Declaration, Frontend, Notice, Observer, Presentation};
 pub(crate) use self::journal::forgotten;
 pub(super) use self::journal::forgotten_in;
 pub(crate) use self::locked::{Preparation, no_preparation, run_push};
 pub(crate) use self::preview::preview;
 pub(crate) use self::refusal::{Refusal, previous_name, refuse_renamed, rename_warning};
-pub(crate) use self::request::{DEFAULT_PARALLEL, PushRequest, Targets};
+pub(crate) use self::request::{DEFAULT_PARALLEL, Purpose, PushRequest, Targets};

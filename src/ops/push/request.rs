@@ -56,8 +56,19 @@ impl Targets {
     }
 }
 
+/// The part that a push has in its command.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Purpose {
+    Deploy,
+    /// It installs the servers of a recovery. The last push has the outcome for the journal.
+    Installation,
+    /// It starts the previous version after a move, and so goes on after an interrupt.
+    Fallback,
+}
+
 #[derive(Debug, Clone)]
 pub(crate) struct PushRequest {
+    pub purpose: Purpose,
     pub targets: Targets,
     /// Whether halted rollouts continue.
     pub resume: bool,
@@ -79,6 +90,7 @@ pub(crate) struct PushRequest {
 impl PushRequest {
     pub fn new(targets: Targets) -> Self {
         Self {
+            purpose: Purpose::Deploy,
             targets,
             resume: false,
             take_over: false,

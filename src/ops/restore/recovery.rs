@@ -14,7 +14,9 @@ use crate::data::restore::{Replacement, Selection};
 use crate::data::{DataError, Result};
 use crate::mesh::Service;
 use crate::ops::backup::directory::BackupDirectory;
-use crate::ops::data::DataAccess;
+use crate::ops::backup::retention::EmptiedPart;
+use crate::ops::data::{DataAccess, DataFailure};
+use crate::ops::text::quoted;
 use crate::push::PushResult;
 use crate::state::data::Finding;
 use crate::store::{Identity, Store};
@@ -27,7 +29,7 @@ pub(crate) struct RecoveryReport {
     pub kept: BTreeSet<ServiceName>,
     /// Whether an earlier command had restored a part of this backup.
     is_repeated: bool,
-    pub problems: Vec<String>,
+    pub problems: Vec<DataFailure>,
 }
 
 impl RecoveryReport {
@@ -51,20 +53,41 @@ impl RecoveryReport {
 /// The verified archives of a backup directory.
 pub(crate) struct Recovery {
     archives: BTreeMap<ServiceName, Archive>,
+    /// One for each part that has become empty.
+    pub notes: Vec<String>,
     is_forced: bool,
 }
 
 impl Recovery {
-    pub fn open(directory: &BackupDirectory, identity: &Identity, is_forced: bool) -> Result<Self> {
-        let mut archives = BTreeMap::new();
+    /// A service whose parts are all empty gets the last archive with content, if `emptied` names one.
+    pub fn open(
+        directory: &BackupDirectory,
+        emptied: &[EmptiedPart],
+        identity: &Identity,
+        is_forced: bool,
+    ) -> Result<Self> {
+        let (mut archives, mut notes) = (BTreeMap::new(), Vec::new());
         for name in &directory.index.services {
-            archives.insert(
-                name.clone(),
-                open_archive(&directory.archive(name), identity.clone())?,
-            );
+            let parts = Vec::from_iter(emptied.iter().filter(|part| part.service == *name));
+            let newest = parts.iter().max_by_key(|part| &part.last_content);
+            let substitute = newest.filter(|_| directory.has_only_empty_parts(name));
+            let file =
+                substitute.map_or_else(|| directory.archive(name), |part| part.archive.clone());
+            for part in parts.iter() {
+                notes.push(match part.archive == file {
+                    true => format!("{part}, so that backup is used for {name}"),
+                    false => format!(
+                        "warning: {part}; `grid restore {name} {} --only {}` brings that content back",
+                        quoted(&part.archive.to_string_lossy()),
+                        quoted(&part.name)
+                    ),
+                });
+            }
+            archives.insert(name.clone(), open_archive(&file, identity.clone())?);
         }
         Ok(Self {
             archives,
+            notes,
             is_forced,
         })
     }
@@ -85,9 +108,9 @@ impl Recovery {
                 None => Err(DataError::Refused("it is no longer declared".to_owned())),
             };
             if let Err(cause) = result {
-                report
-                    .problems
-                    .push(format!("failed to restore {name}: {cause}"));
+                let problem = DataFailure::new(Some(name), cause);
+                let operation = format!("failed to restore {name}");
+                report.problems.push(problem.during(operation));
             }
         }
         report
@@ -106,11 +129,8 @@ impl Recovery {
         let was_restored =
             records.is_some_and(|data| data.restored_backup == Some(archive.header.time));
         report.is_repeated |= was_restored;
-        if was_restored
-            && missing(&state.world(&access.loaded.mesh), &service.name, |_| true).is_empty()
-        {
-            return Ok(());
-        }
+        let is_awaited =
+            !missing(&state.world(&access.loaded.mesh), &service.name, |_| true).is_empty();
         let mut restore = Restore::plan(
             access.control(service),
             access.loaded.environment(),
@@ -119,10 +139,17 @@ impl Recovery {
             &selection(service, archive),
         )?;
         for replacement in std::mem::take(&mut restore.plan.replacements) {
+            let entry = archive.header.entries.get(replacement.index);
+            if was_restored && !is_awaited && entry.is_some_and(|entry| entry.is_empty) {
+                continue;
+            }
             match is_missing(&restore, &replacement) {
                 Ok(true) => restore.plan.replacements.push(replacement),
+                Ok(false) if was_restored && !is_awaited => {}
                 Ok(false) => _ = report.kept.insert(service.name.clone()),
-                Err(cause) => report.problems.push(cause.to_string()),
+                Err(cause) => report
+                    .problems
+                    .push(DataFailure::new(Some(&service.name), cause)),
             }
         }
         if !restore.plan.replacements.is_empty() {

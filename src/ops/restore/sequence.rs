@@ -3,6 +3,7 @@
 //! Each step skips the work that is done, so a recovery can be repeated.
 
 use std::path::Path;
+use std::time::Duration;
 
 use camino::Utf8Path;
 
@@ -11,8 +12,10 @@ use super::recovery::{Recovery, RecoveryReport};
 use crate::delivery::Gate;
 use crate::mesh::{Loaded, Recipient};
 use crate::ops::backup::directory::BackupDirectory;
-use crate::ops::data::DataAccess;
-use crate::ops::push::{Declaration, Frontend, PushRequest, Targets, no_preparation, run_push};
+use crate::ops::data::{DataAccess, DataFailure};
+use crate::ops::push::{
+    Declaration, Frontend, Purpose, PushRequest, Targets, no_preparation, run_push,
+};
 use crate::ops::store::Writing;
 use crate::push::{PushResult, Verdict};
 use crate::state::deployment::DeploymentUpdate;
@@ -22,7 +25,7 @@ pub(crate) trait RecoveryFrontend: Frontend {
     fn declaration(&self) -> Result<Declaration, Self::Error>;
 
     /// Imports the export, unless its store still exists. Returns whether it did.
-    fn import_store(&mut self, file: &Path) -> Result<bool, Self::Error>;
+    fn import_store(&mut self, file: &Path, wait: Duration) -> Result<bool, Self::Error>;
 
     fn data_access<'a>(
         &self,
@@ -46,15 +49,22 @@ pub(crate) fn recover<F: RecoveryFrontend>(
     frontend: &mut F,
     directory: &BackupDirectory,
     recovery: &Recovery,
+    wait: Option<Duration>,
 ) -> Result<Recovered, F::Error> {
-    let is_imported = frontend.import_store(&directory.store())?;
-    let (mut writing, pushed) = push_all(frontend)?;
+    let push_all = |frontend: &mut F, purpose| {
+        let request = PushRequest {
+            purpose,
+            wait,
+            ..PushRequest::new(Targets::All)
+        };
+        let declaration = frontend.declaration()?;
+        run_push(frontend, declaration, &request, &no_preparation)
+    };
+    let is_imported = frontend.import_store(&directory.store(), wait.unwrap_or_default())?;
+    let (mut writing, pushed) = push_all(frontend, Purpose::Installation)?;
     let is_found = is_imported || pushed.has_found_empty_machine;
     let has_loss = track_loss(&mut writing.store, |was_found| was_found || is_found)?;
-    // The services that wait for their data leave this push incomplete.
-    if !matches!(pushed.verdict(), Verdict::Done | Verdict::Incomplete)
-        || pushed.report.exceeds_template_limit()
-    {
+    if !pushed.allows_restore() {
         return Ok(Recovered {
             writing,
             pushed,
@@ -64,13 +74,13 @@ pub(crate) fn recover<F: RecoveryFrontend>(
     let mut report = restore_data(frontend, writing, recovery)?;
     if !directory.is_complete() {
         let problem = format!("{} is an incomplete backup", directory.path.display());
-        report.problems.push(problem);
+        report.problems.push(DataFailure::new(None, problem));
     }
     if !has_loss && report.has_only_kept_data() {
         let problem = "nothing was restored, because no data is missing";
-        report.problems.push(problem.to_owned());
+        report.problems.push(DataFailure::new(None, problem));
     }
-    let (mut writing, pushed) = push_all(frontend)?;
+    let (mut writing, pushed) = push_all(frontend, Purpose::Deploy)?;
     if pushed.verdict() == Verdict::Done {
         track_loss(&mut writing.store, |_| false)?;
     }
@@ -79,11 +89,6 @@ pub(crate) fn recover<F: RecoveryFrontend>(
         pushed,
         report,
     })
-}
-
-fn push_all<F: RecoveryFrontend>(frontend: &mut F) -> Result<(Writing, PushResult), F::Error> {
-    let (declaration, request) = (frontend.declaration()?, PushRequest::new(Targets::All));
-    run_push(frontend, declaration, &request, &no_preparation)
 }
 
 /// Runs under the lock of the first push, and releases it.

@@ -71,6 +71,7 @@ impl DataSteps<'_, '_> {
                 .note
                 .filter(|_| !inputs.remote.machines.is_dry_run())
                 .unwrap_or(&drop),
+            progress: inputs.hooks.progress.unwrap_or(&drop),
         };
         let records = self.state.deployments.data.clone();
         let mut ledger = Ledger::new(self.state.store, records);
@@ -146,6 +147,11 @@ impl DataSteps<'_, '_> {
         let moved = self.act(|control, ledger| control.move_copies(ledger, moves, begin))?;
         let start = moved.unwrap_or_else(|error| {
             inputs.note(error.to_string());
+            self.progress.data.is_declined |= matches!(error, DataError::Declined(_));
+            for name in moves.keys() {
+                let errors = &mut self.progress.data.failed_moves;
+                errors.insert(name.clone(), error.to_string());
+            }
             None
         });
         let pause = start.map(|start| Pause::new(services, stopped, start));
@@ -241,9 +247,7 @@ fn begin_pause(
             .confirm_stopped
             .is_some_and(|confirm| !confirm(name))
         {
-            return Err(DataError::Refused(format!(
-                "{name} was not moved, because its writers were not confirmed as stopped"
-            )));
+            return Err(DataError::Declined(name.clone()));
         }
     }
     for warning in step.holds.iter().flat_map(|hold| hold.begin(traffic)) {

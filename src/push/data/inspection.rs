@@ -44,6 +44,11 @@ impl DataSteps<'_, '_> {
                 usage: self.usage(copy, place),
                 intent: inputs.hooks.data.intent(name),
             };
+            if let Some(database) = candidate.database_on_separate_target() {
+                let target = (name.clone(), place.node.clone(), database.to_owned());
+                self.progress.data.separate_targets.insert(target);
+                self.state.is_scheduled = false;
+            }
             let decision = self.apply(&candidate, &items)?;
             candidate.record(decision, &mut after, index);
             if let Some(files) = after
@@ -67,7 +72,7 @@ impl DataSteps<'_, '_> {
         self.store(after)
     }
 
-    fn store(&mut self, data: ServiceData) -> Result<(), StoreError> {
+    pub(super) fn store(&mut self, data: ServiceData) -> Result<(), StoreError> {
         self.state
             .edit_data(|records| _ = records.services.insert(self.name.clone(), data));
         self.state.commit(Vec::new())

@@ -1,5 +1,6 @@
 //! Data: inspects and moves databases and persistent paths.
 
+mod clones;
 mod dropped_paths;
 mod execution;
 mod inspection;
@@ -9,6 +10,7 @@ mod owners;
 mod pause;
 pub(super) mod persist;
 mod planning;
+mod snapshots;
 mod steps;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -46,12 +48,17 @@ pub(super) struct DataProgress {
     pub inspected: BTreeSet<(NodeName, ServiceName)>,
     /// The machines whose files were compared with those of the remaining ones.
     pub compared: BTreeSet<(NodeName, ServiceName)>,
-
+    /// The databases of moves that are known to change their server, each after its provider and the new machine.
+    pub separate_targets: BTreeSet<(ServiceName, NodeName, String)>,
     pub pauses: Vec<Pause>,
+    /// Whether the operator has answered that the writers of a move are not stopped.
+    pub is_declined: bool,
     /// The providers that have loaded or verified a grant list.
     pub loaded: BTreeSet<ServiceName>,
     /// The last failure of each service's inspection.
     pub errors: BTreeMap<ServiceName, String>,
+    /// The cause for each service whose move has failed.
+    pub failed_moves: BTreeMap<ServiceName, String>,
     /// The migrations that must not run, each with the cause.
     pub blocked_migrations: BTreeMap<ServiceName, String>,
 }

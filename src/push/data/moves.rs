@@ -5,7 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::steps::MoveData;
 use crate::compose::World;
 use crate::compose::replacements::domains::route_of;
-use crate::compose::rules::data::{awaited, is_sql, missing};
+use crate::compose::rules::data::{
+    awaited, is_sql, is_stopped_by_move, missing, uses_closed_database,
+};
 use crate::compose::rules::services::has_revoked_account;
 use crate::compose::schedule::Outlook;
 use crate::data::moving::{Moves, Relocation};
@@ -15,7 +17,7 @@ use crate::push::handover::planning::Arrivals;
 use crate::push::handover::steps::RequireBalancers;
 use crate::push::planner::Planner;
 use crate::push::step::{Step, Steps};
-use crate::state::data::{Finding, ServiceData};
+use crate::state::data::{Finding, Place, ServiceData};
 use crate::types::{NodeName, ServiceName};
 
 impl<'a> Planner<'a> {
@@ -71,6 +73,25 @@ impl<'a> Planner<'a> {
         can_reroute.then_some(Box::new(self.move_step(moves)))
     }
 
+    /// A standby build that migrated the empty database would pass, and the copy would then undo its work.
+    pub fn closed_databases(&self) -> BTreeSet<(ServiceName, NodeName, String)> {
+        let is_closed = |(provider, node, database): &&(ServiceName, NodeName, String)| {
+            let data = self.state.deployments.data.services.get(provider);
+            let mut copies = data.into_iter().flat_map(|data| &data.copies);
+            let builds_with_it = |service: &Service| {
+                let consumption = service.consumes.get(provider);
+                let wants = consumption.and_then(|consumption| consumption.wants.sql());
+                let application = &self.extensions.service(&service.name).application;
+                application.build.is_some()
+                    && wants.is_some_and(|wants| wants.database_of(&service.name) == database)
+            };
+            copies.any(|copy| copy.database.as_ref() == Some(database) && copy.place.node != *node)
+                && self.mesh.services.values().any(builds_with_it)
+        };
+        let separate = self.progress.data.separate_targets.iter();
+        separate.filter(is_closed).cloned().collect()
+    }
+
     fn move_step(&self, moves: Moves) -> MoveData {
         let services = moves.keys().filter_map(|name| self.mesh.services.get(name));
         let unstoppable = services.filter(|service| {
@@ -106,10 +127,13 @@ impl<'a> Planner<'a> {
     fn possible_moves(&self) -> Vec<Moves> {
         let ordered = &self.inputs.hooks.data.moves;
         let records = self.state.deployments.data.services.iter();
-        let wanted = records
-            .filter(|(name, data)| ordered.contains(*name) || self.is_only_renamed(name, data));
+        let wanted = records.filter(|(name, data)| {
+            ordered.contains(*name)
+                || self.is_only_renamed(name, data)
+                || self.is_reverted(name, data)
+        });
         let wanted = BTreeSet::from_iter(wanted.map(|(name, _)| name.clone()));
-        if wanted.is_empty() || self.gate.is_shut() {
+        if wanted.is_empty() || self.gate.is_interrupted() {
             return Vec::new();
         }
         let world = self.world();
@@ -145,6 +169,29 @@ impl<'a> Planner<'a> {
             && self.extensions.service(name).can_be_stopped()
     }
 
+    /// Whether the data of `name` must return to a copy that a move has closed under its users. They are down until
+    /// then, so a push makes this move without an order.
+    fn is_reverted(&self, name: &ServiceName, data: &ServiceData) -> bool {
+        let mut closed_places = data.copies.iter().filter_map(|copy| {
+            let (to, _) = copy.destination.as_ref()?;
+            let former = data.former_at(copy.database.as_deref(), to)?;
+            former.shut_by.as_ref().map(|_| to)
+        });
+        let is_still_used = |place: &Place| {
+            let world = self.world();
+            if place.server.is_none() {
+                return is_stopped_by_move(&world, name, name, &place.node)
+                    && world.machine(&place.node).holds(name).is_some();
+            }
+            let users = users(self.mesh, &BTreeSet::from([name.clone()]));
+            users.iter().any(|user| {
+                let mut nodes = world.uses.holders(&user.name);
+                nodes.any(|node| uses_closed_database(&world, &user.name, node))
+            })
+        };
+        closed_places.any(is_still_used)
+    }
+
     /// `None` unless all of them can start.
     fn moves_of(&self, world: &World<'_>, group: &BTreeSet<ServiceName>) -> Option<Moves> {
         let mut moves = Moves::new();
@@ -154,11 +201,6 @@ impl<'a> Planner<'a> {
                 world.deployments.data.services.get(name)?,
             );
             let mut relocations = relocations(world, self.extensions, service, data);
-            for relocation in &mut relocations {
-                relocation
-                    .merged
-                    .retain(|copy| copy.is_unique || self.is_reachable(&copy.place.node));
-            }
             relocations.retain(Relocation::carries_data);
             let is_possible = |relocation: &Relocation| {
                 let node = &relocation.to.node;

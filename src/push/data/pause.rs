@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Instant;
 
 use crate::compose::replacements::domains::backend_of;
+use crate::data::event::DataEvent;
 use crate::delivery::SendRequest;
 use crate::types::{NodeName, ServiceName};
 
@@ -35,9 +36,6 @@ impl Pause {
 
     /// Extends the pause to now if the applied send resumes a service, or changes a balancer that was serving.
     pub fn observe(&mut self, request: &SendRequest, applied: &[ServiceName]) {
-        if self.is_over {
-            return;
-        }
         let base = request.base.as_deref();
         let was_balancer =
             base.is_some_and(|base| base.services.keys().any(|name| backend_of(name).is_some()));
@@ -51,6 +49,7 @@ impl Pause {
                     .stopped
                     .remove(&(request.target.node.name.clone(), name.clone()))
                     || is_route)
+                && !self.is_over
             {
                 self.end = Instant::now();
             }
@@ -63,16 +62,17 @@ impl Pause {
             self.services.contains(service) && self.stopped.iter().all(|(_, name)| name == service);
     }
 
-    pub fn describe(&self, has_failed: impl Fn(&NodeName) -> bool) -> String {
-        let names = Vec::from_iter(self.services.iter().map(ServiceName::as_str)).join(", ");
-        match self.stopped.iter().find(|(node, _)| has_failed(node)) {
-            Some((node, name)) => {
-                format!("the data has moved, but {name} has not resumed on {node}")
-            }
-            None => format!(
-                "the move paused {names} for {:.1} s",
-                (self.end - self.start).as_secs_f64()
-            ),
-        }
+    /// The instances that are still stopped.
+    pub fn stopped(&self) -> impl Iterator<Item = &(NodeName, ServiceName)> {
+        self.stopped.iter()
+    }
+
+    /// `None` while an instance is still stopped.
+    pub fn end_event(&self) -> Option<DataEvent> {
+        let milliseconds = (self.end - self.start).as_millis();
+        self.stopped.is_empty().then(|| DataEvent::Resumed {
+            services: self.services.clone(),
+            milliseconds: u32::try_from(milliseconds).unwrap_or(u32::MAX),
+        })
     }
 }

@@ -20,6 +20,10 @@ const INSPECT_DATA: ActionKind = ActionKind {
     name: "inspect-data",
     verb: "inspect the data of",
 };
+const COMPARE_DISKS: ActionKind = ActionKind {
+    name: "compare-disks",
+    verb: "look at the former address for the data of",
+};
 const MOVE_DATA: ActionKind = ActionKind {
     name: "move-data",
     verb: "copy the data of",
@@ -45,6 +49,28 @@ impl Step for ResumeTransfer {
         let failures = run.data(&self.0).resume_transfer()?;
         run.fail_all(failures);
         Ok(())
+    }
+}
+
+/// Finds out whether a machine at a new address is a clone, whose original still has the live copy.
+#[derive(PartialEq)]
+pub(in crate::push) struct CompareDisks {
+    pub service: ServiceName,
+    pub old: Place,
+    pub new: Place,
+}
+
+impl Step for CompareDisks {
+    fn key(&self) -> StepKey {
+        StepKey::once((&self.service, self.old.to_string()))
+    }
+
+    fn describe(&self) -> Description<'_> {
+        Description::Actions(vec![COMPARE_DISKS.of(&self.service, Some(&self.old.node))])
+    }
+
+    fn execute(self: Box<Self>, run: &mut Run<'_>, _: &mut dyn Dispatch) -> StepResult {
+        Ok(run.data(&self.service).compare_disks(&self)?)
     }
 }
 

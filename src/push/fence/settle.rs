@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::aliases::find_aliases;
-use super::owner::FenceOwner;
+use super::owner::{FenceOwner, fence_owner};
 use crate::compose::is_uncertain;
 use crate::delivery::{
     Answer, DeliveryEvent, Dispatch, Progress, QueryMode, QueryRequest, RemoteState, Secrets,
@@ -216,6 +216,19 @@ impl Run<'_> {
             let problem = self.fenced(node, remote.token, remote.log);
             return self.fail(node, problem);
         }
+        let pushes = known
+            .and_then(|known| known.token)
+            .zip(remote.token)
+            .filter(|(last, held)| last.store == held.store && held.store == self.state.id)
+            .map(|(last, held)| (last.push, held.push));
+        let is_earlier = fence_owner(&self.state, self.state.push, node, remote.token.as_ref())
+            == FenceOwner::EarlierPush;
+        if let Some((from, to)) =
+            pushes.filter(|(from, to)| !has_own_token && is_earlier && to < from)
+        {
+            self.record_snapshot(node, from, to);
+        }
+        let known = self.state.fleet.get(node);
         // Only declared machines are queried.
         let Some(declared) = self.inputs.mesh.nodes.get(node) else {
             return;

@@ -94,8 +94,8 @@ impl Run<'_> {
         outcomes
     }
 
-    /// A standby build precedes the copy, so its database is empty or closed.
-    fn missing_data_hint(&self, failure: &Failure) -> Option<String> {
+    /// The new server of a database gets the account only with the data, so that nothing writes to an empty copy.
+    fn missing_account_hint(&self, failure: &Failure) -> Option<String> {
         let is_build = failure.exact_step() == Some(BUILD.name);
         let name = failure.service.as_ref().filter(|_| is_build)?;
         let world = self.state.world(self.inputs.mesh);
@@ -103,7 +103,7 @@ impl Run<'_> {
         let mut providers = service.consumes.keys();
         let provider = providers.find(|provider| awaits_database(&world, provider, service))?;
         Some(format!(
-            "the build ran before the data of {provider} had moved; if the build needs that data, move the \
+            "the build had no account on {provider}, whose data has yet to move; if the build logs in, move the \
              database first: undo the changes to {name}, run `grid move {provider}`, and then make them again"
         ))
     }
@@ -121,7 +121,7 @@ impl Run<'_> {
                 Some(Problem::NotReached(failure))
             }
             Outcome::Refused(failure) | Outcome::RolledBack { failure, .. } => {
-                let hint = self.missing_data_hint(&failure).or(failure.hint.clone());
+                let hint = self.missing_account_hint(&failure).or(failure.hint.clone());
                 Some(Problem::Refused(Failure { hint, ..failure }))
             }
             Outcome::Fenced { held, log } => Some(self.fenced(node, held, log)),

@@ -110,6 +110,7 @@ impl<'a> Planner<'a> {
         let mut schedule = Schedule {
             outlook: Some(outlook),
             awaited_files: self.state.schedule.awaited_files.clone(),
+            closed_databases: self.state.schedule.closed_databases.clone(),
             ..Schedule::default()
         };
         schedule.waves = self.version_waves(&schedule);

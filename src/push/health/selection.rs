@@ -14,6 +14,7 @@ use crate::mesh::extensions::drain::DrainMethod;
 use crate::mesh::{CourierKind, Extensions, Mesh};
 use crate::state::images::marked;
 use crate::state::manifest::Step;
+use crate::state::persist;
 use crate::state::steps::{REQUIRE, RUNTIME};
 use crate::types::{NodeName, ServiceName};
 
@@ -92,6 +93,7 @@ pub(crate) fn health_test(
             RUNTIME.name,
             Step::Check.name(),
             Step::Verify.name(),
+            persist::FILE,
         ]
         .iter()
         .any(|step| held.command(name, step).is_some())

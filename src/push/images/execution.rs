@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::ImageProgress;
+use super::planning::is_rolled_back;
 use crate::compose::World;
 use crate::delivery::invocation::ScriptError;
 use crate::delivery::{FailedStep, Target, failure};
@@ -108,16 +109,26 @@ fn read_secret(
     }
 }
 
-/// Builds or pulls the declared image of a service again, if it exists nowhere.
+/// Builds or pulls the declared image of a service again, if it exists nowhere. `target` is the image that the service
+/// needed when the push began.
 pub(in crate::push) fn locate(
     inputs: &Inputs<'_>,
     state: &mut StoredState<'_>,
     progress: &mut ImageProgress,
     name: &ServiceName,
+    target: Digest,
 ) -> Result<(), StoreError> {
     let image = inputs.extensions.service(name).application.image.as_ref();
-    let Some(id) = image.and_then(|image| state.deployments.images.id(name, image)) else {
-        return Ok(());
+    let declared = image.and_then(|image| state.deployments.images.id(name, image));
+    if is_rolled_back(inputs, state, name) {
+        state.before_contact()?;
+        if !is_lost(inputs, state, name, target) {
+            return Ok(());
+        }
+        end_rollback(inputs, state, name, target);
+    }
+    let Some(id) = declared else {
+        return prepare(inputs, state, progress, name);
     };
     state.before_contact()?;
     if progress.errors.contains_key(name) || !is_lost(inputs, state, name, id) {
@@ -129,6 +140,21 @@ pub(in crate::push) fn locate(
     ));
     progress.lost.insert(name.clone());
     prepare(inputs, state, progress, name)
+}
+
+/// Only the declared image can be built again, and the service runs nowhere until it has one.
+fn end_rollback(inputs: &Inputs<'_>, state: &mut StoredState<'_>, name: &ServiceName, id: Digest) {
+    inputs.note(format!(
+        "warning: {name} returns to its declared version, because neither this computer nor a machine has the image {} \
+         of its rollback; to run the earlier code, revert it and push",
+        id.short()
+    ));
+    state.edit_deployment(name, |deployment| {
+        // A rollback ends once the declared version differs from this one.
+        if let Some(rollback) = &mut deployment.rollback {
+            rollback.declared = deployment.target;
+        }
+    });
 }
 
 /// Whether this computer and every holder have answered that they lack the image.

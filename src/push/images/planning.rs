@@ -6,6 +6,8 @@ use super::steps::{LocateImage, PrepareImage};
 use crate::delivery::sanitize;
 use crate::mesh::Service;
 use crate::mesh::extensions::image::ImageSource;
+use crate::push::cached_state::CachedState;
+use crate::push::inputs::Inputs;
 use crate::push::planner::Planner;
 use crate::push::rounds::batch::Send;
 use crate::push::step::Steps;
@@ -24,19 +26,27 @@ impl Planner<'_> {
             if self.needs_image(&service.name) {
                 steps.push(Box::new(PrepareImage(service.name.clone())));
             }
-            if self.may_replace_image(service) {
-                steps.push(Box::new(LocateImage(service.name.clone())));
+            if let Some(id) = self.replaceable_image(service) {
+                steps.push(Box::new(LocateImage(service.name.clone(), id)));
             }
         }
         steps
     }
 
-    /// Whether a machine may need the declared image, and the push could build or pull another one.
-    fn may_replace_image(&self, service: &Service) -> bool {
+    /// The image of the service's target, if a machine may need it and the push could build or pull another one.
+    fn replaceable_image(&self, service: &Service) -> Option<Digest> {
         let name = &service.name;
-        let Some(id) = self.declared_image(name).map(|id| id.to_string()) else {
-            return false;
+        let source = &self.extensions.service(name).image_source;
+        if !matches!(source, Some(ImageSource::Build(_) | ImageSource::Name(_)))
+            || self.inputs.hooks.keeps_image_names
+        {
+            return None;
+        }
+        let image = match self.is_rolled_back(name) {
+            true => self.rollback_image(name)?,
+            false => self.declared_image(name)?,
         };
+        let id = image.to_string();
         let may_lack = |node: &NodeName| {
             let machine = self
                 .state
@@ -46,15 +56,16 @@ impl Planner<'_> {
             let held = machine.and_then(|machine| marked(name, machine.holds(name)?));
             held != Some(&id) || self.options.names(node) || self.options.takes_over(node)
         };
-        let source = &self.extensions.service(name).image_source;
-        matches!(source, Some(ImageSource::Build(_) | ImageSource::Name(_)))
-            && !self.inputs.hooks.keeps_image_names
-            && service
-                .nodes
-                .iter()
-                .filter(|node| !self.is_on_hold(node))
-                .any(may_lack)
-            && !self.is_rolled_back(name)
+        let mut nodes = service.nodes.iter().filter(|node| !self.is_on_hold(node));
+        nodes.any(may_lack).then_some(image)
+    }
+
+    fn rollback_image(&self, name: &ServiceName) -> Option<Digest> {
+        let deployments = &self.state.deployments;
+        let stored = deployments.services.get(name)?;
+        let definition = &stored.versions.get(&stored.target)?.definition;
+        let image = definition.application.as_ref()?.image.as_ref()?;
+        deployments.images.id_in_version(name, image)
     }
 
     fn declared_image(&self, name: &ServiceName) -> Option<Digest> {
@@ -72,9 +83,7 @@ impl Planner<'_> {
     }
 
     fn is_rolled_back(&self, name: &ServiceName) -> bool {
-        let world = self.world();
-        let goal = self.composer.goals(&world).get(name);
-        goal.is_some_and(|goal| goal.target.id != goal.declared.id)
+        is_rolled_back(self.inputs, self.state, name)
     }
 
     /// The value of [`Send::images`], or the reason to refuse the send.
@@ -128,4 +137,10 @@ impl Planner<'_> {
         let checked = record.require_declared_volumes(self.extensions.service(name));
         checked.map_err(|cause| format!("the image of {name} is refused: {}", sanitize(&cause)))
     }
+}
+
+pub(super) fn is_rolled_back(inputs: &Inputs<'_>, state: &CachedState, name: &ServiceName) -> bool {
+    let world = state.scheduled_world(inputs.mesh);
+    let goal = inputs.composer.goals(&world).get(name);
+    goal.is_some_and(|goal| goal.target.id != goal.declared.id)
 }

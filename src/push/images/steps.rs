@@ -5,7 +5,7 @@ use crate::delivery::Dispatch;
 use crate::push::report::plan::ActionKind;
 use crate::push::run::Run;
 use crate::push::step::{Description, Step, StepKey, StepResult};
-use crate::types::ServiceName;
+use crate::types::{Digest, ServiceName};
 
 const PREPARE_IMAGE: ActionKind = ActionKind {
     name: "prepare-image",
@@ -30,8 +30,8 @@ impl Step for PrepareImage {
     }
 }
 
-/// Looks for the declared image of a service, and replaces it if it exists nowhere.
-pub(in crate::push) struct LocateImage(pub ServiceName);
+/// Looks for the image that a service needs, and replaces it if it exists nowhere.
+pub(in crate::push) struct LocateImage(pub ServiceName, pub Digest);
 
 impl Step for LocateImage {
     fn key(&self) -> StepKey {
@@ -45,6 +45,12 @@ impl Step for LocateImage {
 
     fn execute(self: Box<Self>, run: &mut Run<'_>, _: &mut dyn Dispatch) -> StepResult {
         let progress = &mut run.progress.images;
-        Ok(locate(run.inputs, &mut run.state, progress, &self.0)?)
+        Ok(locate(
+            run.inputs,
+            &mut run.state,
+            progress,
+            &self.0,
+            self.1,
+        )?)
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::problems::{OpenProblem, ProblemKind, open_problems, verdict};
-use super::{Report, Verdict, Waiting, report};
+use super::{Problem, Report, Verdict, Waiting, report};
 use crate::compose::rules::predecessors::is_only_retained;
 use crate::compose::rules::services::Wait;
 use crate::mesh::Mesh;
@@ -22,11 +22,21 @@ pub(crate) struct PushResult {
     pub problems: Vec<OpenProblem>,
     /// Whether this push found a known machine without a release.
     pub has_found_empty_machine: bool,
+    /// The services that a move has stopped, and that then failed to start on the new copy.
+    pub failed_after_move: BTreeSet<ServiceName>,
+    /// Whether the operator has declined a move.
+    pub is_declined: bool,
 }
 
 impl PushResult {
     pub fn verdict(&self) -> Verdict {
         verdict(&self.problems)
+    }
+
+    /// Whether a recovery may follow this push, which the services that wait for their data leave incomplete.
+    pub fn allows_restore(&self) -> bool {
+        matches!(self.verdict(), Verdict::Done | Verdict::Incomplete)
+            && !self.report.exceeds_template_limit()
     }
 
     /// Marks the problems of a plan as assumed, except for `certain`: those that it has if all data is available.
@@ -58,9 +68,7 @@ pub(in crate::push) fn conclude(
     {
         inputs.note(accounts.to_string());
     }
-    for pause in &progress.data.pauses {
-        inputs.note(pause.describe(|node| progress.failed.contains_key(node)));
-    }
+    let failed_after_move = report_pauses(inputs, &progress);
     retained::notes(&world, &inputs.extensions)
         .into_iter()
         .for_each(|note| inputs.note(note));
@@ -78,6 +86,8 @@ pub(in crate::push) fn conclude(
     report.push = state.push;
     report.out_of_rounds = left.clone();
     let inspection_errors = std::mem::take(&mut progress.data.errors);
+    let failed_moves = std::mem::take(&mut progress.data.failed_moves);
+    let is_declined = progress.data.is_declined;
     let required_balancers = std::mem::take(&mut progress.handover.required_balancers);
     let has_found_empty_machine =
         !progress.fence.emptied.is_empty() || !progress.fence.found_empty.is_empty();
@@ -86,7 +96,7 @@ pub(in crate::push) fn conclude(
         let behind = report.behind.keys().filter(|node| !left.contains(*node));
         report.kept_back.extend(behind.cloned());
     }
-    if inputs.gate.is_shut() {
+    if inputs.gate.is_interrupted() {
         report.interrupted = true;
         report.out_of_rounds.clear();
     }
@@ -105,6 +115,8 @@ pub(in crate::push) fn conclude(
             if let Some(error) = inspection_errors.get(name) {
                 problem.message += &format!(" ({error})");
             }
+            let cause = failed_moves.get(name).or(inspection_errors.get(name));
+            problem.cause = cause.cloned();
             inputs.note(problem.message.clone());
             add_data_wait(&mut report, inputs.mesh, name);
         }
@@ -113,7 +125,31 @@ pub(in crate::push) fn conclude(
         report,
         problems,
         has_found_empty_machine,
+        failed_after_move,
+        is_declined,
     }
+}
+
+/// Gives the length of each pause, or says that it goes on. Returns the services whose own failure is the cause.
+fn report_pauses(inputs: &Inputs<'_>, progress: &Progress) -> BTreeSet<ServiceName> {
+    let mut failed = BTreeSet::new();
+    for pause in &progress.data.pauses {
+        if let Some((event, show)) = pause.end_event().zip(inputs.hooks.progress) {
+            show(event);
+        }
+        for (node, name) in pause.stopped() {
+            inputs.note(format!(
+                "the data has moved, but {name} has not resumed on {node}, and is down there until `grid push {node}` succeeds"
+            ));
+            if let Some(Problem::Refused(failure) | Problem::RolledBack { failure, .. }) =
+                progress.failed.get(node)
+                && failure.service.as_ref() == Some(name)
+            {
+                failed.insert(name.clone());
+            }
+        }
+    }
+    failed
 }
 
 /// A problem of health has failed its machine if it is in the scope of the push.

@@ -22,6 +22,11 @@ pub(crate) struct OpenProblem {
     pub state: Option<DataState>,
     /// A description.
     pub message: String,
+    /// The error behind the problem, if this command has met one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub cause: Option<String>,
+    #[serde(skip)]
+    pub is_unconfirmed: bool,
     /// Whether a plan has the problem only because it assumes that recorded data exists. The exit code ignores it.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub assumed: bool,
@@ -74,6 +79,8 @@ impl OpenProblem {
             service: service.cloned(),
             state: None,
             message,
+            cause: None,
+            is_unconfirmed: false,
             assumed: false,
         }
     }
@@ -104,6 +111,7 @@ impl OpenProblem {
     fn of_data(problem: DataProblem) -> Self {
         Self {
             state: Some(problem.state),
+            is_unconfirmed: problem.is_unconfirmed,
             ..Self::new(
                 ProblemKind::Data,
                 None,
@@ -121,6 +129,7 @@ pub(crate) fn data_problems(problems: &[OpenProblem]) -> Vec<DataProblem> {
             service: problem.service.clone()?,
             state: problem.state?,
             message: problem.message.clone(),
+            is_unconfirmed: problem.is_unconfirmed,
         })
     };
     problems.iter().filter_map(convert).collect()

@@ -20,6 +20,7 @@ impl Planner<'_> {
         let mut schedule = Schedule {
             unprepared: self.unprepared_for_removals(),
             lost_balancers: self.inputs.lost_balancers(),
+            closed_databases: self.closed_databases(),
             ..Schedule::default()
         };
         if has_deployments {

@@ -105,8 +105,18 @@ for phase in "shutting the writers of db out on THERE" "shutting the writers of 
     [ $code = 4 ] || read -r here there <<<"$there $here"
   done
 done
+rm -f "$B/stopped"
+GRID_STOP_AT=retiring GRID_STOP_FILE=$B/stopped "$GRID" --mesh "$MESH" move db "$there" >"$OUT" 2>&1 </dev/null &
+within 120 test -e "$B/stopped"
+kill -KILL $!
+wait $! 2>/dev/null || :
+grid 0 assign db "$here"
+grid 0 push --behind
+none_is_missing
+seen "a push brought back the data of a killed move that was reverted"
+
 grid 0 move db "$there"
 none_is_missing
 [ "$BED_VARIANT" != files ] || expect keys at "$there" stat -Lc %U /var/lib/grid/bed/current/services/db/media/a
 touch "$B/stop"
-seen "killed 12 times; all $(wc -l <"$B/wanted") acknowledged writes are there, $(wc -l <"$B/acknowledged.legacy") of an account made by hand"
+seen "killed 13 times; all $(wc -l <"$B/wanted") acknowledged writes are there, $(wc -l <"$B/acknowledged.legacy") of an account made by hand"

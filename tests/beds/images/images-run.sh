@@ -117,6 +117,15 @@ END
   at box mount -o remount,size=20m /var/lib/grid/late/data
   seen "without room for the files of a late \`persist\`, the container kept running"
 
+  # Only the copies of containers' files ask for ACLs.
+  printf '%s\n' '#!/bin/sh' 'case $* in *--acls*) echo "tar: read error" >&2; exit 2 ;; esac; exec /bin/tar "$@"' |
+    at box install /dev/stdin /usr/local/bin/tar
+  grid 4 push --all
+  says "failed to copy /data/ of grid.late.app.web, which keeps running: tar: read error"
+  assert_uploads_are_served
+  at box rm /usr/local/bin/tar
+  seen "a copy that fails refused the release before the container stopped"
+
   edit_mesh 's/"true"/"false"/; $a test = ["cat", "/data/file"]'
   grid 4 push --all
   says "rolled back"
@@ -130,6 +139,7 @@ END
   touch "$B/uploaded"
   wait $uploader
   assert_uploads_are_served
+  expect "" at box find /var/lib/grid/late -name before-stop
   expect "data 1000" in_container grid.late.app.web 'cat /data/file; stat -c %u /data/file'
   seen "all $(wc -l <"$B/uploads") uploads outlasted a failing successor, its rollback and the next version"
 }

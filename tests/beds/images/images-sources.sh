@@ -112,6 +112,19 @@ lost_image() {
   silent "building"
   expect "$second" inside app 'cat /built'
   seen "a lost image was built again once its machine had answered, and the earlier version was not"
+
+  echo 'RUN touch /later' >>"$MESH/Dockerfile"
+  grid 0 push --all
+  grid 0 rollback app
+  at box sh -c 'systemctl disable --quiet --now grid.lost.app.work
+    rm -r /var/lib/grid/lost /etc/systemd/system/grid.lost.*'
+  delete_images box
+  delete_images builder
+  grid 0 push --all
+  says "returns to its declared version"
+  expect /later inside app 'ls /later'
+  grid 0 status --exit-code
+  seen "a rollback whose image was lost with its machine ended, and blocked no push"
 }
 
 # containerd gets room for the archive, but not for the unpacked layer.

@@ -3,11 +3,11 @@
 use super::{assert_data, json, on_two_machines, with_data, wrap, write};
 use crate::support::{Bench, one_service};
 
-const RECOVER: [&str; 4] = ["restore", "--all", "safe", "--yes"];
+pub(super) const RECOVER: [&str; 4] = ["restore", "--all", "safe", "--yes"];
 
 /// Returns the new directory.
 #[track_caller]
-fn save(bench: &Bench, exit: i32) -> String {
+pub(super) fn save(bench: &Bench, exit: i32) -> String {
     let seen = bench
         .grid(&["backup", "--all", "safe", "--keep", "2", "--json"])
         .exits(exit);

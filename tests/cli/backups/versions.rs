@@ -8,7 +8,7 @@ const RESTORE: [&str; 4] = ["restore", "app", "app.age", "--yes"];
 const MISMATCH: &str = "the schema may not match the code of app";
 
 /// Version 1 on two machines. The file `log` gets a line for each migration and start.
-fn deployed() -> Bench {
+pub(super) fn deployed() -> Bench {
     let bench = one_service(&format!(
         "persist = ['db/']\nfiles = [{{ path = 'version', content = 'v1' }}]\n\
          migrate = ['sh', '-c', 'test ! -e LOG.broken && echo migrate $(cat version) >>LOG']\n\
@@ -25,7 +25,7 @@ fn deployed() -> Bench {
     bench
 }
 
-fn upgrade(bench: &Bench, from: &str, to: &str) {
+pub(super) fn upgrade(bench: &Bench, from: &str, to: &str) {
     bench.edit(&format!("'{from}'"), &format!("'{to}'"));
     bench.grid(&["push", "--all"]).exits(0);
     bench.file("log", "");

@@ -1,38 +1,54 @@
 //! `grid restore --all`: confirms a recovery, and prints its result.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use camino::Utf8Path;
 
-use super::print_restored;
+use super::{Arguments, print_restored};
 use crate::cli::commands::data::{access, confirm, report_problems};
 use crate::cli::commands::push;
-use crate::cli::context::{Context, Writing};
+use crate::cli::context::Context;
 use crate::cli::exit::{CommandError, Exit};
-use crate::cli::frontend::Terminal;
+use crate::cli::frontend::{Terminal, problems_with_causes};
 use crate::cli::output::summary;
 use crate::cli::ui::Line;
-use crate::cli::view::backup::RestoreView;
+use crate::cli::view::backup::{Problems, RestoreView};
+use crate::data::DataError;
 use crate::delivery::Gate;
 use crate::mesh::{Loaded, Recipient};
-use crate::ops::backup::directory::BackupDirectory;
-use crate::ops::data::DataAccess;
+use crate::ops::backup::directory::{BackupDirectory, Choice};
+use crate::ops::data::{DataAccess, DataFailure};
 use crate::ops::push::Declaration;
 use crate::ops::restore::RestoredArchive;
-use crate::ops::restore::recovery::{Recovery, RecoveryReport};
+use crate::ops::restore::recovery::Recovery;
 use crate::ops::restore::sequence::{Recovered, RecoveryFrontend, recover};
 use crate::ops::store::import::Import;
 use crate::ops::store::ownership;
 use crate::ops::text::quoted;
-use crate::push::{Event, PushResult};
-use crate::store::{Export, MeshStore, State, Store as _, StoreError};
+use crate::push::Event;
+use crate::store::{Change, Export, MeshStore, State, Store as _, StoreError};
 
-pub(super) fn run(context: &mut Context, path: &Path, is_forced: bool) -> crate::cli::Result {
+pub(super) fn run(context: &mut Context, path: &Path, arguments: &Arguments) -> crate::cli::Result {
     let (_, loaded) = context.load()?;
-    let directory = BackupDirectory::find(path, &loaded).map_err(CommandError::failed)?;
-    let recovery = Recovery::open(&directory, &context.identity()?, is_forced)
+    context.share_sessions();
+    let Choice {
+        directory,
+        passed_over,
+        earlier,
+    } = BackupDirectory::choose(path, &loaded).map_err(refusal)?;
+    let emptied = directory.emptied_parts(&earlier, Clone::clone);
+    let recovery = Recovery::open(&directory, &emptied, &context.identity()?, arguments.force)
         .map_err(CommandError::failed)?;
+    let skipped = passed_over.iter().map(|path| {
+        format!(
+            "{} is newer, but incomplete, so it is not used",
+            path.display()
+        )
+    });
+    for note in skipped.chain(recovery.notes.iter().cloned()) {
+        context.ui.note(&Line::note(note));
+    }
     let statement = format!(
         "this pushes to every machine of {}, and restores the missing data from {}",
         loaded.mesh.name,
@@ -43,12 +59,22 @@ pub(super) fn run(context: &mut Context, path: &Path, is_forced: bool) -> crate:
     // The JSON output is one document, without the events of a push.
     let ignore: &mut dyn FnMut(&Event) = &mut |_| {};
     let listener = context.ui.json.then_some(ignore);
-    let Recovered {
-        writing,
-        pushed,
-        report,
-    } = recover(&mut Terminal { context, listener }, &directory, &recovery)?;
-    conclude(context, &writing, &pushed, &directory, report)
+    let terminal = &mut Terminal { context, listener };
+    let recovered = recover(terminal, &directory, &recovery, arguments.wait)?;
+    conclude(context, recovered, &directory, passed_over)
+}
+
+fn refusal(error: DataError) -> CommandError {
+    let refusal = CommandError::failed(&error);
+    match error {
+        DataError::DamagedBackup {
+            older: Some(older), ..
+        } => refusal.hint(format!(
+            "to do without its data, run `grid restore --all {}`",
+            quoted(&older.to_string_lossy())
+        )),
+        _ => refusal,
+    }
 }
 
 impl RecoveryFrontend for Terminal<'_> {
@@ -56,9 +82,9 @@ impl RecoveryFrontend for Terminal<'_> {
         self.context.load()
     }
 
-    fn import_store(&mut self, file: &Path) -> Result<bool, CommandError> {
+    fn import_store(&mut self, file: &Path, wait: Duration) -> Result<bool, CommandError> {
         let folder = self.context.folder()?;
-        import_store(self.context, &folder, file)
+        import_store(self.context, &folder, file, wait)
     }
 
     fn data_access<'a>(
@@ -80,16 +106,13 @@ fn import_store(
     context: &mut Context,
     folder: &Utf8Path,
     file: &Path,
+    wait: Duration,
 ) -> Result<bool, CommandError> {
     let (identity, location) = (context.identity()?, context.location(folder)?);
     let (export, _) = Export::open(file, &identity, context.started)?;
     let owner = ownership::selected(folder, context.environment());
     let import = Import::new((file, export), &identity, folder, owner, false)?;
-    let mut store = MeshStore::under(
-        context.lock(&location, "restore", Duration::ZERO)?,
-        identity,
-        &[],
-    );
+    let mut store = MeshStore::under(context.lock(&location, "restore", wait)?, identity, &[]);
     location.check_not_moved()?;
     if store
         .load()
@@ -116,11 +139,16 @@ fn import_store(
 
 fn conclude(
     context: &mut Context,
-    writing: &Writing,
-    pushed: &PushResult,
+    recovered: Recovered,
     directory: &BackupDirectory,
-    mut report: RecoveryReport,
+    passed_over: Vec<PathBuf>,
 ) -> crate::cli::Result {
+    let Recovered {
+        mut writing,
+        pushed,
+        mut report,
+    } = recovered;
+    let pushed = &pushed;
     let push_exit = Exit::of_push(pushed);
     if !context.ui.json || push_exit != Exit::Done {
         let mut causes = push::causes(pushed);
@@ -147,19 +175,24 @@ fn conclude(
         )));
     }
     let restore_exit = report_problems(context, &report.problems);
+    if push_exit == Exit::Done && restore_exit != Exit::Done {
+        let entry = context.entry(&writing, restore_exit);
+        writing.store.commit(&[Change::Journal(entry)])?;
+    }
     if context.ui.json {
-        report.problems.extend(
-            pushed
-                .problems
-                .iter()
-                .map(|problem| problem.message.clone()),
-        );
+        let open = problems_with_causes(pushed).into_iter();
+        report.problems.extend(open.map(|problem| DataFailure {
+            cause: problem.cause.unwrap_or_else(|| problem.message.clone()),
+            service: problem.service,
+            message: problem.message,
+        }));
         let view = RestoreView {
             directory: Some(directory.path.clone()),
             archives: report.archives,
             kept: report.kept,
             needs_push: false,
-            problems: report.problems,
+            passed_over,
+            problems: Problems(report.problems),
         };
         context.ui.json(&view, false)?;
     }

@@ -255,6 +255,7 @@ impl Controller {
             store: STORE,
             is_forced: false,
             note: &drop,
+            progress: &drop,
         };
         work(control, &mut self.store)
             .inspect_err(|error| trace(format_args!("  => {error}")))

@@ -332,7 +332,7 @@ fn a_move_merges_the_files_of_every_leaving_machine() {
 }
 
 #[test]
-fn a_standby_build_without_its_data_asks_to_move_the_database_first() {
+fn a_standby_build_without_its_account_asks_to_move_the_database_first() {
     let layout = Layout {
         servers: nodes(&["m0"]),
         on: nodes(&["m0"]),
@@ -340,7 +340,7 @@ fn a_standby_build_without_its_data_asks_to_move_the_database_first() {
         ..Layout::default()
     };
     let mut operator = Operator::deploy(layout, false);
-    operator.controller.network.world().builds_need_data = true;
+    operator.controller.network.world().builds_need_account = true;
     operator.edit(|layout| (layout.db, layout.servers) = (1, nodes(&["m1"])));
     let data = DataOptions {
         moves: ["db".parse().unwrap()].into(),

@@ -98,18 +98,14 @@ fn locked_out_build(world: &mut World, request: &SendRequest) -> Option<ServiceN
 
 fn stand_by(world: &mut World, request: &SendRequest) -> Option<Outcome> {
     let node = request.target.node.name.as_str();
-    for (name, service) in &request.bundle.manifest.services {
-        if world.builds_need_data && !world.machine(node).holds(name.as_str()) {
-            let host = service.bindings["db"].nodes.first().unwrap();
-            let rows = &world.machine(host.as_str()).storage("app").live;
-            if rows.as_ref().is_none_or(Rows::is_empty) {
-                let mut failed = failure(FailedStep::Test, "no such table [grid:build]");
-                failed.service = Some(name.clone());
-                return Some(Outcome::Refused(failed));
-            }
+    match locked_out_build(world, request) {
+        Some(name) if world.builds_need_account && !world.machine(node).holds(name.as_str()) => {
+            let mut failed = failure(FailedStep::Test, "authentication failed [grid:build]");
+            failed.service = Some(name);
+            Some(Outcome::Refused(failed))
         }
+        _ => build(world, request),
     }
-    build(world, request)
 }
 
 fn receive(world: &mut World, request: &SendRequest) -> Outcome {

@@ -138,8 +138,8 @@ pub struct World {
     pub site: Option<Site>,
     /// The machine on which no application builds.
     pub broken_builder: Option<String>,
-    /// Whether a standby build fails without the rows of its database.
-    pub builds_need_data: bool,
+    /// Whether a standby build fails without its account.
+    pub builds_need_account: bool,
     last_row: u32,
 }
 

@@ -1,0 +1,143 @@
+//! Decides which backups may go. A backup with less data never displaces the last one that has that data.
+
+use std::fmt;
+use std::fs;
+use std::path::PathBuf;
+
+use super::directory::{BackupDirectory, Content, Part};
+use crate::data::{DataError, Result};
+use crate::types::{NodeName, ServiceName};
+
+/// A part that is empty, although an earlier backup has content in it.
+#[derive(Debug, Clone, serde::Serialize, schemars::JsonSchema)]
+pub(crate) struct EmptiedPart {
+    /// The provider, or the service with `persist`.
+    pub service: ServiceName,
+    /// The database or path.
+    pub name: String,
+    /// The machine.
+    pub node: NodeName,
+    /// The newest backup with content in this part, which `--keep` does not delete.
+    pub last_content: PathBuf,
+    #[serde(skip)]
+    pub archive: PathBuf,
+}
+
+impl fmt::Display for EmptiedPart {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self {
+            service,
+            name,
+            node,
+            ..
+        } = self;
+        let earlier = self.last_content.display();
+        write!(
+            f,
+            "{name} of {service} on {node} is empty, unlike in {earlier}"
+        )
+    }
+}
+
+impl BackupDirectory {
+    fn parts(&self) -> impl Iterator<Item = &Part> {
+        self.index.parts.iter().flatten()
+    }
+
+    /// Whether this backup has parts of `service`, and none has content.
+    pub fn has_only_empty_parts(&self, service: &ServiceName) -> bool {
+        let mut parts = self
+            .parts()
+            .filter(|part| part.service == *service)
+            .peekable();
+        parts.peek().is_some() && parts.all(|part| part.content != Content::Present)
+    }
+
+    /// `earlier` has the newest backup first. `current_name` gives today's name of a service.
+    pub fn emptied_parts(
+        &self,
+        earlier: &[Self],
+        current_name: impl Fn(&ServiceName) -> ServiceName,
+    ) -> Vec<EmptiedPart> {
+        let emptied = |part: &Part| {
+            let mut states = earlier.iter().filter_map(|backup| {
+                let (service, content) = self.earlier_content(part, backup, &current_name)?;
+                Some((backup, service, content))
+            });
+            let (backup, service, content) =
+                states.find(|(.., content)| *content != Content::Empty)?;
+            (content == Content::Present).then(|| EmptiedPart {
+                service: part.service.clone(),
+                name: part.name.clone(),
+                node: part.node.clone(),
+                last_content: backup.path.clone(),
+                archive: backup.archive(service),
+            })
+        };
+        let empty = self.parts().filter(|part| part.content == Content::Empty);
+        empty.filter_map(emptied).collect()
+    }
+
+    /// The content of `part` in `backup`, with the name that its service had there.
+    fn earlier_content<'b>(
+        &self,
+        part: &Part,
+        backup: &'b Self,
+        current_name: impl Fn(&ServiceName) -> ServiceName,
+    ) -> Option<(&'b ServiceName, Content)> {
+        let mut services = backup.index.services.iter();
+        let service = services.find(|name| {
+            current_name(name) == current_name(&part.service) && backup.archive(name).is_file()
+        })?;
+        let Some(parts) = &backup.index.parts else {
+            return Some((service, Content::Present));
+        };
+        // The data of a machine that this backup lacks has moved to another one.
+        let has_left = |node: &NodeName| {
+            let mut own = self.parts().filter(|own| own.service == part.service);
+            own.all(|own| own.node != *node)
+        };
+        let same = parts.iter().filter(|other| {
+            other.service == *service
+                && overlap(&other.name, &part.name)
+                && (other.node == part.node || has_left(&other.node))
+        });
+        let fullest = same
+            .map(|other| other.content)
+            .min_by_key(|content| *content != Content::Present);
+        Some((service, fullest?))
+    }
+
+    /// Deletes those of `earlier` that are older than the `keep` newest complete backups, and adds their paths to
+    /// `removed`. Deletes none unless this backup is complete.
+    pub fn prune(
+        &self,
+        earlier: &[Self],
+        keep: usize,
+        emptied: &[EmptiedPart],
+        removed: &mut Vec<PathBuf>,
+    ) -> Result<()> {
+        let mut complete = [self]
+            .into_iter()
+            .chain(earlier)
+            .filter(|one| one.is_complete());
+        let oldest_kept = complete.nth(keep.saturating_sub(1));
+        let Some(oldest_kept) = oldest_kept.filter(|_| self.is_complete()) else {
+            return Ok(());
+        };
+        for Self { path, index } in earlier {
+            let is_needed = emptied.iter().any(|part| part.last_content == *path);
+            if index.time < oldest_kept.index.time && !is_needed {
+                fs::remove_dir_all(path).map_err(DataError::file("remove", path))?;
+                removed.push(path.clone());
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Whether two databases are the same, or two paths are after `persist` was widened or narrowed.
+fn overlap(one: &str, other: &str) -> bool {
+    let contains = |outer: &str, inner: &str| outer.ends_with('/') && inner.starts_with(outer);
+    one == other || contains(one, other) || contains(other, one)
+}
