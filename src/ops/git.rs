@@ -54,6 +54,17 @@ pub fn checkout(directory: &Utf8Path) -> Option<GitCheckout> {
     parse(&query(directory, &arguments)?)
 }
 
+/// Whether `directory` is in a repository with its whole history, and that lacks `commit`.
+pub(crate) fn lacks_commit(directory: &Utf8Path, commit: &str) -> bool {
+    let shallow = query(directory, &["rev-parse", "--is-shallow-repository"]);
+    shallow.is_some_and(|answer| answer.trim() == "false")
+        && query(
+            directory,
+            &["cat-file", "-e", &format!("{commit}^{{commit}}")],
+        )
+        .is_none()
+}
+
 /// The relation of commit `ours` to `theirs`, or `None` if git cannot determine it, as in a shallow clone.
 #[must_use]
 pub fn commit_relation(directory: &Utf8Path, ours: &str, theirs: &str) -> Option<CommitRelation> {

@@ -36,6 +36,7 @@ mod pages;
 mod project_source;
 mod push;
 mod push_notes;
+mod quiet_output;
 mod recipes;
 mod remote_diff;
 mod restart;

@@ -209,3 +209,21 @@ fn a_clone_that_lacks_a_submodule_update_is_refused() {
     clones.commit("clone", "db1", "db2");
     clones.push("clone", 7, "web1 db1 page2");
 }
+
+#[test]
+fn another_project_with_the_same_mesh_name_is_not_told_to_take_over() {
+    let clones = Clones::new();
+    let bench = &clones.bench;
+    bench.file("other/ops/mesh.toml", &bench.read("origin/ops/mesh.toml"));
+    bench.file("other/ops/page", "another page");
+    for command in ["init -b main", "add .", "commit -m first"] {
+        clones.git("other", command);
+    }
+    let push = |directory: &str| bench.grid(&["--mesh", directory, "push", "--all"]);
+    push("origin/ops").exits(0);
+    push("clone/ops").exits(8).prints("--take-over");
+    let clash = push("other/ops")
+        .exits(8)
+        .prints("give this mesh another `name`");
+    assert!(!clash.all().contains("--take-over"), "{}", clash.all());
+}

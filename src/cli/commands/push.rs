@@ -16,7 +16,7 @@ use crate::mesh::Loaded;
 use crate::ops::background::drop_later;
 use crate::ops::push::{
     DEFAULT_PARALLEL, Declaration, DryRun, Preparation, PushRequest, Targets, forgotten,
-    no_preparation, prepare_fallback, run_push,
+    no_preparation, other_projects, prepare_fallback, run_push,
 };
 use crate::ops::store::MAX_JOURNAL_ENTRIES;
 use crate::push::problems::{blocking_holds, data_problems};
@@ -84,8 +84,8 @@ pub struct Arguments {
     #[arg(long, value_name = "SERVICE")]
     migrate: Vec<String>,
     /// Take the routes from NODE, a replaced balancer to which DNS no longer points. Without machines, implies --behind
-    #[arg(long, value_name = "NODE")]
-    release: Vec<String>,
+    #[arg(long, alias = "release", value_name = "NODE")]
+    retire_balancer: Vec<String>,
 }
 
 impl Arguments {
@@ -126,7 +126,7 @@ impl Arguments {
     }
 
     fn implies_behind(&self) -> bool {
-        self.resume || !self.release.is_empty()
+        self.resume || !self.retire_balancer.is_empty()
     }
 }
 
@@ -141,7 +141,7 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
         ));
     }
     let (directory, loaded) = context.load()?;
-    let released = context.choose(&directory, &loaded.mesh, &arguments.release)?;
+    let released = context.choose(&directory, &loaded.mesh, &arguments.retire_balancer)?;
     let targets = targets(
         context,
         (&directory, &loaded),
@@ -206,6 +206,7 @@ pub(super) fn deploy(
     if !context.ui.json || exit != Exit::Done {
         let stored = StoredCauses {
             forgotten: forgotten(&mut writing.store, MAX_JOURNAL_ENTRIES, &result.report)?,
+            other_projects: other_projects(&writing.folder, &result.report),
             ..causes(&result)
         };
         let loaded = (writing.folder.as_path(), &writing.loaded);

@@ -97,8 +97,10 @@ fn fence(
         FenceOwner::OtherStore => format!(
             "{names} {has} a release from {}: push from that store (set $GRID_STORE; a fresh clone has no store), or \
              run {take_over} to replace the release and fence that store. If this mesh's `.grid` was lost, restore \
-             its backup or run `grid push --all --take-over`",
-            by.unwrap_or("another store")
+             its backup or run `grid push --all --take-over`. If another project has the name {} too, take over \
+             nothing, and give this mesh another `name`",
+            by.unwrap_or("another store"),
+            mesh.name
         ),
         FenceOwner::OtherMachine(old) if has_another_root(mesh, old, nodes) => format!(
             "the `root` of {names} contains a release of {old}: give {names} a `root` of its own"

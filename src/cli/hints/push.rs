@@ -15,6 +15,8 @@ use crate::types::{NodeName, ServiceName};
 pub(crate) struct StoredCauses {
     /// The machines for which the journal records a `grid forget`.
     pub forgotten: BTreeSet<NodeName>,
+    /// The fenced machines whose release seems to come from another project.
+    pub other_projects: BTreeSet<NodeName>,
     /// The machines that are needed, but on hold.
     pub blocking_holds: BTreeSet<NodeName>,
     pub data_hints: BTreeSet<String>,
@@ -27,7 +29,7 @@ pub(crate) fn after_push(
     held_by_default: &BTreeSet<NodeName>,
     stored: &StoredCauses,
 ) -> Vec<String> {
-    let mut hints = failure_hints(mesh, report, &stored.forgotten);
+    let mut hints = failure_hints(mesh, report, stored);
     hints.extend(hold_hints(report, held_by_default, &stored.blocking_holds));
     hints.extend(service_hints(report));
     hints.extend(rollouts::hints(&report.rollouts, |rollout| {
@@ -97,15 +99,29 @@ fn is_anything_left(report: &Report) -> bool {
 }
 
 /// Hints for fenced machines, then the hints attached to delivery failures.
-fn failure_hints(mesh: &Mesh, report: &Report, forgotten: &BTreeSet<NodeName>) -> Vec<String> {
+fn failure_hints(mesh: &Mesh, report: &Report, stored: &StoredCauses) -> Vec<String> {
     let found = report
         .failed
         .iter()
+        .filter(|(node, _)| !stored.other_projects.contains(*node))
         .filter_map(|(node, problem)| match problem {
             Problem::Fenced { held, whose, .. } => Some((node, held.as_ref(), whose)),
             _ => None,
         });
-    let mut hints = fences(mesh, found, &report.waiting.keys().collect(), forgotten);
+    let mut hints = fences(
+        mesh,
+        found,
+        &report.waiting.keys().collect(),
+        &stored.forgotten,
+    );
+    if !stored.other_projects.is_empty() {
+        hints.push(format!(
+            "the mesh {} on {} was pushed from a commit that this repository lacks: if it is another project, give this \
+             mesh another `name`; otherwise pull, and push from its store",
+            mesh.name,
+            phrases::list(&stored.other_projects)
+        ));
+    }
     let attached = report.failed.iter().filter_map(|(node, problem)| {
         let hint = phrases::failure_of(problem)?.hint.as_ref()?;
         Some((node, hint.as_str()))

@@ -10,7 +10,7 @@ use crate::cli::exit::CommandError;
 use crate::delivery::{Applied, Progress};
 use crate::mesh::{Extensions, Mesh, Service};
 use crate::push::{Event, Problem, Reason, SendReason};
-use crate::state::steps::DeployStep;
+use crate::state::steps::{DeployStep, SETUP};
 use crate::types::{NodeName, ServiceName};
 use std::io::IsTerminal as _;
 
@@ -341,8 +341,9 @@ impl<'a> Narrator<'a> {
             Progress::Step { step, .. } => {
                 self.is_repeat(node, None);
                 if let Some(active) = self.active.get_mut(node) {
-                    active.is_slow =
-                        DeployStep::named(step).is_some_and(|step| step.skipped_if.is_some());
+                    // The output of a package manager is long, and a failure shows its end.
+                    active.is_slow = DeployStep::named(step)
+                        .is_some_and(|step| step.skipped_if.is_some() && *step != SETUP);
                 }
                 self.ui.verbose
             }

@@ -128,16 +128,21 @@ fn headline(mesh: &Mesh, result: &PushResult, dry_run: bool) -> Line {
         Verdict::OutOfRounds => (TextStyle::Bad, "out of rounds"),
     };
     let sent = if dry_run { "to send" } else { "sent" };
+    let halted = skipped_by_halts(report);
     let mut parts = vec![
         format!("{} {sent}", count(report.sent.len(), "machine")),
         format!("{} failed", report.failed.len()),
-        format!("{} already current", already_current(report)),
+        format!(
+            "{} already current",
+            already_current(report).saturating_sub(halted)
+        ),
     ];
     let mut more = |n: usize, what: &str| {
         if n > 0 {
             parts.push(format!("{n} {what}"));
         }
     };
+    more(halted, "skipped by a halt");
     more(report.mended.len(), "repaired");
     let mut waiting = report.waiting.len();
     if report
@@ -179,21 +184,32 @@ fn rolled_back_before(report: &Report) -> impl Iterator<Item = &NodeName> {
 
 /// Counts the machines that needed neither a send nor a repair.
 fn already_current(report: &Report) -> usize {
-    let sent_and_current = report
-        .sent
-        .iter()
-        .filter(|node| {
-            !report.failed.contains_key(*node)
-                && !report.behind.contains_key(*node)
-                && !report.rolled_back.contains(*node)
-                && !report.on_hold.contains_key(*node)
-                && !report.waiting.contains_key(*node)
-        })
-        .count();
+    let sent = report.sent.iter();
+    let sent_and_current = sent.filter(|node| is_current(report, node)).count();
     let mended = report.mended.iter();
     let mended = mended.filter(|node| !report.failed.contains_key(*node));
     let touched = sent_and_current.saturating_add(mended.count());
     report.current.saturating_sub(touched)
+}
+
+fn is_current(report: &Report, node: &NodeName) -> bool {
+    !report.failed.contains_key(node)
+        && !report.behind.contains_key(node)
+        && !report.rolled_back.contains(node)
+        && !report.on_hold.contains_key(node)
+        && !report.waiting.contains_key(node)
+}
+
+/// The untouched machines that count as current only because a halted rollout keeps its version from them.
+fn skipped_by_halts(report: &Report) -> usize {
+    let rollouts = report.rollouts.values();
+    let halted = rollouts.filter(|rollout| rollout.halted.is_some());
+    let remaining = BTreeSet::from_iter(halted.flat_map(|rollout| &rollout.remaining));
+    let is_untouched = |node| !report.sent.contains(node) && !report.mended.contains(node);
+    let skipped = remaining
+        .into_iter()
+        .filter(|node| is_untouched(*node) && is_current(report, node));
+    skipped.count()
 }
 
 /// A suffix explaining why machines were skipped.

@@ -171,6 +171,11 @@ fn tables_at(input: Input<'_>, kind: TableKind) -> Vec<Input<'_>> {
 
 /// The hint for an unknown top-level key. `problems` is the number of problems found so far.
 pub(crate) fn top_level_hint(input: Input<'_>, problems: usize) -> Option<String> {
+    if ["signalTransport", "signal_transport"].contains(&input.name) {
+        return Some(
+            "set `mode` in `[signals]`, from which grid renders `signalTransport`".to_owned(),
+        );
+    }
     (problems < MAX_LOOKUPS)
         .then(|| unrelated_table_hint(input, None))
         .flatten()

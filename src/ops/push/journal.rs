@@ -2,8 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use camino::Utf8Path;
+
 use crate::delivery::Failure;
-use crate::push::{Event, Problem, Report, retained_contents};
+use crate::ops::git;
+use crate::push::{Event, FenceOwner, Problem, Report, retained_contents};
 use crate::store::{Change, Entry, Fence, JournalRecord, Store, StoreError, Touch, Touched};
 use crate::types::NodeName;
 
@@ -106,6 +109,33 @@ fn last_accepted(log: &[String]) -> Option<&String> {
     let is_refused = |line: &&String| line.ends_with(" fenced") || line.contains(" refused (");
     let last_accepted = log.iter().rev().find(|line| !is_refused(line));
     last_accepted.or(log.last())
+}
+
+/// The machines in `report` whose release another store sent from a commit that the repository at `directory` lacks.
+pub(crate) fn other_projects(directory: &Utf8Path, report: &Report) -> BTreeSet<NodeName> {
+    let is_foreign = |problem: &Problem| match problem {
+        Problem::Fenced {
+            whose: FenceOwner::OtherStore,
+            log,
+            ..
+        } => last_accepted(log)
+            .and_then(|line| commit_in(line))
+            .is_some_and(|commit| git::lacks_commit(directory, commit)),
+        _ => false,
+    };
+    let fenced = report
+        .failed
+        .iter()
+        .filter(|(_, problem)| is_foreign(problem));
+    fenced.map(|(node, _)| node.clone()).collect()
+}
+
+/// The commit in a line of a machine's log. It follows a comma, as `[BRANCH@]HASH[+changes]`.
+fn commit_in(line: &str) -> Option<&str> {
+    line.split(", ").skip(1).find_map(|part| {
+        let hash = part.split([' ', '+', ':']).next()?.rsplit('@').next()?;
+        (hash.len() == 7 && hash.bytes().all(|byte| byte.is_ascii_hexdigit())).then_some(hash)
+    })
 }
 
 /// The fenced machines in `report` that were forgotten within the last `max_entries` journal entries.

@@ -63,7 +63,7 @@ pub(crate) fn notes(world: &World<'_>, extensions: &Extensions) -> Vec<String> {
             )
             .join(" and ");
             format!(
-                "{node} still serves {domain}: point the domain's DNS record to {new}, wait for its TTL, then run `grid push --release {node}`"
+                "{node} still serves {domain}: point the domain's DNS record to {new}, wait for its TTL, then run `grid push --retire-balancer {node}`"
             )
         }
         None => format!(

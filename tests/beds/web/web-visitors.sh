@@ -257,7 +257,7 @@ test_retained_balancer() {
   release v1
   declare_site
   grid 0 push --behind
-  grid 0 push --release box
+  grid 0 push --retire-balancer box
   expect v1 fetch /
   seen "a version that a retained balancer cannot reach fails the push, and is not rolled back"
 }
