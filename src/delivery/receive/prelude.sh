@@ -1,5 +1,6 @@
-# The receiver runs on a machine to receive a release or to answer a query. docs/receiver.md describes its protocol and
-# the layout of the root. script.rs joins these files, without comments and indentation, after the request_* fields that
+# The receiver runs on a machine to receive a release or to answer a query. Its protocol and the layout of the root are
+# in docs/internals/receiver.md.
+# script.rs joins these files, without comments and indentation, after the request_* fields that
 # protocol/request.rs defines. main.sh has the entry points. A line "#@ NAME" marks a point where a test can kill it.
 #
 # Crash safety: each state change is one rename. After a power loss a renamed file can be empty, so data is synced

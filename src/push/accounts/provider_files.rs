@@ -109,6 +109,7 @@ impl ChangedFiles {
         Some(Self { words, reads_mesh })
     }
 
+    /// Whether a small file has the machine's name or address, or a template reads `mesh` and so may print any machine.
     fn may_name(&self, node: &Node) -> bool {
         let occurs = |text: &str| words_of(text).all(|word| self.words.contains(word));
         self.reads_mesh || occurs(node.name.as_str()) || occurs(node.host())

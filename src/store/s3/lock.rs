@@ -168,6 +168,7 @@ impl Drop for RootLock {
     }
 }
 
+/// Renews several times per lease, so that one slow or failed write does not lose the lock.
 fn keep_renewing(lease: &Weak<Lease>, interval: Duration) {
     loop {
         std::thread::sleep(interval / 4);
