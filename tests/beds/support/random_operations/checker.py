@@ -8,9 +8,11 @@ from events import (
     Discard,
     Event,
     PortScan,
+    Pruning,
     Read,
     Restore,
     Routine,
+    Saved,
     Store,
     Visit,
     Write,
@@ -61,6 +63,13 @@ class Checker:
                         yield f"a request to {identity} failed during a routine operation: {write.error}"
             case Read():
                 yield from self.check_read(event)
+            case Saved(store, start, numbers):
+                if missing := self.bounds(store, start).required - numbers:
+                    yield f"the new backup lacks {len(missing)} acknowledged writes of {'/'.join(store)}"
+            case Pruning(end, numbers):
+                for store in sorted({write.store for write in self.events if isinstance(write, Write)}):
+                    if lost := self.bounds(store, end).required & numbers:
+                        yield f"the last backup with {len(lost)} acknowledged writes of {'/'.join(store)} was pruned"
 
     def check_read(self, read: Read) -> Iterator[str]:
         bounds = self.bounds(read.store, read.start)

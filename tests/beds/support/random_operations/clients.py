@@ -7,8 +7,8 @@ import threading
 import time
 from itertools import count
 
-from checker import Checker
-from events import PortScan, Read, Store, Visit, Write
+from checker import Checker, Violation
+from events import FIRST_WRITE, PortScan, Read, Store, Visit, Write
 from hosts import Hosts, address, run_on
 
 # Longer than a balancer holds a request during a restart.
@@ -27,7 +27,7 @@ class Clients:
         self.writer_tls = ssl.create_default_context(cafile=hosts.bed / "root.pem")
         self.writer_tls.maximum_version = ssl.TLSVersion.TLSv1_2
         self.sessions: dict[str, ssl.SSLSession | None] = {}
-        self.numbers = count(1)
+        self.numbers = count(FIRST_WRITE)
         # Each store that is being written, with a domain of its application.
         self.targets: dict[Store, str] = {}
         self.writers: dict[Store, threading.Thread] = {}
@@ -61,6 +61,17 @@ class Clients:
         for store in targets.keys() - self.writers.keys():
             self.writers[store] = threading.Thread(target=self.keep_writing, args=[store], daemon=True)
             self.writers[store].start()
+
+    def keep_only(self, stores: set[Store]) -> None:
+        self.targets = {store: domain for store, domain in self.targets.items() if store in stores}
+
+    def await_write(self, store: Store) -> None:
+        """Waits until a write that starts from now on is acknowledged."""
+        start = time.monotonic()
+        while not any(write.start > start and not write.error for write in self.checker.writes(store)):
+            if time.monotonic() > start + REQUEST_SECONDS:
+                raise Violation(f"{'/'.join(store)} accepts no write")
+            time.sleep(ROW_INTERVAL)
 
     def keep_writing(self, store: Store) -> None:
         while not self.stopped.wait(ROW_INTERVAL if store[1] == "rows" else UPLOAD_INTERVAL):

@@ -1,5 +1,6 @@
 """Runs grid, injects a fault while it runs, and reads its suggestions."""
 
+import os
 import re
 import signal
 import subprocess
@@ -27,20 +28,29 @@ class Result:
         """The suggested commands that pursue the declaration and have no placeholder. Dropping data is a last resort."""
         hints = " ".join(re.findall(r"^next:.*(?:\n +.*)*", self.output, re.MULTILINE))
         commands = re.findall(r"`grid ((?:push|move|restore)[^`]*)`", hints)
-        complete = [text.split() for text in commands if not re.search(r"NODE|FILE|--release", text)]
+        complete = [text.split() for text in commands if not re.search(r"NODE|FILE|--release|--retire-balancer", text)]
         safe = [command for command in complete if "--accept-data" not in command]
         return complete if may_drop_data and not safe else safe
 
 
 class Fault:
-    """Starts after a number of lines, which may come from several commands, and ends with that command."""
+    """Starts at a word or after a number of lines, in any of several commands, and ends with that command."""
 
     def __init__(self, action: Action, machines: dict[str, int]) -> None:
         self.kind = action.kind
-        self.remaining_lines = int(action.arguments[0])
+        trigger = action.arguments[0]
+        self.word = "" if trigger.isdigit() else trigger
+        self.remaining_lines = 1 if self.word else int(trigger)
         self.host = machines[action.arguments[1]] if len(action.arguments) > 1 else 0
         self.free_kib = int(action.arguments[2]) if len(action.arguments) > 2 else 0
         self.has_started = False
+
+    def applies_to(self, arguments: list[str]) -> bool:
+        return self.kind != "interrupt" or arguments[0] in ("move", "restore")
+
+    def counts(self, line: str) -> bool:
+        # The output of commands on the machines varies in length, and warnings precede all work.
+        return self.word in line and not re.search(r" \| |^warning", line)
 
     def start(self, process: "subprocess.Popen[str] | None") -> None:
         self.has_started = True
@@ -50,6 +60,9 @@ class Fault:
             limit_disk(self.host, self.free_kib)
         elif self.kind == DATABASE_CRASH:
             run_on(self.host, "pkill -KILL -x 'postgres|mariadbd'")
+        elif process and self.kind == "interrupt":
+            # As a terminal does for Ctrl-C.
+            os.killpg(process.pid, signal.SIGINT)
         elif process:
             process.send_signal(signal.SIGKILL if self.kind == "kill" else signal.SIGTERM)
 
@@ -69,7 +82,7 @@ class Controller:
         self.injected: list[str] = []
 
     def run(self, arguments: list[str], exposed: bool = True) -> Result:
-        fault = self.fault if exposed else None
+        fault = self.fault if exposed and self.fault and self.fault.applies_to(arguments) else None
         self.transcript.append(f"$ grid {' '.join(arguments)}    # {time.strftime('%X')}\n")
         start = len(self.transcript)
         code = self.watch(arguments, fault)
@@ -87,6 +100,7 @@ class Controller:
         with subprocess.Popen(
             [self.program, "--yes", "--verbose", *arguments],
             cwd=self.directory, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
+            start_new_session=True,
         ) as process:
             deadline = time.monotonic() + COMMAND_SECONDS
             timer = threading.Timer(COMMAND_SECONDS, process.kill)
@@ -102,8 +116,7 @@ class Controller:
     def read_output(self, process: "subprocess.Popen[str]", fault: Fault | None) -> None:
         for line in process.stdout or ():
             self.transcript.append(line)
-            # The output of commands on the machines varies in length, and warnings precede all work.
-            if fault and not re.search(r" \| |^warning", line):
+            if fault and fault.counts(line):
                 fault.remaining_lines -= 1
                 self.start_if_due(fault, process)
 

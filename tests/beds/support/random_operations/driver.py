@@ -1,26 +1,32 @@
 """Carries out operations as an operator would, with the manual's procedures and grid's suggestions."""
 
 import re
+import shutil
+import tempfile
 import time
+from collections.abc import Collection
 from dataclasses import dataclass
 from pathlib import Path
 
+from archives import complete_backups, saved_writes
 from checker import Checker, Violation
 from clients import Clients, scan_ports
 from controller import Controller, Fault, Result
-from events import Command, Discard, Restore, Routine, Store
+from events import Command, Discard, Pruning, Restore, Routine, Saved, Store
 from hosts import Hosts, run_on
 from model import Mesh, Service
 from operations import DATABASE_CRASH, Operation
 from project import Project
+from volumes import Volume
 
 MAX_SUGGESTIONS = 3
 PUSH = ["push", "--behind"]
+PROBE = ["status", "--probe", "--exit-code"]
 # The time that a machine gets to boot, or to finish a send whose controller is gone.
 RECOVERY_SECONDS = 90
 ROUTINE_KINDS = {"release", "rollback", "rotate", "restart", "backup", "maintain", "add-machine", "add-domain"}
 # These stop the application on purpose, or make its data too old for it until the suggested migration.
-DISRUPTIVE_KINDS = {"restore", "restore-files", "reinstall", "damage"}
+DISRUPTIVE_KINDS = {"restore", "restore-files", "reinstall", "damage", "revert", "lose-volume"}
 DAMAGES = {
     "stop": "systemctl stop grid.bed.{name}.web",
     "disable": "systemctl --quiet disable grid.bed.{name}.web",
@@ -38,15 +44,6 @@ class Backup:
     directory: Path
     start: float
     end: float
-
-
-def stores(mesh: Mesh) -> dict[Store, Service]:
-    """Uploads count where a service has one machine."""
-    return {
-        (service.identity, name): service
-        for service in mesh.services
-        for name in ["rows", *sorted(service.directories if len(service.machines) == 1 else [])]
-    }
 
 
 class Driver:
@@ -75,6 +72,8 @@ class Driver:
         start = time.monotonic()
         self.controller.fault = Fault(operation.fault, self.mesh.machines) if operation.fault else None
         self.dispatch()
+        if self.controller.fault and self.controller.fault.word:
+            raise Violation(f"the fault did not start, since no line had the word {self.controller.fault.word!r}")
         self.controller.fault = None
         if "late-dns" not in operation.kinds or "readdress" in operation.kinds:
             self.move_dns()
@@ -90,14 +89,21 @@ class Driver:
             self.hosts.start(host, self.mesh.is_preinstalled)
         self.hosts.enable_server(self.mesh.machines[self.mesh.database], self.mesh.server)
 
+    def clone_hosts(self) -> None:
+        """The old host then takes a write to each store, which its clone lacks."""
+        for machine in set(self.operation.clones):
+            self.hosts.clone(self.before.machines[machine], self.mesh.machines[machine])
+            for store in self.before.stores_on(machine):
+                self.clients.await_write(store)
+
     def prepare(self) -> None:
+        self.clone_hosts()
         self.start_hosts()
         self.project.write(self.mesh)
         self.withdraw_balancers()
         if "late-dns" not in self.operation.kinds:
             self.publish_domains()
-        remaining = stores(self.mesh)
-        self.clients.write_to({store: domain for store, domain in self.clients.targets.items() if store in remaining})
+        self.clients.keep_only(set(self.mesh.stores))
 
     def dispatch(self) -> None:
         action = self.operation.actions[0]
@@ -132,6 +138,12 @@ class Driver:
                 self.patience = RECOVERY_SECONDS
             case "reinstall", (machine,):
                 self.reinstall(machine)
+            case "snapshot", (machine,):
+                self.hosts.snapshot(self.mesh.machines[machine])
+            case "revert", (machine,):
+                self.revert(machine)
+            case "lose-volume", (name, path, *options):
+                self.lose_volume(self.mesh.service(name), path, is_forever=bool(options))
             case "rename-machine", (old, new):
                 self.expect(0, ["forget", old])
                 self.pursue(["push", new, "--take-over"])
@@ -151,7 +163,7 @@ class Driver:
 
     def pursue(self, arguments: list[str], retry: list[str] | None = None) -> list[Result]:
         """Runs a command, and then grid's suggestions until one exits with 0. A fault restarts their count."""
-        may_drop_data = bool(self.operation.kinds & {"remove-service", "remove-persist"})
+        may_drop_data = bool(self.operation.kinds & {"remove-service", "remove-persist", "revert"})
         results: list[Result] = []
         tried: list[list[str]] = []
         while True:
@@ -168,7 +180,9 @@ class Driver:
             self.patience = RECOVERY_SECONDS if result.fault == "full-disk" else 0
             if result.code == 0:
                 return results
-            if not any(self.may_be_down(each) or self.has_crashed_database(each) for each in results):
+            if result.fault == "interrupt":
+                self.visit_after_interrupt()
+            elif not any(self.may_be_down(each) or self.has_crashed_database(each) for each in results):
                 self.visit_earlier_sites()
             arguments = following[0]
 
@@ -207,9 +221,8 @@ class Driver:
             self.expect(0, ["forget", machine])
         commands = {"move": ["move"], "all": ["push", "--all"]}
         self.pursue(next((commands[name] for name in self.operation.subjects("using")), PUSH))
-        for identity in self.before.identities & self.mesh.identities:
-            for path in self.before.service(identity).directories ^ self.mesh.service(identity).directories:
-                self.checker.record(Discard((identity, path), time.monotonic()))
+        for store in self.before.declared_stores ^ self.mesh.declared_stores:
+            self.checker.record(Discard(store, time.monotonic()))
 
     def retire_hosts(self) -> None:
         self.hosts.keep_only(set(self.mesh.machines.values()))
@@ -231,26 +244,68 @@ class Driver:
     def damage(self, service: Service, damage: str) -> None:
         machine = {"balancer": service.balancers[0], "database": self.mesh.database}.get(damage, service.machines[0])
         run_on(self.mesh.machines[machine], DAMAGES[damage].format(name=service.name, server=self.mesh.server))
-        self.expect(6, ["status", "--probe", "--exit-code"])
+        self.expect(6, PROBE)
         self.pursue(["push", "--all"])
-        self.expect(0, ["status", "--probe", "--exit-code"])
+        self.expect(0, PROBE)
+
+    def revert(self, machine: str) -> None:
+        host = self.mesh.machines[machine]
+        # Until the push, the machine may serve an old copy of data that has moved away.
+        self.clients.keep_only(self.before.snapshots[host])
+        start = time.monotonic()
+        snapshot = self.hosts.revert(host)
+        for store in self.mesh.stores_on(machine):
+            self.checker.record(Restore(store, snapshot.start, snapshot.end, start, time.monotonic()))
+        self.pursue(["push", "--all"])
+
+    def lose_volume(self, service: Service, path: str, is_forever: bool) -> None:
+        machine = service.machines[0]
+        volume = Volume(self.mesh.machines[machine], service.name, path)
+        volume.create()
+        self.pursue(["push", machine])
+        self.back_up([])
+        volume.omit_at_boot()
+        self.hosts.reboot(volume.host)
+        # The second of these backups follows one that is empty too.
+        self.back_up_and_prune(["--verify"])
+        self.back_up_and_prune([])
+        self.expect(6, PROBE)
+        if is_forever:
+            self.checker.record(Discard((service.identity, path), time.monotonic()))
+            self.back_up_and_prune(["--accept-empty"])
+            self.expect(0, ["forget", "--volume", service.name])
+        else:
+            volume.mount()
+        self.pursue(["push", machine])
+        self.expect(0, PROBE)
 
     # --- backups
 
     def back_up(self, flags: list[str]) -> Backup:
+        """Keeps a copy for later restores, since the next backup prunes this one."""
         start = time.monotonic()
-        directory = self.project.directory / f"backup-{start:.0f}"
-        directory.mkdir()
+        directory = Path(tempfile.mkdtemp(prefix="backup-", dir=self.project.directory))
         if "backup --all" in self.project.unsupported:
             for name in ["db", *(service.name for service in self.mesh.services if service.persist)]:
                 self.expect(0, ["backup", name, str(directory / f"{name}.age")])
         else:
-            self.complete(["backup", "--all", str(directory), *flags])
-            complete = [path for path in directory.iterdir() if path.suffix != ".incomplete"]
-            if not complete:
-                raise Violation("`grid backup --all` exited with 0, but left no complete backup")
-            directory = max(complete)
+            shutil.copytree(self.back_up_and_prune(flags), directory, dirs_exist_ok=True)
+        numbers = saved_writes([directory])
+        for store in self.mesh.stores:
+            self.checker.record(Saved(store, start, numbers))
         return Backup(directory, start, time.monotonic())
+
+    def back_up_and_prune(self, flags: list[str]) -> Path:
+        parent = self.project.directory / "backups"
+        parent.mkdir(exist_ok=True)
+        earlier = complete_backups(parent)
+        numbers = saved_writes(earlier)
+        self.complete(["backup", "--all", str(parent), "--keep", "1", *flags])
+        kept = complete_backups(parent)
+        if set(kept) <= set(earlier):
+            raise Violation("`grid backup --all` exited with 0, but left no new complete backup")
+        self.checker.record(Pruning(time.monotonic(), numbers - saved_writes(kept)))
+        return kept[-1]
 
     def complete(self, arguments: list[str]) -> None:
         """Repeats a command that a fault has hit, since the suggestions may only have undone it."""
@@ -277,14 +332,9 @@ class Driver:
         self.controller.fault = fault
         self.hosts.destroy(self.mesh.machines[machine])
         self.start_hosts()
-        lost = [
-            store
-            for store, service in stores(self.mesh).items()
-            if machine == (self.mesh.database if store[1] == "rows" else service.machines[0])
-        ]
         arguments = ["--all", str(backup.directory)]
-        if machine == self.mesh.database or any(each.persist and machine in each.machines for each in self.mesh.services):
-            self.restore(backup, arguments, lost)
+        if machine == self.mesh.database or self.mesh.services_with_files(machine):
+            self.restore(backup, arguments, self.mesh.stores_on(machine))
         elif machine in self.mesh.used_machines:
             # A second recovery might find nothing to do, which is an error.
             self.pursue(["restore", *arguments], retry=["push", "--all"])
@@ -316,14 +366,26 @@ class Driver:
         if records and "readdress" not in self.operation.kinds:
             self.visit_target()
         self.hosts.point(records)
-        for machine in sorted(set(re.findall(r"`grid push --release (\S+)`", self.expect(0, ["status"]).output))):
+        status = self.expect(0, ["status"]).output
+        for machine in sorted(set(re.findall(r"`grid push --(?:release|retire-balancer) (\S+)`", status))):
             self.pursue(["push", "--release", machine])
 
     # --- observations
 
-    def visit_earlier_sites(self) -> None:
-        for domain in sorted(self.before.domains.keys() & self.mesh.domains.keys()):
+    def visit_earlier_sites(self, except_for: Collection[str] = ()) -> None:
+        for domain in sorted(self.before.domains.keys() & self.mesh.domains.keys() - set(except_for)):
             self.checker.record(self.clients.visit(domain, self.hosts.records[domain], None, RECOVERY_SECONDS))
+
+    def visit_after_interrupt(self) -> None:
+        """Ctrl-C leaves no site down. A site may still need a new DNS record, or a migration of restored rows."""
+        if "reinstall" in self.operation.kinds:
+            return
+        domains = self.mesh.domains
+        exempt = {domain for domain in domains if self.hosts.records[domain] not in self.mesh.machines.values()}
+        if "restore" in self.operation.kinds:
+            saved = {service.label for service in self.mesh.backed_up}
+            exempt |= {domain for domain, each in domains.items() if "migrate" in each.label and each.label not in saved}
+        self.visit_earlier_sites(exempt)
 
     def visit_target(self, drained: str | None = None) -> None:
         for domain, service in self.mesh.domains.items():
@@ -334,7 +396,7 @@ class Driver:
 
     def observe(self) -> None:
         self.visit_target()
-        targets = {store: service.domains[0] for store, service in stores(self.mesh).items()}
+        targets = {store: service.domains[0] for store, service in self.mesh.stores.items()}
         self.clients.write_to(targets)
         for store, domain in targets.items():
             self.checker.record(self.clients.read(store, domain))

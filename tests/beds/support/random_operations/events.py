@@ -4,6 +4,8 @@ from dataclasses import dataclass
 
 # An application's identity, and `rows` or a directory of uploads.
 Store = tuple[str, str]
+# Writes are numbered across all stores.
+FIRST_WRITE = 7_000_001
 
 
 @dataclass(frozen=True)
@@ -26,6 +28,8 @@ class Read:
 
 @dataclass(frozen=True)
 class Restore:
+    """The operator has restored a backup, or returned the machine to a snapshot."""
+
     store: Store
     backup_start: float
     backup_end: float
@@ -35,10 +39,27 @@ class Restore:
 
 @dataclass(frozen=True)
 class Discard:
-    """The operator has removed a directory from `persist`."""
+    """The operator has removed a service or a directory in `persist`, or accepted the loss of a volume."""
 
     store: Store
     end: float
+
+
+@dataclass(frozen=True)
+class Saved:
+    """The writes in a new backup of a store that was available."""
+
+    store: Store
+    start: float
+    numbers: set[int]
+
+
+@dataclass(frozen=True)
+class Pruning:
+    """The writes that some backup had before a command, and that none has after it."""
+
+    end: float
+    numbers: set[int]
 
 
 @dataclass(frozen=True)
@@ -76,4 +97,4 @@ class Command:
     expected: set[int] | None
 
 
-Event = Write | Read | Restore | Discard | Visit | PortScan | Routine | Command
+Event = Write | Read | Restore | Discard | Saved | Pruning | Visit | PortScan | Routine | Command

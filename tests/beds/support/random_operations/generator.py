@@ -1,5 +1,6 @@
 """Draws a history from a seed. No I/O, so a seed gives the same operations whatever grid does."""
 
+from contextlib import suppress
 from itertools import count
 from random import Random
 
@@ -11,8 +12,12 @@ WEIGHTS = {
     "database": 0, "using": 0, "toggle": 4, "place": 4, "release": 3, "place-database": 2, "balancers": 2,
     "add-machine": 2, "remove-machine": 3, "move-domain": 3, "widen-persist": 3,
     "rollback": 4, "backup": 2, "restore-files": 3, "bad-release": 2, "refused-rollback": 0,
+    "readdress": 2, "snapshot": 2, "revert": 4, "lose-volume": 3, "interrupt": 4,
 }
 DAMAGES = ("stop", "disable", "crashes", "file", "package", "balancer", "database")
+# Words in the progress of every restore, and of every move that has data to copy.
+RESTORE_PHASES = ("shutting", "copying", "switching")
+MOVE_PHASES = (*RESTORE_PHASES, "verifying", "retiring")
 
 
 class Generator:
@@ -34,6 +39,9 @@ class Generator:
                 continue
         if self.has_untested_backup:
             self.append("restore")
+        for machine in sorted(self.mesh.machines):
+            with suppress(InvalidOperation):
+                self.append(f"revert {machine}")
         return self.history
 
     def append(self, line: str) -> None:
@@ -78,7 +86,8 @@ class Generator:
     def draw_operation(self) -> str:
         line = self.draw_edits() if self.random.random() < 0.45 else self.draw_action(self.choose(COMMANDS), self.mesh)
         operation = Operation.parse(line)
-        if self.random.random() < 0.6 or operation.kinds & {"reboot", "maintain", "damage", "bad-release"}:
+        takes_no_fault = operation.kinds & {"reboot", "maintain", "damage", "bad-release", "snapshot", "lose-volume"}
+        if self.random.random() < 0.6 or takes_no_fault:
             return line
         return f"{line} ! {self.draw_fault(operation)}"
 
@@ -107,8 +116,10 @@ class Generator:
                 return self.draw_service(machines)
             case "add-machine":
                 return f"{kind} {self.name('m')}"
-            case "remove-machine" | "readdress" | "place-database" | "reboot" | "reinstall" | "maintain":
+            case "remove-machine" | "place-database" | "reboot" | "reinstall" | "maintain" | "snapshot" | "revert":
                 return f"{kind} {machine}"
+            case "readdress":
+                return f"{kind} {machine} {self.choose(('', 'clone'))}"
             case "rename-machine":
                 return f"{kind} {machine} {self.name('m')}"
             case "firewall":
@@ -148,6 +159,8 @@ class Generator:
                 return path
             case "rename-persist":
                 return f"{path} {self.choose(DIRECTORIES)}"
+            case "lose-volume":
+                return f"{path} {self.choose(('', '', 'forever'))}"
             case "bad-release":
                 return self.choose(("crash", "check", "build", "migrate"))
             case "rotate":
@@ -157,8 +170,17 @@ class Generator:
             case _:
                 return ""
 
+    def phases(self, operation: Operation) -> tuple[str, ...]:
+        """The phases of the move or restore that the operation is certain to need."""
+        before, after = self.mesh, self.mesh.after(operation)
+        if any(before.host_of(store) != after.host_of(store) for store in before.stores.keys() & after.stores.keys()):
+            return MOVE_PHASES
+        loses_data = any(before.stores_on(machine) for machine in operation.subjects("reinstall"))
+        return RESTORE_PHASES if loses_data or operation.kinds & {"restore", "restore-files"} else ()
+
     def draw_fault(self, operation: Operation) -> str:
-        kind = self.choose(FAULTS)
+        phases = self.phases(operation)
+        kind = self.choose(tuple(kind for kind in FAULTS if phases or kind != "interrupt"))
         machine = self.random.choice(sorted(self.mesh.after(operation).used_machines))
         is_short = operation.kinds & {"backup", "restore", "restore-files"}
         lines = 1 + int(self.random.expovariate(1 if is_short else 1 / 20))
@@ -168,6 +190,8 @@ class Generator:
             case "full-disk":
                 free_kib = self.random.choice([0, 64, 256, 4096])
                 return f"{kind} {self.random.choice([0, lines])} {machine} {free_kib}"
+            case "interrupt":
+                return f"{kind} {self.random.choice([*phases, lines])}"
             case "late-dns":
                 changes_dns = {"add-service", "add-domain", "rename-domain", "move-domain", "place", "balancers"}
                 require(operation.kinds & changes_dns, "no record changes")

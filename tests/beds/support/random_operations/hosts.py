@@ -4,6 +4,7 @@ import os
 import shutil
 import subprocess
 import time
+from dataclasses import dataclass
 from pathlib import Path
 
 SCRIPT = Path(__file__).resolve().parent.parent / "bare-machines.sh"
@@ -33,25 +34,42 @@ def limit_disk(host: int, free_kib: int | None) -> None:
         limit_disk(host, free_kib * 2 + 64)
 
 
+@dataclass
+class Snapshot:
+    directory: Path
+    start: float
+    end: float
+    has_disabled_servers: bool
+
+
 class Hosts:
     def __init__(self, bed: Path) -> None:
         self.bed = bed
         self.keys: dict[int, str] = {}
         self.records: dict[str, int] = {}
-        self.environments: dict[int, dict[str, str]] = {}
         self.with_disabled_servers: set[int] = set()
+        self.snapshots: dict[int, Snapshot] = {}
 
     def start(self, host: int, has_servers: bool) -> None:
         self.keys[host] = ""
-        self.environments[host] = dict(os.environ)
+        env = dict(os.environ)
         if has_servers:
-            self.environments[host]["BM_LAYER"] = os.environ["SERVER_LAYERS"]
+            env["BM_LAYER"] = os.environ["SERVER_LAYERS"]
             self.with_disabled_servers.add(host)
-        bare("up", f"h{host}", str(host), env=self.environments[host])
+        bare("up", f"h{host}", str(host), env=env)
         # The only trusted root, since OpenSSL parses all of them at each start.
         trust = "tee /etc/ssl/certs/ca-certificates.crt >/usr/local/share/ca-certificates/acme.crt"
         script = f"{trust}; cat /etc/ssh/ssh_host_ed25519_key.pub"
-        self.keys[host] = run_on(host, script, (self.bed / "api.pem").read_text())
+        self.trust(host, run_on(host, script, (self.bed / "api.pem").read_text()))
+
+    def clone(self, source: int, host: int) -> None:
+        self.trust(host, self.keys[source])
+        bare("clone", f"h{source}", f"h{host}", str(host))
+        if source in self.with_disabled_servers:
+            self.with_disabled_servers.add(host)
+
+    def trust(self, host: int, host_key: str) -> None:
+        self.keys[host] = host_key
         known = "".join(f"{address(each)} {key}" for each, key in self.keys.items())
         (Path.home() / ".ssh/known_hosts").write_text(known)
 
@@ -62,7 +80,20 @@ class Hosts:
             run_on(host, f"systemctl enable --quiet --now {server}")
 
     def reboot(self, host: int) -> None:
-        bare("reboot", f"h{host}", env=self.environments[host])
+        bare("reboot", f"h{host}")
+
+    def snapshot(self, host: int) -> None:
+        directory, start = self.bed / f"h{host}.snapshot", time.monotonic()
+        shutil.rmtree(directory, ignore_errors=True)
+        bare("snapshot", f"h{host}", str(directory))
+        self.snapshots[host] = Snapshot(directory, start, time.monotonic(), host in self.with_disabled_servers)
+
+    def revert(self, host: int) -> Snapshot:
+        snapshot = self.snapshots[host]
+        bare("revert", f"h{host}", str(snapshot.directory))
+        if snapshot.has_disabled_servers:
+            self.with_disabled_servers.add(host)
+        return snapshot
 
     def destroy(self, host: int) -> None:
         del self.keys[host]

@@ -18,7 +18,9 @@ from project import Project
 
 # The operations, keys and options that a release lacks. 0.1.2 has `assets`, but not for images.
 UNSUPPORTED = {
-    "grid 0.1.2": {"assets", "backup --all", "firewall", "move", "private", "reinstall", "renamed_from", "verify"},
+    "grid 0.1.2": {
+        "assets", "backup --all", "firewall", "lose-volume", "move", "private", "reinstall", "renamed_from", "verify",
+    },
 }
 
 
@@ -51,6 +53,8 @@ def main() -> None:
     arguments = parser.parse_args()
     # The machines are removed on the way out.
     signal.signal(signal.SIGTERM, lambda *_: sys.exit("terminated"))
+    # A background job ignores SIGINT, and grid would inherit that.
+    signal.signal(signal.SIGINT, signal.default_int_handler)
     version = subprocess.check_output([arguments.grid, "--version"], text=True, timeout=60)
     unsupported = UNSUPPORTED.get(version.strip(), set())
     histories = {file.name: parse_history(file.read_text()) for file in arguments.files}

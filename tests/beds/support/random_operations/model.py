@@ -3,6 +3,7 @@
 from copy import deepcopy
 from dataclasses import dataclass, field
 
+from events import Store
 from operations import Action, InvalidOperation, Operation
 
 KEYS = (
@@ -81,6 +82,8 @@ class Mesh:
     firewall: bool = False
     services: list[Service] = field(default_factory=list)
     backed_up: list[Service] = field(default_factory=list)
+    # For each host with a snapshot, the stores that have stayed in their places since.
+    snapshots: dict[int, set[Store]] = field(default_factory=dict)
 
     def service(self, name: str) -> Service:
         for service in self.services:
@@ -100,6 +103,34 @@ class Mesh:
     def used_machines(self) -> set[str]:
         return {self.database}.union(*(service.machines + service.balancers for service in self.services))
 
+    @property
+    def stores(self) -> dict[Store, Service]:
+        """Uploads count where a service has one machine."""
+        return {
+            (service.identity, name): service
+            for service in self.services
+            for name in ["rows", *sorted(service.directories if len(service.machines) == 1 else [])]
+        }
+
+    @property
+    def declared_stores(self) -> set[Store]:
+        return {(service.identity, name) for service in self.services for name in ["rows", *service.directories]}
+
+    def host_of(self, store: Store) -> int:
+        return self.machines[self.database if store[1] == "rows" else self.stores[store].machines[0]]
+
+    def stores_on(self, machine: str) -> list[Store]:
+        return [store for store in self.stores if self.host_of(store) == self.machines[machine]]
+
+    def place_of(self, store: Store) -> tuple[int, str]:
+        """The host, and the entry of a directory."""
+        service, path = self.stores[store], store[1]
+        entry = f"{service.name}/{path if path in service.persist else 'storage'}"
+        return self.host_of(store), "" if path == "rows" else entry
+
+    def services_with_files(self, machine: str) -> list[Service]:
+        return [service for service in self.services if service.persist and machine in service.machines]
+
     def hosts(self, machines: list[str]) -> list[int]:
         return [self.machines[name] for name in machines]
 
@@ -112,7 +143,11 @@ class Mesh:
                 raise InvalidOperation(f"{action}: {error!r}") from error
         for name in operation.subjects("remove-machine"):
             require(name in self.machines.keys() - self.used_machines, "a machine is emptied before it is removed")
+        for name in operation.clones:
+            require(name in self.machines.keys() & mesh.machines.keys(), "a clone replaces a running machine")
         mesh.validate()
+        unmoved = {each for each in self.stores.keys() & mesh.stores.keys() if self.place_of(each) == mesh.place_of(each)}
+        mesh.snapshots = {host: stores & unmoved for host, stores in mesh.snapshots.items()}
         for identity in self.identities & mesh.identities:
             if "rollback" not in operation.kinds:
                 track_versions(self.service(identity), mesh.service(identity))
@@ -122,10 +157,10 @@ class Mesh:
     def track_images(self, identity: str, before: "Mesh", operation: Operation) -> None:
         """The operator overwrites the image's path with each release, so only machines have earlier images."""
         old, new = before.service(identity), self.service(identity)
-        reinstalled = {self.machines[name] for name in operation.subjects("reinstall")}
+        reset = {self.machines[name] for name in operation.subjects("reinstall") + operation.subjects("revert")}
         if new.version != old.version:
             new.previous_hosts = set(before.hosts(old.machines))
-        new.previous_hosts &= set(self.hosts(new.machines)) - reinstalled
+        new.previous_hosts &= set(self.hosts(new.machines)) - reset
         if "image" in new.keys and not new.previous_hosts:
             new.previous = None
 
@@ -138,7 +173,7 @@ class Mesh:
 
     def apply(self, action: Action) -> None:
         match action.kind, action.arguments:
-            case (("add-machine" | "readdress"), (name,)):
+            case (("add-machine" | "readdress"), (name,)) | ("readdress", (name, "clone")):
                 require((name in self.machines) == (action.kind == "readdress"), "wrong machine")
                 self.last_host += 1
                 self.machines[name] = self.last_host
@@ -172,8 +207,16 @@ class Mesh:
                 require(len(saved.machines) == len(service.machines) == 1, "several machines")
             case "refused-rollback", (name,):
                 require(not self.service(name).previous, "the previous version is available")
-            case (("reboot" | "reinstall" | "maintain"), (name,)):
+            case (("reboot" | "maintain"), (name,)):
                 require(name in self.machines, "no such machine")
+            case "reinstall", (name,):
+                self.snapshots.pop(self.machines[name], None)
+            case "snapshot", (name,):
+                self.snapshots[self.machines[name]] = set(self.stores)
+            case "revert", (name,):
+                unmoved = self.snapshots.pop(self.machines[name])
+                require(unmoved.issuperset(self.stores_on(name)), "data has arrived since the snapshot")
+                require(all(len(each.machines) == 1 for each in self.services_with_files(name)), "uncounted uploads")
             case "using", (("move" | "all"),):
                 pass
             case _, (name, *arguments):
@@ -229,6 +272,8 @@ def apply_to_service(service: Service, kind: str, arguments: list[str]) -> None:
             inside = {path for path in service.persist if path.startswith("storage/")}
             require(inside, "no path to widen")
             service.persist = service.persist - inside | {"storage"}
+        case "lose-volume", [path] | [path, "forever"]:
+            require(path in service.persist & service.directories and len(service.machines) == 1, "no counted uploads")
         case "damage", [damage]:
             require(damage not in ("file", "package") or "image" not in service.keys, "an image has neither")
         case (("rotate" | "restart"), _):

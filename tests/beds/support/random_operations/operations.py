@@ -16,10 +16,11 @@ EDITS = (
 COMMANDS = (
     "bad-release", "rollback", "rotate", "restart", "backup", "restore", "restore-files",
     "reboot", "reinstall", "rename-machine", "maintain", "damage", "refused-rollback",
+    "snapshot", "revert", "lose-volume",
 )
 # The first argument is the number of lines that grid prints before the fault starts. Unlike a time, that number
-# selects the same step on a busy machine.
-FAULTS = ("kill", "terminate", "unreachable", "full-disk", "late-dns")
+# selects the same step on a busy machine. A word in its place starts the fault at the first line with that word.
+FAULTS = ("kill", "terminate", "interrupt", "unreachable", "full-disk", "late-dns")
 # A full disk stops a database server only by chance. A kept history uses this fault to repeat that.
 DATABASE_CRASH = "database-crash"
 
@@ -64,6 +65,12 @@ class Operation:
 
     def subjects(self, kind: str) -> list[str]:
         return [action.arguments[0] for action in self.actions if action.kind == kind]
+
+    @property
+    def clones(self) -> list[str]:
+        """The machines whose new address leads to a clone of the old host."""
+        readdressed = [action.arguments for action in self.actions if action.kind == "readdress"]
+        return [name for name, *options in readdressed if options == ["clone"]]
 
     def __str__(self) -> str:
         actions = "; ".join(map(str, self.actions))
