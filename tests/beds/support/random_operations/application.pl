@@ -91,7 +91,7 @@ sub respond {
   die "this release is defective" if $defect eq "check";
   return write_store $1, $2 if m{^POST /$identity/(\S+)/(\d+) };
   return read_store $1 if m{^GET /$identity/(\S+) };
-  return ping if m{^GET /health };
+  return ping if m{^GET /(health)? };
   die "not found" unless m{^GET /version };
   # An open connection would hide a closed account or port.
   disconnect;

@@ -12,8 +12,7 @@ NUMBER = re.compile(rb"(?<!\d)\d{%d}(?!\d)" % len(str(FIRST_WRITE)))
 
 
 def complete_backups(parent: Path) -> list[Path]:
-    """Oldest first."""
-    return sorted(path for path in parent.iterdir() if path.suffix != ".incomplete")
+    return [path for path in parent.iterdir() if path.suffix != ".incomplete"]
 
 
 def saved_writes(backups: list[Path]) -> set[int]:

@@ -4,7 +4,8 @@ import re
 import shutil
 import tempfile
 import time
-from collections.abc import Collection
+from collections.abc import Collection, Iterator
+from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -56,6 +57,8 @@ class Driver:
         self.before = self.mesh = Mesh()
         self.operation = Operation(())
         self.backups: list[Backup] = []
+        self.backup_parent = project.directory / "backups"
+        self.backup_parent.mkdir()
         self.patience = 0
 
     def close(self) -> None:
@@ -266,18 +269,25 @@ class Driver:
         self.back_up([])
         volume.omit_at_boot()
         self.hosts.reboot(volume.host)
-        # The second of these backups follows one that is empty too.
-        self.back_up_and_prune(["--verify"])
-        self.back_up_and_prune([])
+        with self.pruning_backup() as arguments:
+            result = self.controller.run([*arguments, "--verify"])
+        self.checker.record(Command(result.arguments, result.code, {4}))
         self.expect(6, PROBE)
         if is_forever:
-            self.checker.record(Discard((service.identity, path), time.monotonic()))
-            self.back_up_and_prune(["--accept-empty"])
-            self.expect(0, ["forget", "--volume", service.name])
+            self.give_up_volume(service, (service.identity, path))
         else:
             volume.mount()
         self.pursue(["push", machine])
         self.expect(0, PROBE)
+
+    def give_up_volume(self, service: Service, store: Store) -> None:
+        self.clients.keep_only(self.mesh.stores.keys() - {store})
+        self.expect(0, ["forget", "--volume", service.name])
+        # The second backup follows one that is empty too.
+        self.back_up_and_prune(["--verify"])
+        self.back_up_and_prune([])
+        self.checker.record(Discard(store, time.monotonic()))
+        self.back_up_and_prune(["--accept-empty"])
 
     # --- backups
 
@@ -296,16 +306,20 @@ class Driver:
         return Backup(directory, start, time.monotonic())
 
     def back_up_and_prune(self, flags: list[str]) -> Path:
-        parent = self.project.directory / "backups"
-        parent.mkdir(exist_ok=True)
-        earlier = complete_backups(parent)
-        numbers = saved_writes(earlier)
-        self.complete(["backup", "--all", str(parent), "--keep", "1", *flags])
-        kept = complete_backups(parent)
-        if set(kept) <= set(earlier):
+        earlier = set(complete_backups(self.backup_parent))
+        with self.pruning_backup() as arguments:
+            self.complete([*arguments, *flags])
+        new = set(complete_backups(self.backup_parent)) - earlier
+        if not new:
             raise Violation("`grid backup --all` exited with 0, but left no new complete backup")
-        self.checker.record(Pruning(time.monotonic(), numbers - saved_writes(kept)))
-        return kept[-1]
+        return max(new)
+
+    @contextmanager
+    def pruning_backup(self) -> Iterator[list[str]]:
+        """Gives the command, and afterwards records the writes that it has pruned."""
+        numbers = saved_writes(complete_backups(self.backup_parent))
+        yield ["backup", "--all", str(self.backup_parent), "--keep", "1"]
+        self.checker.record(Pruning(time.monotonic(), numbers - saved_writes(complete_backups(self.backup_parent))))
 
     def complete(self, arguments: list[str]) -> None:
         """Repeats a command that a fault has hit, since the suggestions may only have undone it."""

@@ -16,7 +16,7 @@ class Volume:
         run_on(self.host, f"entry=$(readlink -f /var/lib/grid/bed/data/{name}) volume=/srv/volumes/{name}; {script}")
 
     def create(self) -> None:
-        """Stops the service and moves its files to the volume, unless they are there already."""
+        """Moves the files to the volume while the service is stopped, unless they are there already."""
         self.run(
             f"""mountpoint -q "$entry" && exit
             systemctl stop grid.bed.{self.service}.web
@@ -26,6 +26,7 @@ class Volume:
             find "$entry" -mindepth 1 -delete"""
         )
         self.mount()
+        self.run(f"systemctl start grid.bed.{self.service}.web")
 
     def mount(self) -> None:
         self.run('mountpoint -q "$entry" || { echo "$volume $entry none bind" >>/etc/fstab; mount "$entry"; }')
