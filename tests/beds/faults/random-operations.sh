@@ -45,7 +45,7 @@ install_servers() {
   # As grid does, since the locale decides the encoding of PostgreSQL's cluster.
   at template sh -c 'echo LANG=C.UTF-8 >>/etc/default/locale'
   install_on template "$servers"
-  at template systemctl disable --quiet --now postgresql mariadb
+  at template systemctl disable --quiet --now postgresql mariadb mariadb.socket
 }
 save_layer() { # DIRECTORY FUNCTION
   [ ! -d "$1" ] || return 0
@@ -57,13 +57,15 @@ save_layer() { # DIRECTORY FUNCTION
 }
 digest=$(echo "$packages $extras $servers" | cat - "$BM_DIR/repo/debs/Packages" "$BEDS/support/containers.sh" | sha256sum)
 layer=$BM_DIR/layer-${digest:0:12}
+digest=$(declare -f install_servers | sha256sum)
+server_layer=$layer-${digest:0:12}
 {
   flock --timeout 1200 9
   save_layer "$layer" install_tools 9>&-
   export BM_LAYER=$layer
-  [ -z "$extras" ] || save_layer "$layer-servers" install_servers 9>&-
+  [ -z "$extras" ] || save_layer "$server_layer" install_servers 9>&-
 } 9>"$BM_DIR/layer.lock"
-export SERVER_LAYERS=$layer-servers:$layer BM_DISK_SIZE=2g
+export SERVER_LAYERS=$server_layer:$layer BM_DISK_SIZE=2g
 
 machines ca
 start_authority

@@ -78,6 +78,8 @@ class Hosts:
         if host in self.with_disabled_servers:
             self.with_disabled_servers.remove(host)
             run_on(host, f"systemctl enable --quiet --now {server}")
+            if server == "mariadb":
+                run_on(host, "systemctl enable --quiet mariadb.socket")
 
     def reboot(self, host: int) -> None:
         bare("reboot", f"h{host}")
