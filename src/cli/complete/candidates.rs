@@ -192,7 +192,7 @@ mod tests {
         grid push nodes: Machines
         grid push accept_data: Service
         grid push migrate: Service
-        grid push release: Machines
+        grid push retire_balancer: Machines
         grid plan nodes: Machines
         grid rollback service: Service
         grid rollback to: Push
@@ -209,6 +209,7 @@ mod tests {
         grid trust node: Machine
         grid forget node: Machines
         grid forget service: Service
+        grid forget volume: Service
         grid provisions accounts: Account
         grid compose node: Machine
         grid exec nodes: Machines

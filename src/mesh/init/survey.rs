@@ -165,6 +165,11 @@ fn add_compose(hosting: &mut Hosting, root: &Project, services: &[Service], buil
             .as_ref()
             .is_some_and(|it| it.file == build.file)
     };
+    let uncertain = compose::read_all(root).into_iter().filter(|service| {
+        is_built(service) && (service.has_profile || service.is_for_development(root))
+    });
+    let commands = uncertain.filter_map(|service| Some((service.name, service.command?)));
+    hosting.uncertain_commands.extend(commands);
     let tag = services
         .iter()
         .find(|it| is_built(it) && !it.image.is_empty())

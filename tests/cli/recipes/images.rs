@@ -151,3 +151,19 @@ fn fly_gives_the_port_the_volume_the_release_and_the_check() {
         ],
     );
 }
+
+#[test]
+fn commands_that_only_compose_has_are_named() {
+    let compose = "services:\n  web: { build: ., ports: ['80:3000'], volumes: ['.:/app'] }\n  \
+                   mails: { build: ., command: 'node worker.js', profiles: [mails] }";
+    init(
+        &[
+            ("Dockerfile", "FROM node:22\nEXPOSE 3000"),
+            ("compose.yaml", compose),
+        ],
+        &[
+            "Compose runs `node worker.js` as mails",
+            "the Dockerfile has no CMD",
+        ],
+    );
+}

@@ -134,3 +134,37 @@ fn comments_are_not_code() {
         ],
     );
 }
+
+const FLASK: (&str, &str) = ("requirements.txt", "flask\npsycopg2");
+
+#[test]
+fn an_example_number_reaches_production_only_as_a_quantity() {
+    let code = "app=Flask(__name__)\nos.environ['ADMIN_PIN'], os.environ['DOOR'], os.environ['PAGE_SIZE']\n\
+                os.getenv('ADMIN_PW', 'admin')";
+    init(
+        &[
+            FLASK,
+            ("app.py", code),
+            (".env.example", "ADMIN_PIN=4711\nDOOR=424242\nPAGE_SIZE=50"),
+            ("prod.env", "A=b"),
+        ],
+        &[
+            "gunicorn app:app",
+            "!4711",
+            "!424242",
+            "[secrets.door]",
+            "[secrets.admin-pw]",
+            "env.PAGE_SIZE = \"50\"",
+            "keep prod.env off the machine",
+        ],
+    );
+}
+
+#[test]
+fn a_bare_scheme_is_not_the_address_of_the_database() {
+    let code = "app = Flask(__name__)\nos.getenv('POSTGRES_PREFIX', 'postgresql://'), os.environ['POSTGRES_USER']";
+    init(
+        &[FLASK, ("app.py", code)],
+        &["env.POSTGRES_USER", "!env.POSTGRES_PREFIX"],
+    );
+}

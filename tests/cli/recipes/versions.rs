@@ -108,3 +108,15 @@ fn a_push_tests_ruby_first() {
         );
     }
 }
+
+#[test]
+fn an_exact_requirement_gets_that_release() {
+    let project = "[project]\nname = 'a'\nrequires-python = '==3.12.4'\ndependencies = ['flask']";
+    init(
+        &[
+            ("pyproject.toml", project),
+            ("app.py", "app = Flask(__name__)"),
+        ],
+        &["\"3.12.4\"", "!names no single version"],
+    );
+}

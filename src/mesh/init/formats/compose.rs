@@ -16,6 +16,7 @@ pub(crate) struct Build {
 
 pub(crate) struct Service {
     pub name: String,
+    pub has_profile: bool,
     pub image: String,
     pub build: Option<Build>,
     pub command: Option<String>,
@@ -34,6 +35,12 @@ pub(crate) struct Mount {
 
 /// The services that start without a profile.
 pub(crate) fn read(project: &Project) -> Vec<Service> {
+    let mut services = read_all(project);
+    services.retain(|service| !service.has_profile);
+    services
+}
+
+pub(crate) fn read_all(project: &Project) -> Vec<Service> {
     let mut document = Value::Null;
     for patterns in [
         "compose.y*ml docker-compose.y*ml",
@@ -44,8 +51,7 @@ pub(crate) fn read(project: &Project) -> Vec<Service> {
         }
     }
     let services = document.entries("/services").into_iter();
-    let started = services.filter(|(_, table)| table.items("/profiles").is_empty());
-    started.map(|(name, table)| service(name, table)).collect()
+    services.map(|(name, table)| service(name, table)).collect()
 }
 
 fn overlay(base: &mut Value, upper: Value) {
@@ -81,6 +87,7 @@ fn service(name: &str, table: &Value) -> Service {
         .or_else(|| shlex::try_join(words.iter().map(String::as_str)).ok());
     Service {
         name: name.to_owned(),
+        has_profile: !table.items("/profiles").is_empty(),
         image: table.text("/image").unwrap_or_default(),
         build: table.get("build").and_then(build),
         command: command

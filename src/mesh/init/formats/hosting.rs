@@ -17,6 +17,8 @@ pub(crate) struct Hosting {
     /// Runs once, after the first deploy.
     pub first_run: Option<String>,
     pub workers: BTreeMap<String, String>,
+    /// The commands of the Compose services that production may not use: those with a profile or with mounted code.
+    pub uncertain_commands: BTreeMap<String, String>,
     pub settings: Vec<Setting>,
     /// The names of add-ons, or of the images of other services.
     pub servers: Vec<String>,

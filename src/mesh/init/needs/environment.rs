@@ -10,6 +10,10 @@ use crate::mesh::init::variables::{Role, Variable, is_confidential};
 const CONSTANT_KEY: &str =
     r#"\b(?:secret:|secret_key *=|(?:SECRET_KEY|JWT_SECRET)['"\]]* *=) *b?['"][^'"]+['"]"#;
 
+/// A bare number under any other name may be a code that grants access.
+const QUANTITY: &str = r"(?x) PORT|TIME|TTL|LIFE|EXPIR|AGE$|INTERVAL|DELAY|DURATION|WINDOW|SECONDS|MINUTES|HOURS|DAYS|_MS$
+    | SIZE|LENGTH|BYTES|MAX|MIN|LIMIT|COUNT|RATE|ROUNDS|COST|RETR|ATTEMPTS|POOL|WORKERS|THREADS|CONCURRENCY|PER_";
+
 enum Source {
     Generated,
     Text(String),
@@ -47,6 +51,7 @@ pub(crate) fn declare(survey: &Survey, domain: &str, draft: &mut Draft) {
         }
     }
     report_constant_keys(survey, draft);
+    report_environment_files(survey, draft);
     if !from_example.is_empty() {
         draft.assume(format!(
             "production uses the example values of {}",
@@ -102,6 +107,18 @@ fn report_constant_keys(survey: &Survey, draft: &mut Draft) {
     }
 }
 
+/// The recipes exclude only the usual names. The application may read any other file itself.
+fn report_environment_files(survey: &Survey, draft: &mut Draft) {
+    let mut files = survey.project.find("?*.env");
+    files.retain(|file| !file.starts_with('.') && !file.has_match("example|sample|template"));
+    if !files.is_empty() {
+        draft.task(format!(
+            "keep {} off the machine, by an ignore file or `exclude`, if there are passwords in it",
+            listed(files)
+        ));
+    }
+}
+
 fn is_bound(name: &str, draft: &Draft) -> bool {
     match name {
         "DATABASE_URL" => draft.database.and_then(Engine::server).is_some(),
@@ -132,7 +149,7 @@ fn source(name: &str, variable: &Variable, domain: &str) -> Source {
             _ => Source::Unset,
         },
         Role::Other if is_confidential(name) => confidential_source(variable),
-        Role::Other => plain_source(variable),
+        Role::Other => plain_source(name, variable),
         // These belong to a server that is not declared.
         _ if variable.is_required && variable.image.is_none() => Source::Owner,
         _ => Source::Unset,
@@ -153,13 +170,14 @@ fn confidential_source(variable: &Variable) -> Source {
     }
 }
 
-fn plain_source(variable: &Variable) -> Source {
+fn plain_source(name: &str, variable: &Variable) -> Source {
     let is_portable = |value: &&String| {
         !value.has_match(r"\$|://[^/]*@|://[\w-]+(?:[:/]|$)|localhost|127\.0\.0\.1|^dev(?:elopment)?$|[\w+]{32}|[\x00-\x1f]")
     };
     // Switches in an example often enable aids for development.
     let is_harmless = |value: &&String| {
-        value.has_match(r"^\d{2,6}$|^\d{1,6} ?[a-zA-Z]{1,7}$|^[HRE]S\d{3}$")
+        value.has_match(r"^[HRE]S\d{3}$")
+            || (name.has_match(QUANTITY) && value.has_match(r"^\d{2,6}$|^\d{1,6} ?[a-zA-Z]{1,7}$"))
             || (variable.is_required && value.has_match(r"(?i)^(?:\d|true|false)$"))
     };
     let lacks_value = variable.is_required || (variable.is_read && variable.fallback.is_none());

@@ -8,6 +8,7 @@ use crate::mesh::init::survey::Survey;
 const MAX_WORKERS: usize = 16;
 pub(crate) const MIGRATION: &str =
     r"migrat|db:prepare|db (?:upgrade|push)|alembic.* upgrade|prestart";
+const WORKER: &str = "(?i)work|queue|celery|sidekiq|schedul|cron|beat|consum|job";
 const QUEUES: [&str; 9] = [
     "celery",
     "rq",
@@ -35,12 +36,24 @@ pub(crate) fn declare(survey: &Survey, command: fn(&str) -> Command, draft: &mut
             listed(hosting.workers.keys().skip(MAX_WORKERS))
         ));
     }
+    let uncertain = hosting.uncertain_commands.iter().take(MAX_WORKERS);
+    let uncertain = Vec::from_iter(uncertain.filter(|(name, line)| {
+        !draft.workers.contains_key(&label(name))
+            && [name, line].iter().any(|text| text.has_match(WORKER))
+    }));
+    for (name, line) in &uncertain {
+        draft.task(format!(
+            "Compose runs `{line}` as {name}, with a profile or with mounted code: add it to `run` if production needs it"
+        ));
+    }
     if !draft.workers.is_empty() {
         draft.found(format!(
             "its background processes: {}",
             listed(draft.workers.keys())
         ));
-    } else if let Some(queue) = QUEUES.iter().find(|library| survey.uses(library)) {
+    } else if let Some(queue) = QUEUES.iter().find(|library| survey.uses(library))
+        && uncertain.is_empty()
+    {
         draft.task(format!(
             "the project uses {queue}, but no file has a worker's command: add it as `run.worker`"
         ));

@@ -56,6 +56,13 @@ pub(crate) fn python(survey: &Survey, draft: &mut Draft) {
     let django = locked
         .or(generator)
         .and_then(|major| major.parse::<u64>().ok());
+    if survey
+        .project
+        .code(".python-version")
+        .has_match("pypy|graalpy|jython")
+    {
+        draft.task(".python-version asks for another interpreter than CPython, which `runtime` lacks: use a Dockerfile, or confirm CPython");
+    }
     let libraries = Vec::from_iter((django >= Some(6)).then(|| Range::parse(">=3.12")));
     PYTHON.declare(
         survey.requirements.python_range.as_deref(),
@@ -135,7 +142,10 @@ impl Interpreter {
                  confirm {chosen} in `runtime`"
             ));
         }
-        match own {
+        // The newest release of the series would not satisfy an exact requirement.
+        let exact = text.capture(r"^ *=* *(\d+\.\d+\.\d+) *$");
+        let chosen = exact.unwrap_or(chosen);
+        match exact.or(own) {
             Some(_) => draft.found(format!("its version of {name}, {chosen}")),
             None => draft.assume(format!(
                 "{name} {chosen} suits the project, which names no single version"

@@ -119,11 +119,15 @@ fn declare_commands(stage: &Stage, startup: &str, survey: &Survey, draft: &mut D
         .command
         .join(" ")
         .has_match(r"runserver|--reload|nodemon|[ :]dev$|\.dev\.sh");
+    let has_no_command = stage.command.is_empty() && stage.entrypoint.is_empty();
+    // The image of a server has a command of its own.
+    let is_bare = stage
+        .base
+        .has_match("(?:^|/)(?:node|python|ruby|golang|alpine|debian|ubuntu)(?:[:@]|$)");
     match &survey.hosting.web {
-        Some(line)
-            if is_development || (stage.command.is_empty() && stage.entrypoint.is_empty()) =>
-        {
-            draft.web = Some(Command::line(line))
+        Some(line) if is_development || has_no_command => draft.web = Some(Command::line(line)),
+        None if has_no_command && is_bare => {
+            draft.task("the Dockerfile has no CMD: put the server's command in `run.web`")
         }
         None if is_development => draft
             .task("the image starts a development server: put a production server in `run.web`"),

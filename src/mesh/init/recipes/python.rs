@@ -47,7 +47,7 @@ fn server(survey: &Survey) -> Option<String> {
             .replace('/', ".");
         let code = survey.project.code(file);
         let name = code.capture(
-            r"^(\w+)(?:: \w+)? = (?:\w+\.)?(?:Flask|FastAPI|create_app|get_application)\(",
+            r"^(\w+)(?: *: *\w+)? *= *(?:\w+\.)?(?:Flask|FastAPI|create_app|get_application)\(",
         )?;
         Some(match survey.uses("fastapi") {
             true => format!("uvicorn {module}:{name}"),

@@ -47,7 +47,8 @@ const DATABASE_SUFFIX: &str = r"(?x) (?:^|_) (?:PG_? | (?:DATABASE|DB|POSTGRESQL
 const DATA_DIRECTORY: &str = r"(?x) (?:^|_) (?:UPLOADS?|UPLOADED_[A-Z]+|DATA|STORAGE|MEDIA|ATTACHMENTS?)
     _(?:DIR|DIRECTORY|FOLDER|PATH|ROOT|DEST)$";
 const CONFIDENTIAL: &str = r"(?ix) ^SECRET_
-    | (?:SECRETS?|KEYS?|TOKEN|PASSWORD|PASSWD|_PASS|_PWD|PASSPHRASE|SALT|PEPPER|DSN|CREDENTIALS)$";
+    | (?:SECRETS?|KEYS?|TOKEN|PASSWORD|PASSWD|_PASS|_PWD|PASSPHRASE|SALT|PEPPER|DSN|CREDENTIALS)$
+    | (?:^|_) (?:PIN|PW|PASSCODE|BASIC_AUTH|(?:ACCESS|ADMIN|AUTH|INVITE|INVITATION|REGISTRATION|SIGNUP)_CODE)$";
 
 impl Role {
     pub(super) fn of(name: &str, variable: &Variable) -> Self {
@@ -118,7 +119,9 @@ fn redis(name: &str, value: &str) -> Option<Role> {
 }
 
 fn database(name: &str, value: &str) -> Option<Role> {
+    // The code completes a bare scheme from other variables.
     if name.has_match("MONGO|REDIS|REPLICA|GEO|INFLUX|FIREBASE|TURSO|CLICKHOUSE")
+        || (value.ends_with("//") && !name.has_match("UR[LI]$"))
         || value.has_match("^(?:mongodb|jdbc:|https?:|libsql:)")
     {
         return None;
