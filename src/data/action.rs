@@ -25,6 +25,8 @@ pub(crate) enum Action {
     Reach,
     /// Writes the tag at the machine's root, from where [`Self::Reach`] prints it.
     Stamp,
+    /// Like [`Self::Stamp`], for the number of a push that has migrated a database of the service.
+    StampMigration,
     Inspect,
     /// Counts the dumps that are running on each database.
     CountDumps,
@@ -64,6 +66,7 @@ impl Action {
         match self {
             Self::Reach => "reach",
             Self::Stamp => "stamp",
+            Self::StampMigration => "stamp-migration",
             Self::Inspect => "inspect",
             Self::CountDumps => "dumps",
             Self::ListReplaced => "replaced",
@@ -94,6 +97,7 @@ impl Action {
             Self::Summarize => "verify",
             Self::Undo => "reopen",
             Self::Finish => "switch to",
+            Self::StampMigration => "record the migration of",
             Self::ForgetVolumes => "forget the volumes of",
             other => other.name(),
         }
@@ -103,6 +107,7 @@ impl Action {
         match self {
             Self::Reach
             | Self::Stamp
+            | Self::StampMigration
             | Self::ForgetVolumes
             | Self::Inspect
             | Self::CountDumps

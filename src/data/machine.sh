@@ -23,6 +23,12 @@ load_accounts() (
 	run_step load "$list"
 )
 
+write_stamp() {
+	[ -f "$root/token" ] || fail "$root has no release"
+	echo "$tag" >"$1.new" && sync "$1.new" && mv "$1.new" "$1" && cat "$1"
+	exit
+}
+
 check_fence() {
 	[ -f "$root/token" ] || return 0
 	case $(cat "$root/token") in
@@ -43,14 +49,11 @@ esac
 case $action in
 reach)
 	[ -f "$root/token" ] || echo bare
-	[ ! -f "$root/.stamp" ] || cat "$root/.stamp"
+	for stamp in "$root/.stamp" "$root/.stamp.$service"; do [ ! -f "$stamp" ] || cat "$stamp"; done
 	exit 0
 	;;
-stamp)
-	[ -f "$root/token" ] || fail "$root has no release"
-	echo "$tag" >"$root/.stamp" && cat "$root/.stamp"
-	exit
-	;;
+stamp) write_stamp "$root/.stamp" ;;
+stamp-migration) write_stamp "$root/.stamp.$service" ;;
 shut | load | merge | undo | finish | retire) lock_directory "$root" || fail "another transfer still runs in $root" ;;
 # A rehearsal removes the leftovers of others, and must not delay a restore.
 rehearse) lock_directory "$root/releases" || fail "another rehearsal still runs in $root" ;;

@@ -6,7 +6,6 @@
 pub(crate) mod action;
 pub(crate) mod archive;
 pub(crate) mod backup;
-pub(crate) mod clones;
 mod compression;
 mod control;
 pub(crate) mod decision;
@@ -23,6 +22,7 @@ mod renames;
 pub(crate) mod restore;
 pub(crate) mod schema;
 mod script;
+pub(crate) mod stamps;
 mod streams;
 pub(crate) mod tracking;
 mod transfer;

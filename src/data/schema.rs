@@ -119,13 +119,18 @@ impl Origin {
     }
 }
 
+/// The push since which the data has had the last migration of a service.
+pub(crate) fn migration_push(deployment: &Deployment) -> Option<u64> {
+    migrated_version(deployment)?.push
+}
+
 /// The record for data that has returned to the end of `push`, unless the last migration ran before then.
 pub(crate) fn after_snapshot(
     deployment: &Deployment,
     push: u64,
     now: Timestamp,
 ) -> Option<RestoredSchema> {
-    (migrated_version(deployment)?.push > Some(push)).then_some(RestoredSchema {
+    (migration_push(deployment)? > push).then_some(RestoredSchema {
         backup: now,
         version: None,
         last_push: Some(push),

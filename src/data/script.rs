@@ -35,7 +35,13 @@ impl DataMachines for Couriers {
             .include(include_str!("machine.sh"));
         let first_line = match &call.place.server {
             // Input that a script leaves unread would end its session.
-            _ if matches!(call.action, Action::Reach | Action::Stamp) => Vec::new(),
+            _ if matches!(
+                call.action,
+                Action::Reach | Action::Stamp | Action::StampMigration
+            ) =>
+            {
+                Vec::new()
+            }
             Some(server) => {
                 add_server_actions(&mut script, request, server)?;
                 password_line(request)?

@@ -100,6 +100,9 @@ pub(crate) struct LiveCopy {
     /// Whether the last inspection found no file here that the remaining machines lack.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_redundant: bool,
+    /// The push that last recorded a migration of this database on its machine.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stamped_push: Option<u64>,
 }
 
 /// The data at a place, compared with the live copy.
@@ -213,6 +216,7 @@ impl LiveCopy {
             reserved_number: None,
             is_unique: false,
             is_redundant: false,
+            stamped_push: None,
         }
     }
 
@@ -291,6 +295,9 @@ impl ServiceData {
             std::mem::replace(&mut copy.place, place.clone()),
             copy.database.clone(),
         );
+        if number != copy.number || !old.is_same_disk(place) {
+            copy.stamped_push = None;
+        }
         if number < copy.number {
             copy.reserved_number = Some(copy.highest_number());
         }

@@ -77,6 +77,7 @@ pub(crate) fn replaced_copies(
                 && let Ok(found) = control.inspect(place, &items)
             {
                 control.note_empty_databases(inventory, place, &found);
+                control.note_snapshot(inventory, place);
             }
             query(access, service, place, &items)
         },

@@ -3,7 +3,7 @@
 use super::execution::DataSteps;
 use super::steps::CompareDisks;
 use crate::compose::rules::data::destination;
-use crate::data::clones::Disks;
+use crate::data::stamps::Disks;
 use crate::data::tracking::items;
 use crate::data::{DataControl, DataError};
 use crate::push::planner::Planner;

@@ -24,6 +24,7 @@ impl DataSteps<'_, '_> {
             return Ok(());
         };
         let items = tracking::items(&self.state.world(inputs.mesh), &inputs.extensions, service);
+        self.look_for_snapshot(place)?;
         let observations = self.observe(place, &items)?;
         let Some(before) = self.state.deployments.data.services.get(name).cloned() else {
             return Ok(());

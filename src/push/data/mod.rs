@@ -10,7 +10,7 @@ mod owners;
 mod pause;
 pub(super) mod persist;
 mod planning;
-mod snapshots;
+pub(super) mod snapshots;
 mod steps;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -150,7 +150,7 @@ impl Planner<'_> {
     }
 
     /// The settled databases that `consumer` writes to, each with its provider.
-    fn databases_of(&self, consumer: &ServiceName) -> Vec<(&ServiceName, &LiveCopy)> {
+    pub(super) fn databases_of(&self, consumer: &ServiceName) -> Vec<(&ServiceName, &LiveCopy)> {
         let consumed = self
             .mesh
             .services

@@ -1,29 +1,123 @@
-//! Treats the data of a machine that has returned to a snapshot like a restored backup. Its marks are as old as its
-//! data, so only the token shows the return.
+//! Treats the data of a machine that has returned to a snapshot like a restored backup.
+//!
+//! The machine's token shows the return. A deploy gives the machine of a remote database no new token, so a migration
+//! leaves a stamp there.
 
+use super::execution::DataSteps;
+use super::steps::StampMigration;
 use crate::compose::World;
 use crate::compose::rules::data::destination;
-use crate::data::schema::{after_snapshot, migrates_files};
+use crate::data::schema::{after_snapshot, migrates_files, migration_push};
 use crate::data::tracking::{databases, writes};
-use crate::push::run::Run;
+use crate::push::inputs::Inputs;
+use crate::push::planner::Planner;
+use crate::push::stored_state::StoredState;
+use crate::state::data::{LiveCopy, Place};
+use crate::store::{State, StoreError};
 use crate::types::{NodeName, ServiceName};
 
-impl Run<'_> {
-    /// Records the migrations that `node` may have lost by returning from the push `from` to the push `to`.
-    pub fn record_snapshot(&mut self, node: &NodeName, from: u64, to: u64) {
-        self.inputs.note(format!(
-            "{node} has returned from push {from} to push {to}, as after restoring a snapshot; its later data is lost there"
-        ));
-        let now = self.inputs.deploy.now.unwrap_or_default();
-        for (holder, user) in migrated_data(&self.state.world(self.inputs.mesh), node) {
-            let deployment = self.state.deployments.services.get(&user);
-            if let Some(schema) = deployment.and_then(|stored| after_snapshot(stored, to, now)) {
-                self.state.edit_data(|records| {
-                    let data = records.services.entry(holder).or_default();
-                    data.restored_schemas.insert(user, schema);
-                });
+/// Records the migrations that `node` may have lost by returning from the push `from` to the push `to`.
+pub(in crate::push) fn record_snapshot(
+    inputs: &Inputs<'_>,
+    state: &mut StoredState<'_>,
+    node: &NodeName,
+    (from, to): (u64, u64),
+) {
+    inputs.note(format!(
+        "{node} has returned from push {from} to push {to}, as after restoring a snapshot; its later data is lost there"
+    ));
+    let now = inputs.deploy.now.unwrap_or_default();
+    let migrated = migrated_data(&state.world(inputs.mesh), node);
+    for (holder, user) in migrated {
+        let deployment = state.deployments.services.get(&user);
+        if let Some(schema) = deployment.and_then(|stored| after_snapshot(stored, to, now)) {
+            state.edit_data(|records| {
+                let data = records.services.entry(holder).or_default();
+                data.restored_schemas.insert(user, schema);
+            });
+        }
+    }
+    state.edit_data(|records| {
+        let copies = records
+            .services
+            .values_mut()
+            .flat_map(|data| &mut data.copies);
+        for copy in copies.filter(|copy| copy.place.node == *node) {
+            copy.stamped_push.take_if(|push| *push > to);
+        }
+    });
+}
+
+fn token_push(state: &State, node: &NodeName) -> Option<u64> {
+    Some(state.fleet.get(node)?.token?.push)
+}
+
+impl Planner<'_> {
+    /// The machines whose token and stamp are older than a migration of their database.
+    pub fn unstamped_migrations(&self) -> Vec<StampMigration> {
+        let mut steps = Vec::new();
+        for name in &self.progress.changed {
+            let deployment = self.state.deployments.services.get(name);
+            let migrated = deployment.and_then(migration_push);
+            for (provider, copy) in self.databases_of(name) {
+                if migrated > token_push(self.state, &copy.place.node).max(copy.stamped_push) {
+                    steps.push(StampMigration(provider.clone(), copy.place.clone()));
+                }
             }
         }
+        steps
+    }
+}
+
+impl DataSteps<'_, '_> {
+    pub fn stamp_migration(&mut self, place: &Place) -> Result<(), StoreError> {
+        let (name, push) = (self.name, self.state.push);
+        if self.inputs.remote.data.assumption().is_some() {
+            return Ok(());
+        }
+        if let Err(error) = self.act(|control, _| control.stamp_migration(place, push))? {
+            self.inputs.note(format!("warning: {error}"));
+            return Ok(());
+        }
+        self.state.edit_data(|records| {
+            let copies = records
+                .services
+                .get_mut(name)
+                .into_iter()
+                .flat_map(|data| &mut data.copies);
+            for copy in copies.filter(|copy| copy.place == *place) {
+                copy.stamped_push = Some(push);
+            }
+        });
+        self.state.commit(Vec::new())
+    }
+
+    /// Compares the stamp at `place` with the records. The inspection reports a machine that does not answer.
+    pub(super) fn look_for_snapshot(&mut self, place: &Place) -> Result<(), StoreError> {
+        let data = self.state.deployments.data.services.get(self.name);
+        let copies = data.into_iter().flat_map(|data| &data.copies);
+        let newest = copies
+            .filter(|copy| copy.place == *place)
+            .max_by_key(|copy| copy.stamped_push);
+        let Some(
+            copy @ LiveCopy {
+                stamped_push: Some(from),
+                ..
+            },
+        ) = newest.cloned()
+        else {
+            return Ok(());
+        };
+        if self.inputs.remote.data.assumption().is_none()
+            && let Ok(Some(found)) = self.act(|control, _| control.outdated_stamp(&copy))?
+        {
+            // A reinstalled machine whose server runs elsewhere has a later token, and no stamp.
+            let to = token_push(self.state, &place.node).map_or(found, |push| push.max(found));
+            if to < from {
+                record_snapshot(self.inputs, self.state, &place.node, (from, to));
+            }
+        }
+        Ok(())
     }
 }
 

@@ -24,6 +24,10 @@ const COMPARE_DISKS: ActionKind = ActionKind {
     name: "compare-disks",
     verb: "look at the former address for the data of",
 };
+const STAMP_MIGRATION: ActionKind = ActionKind {
+    name: "stamp-migration",
+    verb: "record the migration of a database of",
+};
 const MOVE_DATA: ActionKind = ActionKind {
     name: "move-data",
     verb: "copy the data of",
@@ -110,6 +114,24 @@ impl Step for RecordContent {
     fn execute(self: Box<Self>, run: &mut Run<'_>, _: &mut dyn Dispatch) -> StepResult {
         let Self(name, place) = *self;
         Ok(run.data(&name).inspect(&place)?)
+    }
+}
+
+/// Records on the machine of a database server that this push has migrated a database.
+pub(in crate::push) struct StampMigration(pub ServiceName, pub Place);
+
+impl Step for StampMigration {
+    fn key(&self) -> StepKey {
+        StepKey::once(&self.0)
+    }
+
+    fn describe(&self) -> Description<'_> {
+        let Self(name, place) = self;
+        Description::Actions(vec![STAMP_MIGRATION.of(name, Some(&place.node))])
+    }
+
+    fn execute(self: Box<Self>, run: &mut Run<'_>, _: &mut dyn Dispatch) -> StepResult {
+        Ok(run.data(&self.0).stamp_migration(&self.1)?)
     }
 }
 

@@ -13,6 +13,7 @@ use crate::delivery::{
 };
 use crate::mesh::Node;
 use crate::push::accounts::recovery::{RecordedLists, RecoveryNote, recover};
+use crate::push::data::snapshots::record_snapshot;
 use crate::push::report::Problem;
 use crate::push::report::event::Event;
 use crate::push::run::Run;
@@ -224,9 +225,9 @@ impl Run<'_> {
         let is_earlier = fence_owner(&self.state, self.state.push, node, remote.token.as_ref())
             == FenceOwner::EarlierPush;
         if let Some((from, to)) =
-            pushes.filter(|(from, to)| !has_own_token && is_earlier && to < from)
+            pushes.filter(|(from, to)| to < from && is_earlier && !has_own_token)
         {
-            self.record_snapshot(node, from, to);
+            record_snapshot(self.inputs, &mut self.state, node, (from, to));
         }
         let known = self.state.fleet.get(node);
         // Only declared machines are queried.

@@ -342,6 +342,14 @@ impl DataMachines for Network {
             let holder = call.place.holder(&request.service.name).as_str();
             let files = files_of(holder);
             pause(world, call, holder);
+            let machine = world.machine(call.place.node.as_str());
+            if call.action == Action::StampMigration {
+                machine.stamp = call.tag.to_owned();
+            }
+            if call.items.is_empty() {
+                let bare = if machine.token.is_none() { "bare" } else { "" };
+                return Ok(vec![bare.to_owned(), machine.stamp.clone()]);
+            }
             let datasets = call
                 .items
                 .iter()

@@ -138,3 +138,31 @@ fn the_plan_shows_the_paths_that_enter_and_leave_a_container() {
         ]
     );
 }
+
+#[test]
+fn the_snapshot_of_a_database_machine_is_noticed_although_its_token_is_current() {
+    let mut controller = deployed();
+    let newer = Declaration {
+        version: 7,
+        ..declaration()
+    };
+    controller.declare(&newer.text());
+    assert_eq!(push(&mut controller, &["m1"]), Done);
+    assert_eq!(push(&mut controller, &["m0"]), Done);
+    controller.network.world().machine("m0").stamp.clear();
+    for nodes in [&["m0"][..], &[]] {
+        let result = controller.push(nodes, DataOptions::default()).unwrap();
+        assert!(
+            result.problems[0]
+                .message
+                .contains("has returned to push 1")
+        );
+    }
+    let data = DataOptions {
+        migrated: ["app".parse().unwrap()].into(),
+        ..DataOptions::default()
+    };
+    assert_eq!(controller.push(&[], data).unwrap().verdict(), Done);
+    assert_eq!(push(&mut controller, &["m0"]), Done);
+    assert_ne!(controller.network.world().machine("m0").stamp, "");
+}

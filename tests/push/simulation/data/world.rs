@@ -42,6 +42,8 @@ pub struct Machine {
     pub token: Option<Token>,
     pub release: Option<Arc<Release>>,
     pub has_server: bool,
+    /// The record of the last migration of a database here.
+    pub stamp: String,
     /// The services that a transfer has stopped.
     pub paused: BTreeSet<String>,
     pub has_certificate: bool,
