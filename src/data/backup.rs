@@ -68,7 +68,8 @@ impl DataControl<'_> {
         }
         let places = inventory.items_by_place();
         for (place, items) in places.iter().filter(|(place, _)| is_selected(&place.node)) {
-            match self.inspect(place, items) {
+            let checked = self.refuse_snapshot(inventory, place);
+            match checked.and_then(|()| self.inspect(place, items)) {
                 Ok(found) => self.survey_place(inventory, place, &found, will_stop, &mut survey),
                 Err(cause) => survey.failures.push(cause),
             }

@@ -48,7 +48,7 @@ inspect | dumps | replaced | mark | create) ;;
 esac
 case $action in
 reach)
-	[ -f "$root/token" ] || echo bare
+	if [ -f "$root/token" ]; then printf 'token %s\n' "$(cat "$root/token")"; else echo bare; fi
 	for stamp in "$root/.stamp" "$root/.stamp.$service"; do [ ! -f "$stamp" ] || cat "$stamp"; done
 	exit 0
 	;;

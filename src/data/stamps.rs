@@ -4,7 +4,9 @@ use super::action::{Action, Call, new_tag};
 use super::control::DataControl;
 use super::inventory::Inventory;
 use super::{DataError, Result};
-use crate::state::data::{Item, LiveCopy, Place};
+use crate::state::data::{Item, LiveCopy, Place, ServiceData};
+use crate::state::sent::Fleet;
+use crate::types::Token;
 
 const MIGRATION_PREFIX: &str = "migrated ";
 
@@ -51,38 +53,48 @@ impl DataControl<'_> {
         )
     }
 
-    /// The push in the machine's stamp, or 0 without one, if that is older than the stamp of `copy` on record.
-    pub fn outdated_stamp(&self, copy: &LiveCopy) -> Result<Option<u64>> {
-        let Some(recorded) = copy.stamped_push else {
+    /// The pushes from and to which the machine of `place` has returned, if its token or its stamp is outdated.
+    pub fn find_snapshot(
+        &self,
+        fleet: &Fleet,
+        data: &ServiceData,
+        place: &Place,
+    ) -> Result<Option<(u64, u64)>> {
+        let answer = self.ask(Call::new(Action::Reach, place, &[]))?;
+        let value = |prefix| answer.lines().find_map(|line| line.strip_prefix(prefix));
+        let Some(held) = value("token ").and_then(|text| text.parse::<Token>().ok()) else {
             return Ok(None);
         };
-        let answer = self.ask(Call::new(Action::Reach, &copy.place, &[]))?;
-        let mut stamps = answer
-            .lines()
-            .filter_map(|line| line.strip_prefix(MIGRATION_PREFIX));
-        let found = stamps.find_map(|push| push.parse().ok()).unwrap_or(0);
-        let is_reinstalled = answer.lines().any(|line| line == "bare");
-        Ok((found < recorded && !is_reinstalled).then_some(found))
+        // The recorded token belongs to the machine's present address.
+        let machine = fleet.get(&place.node).filter(|machine| {
+            let at = machine.sent.as_ref().map(|sent| &sent.at);
+            at.is_some_and(|at| {
+                at.address == place.address
+                    && at.root.as_ref().is_none_or(|root| *root == place.root)
+            })
+        });
+        let token = machine.and_then(|machine| machine.token);
+        let token = token.filter(|token| token.store == held.store && token.era >= held.era);
+        let copies = data.copies.iter().filter(|copy| copy.place == *place);
+        let stamps = copies.filter_map(|copy| copy.stamped_push);
+        let from = stamps
+            .chain(token.map(|token| token.push))
+            .max()
+            .unwrap_or(0);
+        let stamped = value(MIGRATION_PREFIX).and_then(|push| push.parse().ok());
+        let to = held.push.max(stamped.unwrap_or(0));
+        Ok((to < from).then_some((from, to)))
     }
 
-    /// For a probe, which records nothing.
-    pub fn note_snapshot(&self, inventory: &Inventory<'_>, place: &Place) {
-        let token = inventory
-            .state
-            .fleet
-            .get(&place.node)
-            .and_then(|machine| machine.token);
-        let copies = inventory.records.copies.iter();
-        let newest = copies
-            .filter(|copy| copy.place == *place)
-            .max_by_key(|copy| copy.stamped_push);
-        if let Some(copy) = newest.filter(|copy| copy.stamped_push > token.map(|token| token.push))
-            && let Ok(Some(_)) = self.outdated_stamp(copy)
-        {
-            let (name, node) = (&self.service.name, &place.node);
-            (self.note)(format!(
-                "warning: {node} has returned to a snapshot, so {name} may lack a migration; `grid push {node}` names it"
-            ));
+    /// The data of such a machine lacks writes that earlier backups have.
+    pub fn refuse_snapshot(&self, inventory: &Inventory<'_>, place: &Place) -> Result<()> {
+        let node = &place.node;
+        match self.find_snapshot(&inventory.state.fleet, &inventory.records, place)? {
+            Some((from, to)) => Err(DataError::Missing(format!(
+                "{node} has returned from push {from} to push {to}, as after restoring a snapshot; \
+                 `grid push {node} --take-over` accepts its data"
+            ))),
+            None => Ok(()),
         }
     }
 

@@ -61,6 +61,11 @@ finish() {
 	[ ! -d "$aside" ] || note "the replaced files are kept in $aside"
 }
 
+note_volume() { note "warning: the volume at $1 has only the old copy, unless the new place mounts it too"; }
+retire() {
+	close_directory && note "the old copy is kept in $data" || return
+	each_line note_volume "$(cat "$root/volumes/$service" 2>/dev/null)"
+}
 forget_volumes() {
 	[ -f "$root/volumes/$service" ] || return 0
 	cat "$root/volumes/$service" && record_volumes "$root" "$service" ""
@@ -92,5 +97,5 @@ replaced) list_replaced ;;
 undo) undo ;;
 finish) finish ;;
 forget-volumes) forget_volumes ;;
-retire) close_directory && note "the old copy is kept in $data" ;;
+retire) retire ;;
 esac

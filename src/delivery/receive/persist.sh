@@ -303,17 +303,15 @@ own_old_data() { own_data "$old"; }
 own_late_data() { ! changes_user || own_data "$current"; }
 # A version that is running keeps its data until the migration or the activation.
 own_unused_data() { [ -f "$releases/$old/commands/$svc/persist" ] || own_data "$new"; }
+may_have_volumes() { [ -f "$root/volumes/$svc" ] || [ -f "$root/current/commands/$svc/persist" ]; }
+verify_volumes() { ! may_have_volumes || error=$(observe_volumes "$root" "$svc") || fail persist "$svc" "$error"; }
 # Otherwise the new version would start on an empty mount point.
-require_volumes() {
-	[ -f "$root/volumes/$svc" ] && is_changed || return 0
-	error=$(observe_volumes "$root" "$svc") || fail persist "$svc" "$error"
-}
+require_volumes() { [ ! -f "$root/volumes/$svc" ] || ! is_changed || verify_volumes; }
 update_volume_records() {
 	local line
 	for line in $new_services $old_services; do
 		parse_service "$line"
-		[ ! -f "$root/volumes/$svc" ] && [ ! -f "$root/current/commands/$svc/persist" ] ||
-			observe_volumes "$root" "$svc" >/dev/null || :
+		! may_have_volumes || observe_volumes "$root" "$svc" >/dev/null || :
 	done
 }
 # Connects the staged release and the running version of $svc to its data.

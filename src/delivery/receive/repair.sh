@@ -75,6 +75,7 @@ repair_installed_files() {
 repair_service() {
 	local steps=verify
 	! is_paused || return 0
+	verify_volumes || return 1
 	if [ "$applies_all" ]; then
 		steps="apply check load"
 	elif has "$drifted_services" "$svc"; then

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::{Frontend, Notice, Purpose, PushRequest, Targets};
 use crate::compose::sources::Sources;
 use crate::ops::store::Writing;
-use crate::push::{PushResult, roll_back_services};
+use crate::push::{PushResult, last_delivery, roll_back_services};
 use crate::store::Store as _;
 
 /// Rolls those services back to their versions from before the push of `result`. Returns the push that starts them.
@@ -22,7 +22,8 @@ pub(crate) fn prepare_fallback<F: Frontend>(
         let (name, store) = (&service.name, &mut writing.store);
         let sources: Arc<dyn Sources> =
             frontend.sources(&writing.folder, &writing.loaded, &writing.sealed_for);
-        let (before, is_small) = (result.report.push.checked_sub(1), store.has_small_quota());
+        let before = last_delivery(store, name, result.report.push)?;
+        let is_small = store.has_small_quota();
         let outcome = roll_back_services(mesh, &[service], before, store, &sources, None, is_small);
         let deployments = store.load()?.deployments.services;
         let text = match outcome {
@@ -44,7 +45,7 @@ pub(crate) fn prepare_fallback<F: Frontend>(
                     ..PushRequest::new(Targets::Behind)
                 });
                 format!(
-                    "the new version of {name} has failed, so its previous version starts on the moved data"
+                    "the new version of {name} has failed, so its previous version starts on the moved data; the command fails in any case"
                 )
             }
         };

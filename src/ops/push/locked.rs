@@ -126,7 +126,7 @@ fn warnings(writing: &Writing, request: &PushRequest, sources: &Arc<dyn Sources>
     let is_moving = records
         .flat_map(|data| &data.transfer)
         .any(|transfer| transfer.committed.is_some());
-    if request.data.moves.is_empty() && !is_moving {
+    if request.data.moves.is_empty() && !is_moving && request.purpose != Purpose::Fallback {
         warnings.extend(data_left_behind(&writing.loaded, &writing.state.fleet));
     }
     warnings

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 
+use crate::data::DataError;
 use crate::data::inventory::Inventory;
 use crate::mesh::{Loaded, Service};
 use crate::ops::data::{DataAccess, services_with_data};
@@ -77,7 +78,9 @@ pub(crate) fn replaced_copies(
                 && let Ok(found) = control.inspect(place, &items)
             {
                 control.note_empty_databases(inventory, place, &found);
-                control.note_snapshot(inventory, place);
+                if let Err(DataError::Missing(cause)) = control.refuse_snapshot(inventory, place) {
+                    (access.note)(format!("warning: {cause}"));
+                }
             }
             query(access, service, place, &items)
         },

@@ -13,6 +13,7 @@ use crate::push::inputs::Inputs;
 use crate::push::planner::Planner;
 use crate::push::stored_state::StoredState;
 use crate::state::data::{LiveCopy, Place};
+use crate::state::sent::Fleet;
 use crate::store::{State, StoreError};
 use crate::types::{NodeName, ServiceName};
 
@@ -95,27 +96,17 @@ impl DataSteps<'_, '_> {
     /// Compares the stamp at `place` with the records. The inspection reports a machine that does not answer.
     pub(super) fn look_for_snapshot(&mut self, place: &Place) -> Result<(), StoreError> {
         let data = self.state.deployments.data.services.get(self.name);
-        let copies = data.into_iter().flat_map(|data| &data.copies);
-        let newest = copies
-            .filter(|copy| copy.place == *place)
-            .max_by_key(|copy| copy.stamped_push);
-        let Some(
-            copy @ LiveCopy {
-                stamped_push: Some(from),
-                ..
-            },
-        ) = newest.cloned()
-        else {
+        let is_stamped = |copy: &LiveCopy| copy.place == *place && copy.stamped_push.is_some();
+        let data = data.filter(|data| data.copies.iter().any(is_stamped));
+        let (Some(data), None) = (data.cloned(), self.inputs.remote.data.assumption()) else {
             return Ok(());
         };
-        if self.inputs.remote.data.assumption().is_none()
-            && let Ok(Some(found)) = self.act(|control, _| control.outdated_stamp(&copy))?
+        // Without the recorded tokens: an outdated one fences the machine, and only a take-over accepts that.
+        let found = self.act(|control, _| control.find_snapshot(&Fleet::new(), &data, place))?;
+        if let Ok(Some(pushes @ (_, to))) = found
+            && token_push(self.state, &place.node) <= Some(to)
         {
-            // A reinstalled machine whose server runs elsewhere has a later token, and no stamp.
-            let to = token_push(self.state, &place.node).map_or(found, |push| push.max(found));
-            if to < from {
-                record_snapshot(self.inputs, self.state, &place.node, (from, to));
-            }
+            record_snapshot(self.inputs, self.state, &place.node, pushes);
         }
         Ok(())
     }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::compose::rules::data::awaits_database;
+use crate::compose::rules::data::{awaits_database, missing};
 use crate::delivery::{Failure, Outcome, SendRequest};
 use crate::push::PushError;
 use crate::push::images::execution::deliver_images;
@@ -102,9 +102,18 @@ impl Run<'_> {
         let service = world.mesh.services.get(name)?;
         let mut providers = service.consumes.keys();
         let provider = providers.find(|provider| awaits_database(&world, provider, service))?;
+        // A new address takes all the services of its machine along.
+        let is_readdressed = missing(&world, provider, |_| true)
+            .iter()
+            .any(|(copy, place)| copy.place.node == place.node);
+        let remedy = match is_readdressed {
+            true => "put that command in `migrate`".to_owned(),
+            false => format!(
+                "move the database first: undo the changes to {name}, run `grid move {provider}`, and then make them again"
+            ),
+        };
         Some(format!(
-            "the build had no account on {provider}, whose data has yet to move; if the build logs in, move the \
-             database first: undo the changes to {name}, run `grid move {provider}`, and then make them again"
+            "the build had no account on {provider}, whose data has yet to move; if the build logs in, {remedy}"
         ))
     }
 

@@ -143,6 +143,18 @@ pub(crate) fn roll_back_services<'a>(
     Ok(unchanged)
 }
 
+/// The push that delivered the last kept version of `name` before the push `before`.
+pub(crate) fn last_delivery(
+    store: &mut dyn Store,
+    name: &ServiceName,
+    before: u64,
+) -> Result<Option<u64>, StoreError> {
+    let state = store.load()?;
+    let catalog = Catalog::load(store, &state)?;
+    let pushes = catalog.entries(name).iter().map(|entry| entry.since);
+    Ok(pushes.filter(|push| *push < before).max())
+}
+
 /// The `named` services and their followers, leaders first.
 pub(crate) fn with_followers<'a>(
     mesh: &'a Mesh,

@@ -117,7 +117,9 @@ fn the_previous_version_starts_if_the_new_one_fails_after_the_switch() {
     ));
     bench.grid(&["push", "--all"]).exits(0);
     write(&bench, "m", "first");
-    bench.edit("'good'", "'bad'");
+    bench.edit("'good'", "'good, but never sent'");
+    interrupt_at(&bench, &MOVE, "verifying").exits(130);
+    bench.edit("'good, but never sent'", "'bad'");
     bench
         .grid(&MOVE)
         .exits(4)

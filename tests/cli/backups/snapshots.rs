@@ -13,6 +13,10 @@ fn a_machine_that_returned_to_a_snapshot_may_lack_a_migration() {
     bench.copy("snapshot", "m");
     bench.grid(&["push", "m"]).exits(8);
     bench
+        .grid(&["backup", "--all", "safe", "--keep", "1"])
+        .exits(4)
+        .prints("`grid push m --take-over` accepts its data");
+    bench
         .grid(&["push", "m", "--take-over"])
         .exits(4)
         .prints("m has returned from push 2 to push 1")
@@ -25,6 +29,7 @@ fn a_machine_that_returned_to_a_snapshot_may_lack_a_migration() {
         .grid(&["push", "--behind", "--migrate", "app"])
         .exits(0);
     assert!(bench.read("log").contains("migrate v2"));
+    bench.grid(&["backup", "--all", "safe"]).exits(0);
 }
 
 #[test]

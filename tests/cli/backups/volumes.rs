@@ -51,6 +51,7 @@ fn a_missing_volume_fails_probes_backups_and_deploys_until_it_is_forgotten() {
         save(&bench, 4);
     }
     assert!(bench.path(&full).exists());
+    bench.grid(&["push", "m"]).exits(4).prints(MISSING);
     bench.edit("'v1'", "'v2'");
     bench.grid(&["push", "m"]).exits(4).prints(MISSING);
 

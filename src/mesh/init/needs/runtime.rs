@@ -143,7 +143,7 @@ impl Interpreter {
             ));
         }
         // The newest release of the series would not satisfy an exact requirement.
-        let exact = text.capture(r"^ *=* *(\d+\.\d+\.\d+) *$");
+        let exact = text.capture(r"^ *===? *(\d+\.\d+\.\d+) *$");
         let chosen = exact.unwrap_or(chosen);
         match exact.or(own) {
             Some(_) => draft.found(format!("its version of {name}, {chosen}")),

@@ -347,8 +347,12 @@ impl DataMachines for Network {
                 machine.stamp = call.tag.to_owned();
             }
             if call.items.is_empty() {
-                let bare = if machine.token.is_none() { "bare" } else { "" };
-                return Ok(vec![bare.to_owned(), machine.stamp.clone()]);
+                let token = machine.token.map(|token| format!("token {token}"));
+                let mut lines = vec![machine.stamp.clone()];
+                lines.extend(
+                    (call.action == Action::Reach).then(|| token.unwrap_or("bare".to_owned())),
+                );
+                return Ok(lines);
             }
             let datasets = call
                 .items
