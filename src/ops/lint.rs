@@ -4,6 +4,7 @@
 
 mod agent_weight;
 mod bare_name;
+mod certificate_limits;
 mod clients;
 mod daemons;
 mod document_root;
@@ -120,6 +121,7 @@ pub(crate) fn hazards(
         .chain(logins::closed_servers(directory, loaded))
         .chain(shared_keys::run(directory, loaded, false))
         .chain(open_ports::run(loaded))
+        .chain(certificate_limits::run(loaded))
         .chain(unexpanded_env::run(loaded))
         .chain(hidden_code::run(loaded))
         .chain(unset_port::run(loaded))

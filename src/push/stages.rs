@@ -30,6 +30,7 @@ const STAGES: &[Stage] = &[
     |planner| boxed(planner.first_contents()),
     |planner| boxed(planner.unstamped_migrations()),
     |planner| boxed(planner.final_test()),
+    |planner| boxed(planner.binding_test()),
     |planner| boxed(planner.site_visits()),
     |planner| boxed(planner.possible_clones()),
 ];

@@ -51,7 +51,8 @@ pub(super) const EPP_COMPLETED: &[&str] = &[
 
 /// Not a source of any signal, but gateways rank on them.
 const EPP_RELAYED: &[&str] = &[
-    "llm_d_epp_stddev_kv_cache_utilization",
+    "llm_d_epp_flow_control_pool_saturation",
+    "llm_d_epp_std_dev_kv_cache_utilization",
     "llm_d_router_epp_average_running_requests",
     "llm_d_router_epp_per_endpoint_queue_size",
 ];

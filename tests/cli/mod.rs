@@ -44,6 +44,7 @@ mod rewritten_templates;
 mod runtime;
 mod schemas;
 mod screens;
+mod servers;
 mod set_aside;
 mod shared_machines;
 mod special_files;

@@ -37,6 +37,27 @@ fn two(trust: &'static str) -> (Authority, Site, Site, Provider) {
 }
 
 #[test]
+fn the_spread_and_saturation_of_an_llm_d_pool_reach_a_peer() {
+    let (_authority, _atlas, borealis, provider) = two("pin");
+    let samples = [
+        ("llm_d_epp_std_dev_kv_cache_utilization", 0.25),
+        ("llm_d_epp_flow_control_pool_saturation", 1.5),
+    ];
+    provider.shows(
+        &samples
+            .map(|(name, value)| format!("{name} {value}\n"))
+            .concat(),
+    );
+    for (name, value) in samples {
+        let line = format!("{name}{{grid_provider=\"pool\",grid_site=\"atlas\"}} {value} ");
+        until("the peer serves the sample", || {
+            let seen = get(borealis.socket(), &borealis.identity, SIGNALS).ok()?;
+            seen.body.contains(&line).then_some(())
+        });
+    }
+}
+
+#[test]
 fn scraped_load_reaches_both_overlays_under_both_trust_modes() {
     for trust in ["pin", "spiffe"] {
         let (_authority, atlas, borealis, provider) = two(trust);

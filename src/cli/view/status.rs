@@ -45,6 +45,9 @@ pub(crate) struct StatusOutput {
     /// With `--probe`: the faults that do not make a route unhealthy, by balancer and service.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub route_warnings: BTreeMap<NodeName, BTreeMap<ServiceName, String>>,
+    /// With `--probe`: the warnings about each machine itself, such as little disk space. Not counted by `--exit-code`.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub machine_warnings: BTreeMap<NodeName, Vec<String>>,
     /// By machine and service: the load balancers that may have it drained. Counted by `--exit-code`.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub drained: BTreeMap<NodeName, BTreeMap<ServiceName, BTreeSet<NodeName>>>,

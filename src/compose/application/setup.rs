@@ -2,7 +2,7 @@
 
 use super::{ShellScript, sequence};
 use crate::mesh::Service;
-use crate::mesh::extensions::setup::Setup;
+use crate::mesh::extensions::setup::{Server, Setup};
 use crate::state::manifest::FileEntry;
 
 /// Debian creates the first cluster in the system's locale. Without one, its databases get the encoding SQL_ASCII.
@@ -24,6 +24,12 @@ pub(in crate::compose) fn script(
             .map(|provides| provides.provider.name());
         if provider == Some("postgresql") {
             script.line(DEFAULT_LOCALE);
+        }
+        if setup.loopback_server == Some(Server::Mysql) {
+            // The package stays even if a later command fails.
+            script
+                .include(include_str!("mariadb_socket.sh"))
+                .line("trap disable_socket EXIT");
         }
         script
             .include(include_str!("packages.sh"))
@@ -80,6 +86,11 @@ pub(in crate::compose) fn requirements_script(setup: &Setup, user: Option<&str>)
     script.line(format!("require_packages {}", setup.packages.join(" ")));
     if let Some(user) = user {
         script.line(format!("require_user {user}"));
+    }
+    if setup.loopback_server == Some(Server::Mysql) {
+        script
+            .include(include_str!("mariadb_socket.sh"))
+            .line("require_closed_server");
     }
     Some(
         script

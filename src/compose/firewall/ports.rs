@@ -130,7 +130,10 @@ pub(super) fn select(world: &World<'_>, extensions: &Extensions, node: &Node) ->
                 .iter()
                 .any(|port| port.number == *number && port.kind == PortKind::Database)
         });
-        let server = settings.server_port(service, node).or(inherited);
+        // A package's upgrade may open a server that was installed closed.
+        let private = provided.filter(|_| settings.setup.loopback_server.is_some());
+        let server = settings.server_port(service, node);
+        let server = server.or(inherited).or(private);
         ports.extend(server.map(|port| Port::new(port, PortKind::Database, name)));
     }
     ports.retain(|port| is_closable(port.number, node));

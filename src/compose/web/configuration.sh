@@ -103,13 +103,13 @@ print_public_frontend() {
 	print_dispatch
 }
 # Each request has a connection of its own to its server, which could otherwise close an idle one just as a request is
-# sent. In HTTP/2, each cookie counts as a header.
+# sent. In HTTP/2, each cookie counts as a header. HAProxy 2.4 keeps its listeners in a reload only with `expose-fd`.
 print_configuration() {
 	cat <<-END
 		user haproxy
 		group haproxy
 		log stdout len 2048 format raw daemon info
-		stats socket $run/admin.sock mode 600 level admin
+		stats socket $run/admin.sock mode 600 level admin expose-fd listeners
 		stats socket $run/states.sock user haproxy mode 600 level user
 		server-state-file $base/state
 		tune.bufsize 32768

@@ -52,18 +52,30 @@ leave_out() { # NAME
 
 # --- dehydrated
 
-# Sets $output. dehydrated repeats no request, although an authority may reject any nonce, and may give two balancers
-# the same order. Its own lock would outlast a killed run.
+# Balancers that order the same names share one order. These answers mean that another is at its challenge, has just
+# finished that, or has finalised the order.
+is_contended() {
+	case $output in
+	*acme:error:conflict* | *acme:error:orderNotReady*) ;;
+	*"authorization must be pending"* | *"Cannot update challenge with status"*) ;;
+	*) return 1 ;;
+	esac
+}
+# Sets $output. dehydrated repeats no request, although an authority may reject any nonce. Its own lock would outlast a
+# killed run.
 dehydrate() {
-	for _ in 1 2 3 4 5 6 7 8; do
+	output="the order timed out"
+	for attempt in 1 2 3 4 5 6 7 8 9 10 11 12; do
 		rm -rf "$work/certs"
 		seconds=$((deadline - $(date +%s)))
-		[ $seconds -gt 0 ] || { output="the order timed out" && break; }
+		[ $seconds -gt 0 ] || break
 		output=$(timeout $seconds dehydrated --config "$work/config" --no-lock --privkey "$account" "$@" 2>&1 8>&-)
 		case $?:$output in
 		0:*) return 0 ;;
-		124:* | *acme:error:badNonce* | *acme:error:orderNotReady*) ;;
-		*) break ;;
+		124:*) output="the order timed out" ;;
+		*acme:error:badNonce*) ;;
+		# The process ID keeps the balancers from pausing in step.
+		*) is_contended && sleep $((attempt + $$ % 3)) || break ;;
 		esac
 	done
 	return 1
@@ -81,13 +93,17 @@ print_cause() {
 	printf '%s\n' "$output" | sed -n 's/.*"detail"[]:[:space:]]*"\(.*\)".*/\1/p' | head -n 1 | sed 's/\\"/"/g' |
 		grep . || printf '%s\n' "$output" | grep . | tail -n 2 | tr '\n' ' '
 }
-# Prints the name whose challenge has failed, or else the names that the authority's refusal quotes.
+# Prints the name whose challenge has failed, or else the names that the authority's refusal blames.
 print_refused_names() {
 	case $output in
 	*"Challenge is invalid"*)
 		quoted=\"$(printf '%s\n' "$output" | awk '/Responding to challenge for/ { name = $6 } END { print name }')\"
 		;;
 	*"Registering account"*) quoted="" ;;
+	# A single failed CAA recheck has no quotes. The record that it names afterwards may be that of a parent domain.
+	*"rechecking caa"*"While processing CAA for "* | *"rechecking caa"*"CAA record for "*)
+		quoted=\"$(print_cause | grep -oE '(processing CAA|CAA record) for [^ :]+' | sed 's/.* //; q')\"
+		;;
 	*) quoted=$(print_cause) ;;
 	esac
 	for name in $names; do case $quoted in *\""$name"\"*) echo "$name" ;; esac done

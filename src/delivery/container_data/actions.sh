@@ -8,6 +8,8 @@
 #   set-aside   stops each container that has such a database, and saves the database
 #   copy-early  sets aside a copy of the paths that become persistent, while the container runs
 #   drop-early  deletes that copy, unless the container's own files are gone and never reached their volume
+#   connect     restores the containers' connections to other hosts
+#   check-net   fails without those connections
 #
 # The last line of a failure is its cause. The status 3 means that the cause ends with a `persist` line.
 set +uf
@@ -188,6 +190,10 @@ drop_early() {
 	return 0
 }
 
+case $action in
+connect) connect_network; exit ;;
+check-net) check_network; exit ;;
+esac
 # The next version copies the files at its new volumes.
 volumes=""
 [ ! -f "$next/services/$service/.container" ] || volumes=$(print_volumes "$next")

@@ -1,4 +1,4 @@
-//! The script that protects the files which containers write outside their volumes.
+//! The script that protects the files which containers write outside their volumes, and their connections to other hosts.
 //!
 //! The controller sends it each time. As part of a release it would restart every service with `image`, and would not
 //! protect the containers of earlier releases.
@@ -18,6 +18,7 @@ pub(crate) fn define_in(script: &mut ShellScript) -> &mut ShellScript {
         ))
         .include(include_str!("../../compose/application/container/keep.sh"))
         .include(include_str!("files.sh"))
+        .include(include_str!("egress.sh"))
         .include(include_str!("actions.sh"))
         .with_prelude();
     script.set("container_script", &text)

@@ -47,6 +47,8 @@ pub(super) enum ErrorCode {
     RootIo,
     /// The file system of the root has no free blocks.
     DiskFull,
+    /// The kernel has killed a process for lack of memory during the send.
+    OutOfMemory,
     /// The login has no write permission.
     Denied,
     /// Not even the superuser can write.
@@ -78,6 +80,7 @@ impl ErrorCode {
             "missing-proc" => Self::MissingProc,
             "root-io" => Self::RootIo,
             "disk-full" => Self::DiskFull,
+            "out-of-memory" => Self::OutOfMemory,
             "denied" => Self::Denied,
             "read-only" => Self::ReadOnly,
             "noexec" => Self::NoExec,

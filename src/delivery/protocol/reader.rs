@@ -301,7 +301,7 @@ impl<'a> MessageReader<'a> {
 
 /// The failure of a script that never started. `login_output` is preferred to `cause`.
 pub(in crate::delivery) fn not_started(cause: String, login_output: Vec<String>) -> Failure {
-    let hint = login_hint(&login_output).map(str::to_owned);
+    let hint = login_hint(&login_output);
     let cause = relevant_line(&login_output).map_or(cause, Clone::clone);
     Failure {
         output: login_output,

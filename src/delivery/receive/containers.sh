@@ -21,6 +21,12 @@ run_on_containers() {
 	esac
 	fail persist "$svc" "${cause:-failed to read the files of its containers}" "$code"
 }
+# Restores the connections from the containers of $svc to other hosts, which its commands may need. The health test
+# reports a failure.
+connect_containers() {
+	[ -f "$releases/$new/services/$svc/.container" ] || return 0
+	run_on_containers connect 60 "$new" "$new" || { note "$svc: $failure_text" && clear_failure; }
+}
 # Fails unless the containers of $svc may restart.
 require_restartable() {
 	local action=check

@@ -1,9 +1,13 @@
 # The entry points.
 
+is_admitted=""
+
 send() {
 	[ -z "$request_early_build" ] || early_build
 	lock_root
 	check_fence
+	is_admitted=1
+	count_oom_kills
 	recover
 	restore_current_link
 	if [ "$current" = "$request_digest" ]; then
@@ -99,6 +103,8 @@ finish() {
 	stop_early_watcher
 	end_overlaps
 	drop_early_copies
+	# A failed send may have installed packages and units too.
+	[ -z "$is_admitted" ] || { reconcile_web_servers "$current"; configure_needrestart; }
 	[ "$request_mode" != send ] || [ "$is_standby" ] || append_log "$request_digest" "$status"
 	# Clean up before the slow sync, so that a kill during it leaves no scratch files.
 	[ -z "$lock_number" ] || empty_trash "$scratch" "$root/lock/new.$$" "$root/lock/$((lock_number - 1))"

@@ -33,6 +33,7 @@ clear_failure() { failure_step="" failure_service=- failure_text="" failure_code
 report_failure() {
 	local IFS=" " code
 	case $failure_codes in *exit-*) ! { true >"$scratch/program" && chmod 700 "$scratch/program" && [ ! -x "$scratch/program" ]; } || say "code noexec" ;; esac
+	case $failure_codes in *exit-*) ! has_run_out_of_memory || say "code out-of-memory" ;; esac
 	# Shells and tar do not reliably name a full disk, so the file system is asked.
 	if has "$failure_codes" root-io; then
 		case $(stat -f -c "%a %b" "$root") in "0 "[1-9]*) say "code disk-full" ;; esac

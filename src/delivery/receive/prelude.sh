@@ -31,12 +31,15 @@
 #   started_at, run_name        this run's time in the log, and its name in set-aside/
 #   end_marker                  the line that ends a command's output
 #   early_watcher               the ID of the process that cancels an early build
+#   is_admitted                 flag: this run is a send, and has passed the fence
 #   is_standby                  flag: the send builds, and activates nothing
 #   recovering                  flag: an earlier, interrupted send is being completed or undone
 #   rolling_back                flag: the machine is returning to $old
 #   applies_all                 flag: $old may not be fully active, so unchanged services are applied too
 #   is_slow                     flag: a long step ran, during which the controller may have left
 #   has_built                   flag: a `build` ran
+#   has_set_up                  flag: a `setup` ran
+#   oom_kills                   the kernel's count of out-of-memory kills when the send began
 #   overlaps                    flag: a second instance of a service may be running
 #   files_restored              flag: the rollback has restored every file
 #   failure_*                   the step, service, text and codes of the first failure

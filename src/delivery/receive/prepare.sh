@@ -12,8 +12,11 @@ prepare() {
 		each_new_service refuse_database_loss &&
 		each_new_service link_prebuilt_directory &&
 		each_new_service own_unused_data &&
+		free_balancer_ports &&
+		each_new_service connect_containers &&
 		each_new_service provide_runtime &&
 		each_new_service link_dependencies &&
+		each_new_service expire_build &&
 		each_new_service build_service &&
 		each_new_service test_service &&
 		record_permissions &&
@@ -95,6 +98,10 @@ close_accounts_early() {
 
 # Runs step $1 with script $2, which has its timeout beside it, in directory $3.
 run_slow_step() {
+	# /tmp may be in memory, and the login's own directory closed to the service's user.
+	local TMPDIR=/var/tmp
+	[ -w $TMPDIR ] || TMPDIR=/tmp
+	export TMPDIR
 	read_line "$2.timeout"
 	is_slow=1
 	run_step "$1" "$2" "${first_line:-1800}" "$3"
@@ -131,7 +138,7 @@ set_up_service() {
 	# The files are all received again: the running version shares them, and its user could have written them.
 	[ "$transfer" = all ] || return 1
 	! has "$kept_services" "$svc" || { workdir=$staging/swap/services/$svc && mkdir -p "$workdir"; }
-	run_slow_step setup "$script" "$workdir" || return 1
+	run_setup "$script" "$workdir" || return 1
 	{ make_private "$root/setup" && write_durably "$root/setup/$svc" "$hash"; } 2>&6 || read_error ||
 		write_failed "the record of setup"
 }

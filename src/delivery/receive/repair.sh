@@ -7,8 +7,9 @@ repair_release() {
 	[ "${1-}" = verified ] || repair_files || return 1
 	select_new "$current"
 	select_old "$current"
-	each_new_service repair_setup && each_new_service provide_runtime &&
-		each_new_service link_dependencies && each_new_service build_service &&
+	each_new_service repair_setup && free_balancer_ports && each_new_service connect_containers &&
+		each_new_service provide_runtime && each_new_service link_dependencies &&
+		each_new_service expire_build && each_new_service build_service &&
 		repair_installed_files && each_new_service repair_service && store_token || return 1
 	[ -z "$applies_all" ] || mark_applied
 }
@@ -32,7 +33,7 @@ repair_setup() {
 	report_repair "$svc: a package or its user was missing"
 	drifted_services="$drifted_services $svc"
 	[ "$transfer" = all ] || receive_archive all || return 1
-	run_slow_step setup "$releases/$current/commands/$svc/setup" "$staging/services/$svc"
+	run_setup "$releases/$current/commands/$svc/setup" "$staging/services/$svc"
 }
 # Recreates the directory of $svc if it was deleted, and the links to its data.
 restore_directory() {

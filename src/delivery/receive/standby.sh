@@ -23,7 +23,8 @@ stage_without_data() {
 }
 build_for_later() {
 	locate_directory "$releases/$new" && ! is_live "$directory" || return 0
-	provide_runtime && link_dependencies && build_service && locate_directory "$releases/$new" || return 1
+	provide_runtime && link_dependencies && expire_build && build_service &&
+		locate_directory "$releases/$new" || return 1
 	# The service's own `test` may need its data.
 	! has_step t || has "$request_tested" "$svc" || [ "$request_early_build" ] ||
 		run_step test "$releases/$new/commands/$svc/test" "$svc_test_timeout" "$directory"

@@ -1,9 +1,8 @@
 # shellcheck shell=sh disable=SC2154
-# Precedes health.sh, and reports the data in the containers of the services $with_image.
+# Precedes health.sh, and reports the data and the network of the containers of the services $with_image.
 # Only a push, which passes ORDER, names the other written directories.
-action=${1:+review}
-for service in $with_image; do
-	output=$(timeout -k 5 "$container_seconds" sh -c "$container_script" grid "${action:-check}" \
+test_containers() { # ACTION
+	output=$(timeout -k 5 "$container_seconds" sh -c "$container_script" grid "$1" \
 		"${GRID_RELEASE%/current}" "$service" "$GRID_RELEASE" 2>&1 </dev/null)
 	case $? in
 	0) ;;
@@ -11,4 +10,9 @@ for service in $with_image; do
 	*) printf '%s\n' "$output" | sed -n "\$s/^/unhealthy $service /p" ;;
 	esac
 	printf '%s\n' "$output" | sed -n "s/^grid-note: /warning $service /p"
+}
+action=${1:+review}
+for service in $with_image; do
+	test_containers check-net
+	test_containers "${action:-check}"
 done

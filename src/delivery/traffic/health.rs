@@ -98,6 +98,7 @@ impl HealthTest {
                 .set("container_seconds", &CONTAINER_SECONDS.to_string())
                 .include(include_str!("containers.sh"));
         }
+        script.include(include_str!("../receive/boot_ports.sh"));
         Some(Invocation::new(
             &script.text(include_str!("health.sh")).finish(),
             &arguments,

@@ -38,10 +38,20 @@ serves_visitors() {
 	output=$(printf '%s\n' "$output" | grep -vE '^(warning|ports) ')
 	return $status
 }
+keeps_its_ports() {
+	[ -f "$commands/certificate" ] || return 0
+	# shellcheck disable=SC2046 # unit names
+	[ "${conflicts+found}" ] || conflicts=$(print_port_conflicts "$(print_balancer_ports)" $(print_enabled_listeners))
+	[ "$conflicts" ] || return 0
+	units=$(printf '%s\n' "$conflicts" | cut -d' ' -f1 | paste -sd' ' -)
+	output="$units is set to take the balancer's port ${conflicts##* } at the next boot"
+	output="$output; give it another port, or run \`systemctl disable $units\`"
+	return 1
+}
 
 for subject; do
 	service=${subject%:*} limit=${subject#*:}
-	{ is_healthy || { sleep 1 && is_healthy; }; } && serves_visitors ||
+	{ is_healthy || { sleep 1 && is_healthy; }; } && serves_visitors && keeps_its_ports ||
 		printf '%s\n' "$output" | sed "s/^/unhealthy $service /"
 done
 echo end

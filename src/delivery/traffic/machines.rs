@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use super::assets::{AssetAction, AssetDirectories};
 use super::balancer::{BalancerAction, Member, haproxy};
+use super::connections::{self, Destinations};
 use super::health::{BackendTest, HealthTest};
 use super::visit::Visit;
 use super::{Results, ScriptError};
@@ -44,7 +45,9 @@ pub(crate) enum Operation<'a> {
     RemoveNames(&'a str),
     /// Only logs in.
     Reach,
-    Firewall(super::firewall::FirewallAction<'a>),
+    /// Runs the firewall's script with these arguments.
+    Firewall(&'a [&'a str]),
+    Connect(&'a Destinations),
 }
 
 impl Operation<'_> {
@@ -207,7 +210,8 @@ impl Machines for Couriers {
             Operation::Visit(visit) => Some(visit.request()),
             Operation::Journal(visit) => Some(visit.journal()),
             Operation::Reach => Some(Invocation::new(":", &[], LOGIN_TIMEOUT)),
-            Operation::Firewall(action) => action.invocation(target),
+            Operation::Firewall(arguments) => Some(super::firewall::invocation(arguments)),
+            Operation::Connect(destinations) => connections::invocation(destinations, target),
             Operation::RemoveNames(file) => {
                 Some(Invocation::new(REMOVE_NAMES, &[file], NAMES_TIMEOUT))
             }

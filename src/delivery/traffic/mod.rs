@@ -2,6 +2,7 @@
 
 pub(crate) mod assets;
 pub(crate) mod balancer;
+pub(crate) mod connections;
 pub(crate) mod firewall;
 pub(crate) mod health;
 pub(crate) mod visit;

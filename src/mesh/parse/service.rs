@@ -189,6 +189,7 @@ fn draft<'a>(
         (draft.service.files, draft.files) = files.into_iter().unzip();
     }
     draft.extensions.setup.server_units = extensions::setup::server_units(&draft);
+    draft.extensions.setup.loopback_server = extensions::setup::loopback_server(&draft);
     draft.extensions.setup.is_left_closed =
         listen.is_none() && extensions::setup::is_left_closed(&draft);
     draft.extensions.setup.listener =

@@ -7,6 +7,7 @@ use crate::delivery::traffic::TrafficControl;
 use crate::delivery::traffic::health::Fact;
 use crate::delivery::{Couriers, Secrets};
 use crate::mesh::Loaded;
+use crate::ops::exec::targets;
 use crate::push::{health_test, visits};
 use crate::store::State;
 use crate::types::{NodeName, ServiceName};
@@ -22,6 +23,8 @@ pub(crate) struct MachineHealth {
     pub certificates: BTreeMap<ServiceName, String>,
     /// The faults of each route that do not make it unhealthy.
     pub warnings: BTreeMap<ServiceName, String>,
+    /// The conditions of the machine itself that may lead to a failure.
+    pub machine_warnings: Vec<String>,
 }
 
 pub(crate) fn probe(
@@ -92,5 +95,6 @@ pub(crate) fn probe(
             .unhealthy
             .insert(service, failure.cause);
     }
+    super::machine::probe(couriers, &targets(&loaded.mesh, nodes), &mut machines);
     machines
 }

@@ -142,6 +142,8 @@ impl Planner<'_> {
         let mut partners = balancer.into_iter().chain(backend);
         progress.changed.contains(name)
             || (settings.application.image.is_some() && self.options.names(node))
+            // Any service's packages or files may have set a server to take the balancer's ports.
+            || (backend.is_some() && progress.sent.contains(node))
             || partners
                 .any(|other| progress.changed.contains(other) || progress.contacted.contains(node))
     }

@@ -150,6 +150,7 @@ pub(super) fn hints(
             "`grid push {arguments}` repairs the drift on {names}"
         ));
     }
+    hints.extend(repair_hint(rows));
     hints.extend(rewritten_template_hint(mesh, rows));
     if rows.values().any(|row| row.set_aside.is_some()) {
         hints.push(
@@ -175,6 +176,22 @@ pub(super) fn hints(
         hints.extend(accounts.map(|id| mesh_hints::reissue(&id)));
     }
     hints
+}
+
+/// For the unhealthy services on machines that no other hint sends a push to. A cause may have a command of its own.
+fn repair_hint(rows: &BTreeMap<NodeName, Row>) -> Option<String> {
+    let needs_repair = |row: &Row| {
+        let mut causes = row.health.unhealthy.values();
+        row.state == MachineState::Current
+            && matches!(row.probe, Some(ProbeView::Known))
+            && !row.status.is_unhealthy()
+            && causes.any(|cause| !cause.contains("run `"))
+    };
+    let nodes = rows.iter().filter(|(_, row)| needs_repair(row));
+    let arguments = Vec::from_iter(nodes.map(|(node, _)| node.as_str())).join(" ");
+    (!arguments.is_empty()).then(|| {
+        format!("`grid push {arguments}` tries to repair the unhealthy services: it sets them up, builds and restarts them as needed")
+    })
 }
 
 /// A repair does not last if the service itself rewrites the file.

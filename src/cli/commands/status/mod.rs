@@ -186,6 +186,11 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
             by_machine(|row| &row.health.certificates),
         );
         let route_warnings = by_machine(|row| &row.health.warnings);
+        let warned = rows.iter();
+        let machine_warnings = warned
+            .filter(|(_, row)| !row.health.machine_warnings.is_empty())
+            .map(|(node, row)| (node.clone(), row.health.machine_warnings.clone()))
+            .collect();
         let mut view = view(&reading, context.today, rows);
         view.running = running;
         view.rollouts = rollouts;
@@ -198,6 +203,7 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
             unhealthy,
             certificates,
             route_warnings,
+            machine_warnings,
             drained,
             data,
             last_backups,

@@ -120,6 +120,8 @@ fn details(reading: &Reading, node: &NodeName, row: &Row, today: Date, verbose: 
     );
     let warnings = row.health.warnings.iter();
     details.extend(warnings.map(|(name, text)| format!("warning: {name}: {text}")));
+    let warnings = row.health.machine_warnings.iter();
+    details.extend(warnings.map(|text| format!("warning: {text}")));
     details.extend(super::processes::describe(&row.processes));
     details.extend(row.runtimes.iter().map(|runtime| {
         let origin = if runtime.system { " (system)" } else { "" };
@@ -235,7 +237,8 @@ pub(super) fn print(
         let found = observed_state(row);
         let n = counts.entry((Reverse(found), row.state)).or_default();
         *n = n.saturating_add(1);
-        if context.ui.quiet && row.state == MachineState::Current && !row.needs_attention() {
+        let is_notable = row.needs_attention() || !row.health.machine_warnings.is_empty();
+        if context.ui.quiet && row.state == MachineState::Current && !is_notable {
             continue;
         }
         let details = details(reading, node, row, context.today, context.ui.verbose);

@@ -61,6 +61,9 @@ fn command_hint(
         ErrorCode::Exit(status) => Some(*status),
         _ => None,
     });
+    if codes.contains(&ErrorCode::OutOfMemory) {
+        return Some("the kernel killed a process for lack of memory: add swap or memory to the machine, or make the command use less".to_owned());
+    }
     if is_provider
         && let Some(hint) = provider.and_then(|provider| provider.kind().diagnose(service, output))
     {
@@ -111,6 +114,14 @@ fn output_hint(line: &str) -> Option<&'static str> {
     if line.starts_with("no port was closed, ") {
         Some(
             "list the clients that must stay in `firewall = { allow = [\"…\"], confirmed = true }` for this machine",
+        )
+    } else if line.contains("No space left on device") {
+        Some(
+            "a file system of the machine is full: free some space; `grid status --probe` shows where it is short",
+        )
+    } else if line.contains("Unrecognized option or bad number of args for: '-e'") {
+        Some(
+            "this redis-cli is older than 6.2, and grid needs Redis 7 or Valkey: install a newer one, or run the server with `image`",
         )
     } else if line.starts_with("this machine has no user ") {
         Some("create this user on the machine, or correct `as` in the service's `provides`")
@@ -174,8 +185,13 @@ fn machine_hint(step: FailedStep, codes: &[ErrorCode], cause: &str) -> Option<&'
 }
 
 /// The hint for a login that printed `output` instead of starting the script.
-pub(super) fn login_hint(output: &[String]) -> Option<&'static str> {
-    output.iter().find_map(|line| {
+pub(super) fn login_hint(output: &[String]) -> Option<String> {
+    if let Some(user) = output.iter().find_map(|line| cloud_login(line)) {
+        return Some(format!(
+            "the cloud's image refuses this login: set `user = \"{user}\"` and `become = \"sudo\"` for the machine"
+        ));
+    }
+    let hint = output.iter().find_map(|line| {
         if sudo_needs_password(line) {
             Some(
                 "set `become_password = \"prompt\"` for the machine, or give the login `NOPASSWD` in sudoers",
@@ -189,7 +205,16 @@ pub(super) fn login_hint(output: &[String]) -> Option<&'static str> {
         } else {
             None
         }
-    })
+    });
+    hint.map(str::to_owned)
+}
+
+/// The user to which cloud-init's entry in root's `authorized_keys` refers.
+fn cloud_login(line: &str) -> Option<&str> {
+    let (user, _) = line
+        .strip_prefix("Please login as the user \"")?
+        .split_once('"')?;
+    Some(user)
 }
 
 const REQUIRETTY: &str = "sudo has `requiretty`: add `Defaults:LOGIN !requiretty` to sudoers";

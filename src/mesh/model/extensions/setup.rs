@@ -14,6 +14,8 @@ pub(crate) struct Setup {
     pub server_units: &'static [&'static str],
     /// Whether only a delivered configuration file, and not `listen`, keeps grid from opening the server.
     pub is_left_closed: bool,
+    /// The provider's database server, if `packages` installs it and its `host` is a loopback address.
+    pub loopback_server: Option<Server>,
 }
 
 impl Setup {

@@ -39,6 +39,7 @@ pub(super) fn read(raw: &raw::Service, problems: &mut Vec<Problem>) -> Setup {
         listener: None,
         server_units: &[],
         is_left_closed: false,
+        loopback_server: None,
     }
 }
 
@@ -95,6 +96,11 @@ pub(crate) fn listener(
 
 pub(crate) fn is_left_closed(draft: &Draft<'_>) -> bool {
     local_server(draft).is_some() && has_packaged_server(draft) && !listens_by_default(draft)
+}
+
+pub(crate) fn loopback_server(draft: &Draft<'_>) -> Option<Server> {
+    let host = draft.service.provides.as_ref()?.host.as_deref()?;
+    local_server(draft).filter(|_| is_loopback(host) && installs_server(draft))
 }
 
 /// Gives each Redis server that grid opens a generated admin password, unless it has one. grid sets no other server's.
@@ -155,6 +161,10 @@ fn local_server(draft: &Draft<'_>) -> Option<Server> {
 
 /// Whether `packages` installs a provider's server, which the service does not start by itself.
 fn has_packaged_server(draft: &Draft<'_>) -> bool {
+    installs_server(draft) && draft.service.apply.is_none()
+}
+
+fn installs_server(draft: &Draft<'_>) -> bool {
     let is_server = |package: &String| {
         let name = package.trim_end_matches(|c: char| c.is_ascii_digit() || "-.".contains(c));
         let name = name.strip_suffix("-server").unwrap_or(name);
@@ -170,7 +180,7 @@ fn has_packaged_server(draft: &Draft<'_>) -> bool {
         ]
         .contains(&name)
     };
-    draft.extensions.setup.packages.iter().any(is_server) && draft.service.apply.is_none()
+    draft.extensions.setup.packages.iter().any(is_server)
 }
 
 pub(crate) fn server_units(draft: &Draft<'_>) -> &'static [&'static str] {

@@ -1,0 +1,79 @@
+//! Opens TCP connections from machines, and sends no data.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use super::{Operation, TrafficControl, fields};
+use crate::delivery::Target;
+use crate::delivery::invocation::Invocation;
+use crate::delivery::protocol::message::sanitize;
+use crate::types::NodeName;
+
+const TIMEOUT: Duration = Duration::from_secs(60);
+const CONNECT_SECONDS: u64 = 5;
+
+/// The hosts and ports to which each machine connects.
+pub(crate) type Destinations = BTreeMap<NodeName, BTreeSet<(String, u16)>>;
+/// The cause for each host and port to which a machine could not connect.
+pub(crate) type ConnectErrors = BTreeMap<(String, u16), ConnectError>;
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum ConnectError {
+    /// The port has no listener, so the connection has passed every packet filter.
+    Refused,
+    Unresolved,
+    Blocked(String),
+}
+
+pub(super) fn invocation(destinations: &Destinations, target: &Target) -> Option<Invocation> {
+    let endpoints = destinations.get(&target.node.name)?;
+    let words = Vec::from_iter(
+        endpoints
+            .iter()
+            .flat_map(|(host, port)| [host.clone(), port.to_string()]),
+    );
+    let arguments = Vec::from_iter(words.iter().map(String::as_str));
+    let connecting = Duration::from_secs(endpoints.iter().map(|_| CONNECT_SECONDS).sum());
+    Some(Invocation::new(
+        include_str!("connect.sh"),
+        &arguments,
+        TIMEOUT + connecting,
+    ))
+}
+
+/// Ignores any endpoint that the machine was not asked about.
+fn parse(output: &str, endpoints: &BTreeSet<(String, u16)>) -> ConnectErrors {
+    let error = |(host, port): &(String, u16)| {
+        let subject = format!("{host} {port} ");
+        let cause = fields(output, "failed").find_map(|line| line.strip_prefix(&subject))?;
+        let error = match cause {
+            "refused" => ConnectError::Refused,
+            "unresolved" => ConnectError::Unresolved,
+            _ => ConnectError::Blocked(sanitize(cause)),
+        };
+        Some(((host.clone(), *port), error))
+    };
+    endpoints.iter().filter_map(error).collect()
+}
+
+impl TrafficControl {
+    /// The failed connections of each machine, or the reason that it could not make the test.
+    pub fn connect(
+        &self,
+        clients: &[Target],
+        destinations: &Destinations,
+    ) -> BTreeMap<NodeName, Result<ConnectErrors, String>> {
+        let mut answers = self.run(clients, Operation::Connect(destinations), str::to_owned);
+        let result = |(node, endpoints): (&NodeName, _)| {
+            let result = match answers.remove(node) {
+                Some(Ok(output)) if fields(&output, "end").next().is_some() => {
+                    Ok(parse(&output, endpoints))
+                }
+                Some(Err(error)) => Err(error.cause),
+                _ => Err("the answer is incomplete".to_owned()),
+            };
+            (node.clone(), result)
+        };
+        destinations.iter().map(result).collect()
+    }
+}
