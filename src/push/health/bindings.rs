@@ -80,15 +80,9 @@ impl Planner<'_> {
         let due = |binding: &NewBinding| {
             let provider = self.mesh.services.get(&binding.provider)?;
             let endpoint = self.mesh.endpoint(&binding.provider)?;
-            let mut machines = provider.nodes.iter();
-            let has_started = machines.any(|node| {
-                let machine = self.state.fleet.get(node);
-                machine.is_some_and(|machine| machine.holds(&provider.name).is_some())
-            });
             // No network lies between these two.
             let is_local = is_loopback(&endpoint.host) && provider.nodes.contains(&binding.node);
-            (has_started && !is_local && self.is_reachable(&binding.node))
-                .then(|| (binding.clone(), endpoint))
+            (!is_local && self.is_reachable(&binding.node)).then(|| (binding.clone(), endpoint))
         };
         let bindings = Vec::from_iter(self.progress.health.new_bindings.iter().filter_map(due));
         let nodes = BTreeSet::from_iter(bindings.iter().map(|(binding, _)| &binding.node));
@@ -121,9 +115,13 @@ impl Step for TestBindings {
         let control = run.inputs.traffic_control(&run.state);
         let results = control.connect(&self.clients, &destinations);
         for (binding, endpoint) in &self.bindings {
+            // A server that did not start refuses connections. Its own load may have failed on a blocked one.
+            let mut machines = run.state.fleet.values();
+            let has_started = machines.any(|machine| machine.holds(&binding.provider).is_some());
             let note = match results.get(&binding.node) {
                 Some(Ok(errors)) => errors
                     .get(&(endpoint.host.clone(), endpoint.port))
+                    .filter(|error| has_started || **error != ConnectError::Refused)
                     .and_then(|error| warning(run.inputs.mesh, binding, endpoint, error)),
                 Some(Err(cause)) => Some(format!(
                     "the new bindings on {} were not tested: {cause}",
