@@ -1,4 +1,4 @@
-# shellcheck shell=sh disable=SC2015,SC2016,SC2034,SC2154
+# shellcheck shell=sh disable=SC2015,SC2016,SC2034,SC2086,SC2154
 # Replaces the functions of haproxy.sh that differ for the balancer of `web` (compose/web/balancer.sh).
 # The installed script may be that of an earlier release, so only its released actions are used.
 #
@@ -10,7 +10,6 @@ holding=$run/holding.$declared baseline=$run/reached.$declared.$node new_port=${
 is_pause=""
 [ "$action" != hold ] || action=disable is_pause=1
 
-set_limit() { limit=$1 end=$(($(date +%s) + $1)); }
 # New requests wait during the drain of the last server, so its default is short.
 last_drain_seconds() (
 	# shellcheck disable=SC1090
@@ -18,7 +17,7 @@ last_drain_seconds() (
 	echo "${drain_seconds:-10}"
 )
 read_config() {
-	config="" socket=$run/admin.sock state_file=managed
+	socket=$run/admin.sock state_file=managed
 	case $action in
 	health | list) return ;;
 	disable | withdraw | enable)
@@ -26,7 +25,7 @@ read_config() {
 		;;
 	esac
 	# A balancer that does not serve the route must not block the send that repairs it.
-	ask "show backend" | grep -qxF "$declared" || exit 0
+	has_line "$(ask "show backend")" "$declared" || exit 0
 	case $action in
 	disable) record_baseline ;;
 	wait) [ ! -f "$holding" ] || set_limit "$(last_drain_seconds)" ;;
@@ -35,11 +34,16 @@ read_config() {
 }
 find_backends() { backends=$declared; }
 correct_ports() { :; }
-old_workers() { for server in $own; do sh $tool requests "$backend" "$server" | grep -vx 0; done; }
+has_old_workers() {
+	for server in $own; do
+		case $(sh $tool requests "$backend" "$server") in "" | 0) ;; *) return 0 ;; esac
+	done
+	return 1
+}
 # When the balancer fails open, a server that is down takes requests too.
 takes_requests() {
-	[ -z "$(select_servers 'active()')" ] || return 0
-	[ "$action" = disable ] && [ "$(select_servers '!forced()')" = "$own" ]
+	! select_servers is_active || return 0
+	[ "$action" = disable ] && select_servers is_unforced && [ "$selected" = "$own" ]
 }
 hold_requests() {
 	[ "$action" = disable ] && mkdir -p "$marks" || return 1
@@ -56,32 +60,31 @@ watch_pause() {
 		"seq 86400 | while read -r _ && $is_current && $is_listed; do sleep 1; done; ! $is_current || rm $holding"
 }
 save_state() {
-	[ "$action" != enable ] || rm -f "$holding"
+	[ "$action" != enable ] || [ ! -f "$holding" ] || rm -f "$holding"
 	sh $tool save
 	exec 9>&-
-	read_servers
 }
 # The server may stay down until the route has its new port or check, and the balancer holds requests by itself.
 await_return() { :; }
 report_fallback() {
-	[ -z "$(select_servers 'active()')" ] && grep -q txn.fallback /var/lib/grid-balancer/haproxy.cfg || return 0
-	[ "$(select_servers '!forced()')" ] || return 0
+	! select_servers is_active && grep -q txn.fallback /var/lib/grid-balancer/haproxy.cfg || return 0
+	select_servers is_unforced || return 0
 	echo "warning every server fails its health check, so the balancer fails open to those that accept connections"
 }
 
 # --- whether the balancer reaches a new version as well as the previous one
 
-own_field() { printf '%s\n' "$servers" | awk -v name="$node" -v field="$1" '$4 == name { print $field }'; }
+# Connects to the server that was found last.
 accepts_connections() { # PORT
-	host=$(own_field 5)
+	host=$srv_address
 	case $host in *:*) host="[$host]" ;; esac
 	refusal=$(socat -u /dev/null "TCP:$host:$1,connect-timeout=3" 2>&1)
 }
 record_baseline() {
 	select_backend "$declared"
 	rm -f "$baseline"
-	[ "$(own_field 5)" ] && accepts_connections "$(own_field 19)" || return 0
-	if server_is "$node" 'healthy()'; then echo healthy; else echo connected; fi >"$baseline"
+	find_server "$node" && accepts_connections "$srv_port" || return 0
+	if is_healthy; then echo healthy; else echo connected; fi >"$baseline"
 }
 await_connection() {
 	set_limit 5
@@ -95,16 +98,16 @@ await_health() {
 	# The last result may be from the previous version.
 	query "set server $backend/$node health down"
 	set_limit 15
-	until read_servers && server_is "$node" 'healthy()'; do
+	until read_servers && server_is "$node" is_healthy; do
 		pause && continue
 		read_statistics && find_row "$node"
-		echo "unreached $host:$new_port: its health check fails ($(printf '%s\n' "$row" | cut -d, -f37,38 | tr , ' '))"
+		echo "unreached $host:$new_port: its health check fails ($row_check $row_code)"
 		return
 	done
 }
 compare_with_baseline() {
 	select_backend "$declared"
-	[ -f "$baseline" ] && [ "$(own_field 5)" ] && await_connection || return 0
+	[ -f "$baseline" ] && find_server "$node" && await_connection || return 0
 	# On the balancer's own machine, the service's check has sent the same request from the same address.
 	[ "$has_same_check" = true ] && [ "$host" != 127.0.0.1 ] && grep -qx healthy "$baseline" || return 0
 	await_health
