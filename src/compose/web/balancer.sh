@@ -15,14 +15,21 @@ nl="
 lock() { exec 9>"$run.lock" && flock -w 40 9 || fail "timed out waiting for another change of the balancer"; }
 unlock() { exec 9>&-; }
 
+try_route() {
+	lock
+	if is_installed; then test_conditions; test_configuration; else validate; fi
+}
+# The units and the process are compared with the route even if no file changes.
 add_route() {
-	lock && validate || exit
-	recover_certificates
-	install_route
-	install_script
+	lock
+	if ! is_running || ! is_installed; then
+		validate || exit
+		recover_certificates
+		install_route
+		install_script
+		generate_files
+	fi
 	install_units
-	assign_domains
-	write_configuration
 	! is_running || update_servers
 	load_configuration
 	retire_servers
@@ -36,7 +43,7 @@ check_route() {
 	select_route
 	live=$(live_servers "$key" | cut -d' ' -f4,5,19)
 	while read -r name ip port _; do
-		printf '%s\n' "$live" | grep -qxF "$name $ip $port" || fail "the balancer lacks the server $name"
+		has_line "$live" "$name $ip $port" || fail "the balancer lacks the server $name"
 	done <"$route/resolved"
 }
 remove_route() {
@@ -61,6 +68,11 @@ switch_hop() {
 	unlock
 	await_idle $other "$2"
 }
+take_balancer() {
+	lock
+	are_files_current || { install_script && generate_files; }
+	! is_running || load_configuration
+}
 # A push sets $GRID_ORDER. It takes the balancer back from an earlier release, and orders missing certificates.
 test_route() {
 	select_route || fail "the balancer lacks the route $name_of_route"
@@ -69,7 +81,7 @@ test_route() {
 	is_needed=is_due
 	if [ "${GRID_ORDER-}" ]; then
 		is_needed=is_missing
-		(lock && install_script && refresh) && order_if is_missing || exit
+		(take_balancer) && order_if is_missing || exit
 	fi
 	lock
 	report_orders $is_needed
@@ -77,7 +89,7 @@ test_route() {
 }
 
 case $action in
-test) lock && validate ;;
+test) try_route ;;
 add) add_route ;;
 check) check_route ;;
 remove) remove_route ;;

@@ -128,8 +128,7 @@ load_configuration() {
 }
 # Brings the files up to date with the routes, and also the process, unless an operator has stopped it.
 refresh() {
-	assign_domains
-	write_configuration
+	generate_files
 	! is_running || load_configuration
 }
 

@@ -5,7 +5,7 @@ print_probe() { printf 'OPTIONS / HTTP/1.1\r\nhost: %s\r\nx-grid-probe: 1\r\ncon
 # An earlier release's configuration passes the probe on to the application.
 answers_probes() { grep -q x-grid-probe "$state/haproxy.cfg"; }
 require_route() { # PORT ANSWER
-	! printf '%s\n' "$2" | grep -qxF "route $key" || return 0
+	! has_line "$2" "route $key" || return 0
 	found=$(printf '%s\n' "$2" | tr -d '\r' | grep -E '^(route |HTTP/)' | tail -n 1)
 	fail "port $1 does not lead $domain to its route: ${found:-no answer}"
 }

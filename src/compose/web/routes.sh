@@ -22,6 +22,7 @@ each_route() (
 	done
 )
 has_word() { case " $1 " in *" $2 "*) ;; *) return 1 ;; esac }
+has_line() { case $nl$1$nl in *"$nl$2$nl"*) ;; *) return 1 ;; esac }
 # Replaces the file $1 with the output of a command, durably and in one step.
 replace_file() (
 	target=$1
@@ -77,19 +78,23 @@ assign_domains() {
 }
 resolve_servers() {
 	while read -r name host port options; do
-		ip=$({ getent ahostsv4 "$host" || getent ahosts "$host"; } | awk '{ print $1; exit }')
-		case $host in *:*) ip=$host ;; esac
+		case $host in
+		*:* | 127.0.0.1) ip=$host ;;
+		*) ip=$(getent ahostsv4 "$host") || ip=$(getent ahosts "$host") ;;
+		esac
+		ip=${ip%% *}
 		[ "$ip" ] || fail "the balancer failed to resolve $host, the address of $name"
 		echo "$name $ip $port $options"
 	done <"$source/servers"
 }
+route_files="servers backend account.pem declared.pem"
 # Copies the route from $source. The file "route" comes last, and makes it count.
 install_route() {
 	route=$state/routes/$name_of_route
 	mkdir -p "$route" || exit
 	record_routes
 	replace_file "$route/resolved" resolve_servers || exit
-	for file in servers backend account.pem declared.pem; do
+	for file in $route_files; do
 		if [ -f "$source/$file" ]; then
 			replace_file "$route/$file" cat "$source/$file"
 		else
@@ -105,17 +110,54 @@ print_ports() {
 	if [ "$bind" ]; then echo "${bind##*:}"; else echo 80; fi
 	[ "$tls" = none ] || echo 443
 }
+# Tests what may change although the route does not.
+test_conditions() {
+	[ "$tls" != declared ] || require_declared_certificate
+	for port in $(print_ports); do require_port "$port" "/${unit}[.]service" ", and the balancer needs it"; done
+}
+test_configuration() {
+	output=$(haproxy -c -f "$state/haproxy.cfg" 2>&1) ||
+		fail "$(printf '%s\n' "$output" | grep ALERT)" "the balancer's configuration is invalid"
+}
 # Tries the route from $source on a copy of the state.
 validate() (
 	state=$(mktemp -d "$run.XXXXXX") || exit
 	trap 'rm -rf "$state"' EXIT
 	for part in routes domains claims; do [ ! -e "$base/$part" ] || cp -a "$base/$part" "$state/" || exit; done
 	install_route
-	[ "$tls" != declared ] || require_declared_certificate
-	for port in $(print_ports); do require_port "$port" "/${unit}[.]service" ", and the balancer needs it"; done
+	test_conditions
 	each_route refuse_other_mesh "$domains" || exit
 	assign_domains
 	write_configuration
-	output=$(haproxy -c -f "$state/haproxy.cfg" 2>&1) ||
-		fail "$(printf '%s\n' "$output" | grep ALERT)" "the balancer's configuration is invalid"
+	test_configuration
 )
+
+# --- work that can be skipped
+
+# Prints the inputs and the results of `generate_files`, but not the records of the process or of drains and orders.
+# Fails if another script than this one is installed.
+describe_files() {
+	cmp -s "$0" "$base/balancer" || return
+	find "$base" \( -path "$base/generated" -o -path "$base/state" -o -path "$base/drained" \
+		-o -path "$base/routes/*/acme" -o -path "$base/routes/*/loaded" -o -path "$base/routes/*/left.*" \) -prune \
+		-o -type f -exec sha256sum {} + && describe_program && bind_port 80
+}
+# Sets $identity.
+generate_files() {
+	assign_domains
+	write_configuration
+	describe_files >"$base/generated" || :
+}
+# Whether `generate_files` would change nothing. Sets $identity.
+are_files_current() {
+	[ -f "$base/generated" ] && description=$(describe_files) && [ "$description" = "$(cat "$base/generated")" ] &&
+		{ read -r _ && read -r _ identity; } <"$base/haproxy.cfg"
+}
+# Whether installing the route from $source would change no file. Selects the route, and sets $identity.
+is_installed() {
+	select_route || return
+	for file in route $route_files; do
+		[ ! -f "$source/$file" ] && [ ! -f "$route/$file" ] || cmp -s "$source/$file" "$route/$file" || return
+	done
+	resolve_servers 2>/dev/null | cmp -s - "$route/resolved" && are_files_current
+}
