@@ -14,15 +14,27 @@ fetch() {
 	fi 2>&1
 }
 
-# Sets $problem and fails, unless the status matches the regular expression $accepted and the body has $contains.
+# Sets $status to the first final status in $response.
+read_status() {
+	status=""
+	while read -r version code _; do
+		case "$version $code" in HTTP/*" "[2-9][0-9][0-9]) status=$code && break ;; esac
+	done <<-END
+		$response
+	END
+}
+# $accepted is "2..", or statuses with "|" between them.
+is_accepted() { case "|$accepted|" in *"|$status|"* | "|${status%??}..|") ;; *) return 1 ;; esac }
+# Sets $problem and fails, unless the status is accepted and the body has $contains.
 check_http() {
 	response=$(fetch "$@" | tr -d '\000\r')
-	status=$(printf '%s\n' "$response" | sed -n 's|^ *HTTP/[0-9.]* \([2-9][0-9][0-9]\).*|\1|p' | head -n 1)
+	read_status
 	if [ -z "$status" ]; then
 		problem="no HTTP response from $url: $(printf '%s\n' "${response:-timeout or closed connection}" | head -n 1 | cut -c-200)"
-	elif ! echo "$status" | grep -Eqx "$accepted"; then
+	elif ! is_accepted; then
 		problem="$url answered with status $status"
 	else
+		[ "$contains" ] || return 0
 		case $(printf '%s\n' "$response" | sed '1,/^$/d') in *"$contains"*) return 0 ;; esac
 		problem="the response from $url does not contain \"$contains\""
 	fi

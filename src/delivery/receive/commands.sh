@@ -27,8 +27,7 @@ relay_output() {
 		text="$*"
 	done
 	kept_from=$selection selection=+1
-	# Most commands print nothing, which needs no extra process.
-	if [ "$text" = "$nl$end_marker$nl." ]; then text=$end_marker.; else shorten_text; fi
+	shorten_text
 	set -- ${text%.}
 	while [ $kept_from = +1 ] && [ $# -gt 0 ] && [ "$1" != "$end_marker" ] && [ $forwarded -lt $room ]; do
 		forward_line "$1" && shift
@@ -50,8 +49,16 @@ relay_output() {
 	say "$forwarded" >&5
 	exec cat >/dev/null 5>&-
 }
-# Truncates each line of $text, and keeps the lines that "tail -n $selection" selects.
-shorten_text() { text=$(say "$text" | tr -s "\n" | cut -b-501 | tail -n $selection); }
+# Truncates each line of $text, and keeps the lines that "tail -n $selection" selects. Short output needs no process.
+shorten_text() {
+	[ $selection != +1 ] || has_long_line || return 0
+	text=$(say "$text" | tr -s "\n" | cut -b-501 | tail -n $selection)
+}
+has_long_line() {
+	local line
+	for line in $text; do [ ${#line} -le 500 ] || return 0; done
+	return 1
+}
 forward_line() {
 	record_failed_account "$1"
 	printf "out %s %.500s\n" "$svc" "$1"

@@ -88,7 +88,13 @@ delete_leftovers() {
 	set -f
 	empty_trash
 }
-make_scratch() { mkdir -m 700 "$@" && mkfifo "$scratch/size" "$scratch/error" "$scratch/output.1"; }
+# Each script has a FIFO of its own. One process makes those of a usual send.
+make_scratch() {
+	local number fifos="$scratch/size$nl$scratch/error"
+	[ "$request_mode" != send ] ||
+		for number in 1 2 3 4 5 6 7 8 9 10 11 12; do fifos=$fifos$nl$scratch/output.$number; done
+	mkdir -m 700 "$@" && mkfifo $fifos
+}
 # Descriptor 5 carries the size of a command's output, and 6 the errors that read_error reads.
 open_scratch() {
 	delete_leftovers
