@@ -62,6 +62,27 @@ prune_dependencies() {
 	done
 }
 
+# Prints the inode, the time of its last change and the path of each file of $svc in release directory $1. Needs GNU find.
+print_inodes() (cd "$1" && LC_ALL=C exec find "services/$svc" -type f -printf "%i %C@ %p$nl")
+# Lists the staged files of $svc, which are verified unless a `setup` has run since. A small release is hashed faster.
+record_inodes() {
+	local list="$scratch/inodes.$svc"
+	[ -f "$staging/commands/$svc/build" ] && [ "$request_indexed" ] && [ -z "$is_slow" ] || return 0
+	# A later change has a later time only if the file system's clock has advanced during the listing.
+	true >"$scratch/now" && print_inodes "$staging" >"$list" && [ "$list" -nt "$scratch/now" ] || rm -f "$list"
+}
+# Sets $drift to the files of $svc whose content has changed since record_inodes. Fails if that has left no list.
+find_rewritten_files() {
+	local list="$scratch/inodes.$svc" untouched others path files=""
+	[ -f "$list" ] || return 1
+	untouched=$({ cat "$list" && print_inodes "$releases/$new"; } | select_lines -d | cut -d " " -f 3-)
+	others=$({ cut -b69- "$releases/$new/sums" && say "$untouched$nl$untouched"; } | select_lines -u)
+	# It has at least the script of the build.
+	[ "$others" ] || return 1
+	for path in $others; do case $path in "services/$svc/"*) files=$files$path$nl ;; esac done
+	drift=$(print_modified "$releases/$new" "$releases/$new/sums" "$files")$nl
+}
+
 # Runs `build` once per directory.
 build_service() {
 	local script="$releases/$new/commands/$svc/build" path status=0
@@ -83,7 +104,7 @@ build_service() {
 	report_copied_secrets
 	announce verify - 0
 	stop_skipping || fail verify - "the plan is damaged" || return
-	find_content_drift "$releases/$new" "$releases/$new"
+	find_rewritten_files || find_content_drift "$releases/$new" "$releases/$new"
 	add_attribute_drift "$releases/$new"
 	{
 		for path in $drift; do case $path in "services/$svc/"*) say "${path#services/"$svc"/}" ;; esac done >"$record.rewritten" &&

@@ -91,7 +91,7 @@ finish_staged_directory() {
 	stage_directories create || return 1
 	read_user "$staging"
 	[ -z "$user" ] || in_chunks chown_to_user "$staged$nl$(print_directories "$staged")" || return 1
-	stage_directories own
+	stage_directories own && record_inodes
 }
 
 # Moves the staged release to releases/$new.

@@ -141,12 +141,14 @@ find_drift() {
 	drop_exempt_drift "$1" "$2"
 }
 
+# An unreadable file must not keep the later ones from being hashed.
+print_sums() { sha256sum "$@" || :; }
 # Prints those of the files $3, relative to directory $1, that have no matching line in the sums file $2.
 print_modified() {
 	local path files=""
 	for path in $3; do ! is_file "$1/$path" || files=$files./$path$nl; done
 	[ -z "$files" ] || {
-		(cd "$1" && in_chunks sha256sum "$files")
+		(cd "$1" && in_chunks print_sums "$files")
 		cat "$2" "$2"
 	} | select_lines -u | cut -b69-
 }

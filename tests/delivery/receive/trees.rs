@@ -10,6 +10,7 @@ crate::under_every_shell!(
     only_changed_files_are_sent,
     drift_is_repaired,
     owners_are_set_and_verified,
+    every_kind_of_change_by_a_build_is_recorded,
 );
 
 /// Below and above the thresholds for batches and large plans.
@@ -95,4 +96,27 @@ fn owners_are_set_and_verified(shell: Shell) {
     chown(app.join(name(2)), Some(0), None).unwrap();
     bed.applied(&owned);
     assert_eq!(owner(&name(2)), owner("lib64"));
+}
+
+fn every_kind_of_change_by_a_build_is_recorded(shell: Shell) {
+    // The edit keeps the file's inode, size and, with `touch`, its time. The swap changes no file.
+    let build = "cp -p edited time && echo new >edited && { touch -r time edited || :; } && rm deleted && \
+        chmod 600 closed && mv a c && mv b a && mv c b && ln -sfn bin lib64 && chmod 644 touched";
+    let files = ["edited", "deleted", "closed", "touched"];
+    for size in SIZES {
+        let mut bed = Bed::new(shell);
+        // The first version is unpacked, and the second one copied.
+        for version in ["1", "2"] {
+            let app = (files.iter()).fold(tree(size, version), |app, file| app.file(file, "old\n"));
+            let app = app.file("a/file", "a").file("b/file", "b");
+            bed.applied(&[app.command("build", build)]);
+            let record = bed.read(".service.app.rewritten").unwrap();
+            let mut rewritten = Vec::from_iter(record.lines());
+            rewritten.sort_unstable();
+            assert_eq!(
+                rewritten,
+                ["a/file", "b/file", "closed", "deleted", "edited", "lib64"]
+            );
+        }
+    }
 }
