@@ -31,6 +31,7 @@ REQUIREMENTS = ["django==5.2.*", "gunicorn"]
 INSTALL = [["python3", "-m", "venv", "venv"], ["venv/bin/pip", "install", "-qr", "requirements.txt"]]
 COLLECT = ["venv/bin/python", "manage.py", "collectstatic", "--noinput"]
 SLOW_BUILD = ["sleep", "20"]
+PID_MAX = int(Path("/proc/sys/kernel/pid_max").read_text())
 BALLAST = ["sh", "-c", "mkdir ballast && cd ballast && seq 12000 | xargs touch"]
 
 
@@ -40,6 +41,9 @@ class Result(NamedTuple):
     most_logins: int
     drained: float
     cpu_seconds: float
+    # These two are for each machine, with its share of the balancer's.
+    machine_starts: float
+    machine_cpu_seconds: float
 
 
 def busy_seconds() -> float:
@@ -157,6 +161,12 @@ class Bed:
         """)  # fmt: skip
         return [self.programs[tool], "--mesh", tool, "push", "--behind"]
 
+    def read_usage(self, name: str) -> tuple[int, float]:
+        """A machine's latest process ID, which counts its starts of processes and threads, and its CPU seconds."""
+        groups = Path(self.run("findmnt", "-nf", "-t", "cgroup2", "-o", "TARGET").strip())
+        words = (groups / f"{self.environment['BM_PREFIX']}-{name}/cpu.stat").read_text().split()
+        return int(self.bare("at", name, "sh", "-c", "echo $$")), int(words[words.index("usage_usec") + 1]) / 1e6
+
     def count_drained(self, tool: str) -> int:
         with socket.create_connection((self.addresses["edge"], 9999), timeout=10) as connection:
             connection.sendall(f"show stat {tool} 4 -1\n".encode())
@@ -175,11 +185,16 @@ class Bed:
 
         for link in self.links.values():
             link.connections = 0
+        before = {name: self.read_usage(name) for name in ["edge", *self.hosts(count)]}
         threading.Thread(target=observe, daemon=True).start()
         started, busy = time.monotonic(), busy_seconds()
         self.run(*command)
         seconds, busy = time.monotonic() - started, busy_seconds() - busy
         has_ended.set()
+        starts, cpu_seconds = 0, 0.0
+        for name, (first_id, first_seconds) in before.items():
+            last_id, last_seconds = self.read_usage(name)
+            starts, cpu_seconds = starts + (last_id - first_id - 1) % PID_MAX, cpu_seconds + last_seconds - first_seconds
         for control in self.directory.glob("control-*"):
             self.run("ssh", "-O", "exit", control.name.removeprefix("control-"))
         for name in self.hosts(count):
@@ -187,7 +202,7 @@ class Bed:
             if page.read().decode() != f"v{self.version}":
                 sys.exit(f"{tool} did not deploy to {name}")
         logins = [link.connections for link in self.links.values()]
-        return Result(seconds, sum(logins), max(logins), drained / count, busy)
+        return Result(seconds, sum(logins), max(logins), drained / count, busy, starts / count, cpu_seconds / count)
 
 
 def measure(bed: Bed, tools: list[str], count: int, build: list[list[str]], repetitions: int) -> dict[str, Result]:
@@ -196,15 +211,16 @@ def measure(bed: Bed, tools: list[str], count: int, build: list[list[str]], repe
     for tool in tools * repetitions:
         runs[tool].append(bed.deploy(tool, count, build))
     medians = {tool: sorted(results)[len(results) // 2] for tool, results in runs.items()}
-    for tool, (seconds, logins, most, drained, cpu) in medians.items():
+    for tool, (seconds, logins, most, drained, cpu, starts, machine_cpu) in medians.items():
         ratio = medians["grid"].seconds / seconds
-        print(f"{count:8}  {tool:8}  {seconds:7.1f}  {cpu:5.1f}  {logins:6}  {most:11}  {drained:7.1f}  {ratio:12.2f}", flush=True)
+        print(f"{count:8}  {tool:8}  {seconds:7.1f}  {cpu:5.1f}  {logins:6}  {most:11}  {drained:7.1f}  {ratio:12.2f}", end="")
+        print(f"  {starts:14.0f}  {machine_cpu:11.2f}", flush=True)
     return medians
 
 
 def compare(bed: Bed, sizes: list[int], repetitions: int) -> None:
     tools = ["script", "ansible", *bed.programs]
-    print("machines  tool      seconds    CPU  logins  most to one  drained  grid's ratio")
+    print("machines  tool      seconds    CPU  logins  most to one  drained  grid's ratio  starts/machine  CPU/machine")
     for count in sizes:
         for tool in tools:
             bed.deploy(tool, count, [COLLECT])

@@ -67,11 +67,42 @@ def declare_sites(mesh: Mesh, services: int, machines: int = 1) -> None:
     mesh.declare(machines, text)
 
 
+def declare_two_rollouts(mesh: Mesh, machines: int) -> None:
+    nodes = [f"m{number}" for number in range(machines)]
+    keys = "files = [{ path = 'version', content = '1' }]\nrollout.waves = [1]\napply = ['true']\ncheck = ['true']\n"
+    mesh.declare(machines, f"[services.app]\nnodes = {nodes}\n{keys}[services.worker]\nnodes = {nodes}\n{keys}")
+
+
+def declare_restart(mesh: Mesh, machines: int) -> None:
+    nodes = [f"m{number}" for number in range(machines)]
+    (mesh.directory / "token.j2").write_text("{{ secrets.token }}")
+    keys = f"nodes = {nodes}\nfiles = [{{ path = 'token', template = 'token.j2' }}]\napply = ['true']\ncheck = ['true']\n"
+    mesh.declare(machines, f"[secrets.token]\ncommand = ['echo', 'first']\n[services.app]\n{keys}rollout.waves = ['100%']\n")
+    mesh.grid("push", "--all")
+    mesh.declare(machines, f"[secrets.token]\ncommand = ['echo', 'second']\n[services.app]\n{keys}rollout.waves = [1]\n")
+
+
+def declare_balanced(mesh: Mesh, machines: int) -> None:
+    nodes = [f"m{number}" for number in range(1, machines)]
+    web = "web = { domains = ['site.example'], on = 'm0', https = false }\n"
+    mesh.declare(machines, f"[services.app]\nnodes = {nodes}\nrun.web = ['server']\n{web}rollout.waves = [1]\n")
+
+
+def declare_shared_source(mesh: Mesh, services: int) -> None:
+    (mesh.directory / "shared").write_text("1")
+    keys = "files = [{ path = 'shared', source = 'shared' }]\nrollout.waves = [1]\napply = ['true']\ncheck = ['true']\n"
+    mesh.declare(1, "".join(f"[services.app{number}]\nnode = 'm0'\n{keys}" for number in range(services)))
+
+
 SCENARIOS: dict[str, Callable[[Mesh, int], None]] = {
     "new machines, waves = [1]": declare_rollout,
     "a new version, waves = [1]": declare_new_version,
     "web services on one machine": declare_sites,
     "a web service a machine": lambda mesh, size: declare_sites(mesh, size, size),
+    "two rollouts at once": declare_two_rollouts,
+    "a restart, waves = [1]": declare_restart,
+    "new machines with `web`": declare_balanced,
+    "rollouts with one source": declare_shared_source,
 }
 
 

@@ -29,6 +29,33 @@ use tools::{Fleet, Tool};
 
 const FILE_BYTES: usize = 64 * 1024 / 20;
 
+/// The work for each machine in one run.
+#[derive(Debug, Clone, Copy)]
+struct Work {
+    /// Starts of processes and threads on the whole computer, which also runs the controller.
+    starts: f64,
+    /// The CPU time of the sessions that have ended.
+    cpu_seconds: f64,
+}
+
+impl Work {
+    fn so_far(sshd: &Sshd, machines: usize) -> Self {
+        let system = fs::read_to_string("/proc/stat").unwrap();
+        let starts = system
+            .lines()
+            .find_map(|line| line.strip_prefix("processes "));
+        let pid = fs::read_to_string(sshd.dir.path().join("pid")).unwrap();
+        let process = fs::read_to_string(format!("/proc/{}/stat", pid.trim())).unwrap();
+        // The fields cutime and cstime, in hundredths of a second.
+        let ticks = process.split(' ').skip(15).take(2);
+        let ticks: f64 = ticks.map(|field| field.parse::<f64>().unwrap()).sum();
+        Self {
+            starts: starts.unwrap().parse::<f64>().unwrap() / machines as f64,
+            cpu_seconds: ticks / 100.0 / machines as f64,
+        }
+    }
+}
+
 fn main() {
     if bed::measured() {
         return;
@@ -61,6 +88,7 @@ fn compare(machines: usize, files: usize, round_trip: Duration) {
         tools.extend([fleet.pyinfra(), fleet.ansible()]);
     }
     let mut runs = vec![Vec::new(); tools.len()];
+    let mut totals = vec![(0.0, 0.0); tools.len()];
     let deadline = until(30);
     for run in (0..=15).take_while(|run| *run <= 5 || Instant::now() < deadline) {
         for file in 0..files {
@@ -68,38 +96,37 @@ fn compare(machines: usize, files: usize, round_trip: Duration) {
             rand::rng().fill_bytes(&mut bytes);
             operator.write(&format!("files/f{file}"), bytes);
         }
-        for (tool, runs) in tools.iter().zip(&mut runs) {
+        for ((tool, runs), (starts, cpu_seconds)) in tools.iter().zip(&mut runs).zip(&mut totals) {
+            let before = Work::so_far(&sshd, machines);
             let used = deliver(&fleet, tool);
+            let after = Work::so_far(&sshd, machines);
             // The first run creates the store and the machines' directories.
             if run > 0 {
                 runs.push(used);
+                *starts += after.starts - before.starts;
+                *cpu_seconds += after.cpu_seconds - before.cpu_seconds;
             }
         }
     }
+    let count = runs[0].len();
     println!(
-        "{:<10} {:>9} {:>9} {:>9} {:>7}  (median of {})",
-        "",
-        "wall ms",
-        "CPU ms",
-        "peak MiB",
-        "× loop",
-        runs[0].len()
+        "{:<10} {:>9} {:>9} {:>9} {:>7} {:>15} {:>14}  (medians, then means, of {count})",
+        "", "wall ms", "CPU ms", "peak MiB", "× loop", "starts/machine", "CPU s/machine"
     );
     let medians: Vec<Used> = runs
         .into_iter()
         .map(|runs| middle(runs, |used| used.wall))
         .collect();
-    for (
-        tool,
-        Used {
+    for ((tool, used), (starts, cpu_seconds)) in tools.iter().zip(&medians).zip(totals) {
+        let Used {
             wall, cpu, peak, ..
-        },
-    ) in tools.iter().zip(&medians)
-    {
+        } = used;
         println!(
-            "{:<10} {wall:>9.1} {cpu:>9.1} {peak:>9.1} {:>7.2}",
+            "{:<10} {wall:>9.1} {cpu:>9.1} {peak:>9.1} {:>7.2} {:>15.0} {:>14.3}",
             tool.name,
-            wall / medians[0].wall
+            wall / medians[0].wall,
+            starts / count as f64,
+            cpu_seconds / count as f64
         );
     }
 }

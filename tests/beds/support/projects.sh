@@ -5,6 +5,7 @@
 #   prepare_box     gives a new machine its stand-in for a registry
 #   has_data        fails unless the site has the record, and $B/upload.txt as its file
 #   $STYLESHEET     the source of a stylesheet, to which the page $PAGE links
+#   $MAX_STARTS     optional: the processes and threads that `box` may start for a deploy
 
 site() { # PATH CURL_OPTION...
   curl --noproxy '*' -fsS --max-time 90 --cacert "$B/root.pem" --connect-to "::$(address box):" \
@@ -51,17 +52,32 @@ deploy_and_recover() {
   deploy_again
   recover
 }
+# The machine has its own process IDs, so their difference counts its starts of processes and threads.
+deploy_style() { # SELECTOR
+  local first last wrap
+  echo "$1 { color: blue }" >>"$STYLESHEET"
+  first=$(at box sh -c 'echo $$')
+  grid 0 push --all
+  last=$(at box sh -c 'echo $$') wrap=$(at box cat /proc/sys/kernel/pid_max)
+  starts=$(((last - first - 1 + wrap) % wrap))
+}
+limit_starts() {
+  [ "${MAX_STARTS-}" ] || return 0
+  # The renewal timer may have fired meanwhile.
+  [ "$starts" -le "$MAX_STARTS" ] || deploy_style .third
+  [ "$starts" -le "$MAX_STARTS" ] || fail "a deploy started $starts processes and threads, more than $MAX_STARTS"
+}
 deploy_again() {
   has_styles .first
   has_data
   seen "one push gave a site with its styles and no debug page, which stored a record and an upload"
 
-  echo '.second { color: blue }' >>"$STYLESHEET"
-  grid 0 push --all
+  deploy_style .second
   silent "set aside"
   has_styles .second
   has_data
-  seen "both outlived a deploy"
+  limit_starts
+  seen "both outlived a deploy, which started $starts processes and threads"
 }
 recover() {
   grid 0 backup --all "$B/backups"
