@@ -184,42 +184,86 @@ fn hold_shared_changes(
             .map(|goal| Arc::clone(&goal.target));
         target.or_else(|| declared(service))
     };
-    let services = world.mesh.services.iter();
-    let targets: Vec<_> = services
-        .filter_map(|(name, service)| Some((name, target(service)?)))
-        .collect();
-    let targets: Vec<_> = targets
-        .iter()
-        .map(|(name, target)| (*name, target, inputs(target)))
-        .collect();
-    let mut order = Order {
-        world,
-        extensions,
-        shared: BTreeMap::new(),
-    };
-    for (leader, state, changed) in changes {
-        let awaited = order.awaited_by(leader);
-        for (name, target, delivered) in targets.iter().filter(|(name, ..)| *name != leader) {
-            let common = delivered & &changed;
-            if common.is_empty() {
+    let versions = Vec::from_iter(world.mesh.services.values().map(target));
+    let mut members = Vec::from_iter(
+        (world.mesh.services.keys().zip(&versions))
+            .map(|(name, version)| Member::new(name, version.as_ref())),
+    );
+    let positions = BTreeMap::from_iter(world.mesh.services.keys().zip(0..));
+    let mut order = Order::new(world, extensions, &positions);
+    // Many leaders may have the same change.
+    let mut sharers = BTreeMap::new();
+    for (leader, state, changed) in &changes {
+        let Some(&position) = positions.get(leader) else {
+            continue;
+        };
+        let awaited = order.awaited_by(position);
+        let sharers = sharers
+            .entry(changed)
+            .or_insert_with(|| find_sharers(world, &members, changed));
+        for (index, shared) in sharers.iter().filter(|(index, _)| *index != position) {
+            let Some(member) = members.get_mut(*index) else {
                 continue;
-            }
-            let new = &common - &stable_inputs(world, name);
-            let shared: BTreeSet<Utf8PathBuf> =
-                new.iter().map(|(_, path)| path.to_path_buf()).collect();
-            let goal = goals.entry(ServiceName::clone(name));
-            let goal = goal.or_insert_with(|| Goal::new(Arc::clone(target), None, None));
-            goal.shares_change = true;
-            if !shared.is_empty() && !awaited.contains(name) {
-                order.shared.entry(name).or_default().push(leader);
-                goal.held.get_or_insert_with(|| Held {
-                    leader: leader.clone(),
-                    state,
-                    shared,
+            };
+            member.shares_change = true;
+            if !shared.is_empty() && !awaited.contains(*index) {
+                order.add(*index, position, &awaited);
+                member.held.get_or_insert_with(|| Held {
+                    leader: ServiceName::clone(leader),
+                    state: *state,
+                    shared: shared.clone(),
                 });
             }
         }
     }
+    for member in members {
+        if let Some(target) = member.target.filter(|_| member.shares_change) {
+            let goal = goals.entry(member.name.clone());
+            let goal = goal.or_insert_with(|| Goal::new(Arc::clone(target), None, None));
+            goal.shares_change = true;
+            goal.held = goal.held.take().or(member.held);
+        }
+    }
+}
+
+/// A service, while shared changes are compared.
+struct Member<'a> {
+    name: &'a ServiceName,
+    /// `None` if its sources are unreadable.
+    target: Option<&'a Arc<Version>>,
+    delivered: Inputs<'a>,
+    shares_change: bool,
+    held: Option<Held>,
+}
+
+impl<'a> Member<'a> {
+    fn new(name: &'a ServiceName, target: Option<&'a Arc<Version>>) -> Self {
+        Self {
+            name,
+            target,
+            delivered: target.map(|target| inputs(target)).unwrap_or_default(),
+            shares_change: false,
+            held: None,
+        }
+    }
+}
+
+/// The positions of the members that deliver a `changed` input, each with the paths of those that are new to it too.
+fn find_sharers(
+    world: &World<'_>,
+    members: &[Member<'_>],
+    changed: &Inputs<'_>,
+) -> Vec<(usize, BTreeSet<Utf8PathBuf>)> {
+    let sharer = |(position, member): (usize, &Member<'_>)| {
+        let common = &member.delivered & changed;
+        if common.is_empty() {
+            return None;
+        }
+        let new = &common - &stable_inputs(world, member.name);
+        let paths = new.iter().map(|(_, path)| path.to_path_buf());
+        Some((position, paths.collect()))
+    };
+    members.iter().enumerate().filter_map(sharer).collect()
 }
 
 fn inputs(version: &Version) -> Inputs<'_> {
@@ -240,36 +284,68 @@ fn stable_inputs<'a>(world: &World<'a>, name: &ServiceName) -> Inputs<'a> {
 }
 
 /// The order between versions. Holding a service that its leader waits for would block both.
-struct Order<'a, 'w> {
-    world: &'a World<'w>,
-    extensions: &'a Extensions,
-    /// The leaders that hold each service because of a shared change.
-    shared: BTreeMap<&'a ServiceName, Vec<&'a ServiceName>>,
+///
+/// Every pair of services may be compared, so each is known by its position in the declaration.
+struct Order {
+    /// The services that each one waits for directly.
+    direct: Vec<Vec<usize>>,
 }
 
-impl<'a> Order<'a, '_> {
-    /// The services that must get their version before `name` can finish.
-    fn awaited_by(&self, name: &'a ServiceName) -> BTreeSet<&'a ServiceName> {
-        let services = &self.world.mesh.services;
+/// A set of positions.
+struct Awaited(Vec<bool>);
+
+impl Awaited {
+    fn contains(&self, position: usize) -> bool {
+        self.0.get(position) == Some(&true)
+    }
+
+    /// Returns whether `position` is new.
+    fn insert(&mut self, position: usize) -> bool {
+        let slot = self.0.get_mut(position);
+        slot.is_some_and(|slot| !std::mem::replace(slot, true))
+    }
+}
+
+impl Order {
+    /// The order that `consumes` and `follows` imply.
+    fn new(
+        world: &World<'_>,
+        extensions: &Extensions,
+        positions: &BTreeMap<&ServiceName, usize>,
+    ) -> Self {
+        let services = &world.mesh.services;
         // A provider that is on all its machines grants accounts in any version.
         let is_starting = |provider: &&ServiceName| {
             let mut nodes = services
                 .get(*provider)
                 .into_iter()
                 .flat_map(|service| &service.nodes);
-            nodes.any(|node| self.world.machine(node).admits(provider).is_none())
+            nodes.any(|node| world.machine(node).admits(provider).is_none())
         };
-        let (mut found, mut pending) = (BTreeSet::new(), vec![name]);
+        let direct = services.iter().map(|(name, service)| {
+            let providers = service.consumes.keys().filter(is_starting);
+            let awaited = providers.chain(&extensions.service(name).follows);
+            Vec::from_iter(awaited.filter_map(|other| positions.get(other).copied()))
+        });
+        Self {
+            direct: direct.collect(),
+        }
+    }
+
+    /// Makes `follower` wait for `leader`, which implies the services that the leader has `awaited`.
+    fn add(&mut self, follower: usize, leader: usize, awaited: &Awaited) {
+        if let Some(direct) = self.direct.get_mut(follower) {
+            direct.retain(|other| !awaited.contains(*other));
+            direct.push(leader);
+        }
+    }
+
+    /// The services that must get their version before the one at `position` can finish.
+    fn awaited_by(&self, position: usize) -> Awaited {
+        let (mut found, mut pending) = (Awaited(vec![false; self.direct.len()]), vec![position]);
         while let Some(next) = pending.pop() {
-            let consumes = services
-                .get(next)
-                .into_iter()
-                .flat_map(|service| service.consumes.keys());
-            let awaited = consumes
-                .filter(is_starting)
-                .chain(&self.extensions.service(next).follows)
-                .chain(self.shared.get(next).into_iter().flatten().copied());
-            pending.extend(awaited.filter(|other| found.insert(*other)));
+            let direct = self.direct.get(next).into_iter().flatten().copied();
+            pending.extend(direct.filter(|other| found.insert(*other)));
         }
         found
     }

@@ -56,8 +56,10 @@ pub(in crate::push) fn pending_restarts(
     // Releases are large, so only the result for each service is kept.
     let restarts = map_nodes(&Vec::from_iter(nodes), |node| {
         let mut found = BTreeMap::new();
-        let sent = world.machine(node).sent.as_ref();
-        let (Some(sent), Ok((release, outline))) = (sent, composer.release(world, node)) else {
+        let Some(sent) = &world.machine(node).sent else {
+            return found;
+        };
+        let Ok((release, outline)) = composer.release(world, node) else {
             return found;
         };
         let restarted = match sent.is_foreign || release.digest() == sent.manifest.digest() {
