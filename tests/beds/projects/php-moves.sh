@@ -34,7 +34,10 @@ nothing_is_lost() {
   mapfile -t urls < <(sed "s|.* |http://$(address box)/|" "$B/expected")
   visit / "${urls[@]}" | sed '$d' | diff - <(cut -d' ' -f1 "$B/expected") || fail "acknowledged uploads are lost"
 }
-nothing_failed() { [ ! -s "$B/failed" ] || fail "requests failed: $(sort "$B/errors" | uniq -c)"; }
+nothing_failed() {
+  [ -s "$B/failed" ] || return 0
+  fail "requests failed at $(cut -d' ' -f1 "$B/failed" | xargs), last asked at ${asked-}: $(sort "$B/errors" | uniq -c)"
+}
 # Forgets the failures within the printed pause, which began at $asked.
 excuse_pause() {
   local seconds
