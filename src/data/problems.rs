@@ -182,8 +182,14 @@ fn awaited(name: &ServiceName, copy: &LiveCopy, place: &Place) -> DataProblem {
             format!("; the live copy is on {}", copy.place),
         ),
     };
+    // Another `host` or `port` on the same machine is usually the same server.
+    let is_same_machine = *place
+        == Place {
+            server: place.server.clone(),
+            ..copy.place.clone()
+        };
     DataProblem {
-        is_unconfirmed: copy.finding_at(place) == Finding::Unknown,
+        is_unconfirmed: is_same_machine && copy.finding_at(place) == Finding::Unknown,
         ..DataProblem::new(name, state, format!("{subject} {found} on {place}{live}"))
     }
 }

@@ -204,7 +204,7 @@ fn machine_deployed_by_another_store_is_fenced_until_take_over() {
     failed      borealis  fenced: the machine has a release from another store
     failed      cygnus    fenced: the machine has a release from another store
     ! exit 8: a machine does not have the release that this store last sent
-    ! next: atlas, borealis, cygnus have a release from push 1 of store [STORE]: push from that store (set $GRID_STORE; a fresh clone has no store), or run `grid push atlas borealis cygnus --take-over` to replace the release and fence that store. If this mesh's `.grid` was lost, restore its backup or run `grid push --all --take-over`
+    ! next: atlas, borealis, cygnus have a release from push 1 of store [STORE]: push from that store (set $GRID_STORE; a fresh clone has no store), or run `grid push atlas borealis cygnus --take-over` to replace the release and fence that store. If this mesh's `.grid` was lost, restore its backup or run `grid push --all --take-over`. If another project has the name try too, take over nothing, and give this mesh another `name`
     [exit 8]
     ");
     bench.grid(&["push", "--all", "--take-over"]).exits(0);

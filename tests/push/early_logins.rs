@@ -66,3 +66,18 @@ fn a_migration_waits_for_the_new_settings_of_its_account() {
     bench.grid(&["push", "m"]).exits(0);
     assert_eq!(bench.read("logins"), "v1\nv2\n");
 }
+
+#[test]
+fn a_step_waits_until_its_provider_has_left_the_loopback_address() {
+    let bench = with_local_provider(&["test"]);
+    bench.edit("port = 1,", "host = '127.0.0.1', port = 1,");
+    let closed = bench.path("broken-v1");
+    let apply = format!("apply = ['rm', '-f', '{}', 'loopback']", closed.display());
+    bench.edit("[services.db]", &format!("[services.db]\n{apply}"));
+    bench.grid(&["push", "m"]).exits(0);
+    bench.file("broken-v1", "");
+    bench.edit("host = '127.0.0.1', ", "");
+    bench.edit("'loopback'", "'network'");
+    bench.grid(&["push", "m"]).exits(0);
+    assert_eq!(bench.read("logins"), "v1\nv1\n");
+}

@@ -33,7 +33,7 @@ fn status_after_fenced_push_shows_other_store_and_hint() {
     borealis  fenced  never sent; refused push 1: it holds a release from another store; its log | [WHEN] maria@lap3 grid 0.1.4 push --all: [SHORT] applied
     cygnus    fenced  never sent; refused push 1: it holds a release from another store; its log | [WHEN] maria@lap3 grid 0.1.4 push --all: [SHORT] applied
     3 machines: 3 fenced
-    ! next: atlas, borealis, cygnus have a release from push 1 of store [STORE]: push from that store (set $GRID_STORE; a fresh clone has no store), or run `grid push atlas borealis cygnus --take-over` to replace the release and fence that store. If this mesh's `.grid` was lost, restore its backup or run `grid push --all --take-over`
+    ! next: atlas, borealis, cygnus have a release from push 1 of store [STORE]: push from that store (set $GRID_STORE; a fresh clone has no store), or run `grid push atlas borealis cygnus --take-over` to replace the release and fence that store. If this mesh's `.grid` was lost, restore its backup or run `grid push --all --take-over`. If another project has the name try too, take over nothing, and give this mesh another `name`
     [exit 6]
     ");
     let json = bench.grid(&["status", "--json"]).exits(0);
@@ -46,7 +46,7 @@ fn status_after_fenced_push_shows_other_store_and_hint() {
     NODE    STATE   DETAILS
     cygnus  fenced  never sent; refused push 1: it holds a release from another store; its log | [WHEN] maria@lap3 grid 0.1.4 push --all: [SHORT] applied
     1 machine: 1 fenced
-    ! next: cygnus has a release from push 1 of store [STORE]: push from that store (set $GRID_STORE; a fresh clone has no store), or run `grid push cygnus --take-over` to replace the release and fence that store. If this mesh's `.grid` was lost, restore its backup or run `grid push --all --take-over`
+    ! next: cygnus has a release from push 1 of store [STORE]: push from that store (set $GRID_STORE; a fresh clone has no store), or run `grid push cygnus --take-over` to replace the release and fence that store. If this mesh's `.grid` was lost, restore its backup or run `grid push --all --take-over`. If another project has the name try too, take over nothing, and give this mesh another `name`
     ");
     // Once it was taken over, nothing of it is said any more.
     bench.grid(&["push", "--all", "--take-over"]).exits(0);
@@ -90,8 +90,8 @@ fn fence_shows_last_log_lines_and_log_location() {
     failed      borealis  fenced: the machine has a release from another store
     failed      cygnus    fenced: the machine has a release from another store
     ! exit 8: a machine does not have the release that this store last sent
-    ! next: atlas, borealis have a release from push 1 of store [STORE]: push from that store (set $GRID_STORE; a fresh clone has no store), or run `grid push atlas borealis --take-over` to replace the release and fence that store. If this mesh's `.grid` was lost, restore its backup or run `grid push --all --take-over`
-    ! next: cygnus has a release from push 5 of store [STORE]: push from that store (set $GRID_STORE; a fresh clone has no store), or run `grid push cygnus --take-over` to replace the release and fence that store. If this mesh's `.grid` was lost, restore its backup or run `grid push --all --take-over`
+    ! next: atlas, borealis have a release from push 1 of store [STORE]: push from that store (set $GRID_STORE; a fresh clone has no store), or run `grid push atlas borealis --take-over` to replace the release and fence that store. If this mesh's `.grid` was lost, restore its backup or run `grid push --all --take-over`. If another project has the name try too, take over nothing, and give this mesh another `name`
+    ! next: cygnus has a release from push 5 of store [STORE]: push from that store (set $GRID_STORE; a fresh clone has no store), or run `grid push cygnus --take-over` to replace the release and fence that store. If this mesh's `.grid` was lost, restore its backup or run `grid push --all --take-over`. If another project has the name try too, take over nothing, and give this mesh another `name`
     [exit 8]
     ");
     let json = bench.grid(&["push", "cygnus", "--json"]).exits(8);

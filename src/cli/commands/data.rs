@@ -135,6 +135,10 @@ pub(super) fn hints(problems: &[DataProblem]) -> BTreeSet<String> {
         let accept =
             format!("to go on without the data, run `grid push --behind --accept-data {service}`");
         match problem.state {
+            _ if problem.is_unconfirmed => {
+                "`grid push --behind` looks for the data, and starts the services that wait for it"
+                    .to_owned()
+            }
             DataState::ShutOut => "`grid push --behind` finishes or undoes the transfer".to_owned(),
             DataState::Abandoned => format!("add the key and push again; {accept}"),
             DataState::Elsewhere if moves_several => {
@@ -146,10 +150,6 @@ pub(super) fn hints(problems: &[DataProblem]) -> BTreeSet<String> {
             DataState::Unmigrated => format!(
                 "run `grid push --behind --migrate {service}` to migrate the data, or `grid rollback {service}` to return to its version"
             ),
-            DataState::Lost if problem.is_unconfirmed => {
-                "`grid push --behind` looks for the data, and starts the services that wait for it"
-                    .to_owned()
-            }
             DataState::Lost => format!("run `grid restore {service} FILE` with a backup; {accept}"),
         }
     };

@@ -14,10 +14,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::outline::{Outline, Placed, has_revoked_account};
+use super::provider_departure::account_endpoint;
 use super::rollouts::Goals;
 use crate::compose::World;
 use crate::compose::schedule::Outlook;
 use crate::kinds::Wants;
+use crate::mesh::extensions::setup::is_loopback;
 use crate::mesh::{Consumption, Extensions, Service};
 use crate::provision::Provision;
 use crate::state::manifest::{Bound, Grant};
@@ -184,6 +186,9 @@ fn is_acknowledged(
         let acknowledged = || acknowledged_on(world, &provider.name, machine);
         let admits = if machine == node {
             match here.get(&provider.name).and_then(Placed::grants) {
+                Some(_) if is_early && leaves_loopback(world, provider, node, here) => {
+                    Some(AcknowledgedGrants::Nothing)
+                }
                 Some(list) if is_early && list.contains(grant) => acknowledged(),
                 Some(list) => Some(AcknowledgedGrants::List(list)),
                 None => Some(AcknowledgedGrants::Nothing),
@@ -200,6 +205,20 @@ fn is_acknowledged(
         }
     }
     acknowledging > 0
+}
+
+/// Whether this release changes the loopback endpoint of `provider`. Only its `apply` makes it listen at the new one.
+fn leaves_loopback(
+    world: &World<'_>,
+    provider: &Service,
+    node: &NodeName,
+    here: &BTreeMap<ServiceName, Placed>,
+) -> bool {
+    let held = world.machine(node).holds(&provider.name);
+    let earlier = held.and_then(|held| held.endpoint.as_ref());
+    earlier.is_some_and(|endpoint| is_loopback(&endpoint.host))
+        && earlier != account_endpoint(world.mesh, provider, node).as_ref()
+        && matches!(here.get(&provider.name), Some(Placed::Declared { .. }))
 }
 
 /// Maps each consumer that keeps running on an older grant to the providers that have not acknowledged its new
