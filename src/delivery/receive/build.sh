@@ -62,7 +62,8 @@ prune_dependencies() {
 	done
 }
 
-# Prints the inode, the time of its last change and the path of each file of $svc in release directory $1. Needs GNU find.
+# Prints the inode, the time of its last change and the path of each file of $svc in release directory $1.
+# Needs GNU find.
 print_inodes() (cd "$1" && LC_ALL=C exec find "services/$svc" -type f -printf "%i %C@ %p$nl")
 # Lists the staged files of $svc, which are verified unless a `setup` has run since. A small release is hashed faster.
 record_inodes() {

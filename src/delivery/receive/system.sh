@@ -1,7 +1,7 @@
 # Prepares for the machine's own upgrades: of its libraries, and to another release of the system.
 
 needrestart_file=/etc/needrestart/conf.d/grid.conf
-# needrestart evaluates this Perl code on each run. It still restarts the daemons of `run`, which need the new libraries.
+# needrestart evaluates this Perl code on each run. It still restarts the daemons of `run`, for their new libraries.
 # A job would run twice, and a container would lose its files while its libraries stay the same. The balancer's timer
 # reloads it. The proxies of containers would drop their connections, and the instance of `overlap` ends by itself.
 # shellcheck disable=SC2016

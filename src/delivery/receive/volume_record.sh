@@ -3,7 +3,8 @@
 #
 # Health tests and data actions use these functions too, so the first two set their own shell options.
 
-# observe_volumes ROOT SERVICE: prints the cause and fails if a recorded volume is missing. Otherwise updates the record.
+# observe_volumes ROOT SERVICE: prints the cause and fails if a recorded volume is missing.
+# Otherwise updates the record.
 observe_volumes() (
 	record=$1/volumes/$2 list=$1/current/commands/$2/persist
 	[ -f "$record" ] || [ -f "$list" ] || exit 0

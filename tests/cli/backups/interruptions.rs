@@ -133,6 +133,7 @@ fn the_previous_version_starts_if_the_new_one_fails_after_the_switch() {
 
 #[test]
 fn a_service_that_cannot_start_after_the_switch_is_called_down() {
+    slow!();
     let bench =
         with_data("check = ['sh', '-c', 'case $PWD in */n/*) exit 1; esac']\nlimits.check = '1s'");
     let seen = bench
@@ -178,6 +179,7 @@ fn a_move_keeps_a_machine_whose_files_it_cannot_read() {
 
 #[test]
 fn progress_is_json_events_or_plain_lines_that_quiet_hides() {
+    slow!();
     let bench = with_data("");
     let seen = bench.grid(&[&MOVE[..], &["--json"]].concat()).exits(0);
     let (transfers, others): (Vec<_>, Vec<_>) = events(&seen)
@@ -202,6 +204,7 @@ fn progress_is_json_events_or_plain_lines_that_quiet_hides() {
 
 #[test]
 fn a_restore_can_wait_for_the_lock() {
+    slow!();
     let bench = on_two_machines();
     bench.grid(&["backup", "app", "app.age"]).exits(0);
     write(&bench, "m", "second");

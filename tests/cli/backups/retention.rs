@@ -40,6 +40,7 @@ fn the_last_backup_with_content_stays_until_the_loss_is_accepted() {
 
 #[test]
 fn a_backup_without_parts_in_its_index_counts_as_having_content() {
+    slow!();
     let bench = with_data("");
     delete(&bench, PHOTO);
     let released = save(&bench, 0);
@@ -55,6 +56,7 @@ fn a_backup_without_parts_in_its_index_counts_as_having_content() {
 
 #[test]
 fn a_recovery_takes_the_last_archive_with_content() {
+    slow!();
     let bench = with_data("");
     let full = save(&bench, 0);
     delete(&bench, PHOTO);

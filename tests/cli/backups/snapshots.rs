@@ -34,6 +34,7 @@ fn a_machine_that_returned_to_a_snapshot_may_lack_a_migration() {
 
 #[test]
 fn a_snapshot_from_after_the_last_migration_needs_none() {
+    slow!();
     let bench = deployed();
     bench.copy("m", "snapshot");
     bench.edit("[nodes.n]", "[services.other]\nnode = 'm'\n[nodes.n]");
