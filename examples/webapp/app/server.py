@@ -27,7 +27,8 @@ def application(request: WSGIEnvironment, respond: StartResponse) -> list[bytes]
     cache = redis.Redis.from_url(os.environ["REDIS_URL"], socket_timeout=5)
     try:
         with database, database.cursor() as cursor:
-            is_visit = request["PATH_INFO"] != "/health"
+            # A push and a probe request the home page too.
+            is_visit = request["PATH_INFO"] != "/health" and request.get("HTTP_USER_AGENT") != "grid"
             if is_visit:
                 address = request["REMOTE_ADDR"].encode()
                 visitor = hmac.digest(os.environ["APP_KEY"].encode(), address, "sha256")
