@@ -62,17 +62,16 @@ impl Pause {
             self.services.contains(service) && self.stopped.iter().all(|(_, name)| name == service);
     }
 
-    /// The instances that are still stopped.
+    /// The instances that have got no release since. After a merge, these resume without one.
     pub fn stopped(&self) -> impl Iterator<Item = &(NodeName, ServiceName)> {
         self.stopped.iter()
     }
 
-    /// `None` while an instance is still stopped.
-    pub fn end_event(&self) -> Option<DataEvent> {
+    pub fn end_event(&self) -> DataEvent {
         let milliseconds = (self.end - self.start).as_millis();
-        self.stopped.is_empty().then(|| DataEvent::Resumed {
+        DataEvent::Resumed {
             services: self.services.clone(),
             milliseconds: u32::try_from(milliseconds).unwrap_or(u32::MAX),
-        })
+        }
     }
 }

@@ -134,10 +134,12 @@ pub(in crate::push) fn conclude(
 fn report_pauses(inputs: &Inputs<'_>, progress: &Progress) -> BTreeSet<ServiceName> {
     let mut failed = BTreeSet::new();
     for pause in &progress.data.pauses {
-        if let Some((event, show)) = pause.end_event().zip(inputs.hooks.progress) {
-            show(event);
+        let is_cut_off = |node| progress.failed.contains_key(node) || inputs.gate.is_shut();
+        let down = Vec::from_iter(pause.stopped().filter(|(node, _)| is_cut_off(node)));
+        if let Some(show) = inputs.hooks.progress.filter(|_| down.is_empty()) {
+            show(pause.end_event());
         }
-        for (node, name) in pause.stopped() {
+        for (node, name) in down {
             inputs.note(format!(
                 "the data has moved, but {name} has not resumed on {node}, and is down there until `grid push {node}` succeeds"
             ));
