@@ -7,5 +7,5 @@ await_next_script() {
 	trap - HUP PIPE
 	unset GRID_RELEASE
 	cd "$login_directory" 2>/dev/null || :
-	PATH=$login_path exec sh -c "$loader" grid 5>&- 6>&-
+	PATH=$login_path exec sh -c "grid_reads=${grid_reads-}; $loader" grid 5>&- 6>&-
 }

@@ -21,10 +21,12 @@ pub(super) const READS: &str = "grid-reads ";
 
 /// Reads a length, optionally a decompressor, and a script of that length, and runs the script. `head` may read ahead,
 /// so nothing follows a plain script until it asks. Compression needs a `dd` that reads an exact number of bytes. With
-/// `dd` as the fallback, the script can report a missing `head`.
+/// `dd` as the fallback, the script can report a missing `head`. A resumed session has `$grid_reads` already.
 pub(super) const LOADER: &str = concat!(
-    "echo; dd iflag=fullblock count=0 </dev/null 2>/dev/null && for n in zstd gzip; do ",
-    "$n -c </dev/null >/dev/null 2>&1 && echo grid-reads $n && break; done; ",
+    r#"echo; command -v "$grid_reads" >/dev/null || { grid_reads=; "#,
+    "dd iflag=fullblock count=0 </dev/null 2>/dev/null && for n in zstd gzip; do ",
+    "$n -c </dev/null >/dev/null 2>&1 && grid_reads=$n && break; done; }; ",
+    r#"[ -z "$grid_reads" ] || echo grid-reads $grid_reads; "#,
     r#"echo grid-ready; read -r n grid_codec && eval "$(if [ "$grid_codec" ]; then "#,
     r#"dd bs="$n" count=1 iflag=fullblock 2>/dev/null | "$grid_codec" -dc; "#,
     r#"else head -c "$n" || dd bs=1 count="$n"; fi)""#,

@@ -5,8 +5,14 @@ missing() {
 	echo "$1"
 	exit 3
 }
+# One query of dpkg answers for all packages, unless one is virtual or missing.
+are_all_installed() {
+	states=$(dpkg-query --show --showformat "\${db:Status-Status}\n" "$@" 2>/dev/null) && [ "$states" ] || return 1
+	for state in $states; do [ "$state" = installed ] || return 1; done
+}
 require_packages() {
 	for manager in apt-get dnf apk ""; do installed "$manager" && break; done
+	if [ "$manager" = apt-get ] && are_all_installed "$@"; then return; fi
 	for package; do has_package "$package" || missing "the package $package is not installed"; done
 }
 require_user() { id -u "$1" >/dev/null 2>&1 || missing "the user $1 does not exist"; }

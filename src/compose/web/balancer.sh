@@ -41,7 +41,7 @@ check_route() {
 			fail "the balancer's route differs from the release"
 	done
 	select_route
-	live=$(live_servers "$key" | cut -d' ' -f4,5,19)
+	read_live_servers
 	while read -r name ip port _; do
 		has_line "$live" "$name $ip $port" || fail "the balancer lacks the server $name"
 	done <"$route/resolved"

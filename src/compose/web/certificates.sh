@@ -8,7 +8,10 @@ select_domain() { record=$state/domains/${key%%.*}/$1; }
 x509() { openssl x509 -noout -in "$@" 2>/dev/null; }
 is_unexpired() { x509 "$1" -checkend 0 >/dev/null; }
 covers() { x509 "$1" -checkhost "$2" | grep -q 'does match'; }
-seconds_of() { date -d "$(x509 "$1" "$2" | cut -d= -f2)" +%s; }
+seconds_of() {
+	field=$(x509 "$1" "$2")
+	date -d "${field#*=}" +%s
+}
 format_time() { date -u -d "@$1" '+%Y-%m-%d %H:%M UTC'; }
 
 encode() { base64 -w 0 | tr '+/' '-_' | tr -d =; }
@@ -50,7 +53,11 @@ store_certificate() { # FILE ISSUER DOMAINS
 		replace_file "$record/issuer" echo "$2" && rm -f "$record/error" "$record/failures" || exit
 	done
 }
-print_origin() { if [ "$tls" = declared ]; then echo "declared $domains"; else cat "$route/issued" 2>/dev/null; fi; }
+print_origin() {
+	[ "$tls" != declared ] || { echo "declared $domains" && return; }
+	read_file "$route/issued"
+	[ "$content" ] && printf %s "$content"
+}
 digest_certificate() { print_origin | cat - "$route/certificate.pem" | sha256sum; }
 # Gives the domains a certificate that is new in the route: a declared one, or one that an earlier release has ordered.
 record_certificate() {
@@ -91,17 +98,24 @@ forget_old_domains() {
 
 # --- the running process
 
-is_loaded() { ask "show ssl cert $1" | grep -q "$(x509 "$1" -fingerprint -sha1 | cut -d= -f2 | tr -d :)"; }
+is_loaded() {
+	fingerprint=$(x509 "$1" -fingerprint -sha1 | tr -d :)
+	ask "show ssl cert $1"
+	[ "$fingerprint" ] && case $answer in *"${fingerprint#*=}"*) ;; *) return 1 ;; esac
+}
 # HAProxy has no digest of the rest of the chain, which may change alone. `loaded` has that of the last upload.
 load_certificate() {
 	file=$route/certificate.pem
-	grep -qF "$file " "$state/crt-list" || return 0
+	[ -f "$file" ] && grep -qF "$file " "$state/crt-list" || return 0
 	if sha256sum --check --status "$route/loaded" 2>/dev/null && is_loaded "$file"; then return 0; fi
-	answer=$(ask "set ssl cert $file <<$nl$(cat "$file")$nl" && ask "commit ssl cert $file")
+	ask "set ssl cert $file <<$nl$(cat "$file")$nl"
+	result=$answer
+	ask "commit ssl cert $file"
+	result=$result$nl$answer
 	case $answer in *Success*) is_loaded "$file" && sha256sum "$file" >"$route/loaded" && return ;; esac
-	ask "abort ssl cert $file" >/dev/null
+	ask "abort ssl cert $file"
 	# A chain may be too long for the socket.
 	reload
-	is_loaded "$file" || fail "HAProxy did not load the certificate of $key: $answer"
+	is_loaded "$file" || fail "HAProxy did not load the certificate of $key: $result"
 	sha256sum "$file" >"$route/loaded"
 }

@@ -2,7 +2,7 @@
 # Writes HAProxy's configuration for $state. Its identity changes exactly when the running process needs a reload.
 bind_port() {
 	echo "bind :$*"
-	! grep -qs . /proc/net/if_inet6 || echo "bind :::$* v6only"
+	! read -r _ 2>/dev/null </proc/net/if_inet6 || echo "bind :::$* v6only"
 }
 print_certificates() {
 	[ "$tls" != none ] || return 0
@@ -139,7 +139,8 @@ print_configuration() {
 # Changes when apt upgrades HAProxy or one of its libraries.
 describe_program() {
 	program=$(command -v haproxy)
-	ldd "$program" 2>/dev/null | awk '$3 ~ /^\// { print $3 }' | xargs stat -Lc '%s %Y' "$program"
+	# This is the work of ldd, without its six other processes.
+	LD_TRACE_LOADED_OBJECTS=1 "$program" -v 2>/dev/null | awk '$3 ~ /^\// { print $3 }' | xargs stat -Lc '%s %Y' "$program"
 }
 # Servers and the certificates of routes are left out, because they change through the admin socket.
 print_identity() {

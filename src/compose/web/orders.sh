@@ -33,7 +33,7 @@ next_attempt() {
 			printf "%.0f\n", pause ? time[count] + pause : 0
 		}'
 }
-is_backing_off() { [ "$(next_attempt "$1")" -gt "$(date +%s)" ]; }
+is_backing_off() { select_domain "$1" && [ -f "$record/failures" ] && [ "$(next_attempt "$1")" -gt "$(date +%s)" ]; }
 select_names() {
 	names=""
 	for name in $(domains_in claims); do is_backing_off "$name" || names="${names:+$names }$name"; done

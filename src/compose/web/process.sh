@@ -1,9 +1,14 @@
 # shellcheck shell=sh disable=SC2002,SC2015,SC2030,SC2031,SC2034,SC2154
 # The running HAProxy and its units. No change loses a request or a drain, and each is read back from the process.
-ask() { printf '%s\n' "$1" | socat -t 10 - "UNIX-CONNECT:$run/${2:-admin}.sock" 2>&1; }
-# Sets $answer.
+# Sends the command $1 to the socket $2, and sets $answer. A pipe would take two more processes.
+ask() {
+	answer=$(socat -t 10 - "UNIX-CONNECT:$run/${2:-admin}.sock" 2>&1 <<-END
+		$1
+	END
+	)
+}
 try_order() {
-	answer=$(ask "$1")
+	ask "$1"
 	case $answer in
 	"" | "New server registered"* | *"changed from"* | "no need to change"* | "nothing changed"*) ;;
 	*) return 1 ;;
@@ -11,15 +16,27 @@ try_order() {
 }
 order_server() { try_order "$1" || fail "HAProxy rejected \`$1\`: $answer"; }
 is_running() { systemctl is-active --quiet "$unit"; }
-live_servers() { ask "show servers state $1" | awk 'NF > 17 && $1 != "#"'; }
+# Sets $live to a line NAME ADDRESS PORT for each server of the route.
+read_live_servers() {
+	ask "show servers state $key"
+	live=""
+	while read -r id _ _ name ip _ _ _ _ _ _ _ _ _ _ _ _ _ port _; do
+		[ "$id" = "#" ] || [ -z "$port" ] || live="$live$name $ip $port$nl"
+	done <<-END
+		$answer
+	END
+}
 
 # --- units
 
 write_unit() { # NAME LINE...
 	file=/etc/systemd/system/$1
 	shift
-	[ "$(cat "$file" 2>/dev/null)" != "$(printf '%s\n' "$@")" ] || return 0
-	(umask 022 && printf '%s\n' "$@" >"$file") || exit
+	text=""
+	for line; do text=$text$line$nl; done
+	read_file "$file"
+	[ "$content" != "$text" ] || return 0
+	(umask 022 && printf %s "$text" >"$file") || exit
 	is_unit_changed=1
 }
 install_script() { replace_file "$base/balancer" cat "$0" || exit; }
@@ -39,7 +56,7 @@ install_units() {
 	systemctl enable --quiet "$unit.service" "$unit-renew.timer" && systemctl start "$unit-renew.timer" || exit
 }
 are_units_ready() {
-	systemctl is-enabled --quiet "$unit.service" && systemctl is-enabled --quiet "$unit-renew.timer" &&
+	[ "$(systemctl is-enabled "$unit.service" "$unit-renew.timer" 2>/dev/null)" = "enabled${nl}enabled" ] &&
 		systemctl is-active --quiet "$unit-renew.timer"
 }
 # The certificates stay in memory, for a route that arrives later in the same push.
@@ -61,7 +78,8 @@ recover_certificates() {
 
 # Saves the states of all servers for the next process. Later fields would override its TLS and check settings.
 save_states() {
-	states=$(live_servers "" | cut -d' ' -f1-20)
+	ask "show servers state"
+	states=$(printf '%s\n' "$answer" | awk 'NF > 17 && $1 != "#"' | cut -d' ' -f1-20)
 	[ -z "$states" ] || replace_file "$base/state" printf '1\n%s\n' "$states" || exit
 }
 # After a restart, only the drains of machines that were not the last remain.
@@ -83,13 +101,14 @@ add_server() {
 }
 # Gives the backend the servers of the route.
 update_servers() {
-	live=$(live_servers "$key")
-	ask "show backend" | grep -qxF "$key" || return 0
+	ask "show backend"
+	has_line "$answer" "$key" || return 0
+	read_live_servers
 	while read -r name ip port options; do
-		case $(printf '%s\n' "$live" | awk -v name="$name" '$4 == name { print $5, $19 }') in
-		"") add_server ;;
-		"$ip $port") ;;
-		*) order_server "set server $key/$name addr $ip port $port" ;;
+		case $nl$live in
+		*"$nl$name $ip $port$nl"*) ;;
+		*"$nl$name "*) order_server "set server $key/$name addr $ip port $port" ;;
+		*) add_server ;;
 		esac
 		[ -f "$route/left.$name" ] || continue
 		order_server "set server $key/$name state ready" && rm "$route/left.$name"
@@ -97,26 +116,33 @@ update_servers() {
 }
 # A server that has left stays in maintenance until the next reload.
 retire_servers() {
-	for name in $(live_servers "$key" | cut -d' ' -f4); do
-		! grep -q "^$name " "$route/resolved" || continue
-		true >"$route/left.$name" && order_server "set server $key/$name state maint"
-	done
+	read_live_servers
+	read_file "$route/resolved"
+	while read -r name _; do
+		case $nl$content in *"$nl$name "*) continue ;; esac
+		[ -z "$name" ] || { true >"$route/left.$name" && order_server "set server $key/$name state maint"; }
+	done <<-END
+		$live
+	END
 }
 
 # --- reloads
 
-process_info() { ask "show info" | awk -v field="$1:" 'tolower($1) == field { print $2 }'; }
-has_identity() { [ "$(process_info description)" = "$identity" ]; }
+print_pid() { ask "show info" && printf '%s\n' "$answer" | sed -n 's/^Pid: //p'; }
+has_identity() {
+	ask "show info"
+	has_line "$answer" "description: $identity" || has_line "$answer" "Description: $identity"
+}
 # Replaces or starts the process.
 reload() {
-	started=$(date +%s) previous=$(process_info pid) end=$(($(date +%s) + 15))
+	started=$(date +%s) previous=$(print_pid) end=$(($(date +%s) + 15))
 	if is_running; then
 		save_states
 		systemctl reload "$unit" 2>/dev/null
 	else
 		systemctl restart "$unit" 2>/dev/null || end=0
 	fi
-	until pid=$(process_info pid) && [ "${pid:-$previous}" != "$previous" ] && has_identity; do
+	until pid=$(print_pid) && [ "${pid:-$previous}" != "$previous" ] && has_identity; do
 		[ "$(date +%s)" -lt $end ] || fail "$(print_messages "$started")" "HAProxy did not load its configuration"
 		sleep 0.1
 	done
@@ -136,9 +162,12 @@ refresh() {
 
 # Prints the number of requests that the route has in all processes, or only those of its server $1.
 count_requests() {
-	for worker in $(ask "show proc" master | awk '$2 == "worker" { print $1 }'); do
-		ask "@!$worker show sess" master
-	done | grep -cF " be=$key ${1:+srv=$1 }"
+	ask "show proc" master
+	while read -r worker type _; do
+		[ "$type" != worker ] || { ask "@!$worker show sess" master && printf '%s\n' "$answer"; }
+	done <<-END | grep -cF " be=$key ${1:+srv=$1 }"
+		$answer
+	END
 }
 await_idle() { # SERVER SECONDS
 	end=$(($(date +%s) + $2))

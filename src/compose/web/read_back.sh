@@ -3,14 +3,15 @@
 # depend on DNS. The controller reads the lines that start with "certificate", "warning" and "ports".
 print_probe() { printf 'OPTIONS / HTTP/1.1\r\nhost: %s\r\nx-grid-probe: 1\r\nconnection: close\r\n\r\n' "$domain"; }
 # An earlier release's configuration passes the probe on to the application.
-answers_probes() { grep -q x-grid-probe "$state/haproxy.cfg"; }
+answers_probes() { [ "${probe_rules:=$(grep -c x-grid-probe "$state/haproxy.cfg")}" != 0 ]; }
 require_route() { # PORT ANSWER
 	! has_line "$2" "route $key" || return 0
 	found=$(printf '%s\n' "$2" | tr -d '\r' | grep -E '^(route |HTTP/)' | tail -n 1)
 	fail "port $1 does not lead $domain to its route: ${found:-no answer}"
 }
-only_certificates() { sed -n '/^-----BEGIN CERTIFICATE-----/,/^-----END CERTIFICATE-----/p'; }
-flatten_chain() { only_certificates | tr -d '[:space:]'; }
+flatten_chain() {
+	awk '/^-----BEGIN CERTIFICATE-----/, /^-----END CERTIFICATE-----/ { gsub(/[ \t\r]/, ""); printf "%s", $0 }'
+}
 connect_tls() { timeout 10 openssl s_client -connect 127.0.0.1:443 -servername "$domain" -showcerts "$@" 2>/dev/null; }
 visit_http() {
 	! answers_probes || require_route 80 "$(print_probe | timeout 10 socat -t 10 - TCP:127.0.0.1:80,shut-none 2>&1)"
@@ -56,7 +57,8 @@ print_firewall() {
 		echo firewalld
 	fi
 }
-report_ports() { { print_ports && print_firewall; } | xargs echo ports; }
+# shellcheck disable=SC2046 # words
+report_ports() { echo ports $(print_ports && print_firewall); }
 read_back() {
 	first_expiry=""
 	answers_probes || echo "warning another mesh has installed an earlier balancer, without fail-open or an access log"

@@ -23,6 +23,11 @@ each_route() (
 )
 has_word() { case " $1 " in *" $2 "*) ;; *) return 1 ;; esac }
 has_line() { case $nl$1$nl in *"$nl$2$nl"*) ;; *) return 1 ;; esac }
+# Sets $content to the lines of the short file $1, if it exists, without starting a process.
+read_file() {
+	content=""
+	[ ! -f "$1" ] || while IFS= read -r line || [ "$line" ]; do content=$content$line$nl; done <"$1"
+}
 # Replaces the file $1 with the output of a command, durably and in one step.
 replace_file() (
 	target=$1
@@ -50,9 +55,9 @@ choose_owners() {
 }
 # Prints the domains of the route whose last line in $state/$1 names no other route.
 domains_in() {
-	cat "$state/$1" 2>/dev/null | awk -v key="$key" -v domains="$domains" '
-		{ last[$1] = $2 }
-		END {
+	awk -v file="$state/$1" -v key="$key" -v domains="$domains" '
+		BEGIN {
+			while ((getline <file) > 0) last[$1] = $2
 			count = split(domains, name)
 			for (i = 1; i <= count; i++) if (!(name[i] in last) || last[name[i]] == key) print name[i]
 		}'

@@ -4,11 +4,22 @@ default_caches="__pycache__/$nl*.pyc$nl.cache/$nl.pytest_cache/$nl.mypy_cache/$n
 
 # Sets $caches to the patterns of $svc in the given release directories.
 read_caches() {
-	local release
+	local release pattern
 	caches=$default_caches
 	for release; do
-		[ ! -f "$release/commands/$svc/caches" ] || caches=$caches$nl$(cat "$release/commands/$svc/caches")
+		[ -f "$release/commands/$svc/caches" ] || continue
+		while IFS= read -r pattern || [ "$pattern" ]; do caches=$caches$nl$pattern; done <"$release/commands/$svc/caches"
 	done
+}
+# Sets $cache_test to an expression of find that matches $caches, with one word on each line.
+build_cache_test() {
+	local pattern test alternatives=-false
+	for pattern in $caches; do
+		case $pattern in /*) test=-path pattern=.$pattern ;; *) test=-name ;; esac
+		case $pattern in */) test=-type${nl}d$nl$test pattern=${pattern%/} ;; esac
+		alternatives=$alternatives$nl-o$nl$test$nl$pattern
+	done
+	cache_test="($nl$alternatives$nl)"
 }
 # Whether the relative path $1, with a trailing slash for a directory, matches one of $caches.
 is_cache() {

@@ -109,7 +109,7 @@ place_release() {
 }
 # A reverted change brings back a release that is still the home of directories. An early build leaves one too.
 merge_release() {
-	local target="$releases/$new" line path
+	local target="$releases/$new" line path metadata=""
 	true >"$target/.pruned" || return 1
 	list_directory "$target/services"
 	for path in $entries; do
@@ -119,9 +119,10 @@ merge_release() {
 	done
 	discard_metadata "$target"
 	empty_trash
-	mkdir -p "$target/services" || return 1
+	[ -d "$target/services" ] || mkdir -p "$target/services" || return 1
 	list_directory "$staging"
-	for path in $entries; do [ "${path##*/}" = services ] || mv -T -- "$path" "$target/${path##*/}" || return 1; done
+	for path in $entries; do [ "${path##*/}" = services ] || metadata=$metadata$path$nl; done
+	mv -- $metadata "$target/" || return 1
 	for line in $new_services; do
 		parse_service "$line"
 		if ! has "$reused_services" "$svc"; then

@@ -95,21 +95,23 @@ read_deployed_time() {
 }
 # Does the work of print_files ten times faster.
 find_files() {
-	local pattern test
-	set -- -false
-	for pattern in $caches; do
-		case $pattern in /*) test=-path pattern=.$pattern ;; *) test=-name ;; esac
-		case $pattern in */) set -- "$@" -o -type d $test "${pattern%/}" ;; *) set -- "$@" -o $test "$pattern" ;; esac
-	done
+	local cache_test
+	build_cache_test
 	LC_ALL=C find . -type l -o -name "*$nl*" -printf "+%h$nl*$nl" -prune -o \
-		-type d \( ! -path . \( "$@" \) -prune -o -newermt "$time" -printf "*$nl" \) -o \
-		-type f \( ! -newermt "$time" -printf "=%P$nl" -o \( "$@" \) -o \
+		-type d \( ! -path . $cache_test -prune -o -newermt "$time" -printf "*$nl" \) -o \
+		-type f \( ! -newermt "$time" -printf "=%P$nl" -o $cache_test -o \
 		-newer "$since" -printf "+%P$nl*$nl" -o -printf "=%P$nl*$nl" \)
 }
+# Whether the listing of the selected directory would have no "*". That is the usual case, and needs no listing.
 is_untouched() {
-	local time found
-	read_deployed_time &&
-		found=$(cd "$directory" && LC_ALL=C find . \( -newermt "$time" -o -name "*$nl*" \) -print -quit) && [ -z "$found" ]
+	local time found caches cache_test
+	read_deployed_time || return 1
+	read_caches "$releases/$new" "$releases/$old"
+	build_cache_test
+	found=$(
+		cd "$directory" && LC_ALL=C exec find . -name "*$nl*" -print -quit -o ! -path . $cache_test -prune -o \
+			! -type l -newermt "$time" -print -quit
+	) && [ -z "$found" ]
 }
 # Records the files of the selected directory as deployed. Without room for the names, only the time is known.
 record_files() {

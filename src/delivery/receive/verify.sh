@@ -30,10 +30,12 @@ expect_batch() {
 	resolve_owner "$batch_owner"
 	[ "$batch_mode" != a1ff ] || for path; do has_recorded_target "$path" || say "$path"; done
 	if [ $# -gt 20 ] && all=$(stat -c "%f %u:%g" -- "$@"); then
-		first=$(stat -c "%f %u:%g" -- "$1")
+		for first in $all; do break; done
 		# The two orders are equal only if every line is the first.
-		[ "$first$nl$all" = "$all$nl$first" ] &&
-			[ -z "$(print_wrong_attributes "$batch_mode $full_owner $1")" ] && return
+		if [ "$first$nl$all" = "$all$nl$first" ]; then
+			[ "$first" != "$batch_mode $full_owner" ] || return 0
+			[ "$(print_wrong_attributes "$batch_mode $full_owner $1")" ] || return 0
+		fi
 	fi
 	for path; do expected="$expected$batch_mode $full_owner $path$nl"; done
 }

@@ -20,7 +20,8 @@ GRID_RELEASE=$PWD
 export GRID_LIVE
 shift 2
 set -- sh -c "$assets" grid "$@"
-[ ! -f "$launcher" ] || ls "${launcher%/*}" | grep -q "^image[.]" || exec sh "$launcher" "$@"
+for image in "${launcher%/*}"/image.*; do :; done
+[ ! -f "$launcher" ] || [ -e "$image" ] || exec sh "$launcher" "$@"
 exec "$@""#;
 
 const TIMEOUT: Duration = Duration::from_secs(300);

@@ -7,7 +7,7 @@ set -u
 umask 022
 action=$1 list=.grid-assets scratch=$PWD/.grid-assets.$$
 shift
-trap 'rm -rf "$scratch"' EXIT
+trap '[ ! -e "$scratch" ] || rm -rf "$scratch"' EXIT
 trap 'exit 1' TERM
 nl="
 "
@@ -41,7 +41,10 @@ merge() {
 	done
 }
 
-identify() { write_list "$@" && { [ ! -s $list ] || echo "set $(sha256sum <$list | cut -c-64)"; }; }
+identify() {
+	write_list "$@" || return
+	[ ! -s $list ] || { sum=$(sha256sum <$list) && echo "set ${sum%% *}"; }
+}
 inherit() {
 	[ ! -d "$GRID_LIVE" ] || (cd "$GRID_LIVE" && write_list "$@") || return
 	[ -s "$GRID_LIVE/$list" ] && [ "$(cat "$GRID_LIVE/$list")" != "$(cat $list)" ] || return 0

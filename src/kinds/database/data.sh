@@ -7,7 +7,12 @@ read -r action copy databases
 note() { printf 'grid-note: %s\n' "$1" >&2; }
 # Reports that a dump is known not to restore whole or exactly.
 problem() { printf 'grid-problem: %s\n' "$1" >&2; }
-quote() { for word; do printf "'%s' " "$(printf %s "$word" | sed "s/'/'\\\\''/g")"; done; }
+quote() {
+	for word; do
+		case $word in *\'*) word=$(printf %s "$word" | sed "s/'/'\\\\''/g") ;; esac
+		printf "'%s' " "$word"
+	done
+}
 # Prints the client's command with another program: the pairs CLIENT=PROGRAM in $1 are tried on each word.
 sibling() {
 	pairs=$1 found=
