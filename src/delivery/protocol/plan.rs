@@ -184,11 +184,13 @@ pub fn skipped_services(
 /// The services of `base` whose `apply` command runs when `manifest` replaces it, in order.
 pub(crate) fn applied_services(base: &Manifest, manifest: &Manifest) -> Vec<ServiceName> {
     let is_applied = |name: &&ServiceName| {
-        let [before, now] =
-            [base, manifest].map(|one| Some(step_digests(name, one.services.get(*name)?)));
-        before
-            .zip(now)
-            .is_some_and(|(before, now)| now.has('a') && before.applies != now.applies)
+        let pair = base.services.get(*name).zip(manifest.services.get(*name));
+        // Comparing is much cheaper than hashing, and most services are unchanged.
+        let Some((before, now)) = pair.filter(|(before, now)| before != now) else {
+            return false;
+        };
+        let (before, now) = (step_digests(name, before), step_digests(name, now));
+        now.has('a') && before.applies != now.applies
     };
     manifest
         .apply_order()

@@ -106,7 +106,8 @@ fn can_wait(world: &World<'_>, name: &ServiceName, node: &NodeName) -> bool {
 /// reload them by itself.
 pub(in crate::push) fn restarted_services(old: &Manifest, new: &Manifest) -> BTreeSet<ServiceName> {
     let changed = new.services.iter().filter(|(name, new)| {
-        old.services.get(*name).is_some_and(|old| {
+        let old = old.services.get(*name).filter(|old| old != new);
+        old.is_some_and(|old| {
             let [old, new] = [old, *new].map(|service| Parts::of(name, service, false).own);
             old != new
         })
