@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 
 use age::x25519;
 
-use super::age_header::{HeaderLimit, check_recipient_count};
+use super::age_header::{AgeInput, check_recipient_count};
 use super::backend::{RowVisitor, Rows};
 use super::files::FILE_MODE;
 use super::vault::Vault;
@@ -134,7 +134,7 @@ impl Export {
             }
             _ => return Err(invalid(path, "the file is truncated or is not an export")),
         }
-        let file = BufReader::new(HeaderLimit::new(file));
+        let file = AgeInput::new(file);
         let stream =
             age::Decryptor::new_buffered(file).and_then(|file| file.decrypt(identity.keys()));
         let mut stream = stream.map_err(|error| match error {

@@ -10,7 +10,7 @@ use super::tar_limits::TarLimits;
 use super::{END, FILES, FORMAT, HEADER, Header};
 use crate::data::{DataError, Result};
 use crate::store::Identity;
-use crate::store::age_header::HeaderLimit;
+use crate::store::age_header::AgeInput;
 
 const MAX_HEADER_BYTES: u64 = 16 << 20;
 const MAX_PADDING_BYTES: u64 = 1 << 20;
@@ -76,8 +76,8 @@ fn corrupt(cause: impl std::fmt::Display) -> DataError {
     DataError::DamagedArchive(cause.to_string())
 }
 
-fn decrypt<R: Read>(input: R, identity: &Identity) -> Result<StreamReader<BufReader<R>>> {
-    let stream = age::Decryptor::new_buffered(BufReader::new(input))
+fn decrypt<R: Read>(input: R, identity: &Identity) -> Result<StreamReader<AgeInput<R>>> {
+    let stream = age::Decryptor::new_buffered(AgeInput::new(input))
         .and_then(|file| file.decrypt(identity.keys()));
     stream.map_err(|error| match error {
         age::DecryptError::NoMatchingKeys => DataError::Refused(format!(
@@ -89,7 +89,7 @@ fn decrypt<R: Read>(input: R, identity: &Identity) -> Result<StreamReader<BufRea
 }
 
 fn authenticate(input: impl Read, identity: &Identity) -> Result<Header> {
-    let mut archive = tar::Archive::new(decrypt(HeaderLimit::new(input), identity)?);
+    let mut archive = tar::Archive::new(decrypt(input, identity)?);
 
     // Raw members, because the tar crate would read a long name into memory.
     let mut members = archive.entries().map_err(corrupt)?.raw(true);

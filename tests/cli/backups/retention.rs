@@ -130,12 +130,12 @@ fn a_header_with_too_many_recipients_is_refused() {
     let stanza = format!("-> X25519 {0}\n{0}\n", "A".repeat(43));
     let header = format!(
         "age-encryption.org/v1\n{}--- {}\n",
-        stanza.repeat(1000),
+        stanza.repeat(50_000),
         "A".repeat(43)
     );
     bench.file("many.age", &header);
     bench
         .grid(&["restore", "app", "many.age", "--yes"])
         .exits(1)
-        .prints("more than 500 recipients");
+        .prints("its header exceeds 4 MiB");
 }
