@@ -74,3 +74,21 @@ fn conflicting_or_missing_evidence_is_a_task() {
         ],
     );
 }
+
+#[test]
+fn an_application_factory_is_called_and_missing_tables_are_a_task() {
+    let code = "def create_app(config=None):\n    os.environ['DATABASE_URL']";
+    let flask = ("requirements.txt", "flask\npymysql");
+    init(
+        &[flask, ("app.py", code)],
+        &["gunicorn 'app:create_app()'", "to do  set `migrate`"],
+    );
+    init(
+        &[("requirements.txt", "fastapi"), ("main.py", code)],
+        &["main:create_app --factory"],
+    );
+    init(
+        &[flask, ("app.py", "def create_app(config):\n    pass")],
+        &["!create_app"],
+    );
+}

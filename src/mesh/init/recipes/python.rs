@@ -11,6 +11,10 @@ use crate::mesh::init::variables::Role;
 /// Threads keep slow uploads from stalling the site. An idle connection could close just as the balancer reuses it.
 pub(super) const GUNICORN_OPTIONS: &str = "--workers=2 --threads=16 --keep-alive=0";
 const PROGRAM: &str = r"^(?:python3?|gunicorn|uvicorn|hypercorn|daphne|celery|rq|flask|fastapi|alembic|django-admin) ";
+const APPLICATION: &str =
+    r"^(\w+)(?: *: *\w+)? *= *(?:\w+\.)?(?:Flask|FastAPI|create_app|get_application)\(";
+/// A function that makes the application, and needs no argument.
+const FACTORY: &str = r"^def (create_app|make_app)\(\s*(?:\)|\*|\w+[^,=()]*=)";
 
 /// Each driver with its engine, and SQLAlchemy's scheme for it.
 const DRIVERS: [(&str, Engine, &str); 9] = [
@@ -40,20 +44,25 @@ fn server(survey: &Survey) -> Option<String> {
     let files = survey.project.delivered(
         "wsgi.py app.py main.py application.py server.py app/main.py src/main.py app/__init__.py",
     );
-    files.iter().find_map(|file| {
-        let module = file
-            .trim_end_matches(".py")
-            .trim_end_matches("/__init__")
-            .replace('/', ".");
-        let code = survey.project.code(file);
-        let name = code.capture(
-            r"^(\w+)(?: *: *\w+)? *= *(?:\w+\.)?(?:Flask|FastAPI|create_app|get_application)\(",
-        )?;
-        Some(match survey.uses("fastapi") {
-            true => format!("uvicorn {module}:{name}"),
-            false => format!("gunicorn {module}:{name} {GUNICORN_OPTIONS}"),
+    let find = |pattern| {
+        files.iter().find_map(|file| {
+            let module = file
+                .trim_end_matches(".py")
+                .trim_end_matches("/__init__")
+                .replace('/', ".");
+            let code = survey.project.code(file);
+            Some(format!("{module}:{}", code.capture(pattern)?))
         })
-    })
+    };
+    match (find(APPLICATION), survey.uses("fastapi")) {
+        (Some(name), true) => Some(format!("uvicorn {name}")),
+        (Some(name), false) => Some(format!("gunicorn {name} {GUNICORN_OPTIONS}")),
+        (None, true) => Some(format!("uvicorn {} --factory", find(FACTORY)?)),
+        (None, false) => {
+            let name = find(FACTORY).filter(|_| survey.uses("flask"))?;
+            Some(format!("gunicorn '{name}()' {GUNICORN_OPTIONS}"))
+        }
+    }
 }
 
 pub(crate) fn declare(survey: &Survey, draft: &mut Draft) {
@@ -77,6 +86,10 @@ pub(crate) fn declare(survey: &Survey, draft: &mut Draft) {
         draft
             .migrate
             .extend(migration(survey).as_deref().map(command));
+        if draft.migrate.is_empty() && draft.database.is_some() && survey.hosting.release.is_none()
+        {
+            draft.task("set `migrate`, unless the application creates its own tables");
+        }
     }
     serve(&line, survey, draft);
 }
