@@ -156,7 +156,10 @@ impl Candidate<'_> {
     /// The finding of an inspection if the records are right.
     fn recorded_finding(&self) -> Finding {
         let live = &self.copy.place;
-        if live.is_same_disk(self.place) || live.is_same_server(self.place) {
+        if live.is_same_disk(self.place)
+            || live.is_same_server(self.place)
+            || live.is_same_local_port(self.place)
+        {
             Finding::Usable
         } else if self.is_former() {
             Finding::Outdated

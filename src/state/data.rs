@@ -168,6 +168,16 @@ impl Item {
 }
 
 impl Place {
+    /// Whether both places name one port of one machine, by its address or by a loopback address.
+    pub fn is_same_local_port(&self, other: &Self) -> bool {
+        let local_port = |place: &Self| {
+            let server = place.server.as_ref()?;
+            (is_loopback(&server.host) || server.host == place.address).then_some(server.port)
+        };
+        self.address == other.address
+            && local_port(self).is_some_and(|port| local_port(other) == Some(port))
+    }
+
     /// Whether both places name one database server.
     pub fn is_same_server(&self, other: &Self) -> bool {
         let Some(server) = self.server.as_ref().filter(|_| self.server == other.server) else {

@@ -129,3 +129,20 @@ fn an_empty_database_does_not_pass_for_a_dropped_one() {
         assert_eq!(decision, Wait(Empty));
     }
 }
+
+#[test]
+fn a_plan_expects_the_data_on_a_server_that_leaves_the_loopback_address() {
+    for (host, port, expected) in [
+        ("127.0.0.1", 5432, Use),
+        ("127.0.0.1", 5433, Wait(Empty)),
+        ("managed.example", 5432, Wait(Empty)),
+    ] {
+        let mut records = records(true);
+        let host = host.to_owned();
+        records.copies[0].place.server = Some(Endpoint { host, port });
+        records.copies[0].destination = Some((place("live"), Unknown));
+        let recorded = Inspection::Assumed(Assumption::AsRecorded);
+        let decision = decide(&mut records, "live", recorded, InUse, Intent::Deploy);
+        assert_eq!(decision, expected);
+    }
+}
