@@ -119,6 +119,7 @@ pub(crate) fn hazards(
         .chain(document_root::run(directory, loaded))
         .chain(logins::without_username(directory, loaded))
         .chain(logins::closed_servers(directory, loaded))
+        .chain(logins::beyond_loopback(&loaded.mesh))
         .chain(shared_keys::run(directory, loaded, false))
         .chain(open_ports::run(loaded))
         .chain(certificate_limits::run(loaded))

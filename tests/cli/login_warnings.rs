@@ -92,3 +92,21 @@ fn a_name_without_its_parent_gets_a_suggestion() {
             .prints(&format!("did you mean `{meant}`?"));
     }
 }
+
+#[test]
+fn a_loopback_provider_is_named_if_its_consumer_has_another_machine() {
+    const WARNING: &str = "app on web2 cannot reach db on another machine at 127.0.0.1";
+    let bench = Bench::bare();
+    bench.file(
+        "mesh.toml",
+        "mesh.name = 'shop'\n[nodes.box]\n[nodes.web2]\n\
+         [services.db]\nnode = 'box'\nprovides = { kind = 'mysql', host = '127.0.0.1' }\n\
+         [services.app]\nnodes = ['box', 'web2']\nconsumes = ['db']\n",
+    );
+    for command in ["check", "plan"] {
+        bench.grid(&[command]).exits(0).prints(WARNING);
+    }
+    bench.edit(", 'web2']", "]");
+    let output = bench.grid(&["check"]).exits(0).all();
+    assert!(!output.contains("cannot reach"), "{output}");
+}

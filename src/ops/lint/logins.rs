@@ -3,8 +3,11 @@
 use camino::Utf8Path;
 
 use super::drain::configuration;
-use crate::mesh::Loaded;
+use crate::kinds::Provider;
 use crate::mesh::extensions::setup::is_loopback;
+use crate::mesh::{Loaded, Mesh, Service};
+use crate::ops::text::short_list;
+use crate::types::NodeName;
 
 /// Every account has a generated name, so a client that gets only the password logs in as another user.
 pub(super) fn without_username(directory: &Utf8Path, loaded: &Loaded) -> Vec<String> {
@@ -57,4 +60,35 @@ pub(super) fn closed_servers(directory: &Utf8Path, loaded: &Loaded) -> Vec<Strin
         })
     });
     notes.collect()
+}
+
+/// On any other machine than the provider's, a loopback `host` leads to that machine itself.
+pub(super) fn beyond_loopback(mesh: &Mesh) -> Vec<String> {
+    let host = |node: &NodeName| Some(mesh.nodes.get(node)?.host());
+    let note = |consumer: &Service, provider: &Service| {
+        let endpoint = provider.declared_endpoint()?;
+        // A custom provider may have a part on each machine.
+        let is_built_in = !matches!(provider.provides.as_ref()?.provider, Provider::Custom(_));
+        let is_elsewhere = |node: &&NodeName| {
+            let own = host(node).filter(|own| !is_loopback(own));
+            own.is_some() && provider.nodes.iter().all(|other| host(other) != own)
+        };
+        let nodes = Vec::from_iter(consumer.nodes.iter().filter(is_elsewhere));
+        (is_built_in && is_loopback(&endpoint.host) && !nodes.is_empty()).then(|| {
+            format!(
+                "{} on {} cannot reach {name} on another machine at {}: remove `host` from `provides` of {name}",
+                consumer.name,
+                short_list(nodes),
+                endpoint.host,
+                name = provider.name
+            )
+        })
+    };
+    let pairs = mesh.services.values().flat_map(|consumer| {
+        let providers = consumer.consumes.keys();
+        providers.filter_map(move |name| Some((consumer, mesh.services.get(name)?)))
+    });
+    pairs
+        .filter_map(|(consumer, provider)| note(consumer, provider))
+        .collect()
 }

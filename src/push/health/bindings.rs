@@ -147,6 +147,10 @@ fn warning(
     let (cause, remedy) = match error {
         // Such a provider need not use TCP.
         ConnectError::Refused if is_custom => return None,
+        ConnectError::Refused if is_loopback(&endpoint.host) => (
+            "connection refused",
+            format!("{name} is on another machine, so remove `host` from its `provides`"),
+        ),
         ConnectError::Refused => (
             "connection refused",
             format!(
