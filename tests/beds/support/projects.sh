@@ -57,7 +57,7 @@ deploy_style() { # SELECTOR
   local first last wrap
   echo "$1 { color: blue }" >>"$STYLESHEET"
   first=$(at box sh -c 'echo $$')
-  grid 0 push --all
+  grid 0 push --behind
   last=$(at box sh -c 'echo $$') wrap=$(at box cat /proc/sys/kernel/pid_max)
   starts=$(((last - first - 1 + wrap) % wrap))
 }
