@@ -24,6 +24,7 @@ add_route() {
 	lock
 	if ! is_running || ! is_installed; then
 		validate || exit
+		report_edits grid-note: "was restored"
 		recover_certificates
 		install_route
 		install_script
@@ -42,9 +43,10 @@ check_route() {
 	done
 	select_route
 	read_live_servers
-	while read -r name ip port _; do
+	while read -r name ip port _ && read -r _ host _ <&3; do
 		has_line "$live" "$name $ip $port" || fail "the balancer lacks the server $name"
-	done <"$route/resolved"
+		! has_moved "$host" "$ip" || fail "the balancer has $ip for the server $name, but $host has another address now"
+	done <"$route/resolved" 3<"$route/servers"
 }
 remove_route() {
 	lock
@@ -70,7 +72,7 @@ switch_hop() {
 }
 take_balancer() {
 	lock
-	are_files_current || { install_script && generate_files; }
+	are_files_current || { report_edits warning "was restored" && install_script && generate_files; }
 	! is_running || load_configuration
 }
 # A push sets $GRID_ORDER. It takes the balancer back from an earlier release, and orders missing certificates.
@@ -84,6 +86,8 @@ test_route() {
 		(take_balancer) && order_if is_missing || exit
 	fi
 	lock
+	# Only the next start would show a damaged file.
+	[ "${GRID_ORDER-}" ] || { report_edits warning "a push to this machine restores it" && test_configuration; }
 	report_orders $is_needed
 	read_back
 }

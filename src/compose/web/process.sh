@@ -150,6 +150,7 @@ reload() {
 print_messages() { journalctl --quiet --output cat --since "@$1" --unit "$unit" | grep -v '^request ' | tail -n 8; }
 load_configuration() {
 	[ -z "${needs_reload-}" ] && has_identity || reload
+	needs_reload=""
 	each_route load_certificate || exit
 }
 # Brings the files up to date with the routes, and also the process, unless an operator has stopped it.

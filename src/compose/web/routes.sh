@@ -81,11 +81,17 @@ assign_domains() {
 	record_routes
 	replace_file "$state/owners" choose_owners && each_route adopt_certificate || exit
 }
+look_up() { getent ahostsv4 "$1" || getent ahosts "$1"; }
+# Whether the host $1 no longer has the address $2. A name may have several addresses, or none while DNS is down.
+has_moved() {
+	[ "$1" != "$2" ] && addresses=$(look_up "$1") || return 1
+	case $nl$addresses in *"$nl$2 "*) return 1 ;; esac
+}
 resolve_servers() {
 	while read -r name host port options; do
 		case $host in
 		*:* | 127.0.0.1) ip=$host ;;
-		*) ip=$(getent ahostsv4 "$host") || ip=$(getent ahosts "$host") ;;
+		*) ip=$(look_up "$host") ;;
 		esac
 		ip=${ip%% *}
 		[ "$ip" ] || fail "the balancer failed to resolve $host, the address of $name"
@@ -147,8 +153,20 @@ describe_files() {
 		-o -path "$base/routes/*/acme" -o -path "$base/routes/*/loaded" -o -path "$base/routes/*/left.*" \) -prune \
 		-o -type f -exec sha256sum {} + && describe_program && bind_port 80
 }
+# Prints the paths of the files that HAProxy reads, and that differ from their last generation.
+print_edited_files() {
+	grep -sE " $base/(haproxy.cfg|hold.lua|crt-list|refused.http)\$" "$base/generated" |
+		LC_ALL=C sha256sum --check 2>/dev/null | sed -n 's/: FAILED.*//p'
+}
+# The script of an earlier release writes the files without recording them.
+report_edits() { # PREFIX CONSEQUENCE
+	cmp -s "$0" "$base/balancer" || return 0
+	for file in $(print_edited_files); do echo "$1 $file has changed outside grid, and $2"; done
+}
 # Sets $identity.
 generate_files() {
+	# The process may have loaded an edit, which does not change its identity.
+	[ -z "$(print_edited_files)" ] || needs_reload=1
 	assign_domains
 	write_configuration
 	describe_files >"$base/generated" || :

@@ -62,6 +62,23 @@ deploy
 expect "$target" target_of shop.app.local next
 seen "deploys repaired the files, and a server in the process"
 
+at box sed -i '/^backend shop.app$/a http-request deny if { path /denied }' $BALANCER/haproxy.cfg
+at box systemctl reload grid-balancer
+status_of() { get box "$1" -H 'Host: shop.example' --no-fail --output /dev/null --write-out '%{http_code}'; }
+within 30 is 403 status_of /denied
+grid 0 status --probe --exit-code
+says "haproxy.cfg has changed outside grid"
+grid 0 push box
+says "haproxy.cfg has changed outside grid, and was restored"
+expect 200 status_of /denied
+at box sh -c "echo garbage >>$BALANCER/haproxy.cfg"
+grid 6 status --probe --exit-code
+says "the balancer's configuration is invalid"
+grid 0 push box
+grid 0 status --probe --exit-code
+silent "outside grid"
+seen "the probe named an edit and a configuration that would not start; a push ended both, also in the process"
+
 process=$(worker)
 at box sh -c 'cp /usr/sbin/haproxy /usr/sbin/haproxy.new && mv /usr/sbin/haproxy.new /usr/sbin/haproxy'
 deploy
@@ -76,8 +93,12 @@ other_mesh() { at box sh /srv/other/balancer "$1" other.app >"$OUT" 2>&1; }
 other_mesh add
 expect 127.0.0.2:80 target_of other.app far
 at box sed -i 's/^127.0.0.2 /127.0.0.3 /' /etc/hosts
+! other_mesh check || fail "the check passed an outdated address"
+says "far.test has another address now"
 other_mesh add
 expect 127.0.0.3:80 target_of other.app far
+at box sh -c "echo '127.0.0.1 far.test' >>/etc/hosts"
+other_mesh check
 other_mesh test
 at box rm /srv/other/list
 ! other_mesh test || fail "the test passed a configuration that HAProxy cannot load"
