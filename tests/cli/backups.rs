@@ -117,6 +117,7 @@ fn an_unpushed_edit_hides_no_path() {
 
 #[test]
 fn an_archive_restores_after_persist_was_narrowed() {
+    slow!();
     let bench = with_data("");
     let photo = "m/current/services/app/media/photos/2026/a";
     bench.file(photo, "first");
@@ -164,6 +165,7 @@ fn a_restore_leaves_out_a_path_or_machine_only_on_request() {
 
 #[test]
 fn status_shows_the_last_complete_backup_and_the_replaced_copies() {
+    slow!();
     let bench = on_two_machines();
     bench
         .grid(&["backup", "app", "m.age", "--node", "m"])

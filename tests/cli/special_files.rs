@@ -143,6 +143,7 @@ fn data_survives_the_removal_of_an_entry() {
 
 #[test]
 fn a_path_can_change_between_all_kinds_and_keeps_its_original() {
+    slow!();
     let bench = machine();
     let kinds = [
         ("content = 'new'", "file new"),

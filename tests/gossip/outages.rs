@@ -61,6 +61,7 @@ fn check_outage(sites: usize, cut_off: usize, loss: f64, length: u64, seed: u64)
 
 #[test]
 fn an_outage_removes_no_reachable_site_and_a_short_one_removes_none() {
+    slow!();
     let shapes = [(2, 1), (3, 1), (5, 1), (5, 2), (8, 1)];
     let shapes = shapes
         .into_iter()

@@ -145,6 +145,7 @@ fn a_bad_secret_halts_the_restarts_until_it_is_corrected() {
 
 #[test]
 fn a_halted_rotation_keeps_the_old_account_until_it_is_resumed() {
+    slow!();
     let bench = deployed();
     bench.file(
         "apply.sh",

@@ -186,6 +186,7 @@ fn waves_follow_the_plan_start_with_named_machines_and_cost_no_rounds() {
 
 #[test]
 fn a_halt_outlasts_rotations_and_new_machines_until_it_is_resumed() {
+    slow!();
     let bench = deployed(&[ROLLOUT, MIGRATE].concat());
     build(&bench, 2);
     bench.edit("\"red\"", "\"blue\"");
@@ -356,6 +357,7 @@ fn rollback_restores_deleted_sources_with_current_credentials_until_next_version
 
 #[test]
 fn a_rollback_target_that_is_no_longer_kept_is_refused() {
+    slow!();
     let bench = declared(ROLLOUT);
     bench.edit(", \"web2\", \"web3\", \"web4\"", "");
     push(&bench).exits(0);

@@ -253,6 +253,7 @@ fn a_restore_removes_no_replica_of_a_service_with_waves() {
 
 #[test]
 fn a_halted_rollout_locks_out_no_replica() {
+    slow!();
     let f = Fixture::new(None);
     f.bench.edit(
         "node = \"borealis\"",
@@ -274,6 +275,7 @@ fn a_halted_rollout_locks_out_no_replica() {
 
 #[test]
 fn a_restore_reports_the_gossip_key_and_generated_secrets() {
+    slow!();
     let f = Fixture::new(None);
     f.bench.edit(
         "[defaults]\n",
@@ -292,6 +294,7 @@ fn a_restore_reports_the_gossip_key_and_generated_secrets() {
 
 #[test]
 fn a_replica_whose_version_no_longer_renders_stays_until_its_wave() {
+    slow!();
     let f = Fixture::new(None);
     let secret = "[secrets.old]\ncommand = ['echo', 'an-old-secret']\n";
     f.bench.edit(

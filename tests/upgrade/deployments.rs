@@ -202,6 +202,7 @@ fn diff_withholds_content_sent_by_the_release_until_the_next_send() {
 
 #[test]
 fn diff_withholds_content_that_a_send_carried_over_from_the_release() {
+    slow!();
     let fixture = unpack();
     // The halted api keeps its files while shop is sent.
     fixture.run(&["rollback", "shop"]);

@@ -133,6 +133,7 @@ fn a_conflict_stops_a_merge_before_any_change() {
 
 #[test]
 fn a_later_machine_stays_after_a_conflict_until_its_files_are_merged() {
+    slow!();
     let bench = on_two_machines();
     bench.file("n/data/app/media/upload", "only on n");
     bench

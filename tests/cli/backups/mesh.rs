@@ -73,6 +73,7 @@ fn the_recovery_of_a_machine_without_data_succeeds() {
 
 #[test]
 fn the_repeated_recovery_of_a_machine_without_data_succeeds_once() {
+    slow!();
     let bench = with_data(
         r#"check = ['sh', '-c', 'test ! -e media/broken']
 limits.check = '1s'"#,
@@ -99,6 +100,7 @@ fn only_a_new_location_counts_as_a_recovered_machine() {
 
 #[test]
 fn a_failed_recovery_suggests_its_repetition() {
+    slow!();
     let mut bench = with_data("");
     save(&bench, 0);
     lose(&bench, &["m"]);

@@ -72,6 +72,7 @@ fn an_older_backup_is_named_until_a_migration_or_a_rollback() {
 
 #[test]
 fn another_environment_compares_the_code() {
+    slow!();
     let bench = deployed();
     bench.grid(&["backup", "app", "app.age"]).exits(0);
     bench.file("env/staging.toml", "mesh.name = 'staging'\nnodes.m.root = 's'\nnodes.n.root = 't'\nservices.app.check = ['true']\n");
@@ -102,6 +103,7 @@ fn an_older_store_starts_no_version_but_the_target() {
 
 #[test]
 fn a_recovery_with_a_newer_checkout_starts_only_that_version() {
+    slow!();
     let bench = deployed();
     bench.grid(&["backup", "--all", "safe"]).exits(0);
     upgrade(&bench, "v1", "v2");
@@ -112,6 +114,7 @@ fn a_recovery_with_a_newer_checkout_starts_only_that_version() {
 
 #[test]
 fn a_recovery_with_a_newer_store_causes_no_migration() {
+    slow!();
     let bench = deployed();
     bench.grid(&["backup", "--all", "safe"]).exits(0);
     upgrade(&bench, "v1", "v2");

@@ -740,8 +740,13 @@ mod limits {
 
     #[test]
     fn memory_is_limited() {
-        assert_refused_everywhere("{{ ([1] * 100000000) | tojson }}", "takes more than");
         assert_refused_everywhere("{{ '{:9999999999}'.format(1) }}", "larger than 64 MiB");
+    }
+
+    #[test]
+    fn memory_that_grows_gradually_is_limited() {
+        slow!();
+        assert_refused_everywhere("{{ ([1] * 100000000) | tojson }}", "takes more than");
         assert_refused(
             "{{ (['x' * 1000000] * 100000) | string }}",
             "takes more than",

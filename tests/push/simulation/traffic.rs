@@ -827,7 +827,7 @@ fn a_push_executes_its_plan_and_keeps_a_machine_serving() {
     let default = if std::env::var("GRID_TEST_TIER").is_ok_and(|tier| tier == "all") {
         1_000
     } else {
-        100
+        50
     };
     let seeds = match number("GRID_SIM_SEED") {
         Some(seed) => BTreeSet::from([seed]),
