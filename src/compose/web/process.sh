@@ -46,7 +46,8 @@ install_units() {
 		"After=network-online.target" StartLimitIntervalSec=0 \
 		"[Service]" Type=notify "RuntimeDirectory=$unit" "ExecStartPre=/bin/sh $base/balancer start" \
 		"ExecStart=$(command -v haproxy) -Ws -f $base/haproxy.cfg -S $run/master.sock,mode,600" \
-		"ExecReload=/bin/kill -USR2 \$MAINPID" KillMode=mixed Restart=always SuccessExitStatus=143 \
+		"ExecReload=-/bin/sh $base/balancer save" "ExecReload=/bin/kill -USR2 \$MAINPID" \
+		KillMode=mixed Restart=always SuccessExitStatus=143 \
 		"[Install]" WantedBy=multi-user.target
 	write_unit "$unit-renew.service" "[Unit]" "Description=Renews the balancer's certificates" \
 		"[Service]" Type=oneshot "ExecStart=/bin/sh $base/balancer renew"
