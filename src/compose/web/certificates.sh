@@ -106,7 +106,7 @@ is_loaded() {
 # HAProxy has no digest of the rest of the chain, which may change alone. `loaded` has that of the last upload.
 load_certificate() {
 	file=$route/certificate.pem
-	[ -f "$file" ] && grep -qF "$file " "$state/crt-list" || return 0
+	[ "$tls" != none ] && grep -qF "$file " "$state/crt-list" || return 0
 	if sha256sum --check --status "$route/loaded" 2>/dev/null && is_loaded "$file"; then return 0; fi
 	ask "set ssl cert $file <<$nl$(cat "$file")$nl"
 	result=$answer
