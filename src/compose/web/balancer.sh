@@ -98,7 +98,7 @@ add) add_route ;;
 check) check_route ;;
 remove) remove_route ;;
 start) keep_lasting_drains ;;
-# The caller has the lock, unless an operator reloads the unit. An older state may have a drain that has ended.
+# Runs after a drain and before every reload. Takes no lock, because the calling script may hold it.
 save) save_states ;;
 requests) select_route && count_requests "$3" ;;
 watch) watch_hold ;;

@@ -16,7 +16,7 @@ try_order() {
 }
 order_server() { try_order "$1" || fail "HAProxy rejected \`$1\`: $answer"; }
 is_running() { systemctl is-active --quiet "$unit"; }
-# Sets $live to a line NAME ADDRESS PORT for each server of the route.
+# Sets $live to a line NAME ADDRESS PORT for each server of the route: columns 4, 5 and 19 of the answer.
 read_live_servers() {
 	ask "show servers state $key"
 	live=""
@@ -138,6 +138,7 @@ has_identity() {
 reload() {
 	started=$(date +%s) previous=$(print_pid) end=$(($(date +%s) + 15))
 	if is_running; then
+		# The unit of an earlier release does not save them itself.
 		save_states
 		systemctl reload "$unit" 2>/dev/null
 	else

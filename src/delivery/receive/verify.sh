@@ -30,6 +30,7 @@ expect_batch() {
 	resolve_owner "$batch_owner"
 	[ "$batch_mode" != a1ff ] || for path; do has_recorded_target "$path" || say "$path"; done
 	if [ $# -gt 20 ] && all=$(stat -c "%f %u:%g" -- "$@"); then
+		# Takes the first line. "%%" would need quadratic time.
 		for first in $all; do break; done
 		# The two orders are equal only if every line is the first.
 		if [ "$first$nl$all" = "$all$nl$first" ]; then
