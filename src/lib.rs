@@ -14,6 +14,7 @@ pub mod evidence;
 #[doc(hidden)]
 pub mod gossip;
 mod image;
+mod init;
 pub mod kinds;
 pub mod kube;
 pub mod mesh;

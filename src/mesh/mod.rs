@@ -5,8 +5,6 @@
 
 mod diagnostics;
 mod edit;
-mod init;
-pub(crate) mod inventory;
 mod load;
 mod model;
 mod name_setting;
@@ -18,8 +16,6 @@ mod validate;
 pub use diagnostics::{Diagnostic, DiagnosticKind, Diagnostics, Position};
 pub use edit::{EditError, set_hold, set_nodes};
 pub(crate) use edit::{set_hold_in, set_nodes_in};
-pub use init::starter;
-pub(crate) use init::{Site, dockerfile, mesh_toml, recipe};
 pub(crate) use load::reload;
 pub use load::{LoadError, Loaded, load, load_again, load_in, load_to_check, this_version};
 pub(crate) use model::extensions;
@@ -41,9 +37,11 @@ pub use parse::names::{Names, ServiceNames, names};
 pub use parse::raw::schema::schema;
 pub(crate) use parse::source::require_environment;
 pub use parse::strings::reason as hold_reason;
-pub(crate) use parse::{calendar, corrections};
+pub(crate) use parse::{calendar, corrections, strings};
 pub(crate) use store_setting::declared_store;
+pub(crate) use tree::DockerIgnore;
 
 // Paths released in 0.1.0.
+pub use crate::init::starter;
 #[doc(hidden)]
 pub use load::LoadError as Wrong;

@@ -14,9 +14,10 @@ use crate::cli::mesh_dir::UNSET;
 use crate::cli::output::phrases::{count, first_of};
 use crate::cli::ui::Line;
 use crate::cli::who;
-use crate::mesh::inventory::{self, Converted};
-use crate::mesh::recipe::{self, Finding, Proposal, RECIPES};
-use crate::mesh::{Site, is_domain, mesh_toml, starter};
+use crate::init::inventory::{self, Converted};
+use crate::init::recipe::{self, Finding, Proposal, RECIPES};
+use crate::init::{Site, mesh_toml, starter};
+use crate::mesh::is_domain;
 use crate::store::{Identity, IdentityError, write_new};
 use crate::types::MeshName;
 

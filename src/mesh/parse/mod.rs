@@ -24,7 +24,7 @@ mod service_signals;
 pub(super) mod signals;
 pub(super) mod source;
 mod special_file;
-pub(super) mod strings;
+pub(crate) mod strings;
 pub(super) mod syntax;
 mod syntax_hints;
 pub(super) mod variables;

@@ -4,7 +4,7 @@ use camino::{Utf8Path, Utf8PathBuf};
 use glob::{MatchOptions, Pattern};
 
 /// Each pattern, and whether it is an exception. The last one that matches decides.
-pub(in crate::mesh) struct DockerIgnore(Vec<(Pattern, bool)>);
+pub(crate) struct DockerIgnore(Vec<(Pattern, bool)>);
 
 impl DockerIgnore {
     /// The files that may have the patterns for a build. The first that exists applies.

@@ -17,7 +17,7 @@ use rayon::iter::Either;
 use rayon::prelude::*;
 use walkdir::{DirEntry, WalkDir};
 
-pub(super) use self::dockerignore::DockerIgnore;
+pub(crate) use self::dockerignore::DockerIgnore;
 pub(super) use self::exclude::Exclusions;
 use self::exclude::Matcher;
 pub(crate) use self::private::PrivateFiles;

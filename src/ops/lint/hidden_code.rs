@@ -4,8 +4,9 @@
 
 use camino::Utf8Path;
 
+use crate::init::dockerfile;
+use crate::mesh::Loaded;
 use crate::mesh::extensions::image::{BuildContext, ImageSource};
-use crate::mesh::{Loaded, dockerfile};
 
 const CODE_EXTENSIONS: [&str; 10] = [
     "cjs", "css", "html", "js", "mjs", "php", "pl", "py", "rb", "ts",

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use camino::Utf8Path;
 
 use super::{commands, path_text, program};
-use crate::mesh::recipe::PLACEHOLDER;
+use crate::init::recipe::PLACEHOLDER;
 use crate::mesh::{FileMode, FilePath, Loaded, Service};
 use crate::types::{ReleasePath, below_bindings, nearest};
 

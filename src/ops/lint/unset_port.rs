@@ -1,8 +1,9 @@
 //! Warns about a process that reads `$PORT` in a private network, where grid does not set it.
 
+use crate::init::dockerfile;
+use crate::mesh::Loaded;
 use crate::mesh::extensions::ServiceExtensions;
 use crate::mesh::extensions::image::ImageSource;
-use crate::mesh::{Loaded, dockerfile};
 
 pub(super) fn run(loaded: &Loaded) -> Vec<String> {
     let mut warnings = Vec::new();

@@ -1,0 +1,286 @@
+//! Reads the settings of a Dockerfile's stage, including those that it inherits from earlier stages.
+//!
+//! Nothing is known about a base image but its name. A reference to one of its variables stays in the text.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::init::pattern::Search as _;
+
+const MAX_EXPANSION_MIB: usize = 1;
+
+#[derive(Debug, thiserror::Error)]
+#[error("its variables and paths expand to more than {MAX_EXPANSION_MIB} MiB")]
+pub(crate) struct ExpansionError;
+
+#[derive(Debug, Default)]
+pub(crate) struct Stage {
+    pub base: String,
+    pub workdir: String,
+    pub ports: Vec<u16>,
+    pub volumes: BTreeSet<String>,
+    pub has_healthcheck: bool,
+    /// The values of `ARG` and `ENV`.
+    pub variables: BTreeMap<String, String>,
+    /// The values of `ENV`.
+    pub environment: BTreeMap<String, String>,
+    pub entrypoint: Vec<String>,
+    pub command: Vec<String>,
+    /// The sources of `COPY` and `ADD`, in the context or in another stage.
+    pub copied: Vec<String>,
+    expanded_bytes: usize,
+}
+
+struct Instruction {
+    keyword: String,
+    arguments: String,
+}
+
+struct Section {
+    base: String,
+    name: Option<String>,
+    instructions: Vec<Instruction>,
+}
+
+#[derive(Default)]
+pub(crate) struct Dockerfile {
+    /// The instructions before the first `FROM`.
+    preamble: Vec<Instruction>,
+    sections: Vec<Section>,
+}
+
+pub(crate) fn last_stage(text: &str) -> Result<Stage, ExpansionError> {
+    Dockerfile::parse(text).stage(None)
+}
+
+impl Dockerfile {
+    pub fn parse(text: &str) -> Self {
+        let mut file = Self::default();
+        for instruction in instructions(text) {
+            if instruction.keyword == "FROM" {
+                let mut words = instruction
+                    .words()
+                    .into_iter()
+                    .filter(|word| !word.starts_with("--"));
+                file.sections.push(Section {
+                    base: words.next().unwrap_or_default(),
+                    name: words.nth(1).map(|name| name.to_lowercase()),
+                    instructions: Vec::new(),
+                });
+            } else if let Some(section) = file.sections.last_mut() {
+                section.instructions.push(instruction);
+            } else {
+                file.preamble.push(instruction);
+            }
+        }
+        file
+    }
+
+    /// The stage for production, if the last one is for development or tests.
+    pub fn production_target(&self) -> Option<String> {
+        self.sections
+            .last()?
+            .name
+            .as_ref()
+            .filter(|name| name.has_match("^(?:dev|test|debug|local)"))?;
+        let mut names = self
+            .sections
+            .iter()
+            .filter_map(|section| section.name.clone());
+        names.rfind(|name| name.has_match("^(?:prod|production|release|runtime|runner|final)$"))
+    }
+
+    /// The stage named `target`, or else the last.
+    pub fn stage(&self, target: Option<&str>) -> Result<Stage, ExpansionError> {
+        let mut stage = Stage::default();
+        self.preamble
+            .iter()
+            .try_for_each(|instruction| stage.apply(instruction))?;
+        let (mut wanted, mut ancestors) = (target.map(str::to_lowercase), Vec::new());
+        for section in self.sections.iter().rev() {
+            if wanted.is_none() || wanted == section.name {
+                stage.base = stage.expand(&section.base)?;
+                wanted = Some(stage.base.to_lowercase());
+                ancestors.push(&section.instructions);
+            }
+        }
+        ancestors
+            .into_iter()
+            .rev()
+            .flatten()
+            .try_for_each(|instruction| stage.apply(instruction))?;
+        Ok(stage)
+    }
+
+    /// The literal paths that any stage copies from the build context.
+    pub fn context_paths(&self) -> BTreeSet<String> {
+        let all = self
+            .sections
+            .iter()
+            .flat_map(|section| &section.instructions);
+        let local = all.filter(|instruction| !instruction.arguments.contains("--from="));
+        local
+            .flat_map(Instruction::sources)
+            .filter(|path| !path.contains(['$', '*', '?', '[', ':', '<']))
+            .collect()
+    }
+}
+
+/// Joins continued lines, and drops comments and here-documents.
+fn instructions(text: &str) -> Vec<Instruction> {
+    let lines = text
+        .lines()
+        .map(str::trim)
+        .filter(|line| !line.is_empty() && !line.starts_with('#'));
+    let joined = Vec::from_iter(lines).join("\n").replace("\\\n", " ");
+    let (mut lines, mut instructions) = (joined.lines(), Vec::new());
+    while let Some(line) = lines.next() {
+        let Some((keyword, arguments)) = line.split_once(char::is_whitespace) else {
+            continue;
+        };
+        let instruction = Instruction {
+            keyword: keyword.to_ascii_uppercase(),
+            arguments: arguments.to_owned(),
+        };
+        if line.contains("<<") {
+            for end in instruction
+                .words()
+                .iter()
+                .filter_map(|word| word.capture(r"^<<-?([A-Za-z_]\w*)$"))
+            {
+                lines.find(|line| *line == end);
+            }
+        }
+        instructions.push(instruction);
+    }
+    instructions
+}
+
+impl Instruction {
+    /// The arguments in JSON or shell form.
+    fn words(&self) -> Vec<String> {
+        let text = &self.arguments;
+        let json = text
+            .find('[')
+            .and_then(|start| serde_json::from_str(text.get(start..)?).ok());
+        json.or_else(|| shlex::split(text)).unwrap_or_default()
+    }
+
+    fn sources(&self) -> Vec<String> {
+        if !matches!(self.keyword.as_str(), "COPY" | "ADD") {
+            return Vec::new();
+        }
+        let mut words = self.words();
+        words.pop();
+        words.retain(|word| !word.starts_with("--"));
+        words
+    }
+}
+
+impl Stage {
+    fn apply(&mut self, instruction: &Instruction) -> Result<(), ExpansionError> {
+        match instruction.keyword.as_str() {
+            keyword @ ("ARG" | "ENV") => {
+                let pairs = assignments(&self.expanded_words(instruction)?);
+                if keyword == "ENV" {
+                    self.environment.extend(pairs.clone());
+                }
+                self.variables.extend(pairs);
+            }
+            "EXPOSE" => {
+                let port = |word: &String| {
+                    word.to_lowercase()
+                        .trim_end_matches("/tcp")
+                        .parse::<u16>()
+                        .ok()
+                };
+                let words = self.expanded_words(instruction)?;
+                self.ports
+                    .extend(words.iter().filter_map(port).filter(|port| *port != 0));
+            }
+            "VOLUME" => {
+                let paths = self.expanded_words(instruction)?;
+                self.volumes
+                    .extend(paths.iter().map(|path| resolve("", path)));
+            }
+            "WORKDIR" => {
+                let path = self.expanded_words(instruction)?.join(" ");
+                self.workdir = resolve(&self.workdir, &path);
+                self.count_expansion(self.workdir.len())?;
+            }
+            "HEALTHCHECK" => {
+                self.has_healthcheck = !instruction.arguments.trim().eq_ignore_ascii_case("NONE")
+            }
+            "ENTRYPOINT" => self.entrypoint = instruction.words(),
+            "CMD" => self.command = instruction.words(),
+            _ => self.copied.extend(instruction.sources()),
+        }
+        Ok(())
+    }
+
+    fn expanded_words(&mut self, instruction: &Instruction) -> Result<Vec<String>, ExpansionError> {
+        instruction
+            .words()
+            .iter()
+            .map(|word| self.expand(word))
+            .collect()
+    }
+
+    fn expand(&mut self, word: &str) -> Result<String, ExpansionError> {
+        let mut parts = word.split('$');
+        let mut expanded = parts.next().unwrap_or_default().to_owned();
+        for part in parts {
+            let name_end = part.find(|c: char| !c.is_ascii_alphanumeric() && c != '_');
+            let braced = part.strip_prefix('{').and_then(|rest| rest.split_once('}'));
+            let (reference, rest) = braced.unwrap_or(part.split_at(name_end.unwrap_or(part.len())));
+            let (name, default) = match reference.split_once('-') {
+                Some((name, default)) => (name.trim_end_matches(':'), Some(default)),
+                None => (reference, None),
+            };
+            let text = match self.variables.get(name).map(String::as_str).or(default) {
+                Some(value) => format!("{value}{rest}"),
+                None => format!("${part}"),
+            };
+            self.count_expansion(text.len())?;
+            expanded.push_str(&text);
+        }
+        Ok(expanded)
+    }
+
+    fn count_expansion(&mut self, bytes: usize) -> Result<(), ExpansionError> {
+        self.expanded_bytes += bytes;
+        (self.expanded_bytes <= MAX_EXPANSION_MIB << 20)
+            .then_some(())
+            .ok_or(ExpansionError)
+    }
+}
+
+/// `NAME=VALUE...`, or the older `NAME VALUE`.
+fn assignments(words: &[String]) -> Vec<(String, String)> {
+    match words {
+        [name, value @ ..] if !name.contains('=') && !value.is_empty() => {
+            vec![(name.clone(), value.join(" "))]
+        }
+        _ => {
+            let pairs = words.iter().filter_map(|word| word.split_once('='));
+            pairs
+                .map(|(name, value)| (name.to_owned(), value.to_owned()))
+                .collect()
+        }
+    }
+}
+
+/// An absolute path without a trailing slash, so the root is empty.
+pub(crate) fn resolve(directory: &str, path: &str) -> String {
+    if path.starts_with('$') {
+        return path.to_owned();
+    }
+    let mut resolved = if path.starts_with('/') { "" } else { directory }.to_owned();
+    for part in path.split('/') {
+        match part {
+            "" | "." => {}
+            ".." => resolved.truncate(resolved.rfind('/').unwrap_or(0)),
+            _ => resolved.extend(["/", part]),
+        }
+    }
+    resolved
+}

@@ -1,0 +1,162 @@
+//! The files that tell other hosts how to run the project: Procfile, `fly.toml`, `app.json`, and those of uWSGI and
+//! supervisord.
+
+use std::collections::BTreeMap;
+
+use serde_json::Value;
+
+use super::document::Document as _;
+use crate::init::pattern::Search as _;
+use crate::init::project::Project;
+
+/// Commands are lines for a shell.
+#[derive(Default)]
+pub(crate) struct Hosting {
+    pub web: Option<String>,
+    pub release: Option<String>,
+    /// Runs once, after the first deploy.
+    pub first_run: Option<String>,
+    pub workers: BTreeMap<String, String>,
+    /// The commands of the Compose services that production may not use: those with a profile or with mounted code.
+    pub uncertain_commands: BTreeMap<String, String>,
+    pub settings: Vec<Setting>,
+    /// The names of add-ons, or of the images of other services.
+    pub servers: Vec<String>,
+    pub volumes: Vec<String>,
+    /// The directories whose files uWSGI serves itself.
+    pub served_directories: Vec<String>,
+    pub ports: Vec<u16>,
+    pub health_path: Option<String>,
+}
+
+/// An environment variable of production.
+#[derive(Default)]
+pub(crate) struct Setting {
+    pub name: String,
+    pub value: String,
+    pub is_required: bool,
+    pub is_generated: bool,
+}
+
+impl Hosting {
+    pub fn read(project: &Project) -> Self {
+        let mut hosting = Self::default();
+        hosting.add_app_json(&project.document("app.json"));
+        hosting.add_fly(&project.document("fly.toml"));
+        hosting.add_procfile(&project.read("Procfile"));
+        hosting
+    }
+
+    fn add_process(&mut self, name: &str, command: String) {
+        match name {
+            "web" | "app" => self.web = Some(command),
+            "release" | "postdeploy" | "migrate" => self.release = Some(command),
+            // These run only on request.
+            "console" | "shell" | "rake" | "test" => {}
+            _ => {
+                self.workers.insert(name.to_owned(), command);
+            }
+        }
+    }
+
+    fn add_procfile(&mut self, text: &str) {
+        for (name, command) in text.lines().filter_map(|line| line.split_once(':')) {
+            if name.trim().has_match(r"^[\w-]+$") && !command.trim().is_empty() {
+                self.add_process(name.trim(), command.trim().to_owned());
+            }
+        }
+    }
+
+    fn add_app_json(&mut self, app: &Value) {
+        for (name, entry) in app.entries("/env") {
+            self.settings.push(Setting {
+                name: name.clone(),
+                value: entry.text("").or(entry.text("/value")).unwrap_or_default(),
+                is_required: entry.get("required") != Some(&Value::Bool(false)),
+                is_generated: entry.get("generator").is_some(),
+            });
+        }
+        let addons = app.items("/addons").iter();
+        self.servers
+            .extend(addons.filter_map(|addon| addon.text("").or(addon.text("/plan"))));
+        self.first_run = app.text("/scripts/postdeploy");
+    }
+
+    fn add_fly(&mut self, fly: &Value) {
+        for (name, value) in fly.text_entries("/env") {
+            self.settings.push(Setting {
+                name,
+                value,
+                ..Setting::default()
+            });
+        }
+        for (name, command) in fly.text_entries("/processes") {
+            self.add_process(&name, command);
+        }
+        self.release = fly.text("/deploy/release_command");
+        self.volumes.extend(
+            fly.items("/mounts")
+                .iter()
+                .filter_map(|mount| mount.text("/destination")),
+        );
+        if let Some(service) = fly.get("http_service").or(fly.pointer("/services/0")) {
+            self.ports.extend(
+                service
+                    .text("/internal_port")
+                    .and_then(|port| port.parse::<u16>().ok()),
+            );
+            self.health_path = service
+                .text("/checks/0/path")
+                .or(service.text("/http_checks/0/path"));
+        }
+    }
+
+    /// Adds the workers of the process managers that systemd replaces. An image runs its own.
+    pub fn add_process_managers(&mut self, project: &Project) {
+        if let Some(file) = project
+            .first("uwsgi.ini */uwsgi.ini")
+            .filter(|_| self.workers.is_empty())
+        {
+            self.add_uwsgi(&project.read(&file));
+        }
+        if let Some(file) = project
+            .first("supervisor*.conf */supervisor*.conf")
+            .filter(|_| self.workers.is_empty())
+        {
+            self.add_supervisord(&project.read(&file));
+        }
+    }
+
+    fn add_supervisord(&mut self, text: &str) {
+        for section in text.split("[program:").skip(1) {
+            let command =
+                section.capture(r"^command *= *((?:python3? manage\.py|celery|rq) [^%\n]*)$");
+            if let Some(((name, _), command)) = section
+                .split_once(']')
+                .zip(command.filter(|it| !it.contains("runserver")))
+            {
+                self.add_process(name, command.to_owned());
+            }
+        }
+    }
+
+    /// A daemon that depends on a condition is left out.
+    fn add_uwsgi(&mut self, text: &str) {
+        let mut is_conditional = false;
+        for line in text.lines() {
+            let (key, command) = line.split_once('=').unwrap_or((line, ""));
+            match key.trim() {
+                "endif" => is_conditional = false,
+                "static-map" => self
+                    .served_directories
+                    .extend(command.rsplit('=').next().map(str::to_owned)),
+                "attach-daemon" if !is_conditional => {
+                    let numbered = format!("worker{}", self.workers.len() + 1);
+                    let name = command.capture(r"manage\.py +(\w+)").unwrap_or(&numbered);
+                    self.add_process(name, command.trim().to_owned());
+                }
+                key => is_conditional |= key.starts_with("if-"),
+            }
+        }
+    }
+}

@@ -1,0 +1,141 @@
+//! The starter declaration that `grid init` writes.
+//!
+//! [`formats`] reads a project's files into a [`survey`]. From that, [`recipes`] and [`needs`] fill in a [`draft`].
+//! [`inventory`] supplies the machines of an Ansible inventory.
+
+mod draft;
+mod formats;
+pub(crate) mod inventory;
+mod needs;
+mod pattern;
+mod project;
+pub(crate) mod recipe;
+mod recipes;
+mod survey;
+mod variables;
+
+use self::draft::Draft;
+pub(crate) use self::formats::dockerfile;
+use crate::mesh::schema;
+use crate::types::MeshName;
+
+/// The schema path, referenced by the first line of the starter.
+const SCHEMA: &str = "schemas/mesh.schema.json";
+
+const EXAMPLE_SITE: Site<'static> = Site {
+    user: "root",
+    host: "203.0.113.10",
+    domain: "shop.example",
+};
+
+/// The relative paths and contents of a new, valid declaration: `mesh.toml`, `.gitignore` and a JSON Schema for
+/// editors.
+#[must_use]
+pub fn starter(name: &MeshName) -> Vec<(&'static str, String)> {
+    vec![
+        ("mesh.toml", mesh_toml(name, None, None)),
+        (
+            ".gitignore",
+            "# Delivery state and issued accounts. Secrets are encrypted, but do not commit them.\n.grid/\n"
+                .to_owned(),
+        ),
+        (SCHEMA, format!("{:#}\n", schema())),
+    ]
+}
+
+/// The login, the machine and the domain of an application. None needs quoting.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Site<'a> {
+    pub user: &'a str,
+    pub host: &'a str,
+    pub domain: &'a str,
+}
+
+/// A declaration with a recipe's `services`, or else with an example. Without a site, it is commented out.
+pub(crate) fn mesh_toml(name: &MeshName, site: Option<Site<'_>>, services: Option<&str>) -> String {
+    let Site { user, host, .. } = site.unwrap_or(EXAMPLE_SITE);
+    let example = example(name, site.unwrap_or(EXAMPLE_SITE));
+    let services = services.unwrap_or(&example);
+    let sudo = match user {
+        "root" => "  # or your login, with become = \"sudo\"",
+        _ => "\nbecome = \"sudo\"",
+    };
+    let form = format!(
+        r#"[defaults]
+firewall = true  # closes the ports of applications and databases to other machines
+
+[nodes.box]  # a Debian machine that accepts your SSH key
+address = "{host}"
+user = "{user}"{sudo}
+
+{services}"#
+    );
+    let lines =
+        form.lines().map(
+            |line| match site.is_some() || line.is_empty() || line.starts_with('#') {
+                true => format!("{line}\n"),
+                false => format!("#{line}\n"),
+            },
+        );
+    format!(
+        r#"#:schema ./{SCHEMA}
+# The machines and services of this mesh. Run `grid check` to validate and `grid push` to deploy.
+# Any `mesh.d/*.toml` files are loaded too.
+
+[mesh]
+name = "{name}"
+grid = ">={version}"
+
+{form}"#,
+        version = env!("CARGO_PKG_VERSION"),
+        form = String::from_iter(lines),
+    )
+}
+
+fn example(name: &MeshName, site: Site<'_>) -> String {
+    let mut draft = Draft::default();
+    draft.database = Some(needs::database::Engine::Postgresql);
+    recipes::example::ask_for_server(&mut draft);
+    draft.finish(name, site).services
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::mesh::load;
+
+    fn written(change: impl Fn(&str) -> String) -> tempfile::TempDir {
+        let directory = tempfile::tempdir().unwrap();
+        for (path, content) in starter(&MeshName::new("prod").unwrap()) {
+            let path = directory.path().join(path);
+            std::fs::create_dir_all(path.parent().unwrap()).unwrap();
+            std::fs::write(path, change(&content)).unwrap();
+        }
+        directory
+    }
+
+    #[test]
+    fn starter_declaration_is_valid() {
+        let directory = written(str::to_owned);
+        let mesh = load(directory.path().try_into().unwrap()).unwrap().mesh;
+        assert_eq!(mesh.name.as_str(), "prod");
+        assert!(mesh.nodes.is_empty() && mesh.services.is_empty());
+    }
+
+    #[test]
+    fn the_examples_are_valid_when_uncommented() {
+        let directory = written(|content| {
+            let lines = content.lines().map(|line| match line.strip_prefix('#') {
+                Some(example) if !example.starts_with([' ', ':']) => example,
+                _ => line,
+            });
+            lines.collect::<Vec<_>>().join("\n")
+        });
+        std::fs::write(directory.path().join("server.js"), "").unwrap();
+        let mesh = load(directory.path().try_into().unwrap())
+            .unwrap_or_else(|error| panic!("{error}"))
+            .mesh;
+        assert_eq!(mesh.nodes["box"].user.as_deref(), Some("root"));
+        assert_eq!(mesh.services["app-web"].nodes, mesh.services["app"].nodes);
+    }
+}

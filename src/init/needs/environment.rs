@@ -1,0 +1,200 @@
+//! Accounts for each variable that no other decision has set.
+
+use super::database::Engine;
+use super::listed;
+use crate::init::draft::{Draft, Secret};
+use crate::init::pattern::Search as _;
+use crate::init::survey::Survey;
+use crate::init::variables::{Role, Variable, is_confidential};
+
+const CONSTANT_KEY: &str =
+    r#"\b(?:secret:|secret_key *=|(?:SECRET_KEY|JWT_SECRET)['"\]]* *=) *b?['"][^'"]+['"]"#;
+
+/// A bare number under any other name may be a code that grants access.
+const QUANTITY: &str = r"(?x) PORT|TIME|TTL|LIFE|EXPIR|AGE$|INTERVAL|DELAY|DURATION|WINDOW|SECONDS|MINUTES|HOURS|DAYS|_MS$
+    | SIZE|LENGTH|BYTES|MAX|MIN|LIMIT|COUNT|RATE|ROUNDS|COST|RETR|ATTEMPTS|POOL|WORKERS|THREADS|CONCURRENCY|PER_";
+
+enum Source {
+    Generated,
+    Text(String),
+    Example(String),
+    Owner,
+    Unset,
+    /// The system, the image or a binding has the value.
+    Elsewhere,
+}
+
+pub(crate) fn declare(survey: &Survey, domain: &str, draft: &mut Draft) {
+    let (mut from_owner, mut from_example, mut open) = (Vec::new(), Vec::new(), Vec::new());
+    for (name, variable) in &survey.variables {
+        if draft.is_set(name) || is_bound(name, draft) {
+            continue;
+        }
+        match source(name, variable, domain) {
+            Source::Generated => draft.set_secret(name, name, Secret::Generated),
+            Source::Text(text) => draft.set(name, &text),
+            Source::Example(text) => {
+                draft.set(name, &text);
+                from_example.push(name);
+            }
+            Source::Owner => {
+                draft.set_secret(name, name, Secret::Variable(name.clone()));
+                from_owner.push(name);
+            }
+            Source::Unset => {
+                draft.optional_variables.push(name.clone());
+                if may_be_needed(name, variable) {
+                    open.push(name);
+                }
+            }
+            Source::Elsewhere => {}
+        }
+    }
+    report_constant_keys(survey, draft);
+    report_environment_files(survey, draft);
+    if !from_example.is_empty() {
+        draft.assume(format!(
+            "production uses the example values of {}",
+            listed(from_example)
+        ));
+    }
+    if !draft.optional_variables.is_empty() {
+        draft.assume(
+            "the application starts without the variables that mesh.toml lists in a comment",
+        );
+    }
+    if !from_owner.is_empty() {
+        draft.task(format!(
+            "export {} before each push, or change their sources in `[secrets]`",
+            listed(from_owner)
+        ));
+    }
+    if !open.is_empty() {
+        draft.task(format!(
+            "these variables have no default, so set each one that production needs: {}",
+            listed(open)
+        ));
+    }
+}
+
+/// Whether an environment file lists a variable that has no default. Libraries often read their keys themselves.
+fn may_be_needed(name: &str, variable: &Variable) -> bool {
+    let is_local = variable.is_set_locally && (variable.is_read || is_confidential(name));
+    let is_expected = |example: &String| match variable.is_read {
+        true => !example.is_empty(),
+        false => is_confidential(name),
+    };
+    variable.role == Role::Other
+        && variable.fallback.is_none()
+        && (is_local || variable.example.as_ref().is_some_and(is_expected))
+}
+
+/// No variable can replace a key that is a constant. Django's is overridden by the generated settings.
+fn report_constant_keys(survey: &Survey, draft: &mut Draft) {
+    let is_constant = |line: &str| {
+        (line.contains("secret") || line.contains("SECRET")) && line.has_match(CONSTANT_KEY)
+    };
+    let files = survey
+        .sources
+        .iter()
+        .filter(|file| survey.django.is_none() && file.code.lines().any(is_constant));
+    let paths = Vec::from_iter(files.map(|file| &file.path));
+    if !paths.is_empty() {
+        draft.task(format!(
+            "a signing key is written in {}: read it from a variable with a generated secret",
+            listed(paths)
+        ));
+    }
+}
+
+/// The recipes exclude only the usual names. The application may read any other file itself.
+fn report_environment_files(survey: &Survey, draft: &mut Draft) {
+    let mut files = survey.project.find("?*.env");
+    files.retain(|file| !file.starts_with('.') && !file.has_match("example|sample|template"));
+    if !files.is_empty() {
+        draft.task(format!(
+            "keep {} off the machine, by an ignore file or `exclude`, if there are passwords in it",
+            listed(files)
+        ));
+    }
+}
+
+fn is_bound(name: &str, draft: &Draft) -> bool {
+    match name {
+        "DATABASE_URL" => draft.database.and_then(Engine::server).is_some(),
+        "REDIS_URL" => draft.redis.is_some(),
+        _ => false,
+    }
+}
+
+fn source(name: &str, variable: &Variable, domain: &str) -> Source {
+    let value = variable.values().next().unwrap_or_default();
+    match variable.role {
+        Role::Irrelevant => Source::Elsewhere,
+        Role::SigningKey => Source::Generated,
+        Role::SiteHost => Source::Text(domain.to_owned()),
+        Role::SiteUrl => {
+            let path = value
+                .capture(r"^\w+://[^/,]+(/[\w/-]*)$")
+                .unwrap_or_default();
+            Source::Text(format!("https://{domain}{path}"))
+        }
+        Role::Mode if value.has_match("^(?:dev|prod)$") => Source::Text("prod".to_owned()),
+        Role::Mode => Source::Text("production".to_owned()),
+        Role::Debug => match variable.built_in() {
+            Some("True") => Source::Text("False".to_owned()),
+            Some("true") => Source::Text("false".to_owned()),
+            Some("1") => Source::Text("0".to_owned()),
+            _ if variable.is_required => Source::Text("0".to_owned()),
+            _ => Source::Unset,
+        },
+        Role::Other if is_confidential(name) => confidential_source(variable),
+        Role::Other => plain_source(name, variable),
+        // These belong to a server that is not declared.
+        _ if variable.is_required && variable.image.is_none() => Source::Owner,
+        _ => Source::Unset,
+    }
+}
+
+/// A key that is in the code or the image is public, so it must be replaced.
+fn confidential_source(variable: &Variable) -> Source {
+    let is_key = |value: &str| !value.has_match("(?i)^(?:true|false|none|0|1)$");
+    match variable.is_required
+        || variable
+            .built_in()
+            .or(variable.deployed())
+            .is_some_and(is_key)
+    {
+        true => Source::Owner,
+        false => Source::Unset,
+    }
+}
+
+fn plain_source(name: &str, variable: &Variable) -> Source {
+    let is_portable = |value: &&String| {
+        !value.has_match(r"\$|://[^/]*@|://[\w-]+(?:[:/]|$)|localhost|127\.0\.0\.1|^dev(?:elopment)?$|[\w+]{32}|[\x00-\x1f]")
+    };
+    // Switches in an example often enable aids for development.
+    let is_harmless = |value: &&String| {
+        value.has_match(r"^[HRE]S\d{3}$")
+            || (name.has_match(QUANTITY) && value.has_match(r"^\d{2,6}$|^\d{1,6} ?[a-zA-Z]{1,7}$"))
+            || (variable.is_required && value.has_match(r"(?i)^(?:\d|true|false)$"))
+    };
+    let lacks_value = variable.is_required || (variable.is_read && variable.fallback.is_none());
+    if let Some(value) = variable.production.as_ref().filter(is_portable) {
+        Source::Text(value.clone())
+    } else if variable.image.is_some() {
+        Source::Elsewhere
+    } else if let Some(value) = variable
+        .example
+        .as_ref()
+        .filter(is_harmless)
+        .filter(|_| lacks_value)
+    {
+        Source::Example(value.clone())
+    } else if variable.is_required {
+        Source::Owner
+    } else {
+        Source::Unset
+    }
+}

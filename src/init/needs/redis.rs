@@ -1,0 +1,60 @@
+//! Declares Redis for a project that uses it.
+
+use crate::init::draft::Draft;
+use crate::init::pattern::Search as _;
+use crate::init::survey::Survey;
+use crate::init::variables::Role;
+
+pub(crate) fn declare(survey: &Survey, draft: &mut Draft) {
+    let has_client = survey.libraries.iter().any(|name| {
+        name.has_match("redis|valkey|^(?:sidekiq|bull|bullmq|rq|django-rq|resque)$")
+            && !name.contains("upstash")
+    }) || survey
+        .requirements
+        .libraries
+        .values()
+        .any(|extras| extras.contains("redis"));
+    let has_server = survey
+        .hosting
+        .servers
+        .iter()
+        .any(|name| name.has_match("redis|valkey"));
+    let has_example = survey
+        .with_role(Role::Redis("uri"))
+        .any(|(_, variable)| variable.is_read && variable.example.is_some());
+    if !has_client && !has_server && !has_example {
+        return;
+    }
+    for switch in ["REDIS_ENABLED", "USE_REDIS", "ENABLE_REDIS"] {
+        let value = survey
+            .variables
+            .get(switch)
+            .and_then(|variable| variable.values().next());
+        if value.is_some_and(|value| value.has_match("(?i)^(?:false|0|no|off)$")) {
+            return draft.assume(format!("Redis is not needed, since {switch} is off"));
+        }
+    }
+    // Celery and Sidekiq need more than keys. Other applications know nothing of grid's prefix.
+    let client = ["celery", "sidekiq"]
+        .into_iter()
+        .find(|library| survey.uses(library));
+    draft.redis = Some(client.map_or(("prefix", ""), |client| ("client", client)));
+    draft.assume(
+        "no other project uses the machine's Redis, since they would share keys and queues",
+    );
+    if !survey.has_role(Role::Redis("uri")) && !survey.has_role(Role::Redis("username")) {
+        return draft.task(
+            "the project uses Redis, but reads no variable with a URL or a user name: \
+             make it connect to REDIS_URL",
+        );
+    }
+    for (name, variable) in survey
+        .variables
+        .iter()
+        .filter(|(name, _)| *name != "REDIS_URL")
+    {
+        if let Role::Redis(entry) = variable.role {
+            draft.set_template(name, &format!("{{{{ bindings.redis.{entry} }}}}"));
+        }
+    }
+}

@@ -1,0 +1,157 @@
+//! Chooses the versions of Python and Node. A project that runs on every supported system gets no `runtime`.
+
+use crate::init::draft::Draft;
+use crate::init::formats::versions::{self, Range};
+use crate::init::pattern::Search as _;
+use crate::init::survey::Survey;
+
+struct Interpreter {
+    name: &'static str,
+    /// The start of a version that names its series.
+    series: &'static str,
+    /// The versions of Debian 12, Ubuntu 24.04 and Debian 13.
+    system: [&'static str; 3],
+    /// In order of preference.
+    candidates: &'static [&'static str],
+}
+
+const PYTHON: Interpreter = Interpreter {
+    name: "python",
+    series: r"^3\.\d+",
+    system: ["3.11.2", "3.12.3", "3.13.5"],
+    candidates: &["3.13", "3.12", "3.11", "3.14", "3.10", "3.9", "3.8", "3.15"],
+};
+const NODE: Interpreter = Interpreter {
+    name: "node",
+    series: r"^\d+",
+    system: ["18.19.0", "18.19.1", "20.19.2"],
+    candidates: &[
+        "22", "24", "20", "18", "26", "25", "23", "21", "16", "14", "12",
+    ],
+};
+
+/// The first major versions of frameworks that need Node 20, for projects whose lock file does not say so.
+const NEWER_FRAMEWORKS: [(&str, u64); 9] = [
+    ("@nestjs/core", 11),
+    ("astro", 5),
+    ("better-sqlite3", 12),
+    ("fastify", 5),
+    ("next", 16),
+    ("nuxt", 4),
+    ("prisma", 7),
+    ("tailwindcss", 4),
+    ("vite", 7),
+];
+
+pub(crate) fn python(survey: &Survey, draft: &mut Draft) {
+    let locked = survey
+        .requirements
+        .libraries
+        .get("django")
+        .and_then(|range| range.capture(r"(?:[=>~]=|[\]^~]) *(\d+)"));
+    let generator = survey
+        .django
+        .as_ref()
+        .and_then(|settings| settings.generator.as_ref()?.capture(r"\d+"));
+    let django = locked
+        .or(generator)
+        .and_then(|major| major.parse::<u64>().ok());
+    if survey
+        .project
+        .code(".python-version")
+        .has_match("pypy|graalpy|jython")
+    {
+        draft.task(".python-version asks for another interpreter than CPython, which `runtime` lacks: use a Dockerfile, or confirm CPython");
+    }
+    let libraries = Vec::from_iter((django >= Some(6)).then(|| Range::parse(">=3.12")));
+    PYTHON.declare(
+        survey.requirements.python_range.as_deref(),
+        &libraries,
+        survey,
+        draft,
+    );
+}
+
+pub(crate) fn node(survey: &Survey, draft: &mut Draft) {
+    let package = &survey.package;
+    let mut libraries = Vec::from_iter(
+        package
+            .locked_node_ranges(&survey.project)
+            .iter()
+            .map(|range| Range::parse(range)),
+    );
+    let is_newer = |(name, major): &(&str, u64)| {
+        package.version(name).is_some() && package.major(name).is_none_or(|own| own >= *major)
+    };
+    if NEWER_FRAMEWORKS.iter().any(is_newer) {
+        libraries.push(Range::parse(">=20.19"));
+    }
+    if !NODE.declare(package.node_range.as_deref(), &libraries, survey, draft) {
+        draft.packages.extend(["nodejs", "npm"]);
+    }
+}
+
+impl Interpreter {
+    /// Returns whether `runtime` is set.
+    fn declare(
+        &self,
+        range: Option<&str>,
+        libraries: &[Range],
+        survey: &Survey,
+        draft: &mut Draft,
+    ) -> bool {
+        let (name, text) = (self.name, range.unwrap_or_default());
+        let range = Range::parse(text);
+        let pins = versions::pins(&survey.project, name);
+        let pinned = Vec::from_iter(
+            pins.iter()
+                .filter_map(|pin| Some((&pin.file, pin.version.as_ref()?.capture(self.series)?))),
+        );
+        let objections = |version: &str| {
+            libraries
+                .iter()
+                .filter(|range| !range.admits(version))
+                .count()
+        };
+        if pins.is_empty()
+            && self
+                .system
+                .iter()
+                .all(|version| range.admits(version) && objections(version) == 0)
+        {
+            return false;
+        }
+        let fitting = self
+            .candidates
+            .iter()
+            .copied()
+            .filter(|series| range.admits(series));
+        let own = pinned
+            .iter()
+            .map(|(_, series)| *series)
+            .find(|series| range.admits(series));
+        let Some(chosen) = own.or_else(|| fitting.min_by_key(|series| objections(series))) else {
+            draft.task(format!(
+                "no known version of {name} fits \"{text}\": set `runtime.{name}`"
+            ));
+            return false;
+        };
+        for (file, series) in pinned.iter().filter(|(_, series)| *series != chosen) {
+            draft.task(format!(
+                "{file} asks for {name} {series}, but another file disagrees: \
+                 confirm {chosen} in `runtime`"
+            ));
+        }
+        // The newest release of the series would not satisfy an exact requirement.
+        let exact = text.capture(r"^ *===? *(\d+\.\d+\.\d+) *$");
+        let chosen = exact.unwrap_or(chosen);
+        match exact.or(own) {
+            Some(_) => draft.found(format!("its version of {name}, {chosen}")),
+            None => draft.assume(format!(
+                "{name} {chosen} suits the project, which names no single version"
+            )),
+        }
+        draft.runtime.push((name, chosen.to_owned()));
+        true
+    }
+}

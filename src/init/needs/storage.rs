@@ -1,0 +1,131 @@
+//! Finds the directories in which the application stores files.
+
+use super::listed;
+use crate::init::draft::Draft;
+use crate::init::pattern::Search as _;
+use crate::init::survey::Survey;
+use crate::init::variables::Role;
+
+/// The limits of `persist`.
+const MAX_PATHS: usize = 64;
+const MAX_PATH_BYTES: usize = 200;
+
+const MULTER_DESTINATION: &str =
+    r#"\bdest(?:ination)?\b(?::|[^'"`]{0,120}?\(null,)\s*['"`]([\w./-]+)['"`]"#;
+const UPLOAD_CONSTANT: &str =
+    r#"UPLOADS?_(?:FOLDER|DIR|PATH)['"\]]* *= *(?:Path\()?['"]([\w./-]+)['"]"#;
+
+pub(crate) fn declare(survey: &Survey, draft: &mut Draft) {
+    if let Some(stage) = survey.stage() {
+        let volumes = Vec::from_iter(stage.volumes.iter().chain(&survey.hosting.volumes));
+        // A volume may hold a database.
+        draft.is_exclusive |= !volumes.is_empty();
+        volumes
+            .iter()
+            .take(MAX_PATHS)
+            .for_each(|volume| keep(volume, survey, draft));
+        if volumes.len() > MAX_PATHS {
+            draft.task(format!(
+                "only {MAX_PATHS} of {} volumes are kept: put their parents in `persist`",
+                volumes.len()
+            ));
+        }
+    }
+    for (name, variable) in survey.with_role(Role::DataDirectory) {
+        if draft.is_set(name) {
+            continue;
+        }
+        let own = variable
+            .values()
+            .find(|path| can_keep(path, survey))
+            .map(str::to_owned);
+        let fresh = || {
+            variable
+                .is_required
+                .then(|| survey.locate(&name.to_lowercase()))?
+        };
+        match own.or_else(fresh) {
+            Some(path) => {
+                keep(&path, survey, draft);
+                draft.set(name, &path);
+            }
+            None => draft.task(format!(
+                "if the application writes to {name}, set it to a directory in `persist`"
+            )),
+        }
+    }
+    let mut named = [
+        survey.search("multer", MULTER_DESTINATION),
+        survey.search("UPLOAD", UPLOAD_CONSTANT),
+    ]
+    .concat();
+    named.sort_unstable();
+    named.dedup();
+    for path in named.into_iter().filter(|path| !path.starts_with("/tmp")) {
+        keep(path, survey, draft);
+    }
+    let usual = survey
+        .project
+        .find("uploads storage public/uploads static/uploads");
+    for path in usual.iter().filter(|path| can_keep(path, survey)) {
+        keep(path, survey, draft);
+    }
+    summarize(draft);
+}
+
+pub(crate) fn keep(directory: &str, survey: &Survey, draft: &mut Draft) {
+    match persistent_path(directory, survey) {
+        Ok(path) => {
+            draft.persist.insert(format!("{path}/"));
+        }
+        Err(cause) => draft.task(format!(
+            "{directory} is not kept, since {cause}: add the directory with the data to `persist`"
+        )),
+    }
+}
+
+pub(crate) fn can_keep(directory: &str, survey: &Survey) -> bool {
+    persistent_path(directory, survey).is_ok()
+}
+
+fn persistent_path(directory: &str, survey: &Survey) -> Result<String, &'static str> {
+    let path = survey
+        .locate(directory)
+        .ok_or("it is outside the project")?;
+    let in_project = match survey.stage() {
+        Some(stage) => camino::Utf8Path::new(&path)
+            .strip_prefix(&stage.workdir)
+            .ok()
+            .map(|path| path.as_str()),
+        None => Some(path.as_str()),
+    };
+    if path.contains(['$', '~']) {
+        Err("the project does not define its variable")
+    } else if path.is_empty() || in_project.is_some_and(|path| survey.project.has_code_in(path)) {
+        Err("it would hide later versions of the code")
+    } else if path.len() > MAX_PATH_BYTES || !path.has_match(r"\A[\w ./@+\x80-\xff-]+\z") {
+        Err("its name is not a plain path")
+    } else {
+        Ok(path)
+    }
+}
+
+/// Drops the paths that lie inside others, and reports the rest.
+fn summarize(draft: &mut Draft) {
+    let mut paths = Vec::from_iter(std::mem::take(&mut draft.persist));
+    paths.dedup_by(|inner, outer| outer.ends_with('/') && inner.starts_with(outer.as_str()));
+    if paths.len() > MAX_PATHS {
+        draft.task(format!(
+            "`persist` has no room for {}",
+            listed(paths.split_off(MAX_PATHS))
+        ));
+    }
+    match paths.is_empty() {
+        true => draft.assume("the application stores no files, so no directory is kept"),
+        false => draft.assume(format!(
+            "the application stores files only in {}",
+            listed(&paths)
+        )),
+    }
+    draft.persist.extend(paths);
+}

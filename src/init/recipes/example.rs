@@ -1,0 +1,32 @@
+//! The declaration for a project that no recipe recognises. It assumes no language.
+
+use crate::init::draft::{Command, Draft};
+use crate::init::needs::{database, listed, processes};
+use crate::init::recipe::PLACEHOLDER;
+use crate::init::survey::Survey;
+
+pub(crate) fn declare(survey: &Survey, draft: &mut Draft) {
+    draft.found("no Dockerfile, and no Django, Rails, Python or Node server");
+    let nested = survey
+        .project
+        .delivered("*/manage.py */package.json */Gemfile */requirements.txt */pyproject.toml");
+    if survey.project.has("manage.py") {
+        draft.task("no Django settings were found: name them in manage.py, delete mesh.toml and repeat the command");
+    } else if !nested.is_empty() {
+        draft.task(format!(
+            "if the application is that of {}, run `grid init` in its directory instead",
+            listed(nested)
+        ));
+    }
+    draft.task("add the `packages`, `build` and `migrate` that the application needs");
+    ask_for_server(draft);
+    database::declare(survey, draft);
+    processes::declare(survey, Command::line, draft);
+}
+
+pub(crate) fn ask_for_server(draft: &mut Draft) {
+    draft.web = Some(Command::new([PLACEHOLDER]));
+    draft.task(format!(
+        "replace {PLACEHOLDER} in `run.web` with the command of a server that listens on $PORT"
+    ));
+}

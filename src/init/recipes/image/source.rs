@@ -1,0 +1,151 @@
+//! Chooses the Dockerfile and its build context.
+
+use crate::init::draft::Draft;
+use crate::init::formats::compose::{self, Build};
+use crate::init::formats::dockerfile::Dockerfile;
+use crate::init::formats::document::Document as _;
+use crate::init::needs::listed;
+use crate::init::pattern::Search as _;
+use crate::init::project::{Project, is_auxiliary, join, parent};
+use crate::init::survey::Image;
+use crate::mesh::DockerIgnore;
+use crate::mesh::corrections::string;
+
+/// The project's images. The first is the likeliest to be the application.
+pub(crate) fn candidates(root: &Project) -> Vec<Build> {
+    let at_root = |file| Build {
+        context: String::new(),
+        file,
+        target: None,
+    };
+    let mut builds = Vec::from_iter(
+        root.document("fly.toml")
+            .text("/build/dockerfile")
+            .and_then(|file| join("", file.trim_start_matches('/')))
+            .map(at_root),
+    );
+    builds.extend(
+        root.first("Dockerfile.prod Dockerfile.production")
+            .map(at_root),
+    );
+    let services = compose::read(root)
+        .into_iter()
+        .filter(|service| !service.is_for_development(root));
+    builds.extend(services.filter_map(|service| service.build));
+    builds.extend(root.first("Containerfile Dockerfile").map(at_root));
+    builds.extend(
+        root.delivered("*/Containerfile */Dockerfile")
+            .into_iter()
+            .map(|file| nested(root, file)),
+    );
+    let mut directories = std::collections::BTreeSet::new();
+    builds.retain(|build| {
+        let is_for_production = !is_auxiliary(&build.file)
+            && !build.file.has_match(r"[.-](?:dev|development|local|test)$");
+        is_for_production
+            && root.exists(&build.file)
+            && directories.insert(parent(&build.file).to_owned())
+    });
+    builds.sort_by_key(|build| {
+        (
+            build.file.contains('/'),
+            !build
+                .file
+                .has_match(r"\b(?:backend|server|api|app|django)/"),
+        )
+    });
+    builds
+}
+
+/// The context is the Dockerfile's own directory, unless more of the copied paths are in the project's.
+fn nested(root: &Project, file: String) -> Build {
+    let paths = Dockerfile::parse(&root.read(&file)).context_paths();
+    let found = |context| {
+        paths
+            .iter()
+            .filter_map(|path| join(context, path))
+            .filter(|path| root.has(path))
+            .count()
+    };
+    let directory = parent(&file);
+    let is_own = match found(directory).cmp(&found("")) {
+        std::cmp::Ordering::Equal => !directory.has_match("^(?:docker|deploy|build|ops)"),
+        order => order.is_gt(),
+    };
+    Build {
+        context: if is_own { directory } else { "" }.to_owned(),
+        file,
+        target: None,
+    }
+}
+
+pub(super) fn declare(root: &Project, build: &Build, draft: &mut Draft) {
+    let context = build.context.as_str();
+    draft.image.push((
+        "build",
+        string(if context.is_empty() { "." } else { context }),
+    ));
+    let file = match build.file.strip_prefix(&format!("{context}/")) {
+        Some(file) => file.to_owned(),
+        None => "../".repeat(context.split_terminator('/').count()) + &build.file,
+    };
+    if root
+        .below(context)
+        .first("Containerfile Dockerfile")
+        .as_ref()
+        != Some(&file)
+    {
+        draft.image.push(("file", string(&file)));
+    }
+    draft.image.extend(
+        build
+            .target
+            .as_ref()
+            .map(|target| ("target", string(target))),
+    );
+    if std::env::consts::ARCH != "x86_64" {
+        draft.assume("the machine's platform is linux/amd64");
+        draft.image.push(("platform", string("linux/amd64")));
+    }
+}
+
+/// Names the private files that would enter the image, and the files that the build lacks.
+pub(super) fn inspect_context(root: &Project, image: &Image, draft: &mut Draft) {
+    let Build { context, file, .. } = &image.build;
+    let [own, container, usual] =
+        DockerIgnore::files(context.as_str().into(), file.as_str().into());
+    let name = [own, container]
+        .into_iter()
+        .find(|path| root.exists(path.as_str()))
+        .unwrap_or(usual);
+    let ignored = match DockerIgnore::parse(&root.read(name.as_str())) {
+        Ok(ignored) => ignored,
+        Err(cause) => return root.fail(name.as_str(), cause),
+    };
+    let context = root.below(context);
+    let copied = Vec::from_iter(
+        image
+            .dockerfile
+            .context_paths()
+            .iter()
+            .filter_map(|path| join("", path.trim_start_matches('/'))),
+    );
+    let mut private = context.find(".env .env.local .env.production .env.*.local */.env");
+    private.retain(|path| !ignored.skips(path, false));
+    if !private.is_empty() {
+        draft.task(format!(
+            "the build context has {}: list private files in {name}, to keep them out of the image",
+            listed(private)
+        ));
+    }
+    let missing =
+        Vec::from_iter(copied.iter().filter(|path| {
+            !path.is_empty() && (!context.exists(path) || ignored.skips(path, true))
+        }));
+    if !missing.is_empty() {
+        draft.task(format!(
+            "{file} copies {}, which the build context lacks: create it before each push",
+            listed(missing)
+        ));
+    }
+}

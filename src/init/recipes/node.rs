@@ -1,0 +1,280 @@
+//! A Node project runs the scripts of its package.json.
+
+use super::example;
+use crate::init::draft::{Command, Dependencies, Draft};
+use crate::init::needs::database::{self, Engine};
+use crate::init::needs::processes::{self, MIGRATION};
+use crate::init::needs::{runtime, storage};
+use crate::init::pattern::Search as _;
+use crate::init::survey::Survey;
+
+const START_SCRIPTS: [&str; 3] = ["start:prod", "start:production", "start"];
+const MIGRATION_SCRIPTS: [&str; 7] = [
+    "migrate:deploy",
+    "db:deploy",
+    "db:migrate:deploy",
+    "migrate:prod",
+    "db:migrate",
+    "migrate",
+    "migration:run",
+];
+const DEVELOPMENT_SERVER: &str =
+    r"react-scripts start|n[gx] serve|nodemon|dev-server|^vite|^\w+ dev(?:elop)?(?: |$)";
+/// Without a flag, this command refuses to lose data.
+const PRISMA_PUSH: &str = "npx prisma db push";
+/// Frameworks whose build is a server, with its command.
+const BUILT_SERVERS: [(&str, &str); 3] = [
+    ("@sveltejs/kit", "node build"),
+    ("nuxt", "node .output/server/index.mjs"),
+    ("@astrojs/node", "node dist/server/entry.mjs"),
+];
+
+pub(crate) fn recognises(survey: &Survey) -> bool {
+    // Other languages have a package.json for their stylesheets.
+    let is_other_language = survey
+        .project
+        .first("composer.json go.mod mix.exs manage.py")
+        .is_some();
+    survey.project.has("package.json")
+        && !is_other_language
+        && (server(survey).is_some() || survey.package.first_script(&START_SCRIPTS).is_some())
+}
+
+/// The command line of the server for production.
+fn server(survey: &Survey) -> Option<String> {
+    let package = &survey.package;
+    let script = START_SCRIPTS.iter().find_map(|name| {
+        let line = package.scripts.get(*name)?;
+        match line.capture(r"^nodemon ([\w./-]+\.[cm]?js)$") {
+            Some(file) => Some(format!("node {file}")),
+            None => (!line.has_match(DEVELOPMENT_SERVER)).then(|| format!("npm run {name}")),
+        }
+    });
+    let built = BUILT_SERVERS
+        .iter()
+        .find(|(library, _)| package.version(library).is_some())
+        .map(|(_, line)| *line);
+    let implied = built.or(survey.project.has("server.js").then_some("node server.js"));
+    survey
+        .hosting
+        .web
+        .clone()
+        .or(script)
+        .or(implied.map(str::to_owned))
+}
+
+pub(crate) fn declare(survey: &Survey, draft: &mut Draft) {
+    configure(survey, draft);
+    draft.exclude(&[
+        "node_modules/",
+        "/uploads/",
+        "/public/uploads/",
+        "*.sqlite",
+        "*.sqlite3",
+        "/data/*.db",
+    ]);
+    runtime::node(survey, draft);
+    if draft.database == Some(Engine::Sqlite) {
+        draft.packages.extend(["build-essential", "python3"]);
+    }
+    build(survey, draft);
+    if survey.uses("next") {
+        draft.assets.push(".next/static/".to_owned());
+        draft.caches.push("/.next/");
+    }
+    draft
+        .migrate
+        .extend(migration(survey).as_deref().map(Command::line));
+    let Some(line) = server(survey) else {
+        draft.found("a start script that runs a development server");
+        return example::ask_for_server(draft);
+    };
+    draft.assume(format!("`{line}` listens on $PORT"));
+    draft.web = Some(command(&line));
+    if survey.package.version("@sveltejs/kit").is_some()
+        && survey
+            .search("adapter-node", "@sveltejs/adapter-node")
+            .is_empty()
+    {
+        draft.task(
+            "SvelteKit builds no server for Node: \
+             install @sveltejs/adapter-node, and use it in svelte.config.js",
+        );
+    }
+}
+
+/// The part that also applies in an image.
+pub(super) fn configure(survey: &Survey, draft: &mut Draft) {
+    draft.found("a Node project");
+    draft.set("NODE_ENV", "production");
+    database::declare(survey, draft);
+    let takes_uploads = survey
+        .libraries
+        .iter()
+        .any(|name| name.has_match("multer|formidable|busboy|fileupload|multipart"));
+    if takes_uploads && storage::can_keep("uploads", survey) {
+        storage::keep("uploads", survey, draft);
+    }
+    if draft.database.is_some() && survey.hosting.release.is_none() {
+        match migration(survey).as_deref() {
+            None => draft
+                .assume("the application creates its own tables, since no script migrates them"),
+            Some(PRISMA_PUSH)
+                if survey
+                    .package
+                    .scripts
+                    .values()
+                    .any(|line| line.contains("migrate deploy")) =>
+            {
+                draft.task(
+                    "the scripts expect Prisma migrations: \
+                     create them with `prisma migrate dev`, and use them in `migrate`",
+                );
+            }
+            Some(_) => {}
+        }
+    }
+}
+
+pub(super) fn migration(survey: &Survey) -> Option<String> {
+    let line = if survey.prisma.is_some() {
+        match survey
+            .project
+            .files_in("")
+            .any(|file| file.ends_with("/migration.sql"))
+        {
+            true => "npx prisma migrate deploy",
+            false => PRISMA_PUSH,
+        }
+    } else if let Some(script) = survey.package.first_script(&MIGRATION_SCRIPTS) {
+        return Some(format!("npm run {script}"));
+    } else if survey.package.version("drizzle-kit").is_some()
+        && survey
+            .project
+            .files_in("")
+            .any(|file| file.ends_with("meta/_journal.json"))
+    {
+        "npx drizzle-kit migrate"
+    } else if survey.project.has("knexfile.js") {
+        "npx knex migrate:latest"
+    } else if survey.package.version("sequelize-cli").is_some() {
+        "npx sequelize-cli db:migrate"
+    } else {
+        return None;
+    };
+    Some(line.to_owned())
+}
+
+fn build(survey: &Survey, draft: &mut Draft) {
+    let package = &survey.package;
+    let install = install(survey);
+    // `dependencies` is read-only and sees no source file, which suits neither bundlers nor installation hooks.
+    let hook = package.first_script(&["build", "preinstall", "install", "postinstall", "prepare"]);
+    if hook.is_some()
+        || package.has_local_packages()
+        || survey.prisma.is_some()
+        || manager(survey).is_some()
+    {
+        draft.build.push(install);
+        draft.build.extend(
+            survey
+                .prisma
+                .as_ref()
+                .map(|_| Command::line("npx prisma generate")),
+        );
+        if let Some(line) = package.scripts.get("build") {
+            draft.build.push(build_script(survey));
+            if line.has_match(MIGRATION) {
+                draft.found("a build script that also migrates the database");
+            }
+        }
+    } else if !package.dependencies.is_empty() || !package.development.is_empty() {
+        let mut inputs = survey.project.delivered("package.json .npmrc");
+        inputs.extend(package.lock.clone());
+        draft.dependencies = Some(Dependencies {
+            inputs,
+            output: "node_modules",
+            env: &[],
+            build: vec![install],
+        });
+    }
+}
+
+/// Builds the scripts and styles of a project in another language.
+pub(super) fn build_frontend(survey: &Survey, draft: &mut Draft) {
+    install_frontend(survey, draft);
+    draft.build.push(build_script(survey));
+}
+
+pub(super) fn install_frontend(survey: &Survey, draft: &mut Draft) {
+    runtime::node(survey, draft);
+    draft.exclude(&["node_modules/"]);
+    draft.build.push(install(survey));
+}
+
+/// The package of pnpm or Yarn, in the version that wrote the lock file.
+fn manager(survey: &Survey) -> Option<String> {
+    let declared = |name| {
+        survey
+            .package
+            .manager
+            .strip_prefix(name)?
+            .capture(r"^@([\d.]+)")
+    };
+    match survey.package.lock.as_deref()? {
+        lock @ "pnpm-lock.yaml" => {
+            let usual = match survey
+                .project
+                .read(lock)
+                .lines()
+                .next()
+                .and_then(|line| line.capture(r"\d+"))
+            {
+                Some("5") => "7",
+                Some("6") => "8",
+                _ => "10",
+            };
+            Some(format!("pnpm@{}", declared("pnpm").unwrap_or(usual)))
+        }
+        "yarn.lock" if survey.project.has(".yarnrc.yml") => Some(format!(
+            "@yarnpkg/cli-dist@{}",
+            declared("yarn").unwrap_or("4")
+        )),
+        "yarn.lock" => Some("yarn@1".to_owned()),
+        _ => None,
+    }
+}
+
+fn install(survey: &Survey) -> Command {
+    Command::line(&match manager(survey) {
+        Some(pnpm) if pnpm.starts_with("pnpm") => {
+            format!("npx --yes {pnpm} install --frozen-lockfile --prod=false")
+        }
+        Some(yarn) if yarn.starts_with("yarn") => {
+            format!("npx --yes {yarn} install --frozen-lockfile --production=false")
+        }
+        Some(yarn) => format!("env YARN_NODE_LINKER=node-modules npx --yes {yarn} --immutable"),
+        None if survey.package.lock.is_some() => "npm ci --include=dev".to_owned(),
+        None => "npm install --include=dev".to_owned(),
+    })
+}
+
+fn build_script(survey: &Survey) -> Command {
+    with_manager("npm run build", survey)
+}
+
+/// Runs a command that may call the project's package manager.
+pub(super) fn with_manager(line: &str, survey: &Survey) -> Command {
+    match manager(survey) {
+        Some(package) => Command::line(&format!("npx --yes --package={package} -- {line}")),
+        None => Command::line(line),
+    }
+}
+
+pub(crate) fn command(line: &str) -> Command {
+    match line.capture(r"^(?:yarn|pnpm) (?:run )?([\w:-]+)$") {
+        Some(script) => Command::new(["npm", "run", script]),
+        None if line.has_match("^(?:node|npm|npx) [^;&|]*$") => Command::line(line),
+        None => processes::with_path("node_modules/.bin", line),
+    }
+}

@@ -1,0 +1,163 @@
+//! Recognises the purpose of a variable by its name and its known values.
+
+use super::Variable;
+use crate::init::pattern::Search as _;
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) enum Role {
+    /// An entry of the database's binding. `uri` may also be the URL of an SQLite file.
+    Database(&'static str),
+    /// Selects the kind of database.
+    DatabaseEngine,
+    DatabaseFile,
+    /// An entry of Redis's binding.
+    Redis(&'static str),
+    /// Any random value will do.
+    SigningKey,
+    SiteUrl,
+    SiteHost,
+    DataDirectory,
+    Debug,
+    /// Selects between development and production.
+    Mode,
+    /// Belongs to the system, to another host or to tests.
+    Irrelevant,
+    #[default]
+    Other,
+}
+
+const FRAMEWORK_PREFIX: &str =
+    "^(?:(?:NEXT|NUXT)_PUBLIC_|NUXT_|VITE_|REACT_APP_|DJANGO_|FLASK_|RAILS_)?(.*)";
+const IRRELEVANT: &str = r"(?x)
+    ^(?:(?:APP_|HTTP_)?PORT|HOSTNAME|HOME|PATH|PWD|USER|CI|DYNO|NODE_ENV|PIDFILE|DJANGO_SETTINGS_MODULE)$
+    | ^(?:VERCEL|FLY|HEROKU|RENDER|RAILWAY|COMPOSE|BUNDLE)(?:_|$) | (?:^|_)(?:TEST|DEV|SHADOW)(?:_|$)";
+/// A key with any other word in its name, such as `STRIPE_SECRET_KEY`, may come from another party.
+const SIGNING_KEY: &str = r"(?x) ^(?:
+    (?:(?:ACCESS|ADMIN|APP|AUTH|BETTER|COOKIES?|CSRF|EXPRESS|HASH|JWT|NEXTAUTH|PASSWORD|PAYLOAD|REFRESH|RESET|SECURITY
+        |SESSIONS?|SIGNING|TOKEN|TRANSFER|API_TOKEN|CONFIRM_EMAIL|FORGOT|HONEYPOT)_)*
+    (?:SECRETS?|SECRET_KEY|SECRET_KEY_BASE|SECRET_TOKEN|SIGNING_KEY|SALT)
+    | (?:JWT|SESSION|COOKIE)_(?:KEY|PASSWORD) | APP_KEYS )$";
+const SITE: &str = r"(?x) ^(?:
+    (?:(?:APP|APPLICATION|AUTH|BACKEND|BASE|BETTER|CANONICAL|DEFAULT|EXTERNAL|FRONTEND|NEXTAUTH
+        |PHX|PUBLIC|ROOT|SERVER|SITE|WEB|WEBSITE)_)+
+    (?:URL|ORIGIN|DOMAIN|HOST|HOSTNAME)
+    | URL | ORIGIN | DOMAIN | DOMAIN_NAME | SITE_ROOT | ALLOWED_HOSTS | CSRF_TRUSTED_ORIGINS )$";
+const DATABASE_SUFFIX: &str = r"(?x) (?:^|_) (?:PG_? | (?:DATABASE|DB|POSTGRESQL|POSTGRES|MYSQL|MARIADB|SQLITE|SQL)_)
+    (?:DB_|DATABASE_)? (.*)";
+const DATA_DIRECTORY: &str = r"(?x) (?:^|_) (?:UPLOADS?|UPLOADED_[A-Z]+|DATA|STORAGE|MEDIA|ATTACHMENTS?)
+    _(?:DIR|DIRECTORY|FOLDER|PATH|ROOT|DEST)$";
+const CONFIDENTIAL: &str = r"(?ix) ^SECRET_
+    | (?:SECRETS?|KEYS?|TOKEN|PASSWORD|PASSWD|_PASS|_PWD|PASSPHRASE|SALT|PEPPER|DSN|CREDENTIALS)$
+    | (?:^|_) (?:PIN|PW|PASSCODE|BASIC_AUTH|(?:ACCESS|ADMIN|AUTH|INVITE|INVITATION|REGISTRATION|SIGNUP)_CODE)$";
+
+impl Role {
+    pub(super) fn of(name: &str, variable: &Variable) -> Self {
+        let short = name.capture(FRAMEWORK_PREFIX).unwrap_or(name);
+        let value = variable.values().next().unwrap_or_default();
+        if name.has_match(IRRELEVANT) {
+            Self::Irrelevant
+        } else if short.has_match(SITE) {
+            site(
+                short,
+                variable
+                    .values()
+                    .find(|value| *value != "*")
+                    .unwrap_or_default(),
+            )
+        } else if name.has_match("^(?:NEXT_|NUXT_)?PUBLIC_|^VITE_|^REACT_APP_") {
+            // Browsers receive these values.
+            Self::Other
+        } else if short.has_match(SIGNING_KEY) {
+            Self::SigningKey
+        } else if short.has_match("^(?:APP_)?DEBUG$") {
+            Self::Debug
+        } else if short.has_match("^(?:APP_|RACK_)?(?:ENV|ENVIRONMENT)$") {
+            Self::Mode
+        } else if short.has_match(DATA_DIRECTORY) {
+            Self::DataDirectory
+        } else {
+            redis(short, value)
+                .or_else(|| database(short, value))
+                .unwrap_or_default()
+        }
+    }
+}
+
+fn site(name: &str, value: &str) -> Role {
+    let is_placeholder = value.is_empty()
+        || value.has_match(
+            r"(?i)localhost|127\.0|example|your|my|domain|\.test\b|\.local\b|fly\.dev|herokuapp",
+        );
+    let is_listen_address =
+        name.has_match("^(?:APP|SERVER|WEB)_HOST$") && value.has_match(r"^(?:localhost|[\d.:]*)$");
+    if name == "ALLOWED_HOSTS" {
+        Role::SiteHost
+    } else if is_listen_address
+        || value.starts_with('/')
+        || !(is_placeholder || name.has_match("APP|SITE|PHX"))
+    {
+        Role::Other
+    } else if value.contains("://") || name.has_match("URL|ORIGIN|ROOT$") {
+        Role::SiteUrl
+    } else {
+        Role::SiteHost
+    }
+}
+
+fn redis(name: &str, value: &str) -> Option<Role> {
+    if value.has_match("^rediss?://")
+        || (value.is_empty() && name.has_match("^(?:CELERY_)?BROKER_URL$"))
+    {
+        return Some(Role::Redis("uri"));
+    }
+    let suffix = name
+        .capture("(?:^|_)(?:REDIS|VALKEY)_(.*)")
+        .filter(|_| !name.contains("UPSTASH"))?;
+    binding_entry(suffix)
+        .filter(|entry| *entry != "database")
+        .map(Role::Redis)
+}
+
+fn database(name: &str, value: &str) -> Option<Role> {
+    // The code completes a bare scheme from other variables.
+    if name.has_match("MONGO|REDIS|REPLICA|GEO|INFLUX|FIREBASE|TURSO|CLICKHOUSE")
+        || (value.ends_with("//") && !name.has_match("UR[LI]$"))
+        || value.has_match("^(?:mongodb|jdbc:|https?:|libsql:)")
+    {
+        return None;
+    }
+    if value.has_match(r"^(?:postgres|mysql|mariadb|sqlite)[\w+]*:/") || name == "DIRECT_URL" {
+        return Some(Role::Database("uri"));
+    }
+    if name == "DB" && value.has_match("^(?:postgres|mysql|mariadb|sqlite)") {
+        return Some(Role::DatabaseEngine);
+    }
+    if value.has_match(r"^[^:]*\.(?:db|sqlite3?)$") {
+        return Some(Role::DatabaseFile);
+    }
+    match name.capture(DATABASE_SUFFIX)? {
+        "CLIENT" | "CONNECTION" | "TYPE" | "ENGINE" | "DIALECT" | "DRIVER" | "ADAPTER" => {
+            Some(Role::DatabaseEngine)
+        }
+        "FILE" | "FILENAME" | "PATH" | "STORAGE" | "LOCATION" => Some(Role::DatabaseFile),
+        suffix => binding_entry(suffix).map(Role::Database),
+    }
+}
+
+fn binding_entry(suffix: &str) -> Option<&'static str> {
+    Some(match suffix {
+        "URL" | "URI" | "DSN" | "CONNECTION_STRING" | "PRISMA_URL" | "DIRECT_URL"
+        | "URL_NON_POOLING" | "URL_UNPOOLED" => "uri",
+        "HOST" | "HOSTNAME" | "SERVER" => "host",
+        "PORT" => "port",
+        "USER" | "USERNAME" => "username",
+        "PASSWORD" | "PASS" | "PASSWD" | "PWD" => "password",
+        "NAME" | "DB" | "DATABASE" | "DBNAME" => "database",
+        _ => return None,
+    })
+}
+
+/// Whether the name is that of a key or a password.
+pub(crate) fn is_confidential(name: &str) -> bool {
+    name.has_match(CONFIDENTIAL) && !name.has_match("PUBLIC|PUBLISHABLE")
+}
