@@ -11,7 +11,8 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use super::proxy::{self, is_loopback};
+use super::proxy;
+use crate::types::is_loopback;
 
 const PATH_FIELDS: [&str; 4] = [
     "certificate-authority",
@@ -74,7 +75,7 @@ pub(super) fn load(context: Option<&str>) -> Result<(Config, Option<String>), St
 
 /// Whether requests leave this host without TLS. kubectl sends no credentials then.
 fn is_exposed(config: &Config) -> bool {
-    let is_local = is_loopback(&config.cluster_url) && config.proxy_url.is_none();
+    let is_local = config.cluster_url.host().is_some_and(is_loopback) && config.proxy_url.is_none();
     config.cluster_url.scheme_str() != Some("https") && !is_local
 }
 

@@ -5,6 +5,8 @@ use std::net::IpAddr;
 use hyper::Uri;
 use ipnet::IpNet;
 
+use crate::types::is_loopback;
+
 /// `NO_PROXY` and the exception for loopback apply only to a proxy from the environment.
 pub(super) fn select(server: &Uri, explicit: Option<&str>) -> Result<Option<Uri>, String> {
     let variable = |names: [&str; 2]| {
@@ -13,7 +15,7 @@ pub(super) fn select(server: &Uri, explicit: Option<&str>) -> Result<Option<Uri>
     };
     let exemptions = variable(["NO_PROXY", "no_proxy"]).unwrap_or_default();
     let inherited = variable(["HTTPS_PROXY", "https_proxy"])
-        .filter(|_| !is_loopback(server) && !is_exempt(server, &exemptions));
+        .filter(|_| !server.host().is_some_and(is_loopback) && !is_exempt(server, &exemptions));
     explicit.or(inherited.as_deref()).map(parse).transpose()
 }
 
@@ -25,11 +27,6 @@ fn parse(url: &str) -> Result<Uri, String> {
         Some(_) => return Err("the proxy URL must use http, https or socks5".to_owned()),
     };
     parsed.map_err(|error| format!("the proxy URL is invalid: {error}"))
-}
-
-pub(super) fn is_loopback(server: &Uri) -> bool {
-    let host = server.host().unwrap_or_default().trim_matches(['[', ']']);
-    host == "localhost" || host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback())
 }
 
 /// An empty or invalid entry matches nothing.

@@ -1,7 +1,7 @@
 //! The address of a store on etcd.
 
 use std::fmt;
-use std::net::{IpAddr, Ipv6Addr};
+use std::net::Ipv6Addr;
 use std::str::FromStr;
 
 const DEFAULT_PORT: u16 = 2379;
@@ -56,7 +56,7 @@ impl EtcdUrl {
 
 impl EtcdEndpoint {
     pub fn is_loopback(&self) -> bool {
-        self.host == "localhost" || self.host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback())
+        super::is_loopback(&self.host)
     }
 
     fn parse(text: &str) -> Option<Self> {

@@ -8,6 +8,12 @@ use serde::{Deserialize, Serialize};
 /// Maximum length of a DNS name without the trailing dot (RFC 1035, section 2.3.4).
 pub(super) const MAX_HOST_BYTES: usize = 253;
 
+/// Whether connections to `host` never leave the machine. An IPv6 address may have the brackets of a URL.
+pub(crate) fn is_loopback(host: &str) -> bool {
+    let host = host.trim_matches(['[', ']']);
+    host == "localhost" || host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback())
+}
+
 /// An invalid host.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("a host must be a DNS name or an IP address, without brackets or a port")]
@@ -72,5 +78,26 @@ impl TryFrom<String> for PeerHost {
 impl From<PeerHost> for String {
     fn from(host: PeerHost) -> Self {
         host.to_string()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_localhost_and_loopback_addresses_are_loopback() {
+        for host in ["localhost", "127.0.0.1", "127.8.0.1", "::1", "[::1]"] {
+            assert!(is_loopback(host), "{host}");
+        }
+        for host in [
+            "",
+            "localhost.example",
+            "127.0.0.1.example",
+            "0.0.0.0",
+            "[fd00::1]",
+        ] {
+            assert!(!is_loopback(host), "{host}");
+        }
     }
 }

@@ -45,6 +45,7 @@ pub use digest::{Digest, DigestError, Hasher};
 pub(crate) use etcd_url::EtcdUrl;
 pub use gateway::{EndpointTls, GATEWAY_PORT, GatewayEndpoint};
 pub use generation::{Era, Generation};
+pub(crate) use host::is_loopback;
 pub use host::{HostError, PeerHost};
 pub use kubernetes::{
     ApiGeneration, ApiVersion, ApiVersionError, FieldNames, ObjectName, ResourceLayout,

@@ -1,6 +1,5 @@
 //! The endpoint, credentials and timeouts for S3, from environment variables.
 
-use std::net::IpAddr;
 use std::ops::RangeInclusive;
 use std::path::Path;
 use std::sync::Arc;
@@ -14,6 +13,7 @@ use super::container::{Authorization, ContainerCredentials};
 use super::transport::Transport;
 use crate::store::error::root_cause;
 use crate::store::variables;
+use crate::types::is_loopback;
 
 /// Looks up an environment variable.
 pub(in crate::store) type Variables<'a> = &'a dyn Fn(&str) -> Option<String>;
@@ -229,7 +229,7 @@ impl Environment<'_> {
 
     fn container(&self, url: &Url, transport: Transport) -> Result<ContainerCredentials, String> {
         let is_private = url.scheme() == "https"
-            || is_loopback(url)
+            || url.host_str().is_some_and(is_loopback)
             || AGENT_HOSTS.contains(&url.host_str().unwrap_or_default());
         let token = self.get("AWS_CONTAINER_AUTHORIZATION_TOKEN");
         let authorization = match self.get("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE") {
@@ -254,7 +254,7 @@ impl Environment<'_> {
         let endpoint = self.url(&["AWS_ENDPOINT_URL_STS", "AWS_ENDPOINT_URL"])?;
         if endpoint
             .as_ref()
-            .is_some_and(|url| url.scheme() == "http" && !is_loopback(url))
+            .is_some_and(|url| url.scheme() == "http" && !url.host_str().is_some_and(is_loopback))
         {
             return Err(
                 "an http:// endpoint would receive the web identity token unencrypted; set $AWS_ENDPOINT_URL_STS to \
@@ -269,11 +269,6 @@ impl Environment<'_> {
             (Key::StsEndpoint, endpoint.map(String::from)),
         ])
     }
-}
-
-fn is_loopback(url: &Url) -> bool {
-    let host = url.host_str().unwrap_or_default().trim_matches(['[', ']']);
-    host == "localhost" || host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback())
 }
 
 #[cfg(test)]

@@ -1,6 +1,7 @@
 //! The keys that prepare a machine for a service: `packages`, `setup` and `listen`. They are not part of a version.
 
 use crate::types::Command;
+pub(crate) use crate::types::is_loopback;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Setup {
@@ -39,14 +40,6 @@ pub(crate) enum Server {
     Postgresql,
     Mysql,
     Redis,
-}
-
-/// Whether connections to `host` never leave the machine.
-pub(crate) fn is_loopback(host: &str) -> bool {
-    host == "localhost"
-        || host
-            .parse()
-            .is_ok_and(|ip: std::net::IpAddr| ip.is_loopback())
 }
 
 /// The names that distributions give the unit of a provider kind's server.
