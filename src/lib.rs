@@ -21,6 +21,7 @@ pub mod mesh;
 mod ops;
 pub mod provision;
 pub mod push;
+mod shell_library;
 pub mod signals;
 pub mod site;
 pub mod state;

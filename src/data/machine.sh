@@ -1,6 +1,7 @@
 # shellcheck shell=sh disable=SC2154,SC2034
 # The start of every data script, which runs $action for $service. Data is copied or replaced only on a machine that no
 # other store has pushed to, and by one transfer at a time.
+set -u
 PATH=$PATH:/usr/sbin:/sbin
 root=${GRID_RELEASE%/current}
 commands=$root/current/commands/$service live=$root/current/services/$service aside=$root/set-aside/$service/$tag

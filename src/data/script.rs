@@ -11,6 +11,7 @@ use crate::delivery::invocation::ScriptExit;
 use crate::delivery::{Couriers, Target, container_data};
 use crate::kinds::{Connection, Endpoint, Owner, Provider, data_argument};
 use crate::mesh::{Mesh, Node};
+use crate::shell_library;
 use crate::state::data::{Item, Place};
 use crate::state::persist;
 use crate::types::shell::ShellScript;
@@ -182,8 +183,9 @@ fn add_file_actions(script: &mut ShellScript, request: Request<'_>) {
         .set("owner", owner.map_or("", |owner| owner.as_str()))
         .set("parent", request.call.parent.unwrap_or_default())
         .set("subpath", request.call.subpath.unwrap_or_default())
-        .include(include_str!("../delivery/receive/safe_paths.sh"))
-        .include(include_str!("../delivery/receive/volume_record.sh"))
+        .include(shell_library::BASICS)
+        .include(shell_library::ENTER)
+        .include(shell_library::VOLUME_RECORD)
         .include(include_str!("files/paths.sh"))
         .include(include_str!("files/volumes.sh"))
         .include(include_str!("files/sqlite.sh"))

@@ -8,6 +8,7 @@ use std::sync::{LazyLock, OnceLock};
 
 use super::compression::{Codec, Compressor};
 use crate::mesh::Become;
+use crate::shell_library;
 use crate::types::shell::ShellScript;
 
 /// The longest command, in bytes, quoting included: libssh2 sends it in one packet.
@@ -35,6 +36,14 @@ pub(super) const LOADER: &str = concat!(
 /// The files of the receiver. Only the last one runs anything but assignments.
 const RECEIVER: &[&str] = &[
     include_str!("receive/prelude.sh"),
+    shell_library::BASICS,
+    shell_library::BOOT_PORTS,
+    shell_library::CACHES,
+    shell_library::ENTER,
+    shell_library::SERVICE_DIRECTORY,
+    shell_library::SQLITE,
+    shell_library::SYSTEM,
+    shell_library::VOLUME_RECORD,
     include_str!("receive/messages.sh"),
     include_str!("receive/disk.sh"),
     include_str!("receive/lock.sh"),
@@ -47,8 +56,6 @@ const RECEIVER: &[&str] = &[
     include_str!("receive/directories.sh"),
     include_str!("receive/swap.sh"),
     include_str!("receive/persist.sh"),
-    include_str!("receive/volume_record.sh"),
-    include_str!("receive/caches.sh"),
     include_str!("receive/set_aside.sh"),
     include_str!("receive/containers.sh"),
     include_str!("receive/sqlite.sh"),
@@ -65,7 +72,6 @@ const RECEIVER: &[&str] = &[
     include_str!("receive/runtime.sh"),
     include_str!("receive/build.sh"),
     include_str!("receive/system.sh"),
-    include_str!("receive/boot_ports.sh"),
     include_str!("receive/web_servers.sh"),
     include_str!("receive/prepare.sh"),
     include_str!("receive/activate.sh"),

@@ -8,6 +8,7 @@ use super::{Delivered, Delivery, ImageError, ImageFiles, Result};
 use crate::delivery::exec::{Input, InputEvent};
 use crate::delivery::invocation::{Invocation, ScriptError};
 use crate::delivery::{Couriers, Gate, Secrets, Target, sanitize};
+use crate::shell_library;
 use crate::state::images::repository;
 use crate::types::shell::ShellScript;
 
@@ -145,7 +146,7 @@ impl Transfer<'_> {
             .set("repository", &self.repository())
             .set("id", &delivery.id.to_string())
             .set("store", &delivery.store.to_string())
-            .include(include_str!("../compose/application/packages.sh"))
+            .include(shell_library::PACKAGES)
             .include(include_str!("transfer.sh"));
         let mut invocation = Invocation::of(&script, timeout);
         invocation.input = Some(Box::new(FileInput(input, delivery.gate.clone())));

@@ -1,6 +1,6 @@
 //! Shared value types: names, paths, digests, generations, secrets and fence tokens.
 //!
-//! This is the lowest layer and imports no other module. Constructors validate their input, so other code need not.
+//! Constructors validate their input, so other code need not.
 
 mod address;
 pub(crate) mod atomic_file;

@@ -1,7 +1,6 @@
 //! Shell quoting, and the builder of all generated scripts.
 
-/// Defines `visit_page`, for the check of a site and for the visit through its balancer.
-pub(crate) const PAGE_FUNCTIONS: &str = include_str!("page.sh");
+use crate::shell_library::PRELUDE;
 
 /// Single-quotes `text` for a POSIX shell. The result is part of release digests.
 pub(crate) fn quote(text: &str) -> String {
@@ -44,11 +43,8 @@ impl ShellScript {
         std::mem::take(&mut self.0)
     }
 
-    /// The script, after the functions of `prelude.sh`.
+    /// The script, after the functions of [`PRELUDE`].
     pub fn with_prelude(&self) -> String {
-        Self::default()
-            .include(include_str!("prelude.sh"))
-            .text(&self.0)
-            .finish()
+        Self::default().include(PRELUDE).text(&self.0).finish()
     }
 }

@@ -36,8 +36,8 @@ fn a_page_passes_if_its_redirects_end_below_status_500() {
         }
     });
     let script = concat!(
-        include_str!("../../src/types/prelude.sh"),
-        include_str!("../../src/types/page.sh"),
+        include_str!("../../src/shell_library/prelude.sh"),
+        include_str!("../../src/shell_library/page.sh"),
         include_str!("../../src/compose/web/pages.sh"),
         "check_pages '' /ok \"$0\" 2>&1"
     );

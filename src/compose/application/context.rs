@@ -2,6 +2,7 @@
 
 use super::{ShellScript, runtime, sequence_with};
 use crate::mesh::extensions::application::{Application, Steps};
+use crate::shell_library;
 use crate::types::{Command, Digest, ServiceName, shell};
 
 /// Starts the script again with `$output` mounted read-only, where the machine allows that.
@@ -102,7 +103,7 @@ impl Context<'_> {
         match &self.application.user {
             Some(user) => script
                 .set("user", user)
-                .include(include_str!("become.sh"))
+                .include(shell_library::BECOME)
                 .line(format!("become sh -c {} grid \"$@\"", shell::quote(&body))),
             None => script.line(body),
         };

@@ -7,6 +7,7 @@ use crate::compose::World;
 use crate::kinds::Owner;
 use crate::mesh::extensions::setup::{Listener, Server, is_loopback};
 use crate::mesh::{Node, Service};
+use crate::shell_library;
 
 /// A file and not part of the script, because a consumer's new machine waits for the provider's files that name it.
 const CLIENTS_FILE: &str = "grid-clients";
@@ -66,7 +67,7 @@ impl<'a> OpenServer<'a> {
                 .set("port", &self.port.to_string())
                 .set("mark", &self.mark)
                 .set("clients", CLIENTS_FILE)
-                .include(include_str!("become.sh"))
+                .include(shell_library::BECOME)
                 .include(include_str!("postgresql.sh")),
             Server::Mysql => script.include(include_str!("mysql.sh")),
             Server::Redis => script

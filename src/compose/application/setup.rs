@@ -3,6 +3,7 @@
 use super::{ShellScript, sequence};
 use crate::mesh::Service;
 use crate::mesh::extensions::setup::{Server, Setup};
+use crate::shell_library;
 use crate::state::manifest::FileEntry;
 
 /// Debian creates the first cluster in the system's locale. Without one, its databases get the encoding SQL_ASCII.
@@ -32,7 +33,7 @@ pub(in crate::compose) fn script(
                 .line("trap disable_socket EXIT");
         }
         script
-            .include(include_str!("packages.sh"))
+            .include(shell_library::PACKAGES)
             .line(format!("install_packages {}", setup.packages.join(" ")));
     }
     // After the packages, which may bring the user.
@@ -81,7 +82,7 @@ pub(in crate::compose) fn requirements_script(setup: &Setup, user: Option<&str>)
     }
     let mut script = ShellScript::default();
     script
-        .include(include_str!("packages.sh"))
+        .include(shell_library::PACKAGES)
         .include(include_str!("requirements.sh"));
     script.line(format!("require_packages {}", setup.packages.join(" ")));
     if let Some(user) = user {

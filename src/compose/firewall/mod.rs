@@ -13,6 +13,7 @@ use super::ComposeError;
 use super::files::{Files, seconds};
 use crate::mesh::Limits;
 use crate::mesh::extensions::firewall::FIREWALL_SERVICE;
+use crate::shell_library;
 use crate::state::bundle::Content;
 use crate::state::manifest::{Manifest, ServiceManifest, Step};
 use crate::state::steps::{REQUIRE, SETUP};
@@ -96,7 +97,7 @@ impl Rules<'_> {
             .line("lock && load_table")
             .with_prelude();
         let setup = ShellScript::default()
-            .include(include_str!("../application/packages.sh"))
+            .include(shell_library::PACKAGES)
             .include(include_str!("setup.sh"))
             .with_prelude();
         let mut scripts = vec![

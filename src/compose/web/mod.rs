@@ -8,8 +8,9 @@ mod route;
 pub(super) use self::route::route_files;
 use crate::mesh::extensions::application::HttpCheck;
 use crate::mesh::extensions::web::{DRAIN_SECONDS, Overlap, WebProcess, route_key};
+use crate::shell_library;
 use crate::state::steps::{BALANCER_FILE, WEB_MARKER};
-use crate::types::shell::{PAGE_FUNCTIONS, ShellScript, quote};
+use crate::types::shell::{ShellScript, quote};
 use crate::types::{Digest, MeshName, ServiceName};
 
 /// A hop answers 425 only for a request that has reached no process, so the public balancer may send it elsewhere.
@@ -34,7 +35,7 @@ pub(super) type CommandFiles = Vec<(String, String)>;
 /// The script that manages the machine's balancer.
 fn balancer() -> (String, String) {
     let parts = [
-        include_str!("ports.sh"),
+        shell_library::PORTS,
         include_str!("routes.sh"),
         include_str!("configuration.sh"),
         include_str!("hold.sh"),
@@ -90,7 +91,7 @@ impl WebService<'_> {
             .iter()
             .map(|_| self.web.port)
             .chain(self.web.overlap.map(|overlap| overlap.port));
-        script.include(include_str!("ports.sh"));
+        script.include(shell_library::PORTS);
         for port in ports {
             script.line(format!("require_port {port} '{owner}' '; {hint}'"));
         }
@@ -105,7 +106,7 @@ impl WebService<'_> {
 
     pub fn require_listener(&self, script: &mut ShellScript) {
         script
-            .include(include_str!("ports.sh"))
+            .include(shell_library::PORTS)
             .line(format!("require_listener {}", self.web.port));
     }
 
@@ -119,7 +120,7 @@ impl WebService<'_> {
             .set("port", &port.to_string())
             .set("domains", &pages.domains.join(" "))
             .set("scheme", &pages.scheme)
-            .include(PAGE_FUNCTIONS)
+            .include(shell_library::PAGE)
             .include(include_str!("pages.sh"))
             .line(format!("check_pages \"{units}\" {paths}"));
     }

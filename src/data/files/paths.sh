@@ -3,15 +3,9 @@
 #
 # Every action sees the same files: grid's own links are followed, and the application's links are not.
 export LC_ALL=C
-nl=$(printf '\n.') && nl=${nl%.}
-tab=$(printf '\t')
 data=$root/data/$service
 
-exists() { [ -e "$1" ] || [ -L "$1" ]; }
-is_directory() { [ -d "$1" ] && ! [ -L "$1" ]; }
-is_file() { [ -f "$1" ] && ! [ -L "$1" ]; }
 is_within() { case $1/ in "${2%/}"/*) ;; *) return 1 ;; esac }
-has_line() { case $nl$1$nl in *"$nl$2$nl"*) ;; *) return 1 ;; esac }
 has_gnu_tar() { tar --version 2>/dev/null | grep -q GNU; }
 # Gives $2 the mode of $1, and its owner if this login may.
 copy_attributes() {

@@ -12,12 +12,11 @@
 #   check-net   fails without those connections
 #
 # The last line of a failure is its cause. The status 3 means that the cause ends with a `persist` line.
-set +uf
-unset IFS
+set -u
+umask 022
 running=$4 next=${5:-/dev/null} run_name=${6-} GRID_RELEASE=$current
 at_risk="" data_directories="" code_directories=""
 
-say() { printf '%s\n' "$1"; }
 print_volumes() { cut -s -f3 "$1/commands/$service/persist" 2>/dev/null; }
 
 # Calls function $1 for each container, after `find_written_files`. A job's files never outlast its run.
@@ -125,7 +124,7 @@ set_aside_unnamed_files() {
 stop_and_set_aside() {
 	require_room_for_databases
 	create_aside && scratch=$(mktemp -d "$copies/.keep.XXXXXX") || exit
-	trap 'kill $! 2>/dev/null; rm -rf "$scratch"' EXIT
+	trap 'kill ${!:-} 2>/dev/null; rm -rf "$scratch"' EXIT
 	hold_container
 	stop_processes
 	insist copy_databases

@@ -1,12 +1,12 @@
 # shellcheck shell=sh disable=SC2015,SC2016,SC2030,SC2031,SC2034,SC2086,SC2154,SC3013,SC3043
-# Classifies the files that the selected container (keep.sh) has written. Paths are relative to its root directory.
+# Classifies the files that the container of `select_container` has written. Paths are relative to its root directory.
 
 # Chromium creates SQLite databases in .pki/.
 container_caches=".npm/$nl.pki/$nl/*/tmp/cache/$nl/*/.next/cache/"
 # Has the directories that a push has named.
 named_directories=$records/.named
 
-# Runs a function with the settings that the receiver's functions expect.
+# Runs a function with the settings that the library's functions on lists need.
 with_lines() (
 	IFS=$nl
 	set -f

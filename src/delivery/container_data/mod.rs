@@ -3,20 +3,20 @@
 //! The controller sends it each time. As part of a release it would restart every service with `image`, and would not
 //! protect the containers of earlier releases.
 
+use crate::shell_library;
 use crate::types::shell::ShellScript;
 
 /// Sets the variable `container_script` in `script`. `actions.sh` describes its arguments.
 pub(crate) fn define_in(script: &mut ShellScript) -> &mut ShellScript {
     let text = ShellScript::default()
-        .line("action=$1 request_root=$2 service=$3 svc=$3 repository= id=")
-        .include(include_str!("../receive/prelude.sh"))
-        .include(include_str!("../receive/caches.sh"))
-        .include(include_str!("../receive/sqlite.sh"))
-        .include(include_str!("../../compose/application/container/image.sh"))
-        .include(include_str!(
-            "../../compose/application/container/volumes.sh"
-        ))
-        .include(include_str!("../../compose/application/container/keep.sh"))
+        .line("action=$1 root=$2 service=$3 svc=$3 repository= id=")
+        .line("PATH=${PATH:-/usr/bin:/bin}:/usr/local/sbin")
+        .include(shell_library::BASICS)
+        .include(shell_library::CACHES)
+        .include(shell_library::SQLITE)
+        .include(shell_library::CONTAINER_IMAGE)
+        .include(shell_library::CONTAINER_VOLUMES)
+        .include(shell_library::CONTAINER_KEEP)
         .include(include_str!("files.sh"))
         .include(include_str!("egress.sh"))
         .include(include_str!("actions.sh"))

@@ -4,12 +4,6 @@
 
 dependencies=$root/dependencies
 
-print_system() (
-	# shellcheck source=/dev/null
-	[ ! -r /etc/os-release ] || . /etc/os-release
-	system=${ID-linux}${VERSION_ID-${VERSION_CODENAME-}}
-	case $system in *[!a-z0-9.]*) say "$system" | tr -cd "a-z0-9." ;; *) printf %s "$system" ;; esac
-)
 # Sets $built to the name of a complete build of key $1.
 build_dependencies() {
 	local GRID_DEPENDENCIES

@@ -14,16 +14,6 @@
 # The services that keep their directory in this send, and those that get a new one.
 kept_services="" fresh_services=""
 
-select_directory() { directory=$1/services/$svc record=$1/.service.$svc; }
-# Sets $directory and $record to the real directory of $svc in release directory $1. Fails if there is none.
-locate_directory() {
-	local home
-	select_directory "$1"
-	[ -L "$directory" ] || { [ -d "$directory" ]; return; }
-	cd -P -- "$directory" || return 1
-	home=${PWD%/services/*}
-	cd / && select_directory "$releases/${home##*/}" && is_directory "$directory" && [ "$directory" -ef "$1/services/$svc" ]
-}
 # Sets $workdir for the commands of $svc in release $1. It is never a link, which tools such as cp would not follow.
 select_workdir() {
 	workdir=$releases/$1/services/$svc

@@ -2,7 +2,6 @@
 
 failure_step="" failure_service=- failure_text="" failure_codes="" last_heartbeat=0 repair_count=0 recovering=""
 
-say() { printf "%s\n" "$1"; }
 note() { printf "note %.1000s\n" "$1"; }
 # Announces step $1 of service $2, which may be silent for $3 seconds.
 announce() {

@@ -1,24 +1,6 @@
 # Changes below a service's directory. The service's user may replace any entry there with a link at any time, so these
 # functions enter a directory, confirm its location, and then use only plain names. Each runs in a subshell.
 
-# Enters the parent directory of the relative path $2 below directory $1, and sets $name to the rest. With $3 "create",
-# missing directories are created; with "replace", entries in their way are also set aside.
-enter() {
-	local part expected entered=""
-	name=$2
-	cd -P -- "$1" || return 1
-	while [ "${name#*/}" != "$name" ]; do
-		part=${name%%/*} name=${name#*/}
-		expected=$PWD/$part
-		if ! is_directory "./$part"; then
-			[ "${3-}" != replace ] || ! exists "./$part" || displace "$part" "$entered$part" || return 1
-			[ "${3-}" ] && mkdir "./$part" || return 1
-			[ -O . ] || chown -h "$(stat -c %u:%g .)" "./$part"
-		fi
-		cd -P "./$part" && [ "$(readlink /proc/self/cwd)" = "$expected" ] || return 1
-		entered=$entered$part/
-	done
-}
 # uutils' mv refuses to put a dangling link in place of a link to a directory.
 rename() {
 	[ ! -L "$1" ] || [ -e "$1" ] || [ ! -L "$2" ] || [ ! -d "$2" ] || { mv -fT -- "$1" "$2" 2>/dev/null && return; rm -f -- "$2"; }

@@ -1,7 +1,6 @@
 # An SQLite database that the running version has written stays in use, unless `caches` names it or a rollback replaces
 # it. A version that needs a new directory is refused until `persist` has the database, and a repair leaves it alone.
 
-is_sqlite() { is_file "$1" && [ "$(timeout 10 head -c 15 -- "$1")" = "SQLite format 3" ]; }
 # Whether the relative path $1 in the selected directory is a database with contents that the sums file $2 lacks.
 # Committed rows may be in the write-ahead log alone. A reader leaves that log empty.
 is_written_database() {
@@ -14,13 +13,6 @@ is_live_database() {
 	(locate_directory "$1" && read_caches "$2" && is_written_database "${3#services/"$svc"/}" "$2/sums")
 }
 
-# Prints the arguments whose size is a whole number of database pages, which saves a process for most other files.
-print_paged_files() {
-	local line
-	for line in $(cd "$directory" && stat -c "%s %n" -- "$@"); do
-		[ "${line%% *}" = 0 ] || [ $((${line%% *} % 512)) != 0 ] || say "${line#* }"
-	done
-}
 # Prints the databases that were written in the selected directory. The listing omits persistent paths.
 print_written_databases() {
 	local listing candidates path caches
@@ -35,15 +27,6 @@ print_written_databases() {
 }
 
 print_declared_path() { if [ "$kind" = directory ]; then say "$path/"; else say "$path"; fi; }
-# Prints the lines $1 as the items of a TOML array.
-print_toml_items() {
-	local item separator=""
-	for item in $1; do
-		case $item in *\"*) item="'''$item'''" ;; *) item=\"$item\" ;; esac
-		printf %s "$separator$item"
-		separator=", "
-	done
-}
 refuse_directory_loss() {
 	local databases paths
 	! has "$kept_services" "$svc" || is_prebuilt || return 0

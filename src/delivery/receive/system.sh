@@ -1,6 +1,5 @@
 # Prepares for the machine's own upgrades: of its libraries, and to another release of the system.
 
-needrestart_file=/etc/needrestart/conf.d/grid.conf
 # needrestart evaluates this Perl code on each run. It still restarts the daemons of `run`, for their new libraries.
 # A job would run twice, and a container would lose its files while its libraries stay the same. The balancer's timer
 # reloads it. The proxies of containers would drop their connections, and the instance of `overlap` ends by itself.
@@ -31,25 +30,6 @@ configure_needrestart() {
 		read_error || note "failed to exempt jobs and the balancer from needrestart: $error"
 }
 
-# Whether `build` of $svc runs on the machine's own system. $1 is the release directory.
-builds_on_system() { [ -f "$1/commands/$svc/build" ] && [ ! -f "$1/services/$svc/.container" ]; }
-# Whether the selected directory has a virtual environment whose interpreter is gone, or has another version by now.
-has_stale_virtualenv() {
-	local path program
-	list_directory "$directory"
-	for path in $entries; do
-		[ -f "$path/pyvenv.cfg" ] && [ -L "$path/bin/python" ] && is_directory "$path" || continue
-		[ -e "$path/bin/python" ] || return 0
-		program=$(readlink -f "$path/bin/python")
-		case ${program##*/} in python[0-9].[0-9]*) [ -d "$path/lib/${program##*/}" ] || return 0 ;; esac
-	done
-	return 1
-}
-# Whether the selected directory was built for another system than $1. Up to 30c51789, that was not recorded.
-is_built_for_other_system() {
-	read_line "$record.system"
-	if [ "$first_line" ]; then [ "$first_line" != "$1" ]; else has_stale_virtualenv; fi
-}
 # Records the system for which $svc is about to be built, and makes a build for another one run again.
 expire_build() {
 	local system

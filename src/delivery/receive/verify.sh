@@ -159,3 +159,9 @@ fail_verification() {
 	stat -c %f "$root" >/dev/null || fail start - "this machine lacks: stat with -c" missing-tools
 	fail verify - "$1 ${drift%%"$nl"*} is modified or missing"
 }
+# Whether the drifted path $3 of release directory $1 is a file that the running version may rewrite. $2 has the
+# declarations. Only an exact name counts, since a pattern or a directory may also match files that need their repair.
+is_rewritable() {
+	local caches
+	is_live "$1/services/$svc" && is_file "$1/$3" && read_caches "$2" && is_named_cache "${3#services/"$svc"/}"
+}

@@ -11,6 +11,7 @@ use crate::delivery::protocol::message::sanitize;
 use crate::delivery::worker::uses_ssh;
 use crate::delivery::{FailedStep, Failure, Target, container_data, failure};
 use crate::mesh::extensions::drain::Drain;
+use crate::shell_library;
 use crate::types::shell::ShellScript;
 use crate::types::{NodeName, ServiceName};
 
@@ -91,14 +92,14 @@ impl HealthTest {
             }
         }
         let mut script = ShellScript::default();
-        script.include(include_str!("../receive/volume_record.sh"));
+        script.include(shell_library::VOLUME_RECORD);
         if !with_image.is_empty() {
             container_data::define_in(&mut script)
                 .set("with_image", &with_image.join(" "))
                 .set("container_seconds", &CONTAINER_SECONDS.to_string())
                 .include(include_str!("containers.sh"));
         }
-        script.include(include_str!("../receive/boot_ports.sh"));
+        script.include(shell_library::BOOT_PORTS);
         Some(Invocation::new(
             &script.text(include_str!("health.sh")).finish(),
             &arguments,

@@ -6,7 +6,8 @@ use super::{Operation, TrafficControl, fields};
 use crate::delivery::Target;
 use crate::delivery::invocation::Invocation;
 use crate::mesh::extensions::web::Route;
-use crate::types::shell::{PAGE_FUNCTIONS, ShellScript};
+use crate::shell_library;
+use crate::types::shell::ShellScript;
 
 /// Ten requests may take 20 seconds each.
 const VISIT_TIMEOUT: Duration = Duration::from_secs(220);
@@ -31,7 +32,7 @@ impl Visit {
         script
             .set("domains", &self.route.domains.join(" "))
             .set("scheme", self.route.scheme())
-            .include(PAGE_FUNCTIONS)
+            .include(shell_library::PAGE)
             .include(include_str!("visit.sh"));
         Invocation::of(&script, VISIT_TIMEOUT)
     }

@@ -6,6 +6,7 @@ use std::time::Duration;
 use super::health::MachineHealth;
 use crate::delivery::invocation::Invocation;
 use crate::delivery::{Couriers, Secrets, Target, sanitize};
+use crate::shell_library;
 use crate::types::shell::ShellScript;
 use crate::types::{NodeName, ServiceName};
 
@@ -15,13 +16,11 @@ const MAX_WARNINGS: usize = 32;
 fn invocation(target: &Target) -> Invocation {
     let mut script = ShellScript::default();
     script
-        .set("request_root", target.node.root.as_str())
+        .set("root", target.node.root.as_str())
         .set("node", target.node.name.as_str())
-        .line(r#"say() { printf '%s\n' "$1"; }"#)
-        .include(include_str!("../../delivery/receive/prelude.sh"))
-        .include(include_str!("../../delivery/receive/directories.sh"))
-        .include(include_str!("../../delivery/receive/build.sh"))
-        .include(include_str!("../../delivery/receive/system.sh"))
+        .include(shell_library::BASICS)
+        .include(shell_library::SERVICE_DIRECTORY)
+        .include(shell_library::SYSTEM)
         .include(include_str!("machine.sh"));
     Invocation::of(&script, TIMEOUT)
 }

@@ -1,9 +1,13 @@
 # shellcheck shell=sh disable=SC2015,SC2034,SC2086,SC2154,SC3043
-# Reads the health of the machine itself, and changes nothing. It follows the receiver's functions. The lines are:
+# Reads the health of the machine itself, and changes nothing. The lines are:
 #
 #   warning TEXT              a condition that may lead to a failure
 #   unhealthy SERVICE TEXT    a service that would not work after its next start
+set -uf
+IFS=$nl
+PATH=${PATH:-/usr/bin:/bin}:/usr/local/sbin:/usr/sbin:/sbin
 export LC_ALL=C
+releases=$root/releases
 
 # Prints a line of `df` with the option $1 for each file system that has releases, data, images or logs.
 print_file_systems() {

@@ -29,7 +29,7 @@ at box systemd-run --quiet haproxy -f /etc/applications.cfg
 
 released_balancer >"$B/released"
 (cd "$REPOSITORY/src/compose/web" &&
-  sed -n '/let parts/,/];/s/.*"\(.*\)".*/\1/p' mod.rs | xargs cat ../../types/prelude.sh) >"$B/current"
+  sed -n '/let parts/,/];/s/.*"\(.*\)".*/\1/p' mod.rs | xargs cat ../../shell_library/{prelude,ports}.sh) >"$B/current"
 machine=box script=current
 step() { # EXIT ACTION KEY [VARIABLE=VALUE]
   local code=0

@@ -40,7 +40,12 @@ pub enum Shell {
 pub fn receiver_source() -> String {
     let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/delivery");
     let list = fs::read_to_string(directory.join("script.rs")).unwrap();
-    let files = list.split('"').filter(|text| text.starts_with("receive/"));
+    let files =
+        list.split(['"', ' ', ','])
+            .filter_map(|word| match word.strip_prefix("shell_library::") {
+                Some(name) => Some(format!("../shell_library/{}.sh", name.to_lowercase())),
+                None => word.starts_with("receive/").then(|| word.to_owned()),
+            });
     files
         .map(|file| fs::read_to_string(directory.join(file)).unwrap())
         .collect()

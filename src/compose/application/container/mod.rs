@@ -15,6 +15,7 @@ use crate::mesh::extensions::application::{Process, ProcessName, unit_prefix};
 use crate::mesh::extensions::image::{ASSETS_DIRECTORY, DEFAULT_COMMAND, Image, is_server_kind};
 use crate::mesh::extensions::setup::is_loopback;
 use crate::mesh::{Node, Service};
+use crate::shell_library;
 use crate::state::images::{CONTROL_FILE, repository};
 use crate::types::{Command, MeshName, shell};
 
@@ -79,7 +80,7 @@ impl Container<'_> {
             .set("is_private", if self.image.is_private() { "1" } else { "" })
             .set("port", &port.unwrap_or_default())
             .set("endpoints", &self.endpoints.join(" "))
-            .include(include_str!("image.sh"))
+            .include(shell_library::CONTAINER_IMAGE)
             .include(include_str!("network.sh"));
         script
     }
@@ -105,8 +106,8 @@ impl Container<'_> {
     /// The text of [`CONTROL_FILE`].
     pub fn control(&self) -> String {
         self.library()
-            .include(include_str!("volumes.sh"))
-            .include(include_str!("keep.sh"))
+            .include(shell_library::CONTAINER_VOLUMES)
+            .include(shell_library::CONTAINER_KEEP)
             .include(include_str!("control.sh"))
             .with_prelude()
     }
@@ -136,7 +137,7 @@ impl Container<'_> {
         for port in ports.filter(|port| web.is_none_or(|web| web.port != *port)) {
             let owner = format!("/grid[.]{}[.]", self.mesh);
             script
-                .include(include_str!("../../web/ports.sh"))
+                .include(shell_library::PORTS)
                 .line(format!("require_port {port} '{owner}' '; set `{key}`'"));
         }
         if !self.has_declared_check() && web.is_some_and(|web| web.overlap.is_some()) {

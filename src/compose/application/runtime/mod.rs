@@ -2,6 +2,7 @@
 
 use super::ShellScript;
 use crate::mesh::extensions::runtime::{Interpreter, Runtime, RuntimeMirrors};
+use crate::shell_library;
 use crate::types::{Digest, ServiceName};
 
 const NODE_SERVER: &str = "https://nodejs.org/dist";
@@ -71,8 +72,8 @@ pub(in crate::compose) fn installer(user: Option<&str>, mirrors: &RuntimeMirrors
         .set("python_server", python_server)
         .set("python_fallback", python_fallback)
         .set("python_finisher", include_str!("finish.py"))
-        .include(include_str!("../become.sh"))
-        .include(include_str!("../packages.sh"))
+        .include(shell_library::BECOME)
+        .include(shell_library::PACKAGES)
         .include(include_str!("python.sh"))
         .include(include_str!("node.sh"))
         .include(include_str!("download.sh"))

@@ -103,7 +103,7 @@ is_tidy() {
 }
 
 # Runs one action of the machine's script without a controller, for all paths or for one.
-(cd "$REPOSITORY/src" && cat types/prelude.sh data/machine.sh delivery/receive/{safe_paths,volume_record}.sh \
+(cd "$REPOSITORY/src" && cat shell_library/prelude.sh data/machine.sh shell_library/{basics,enter,volume_record}.sh \
   data/files/{paths,volumes,sqlite,dump,load,switch,widened,actions}.sh) | sed 's/^\t*//' >"$B/script"
 act() { # ACTION [PATH]
   local action=$1 path kind items="" token
@@ -116,6 +116,6 @@ act() { # ACTION [PATH]
   token=$(<"$ROOT/token") items=${items%?}
   setsid -w env PATH="${FAULTY:+$FAULTY:}$B/bin" GRID_RELEASE="$ROOT/current" action="$action" items="$items" \
     service=app owner=daemon copy=live tag="${TAG:-1-1}" store="${token%%-*}" is_forced="${FORCE:-}" \
-    sh "$B/script" 2>"$OUT"
+    has_image="" sh "$B/script" 2>"$OUT"
 }
 refuses() { ! act "$@" || fail "$1 succeeded"; }

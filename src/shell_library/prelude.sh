@@ -1,4 +1,8 @@
 # shellcheck shell=sh
+# The start of most scripts, which `ShellScript::with_prelude` adds.
+#
+# Needs: nothing
+# Provides: fail, installed, require_root
 fail() {
 	printf '%s\n' "$@" >&2
 	exit 1

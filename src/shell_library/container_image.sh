@@ -6,6 +6,10 @@
 #   health                the words of HEALTHCHECK, each ending in a NUL byte
 #   health-timeout        its timeout in nanoseconds, or 0
 #   has-init              exists if the image has a supervisor that must be process 1
+#
+# Needs: PRELUDE, $root, $service, $repository, $id
+# Provides: $image, $records, $current, $facts, $kept_volumes, $copies, $nl, require_image, for_each, is_usable_by_user,
+#   is_podman, make_private_directory, create_sample
 PATH=$PATH:/usr/sbin:/sbin
 image=$repository:$id records=$root/images/$service current=$root/current/services/$service
 facts=$records/.$id

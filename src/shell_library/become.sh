@@ -1,5 +1,8 @@
 # shellcheck shell=sh disable=SC2154
 # Replaces the shell with the command "$@", run as $user.
+#
+# Needs: PRELUDE, $user
+# Provides: become
 become() {
 	uid=$(id -u "$user" 2>/dev/null) || fail "this machine has no user $user"
 	[ "$(id -u)" != "$uid" ] || exec "$@"

@@ -1,5 +1,8 @@
 # shellcheck shell=sh disable=SC2012,SC2015,SC2016,SC2086,SC2154
 # Copies directories out of images. Only a new, empty volume gets the image's files.
+#
+# Needs: CONTAINER_IMAGE, $GRID_RELEASE; $engine and $user from require_image
+# Provides: $scratch, is_empty, resolve_in, was_persistent, seed_volume, extract_assets
 scratch=$root/data/.copy.$service
 
 is_empty() { [ -z "$(ls -A "$1" | head -n 1)" ]; }

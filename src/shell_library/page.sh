@@ -1,6 +1,9 @@
 # shellcheck shell=sh disable=SC2016,SC2034,SC2154
 # Requests a page as a visitor does, following the redirects within $domains. Visitors arrive by $scheme.
-# The caller defines `exchange`, which sends its input to the server, and filters the answer with `sed -n "$only_head"`.
+#
+# Needs: $domains, $scheme; the function `exchange`, which sends its input to the server, and filters the answer with
+#   `sed -n "$only_head"`
+# Provides: $only_head, visit_page
 only_head='/^HTTP\/[0-9.]* [2-9]/,${p;/^.\{0,1\}$/q;}'
 
 print_page_request() {

@@ -1,7 +1,9 @@
+# shellcheck shell=sh disable=SC2015
 # Records the volumes that hold persistent data, in ROOT/volumes/SERVICE. A mount point without its volume is an
 # ordinary empty directory, which nothing else tells from a service that has no files yet.
 #
-# Health tests and data actions use these functions too, so the first two set their own shell options.
+# Needs: nothing; the functions set their own shell options
+# Provides: observe_volumes, record_volumes
 
 # observe_volumes ROOT SERVICE: prints the cause and fails if a recorded volume is missing.
 # Otherwise updates the record.

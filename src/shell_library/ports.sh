@@ -1,4 +1,8 @@
 # shellcheck shell=sh disable=SC2015
+# Finds the listeners on a TCP port.
+#
+# Needs: PRELUDE
+# Provides: listening_sockets, require_listener, require_port
 listening_sockets() {
 	awk -v port="$1" '$4 == "0A" && substr($2, length($2) - 4) == sprintf(":%04X", port) { print $10 }' \
 		/proc/net/tcp /proc/net/tcp6 2>/dev/null

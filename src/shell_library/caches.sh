@@ -1,4 +1,8 @@
+# shellcheck shell=sh disable=SC2034,SC2154,SC3043
 # Matches paths with `caches`, the files that a service can recreate.
+#
+# Needs: BASICS, $svc; for all but read_caches, a newline as IFS and `set -f`
+# Provides: read_caches, build_cache_test, is_cache, is_within_cache, is_named_cache
 
 default_caches="__pycache__/$nl*.pyc$nl.cache/$nl.pytest_cache/$nl.mypy_cache/$nl*.pid"
 
@@ -40,9 +44,3 @@ is_within_cache() {
 	done
 }
 is_named_cache() { has_line "$caches" "/$1" || has_line "$caches" "$1"; }
-# Whether the drifted path $3 of release directory $1 is a file that the running version may rewrite. $2 has the
-# declarations. Only an exact name counts, since a pattern or a directory may also match files that need their repair.
-is_rewritable() {
-	local caches
-	is_live "$1/services/$svc" && is_file "$1/$3" && read_caches "$2" && is_named_cache "${3#services/"$svc"/}"
-}

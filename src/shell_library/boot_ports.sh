@@ -1,5 +1,8 @@
+# shellcheck shell=sh disable=SC3043
 # Finds the units that are set to take a port of the balancer at the next boot. The first to start would get the port.
-# The health test includes this file too, so it uses nothing else of the receiver.
+#
+# Needs: nothing
+# Provides: print_balancer_ports, print_enabled_listeners, print_port_conflicts
 
 # Prints the ports of the installed balancer.
 print_balancer_ports() {

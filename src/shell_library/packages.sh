@@ -1,5 +1,8 @@
 # shellcheck shell=sh disable=SC2086
 # Installs the missing packages among the arguments. An upgrade could restart a server, so the others are left alone.
+#
+# Needs: PRELUDE
+# Provides: install_packages; has_package, once $manager is set
 install_packages() {
 	for manager in apt-get dnf apk ""; do installed "$manager" && break; done
 	[ "$manager" ] || fail "\`packages\` needs apt-get, dnf or apk, and this machine has none of them"

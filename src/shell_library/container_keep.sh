@@ -3,6 +3,13 @@
 # and before its removal, and no file in a volume is replaced. From then on, the old version mounts that volume too.
 #
 # The functions act on $container, whose process 1 is $pid and whose root directory is $files.
+#
+# Needs: CONTAINER_VOLUMES, $engine, $key (MESH.SERVICE), $volumes (a relative path on each line); for keep_files to run in
+#   a unit, a script that calls it for the arguments `keep-files CONTAINER`
+# Provides: whole actions in for_each_outdated_container, restart_with_volumes, stop_outdated_containers, keep_files,
+#   require_idle_keepers and review_kept_volumes; their steps in select_container, unit_property, control_unit,
+#   find_written_paths, list_other_files, require_room, hold_container, stop_processes, has_stopped,
+#   copy_from_container, insist and insist_on_path
 
 # Fails unless container $1 is running.
 select_container() {

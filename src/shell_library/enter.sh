@@ -1,0 +1,24 @@
+# shellcheck shell=sh disable=SC2015,SC3043,SC3067
+# Enters a directory without following links, which the service's user may create at any time.
+#
+# Needs: BASICS; for the mode "replace", the function `displace NAME PATH`
+# Provides: enter
+
+# Enters the parent directory of the relative path $2 below directory $1, and sets $name to the rest. With $3 "create",
+# missing directories are created; with "replace", entries in their way are also set aside.
+enter() {
+	local part expected entered=""
+	name=$2
+	cd -P -- "$1" || return 1
+	while [ "${name#*/}" != "$name" ]; do
+		part=${name%%/*} name=${name#*/}
+		expected=$PWD/$part
+		if ! is_directory "./$part"; then
+			[ "${3-}" != replace ] || ! exists "./$part" || displace "$part" "$entered$part" || return 1
+			[ "${3-}" ] && mkdir "./$part" || return 1
+			[ -O . ] || chown -h "$(stat -c %u:%g .)" "./$part"
+		fi
+		cd -P "./$part" && [ "$(readlink /proc/self/cwd)" = "$expected" ] || return 1
+		entered=$entered$part/
+	done
+}

@@ -1,0 +1,24 @@
+//! The shell fragments that scripts in several directories share. Each file's header says what it needs and provides.
+//!
+//! A fragment only defines functions and variables. Add it to a script with
+//! [`ShellScript::include`](crate::types::shell::ShellScript::include), after the fragments that it needs.
+
+// These enter releases. Any edit other than to comment lines and indentation changes digests, and can restart services.
+pub(crate) const BECOME: &str = include_str!("become.sh");
+pub(crate) const CONTAINER_IMAGE: &str = include_str!("container_image.sh");
+pub(crate) const CONTAINER_KEEP: &str = include_str!("container_keep.sh");
+pub(crate) const CONTAINER_VOLUMES: &str = include_str!("container_volumes.sh");
+pub(crate) const PACKAGES: &str = include_str!("packages.sh");
+pub(crate) const PAGE: &str = include_str!("page.sh");
+pub(crate) const PORTS: &str = include_str!("ports.sh");
+pub(crate) const PRELUDE: &str = include_str!("prelude.sh");
+
+// The controller sends these with each use.
+pub(crate) const BASICS: &str = include_str!("basics.sh");
+pub(crate) const BOOT_PORTS: &str = include_str!("boot_ports.sh");
+pub(crate) const CACHES: &str = include_str!("caches.sh");
+pub(crate) const ENTER: &str = include_str!("enter.sh");
+pub(crate) const SERVICE_DIRECTORY: &str = include_str!("service_directory.sh");
+pub(crate) const SQLITE: &str = include_str!("sqlite.sh");
+pub(crate) const SYSTEM: &str = include_str!("system.sh");
+pub(crate) const VOLUME_RECORD: &str = include_str!("volume_record.sh");
