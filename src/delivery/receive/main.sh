@@ -2,6 +2,7 @@
 
 is_admitted=""
 
+# Makes the requested release current and verified. An early build, and each of the endings below, exits.
 send() {
 	[ -z "$request_early_build" ] || early_build
 	lock_root
@@ -13,18 +14,30 @@ send() {
 	if [ "$current" = "$request_digest" ]; then
 		repair_release || refuse
 	else
-		prepare && await_controller && each_new_service switch_overlap && commit || abandon
-		activate || roll_back_and_finish
-		announce activated - 0
-		update_volume_records
+		deploy_release
 	fi
 	clean_up
-	# A resend replaced another store's release, so the unchanged services still need verifying.
-	[ "$new" = "$old" ] || ! has_line "$request_replaces" "$request_token" || repair_release verified || refuse
+	if has_replaced_foreign_release; then
+		# The deploy passed over the unchanged services.
+		repair_release verified || refuse
+	fi
 	report_set_aside
 	postpone_large_trash
 	finish applied
 }
+deploy_release() {
+	# The old release stays current until the commit, so a failure only discards the new one.
+	prepare || abandon
+	await_controller || abandon
+	each_new_service switch_overlap || abandon
+	commit || abandon
+
+	activate || roll_back_and_finish
+	announce activated - 0
+	update_volume_records
+}
+# Whether a resend, which expects its own token, has replaced the release of another store.
+has_replaced_foreign_release() { [ "$new" != "$old" ] && has_line "$request_replaces" "$request_token"; }
 
 # Reports the deployed state, once it is on disk.
 ask() {
