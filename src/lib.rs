@@ -3,8 +3,27 @@
 //! [`Push`] deploys a declaration, as `grid push` does. To supply your own store or couriers, call [`push::push_with`]
 //! with [`FsSources::for_declaration`](cli::sources::FsSources::for_declaration).
 //!
+//! The program starts in [`cli::run`], and has two halves.
+//!
+//! **Delivery** runs on the operator's machine. `grid push` enters at [`ops::push::run_push`], which locks the [`store`].
+//!
+//! - [`mesh`] loads the declaration, and [`init`] drafts one.
+//! - [`push`] has the central loop: mint, compose, send, and flush the machines that are behind. Start in `push/mod.rs`.
+//! - [`provision`] mints accounts, [`compose`] derives each machine's release, and [`delivery`] sends it.
+//! - [`data`] backs up, restores and moves the services' data.
+//!
+//! **Signals** run in a daemon on each site, which a push configures. `grid site run` enters at [`site::run()`].
+//!
+//! - [`signals`] scores the providers' load, and ranks them for gateways.
+//! - [`site`] exchanges the load with peers, by polling or through `gossip`.
+//! - [`evidence`] records the gateways' reports.
+//!
 //! The modules are layers, and each imports only lower ones. docs/architecture.md lists them in order.
 #![forbid(unsafe_code)]
+#![allow(
+    rustdoc::private_intra_doc_links,
+    reason = "the maps of the source are for --document-private-items"
+)]
 
 pub mod cli;
 pub mod compose;

@@ -2,6 +2,15 @@
 //!
 //! A machine is behind relative to its last acknowledged release, not to the start of this push. Composition alone
 //! decides the desired state, and the order of sends follows from it.
+//!
+//! [`Run::execute`] in `run.rs` runs the steps that are due, in the order of [`stages`]. The central loop has four parts:
+//!
+//! | Part | Function | File |
+//! |---|---|---|
+//! | Mint the accounts that a round's machines need | `mint_accounts` of the [`minter`](Run::minter) | `accounts/mint.rs` |
+//! | Compose their releases | [`next_batch`](planner::Planner::next_batch) | `rounds/composition.rs` |
+//! | Send the releases, and record the acknowledgements | [`run_batch`](Run::run_batch) | `rounds/send.rs` |
+//! | Flush: open another round for the machines that are behind now | [`flush`](planner::Planner::flush) | `rounds/planning.rs` |
 
 mod accounts;
 mod cached_state;

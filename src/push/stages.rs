@@ -1,11 +1,14 @@
 //! The order of a push. A stage returns the steps of one kind that are due.
+//!
+//! The push runs the first step that is due, and then plans again from the top. So a stage runs only while all earlier
+//! ones are idle, and its result can make them due again. [`ROUNDS`] is the central loop.
 
 use super::planner::Planner;
 use super::step::{Step, Steps, boxed};
 
 type Stage = fn(&Planner<'_>) -> Steps;
 
-/// These precede all composition, and are planned once.
+/// Composition needs the places of data, the IDs of images and the reachable balancers. These are planned once.
 const PREPARATIONS: &[Stage] = &[
     |planner| boxed(planner.unfinished_transfers()),
     |planner| boxed(planner.relocated_machines()),
@@ -13,22 +16,52 @@ const PREPARATIONS: &[Stage] = &[
     |planner| boxed(planner.retained_balancers()),
 ];
 
-/// The most urgent comes first.
-const STAGES: &[Stage] = &[
+const STAGES: &[&[Stage]] = &[
+    SAFEGUARDS,
+    ROUNDS,
+    MOVES,
+    CONFIRMATIONS,
+    DATA_RECORDS,
+    FINAL_TESTS,
+];
+
+/// These precede every send, because the send depends on their result, or would remove the data or service in question.
+const SAFEGUARDS: &[Stage] = &[
     |planner| boxed(planner.next_firewall_test()),
     |planner| boxed(planner.awaited_inspections()),
     |planner| planner.leftover_steps(),
     |planner| boxed(planner.merges()),
     |planner| boxed(planner.standby_for_removals()),
+];
+
+/// Mints, composes and sends for the named machines, and then flushes until no machine is behind.
+const ROUNDS: &[Stage] = &[
+    // Work in progress ends first, because its acknowledgements decide which machines are behind.
     |planner| planner.continue_round(),
     |planner| planner.continue_verification(),
+    // In a dry run, this replaces the rounds of a rollout's middle waves.
     |planner| boxed(planner.forecast()),
-    |planner| boxed(planner.next_round()),
-    |planner| planner.move_steps(),
+    |planner| boxed(planner.first_round()),
+    |planner| boxed(planner.flush()),
+];
+
+/// A move pauses its services, so it follows every send that can go without it. A flush then starts them.
+const MOVES: &[Stage] = &[|planner| planner.move_steps()];
+
+/// Only after the rounds is it known which wave was the last, and which named machines no send has verified.
+const CONFIRMATIONS: &[Stage] = &[
     |planner| boxed(planner.last_soak()),
     |planner| planner.verification(),
+];
+
+/// These record the effect of starts and migrations on databases, so they follow all sends and repairs.
+const DATA_RECORDS: &[Stage] = &[
     |planner| boxed(planner.first_contents()),
     |planner| boxed(planner.unstamped_migrations()),
+];
+
+/// These come last, because the report must describe the state that the push leaves.
+const FINAL_TESTS: &[Stage] = &[
     |planner| boxed(planner.final_test()),
     |planner| boxed(planner.binding_test()),
     |planner| boxed(planner.site_visits()),
@@ -42,6 +75,10 @@ impl Planner<'_> {
 
     /// The steps that are due. Only one may run before the push plans again.
     pub fn steps(&self) -> impl Iterator<Item = Box<dyn Step>> {
-        STAGES.iter().flat_map(|stage| stage(self))
+        STAGES
+            .iter()
+            .copied()
+            .flatten()
+            .flat_map(|stage| stage(self))
     }
 }

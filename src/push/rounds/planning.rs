@@ -19,6 +19,7 @@ use crate::types::{NodeName, ServiceName};
 const SPARE_ROUNDS: usize = 4;
 
 impl Planner<'_> {
+    /// Mints the accounts that the open round lacks, and then composes its next batch of sends.
     pub fn continue_round(&self) -> Steps {
         let round = self.progress.rounds.current.as_ref();
         let Some(round) = round.filter(|round| !round.pending.is_empty()) else {
@@ -31,19 +32,27 @@ impl Planner<'_> {
         }
     }
 
-    pub fn next_round(&self) -> Option<OpenRound> {
+    /// Opens the round of the machines that the operator asked for.
+    pub fn first_round(&self) -> Option<OpenRound> {
+        if self.gate.is_shut() || self.progress.rounds.current.is_some() {
+            return None;
+        }
+        let (pending, awaited) = self.first_targets();
+        let round = Round {
+            number: 0,
+            pending,
+            remaining: self.max_rounds(),
+        };
+        Some(OpenRound { round, awaited })
+    }
+
+    /// Flushes the machines that are [behind](Self::behind), named or not: opens a further round for them, which
+    /// [`Self::continue_round`] sends. Its acknowledgements may put other machines behind, so the flush repeats.
+    pub fn flush(&self) -> Option<OpenRound> {
         if self.gate.is_shut() {
             return None;
         }
-        let Some(last) = &self.progress.rounds.current else {
-            let (pending, awaited) = self.first_targets();
-            let round = Round {
-                number: 0,
-                pending,
-                remaining: self.max_rounds(),
-            };
-            return Some(OpenRound { round, awaited });
-        };
+        let last = self.progress.rounds.current.as_ref()?;
         let (pending, awaited) = self.next_targets();
         if pending.is_empty() {
             return None;
