@@ -18,7 +18,6 @@ mod cli;
 mod compose;
 mod delivery;
 mod evidence;
-mod fault_index;
 mod fuzz_corpus;
 mod gossip;
 mod kinds;

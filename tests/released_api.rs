@@ -5,17 +5,10 @@
 #[path = "released_api/9ff5d30.rs"]
 mod release_9ff5d30;
 
+// 30900c1 and 30c51789 have the same API.
 #[rustfmt::skip]
 #[path = "released_api/7864271.rs"]
 mod release_7864271;
-
-#[rustfmt::skip]
-#[path = "released_api/30900c1.rs"]
-mod release_30900c1;
-
-#[rustfmt::skip]
-#[path = "released_api/30c51789.rs"]
-mod release_30c51789;
 
 use grid::cli::commands::{Command as _, Shell as _, completions as _, man_pages as _};
 use grid::cli::context::{Context as _, Reading as _, Writing as _};

@@ -285,6 +285,7 @@ mod tests {
         }
     }
 
+    /// `curl -v`, for example, prints a password in base64.
     #[test]
     fn base64_and_hex_secrets_are_redacted_at_any_offset() {
         use base64::{Engine as _, engine::general_purpose::STANDARD};

@@ -36,6 +36,7 @@ pub(crate) fn trust(path: &Utf8Path, key: &HostKey) -> io::Result<()> {
 mod tests {
     use super::*;
 
+    /// A reinstalled machine may have had host keys of several types.
     #[test]
     fn a_new_key_replaces_the_same_type_and_comes_first() {
         let dir = tempfile::tempdir().unwrap();

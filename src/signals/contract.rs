@@ -376,6 +376,7 @@ m{grid_site=\"borealis\",grid_provider=\"other\",exported_grid_provider=\"third\
         insta::assert_snapshot!(scraped(body), @r#"m{exported_exported_grid_provider="other",exported_grid_provider="third",exported_grid_site="borealis",grid_provider="broker",grid_site="atlas"} 1 1700000000000"#);
     }
 
+    /// With this label, a provider could pass one metric off as another.
     #[test]
     fn sample_with_name_label_is_dropped() {
         let body = "m{__name__=\"grid_provider_ready\"} 1\nm{a=\"1\"} 2\n";

@@ -56,6 +56,7 @@ fn mesh(services: &[(&str, &[&str])]) -> Bench {
     bench
 }
 
+/// A provider that is also a consumer is updated before it has its own new account.
 #[test]
 fn one_push_completes_cut_of_all_accounts_in_provider_chain() {
     let bench = mesh(&[

@@ -504,6 +504,7 @@ fn a_machine_is_reached_over_ipv6_and_known_by_its_port() {
     }
 }
 
+/// A remote command may exit with 255, as ssh itself does.
 #[test]
 fn openssh_courier_delivers_and_separates_ssh_from_remote_failures() {
     require!("root", "sshd");

@@ -333,6 +333,7 @@ fn store_locked_during_push_is_reported_and_next_push_converges() {
     ");
 }
 
+/// A source may be larger than memory.
 #[test]
 fn large_source_is_streamed() {
     slow!();

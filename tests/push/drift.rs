@@ -341,6 +341,7 @@ fn probe_reports_unwritable_root_before_first_push() {
     assert!(!field.root().exists());
 }
 
+/// A group in a container often has no name.
 #[test]
 fn install_works_for_login_with_unnamed_group() {
     require!("root", "sshd");

@@ -97,6 +97,7 @@ fn own_address_caller_evicts_oldest_stalled_handshake() {
     );
 }
 
+/// A local user needs no certificate to hold hundreds of idle connections.
 #[test]
 fn own_address_handshakes_are_limited_to_half_of_slots() {
     let admission = admission();

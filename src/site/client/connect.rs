@@ -130,6 +130,7 @@ mod tests {
         (address, (listener, held))
     }
 
+    /// A firewall may drop the packets to a peer's IPv6 address.
     #[tokio::test]
     async fn unresponsive_address_does_not_block_next_address() {
         let (silent, _held) = silent().await;

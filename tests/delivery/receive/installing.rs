@@ -120,6 +120,7 @@ fn installed_files_are_saved_restored_and_removed(shell: Shell) {
     assert!(failure.cause.contains("is a directory"), "{failure:?}");
 }
 
+/// Hundreds of services with absolute paths must not make a busy machine appear unresponsive.
 fn send_with_many_services_and_files_does_not_time_out(shell: Shell) {
     slow!();
     let mut bed = Bed::new(shell);

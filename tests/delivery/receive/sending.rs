@@ -21,6 +21,7 @@ under_every_shell!(
     an_owner_that_does_not_exist_is_named_before_anything_changes,
 );
 
+/// The names have spaces, quotes, Unicode and a leading dash.
 fn first_send_activates_all_services(shell: Shell) {
     let mut bed = Bed::new(shell);
     let odd = "-rf it's \"odd\" ✓";
