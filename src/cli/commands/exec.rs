@@ -1,5 +1,6 @@
 //! `grid exec`.
 
+mod printer;
 mod stdin;
 
 use std::collections::BTreeSet;
@@ -7,15 +8,15 @@ use std::time::Duration;
 
 use clap::Args;
 
-use crate::cli::context::Context;
+use self::printer::EventPrinter;
+use crate::cli::context::{Context, Reading};
 use crate::cli::duration::parse_limit;
-use crate::cli::exit::{CommandError, Exit};
-use crate::cli::output::phrases::{count, first_of};
-use crate::cli::ui::clean;
-use crate::cli::ui::{Line, TextStyle, Ui};
-use crate::cli::view::exec::ExecView;
+use crate::cli::exit::CommandError;
+use crate::cli::output::phrases::first_of;
+use crate::cli::ui::Line;
 use crate::delivery::exec::{ExecEvent, ExecRequest, Input, Terminal};
-use crate::delivery::{CourierSettings, Gate, Secrets, Target};
+use crate::delivery::{CourierSettings, Couriers, Gate, Secrets, Target};
+use crate::mesh::{Mesh, Service};
 use crate::ops::exec;
 use crate::types::{Command, NodeName};
 
@@ -91,6 +92,25 @@ impl Arguments {
             command,
         }
     }
+
+    /// The option, if any, that passes the output through unchanged.
+    fn passthrough_option(&self) -> Option<&'static str> {
+        [("--tty", self.tty), ("--raw", self.raw)]
+            .into_iter()
+            .find_map(|(option, is_set)| is_set.then_some(option))
+    }
+
+    fn request(&self, service: Option<&Service>) -> Result<ExecRequest, CommandError> {
+        let default_timeout = match self.passthrough_option() {
+            Some(_) => TERMINAL_TIMEOUT,
+            None => TIMEOUT,
+        };
+        Ok(ExecRequest {
+            command: Command::new(self.command.clone()).map_err(CommandError::usage)?,
+            service: service.map(|service| service.name.clone()),
+            timeout: self.timeout.unwrap_or(default_timeout),
+        })
+    }
 }
 
 pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Result {
@@ -102,26 +122,11 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
             .ok_or_else(|| CommandError::usage(format!("unknown service `{name}`")))
     });
     let service = service.transpose()?;
-    let nodes = match service {
-        _ if !arguments.nodes.is_empty() => context.choose(directory, mesh, &arguments.nodes)?,
-        Some(service) if service.nodes.is_empty() => {
-            return Err(CommandError::usage(format!(
-                "{} is not assigned to a machine",
-                service.name
-            )));
-        }
-        Some(service) => service.nodes.clone(),
-        None => mesh
-            .nodes
-            .values()
-            .filter(|node| node.is_observed())
-            .map(|node| node.name.clone())
-            .collect(),
+    let nodes = match arguments.nodes.is_empty() {
+        true => default_nodes(mesh, service)?,
+        false => context.choose(directory, mesh, &arguments.nodes)?,
     };
-    let unchanged = [("--tty", arguments.tty), ("--raw", arguments.raw)]
-        .into_iter()
-        .find_map(|(option, is_set)| is_set.then_some(option));
-    if let Some(option) = unchanged {
+    if let Some(option) = arguments.passthrough_option() {
         check_single_machine(context, option, &nodes)?;
     }
     if !arguments.tty && !arguments.interactive && !arguments.is_generated && stdin::is_piped() {
@@ -129,130 +134,122 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
             "standard input is ignored; pass -i to send it to the command",
         ));
     }
-    let default_timeout = if unchanged.is_some() {
-        TERMINAL_TIMEOUT
-    } else {
-        TIMEOUT
-    };
-    let request = ExecRequest {
-        command: Command::new(arguments.command).map_err(CommandError::usage)?,
-        service: service.map(|service| service.name.clone()),
-        timeout: arguments.timeout.unwrap_or(default_timeout),
-    };
-    let (secrets, unreadable) = match arguments.show_secrets {
-        _ if unchanged.is_some() => {
-            // A terminal is needed most while a push is stuck, and that push holds the lock.
-            if let Err(error) = record(context, &format!("exec {}", unchanged.unwrap_or_default()))
-            {
-                context.ui.note(&Line::note(format!(
-                    "the session is not recorded in the history: {}",
-                    error.cause
-                )));
-            }
-            (Secrets::default(), Vec::new())
-        }
-        true => {
-            record(context, "exec --show-secrets")?;
-            (Secrets::default(), Vec::new())
-        }
-        false => {
-            let sources = context.sources_of(directory, &reading.loaded, &reading.sealed_for);
-            exec::secrets(mesh, &reading.state, sources.as_ref())
-        }
-    };
-    for name in unreadable {
-        context.ui.note(&Line::note(format!(
-            "secret {name} cannot be read, so it is not redacted"
-        )));
-    }
+    let request = arguments.request(service)?;
+    let secrets = secrets_to_redact(context, &reading, &arguments)?;
     let mut settings = CourierSettings::new(directory.clone());
     settings.parallel = usize::from(arguments.parallel);
     settings.passphrases = context.ui.passphrase_prompt(&Gate::default());
     let couriers = context.couriers(settings, &reading.loaded);
 
-    let width = nodes
-        .iter()
-        .map(|node| node.as_str().len())
-        .max()
-        .unwrap_or(0);
-    let print_error = context.ui.stderr_printer();
-    let (mut failed, mut printed) = (nodes.clone(), Ok(()));
-    let mut is_altered = !arguments.is_generated
-        && unchanged.is_none()
-        && nodes.len() == 1
-        && stdin::is_output_saved();
-    let mut on_event = |node: NodeName, event| {
-        if let ExecEvent::Output { line, truncated } = &event {
-            is_altered = is_altered
-                || *truncated
-                || line.contains('\u{fffd}')
-                || clean(&secrets.redact(line.clone())) != *line;
-        }
-        if matches!(event, ExecEvent::Finished(Ok(0))) {
-            failed.remove(&node);
-        }
-        if printed.is_ok() {
-            printed = print(&mut context.ui, &view(node, event, &secrets), width);
-        }
-    };
+    let mut printer = EventPrinter::new(&mut context.ui, &arguments, &nodes, secrets);
     match exec::targets(mesh, &nodes).as_slice() {
-        [target] if arguments.tty => {
-            let size = stdin::window_size();
-            let terminal = Terminal {
-                kind: std::env::var("TERM").unwrap_or_else(|_| "dumb".to_owned()),
-                size,
-                output: &mut std::io::stdout(),
-            };
-            let keyboard = Box::new(stdin::Keyboard::new(size));
-            let result = couriers.exec_on_terminal(target, &request, keyboard, terminal);
-            on_event(target.node.name.clone(), ExecEvent::Finished(result));
+        [target] if arguments.tty => run_on_terminal(&couriers, target, &request, &mut printer),
+        [target] if arguments.raw => run_raw(
+            &couriers,
+            target,
+            &request,
+            arguments.interactive,
+            &mut printer,
+        )?,
+        targets => {
+            let jobs = jobs(targets, arguments.interactive)?;
+            couriers
+                .exec_with_input(jobs, &request, &mut |node, event| {
+                    printer.record(node, event)
+                })
+                .map_err(|error| {
+                    CommandError::failed(format!("failed to start worker threads: {error}"))
+                })?;
         }
-        [target] if arguments.raw => {
-            let input: Box<dyn Input> = match arguments.interactive {
-                true => Box::new(stdin::Stream::default()),
-                false => Box::new(stdin::Recording::default()),
-            };
-            let mut output = binary_output().map_err(CommandError::failed)?;
-            let result = couriers.exec_raw(target, &request, input, &mut output);
-            result
-                .iter()
-                .flat_map(|(_, errors)| errors)
-                .for_each(|line| print_error(&Line::of(line)));
-            on_event(
-                target.node.name.clone(),
-                ExecEvent::Finished(result.map(|(code, _)| code)),
-            );
+    }
+    printer.finish()
+}
+
+/// The machines of `service`, or else all that can run a command.
+fn default_nodes(
+    mesh: &Mesh,
+    service: Option<&Service>,
+) -> Result<BTreeSet<NodeName>, CommandError> {
+    match service {
+        Some(service) if service.nodes.is_empty() => Err(CommandError::usage(format!(
+            "{} is not assigned to a machine",
+            service.name
+        ))),
+        Some(service) => Ok(service.nodes.clone()),
+        None => {
+            let observed = mesh.nodes.values().filter(|node| node.is_observed());
+            Ok(observed.map(|node| node.name.clone()).collect())
         }
-        targets => couriers
-            .exec_with_input(
-                jobs(targets, arguments.interactive)?,
-                &request,
-                &mut on_event,
-            )
-            .map_err(|error| {
-                CommandError::failed(format!("failed to start worker threads: {error}"))
-            })?,
     }
-    printed?;
-    if is_altered
-        && !arguments.is_generated
-        && !context.ui.json
-        && !context.ui.result_is_on_a_terminal()
-    {
-        context.ui.note(&Line::note("the output is not as the command wrote it: lines were prefixed, cut or altered; --raw passes it through unchanged"));
+}
+
+/// A run that redacts nothing is recorded in the journal instead.
+fn secrets_to_redact(
+    context: &mut Context,
+    reading: &Reading,
+    arguments: &Arguments,
+) -> Result<Secrets, CommandError> {
+    if let Some(option) = arguments.passthrough_option() {
+        // A terminal is needed most while a push is stuck, and that push holds the lock.
+        if let Err(error) = record(context, &format!("exec {option}")) {
+            context.ui.note(&Line::note(format!(
+                "the session is not recorded in the history: {}",
+                error.cause
+            )));
+        }
+        return Ok(Secrets::default());
     }
-    if failed.is_empty() {
-        return Ok(Exit::Done);
+    if arguments.show_secrets {
+        record(context, "exec --show-secrets")?;
+        return Ok(Secrets::default());
     }
-    let (machines, names) = (
-        count(nodes.len(), "machine"),
-        first_of(failed.iter().take(10), failed.len()),
-    );
-    context.ui.note(&Line::of(format!(
-        "failed on {} of {machines}: {names}",
-        failed.len()
-    )));
-    Ok(Exit::Incomplete)
+    let sources = context.sources_of(&reading.folder, &reading.loaded, &reading.sealed_for);
+    let (secrets, unreadable) =
+        exec::secrets(&reading.loaded.mesh, &reading.state, sources.as_ref());
+    for name in unreadable {
+        context.ui.note(&Line::note(format!(
+            "secret {name} cannot be read, so it is not redacted"
+        )));
+    }
+    Ok(secrets)
+}
+
+fn run_on_terminal(
+    couriers: &Couriers,
+    target: &Target,
+    request: &ExecRequest,
+    printer: &mut EventPrinter<'_>,
+) {
+    let size = stdin::window_size();
+    let terminal = Terminal {
+        kind: std::env::var("TERM").unwrap_or_else(|_| "dumb".to_owned()),
+        size,
+        output: &mut std::io::stdout(),
+    };
+    let keyboard = Box::new(stdin::Keyboard::new(size));
+    let result = couriers.exec_on_terminal(target, request, keyboard, terminal);
+    printer.record(target.node.name.clone(), ExecEvent::Finished(result));
+}
+
+fn run_raw(
+    couriers: &Couriers,
+    target: &Target,
+    request: &ExecRequest,
+    has_input: bool,
+    printer: &mut EventPrinter<'_>,
+) -> Result<(), CommandError> {
+    let input: Box<dyn Input> = match has_input {
+        true => Box::new(stdin::Stream::default()),
+        false => Box::new(stdin::Recording::default()),
+    };
+    let mut output = binary_output().map_err(CommandError::failed)?;
+    let result = couriers.exec_raw(target, request, input, &mut output);
+    if let Ok((_, errors)) = &result {
+        printer.print_errors(errors);
+    }
+    let code = result.map(|(code, _)| code);
+    printer.record(target.node.name.clone(), ExecEvent::Finished(code));
+    Ok(())
 }
 
 /// Standard output without the line buffer.
@@ -309,52 +306,4 @@ fn jobs(targets: &[Target], has_input: bool) -> Result<Vec<Job>, CommandError> {
         .iter()
         .map(|target| (target.clone(), has_input.then(input)))
         .collect())
-}
-
-fn view(node: NodeName, event: ExecEvent, secrets: &Secrets) -> ExecView {
-    match event {
-        ExecEvent::Output { line, truncated } => ExecView::Output {
-            node,
-            line: secrets.redact(line),
-            truncated,
-        },
-        ExecEvent::Finished(Ok(code)) => ExecView::Exited { node, code },
-        ExecEvent::Finished(Err(failure)) => ExecView::Failed {
-            node,
-            failure: failure.into(),
-        },
-    }
-}
-
-fn print(ui: &mut Ui, event: &ExecView, width: usize) -> Result<(), CommandError> {
-    let prefix =
-        |style, node: &NodeName| Line::new().look(style, format!("{:width$} | ", node.as_str()));
-    match event {
-        _ if ui.json => ui.json(event, true)?,
-        ExecView::Output {
-            node,
-            line,
-            truncated,
-        } => {
-            let line = prefix(TextStyle::Strong, node).plain(line.trim_end_matches('\r'));
-            ui.result(
-                &line
-                    .plain(if *truncated { " [truncated]" } else { "" })
-                    .verbatim(),
-            )?;
-        }
-        ExecView::Exited { code: 0, .. } => {}
-        ExecView::Exited { node, code } => {
-            ui.note(&prefix(TextStyle::Bad, node).plain(format!("command exited with {code}")))
-        }
-        ExecView::Failed { node, failure } => {
-            for line in std::iter::once(&failure.cause)
-                .chain(&failure.output)
-                .chain(&failure.hint)
-            {
-                ui.note(&prefix(TextStyle::Bad, node).plain(line));
-            }
-        }
-    }
-    Ok(())
 }
