@@ -21,6 +21,7 @@ mod evidence;
 mod fuzz_corpus;
 mod gossip;
 mod kinds;
+mod layers;
 mod library;
 mod mesh;
 mod provision;
