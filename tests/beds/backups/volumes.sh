@@ -36,6 +36,7 @@ mount_volume
 at box sh -c "echo photo >$DATA/photo"
 started=$(at box systemctl show --value --property InvocationID $UNIT)
 
+# A firewall may limit the rate of logins.
 within_two_logins() { # EXIT ARG...
   local before
   before=$(logins box)

@@ -1,4 +1,4 @@
-//! `grid status --probe`: compares each machine's files with the last release sent, without changing anything.
+//! `grid status --probe`: compares each machine's files with the last release sent, and repairs nothing.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
