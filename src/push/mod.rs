@@ -36,7 +36,7 @@ mod stored_state;
 mod superseded;
 mod traffic;
 mod verification;
-mod versions;
+pub(crate) mod versions;
 
 #[cfg(test)]
 #[path = "../../tests/push/simulation/data/mod.rs"]
