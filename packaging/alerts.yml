@@ -1,4 +1,4 @@
-# Prometheus alerting rules for `grid site run`. Add this file to rule_files in prometheus.yml.
+# Prometheus alerting rules for `grid site run` and `grid status`. Add this file to rule_files in prometheus.yml.
 #
 # Each daemon serves /metrics on loopback only, so scrape it through a local agent or proxy. Alerts get their network
 # and site labels from `grid_site_info`. Thresholds assume the default intervals: scrapes every 5 s, and polls and
@@ -264,3 +264,74 @@ groups:
           description: >-
             The daemon was up within the last hour, but has not been scraped for ten minutes. Run
             `grid status --probe {{ $labels.site }}`.
+
+  # For the text file of `grid status --probe --format prometheus`. Thresholds assume hourly probes and daily backups.
+  - name: grid-status
+    rules:
+      - alert: GridStatusStale
+        expr: time() - grid_status_timestamp_seconds > 3 * 3600
+        labels:
+          severity: warning
+        annotations:
+          summary: The status of {{ $labels.mesh }} is out of date
+          description: >-
+            The scheduled `grid status --probe` has written no metrics for three hours, so the other rules see
+            old values. Read the output of its job.
+
+      - alert: GridMeshNeedsAttention
+        expr: grid_status_needs_attention == 1
+        for: 6h
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.mesh }} has an open problem"
+          description: >-
+            `grid status --probe` has reported a problem for six hours, and gives the next step.
+
+      - alert: GridMachineBehind
+        expr: grid_status_machine_behind == 1
+        for: 2h
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.node }} in {{ $labels.mesh }} is behind"
+          description: >-
+            The machine has differed from the declaration for two hours. Run `grid status {{ $labels.node }}`.
+
+      - alert: GridMachineUnhealthy
+        expr: grid_status_machine_healthy == 0
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.node }} in {{ $labels.mesh }} has failed its probe"
+          description: >-
+            The machine is unreachable, has drifted or has an unhealthy service. Run `grid status --probe
+            {{ $labels.node }}`.
+
+      - alert: GridRolloutHalted
+        expr: grid_status_rollout_halted == 1
+        labels:
+          severity: warning
+        annotations:
+          summary: The rollout of {{ $labels.service }} in {{ $labels.mesh }} is halted
+          description: >-
+            A machine has failed, and the remaining ones are not updated. `grid status` shows the cause.
+
+      - alert: GridCertificateExpiresSoon
+        expr: grid_status_certificate_expiry_timestamp_seconds - time() < 7 * 86400
+        labels:
+          severity: critical
+        annotations:
+          summary: A certificate of {{ $labels.service }} on {{ $labels.node }} expires soon
+          description: >-
+            Less than seven days are left. Run `grid status --probe {{ $labels.node }}`.
+
+      - alert: GridBackupOverdue
+        expr: time() - grid_status_last_backup_timestamp_seconds > 36 * 3600
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.service }} in {{ $labels.mesh }} has no recent backup"
+          description: >-
+            No complete backup was made in the last 36 hours. Read the output of the job that runs `grid
+            backup`.

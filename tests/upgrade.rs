@@ -3,6 +3,7 @@
 mod data;
 mod deployments;
 mod handovers;
+mod overview;
 mod recovery;
 
 use std::collections::BTreeMap;

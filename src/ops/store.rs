@@ -65,7 +65,7 @@ impl Reading {
     pub(crate) fn load(
         folder: Utf8PathBuf,
         loaded: Loaded,
-        store: Option<MeshStore>,
+        store: Option<&mut MeshStore>,
     ) -> Result<(Self, AccessChanges), StoreError> {
         let mut reading = Self {
             state: State::new(StoreId([0; 8]), Era(0)),
@@ -81,7 +81,7 @@ impl Reading {
             added: declared.clone(),
             ..AccessChanges::default()
         };
-        let Some(mut store) = store else {
+        let Some(store) = store else {
             return Ok((reading, first_access));
         };
         let (profile, access) = match store.profile_and_access(declared) {

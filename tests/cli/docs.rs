@@ -416,6 +416,19 @@ fn readme_transcript_is_an_excerpt_of_grid_try() {
     let host = system.nodename().to_string_lossy();
     let excerpt = excerpt.replace(&format!("maria@{host}"), "maria@lap3");
     check_section("README.md", prompt, "\n```", &excerpt);
+
+    let (_, rest) = printed
+        .split_once("$ grid status --format overview\n")
+        .unwrap();
+    let (status, _) = rest.split_once("\n\nFor a demo").unwrap();
+    // A long host name is left out.
+    let operator = regex::Regex::new(r"maria\S*").unwrap();
+    check_section(
+        "README.md",
+        "$ grid status\n",
+        "\n```",
+        &operator.replace_all(status, "maria@lap3"),
+    );
 }
 
 /// Replaces the parts of the signals demo that differ between runs: ages, epochs, times and column widths.

@@ -12,18 +12,36 @@ use crate::cli::output::phrases::list;
 use crate::cli::ui::{Line, TextStyle};
 use crate::cli::view::{HistoryEntry, HistoryOutput, HistoryView, UnfinishedPush};
 use crate::mesh;
+use crate::ops::status::overview::has_sent_to;
+use crate::ops::store::MAX_JOURNAL_ENTRIES;
 use crate::ops::store::ownership::check_environment;
 use crate::store::{
-    AddedRecipient, BrokenLink, Entry, Holder, JournalRecord, Outcome, Store as _, Touch,
+    AddedRecipient, BrokenLink, Entry, Holder, JournalRecord, Outcome, State, Store as _, Touch,
 };
+use crate::types::NodeName;
 
 const DEFAULT_ENTRIES: u32 = 20;
+/// The word for each effect on a machine, with or without a repair.
+const EFFECTS: [(Touch, bool, &str); 11] = [
+    (Touch::Applied, false, "sent"),
+    (Touch::Verified, true, "repaired"),
+    (Touch::Verified, false, "verified"),
+    (Touch::NotReached, false, "not reached"),
+    (Touch::Uncomposed, false, "not composed"),
+    (Touch::Refused, false, "refused"),
+    (Touch::RolledBack, false, "rolled back"),
+    (Touch::Uncertain, false, "uncertain"),
+    (Touch::Fenced, false, "fenced"),
+    (Touch::Forgotten, false, "forgotten"),
+    (Touch::Cleared, false, "cleared"),
+];
 
 /// Arguments of `grid history`.
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  \
-        grid history             the newest entries\n  \
-        grid history 413         one push, machine by machine\n\n\
+        grid history                 the newest entries\n  \
+        grid history 413             one push, machine by machine\n  \
+        grid history --node atlas    the pushes that sent to atlas\n\n\
         The journal records each command with its user, git commit and result. A push is recorded before it sends \
         anything; if it has no result and is no longer running, it was killed or its host was lost.")]
 pub struct Arguments {
@@ -33,11 +51,18 @@ pub struct Arguments {
     /// Number of entries to list
     #[arg(long, value_name = "N", default_value_t = DEFAULT_ENTRIES, value_parser = clap::value_parser!(u32).range(1..), conflicts_with = "push")]
     last: u32,
+    /// List only the pushes that sent to this machine or repaired it, among the newest 1,000 journal entries
+    #[arg(long, value_name = "NODE", value_parser = parse_node, conflicts_with = "push")]
+    node: Option<NodeName>,
 }
 
 fn parse_push(text: &str) -> Result<u64, String> {
     text.parse()
         .map_err(|_| "expected a push number from `grid history`".to_owned())
+}
+
+fn parse_node(text: &str) -> Result<NodeName, String> {
+    NodeName::new(text).map_err(|_| "expected the name of one machine".to_owned())
 }
 
 pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::Result {
@@ -46,6 +71,7 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
     let last = usize::try_from(arguments.last).unwrap_or(usize::MAX);
     let read = match arguments.push {
         Some(_) => JournalRecord::MAX_LISTED,
+        None if arguments.node.is_some() => MAX_JOURNAL_ENTRIES,
         None => last.saturating_mul(2),
     };
     let opened = context.open_reading(&directory, "history");
@@ -55,14 +81,24 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
             store.check_journal()?,
             store.journal(read)?,
             store.added_recipients()?,
+            arguments.node.as_ref().map(|_| store.load()).transpose()?,
         ))
     });
-    let (broken, records, mut added) = match journal {
-        Err(error) if is_missing(&error) => (None, Vec::new(), Vec::new()),
+    let (broken, records, mut added, state) = match journal {
+        Err(error) if is_missing(&error) => (None, Vec::new(), Vec::new(), None),
         other => other?,
     };
     let newest = records.iter().filter_map(|record| record.entry.push).max();
+    let is_partial = records.first().is_some_and(|first| first.number > 1);
     let mut entries = listed(records, &added, context.running(&directory).as_ref());
+    if let Some(node) = &arguments.node {
+        keep_sends(context, state.as_ref(), node, &mut entries)?;
+        if is_partial && entries.len() < last {
+            let note =
+                format!("only the newest {MAX_JOURNAL_ENTRIES} journal entries were searched");
+            context.ui.chat(&Line::note(note));
+        }
+    }
     let mut older = 0;
     match arguments.push {
         Some(push) => entries.retain(|entry| entry.entry.push == Some(push)),
@@ -89,11 +125,15 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
         return broken.map_or(Ok(Exit::Done), |broken| Err(altered(&broken)));
     }
     let recipients = RecipientNames::of(context, &directory, &entries);
-    let rows = entries
-        .iter()
-        .map(|entry| row(entry, &added, &recipients))
-        .collect();
-    let headers = ["started", "result", "push", "user", "command"];
+    let mut rows = Vec::from_iter(entries.iter().map(|entry| row(entry, &added, &recipients)));
+    let mut headers = vec!["started", "result", "push", "user", "command"];
+    if let Some(node) = &arguments.node {
+        const AFTER_PUSH: usize = 3;
+        headers.insert(AFTER_PUSH, "machine");
+        for (row, listed) in rows.iter_mut().zip(&entries) {
+            row.insert(AFTER_PUSH, Line::of(effect_on(&listed.entry, node)));
+        }
+    }
     let mut table = context.ui.table(&headers, rows).into_iter();
     let mut lines = Vec::from_iter(table.next());
     for (row, entry) in table.zip(&entries) {
@@ -109,14 +149,22 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
         }
     }
     if lines.is_empty() {
-        context.ui.chat(&Line::of("no history yet"));
+        context.ui.chat(&Line::of(match &arguments.node {
+            Some(node) => format!("found no push that sent to {node}"),
+            None => "no history yet".to_owned(),
+        }));
     }
     context.ui.results(&lines)?;
     // A user who passed --last needs no hint.
     if older > 0 && arguments.last == DEFAULT_ENTRIES && !context.ui.quiet {
-        context
-            .ui
-            .hint("`grid history --last 100` lists older ones too");
+        let node = arguments
+            .node
+            .as_ref()
+            .map(|node| format!(" --node {node}"));
+        context.ui.hint(&format!(
+            "`grid history{} --last 100` lists older ones too",
+            node.unwrap_or_default()
+        ));
     }
     let lost = |entry: &HistoryEntry| entry.unended == Some(UnfinishedPush::KilledOrLost);
     if arguments.push.is_some() && entries.iter().any(lost) {
@@ -125,6 +173,33 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
         );
     }
     broken.map_or(Ok(Exit::Done), |broken| Err(altered(&broken)))
+}
+
+/// Keeps the pushes that sent to `node`, which need not be declared any longer.
+fn keep_sends(
+    context: &Context,
+    state: Option<&State>,
+    node: &NodeName,
+    entries: &mut Vec<HistoryEntry>,
+) -> Result<(), CommandError> {
+    entries.retain(|listed| state.is_some_and(|state| has_sent_to(state, &listed.entry, node)));
+    if entries.is_empty() && !state.is_some_and(|state| state.fleet.contains_key(node)) {
+        // The name may be a typo.
+        let (directory, loaded) = context.load()?;
+        context.choose(&directory, &loaded.mesh, &[node.to_string()])?;
+    }
+    Ok(())
+}
+
+fn effect_on(entry: &Entry, node: &NodeName) -> &'static str {
+    let effect = entry
+        .machines
+        .get(node)
+        .map(|touched| (touched.how, touched.mended));
+    let known = EFFECTS
+        .iter()
+        .find(|(how, is_repaired, _)| effect == Some((*how, *is_repaired)));
+    known.map_or("not recorded", |(.., word)| word)
 }
 
 /// Journal entries are hash-chained to reveal edits by users with store access.
@@ -257,19 +332,7 @@ fn details(entry: &Entry, recipients: &RecipientNames) -> Vec<Line> {
     if let Some(job) = &entry.ci {
         line(format!("job {job}"));
     }
-    for (how, is_repaired, word) in [
-        (Touch::Applied, false, "sent"),
-        (Touch::Verified, true, "repaired"),
-        (Touch::Verified, false, "verified"),
-        (Touch::NotReached, false, "not reached"),
-        (Touch::Uncomposed, false, "not composed"),
-        (Touch::Refused, false, "refused"),
-        (Touch::RolledBack, false, "rolled back"),
-        (Touch::Uncertain, false, "uncertain"),
-        (Touch::Fenced, false, "fenced"),
-        (Touch::Forgotten, false, "forgotten"),
-        (Touch::Cleared, false, "cleared"),
-    ] {
+    for (how, is_repaired, word) in EFFECTS {
         let touched: Vec<_> = entry
             .machines
             .iter()

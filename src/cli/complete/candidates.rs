@@ -42,7 +42,7 @@ enum ValueKind {
 }
 
 /// Commands whose NODE argument does not accept a tag.
-const SINGLE_NODE_COMMANDS: [&str; 5] = ["compose", "trust", "get", "top", "render"];
+const SINGLE_NODE_COMMANDS: [&str; 6] = ["compose", "history", "trust", "get", "top", "render"];
 
 impl ValueKind {
     /// Infers the kind from the argument's value name.

@@ -13,7 +13,7 @@ use crate::mesh::{self, Loaded};
 use crate::ops::store::{Reading, RecipientUpdate, Writing, ownership};
 use crate::push::Superseded;
 use crate::store::{
-    Change, Entry, Identity, MeshLock, MeshStore, Outcome, Store as _, StoreDir, StoreError,
+    Change, Entry, Identity, MeshLock, MeshStore, Outcome, State, Store, StoreDir, StoreError,
     StoreLocation, Touched,
 };
 use crate::types::NodeName;
@@ -34,8 +34,37 @@ impl Context {
         folder: Utf8PathBuf,
         loaded: Loaded,
     ) -> Result<Reading, CommandError> {
-        let location = self.location_of(&folder, &loaded)?;
-        let store = match self.open_reading(&folder, "read") {
+        let mut store = self.open_if_present(&folder, &loaded)?;
+        let (reading, access) = Reading::load(folder, loaded, store.as_mut())?;
+        self.set_pending_access(access);
+        Ok(reading)
+    }
+
+    /// Like [`Context::reading`], but calls `read` before it closes the store, since opening a large one takes time.
+    pub(in crate::cli) fn reading_with<T: Default>(
+        &self,
+        read: impl FnOnce(&mut dyn Store, &State) -> Result<T, StoreError>,
+    ) -> Result<(Reading, T), CommandError> {
+        let (folder, loaded) = self.load()?;
+        let mut store = self
+            .open_if_present(&folder, &loaded)?
+            .map(MeshStore::kept_open);
+        let (reading, access) = Reading::load(folder, loaded, store.as_mut())?;
+        self.set_pending_access(access);
+        let more = match store.filter(|_| reading.has_store) {
+            Some(mut store) => read(&mut store, &reading.state)?,
+            None => T::default(),
+        };
+        Ok((reading, more))
+    }
+
+    fn open_if_present(
+        &self,
+        folder: &Utf8Path,
+        loaded: &Loaded,
+    ) -> Result<Option<MeshStore>, CommandError> {
+        let location = self.location_of(folder, loaded)?;
+        let store = match self.open_reading(folder, "read") {
             Ok(store) => Some(store),
             Err(error) if is_missing(&error) => None,
             Err(error) => return Err(error),
@@ -45,9 +74,7 @@ impl Context {
                 "no store found at {location}: if this mesh was pushed before, check the URL or import a backup"
             )));
         }
-        let (reading, access) = Reading::load(folder, loaded, store)?;
-        self.set_pending_access(access);
-        Ok(reading)
+        Ok(store)
     }
 
     /// Opens the store read-only.

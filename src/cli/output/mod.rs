@@ -2,6 +2,7 @@
 
 mod confirmation;
 mod excerpt;
+pub(super) mod fitted_table;
 pub(super) mod line;
 pub(super) mod narrator;
 pub(super) mod phrases;

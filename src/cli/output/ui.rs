@@ -83,6 +83,7 @@ pub struct Ui {
     err: AutoStream<io::Stderr>,
     bars: Arc<SharedBars>,
     choice: ColorChoice,
+    has_printed_json: bool,
     /// Set while [`Ui::ask`] waits, for the signal handler.
     pub(in crate::cli) is_asking: Arc<AtomicBool>,
     /// `--json`.
@@ -117,6 +118,7 @@ impl Ui {
             err: AutoStream::new(io::stderr(), choice),
             bars: Arc::default(),
             choice,
+            has_printed_json: false,
             json: false,
             verbose: false,
             quiet: false,
@@ -149,6 +151,14 @@ impl Ui {
         width_of(&io::stdout())
     }
 
+    /// The width for a layout that needs one even in a pipe. `watch` sets `$COLUMNS`.
+    pub(in crate::cli) fn layout_width(&self) -> usize {
+        const DEFAULT_WIDTH: usize = 80;
+        let columns = || std::env::var("COLUMNS").ok()?.parse().ok();
+        let width = self.width().or_else(columns).filter(|width| *width > 0);
+        width.unwrap_or(DEFAULT_WIDTH)
+    }
+
     /// Whether stdout is a terminal.
     #[must_use]
     pub fn result_is_on_a_terminal(&self) -> bool {
@@ -168,13 +178,18 @@ impl Ui {
     /// # Errors
     /// See [`Ui::result`].
     pub fn results(&mut self, lines: &[Line]) -> Result<(), CommandError> {
+        self.results_within(lines, self.width())
+    }
+
+    /// Like [`Ui::results`], but wraps at `width`.
+    pub(in crate::cli) fn results_within(
+        &mut self,
+        lines: &[Line],
+        width: Option<usize>,
+    ) -> Result<(), CommandError> {
         let mut text = String::new();
         for line in lines {
-            text.push_str(
-                &line
-                    .in_environment(self.environment.as_ref())
-                    .styled(width_of(&io::stdout())),
-            );
+            text.push_str(&line.in_environment(self.environment.as_ref()).styled(width));
         }
         self.write_out(text.as_bytes())
     }
@@ -214,7 +229,13 @@ impl Ui {
             })
             .collect();
         text.push('\n');
+        self.has_printed_json = true;
         self.write_out(text.as_bytes())
+    }
+
+    /// Whether `--json` is set, and no document has been printed yet.
+    pub(in crate::cli) const fn owes_json(&self) -> bool {
+        self.json && !self.has_printed_json
     }
 
     /// Writes to stdout without sanitising. Only for output that grid generates, such as man pages and manifests.

@@ -24,6 +24,8 @@ use crate::types::{Digest, MeshName, NodeName, ServiceName, Token};
 pub(crate) struct StatusOutput {
     #[serde(flatten)]
     pub status: StatusView,
+    #[serde(flatten)]
+    pub overview: crate::ops::status::overview::Overview,
     /// Differences between the store's recipients and the declared ones.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub access: Option<super::AccessView>,

@@ -10,7 +10,7 @@ use crate::store::{Fence, Holder, JournalRecord, State, Store, StoreError, Touch
 use crate::types::NodeName;
 
 /// Entries read in the first pass. Every push retries nodes that are behind, so recent entries usually suffice.
-const RECENT_ENTRIES: usize = 16;
+pub(super) const RECENT_ENTRIES: usize = 16;
 
 /// A push that the node's fence rejected.
 pub(crate) struct Fenced {

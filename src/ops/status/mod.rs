@@ -4,6 +4,7 @@ pub(crate) mod backups;
 pub(crate) mod health;
 mod journal;
 mod machine;
+pub(crate) mod overview;
 pub(crate) mod probe;
 
 use std::collections::{BTreeMap, BTreeSet};

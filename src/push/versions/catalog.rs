@@ -16,7 +16,7 @@ const MAX_VERSIONS: usize = 5;
 const MAX_ENTRIES: usize = 50;
 
 #[derive(Debug, Default, Serialize, Deserialize)]
-pub(in crate::push) struct Catalog {
+pub(crate) struct Catalog {
     /// Oldest first.
     services: BTreeMap<ServiceName, Vec<CatalogEntry>>,
     #[serde(skip)]
@@ -28,7 +28,7 @@ pub(in crate::push) struct Catalog {
 
 /// A period in which a version was deployed.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(in crate::push) struct CatalogEntry {
+pub(crate) struct CatalogEntry {
     pub id: Digest,
     /// The push that started delivering the version.
     pub since: u64,

@@ -7,7 +7,7 @@ mod limit;
 mod record;
 
 pub use catalog::retained_contents;
-pub(super) use catalog::{Catalog, CatalogEntry};
+pub(crate) use catalog::{Catalog, CatalogEntry};
 pub(super) use files::{load_large_files, store_files};
 pub(super) use limit::SizeLimit;
 pub(super) use record::record_versions;

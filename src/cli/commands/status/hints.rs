@@ -1,19 +1,119 @@
-//! Next steps printed below the `grid status` table.
+//! Notes and next steps printed below the `grid status` table.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Row, left_behind, previous_location};
+use super::{MeshStatus, Row, left_behind, previous_location};
 use crate::cli::commands::kept;
-use crate::cli::context::Reading;
+use crate::cli::context::{Context, Reading, superseded_hint};
 use crate::cli::hints::fences::fences;
 use crate::cli::hints::mesh as mesh_hints;
-use crate::cli::output::phrases;
-use crate::cli::ui::clean;
+use crate::cli::output::{phrases, rollouts};
+use crate::cli::ui::{Line, clean};
 use crate::cli::view::{CurrentView, DriftView, MachineState, ProbeView};
+use crate::compose::rules::identities::needs_authority;
 use crate::compose::rules::services::revoked_accounts;
 use crate::mesh::{FileContent, FilePath, Mesh};
+use crate::ops::push::{previous_name, rename_warning};
 use crate::store::Touch;
 use crate::types::NodeName;
+
+pub(super) fn print(
+    context: &mut Context,
+    reading: &Reading,
+    rows: &BTreeMap<NodeName, Row>,
+    overall: &MeshStatus,
+) {
+    let mesh = &reading.loaded.mesh;
+    rollouts::hints(&overall.rollouts, |_| None).for_each(|hint| context.ui.hint(&hint));
+    let renamed = previous_name(mesh, &reading.state.fleet);
+    if let Some((old, nodes)) = &renamed {
+        let warning = rename_warning(mesh, old, nodes);
+        context.ui.note(&Line::note(warning));
+    }
+    let authorities = reading.state.identities.authorities();
+    if let Some(newest) = authorities.newest()
+        // Cheap test first: the next one visits every machine.
+        && authorities.are_due(context.today)
+        && needs_authority(&reading.state.world(mesh), context.today)
+    {
+        let expiry = phrases::authority_expiry(newest, context.today);
+        context.ui.note(&Line::note(expiry));
+    }
+    if let Some(warning) = crate::ops::swim_keys::note(mesh, &reading.state) {
+        context.ui.note(&Line::note(warning));
+    }
+    if context.ui.quiet {
+        return;
+    }
+    if let Some(found) = &overall.superseded {
+        // Hints based on an outdated declaration would mislead.
+        context.ui.hint(superseded_hint(found));
+        return;
+    }
+    if let Some((old, _)) = &renamed {
+        mesh_hints::renamed(old)
+            .iter()
+            .for_each(|hint| context.ui.hint(hint));
+        return;
+    }
+    for hint in hints(reading, rows, &overall.forgotten) {
+        context.ui.hint(&hint);
+    }
+    if overall.running.is_none() && rows.values().any(|row| !row.status.drained.is_empty()) {
+        context
+            .ui
+            .hint("the next push ends a drain, once the service passes its check");
+    }
+    if let Some(hint) = push_hint(rows, overall) {
+        context.ui.hint(hint);
+        // A fresh clone has no store, and machines deployed from another store would refuse its push.
+        if !reading.has_store && reading.git.is_some() {
+            context.ui.hint(
+                "if this mesh was pushed from elsewhere, copy its `.grid` directory here first or set `$GRID_STORE`",
+            );
+        }
+    }
+}
+
+fn push_hint(rows: &BTreeMap<NodeName, Row>, overall: &MeshStatus) -> Option<&'static str> {
+    // A halted rollout or restart has its own hint.
+    let is_halted = |node: &NodeName| {
+        overall.rollouts.values().any(|rollout| {
+            rollout.pending_restarts.contains(node)
+                || (rollout.halted.is_some() && rollout.remaining.contains(node))
+        })
+    };
+    // A push cannot fix fenced or uncomposable machines. Waiting machines follow their providers.
+    let sendable: Vec<MachineState> = rows
+        .iter()
+        .filter(|(node, _)| !is_halted(node))
+        .map(|(_, row)| row)
+        .filter(|row| row.status.fenced.is_none() && row.status.remedy.is_none())
+        .map(|row| row.state)
+        .filter(|state| state.is_to_be_mended() && *state != MachineState::Waits)
+        .collect();
+    if sendable.is_empty() {
+        return None;
+    }
+    let are_rolled_back = sendable
+        .iter()
+        .all(|state| *state == MachineState::RolledBack);
+    let is_waited_for = rows.values().any(|row| row.state == MachineState::Waits);
+    Some(match &overall.running {
+        // A second push would fail on the lock, and the running one may cover these machines.
+        Some(holder) if holder.is_a_push() => {
+            "a push is running: check again afterwards, or queue another with `grid push --behind --wait`"
+        }
+        Some(_) => {
+            "`grid push --behind --wait` waits for the running command, then sends to every machine that is behind"
+        }
+        None if are_rolled_back => "fix the cause, then retry with `grid push --behind`",
+        None if is_waited_for => {
+            "`grid push --behind` sends to every machine that is behind, and then to those that wait"
+        }
+        None => "`grid push --behind` sends to every machine that is behind",
+    })
+}
 
 /// The hint for a failed machine: from the probe if there was one, otherwise from the last push.
 fn failure_hint(row: &Row) -> Option<&str> {
@@ -26,7 +126,7 @@ fn failure_hint(row: &Row) -> Option<&str> {
 }
 
 /// Hints for problems that `grid push --behind` alone does not fix.
-pub(super) fn hints(
+fn hints(
     reading: &Reading,
     rows: &BTreeMap<NodeName, Row>,
     forgotten: &BTreeSet<NodeName>,

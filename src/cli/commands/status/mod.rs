@@ -2,6 +2,9 @@
 
 mod backups;
 mod hints;
+mod machine;
+mod metrics;
+mod overview;
 mod probe;
 mod processes;
 mod table;
@@ -14,7 +17,7 @@ use jiff::civil::Date;
 use crate::cli::context::{Context, Reading, recipients};
 use crate::cli::exit::{CommandError, Exit};
 use crate::cli::output::phrases;
-use crate::cli::ui::Line;
+use crate::cli::ui::{Line, Ui};
 use crate::cli::view::set_aside::MachineSetAside;
 use crate::cli::view::{
     AuthorityView, FencedView, LastPushView, MachineState, MachineView, ProbeView, StatusOutput,
@@ -25,6 +28,7 @@ use crate::delivery::inspect::RuntimeStatus;
 use crate::ops::background::drop_later;
 use crate::ops::processes::ProcessStatus;
 use crate::ops::status::backups::last_backups;
+use crate::ops::status::overview::{MachineAccounts, Overview, PushRecords};
 use crate::ops::status::{Evaluation, NodeStatus, annotate, evaluate};
 use crate::ops::store::{MAX_JOURNAL_ENTRIES, superseded_by};
 use crate::push::problems::{ProblemKind, data_problems};
@@ -37,10 +41,12 @@ pub(super) use probe::describe_probe;
 /// Arguments of `grid status`.
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  \
-        grid status                 all machines\n  \
+        grid status                 all machines and services\n  \
+        grid status atlas           one machine in full, with its accounts\n  \
         grid status atlas @eu       selected machines\n  \
         grid status --exit-code     for scripts: exit 6 if a machine needs attention\n  \
-        grid status --probe         also inspect each machine that is not on hold\n\n\
+        grid status --probe         also inspect each machine that is not on hold\n  \
+        watch grid status --format overview\n\n\
         Reads the declaration and the store. It does not take the mesh lock, so it can run during a push, but it needs \
         write access to the store directory for file locks.\n\n\
         Only --probe contacts machines. It compares their files with the last release sent, runs the services' checks, \
@@ -56,6 +62,37 @@ pub struct Arguments {
     /// Connect to each machine to check its files for drift and its services' health, and list set-aside files and replaced data
     #[arg(long)]
     probe: bool,
+    /// The layout. Default: overview at a terminal, and otherwise plain
+    #[arg(long, value_enum)]
+    format: Option<Format>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+enum Format {
+    /// Machines with their services and last push, and services with their versions
+    Overview,
+    /// One line for each machine, for scripts
+    Plain,
+    /// Metrics for node_exporter's textfile collector; add --probe for health and certificates
+    Prometheus,
+    #[value(skip)]
+    Json,
+}
+
+impl Arguments {
+    fn format(&self, ui: &Ui) -> Result<Format, CommandError> {
+        match self.format {
+            Some(_) if ui.json => Err(CommandError::usage("--format cannot be used with --json")),
+            Some(format) => Ok(format),
+            None if ui.json => Ok(Format::Json),
+            None if ui.result_is_on_a_terminal() => Ok(Format::Overview),
+            None => Ok(Format::Plain),
+        }
+    }
+
+    fn names_one_machine(&self) -> bool {
+        matches!(self.nodes.as_slice(), [only] if !only.starts_with('@'))
+    }
 }
 
 struct Row {
@@ -110,7 +147,14 @@ impl Row {
 }
 
 pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::Result {
-    let reading = context.reading()?;
+    let format = arguments.format(&context.ui)?;
+    let (reading, records) = match format {
+        Format::Overview | Format::Json => {
+            let (reading, records) = context.reading_with(PushRecords::recent)?;
+            (reading, Some(records))
+        }
+        Format::Plain | Format::Prometheus => (context.reading()?, None),
+    };
     let selected = match arguments.nodes.is_empty() {
         true => None,
         false => Some(select(context, &reading, &arguments.nodes)?),
@@ -136,9 +180,23 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
         let holder = running.as_ref();
         forgotten = annotate(store, MAX_JOURNAL_ENTRIES, loaded, state, holder, &mut all)?;
     }
+    all.retain(|node, _| selected.as_ref().is_none_or(|nodes| nodes.contains(node)));
+    let mut overview = Overview::default();
+    if let Some(mut records) = records {
+        overview = Overview::of(&composer, mesh, state, &records, &all);
+        if arguments.names_one_machine() {
+            if overview.lacks_pushes() && records.has_older_entries() {
+                records.read_older_entries(&mut context.open_reading(&reading.folder, "read")?)?;
+                overview = Overview::of(&composer, mesh, state, &records, &all);
+            }
+            overview.accounts = all
+                .keys()
+                .next()
+                .map(|node| MachineAccounts::of(&state.fleet, node));
+        }
+    }
     let mut rows: BTreeMap<NodeName, Row> = all
         .into_iter()
-        .filter(|(node, _)| selected.as_ref().is_none_or(|nodes| nodes.contains(node)))
         .map(|(node, status)| (node, Row::new(status)))
         .collect();
     if arguments.probe {
@@ -157,7 +215,13 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
     if let Some(found) = &superseded {
         context.ui.note(&Line::note(found.to_string()));
     }
-    if context.ui.json {
+    let overall = MeshStatus {
+        running,
+        forgotten,
+        superseded,
+        rollouts,
+    };
+    if format == Format::Json {
         let set_aside = rows.iter_mut();
         let set_aside = set_aside
             .filter_map(|(node, row)| Some((node.clone(), row.set_aside.take()?)))
@@ -192,10 +256,11 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
             .map(|(node, row)| (node.clone(), row.health.machine_warnings.clone()))
             .collect();
         let mut view = view(&reading, context.today, rows);
-        view.running = running;
-        view.rollouts = rollouts;
+        view.running = overall.running;
+        view.rollouts = overall.rollouts;
         let output = StatusOutput {
             status: view,
+            overview,
             access: crate::cli::view::AccessView::of(&access),
             set_aside,
             processes,
@@ -211,14 +276,24 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
             problems,
         };
         context.ui.json(&output, false)?;
+    } else if format == Format::Prometheus {
+        let text = metrics::text(&reading, &rows, &overall, needs_attention, context.started);
+        context.ui.own_bytes(text.as_bytes())?;
     } else {
-        let overall = MeshStatus {
-            running,
-            forgotten,
-            superseded,
-            rollouts,
+        let only = rows
+            .first_key_value()
+            .filter(|_| arguments.names_one_machine());
+        let lines = match (format, only) {
+            (Format::Plain, _) => table::lines(context, &reading, &rows, &overall),
+            (_, Some(only)) => machine::lines(context, &reading, only, &overall, &overview),
+            (_, None) => overview::lines(context, &reading, &rows, &overall, &overview),
         };
-        table::print(context, &reading, &rows, &overall)?;
+        let width = match format {
+            Format::Plain => context.ui.width(),
+            _ => Some(context.ui.layout_width()),
+        };
+        context.ui.results_within(&lines, width)?;
+        hints::print(context, &reading, &rows, &overall);
         backups::print(context, &last_backups, &replaced)?;
         // The table shows the other kinds.
         for problem in &problems {

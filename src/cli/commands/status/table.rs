@@ -1,30 +1,31 @@
-//! Text output of `grid status`.
+//! The plain table of `grid status`, and the descriptions that the other layouts share with it.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use jiff::civil::Date;
 
-use super::hints::hints;
 use super::probe::describe_probe;
 use super::{MeshStatus, Row, left_behind, previous_location};
-use crate::cli::context::{Context, Reading, superseded_hint};
-use crate::cli::exit::CommandError;
-use crate::cli::hints::mesh as mesh_hints;
+use crate::cli::context::{Context, Reading};
 use crate::cli::output::phrases::count;
 use crate::cli::output::{phrases, rollouts, set_aside};
 use crate::cli::ui::{Line, TextStyle, clean};
 use crate::cli::view::{MachineState, ProbeView};
-use crate::compose::rules::identities::needs_authority;
 use crate::mesh::Node;
-use crate::ops::push::{previous_name, rename_warning};
 use crate::ops::status::{Fenced, LastPush};
 use crate::push::Reason;
 use crate::state::health::FailedChecks;
 use crate::store::Touch;
 use crate::types::NodeName;
 
-fn details(reading: &Reading, node: &NodeName, row: &Row, today: Date, verbose: bool) -> String {
+pub(super) fn details(
+    reading: &Reading,
+    node: &NodeName,
+    row: &Row,
+    today: Date,
+    verbose: bool,
+) -> Vec<String> {
     let mesh = &reading.loaded.mesh;
     let declared = mesh.nodes.get(node);
     let mut details = Vec::new();
@@ -143,7 +144,7 @@ fn details(reading: &Reading, node: &NodeName, row: &Row, today: Date, verbose: 
             &running.unwrap_or_default(),
         ));
     }
-    details.join("; ")
+    details
 }
 
 fn describe_last_push(last: &LastPush) -> String {
@@ -189,7 +190,11 @@ fn observed_state(row: &Row) -> Option<&'static str> {
     (row.state == MachineState::Current).then(|| probe.word().or(unhealthy))?
 }
 
-fn style(row: &Row) -> TextStyle {
+pub(super) fn state_word(row: &Row) -> &'static str {
+    observed_state(row).unwrap_or(row.state.word())
+}
+
+pub(super) fn style(row: &Row) -> TextStyle {
     if row.is_unhealthy() || row.probe.as_ref().is_some_and(|probe| !probe.is_well()) {
         return TextStyle::Bad;
     }
@@ -202,12 +207,34 @@ fn style(row: &Row) -> TextStyle {
     }
 }
 
-pub(super) fn print(
-    context: &mut Context,
+/// Scripts read these columns.
+pub(super) fn lines(
+    context: &Context,
     reading: &Reading,
     rows: &BTreeMap<NodeName, Row>,
     overall: &MeshStatus,
-) -> Result<(), CommandError> {
+) -> Vec<Line> {
+    let mut cells = Vec::new();
+    for (node, row) in rows {
+        let is_notable = row.needs_attention() || !row.health.machine_warnings.is_empty();
+        if context.ui.quiet && row.state == MachineState::Current && !is_notable {
+            continue;
+        }
+        let details = details(reading, node, row, context.today, context.ui.verbose);
+        cells.push(vec![
+            Line::new().look(TextStyle::Strong, node),
+            Line::new().look(style(row), state_word(row)),
+            Line::of(details.join("; ")),
+        ]);
+    }
+    let mut lines = heading(reading, overall);
+    lines.extend(context.ui.table(&["node", "state", "details"], cells));
+    lines.push(totals(rows));
+    lines.extend(rollouts::lines(&overall.rollouts));
+    lines
+}
+
+pub(super) fn heading(reading: &Reading, overall: &MeshStatus) -> Vec<Line> {
     let mesh = &reading.loaded.mesh;
     let mut heading = Line::new().look(TextStyle::Strong, &mesh.name);
     if let Some(git) = &reading.git {
@@ -231,24 +258,17 @@ pub(super) fn print(
             ));
         lines.push(line);
     }
-    let mut cells = Vec::new();
+    lines
+}
+
+pub(super) fn totals(rows: &BTreeMap<NodeName, Row>) -> Line {
     let mut counts: BTreeMap<(Reverse<Option<&str>>, MachineState), usize> = BTreeMap::new();
-    for (node, row) in rows {
-        let found = observed_state(row);
-        let n = counts.entry((Reverse(found), row.state)).or_default();
+    for row in rows.values() {
+        let n = counts
+            .entry((Reverse(observed_state(row)), row.state))
+            .or_default();
         *n = n.saturating_add(1);
-        let is_notable = row.needs_attention() || !row.health.machine_warnings.is_empty();
-        if context.ui.quiet && row.state == MachineState::Current && !is_notable {
-            continue;
-        }
-        let details = details(reading, node, row, context.today, context.ui.verbose);
-        cells.push(vec![
-            Line::new().look(TextStyle::Strong, node),
-            Line::new().look(style(row), found.unwrap_or(row.state.word())),
-            Line::of(details),
-        ]);
     }
-    lines.extend(context.ui.table(&["node", "state", "details"], cells));
     // Count by label, whether it came from the journal or a probe.
     let mut words: Vec<(&str, usize)> = Vec::new();
     for ((found, state), n) in counts.iter().rev() {
@@ -266,97 +286,5 @@ pub(super) fn print(
     if !parts.is_empty() {
         sum = format!("{sum}: {}", parts.join(", "));
     }
-    lines.push(Line::of(sum));
-    lines.extend(rollouts::lines(&overall.rollouts));
-    context.ui.results(&lines)?;
-    rollouts::hints(&overall.rollouts, |_| None).for_each(|hint| context.ui.hint(&hint));
-    let renamed = previous_name(mesh, &reading.state.fleet);
-    if let Some((old, nodes)) = &renamed {
-        let warning = rename_warning(mesh, old, nodes);
-        context.ui.note(&Line::note(warning));
-    }
-    let authorities = reading.state.identities.authorities();
-    if let Some(newest) = authorities.newest()
-        // Cheap test first: the next one visits every machine.
-        && authorities.are_due(context.today)
-        && needs_authority(&reading.state.world(mesh), context.today)
-    {
-        let expiry = phrases::authority_expiry(newest, context.today);
-        context.ui.note(&Line::note(expiry));
-    }
-    if let Some(warning) = crate::ops::swim_keys::note(mesh, &reading.state) {
-        context.ui.note(&Line::note(warning));
-    }
-    if context.ui.quiet {
-        return Ok(());
-    }
-    if let Some(found) = &overall.superseded {
-        // Hints based on an outdated declaration would mislead.
-        context.ui.hint(superseded_hint(found));
-        return Ok(());
-    }
-    if let Some((old, _)) = &renamed {
-        mesh_hints::renamed(old)
-            .iter()
-            .for_each(|hint| context.ui.hint(hint));
-        return Ok(());
-    }
-    for hint in hints(reading, rows, &overall.forgotten) {
-        context.ui.hint(&hint);
-    }
-    if overall.running.is_none() && rows.values().any(|row| !row.status.drained.is_empty()) {
-        context
-            .ui
-            .hint("the next push ends a drain, once the service passes its check");
-    }
-    if let Some(hint) = push_hint(rows, overall) {
-        context.ui.hint(hint);
-        // A fresh clone has no store, and machines deployed from another store would refuse its push.
-        if !reading.has_store && reading.git.is_some() {
-            context.ui.hint(
-                "if this mesh was pushed from elsewhere, copy its `.grid` directory here first or set `$GRID_STORE`",
-            );
-        }
-    }
-    Ok(())
-}
-
-fn push_hint(rows: &BTreeMap<NodeName, Row>, overall: &MeshStatus) -> Option<&'static str> {
-    // A halted rollout or restart has its own hint.
-    let is_halted = |node: &NodeName| {
-        overall.rollouts.values().any(|rollout| {
-            rollout.pending_restarts.contains(node)
-                || (rollout.halted.is_some() && rollout.remaining.contains(node))
-        })
-    };
-    // A push cannot fix fenced or uncomposable machines. Waiting machines follow their providers.
-    let sendable: Vec<MachineState> = rows
-        .iter()
-        .filter(|(node, _)| !is_halted(node))
-        .map(|(_, row)| row)
-        .filter(|row| row.status.fenced.is_none() && row.status.remedy.is_none())
-        .map(|row| row.state)
-        .filter(|state| state.is_to_be_mended() && *state != MachineState::Waits)
-        .collect();
-    if sendable.is_empty() {
-        return None;
-    }
-    let are_rolled_back = sendable
-        .iter()
-        .all(|state| *state == MachineState::RolledBack);
-    let is_waited_for = rows.values().any(|row| row.state == MachineState::Waits);
-    Some(match &overall.running {
-        // A second push would fail on the lock, and the running one may cover these machines.
-        Some(holder) if holder.is_a_push() => {
-            "a push is running: check again afterwards, or queue another with `grid push --behind --wait`"
-        }
-        Some(_) => {
-            "`grid push --behind --wait` waits for the running command, then sends to every machine that is behind"
-        }
-        None if are_rolled_back => "fix the cause, then retry with `grid push --behind`",
-        None if is_waited_for => {
-            "`grid push --behind` sends to every machine that is behind, and then to those that wait"
-        }
-        None => "`grid push --behind` sends to every machine that is behind",
-    })
+    Line::of(sum)
 }

@@ -82,6 +82,16 @@ pub(super) fn run(
     )?;
     print_line(context, "A second push has nothing to do:")?;
     run_command(context, "push borealis")?;
+
+    print_line(context, "")?;
+    print_line(
+        context,
+        "The store knows the services of each machine, and the push that sent them:",
+    )?;
+    match context.ui.result_is_on_a_terminal() {
+        true => run_command(context, "status")?,
+        false => run_command(context, "status --format overview")?,
+    }
     print_next_steps(context, directory, identity)
 }
 
@@ -106,7 +116,7 @@ fn print_next_steps(
             quoted(directory.as_str()),
             quoted(identity.as_str())
         ),
-        "grid status".to_owned(),
+        "grid status atlas".to_owned(),
         "grid rotate accounts/billing && grid push --behind".to_owned(),
         "grid provisions".to_owned(),
     ] {

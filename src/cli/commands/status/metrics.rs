@@ -1,0 +1,180 @@
+//! `grid status --format prometheus`. Samples have no timestamps, because node_exporter refuses a file with any.
+
+use std::collections::BTreeMap;
+
+use jiff::Timestamp;
+use jiff::civil::DateTime;
+use jiff::tz::Offset;
+
+use super::{MeshStatus, Row};
+use crate::cli::context::Reading;
+use crate::cli::view::{MachineState, ProbeView};
+use crate::mesh::SITE_SERVICE;
+use crate::ops::status::backups::last_backups;
+use crate::types::NodeName;
+
+/// A name, without the common prefix, and its help.
+type Gauge = (&'static str, &'static str);
+
+const TIME: Gauge = ("timestamp_seconds", "The time of this status.");
+const ATTENTION: Gauge = ("needs_attention", "Whether --exit-code gives 6.");
+const BEHIND: Gauge = (
+    "machine_behind",
+    "Whether the machine needs a push. 0 during a hold.",
+);
+const ON_HOLD: Gauge = ("machine_on_hold", "Whether pushes skip the machine.");
+const REACHABLE: Gauge = (
+    "machine_reachable",
+    "Whether the probe has reached the machine.",
+);
+const HEALTHY: Gauge = (
+    "machine_healthy",
+    "Whether the probe has found the release intact and every service healthy.",
+);
+const SERVICE_HEALTHY: Gauge = (
+    "service_healthy",
+    "Whether the probe has found the service healthy.",
+);
+const HALTED: Gauge = (
+    "rollout_halted",
+    "Whether a failure has halted the unfinished rollout.",
+);
+const EXPIRY: Gauge = (
+    "certificate_expiry_timestamp_seconds",
+    "The earliest expiry among the certificates of a route or a site.",
+);
+const BACKUP: Gauge = (
+    "last_backup_timestamp_seconds",
+    "The time of the last complete backup, or 0 without one.",
+);
+
+struct Page {
+    /// The labels of every sample.
+    common: String,
+    samples: BTreeMap<Gauge, String>,
+}
+
+pub(super) fn text(
+    reading: &Reading,
+    rows: &BTreeMap<NodeName, Row>,
+    overall: &MeshStatus,
+    needs_attention: bool,
+    now: Timestamp,
+) -> String {
+    let loaded = &reading.loaded;
+    let environment = loaded.environment().map_or("", |name| name.as_str());
+    let mut page = Page {
+        common: format!(
+            "mesh=\"{}\",environment=\"{environment}\"",
+            loaded.mesh.name
+        ),
+        samples: BTreeMap::new(),
+    };
+    page.add(TIME, &[], now.as_second());
+    page.add(ATTENTION, &[], needs_attention);
+    // The faults of a retained balancer do not count for the exit code either.
+    for (node, row) in rows.iter().filter(|(_, row)| !row.status.is_only_retained) {
+        let labels = [("node", node.as_str())];
+        page.add(BEHIND, &labels, row.status.needs_push());
+        page.add(ON_HOLD, &labels, row.state == MachineState::OnHold);
+        page.add_health(reading, node, row);
+        page.add_certificates(node, row);
+    }
+    for (service, rollout) in &overall.rollouts {
+        page.add(
+            HALTED,
+            &[("service", service.as_str())],
+            rollout.halted.is_some(),
+        );
+    }
+    for (service, time) in last_backups(loaded, &reading.state) {
+        page.add(
+            BACKUP,
+            &[("service", service.as_str())],
+            time.map_or(0, |time| time.as_second()),
+        );
+    }
+    let family = |((name, help), samples): (Gauge, String)| {
+        format!("# HELP grid_status_{name} {help}\n# TYPE grid_status_{name} gauge\n{samples}")
+    };
+    page.samples.into_iter().map(family).collect()
+}
+
+impl Page {
+    /// Label values are validated names, and need no escaping.
+    fn add(&mut self, gauge: Gauge, labels: &[(&str, &str)], value: impl Into<i64>) {
+        let labels = String::from_iter(
+            labels
+                .iter()
+                .map(|(name, value)| format!(",{name}=\"{value}\"")),
+        );
+        let sample = format!(
+            "grid_status_{}{{{}{labels}}} {}\n",
+            gauge.0,
+            self.common,
+            value.into()
+        );
+        self.samples.entry(gauge).or_default().push_str(&sample);
+    }
+
+    /// Health that was not tested has no sample.
+    fn add_health(&mut self, reading: &Reading, node: &NodeName, row: &Row) {
+        let is_observed = reading
+            .loaded
+            .mesh
+            .nodes
+            .get(node)
+            .is_some_and(|it| it.is_observed());
+        let Some(probe) = row.probe.as_ref().filter(|_| is_observed) else {
+            return;
+        };
+        let machine = ("node", node.as_str());
+        self.add(
+            REACHABLE,
+            &[machine],
+            !matches!(probe, ProbeView::Unreached(_)),
+        );
+        if !matches!(probe, ProbeView::Busy) {
+            self.add(HEALTHY, &[machine], probe.is_well() && !row.is_unhealthy());
+        }
+        let is_tested = matches!(probe, ProbeView::Known | ProbeView::Drifted(_));
+        let stored = reading.state.fleet.get(node).filter(|_| is_tested);
+        for (name, _) in stored.into_iter().flat_map(|stored| stored.services()) {
+            let mut processes = row
+                .processes
+                .iter()
+                .filter(|process| process.service == *name);
+            let is_healthy = !row.health.unhealthy.contains_key(name)
+                && processes.all(|process| process.state.is_healthy());
+            self.add(
+                SERVICE_HEALTHY,
+                &[machine, ("service", name.as_str())],
+                is_healthy,
+            );
+        }
+    }
+
+    fn add_certificates(&mut self, node: &NodeName, row: &Row) {
+        let routes = row.health.certificates.iter().filter_map(|(name, fact)| {
+            // The wording is that of the route's script, in every release.
+            let time = fact
+                .strip_prefix("certificate expires ")?
+                .strip_suffix(" UTC")?;
+            Some((name.as_str(), time.parse::<DateTime>().ok()?))
+        });
+        let site = row
+            .status
+            .identity
+            .iter()
+            .map(|identity| (SITE_SERVICE, identity.expires.into()));
+        for (service, expiry) in routes.chain(site) {
+            if let Ok(time) = Offset::UTC.to_timestamp(expiry) {
+                self.add(
+                    EXPIRY,
+                    &[("node", node.as_str()), ("service", service)],
+                    time.as_second(),
+                );
+            }
+        }
+    }
+}

@@ -1,0 +1,54 @@
+//! The version that status names is the one in the machine's files, also without `rollout`.
+
+use super::{json, push_build, shop};
+use crate::support::{Bench, a_push_that_applies, all_current, go_on};
+
+/// Each build starts with the number of the push that first delivers it.
+#[track_caller]
+fn assert_versions(bench: &Bench, expected: [u64; 2]) {
+    let status = json(bench, &[]);
+    for (node, push) in ["web1", "web2"].into_iter().zip(expected) {
+        let build = bench.read(&format!("machines/{node}/current/services/app/build"));
+        assert!(build.starts_with(&push.to_string()), "{node} has {build}");
+        assert_eq!(
+            status["releases"][node]["services"]["app"]["push"], push,
+            "{node}: {status:#}"
+        );
+    }
+}
+
+#[test]
+fn versions_follow_failures_holds_and_rollbacks() {
+    let bench = shop(2, "");
+    bench.file("build", "not pushed");
+    assert_versions(&bench, [1, 1]);
+    push_build(&bench, "2 bad for web2", 4);
+    assert_versions(&bench, [2, 1]);
+    assert_eq!(json(&bench, &["web2"])["releases"]["web2"]["push"], 1);
+    push_build(&bench, "3 bad for web1 web2", 4);
+    assert_versions(&bench, [2, 1]);
+    push_build(&bench, "4", 0);
+    assert_versions(&bench, [4, 4]);
+    bench.grid(&["hold", "web2", "away"]).exits(0);
+    bench.grid(&["rollback", "app", "--to", "1"]).exits(0);
+    assert_versions(&bench, [1, 4]);
+    push_build(&bench, "6 bad for web1", 4);
+    assert_versions(&bench, [1, 4]);
+    push_build(&bench, "7", 0);
+    assert_versions(&bench, [7, 4]);
+}
+
+#[test]
+fn a_send_in_progress_is_in_the_history_but_not_yet_deployed() {
+    let bench = all_current();
+    let mut push = a_push_that_applies(&bench);
+    let (status, history) = (
+        json(&bench, &[]),
+        bench.grid(&["history", "--node", "cygnus"]),
+    );
+    go_on(&bench);
+    push.wait().unwrap();
+    assert_eq!(status["releases"]["cygnus"]["push"], 1);
+    assert_eq!(status["services"]["notice"]["versions"][0]["push"], 1);
+    history.prints("running  push 2  not recorded");
+}
