@@ -8,6 +8,7 @@ use jiff::civil::Date;
 
 use super::context::{Context, InProgress, recipients};
 use super::exit::{CommandError, Exit};
+use super::hints::rollout::RolloutAdvice;
 use super::output::narrator::{Heading, Narrator};
 use super::output::phrases;
 use super::ui::{Line, Ui, clean};
@@ -139,9 +140,11 @@ impl Frontend for Terminal<'_> {
         let in_progress = self.context.under_way.clone();
         let print_progress = self.context.ui.progress_printer();
         let run = |print: &mut dyn FnMut(&Event), print_progress: &dyn Fn(&DataEvent)| {
-            push(Observer {
+            let mut advice = RolloutAdvice::default();
+            let result = push(Observer {
                 event: &mut |event| {
                     track_sends(&in_progress, event);
+                    advice.record(event);
                     print(event);
                 },
                 note: &|note| {
@@ -153,7 +156,11 @@ impl Frontend for Terminal<'_> {
                     print_progress(&event);
                     in_progress.track_transfer(&event);
                 },
-            })
+            });
+            for note in advice.notes(presentation.loaded) {
+                print_note(&Line::note(note));
+            }
+            result
         };
         match &mut self.listener {
             Some(listener) => Ok(run(*listener, &print_progress)?),

@@ -6,7 +6,9 @@ use std::time::Duration;
 
 use clap::Args;
 
-use super::data::{access, choose_deployed, confirm, confirm_stopped, report_problems};
+use super::data::{
+    access, choose_deployed, confirm, confirm_stopped, report_problems, with_json_failure,
+};
 use crate::cli::context::{Context, Reading};
 use crate::cli::exit::{CommandError, Exit};
 use crate::cli::output::phrases::{bytes, short_list};
@@ -63,6 +65,16 @@ pub(in crate::cli) struct Arguments {
 
 pub(in crate::cli) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::Result {
     context.warn_of_mesh_override();
+    let result = back_up(context, arguments);
+    with_json_failure(context, arguments.service.as_deref(), result, |problems| {
+        BackupView {
+            problems,
+            ..BackupView::default()
+        }
+    })
+}
+
+fn back_up(context: &mut Context, arguments: &Arguments) -> crate::cli::Result {
     let reading = context.reading()?;
     let view = match &arguments.all {
         Some(parent) => save_mesh(context, &reading, arguments, parent)?,

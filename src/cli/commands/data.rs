@@ -7,14 +7,15 @@ use camino::Utf8Path;
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandError, Exit};
 use crate::cli::output::phrases;
-use crate::cli::ui::Line;
+use crate::cli::ui::{Line, causes};
+use crate::cli::view::backup::Problems;
 use crate::data::problems::{DataProblem, DataState};
 use crate::delivery::{CourierSettings, Gate};
 use crate::mesh::{Loaded, Recipient, Service};
 use crate::ops::data::{self, DataAccess, DataFailure};
 use crate::ops::exec;
 use crate::store::State;
-use crate::types::NodeName;
+use crate::types::{NodeName, ServiceName};
 
 /// Resolves a service that has data, and its selected machines.
 pub(super) fn choose<'a>(
@@ -125,6 +126,36 @@ pub(super) fn report_problems(context: &mut Context, problems: &[DataFailure]) -
     }
 }
 
+/// With `--json`, gives a command that has failed its document too. `view` makes one that has only problems.
+pub(super) fn with_json_failure<V: serde::Serialize>(
+    context: &mut Context,
+    service: Option<&str>,
+    result: crate::cli::Result,
+    view: impl FnOnce(Problems) -> V,
+) -> crate::cli::Result {
+    if let Err(error) = &result
+        && context.ui.owes_json()
+    {
+        let service = service.and_then(|name| ServiceName::new(name).ok());
+        let failure = DataFailure::new(service.as_ref(), causes(&error.cause));
+        // The command's own error matters more than that of the output.
+        let _ = context.ui.json(&view(Problems(vec![failure])), false);
+    }
+    result
+}
+
+/// The data is intact, so neither a restore nor `--accept-data` is called for.
+pub(super) fn stopped_move_hint(unmoved: &[DataProblem]) -> Option<String> {
+    let first = &unmoved.first()?.service;
+    let command = match unmoved.iter().all(|problem| problem.service == *first) {
+        true => format!("grid move {first}"),
+        false => "grid move".to_owned(),
+    };
+    Some(format!(
+        "the data has not moved: run `{command}` to move it, or declare its old place again"
+    ))
+}
+
 pub(super) fn hints(problems: &[DataProblem]) -> BTreeSet<String> {
     let misplaced = problems
         .iter()
@@ -145,7 +176,7 @@ pub(super) fn hints(problems: &[DataProblem]) -> BTreeSet<String> {
                 "run `grid move` to carry all the data along".to_owned()
             }
             DataState::Elsewhere => format!(
-                "run `grid move {service}` to carry the data along; or run `grid restore {service} FILE` with a backup; {accept}"
+                "run `grid move {service}` to carry the data along; if its old place is lost, run `grid restore {service} FILE` with a backup; {accept}"
             ),
             DataState::Unmigrated => format!(
                 "run `grid push --behind --migrate {service}` to migrate the data, or `grid rollback {service}` to return to its version"

@@ -12,6 +12,7 @@ use crate::cli::exit::{CommandError, Exit};
 use crate::cli::frontend::Terminal;
 use crate::cli::hints::push::StoredCauses;
 use crate::cli::output::summary;
+use crate::data::problems::DataState;
 use crate::mesh::Loaded;
 use crate::ops::background::drop_later;
 use crate::ops::push::{
@@ -256,9 +257,19 @@ pub(super) fn dry_run(
 }
 
 pub(super) fn causes(result: &PushResult) -> StoredCauses {
+    let is_stopped = result.report.interrupted || result.is_declined;
+    let (unmoved, others): (Vec<_>, _) =
+        data_problems(&result.problems)
+            .into_iter()
+            .partition(|problem| {
+                is_stopped && problem.state == DataState::Elsewhere && !problem.is_unconfirmed
+            });
+    let mut data_hints = data::hints(&others);
+    data_hints.extend(data::stopped_move_hint(&unmoved));
     StoredCauses {
         blocking_holds: blocking_holds(&result.problems).collect(),
-        data_hints: data::hints(&data_problems(&result.problems)),
+        data_hints,
+        has_stopped_move: !unmoved.is_empty(),
         ..StoredCauses::default()
     }
 }

@@ -9,6 +9,7 @@ use clap::Args;
 
 use super::data::{
     access, choose, choose_deployed, confirm, confirm_stopped, hints, report_problems,
+    with_json_failure,
 };
 use crate::cli::context::{Context, Writing};
 use crate::cli::duration::parse_wait;
@@ -67,13 +68,19 @@ pub(in crate::cli) struct Arguments {
 
 pub(in crate::cli) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::Result {
     context.warn_of_mesh_override();
-    match (&arguments.all, &arguments.service, &arguments.file) {
+    let result = match (&arguments.all, &arguments.service, &arguments.file) {
         (Some(directory), ..) => recovery::run(context, directory, arguments),
         (None, Some(name), Some(file)) => restore_service(context, arguments, name, file),
         _ => Err(CommandError::usage(
             "name a service and a file, or pass --all",
         )),
-    }
+    };
+    with_json_failure(context, arguments.service.as_deref(), result, |problems| {
+        RestoreView {
+            problems,
+            ..RestoreView::default()
+        }
+    })
 }
 
 fn restore_service(

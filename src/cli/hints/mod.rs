@@ -3,5 +3,7 @@
 pub(super) mod fences;
 pub(super) mod mesh;
 pub(super) mod push;
+pub(super) mod rollout;
 pub(super) mod store;
+mod store_owner;
 pub(super) mod usage;

@@ -20,6 +20,8 @@ pub(crate) struct StoredCauses {
     /// The machines that are needed, but on hold.
     pub blocking_holds: BTreeSet<NodeName>,
     pub data_hints: BTreeSet<String>,
+    /// Whether the operator has stopped a move, which only another move continues.
+    pub has_stopped_move: bool,
 }
 
 /// All hints for a push. Machines that are behind are retried with `grid push --behind`, never by name.
@@ -49,6 +51,7 @@ pub(crate) fn after_push(
         Verdict::Done => {}
         // Other machines may have failed as well.
         Verdict::Fenced => hints.extend(repair_hints(mesh, report)),
+        Verdict::Interrupted if stored.has_stopped_move => {}
         Verdict::Interrupted => hints.extend(resume_hints(report)),
         Verdict::OutOfRounds => hints
             .push("run `grid push --behind` to continue; --max-rounds raises the limit".to_owned()),

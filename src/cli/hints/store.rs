@@ -8,7 +8,7 @@ use crate::store::{BackendError, IdentityError, LockError, S3Error, StoreError, 
 
 pub(crate) fn store_error(error: &StoreError) -> Option<String> {
     match error {
-        StoreError::Io { source, .. } => io_error(source).map(str::to_owned),
+        StoreError::Io { path, source, .. } => file_error(path, source),
         StoreError::SealedForOthers { .. } => Some(format!(
             "{} $GRID_IDENTITY to use a listed identity, or ask a listed operator to add your key to `recipients` in \
              mesh.toml and push",
@@ -20,7 +20,7 @@ pub(crate) fn store_error(error: &StoreError) -> Option<String> {
 
 pub(crate) fn lock_error(error: &LockError) -> Option<String> {
     match error {
-        LockError::Io { source, .. } => io_error(source).map(str::to_owned),
+        LockError::Io { path, source, .. } => file_error(path, source),
         LockError::Held { .. } => Some(
             "retry when that process finishes; if it no longer exists, run `grid unlock`"
                 .to_owned(),
@@ -102,6 +102,14 @@ pub(crate) fn identity_error(error: &IdentityError) -> Option<String> {
         | IdentityError::TooLarge
         | IdentityError::NotText => return None,
     })
+}
+
+fn file_error(path: &Path, error: &io::Error) -> Option<String> {
+    let is_denied = error.kind() == io::ErrorKind::PermissionDenied;
+    let chown = is_denied.then(|| super::store_owner::chown_hint(path));
+    chown
+        .flatten()
+        .or_else(|| io_error(error).map(str::to_owned))
 }
 
 /// The hint for a store directory that is unusable or not writable.

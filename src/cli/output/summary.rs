@@ -17,7 +17,7 @@ use crate::ops::lint;
 use crate::push::{Blocker, Problem, PushResult, Report, Verdict, Waiting};
 use crate::types::{NodeName, ServiceName};
 
-/// Width of the status word before each machine name.
+/// Least width of the status word before each machine name.
 const LABEL_WIDTH: usize = 12;
 
 /// The kind of run that a summary describes.
@@ -237,7 +237,7 @@ fn node_lines(mesh: &Mesh, report: &Report) -> Vec<Line> {
     }
     for node in rolled_back_before(report) {
         let text = "an earlier push rolled this release back, and it has not changed since";
-        line("failed", TextStyle::Bad, node, text.to_owned());
+        line("rolled back", TextStyle::Bad, node, text.to_owned());
     }
     for (node, waiting) in &report.waiting {
         for (service, waiting) in waiting {
@@ -329,11 +329,15 @@ fn node_lines(mesh: &Mesh, report: &Report) -> Vec<Line> {
         .map(|(_, _, node, _)| node.as_str().len())
         .max();
     let width = width.unwrap_or(0).saturating_add(2);
+    let labels = lines
+        .iter()
+        .map(|(label, ..)| label.len().saturating_add(2));
+    let label_width = labels.fold(LABEL_WIDTH, usize::max);
     lines
         .into_iter()
         .map(|(label, look, node, text)| {
             Line::new()
-                .column(look, label, LABEL_WIDTH)
+                .column(look, label, label_width)
                 .column(TextStyle::Strong, node, width)
                 .plain(text)
         })

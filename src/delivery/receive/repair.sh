@@ -82,7 +82,7 @@ repair_service() {
 	elif has "$drifted_services" "$svc"; then
 		steps="apply check verify"
 	elif ! passes_check "$current" quietly; then
-		report_repair "$svc: its check failed ($run_error)"
+		report_repair "$svc had been unhealthy, and now passes its check"
 		steps="apply check verify"
 	fi
 	has "$steps" apply || { run_steps "$current" "$steps"; return; }

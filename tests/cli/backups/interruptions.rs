@@ -52,7 +52,17 @@ fn an_interrupt_before_the_commit_undoes_a_move() {
     let seen = interrupt_at(&bench, &MOVE, "verifying")
         .exits(130)
         .prints("interrupted; the data is as it was");
-    assert!(!seen.all().contains("the move paused"), "{}", seen.all());
+    let printed = seen
+        .prints("the data has not moved: run `grid move app`")
+        .all();
+    for misleading in [
+        "the move paused",
+        "grid restore",
+        "--accept-data",
+        "grid push",
+    ] {
+        assert!(!printed.contains(misleading), "{printed}");
+    }
     assert_runs_on(&bench, "m", "first");
     bench.grid(&["move", "--yes"]).exits(0);
     assert_runs_on(&bench, "n", "first");
