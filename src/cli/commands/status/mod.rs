@@ -293,8 +293,8 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
             _ => Some(context.ui.layout_width()),
         };
         context.ui.results_within(&lines, width)?;
-        hints::print(context, &reading, &rows, &overall);
         backups::print(context, &last_backups, &replaced)?;
+        hints::print(context, &reading, &rows, &overall);
         // The table shows the other kinds.
         for problem in &problems {
             match problem.kind {
