@@ -88,7 +88,7 @@ print_inventory() {
 }
 load_image() {
 	rm -f "$records/$id"
-	output=$($decompress | "$engine" load --quiet) || return
+	output=$(${decompress:?} | "$engine" load --quiet) || return
 	case $output in *"Error unpacking"*) printf '%s\n' "$output" >&2 && return 1 ;; esac
 	read_back
 }

@@ -1,4 +1,4 @@
-# shellcheck shell=sh disable=SC2154
+# shellcheck shell=sh disable=SC2030,SC2031,SC2154
 # The end of the data script for MySQL and MariaDB, after the files in data/. Writers return only to a whole copy.
 # In _grid.marks, a row of type "copy" has the number of a copy.
 
