@@ -8,7 +8,8 @@
 //! **Delivery** runs on the operator's machine. `grid push` enters at [`ops::push::run_push`], which locks the [`store`].
 //!
 //! - [`mesh`] loads the declaration, and [`init`] drafts one.
-//! - [`push`] has the central loop: mint, compose, send, and flush the machines that are behind. Start in `push/mod.rs`.
+//! - [`push`] has the central loop: mint, compose and send for the named machines, and then *flush*, which does the
+//!   same for every machine that is *behind* its desired release. Start in `push/mod.rs`.
 //! - [`provision`] mints accounts, [`compose`] derives each machine's release, and [`delivery`] sends it.
 //! - [`data`] backs up, restores and moves the services' data.
 //!

@@ -3,6 +3,10 @@
 //! A fragment only defines functions and variables. Add it to a script with
 //! [`ShellScript::include`](crate::types::shell::ShellScript::include), after the fragments that it needs.
 
+#[cfg(test)]
+#[path = "../../tests/shell/mod.rs"]
+mod tests;
+
 // These enter releases. Any edit other than to comment lines and indentation changes digests, and can restart services.
 pub(crate) const BECOME: &str = include_str!("become.sh");
 pub(crate) const CONTAINER_IMAGE: &str = include_str!("container_image.sh");

@@ -19,7 +19,7 @@ use crate::types::{NodeName, ServiceName};
 const SPARE_ROUNDS: usize = 4;
 
 impl Planner<'_> {
-    /// Mints the accounts that the open round lacks, and then composes its next batch of sends.
+    /// The next step of the open round: minting the accounts that it lacks, or else sending its next batch.
     pub fn continue_round(&self) -> Steps {
         let round = self.progress.rounds.current.as_ref();
         let Some(round) = round.filter(|round| !round.pending.is_empty()) else {
@@ -46,8 +46,8 @@ impl Planner<'_> {
         Some(OpenRound { round, awaited })
     }
 
-    /// Flushes the machines that are [behind](Self::behind), named or not: opens a further round for them, which
-    /// [`Self::continue_round`] sends. Its acknowledgements may put other machines behind, so the flush repeats.
+    /// Flushes the machines that are [behind](Self::behind), named or not: opens a further round for them, whose sends
+    /// [`Self::continue_round`] plans. Their acknowledgements may put other machines behind, so the flush repeats.
     pub fn flush(&self) -> Option<OpenRound> {
         if self.gate.is_shut() {
             return None;

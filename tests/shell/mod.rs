@@ -1,0 +1,239 @@
+//! Checks the scripts as grid assembles them. This is a unit test, because most scripts have no public interface.
+//!
+//! The scripts come from a simulated push of `mesh/mesh.toml`, and from operations on machines whose shell only saves
+//! its input. `check.py` then fails for any fragment that needs a variable, and is in none of the scripts.
+
+#[allow(
+    dead_code,
+    unused_macros,
+    clippy::print_stderr,
+    reason = "shared with the integration tests"
+)]
+#[path = "../support/requirements.rs"]
+mod requirements;
+
+use std::path::Path;
+use std::process::Command;
+use std::sync::Arc;
+
+use camino::Utf8Path;
+
+use crate::compose::sources::Sources;
+use crate::data::action::{Action, Call, DataMachines as _, Request};
+use crate::data::decision::Assumption;
+use crate::delivery::traffic::visit::Visit;
+use crate::delivery::traffic::{Machines, Operation};
+use crate::delivery::{
+    CourierSettings, Couriers, DeliveryEvent, Dispatch, Gate, QueryRequest, Secrets, SendRequest,
+    Target,
+};
+use crate::image::{Delivered, Delivery, Engines, ImageError, Images, Lookup, Resolution};
+use crate::mesh::{self, CourierKind, Loaded};
+use crate::ops;
+use crate::ops::sources::FsSources;
+use crate::push::{
+    DeployOptions, DryRunDispatch, Hooks, Named, Ports, PushOptions, Remote, push_with_hooks,
+};
+use crate::state::bundle::Content;
+use crate::state::data::Place;
+use crate::state::images::ImageRecord;
+use crate::store::{IdentityError, MemoryStore, State, Store as _, SystemRandom};
+use crate::types::{Digest, Era, NodeName, StoreId};
+
+const STORE: StoreId = StoreId([7; 8]);
+const TODAY: jiff::civil::Date = jiff::civil::date(2026, 1, 1);
+/// Takes the place of the loader, and saves the script in the directory `$0` without running it.
+const RECORDING_SHELL: &str =
+    r#"echo grid-ready; read -r length; head -c "$length" >"$0/operation.$$""#;
+
+/// Saves the generated files of each release in a directory.
+struct ReleaseRecorder<'a>(&'a Path);
+
+impl Dispatch for ReleaseRecorder<'_> {
+    fn send(
+        &mut self,
+        requests: Vec<SendRequest>,
+        on_event: &mut dyn FnMut(&NodeName, DeliveryEvent),
+    ) {
+        for (digest, content) in requests.iter().flat_map(|request| &request.bundle.contents) {
+            if let Content::Bytes(bytes) = content {
+                std::fs::write(self.0.join(digest.to_string()), bytes.as_slice()).unwrap();
+            }
+        }
+        DryRunDispatch.send(requests, on_event);
+    }
+
+    fn ask(
+        &mut self,
+        queries: Vec<QueryRequest>,
+        on_event: &mut dyn FnMut(&NodeName, DeliveryEvent),
+    ) {
+        DryRunDispatch.ask(queries, on_event);
+    }
+}
+
+struct FakeImages;
+
+impl Images for FakeImages {
+    fn resolve(&self, lookup: &Lookup<'_>) -> Result<Resolution, ImageError> {
+        Ok(Resolution::New(ImageRecord {
+            key: lookup.key,
+            id: lookup.key,
+            volumes: Vec::new(),
+            is_rebuilt: false,
+        }))
+    }
+
+    fn deliver(&self, _: &Delivery<'_>) -> Delivered {
+        Ok(None)
+    }
+}
+
+fn record_releases(loaded: &Loaded, sources: Arc<dyn Sources>, output: &Path) -> State {
+    let mut store = MemoryStore::new(STORE, Era(1));
+    let options = PushOptions {
+        named: Named::Behind,
+        max_rounds: None,
+        max_failures: None,
+        take_over: false,
+        sender: "test".into(),
+        today: TODAY,
+    };
+    let ports = Ports {
+        store: &mut store,
+        couriers: &mut ReleaseRecorder(output),
+        sources,
+        chance: &mut SystemRandom,
+        gate: Gate::default(),
+        hear: &mut drop,
+    };
+    let hooks = Hooks {
+        remote: Some(Remote {
+            images: Arc::new(FakeImages),
+            ..Remote::dry_run(Assumption::Available)
+        }),
+        ..Hooks::default()
+    };
+    let result = push_with_hooks(
+        &loaded.mesh,
+        &options,
+        DeployOptions::default(),
+        ports,
+        hooks,
+    )
+    .unwrap();
+    assert!(result.problems.is_empty(), "{:#?}", result.report);
+    store.load().unwrap()
+}
+
+// No operation below gets an answer, so the results are ignored.
+
+fn record_probes(couriers: &Couriers, loaded: &Loaded, state: &State, target: &Target) {
+    let (mesh, node) = (&loaded.mesh, &target.node.name);
+    ops::status::health::probe(
+        couriers,
+        Secrets::default(),
+        loaded,
+        state,
+        &[node.clone()].into(),
+        TODAY,
+    );
+    let release = &*state.fleet[node].sent.as_ref().unwrap().manifest;
+    ops::processes::probe(couriers, &mesh.name, &[(target.clone(), release)]);
+    let extensions = loaded.extensions();
+    let mut names = mesh.services.keys();
+    let route = names.find_map(|name| extensions.service(name).route.clone());
+    let visit = Visit {
+        route: route.unwrap(),
+        balancer: target.clone(),
+        servers: Vec::new(),
+        units: Vec::new(),
+    };
+    Machines::run(
+        couriers,
+        Operation::Visit(&visit),
+        std::slice::from_ref(target),
+        &Secrets::default(),
+    );
+}
+
+fn record_data_actions(
+    couriers: &Couriers,
+    loaded: &Loaded,
+    sources: &dyn Sources,
+    target: &Target,
+) {
+    let (mesh, node) = (&loaded.mesh, &target.node);
+    for service in mesh.services.values() {
+        let place = Place {
+            node: node.name.clone(),
+            address: node.host().to_owned(),
+            root: node.root.clone(),
+            server: mesh.endpoint(&service.name),
+            former_name: None,
+        };
+        let request = Request {
+            call: Call::new(Action::Shut, &place, &[]),
+            mesh,
+            service,
+            sources,
+            store: STORE,
+            is_forced: false,
+        };
+        drop(couriers.run_action(request, None, &mut std::io::sink()));
+    }
+}
+
+fn record_image_query(couriers: &Couriers, target: &Target) {
+    Engines::new(couriers.clone()).is_on_machine(&Delivery {
+        target,
+        service: &"container".parse().unwrap(),
+        id: Digest::of(b"image"),
+        source: None,
+        holders: &[],
+        store: STORE,
+        takes_over: false,
+        gate: &Gate::default(),
+    });
+}
+
+#[test]
+fn assembled_scripts_are_clean_under_shellcheck() {
+    if !requirements::are_met(&["shellcheck", "python3"]) {
+        return;
+    }
+    let here = Utf8Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/shell");
+    let (directory, output) = (here.join("mesh"), tempfile::tempdir().unwrap());
+    let loaded = mesh::load(&directory).unwrap_or_else(|errors| panic!("{errors}"));
+    let nodes = &loaded.mesh.nodes;
+    assert!(
+        nodes
+            .values()
+            .all(|node| node.courier == CourierKind::Local)
+    );
+    let no_identity = Box::new(|| Err(IdentityError::NoHome));
+    let sources = Arc::new(FsSources::for_declaration(
+        directory.clone(),
+        &loaded,
+        no_identity,
+    ));
+    let state = record_releases(&loaded, sources.clone(), output.path());
+
+    let mut settings = CourierSettings::new(directory);
+    let shell = ["sh", "-c", RECORDING_SHELL, output.path().to_str().unwrap()];
+    settings.local_shell = shell.map(str::to_owned).into();
+    let couriers = Couriers::new(settings);
+    let target = Target {
+        mesh: loaded.mesh.name.clone(),
+        node: Arc::new(nodes["box"].clone()),
+    };
+    record_probes(&couriers, &loaded, &state, &target);
+    record_data_actions(&couriers, &loaded, sources.as_ref(), &target);
+    record_image_query(&couriers, &target);
+
+    let status = Command::new("python3")
+        .arg(here.join("check.py"))
+        .arg(output.path())
+        .status();
+    assert!(status.unwrap().success());
+}
