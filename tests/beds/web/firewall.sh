@@ -80,11 +80,14 @@ connect_from() {
 }
 
 one_application() {
-  local port action
+  local port action expiry
   push 0
   start_load
   all_closed "after the first push"
   stop_load
+  grid 0 status --probe --format prometheus
+  expiry=$(date +%s -d "$(openssl x509 -in "$B/root.pem" -noout -enddate | cut -d= -f2)")
+  matches "^grid_status_certificate_expiry_timestamp_seconds.*service=\"app-web\". $((expiry / 60 * 60))$"
   port=$(listening_ports a | tail -n 1)
   # The machine's network namespace outlives its reboot.
   at a nft flush ruleset

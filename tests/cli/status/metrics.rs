@@ -1,4 +1,4 @@
-//! `grid status --format prometheus`. The bed `web` covers the certificate of a route.
+//! `grid status --format prometheus`. The bed `firewall` covers the certificate of a route.
 
 use super::{push_build, shop};
 use crate::support::Bench;
