@@ -19,6 +19,7 @@ mod metrics;
 mod notify;
 mod outcomes;
 mod overlay_writer;
+mod poll_mode;
 mod previous_run;
 mod provider_config;
 mod readiness;

@@ -14,7 +14,6 @@ use tokio::sync::watch;
 use super::config::{ConfigSource, LoadedConfig};
 use super::isolation::Isolation;
 use super::metrics::{ConfigGauges, Counter};
-use super::outcomes::Outcomes;
 use super::readiness::gossip_problem;
 use super::restart::{Restart, restarts};
 use super::self_check::{CertProblem, check_certificate};
@@ -39,8 +38,6 @@ pub struct Reloader {
     /// `None` in gossip mode.
     pub credentials: Option<Arc<Credentials>>,
     pub swim: Arc<SwimHandle>,
-    /// The last poll of each peer.
-    pub polls: Arc<Outcomes>,
     /// Publishes each loaded configuration to the other tasks.
     pub loaded: watch::Sender<Arc<LoadedConfig>>,
     pub state: StateDir,
@@ -175,7 +172,8 @@ impl Reloader {
     }
 
     fn report_isolation(&mut self) {
-        let mut isolation = Isolation::assess(&self.loaded.borrow(), &self.swim, &self.polls);
+        let mut isolation =
+            Isolation::assess(&self.loaded.borrow(), &self.swim, &self.shared.polls);
         self.status.crosses = isolation.crosses;
         self.status.waits_for.append(&mut isolation.problems);
         self.shared.metrics.set_isolation(isolation);

@@ -8,11 +8,15 @@ use super::cache::SignalCache;
 use super::config::LoadedConfig;
 use super::membership::PeerDirectory;
 use super::metrics::Metrics;
+use super::outcomes::Outcomes;
+use crate::types::MeshName;
 
 pub struct Shared {
     pub loaded: watch::Receiver<Arc<LoadedConfig>>,
     pub cache: SignalCache,
     pub members: PeerDirectory,
+    /// The last poll of each peer.
+    pub polls: Outcomes,
     /// Notified when rows or gossiped load arrive.
     pub changed: Notify,
     pub metrics: Arc<Metrics>,
@@ -21,6 +25,26 @@ pub struct Shared {
 }
 
 impl Shared {
+    pub fn new(loaded: watch::Receiver<Arc<LoadedConfig>>) -> Self {
+        let config = Arc::clone(&loaded.borrow());
+        let site = &config.site;
+        let members = PeerDirectory::default();
+        members.replace(&site.site, &config.peers.peers);
+        Self {
+            loaded,
+            cache: SignalCache::default(),
+            members,
+            polls: Outcomes::default(),
+            changed: Notify::new(),
+            metrics: Arc::new(Metrics::new(
+                site.network.mesh().map_or("", MeshName::as_str),
+                site.site.as_str(),
+                site.mode.as_str(),
+            )),
+            unready: Some("the daemon is starting".to_owned()).into(),
+        }
+    }
+
     pub fn config(&self) -> Arc<LoadedConfig> {
         Arc::clone(&self.loaded.borrow())
     }
