@@ -29,7 +29,6 @@ SITES = ("atlas", "borealis", "caelum")
 # "capacities" is `leastconn` with weights set by hand to the numbers of slots.
 SETUPS = ("leastconn", "grid", "capacities")
 BACKEND_PORT, FRONTEND_PORT, METRICS_PORT, AGENT_PORT, SWIM_PORT = 18000, 18080, 19092, 19093, 17946
-UTILIZATION = 0.8
 # Service times are log-normal with a mean of 1 s.
 SIGMA = 0.45
 REQUEST_TIMEOUT = 120
@@ -46,7 +45,13 @@ class Scenario:
     direct: float = 0
     # Kills one daemon when the warm-up ends. The seed selects the site.
     kills_daemon: bool = False
+    # The slots that the last backend loses when the warm-up ends. The weights of "capacities" stay as they were.
+    lost_slots: int = 0
+    # The load, as a share of the capacity that remains.
+    utilization: float = 0.8
     setups: tuple[str, ...] = SETUPS[:2]
+    # The setup to which the target refers.
+    baseline: str = "leastconn"
 
 
 SCENARIOS = (
@@ -55,6 +60,7 @@ SCENARIOS = (
     Scenario("equal", (8, 8, 8), 1.1),
     Scenario("unequal-killed", (4, 8, 16), 1.1, kills_daemon=True),
     Scenario("equal-killed", (8, 8, 8), 1.1, kills_daemon=True),
+    Scenario("capacity-loss", (4, 8, 16), 0.9, lost_slots=8, utilization=0.9, setups=SETUPS, baseline="capacities"),
 )
 
 
@@ -72,8 +78,12 @@ class Backend:
             self.queue.append((transport, float(path[1:])))
             self.start_next()
 
+    def lose_slots(self, count: int) -> None:
+        """The requests in progress still finish."""
+        self.free -= count
+
     def start_next(self) -> None:
-        if self.free and self.queue:
+        if self.free > 0 and self.queue:
             self.free -= 1
             transport, seconds = self.queue.popleft()
             asyncio.get_running_loop().call_later(seconds, self.finish, transport)
@@ -155,6 +165,7 @@ class Trial:
     # How late each request was sent.
     lags: list[float] = field(default_factory=list)
     daemons: list[subprocess.Popen[bytes]] = field(default_factory=list)
+    backends: dict[str, list[Backend]] = field(default_factory=dict)
 
     def haproxy_config(self, host: str) -> str:
         lines = ["global", " nbthread 1", " maxconn 2000", "defaults", " mode http", " default-server inter 30s"]
@@ -190,8 +201,9 @@ class Trial:
     async def start(self, stack: contextlib.ExitStack) -> None:
         key = base64.b64encode(os.urandom(32)).decode()
         for site, slots in zip(SITES, self.scenario.slots, strict=True):
-            for index in range(len(self.scenario.setups)):
-                factory = partial(HeadReader, Backend(slots).handle)
+            self.backends[site] = [Backend(slots) for _ in self.scenario.setups]
+            for index, backend in enumerate(self.backends[site]):
+                factory = partial(HeadReader, backend.handle)
                 server = await asyncio.get_running_loop().create_server(factory, self.hosts[site], BACKEND_PORT + index)
                 stack.callback(server.close)
         for site in SITES:
@@ -210,8 +222,11 @@ class Trial:
         measured = due + self.options.warm_up
         if self.scenario.kills_daemon:
             loop.call_at(measured, self.daemons[(self.seed - 1) % len(SITES)].kill)
+        for backend in self.backends[SITES[-1]]:
+            loop.call_at(measured, backend.lose_slots, self.scenario.lost_slots)
+        rate = self.scenario.utilization * (sum(self.scenario.slots) - self.scenario.lost_slots)
         async with asyncio.TaskGroup() as requests:
-            while (due := due + rng.expovariate(UTILIZATION * sum(self.scenario.slots))) < measured + self.options.seconds:
+            while (due := due + rng.expovariate(rate)) < measured + self.options.seconds:
                 is_direct = rng.random() < self.scenario.direct
                 site, port = (SITES[-1], BACKEND_PORT) if is_direct else (rng.choice(SITES), FRONTEND_PORT)
                 seconds = rng.lognormvariate(-(SIGMA**2) / 2, SIGMA)
@@ -247,13 +262,19 @@ async def run(trials: list[Trial]) -> None:
 
 
 def report(trials: list[Trial]) -> bool:
-    print("| Scenario | Seed | leastconn | grid | capacities | Ratio | Target | Failed requests |\n" + "|---" * 8 + "|")
+    columns = ["Scenario", "Seed", *SETUPS, "grid / leastconn", "grid / capacities", "Target", "Failed requests"]
+    print("| " + " | ".join(columns) + " |\n" + "|---" * len(columns) + "|")
     has_passed = True
     for trial in trials:
-        ratio = p99(trial.latencies["grid"]) / p99(trial.latencies["leastconn"])
-        times = " | ".join(f"{p99(trial.latencies[setup]):.2f} s" if trial.latencies[setup] else "-" for setup in SETUPS)
-        print(f"| {trial.scenario.name} | {trial.seed} | {times} | {ratio:.2f} | {trial.scenario.target} | {trial.failures} |")
-        has_passed &= ratio <= trial.scenario.target and not trial.failures
+        scenario = trial.scenario
+        times = {setup: p99(trial.latencies[setup]) for setup in scenario.setups}
+        ratios = {setup: times["grid"] / time for setup, time in times.items()}
+        cells = [scenario.name, str(trial.seed)]
+        cells += [f"{times[setup]:.2f} s" if setup in times else "-" for setup in SETUPS]
+        cells += [f"{ratios[setup]:.2f}" if setup in ratios else "-" for setup in ("leastconn", "capacities")]
+        cells += [f"{scenario.target} of {scenario.baseline}", str(trial.failures)]
+        print("| " + " | ".join(cells) + " |")
+        has_passed &= ratios[scenario.baseline] <= scenario.target and not trial.failures
     lag = max(p99(trial.lags) for trial in trials)
     print(f"\np99 lag of the load generator: {lag * 1000:.0f} ms" + (" (too busy; results are invalid)" * (lag > MAX_LAG)))
     return has_passed and lag <= MAX_LAG
