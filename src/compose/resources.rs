@@ -5,6 +5,7 @@
 //! A site's private key is exported only by [`secrets`], as a redacting [`Secret`]. The CA key is never exported.
 
 pub(crate) mod extended;
+pub(crate) mod notes;
 
 use std::collections::BTreeMap;
 

@@ -54,6 +54,13 @@ fn api_version(generation: &ApiGeneration) -> String {
 /// The label that selects grid's resources, as in `kubectl apply --prune -l …`.
 const MANAGED_BY: (&str, &str) = ("app.kubernetes.io/managed-by", "grid");
 
+/// After the API group, the label of a `GridSite` that its providers select.
+pub(crate) const SITE_LABEL_SUFFIX: &str = "/provider-site";
+
+fn site_label(generation: &ApiGeneration) -> String {
+    format!("{}{SITE_LABEL_SUFFIX}", generation.group)
+}
+
 /// Builds a cluster-scoped resource.
 fn resource(generation: &ApiGeneration, kind: &str, name: &str, spec: Value) -> Value {
     let (label, value) = MANAGED_BY;

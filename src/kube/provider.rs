@@ -2,15 +2,16 @@
 
 use serde_json::{Value, json};
 
-use super::{cluster_name, put, resource};
+use super::{cluster_name, put, resource, site_label};
 use crate::types::{
-    ApiGeneration, MeshName, MetricName, RouteName, ScrapeUrl, ServiceName, Signal,
+    ApiGeneration, MeshName, MetricName, NodeName, RouteName, ScrapeUrl, ServiceName, Signal,
 };
 
 pub(crate) const KIND: &str = "InferenceProvider";
 
 pub(crate) struct ProviderInput<'a> {
     pub(crate) name: &'a ServiceName,
+    pub(crate) site: &'a NodeName,
     pub(crate) metrics: &'a ScrapeUrl,
     /// Default: the provider's name.
     pub(crate) models: &'a [RouteName],
@@ -58,6 +59,8 @@ pub(crate) fn provider(
         "backendKind": "local",
         "endpoint": format!("{scheme}://{}", input.metrics.authority()),
         "models": models,
+        // To the operator, a provider without a selector is at every site.
+        "siteSelector": { "matchLabels": { site_label(generation): input.site } },
         cluster_name(generation.field_names): input.cluster,
         "metricsConfig": metrics,
     });

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::{gateway_endpoint, put, resource};
+use super::{gateway_endpoint, put, resource, site_label};
 use crate::types::{
     ApiGeneration, Digest, EndpointTls, GatewayEndpoint, MeshName, NodeName, Region, Zone,
 };
@@ -29,16 +29,15 @@ impl Pins {
     }
 }
 
-fn endpoint_value(endpoint: &GatewayEndpoint) -> Value {
-    let mut value = json!({ "address": endpoint.address.to_string() });
-    let tls = endpoint.tls.as_ref().map(|tls| match tls {
-        EndpointTls::Mutual { server_name } => {
-            json!({ "mode": "Mutual", "serverName": server_name.as_str() })
-        }
-        EndpointTls::Plaintext => json!({ "mode": "Plaintext" }),
-    });
-    put(&mut value, "tls", tls);
-    value
+fn endpoint_value(endpoint: &GatewayEndpoint, site: &NodeName) -> Value {
+    let mutual = |name: &str| json!({ "mode": "Mutual", "serverName": name });
+    let tls = match &endpoint.tls {
+        Some(EndpointTls::Mutual { server_name }) => mutual(server_name.as_str()),
+        Some(EndpointTls::Plaintext) => json!({ "mode": "Plaintext" }),
+        // The operator defaults to mutual TLS, and does not route to a site without a server name.
+        None => mutual(&format!("{site}.grid.internal")),
+    };
+    json!({ "address": endpoint.address.to_string(), "tls": tls })
 }
 
 /// The values from which a `GridSite` is rendered.
@@ -60,7 +59,10 @@ pub struct SiteInput {
 #[must_use]
 pub fn site(input: &SiteInput, mesh: &MeshName, generation: &ApiGeneration) -> Value {
     let mut spec = json!({ "gridNetworkRef": mesh.as_str() });
-    let endpoint = input.gateway.as_ref().map(endpoint_value);
+    let endpoint = input
+        .gateway
+        .as_ref()
+        .map(|gateway| endpoint_value(gateway, &input.name));
     let field = gateway_endpoint(generation.field_names);
     put(&mut spec, field, endpoint);
     let trust = input
@@ -73,7 +75,11 @@ pub fn site(input: &SiteInput, mesh: &MeshName, generation: &ApiGeneration) -> V
         input.region.as_ref().map(Region::as_str),
     );
     put(&mut spec, "zone", input.zone.as_ref().map(Zone::as_str));
-    resource(generation, KIND, input.name.as_str(), spec)
+    let mut site = resource(generation, KIND, input.name.as_str(), spec);
+    if let Some(labels) = site.pointer_mut("/metadata/labels") {
+        put(labels, &site_label(generation), Some(input.name.as_str()));
+    }
+    site
 }
 
 #[cfg(test)]
@@ -126,6 +132,7 @@ mod tests {
         metadata:
           labels:
             app.kubernetes.io/managed-by: grid
+            grid.praxis-proxy.io/provider-site: atlas
           name: atlas
         spec:
           gatewayEndpoint:

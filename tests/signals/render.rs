@@ -363,6 +363,7 @@ fn the_0_3_layout_has_membership_addresses_policies_and_providers() {
         "gridNetworkRef": "prod",
         "providerKind": "self_hosted",
         "backendKind": "local",
+            "siteSelector": { "matchLabels": { "grid.praxis-proxy.io/provider-site": "atlas" } },
         "endpoint": "https://epp.example.net:9090",
         "clusterName": "chat-atlas",
         "models": [{ "name": "llama" }],
@@ -435,4 +436,49 @@ fn a_cluster_can_have_services_that_are_only_scraped() {
     bench.edit("metrics =", "apply = [\"true\"]\nmetrics =");
     let error = bench.grid(&["check"]).exits(3).all();
     assert!(error.contains("cannot run services"), "{error}");
+}
+
+#[test]
+fn a_rendering_suits_the_upstream_operator_or_notes_the_difference() {
+    let bench = bench(
+        "[signals]\ncheck = ['true']\ngridId = 'prod'\n[services.llm]\nnodes = ['atlas', 'borealis']\n\
+         metrics = 'http://127.0.0.1:8000/metrics'\nsignals.score = { by = 'kv-cache-pressure' }",
+    );
+    bench.grid(&["push", "--all"]).exits(0);
+    let later = [
+        "signals",
+        "render",
+        "--group=grid.praxis.fast",
+        "--layout=0.3",
+        "--site=borealis",
+    ];
+    let rendered = documents(&bench, &later);
+    let site = of(&rendered, "GridSite", "borealis");
+    let tls = serde_json::json!({ "mode": "Mutual", "serverName": "borealis.grid.internal" });
+    assert_eq!(site["spec"]["gatewayEndpoint"]["tls"], tls);
+    let label = "grid.praxis.fast/provider-site";
+    assert_eq!(site["metadata"]["labels"][label], "borealis");
+    let selector = &of(&rendered, "InferenceProvider", "llm")["spec"]["siteSelector"];
+    assert_eq!(
+        selector["matchLabels"],
+        serde_json::json!({ label: "borealis" })
+    );
+
+    let notes = |arguments: &[&str]| bench.grid(arguments).exits(0).stderr();
+    assert!(notes(&later).contains("`kv-cache-pressure` in its `signals.map`"));
+    bench.edit(
+        "signals.score",
+        "signals.map.kv-cache-pressure = ['cache_use']\nsignals.score",
+    );
+    assert_eq!(notes(&later), "");
+    assert!(notes(&later[..4]).contains("InferenceProviders are omitted"));
+    assert!(notes(&["signals", "render", "--layout=0.3"]).contains("--group grid.praxis.fast"));
+    assert!(notes(&later[..2]).contains("--field-names old"));
+    let old = notes(&["signals", "render", "--field-names=old"]);
+    assert!(
+        old.contains("InferenceProviders") && !old.contains("--field-names"),
+        "{old}"
+    );
+    bench.edit("gateway = \"[2001:db8::1]:8443\"", "");
+    assert!(notes(&later).contains("without `gateway`: borealis"));
 }

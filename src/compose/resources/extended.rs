@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
 
+use super::notes::{flat_omissions, has_providers, missing_metric_name};
 use super::{ResourceError, resources};
 use crate::compose::World;
 use crate::compose::providers::{backend, watches};
@@ -35,7 +36,11 @@ pub(crate) fn for_layout(
         ResourceLayout::Membership => full(world, settings, layout, at),
         ResourceLayout::Flat => Ok(Rendering {
             objects: resources(world, settings, at)?,
-            notes: unrendered(world.mesh, layout),
+            notes: [
+                unrendered(world.mesh, layout),
+                Vec::from_iter(flat_omissions(world.mesh)),
+            ]
+            .concat(),
         }),
     }
 }
@@ -80,7 +85,12 @@ pub(crate) fn full(
         for service in world.services_on(&node.name) {
             let input = provider_input(service, node, &mut notes);
             objects.extend(input.map(|input| provider(&input, &mesh.name, &settings.generation)));
+            notes.extend(missing_metric_name(service, signals));
         }
+    } else if has_providers(mesh) {
+        notes.push(
+            "the InferenceProviders are omitted: `--site NODE` adds those of one site".to_owned(),
+        );
     }
     Ok(Rendering { objects, notes })
 }
@@ -206,12 +216,13 @@ fn strategy(service: &Service) -> Option<&'static str> {
 
 fn provider_input<'a>(
     service: &'a Service,
-    node: &Node,
+    node: &'a Node,
     notes: &mut Vec<String>,
 ) -> Option<ProviderInput<'a>> {
     let name = &service.name;
     let mut input = ProviderInput {
         name,
+        site: &node.name,
         metrics: service.metrics.as_ref()?,
         models: &[],
         cluster: format!("{name}-{}", node.name),

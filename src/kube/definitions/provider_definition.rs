@@ -46,6 +46,16 @@ pub(super) fn schema(generation: &ApiGeneration) -> Value {
                 "description": "The models that the provider serves.",
                 "items": object("A model.", json!({ "name": long_text("The model's name.") })),
             },
+            "siteSelector": object("The sites that host the provider.", json!({
+                "matchLabels": {
+                    "type": "object",
+                    "description": "The labels that a GridSite must have.",
+                    "additionalProperties": { "type": "string" },
+                },
+            })),
+            "trafficPolicy": object("Administrative limits on the provider's traffic.", json!({
+                "drain": { "type": "boolean", "description": "Whether the provider gets no new sessions." },
+            })),
             "metricsConfig": object("Scrape settings. Without them, the provider is not scraped.", metrics),
         },
     });

@@ -10,6 +10,7 @@ use crate::cli::context::Context;
 use crate::cli::exit::{CommandError, Exit};
 use crate::cli::ui::Line;
 use crate::compose::resources::extended::{for_layout, full};
+use crate::compose::resources::notes::{missing_gateways, required_flags};
 use crate::compose::resources::{ResourceError, all_have_identities, secrets};
 use crate::kube::client::{Cluster, block_on};
 use crate::kube::installed::InstalledDefinitions;
@@ -176,7 +177,14 @@ fn print(
     let world = state.world(mesh);
     all_have_identities(&world)?;
     let rendering = match &arguments.context {
-        None => for_layout(&world, &settings, layout(arguments.layout, Some(mesh)), at)?,
+        None => {
+            let layout = layout(arguments.layout, Some(mesh));
+            let mut rendering = for_layout(&world, &settings, layout, at)?;
+            rendering
+                .notes
+                .extend(required_flags(&settings.generation, layout));
+            rendering
+        }
         Some(name) => {
             let (installed, resources) =
                 installed(name, &settings.generation, &arguments.generation)?;
@@ -199,7 +207,7 @@ fn print(
             rendering
         }
     };
-    for note in rendering.notes {
+    for note in rendering.notes.into_iter().chain(missing_gateways(mesh)) {
         context.ui.note(&Line::of(note));
     }
     let notation = match context.ui.json {
