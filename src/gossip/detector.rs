@@ -105,13 +105,14 @@ impl Detector {
         }
     }
 
+    pub fn has_left(&self, identity: MemberId) -> bool {
+        let mut members = self.foca.iter_membership_state();
+        members.any(|member| *member == Member::new(identity, LEFT, State::Down))
+    }
+
     /// Restores a member that this site declared down, but that has shown signs of life since.
     pub fn revive(&mut self, identity: MemberId) {
-        let has_left = self
-            .foca
-            .iter_membership_state()
-            .any(|member| *member == Member::new(identity, LEFT, State::Down));
-        if !has_left {
+        if !self.has_left(identity) {
             let _ = self
                 .foca
                 .handle_timer(Timer::RemoveDown(identity), &mut self.runtime);

@@ -1,10 +1,11 @@
-//! The plaintext of a datagram, encoded with postcard. A change needs a new version byte in the datagram.
+//! The plaintext of a datagram, encoded with postcard. Older daemons drop a new kind of [`Body`], which must come
+//! last. Any other change needs a new version byte in the datagram.
 
 use std::net::SocketAddr;
 
 use serde::{Deserialize, Serialize};
 
-use super::replica::{DigestPage, Record};
+use super::replica::{DigestPage, FlagRecord, Record};
 use crate::types::{Digest, NodeName};
 
 /// The space in a datagram that encryption and the [`Message`] header leave free.
@@ -80,6 +81,8 @@ pub(super) enum Body<'a> {
     Digest(#[serde(borrow)] DigestPage<'a>),
     /// Records, each with the milliseconds since its publication.
     Records(Vec<(Record, u64)>),
+    /// The flags of the records just sent, each with its age. Daemons before 0.1.5 drop this message.
+    Flags(Vec<(FlagRecord, u64)>),
 }
 
 /// Why a datagram or a record was dropped.

@@ -20,6 +20,7 @@ use super::message::{Body, DropReason, Instance, MemberId, Message, SiteId, site
 use super::peer::Peer;
 use super::replica::Replica;
 use crate::signals::clock::MonotonicMs;
+use crate::signals::conditions::SiteFlags;
 use crate::signals::observation::Observation;
 use crate::signals::{Counts, EpochMs, Moment};
 use crate::types::{NodeName, SignalMode, SwimSettings};
@@ -49,6 +50,9 @@ pub struct GossipNode {
 /// The site's own observations.
 struct Publication {
     observations: Vec<Observation>,
+    flags: SiteFlags,
+    /// The time at which peers forget the last flag. Until then, revisions withdraw that flag.
+    flags_expire: u64,
     /// The clock reading that the timestamps of the observations refer to.
     at: Moment,
     revision: u64,
@@ -96,6 +100,8 @@ impl GossipNode {
             round: 0,
             own: Publication {
                 observations: Vec::new(),
+                flags: SiteFlags::new(),
+                flags_expire: 0,
                 at: now,
                 revision: epoch,
                 due: 0,
@@ -225,6 +231,15 @@ impl GossipNode {
         })
     }
 
+    /// Whether a peer has announced its departure, as opposed to falling silent.
+    pub(crate) fn has_left(&self, name: &NodeName) -> bool {
+        let identity = self
+            .peers
+            .get(&site_id(name))
+            .and_then(|peer| peer.identity);
+        identity.is_some_and(|identity| self.detector.has_left(identity))
+    }
+
     fn instance(&self) -> Instance {
         self.detector.identity().instance
     }
@@ -255,6 +270,10 @@ impl GossipNode {
                         self.dropped.add(reason);
                     }
                 }
+                Ok(())
+            }
+            Body::Flags(records) => {
+                self.on_flags(records);
                 Ok(())
             }
         }

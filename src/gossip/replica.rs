@@ -4,10 +4,14 @@
 //! revision wins. Records expire, so removal needs no tombstones. For anti-entropy, a site sends a digest of its
 //! revisions to a peer, which replies with newer records.
 
+mod flags;
+
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+pub(super) use self::flags::FlagRecord;
+use self::flags::StoredFlags;
 use super::message::{MAX_BODY_BYTES, MemberId, SiteId};
 use super::sample::Sample;
 use crate::signals::reading::TTL_MS;
@@ -136,6 +140,7 @@ impl DigestPage<'_> {
 struct Entry {
     record: Record,
     expires: u64,
+    flags: Option<Box<StoredFlags>>,
 }
 
 impl Entry {
@@ -156,12 +161,22 @@ impl Replica {
     /// Stores a record if it is newer than the known one and has not expired. Returns whether it was stored.
     pub fn merge(&mut self, record: Record, age: u64, now: u64) -> bool {
         let key = key(record.site(), record.part);
-        let known = self.entries.get(&key);
-        let wins =
-            age < TTL_MS && known.is_none_or(|known| known.record.revision < record.revision);
+        let known = self.entries.get_mut(&key);
+        let wins = age < TTL_MS
+            && known
+                .as_ref()
+                .is_none_or(|known| known.record.revision < record.revision);
         if wins {
             let expires = now + TTL_MS - age;
-            self.entries.insert(key, Entry { record, expires });
+            let flags = known.and_then(|known| known.flags.take());
+            self.entries.insert(
+                key,
+                Entry {
+                    record,
+                    expires,
+                    flags,
+                },
+            );
         }
         wins
     }
@@ -180,17 +195,21 @@ impl Replica {
         self.entries.len()
     }
 
-    /// The newest sample of each provider of `site`, with the age of its record.
-    pub fn samples(&self, site: SiteId, now: u64) -> impl Iterator<Item = (&Sample, u64)> {
+    /// The parts that the newest revision of `site` has, oldest first.
+    fn current_entries(&self, site: SiteId) -> impl Iterator<Item = &Entry> {
         let range = self.entries.range(key(site, 0)..=key(site, u8::MAX));
         let mut entries: Vec<&Entry> = range.map(|(_, entry)| entry).collect();
         entries.sort_by_key(|entry| entry.record.revision);
         let parts = entries.last().map_or(0, |newest| newest.record.parts);
-        let mut newest = BTreeMap::new();
-        for entry in entries
+        entries
             .into_iter()
-            .filter(|entry| entry.record.part < parts)
-        {
+            .filter(move |entry| entry.record.part < parts)
+    }
+
+    /// The newest sample of each provider of `site`, with the age of its record.
+    pub fn samples(&self, site: SiteId, now: u64) -> impl Iterator<Item = (&Sample, u64)> {
+        let mut newest = BTreeMap::new();
+        for entry in self.current_entries(site) {
             for sample in &entry.record.samples {
                 newest.insert(&sample.provider, (sample, entry.age(now)));
             }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use crate::compose;
 use crate::mesh::Mesh;
 use crate::signals::observation::Watch;
-use crate::signals::overlay::Overlay;
+use crate::signals::overlay::OverlayFile;
 use crate::signals::providers::ProvidersFile;
 use crate::signals::ranking::{Placement, RankedProvider, rank};
 use crate::types::{NodeName, ProviderName, SignalMode};
@@ -53,12 +53,12 @@ impl Ranker {
     }
 
     /// Includes declared providers that have no readings.
-    pub fn rank(&self, overlay: Overlay) -> TopView {
+    pub fn rank(&self, file: OverlayFile) -> TopView {
         let declared = self.declared.iter().cloned();
         TopView {
-            providers: rank(&overlay, &self.watches, &self.config, declared),
-            site: overlay.site,
-            mode: overlay.mode,
+            providers: rank(&file, &self.watches, &self.config, declared),
+            site: file.overlay.site,
+            mode: file.overlay.mode,
         }
     }
 }

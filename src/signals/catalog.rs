@@ -14,6 +14,10 @@ pub(crate) const KV_CACHE_PRESSURE: &str = "grid_provider_kv_cache_pressure";
 pub(crate) const READY: &str = "grid_provider_ready";
 /// Served with the value 0 in place of a provider's readings while its scrapes fail, so that peers keep the provider.
 pub(super) const UP: &str = "grid_provider_up";
+/// Served with the value 1 beside [`UP`] while the provider refuses connections.
+pub(super) const REFUSED: &str = "grid_provider_connection_refused";
+/// Served with the value 1 while the provider must get no new sessions.
+pub(super) const DRAINING: &str = "grid_provider_draining";
 
 /// A signal with more series than this is also served as one summary row, which survives truncation.
 pub(crate) const MAX_UNSUMMARIZED_SERIES: usize = 16;
@@ -103,7 +107,10 @@ pub(super) fn summary(signal: Signal) -> Option<&'static str> {
 
 /// The range of a known gauge.
 pub(super) fn scale(name: &str) -> Option<Scale> {
-    if name == UP || EPP_ENDPOINTS.contains(&name) || EPP_RELAYED.contains(&name) {
+    if [UP, REFUSED, DRAINING].contains(&name)
+        || EPP_ENDPOINTS.contains(&name)
+        || EPP_RELAYED.contains(&name)
+    {
         return Some(Scale::Amount);
     }
     [Signal::QueueDepth, Signal::KvCachePressure]

@@ -74,10 +74,17 @@ impl Deriver<'_> {
     }
 
     /// The rows of a provider that cannot be scraped. They yield no signal, so the provider is neutral.
-    pub fn unknown(&self, now: EpochMs) -> Vec<Row> {
+    pub fn unknown(&self, is_refused: bool, now: EpochMs) -> Vec<Row> {
         let mut rows = Vec::new();
         self.insert(&mut rows, catalog::UP, 0.0, now);
+        if is_refused {
+            self.insert(&mut rows, catalog::REFUSED, 1.0, now);
+        }
         rows
+    }
+
+    pub fn mark_draining(&self, rows: &mut Vec<Row>, now: EpochMs) {
+        self.insert(rows, catalog::DRAINING, 1.0, now);
     }
 
     /// The rows of a provider that is known not to be ready.

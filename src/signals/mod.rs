@@ -11,10 +11,12 @@
 pub(crate) mod access;
 pub(crate) mod catalog;
 pub mod clock;
+pub(crate) mod conditions;
 pub mod contract;
 pub mod counts;
 pub(crate) mod derive;
 pub mod exposition;
+pub(crate) mod faults;
 pub mod local;
 pub mod measure;
 mod number;

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::clock::EpochMs;
+use super::conditions::Conditions;
 use super::measure::{Load, Measured};
 use super::observation::Observation;
 use super::score::Score;
@@ -76,6 +77,25 @@ pub struct Overlay {
     pub rows: Vec<OverlayRow>,
 }
 
+/// The routing overlay that gateways read.
+#[derive(Debug, Serialize, schemars::JsonSchema)]
+#[schemars(rename = "Overlay")]
+pub(crate) struct OverlayFile {
+    #[serde(flatten)]
+    pub overlay: Overlay,
+    #[serde(flatten)]
+    pub conditions: Conditions,
+}
+
+impl OverlayFile {
+    pub fn read(document: &[u8]) -> Result<Self, OverlayError> {
+        Ok(Self {
+            overlay: Overlay::read(document)?,
+            conditions: serde_json::from_slice(document)?,
+        })
+    }
+}
+
 /// A provider at a site.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, schemars::JsonSchema)]
 pub struct OverlayRow {
@@ -126,7 +146,9 @@ pub enum SignalState {
 #[must_use]
 pub fn schema() -> schemars::Schema {
     let settings = schemars::generate::SchemaSettings::draft2020_12().for_serialize();
-    settings.into_generator().into_root_schema_for::<Overlay>()
+    settings
+        .into_generator()
+        .into_root_schema_for::<OverlayFile>()
 }
 
 impl SignalState {

@@ -33,6 +33,9 @@ pub(crate) struct ProvidersFile {
     pub locations: BTreeMap<NodeName, SiteLocation>,
     #[serde(rename = "restriction", skip_serializing_if = "Restrictions::is_empty")]
     pub restrictions: Restrictions,
+    /// The sites at which each provider must get no new sessions.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub draining: BTreeMap<ProviderName, BTreeSet<NodeName>>,
 }
 
 impl Default for ProvidersFile {
@@ -44,6 +47,7 @@ impl Default for ProvidersFile {
             backends: Vec::new(),
             locations: BTreeMap::new(),
             restrictions: Restrictions::default(),
+            draining: BTreeMap::new(),
         }
     }
 }
@@ -51,6 +55,12 @@ impl Default for ProvidersFile {
 impl ProvidersFile {
     pub fn read(bytes: &[u8]) -> Result<Self, SiteError> {
         parse(bytes)
+    }
+
+    pub fn is_draining(&self, site: &NodeName, provider: &ProviderName) -> bool {
+        self.draining
+            .get(provider)
+            .is_some_and(|sites| sites.contains(site))
     }
 
     pub fn write(&self) -> Result<String, SiteError> {

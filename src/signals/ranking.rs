@@ -1,11 +1,12 @@
-//! Ranks the providers in an overlay. The result depends only on their signals, so it is the same in both modes.
+//! Ranks the providers in an overlay. The result depends only on the overlay, so it is the same in both modes.
 
+use std::cmp::Ordering;
 use std::collections::BTreeMap;
 
 use serde::Serialize;
 
 use super::observation::Watch;
-use super::overlay::{Overlay, OverlaySignals, SignalState};
+use super::overlay::{OverlayFile, OverlaySignals, SignalState};
 use super::providers::ProvidersFile;
 use super::score::{Score, Strategy};
 use super::weights::Congestion;
@@ -16,8 +17,8 @@ const MAX_QUEUE_FILL: f64 = 0.85;
 /// The same for the KV cache.
 const MAX_KV_CACHE_PRESSURE: f64 = 0.90;
 
-/// The queue depth that halves the score of a provider without a scoring strategy.
-const HALF_SCORE_DEPTH: f64 = 10.0;
+/// The depth at which a queue without a declared capacity counts as half full.
+const HALF_FULL_DEPTH: f64 = 10.0;
 
 /// A provider at a site.
 pub(crate) type Placement = (NodeName, ProviderName);
@@ -33,6 +34,36 @@ pub(crate) enum Availability {
     /// The queue or the KV cache is nearly full.
     Saturated,
     /// The provider reports that it cannot serve.
+    NotReady,
+}
+
+/// The reason that a provider has no recent readings.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, schemars::JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum UnknownReason {
+    /// The provider's site has announced its departure.
+    SiteDeparted,
+    /// The provider's metrics endpoint refuses connections.
+    ConnectionRefused,
+    /// The scrapes fail for another reason.
+    ScrapeFailed,
+    /// The readings are too old.
+    Stale,
+    /// The provider's site reports no load for the provider.
+    NoSignal,
+    /// Nothing about the provider has arrived from its site.
+    NoReport,
+}
+
+/// The groups of the ranking, best first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Group {
+    Available,
+    Unknown,
+    Saturated,
+    /// Probably dead. The provider stays a candidate, because only its exporter or its site's daemon may have stopped.
+    Unreachable,
+    Draining,
     NotReady,
 }
 
@@ -58,6 +89,15 @@ pub(crate) struct RankedProvider {
     pub provider: ProviderName,
     /// The ability to take new work.
     pub state: Availability,
+    /// The reason for the state `unknown`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub reason: Option<UnknownReason>,
+    /// The error of the last scrape, if the provider is at the queried site.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub scrape_error: Option<String>,
+    /// Whether the provider must get no new sessions.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub draining: bool,
     /// Spare capacity in percent: 50 if the load is unknown, and 0 only if the provider is not ready.
     pub weight: u8,
     /// Number of waiting requests or messages.
@@ -81,11 +121,67 @@ pub(crate) struct RankedProvider {
     pub tier: Tier,
     #[serde(skip)]
     score: f64,
+    /// The fill of the queue or the KV cache, whichever is higher. Unlike the score, it distinguishes overfull queues.
+    #[serde(skip)]
+    fill: f64,
 }
 
-/// Ranks the providers that are in `overlay`, declared in `config` or `expected`, best first.
+impl RankedProvider {
+    pub(super) fn group(&self) -> Group {
+        use UnknownReason::{ConnectionRefused, SiteDeparted};
+        match (self.state, self.reason) {
+            (Availability::NotReady, _) => Group::NotReady,
+            _ if self.draining => Group::Draining,
+            (_, Some(ConnectionRefused | SiteDeparted)) => Group::Unreachable,
+            (Availability::Saturated, _) => Group::Saturated,
+            (Availability::Unknown, _) => Group::Unknown,
+            (Availability::Available, _) => Group::Available,
+        }
+    }
+
+    fn compare(&self, other: &Self, policy: RoutingPolicy) -> Ordering {
+        let (nearer, idler) = (
+            self.tier.cmp(&other.tier),
+            other.score.total_cmp(&self.score),
+        );
+        let within_group = match (self.group(), policy) {
+            // The first candidate gets every request, so the nearest queue would grow without limit.
+            (Group::Saturated, _) => self.fill.total_cmp(&other.fill).then(nearer),
+            (_, RoutingPolicy::GeographyFirst) => nearer.then(idler),
+            (_, RoutingPolicy::ScoreFirst) => idler.then(nearer),
+        };
+        self.group().cmp(&other.group()).then(within_group)
+    }
+
+    fn add_conditions(&mut self, file: &OverlayFile, config: &ProvidersFile, has_row: bool) {
+        let conditions = &file.conditions;
+        let flags = conditions.flags_of(&self.site, &self.provider);
+        self.draining = flags.draining || config.is_draining(&self.site, &self.provider);
+        if self.state != Availability::Unknown {
+            return;
+        }
+        if self.site == file.overlay.site {
+            self.scrape_error = conditions.scrape_errors.get(&self.provider).cloned();
+        }
+        self.reason = Some(if conditions.departed.contains(&self.site) {
+            UnknownReason::SiteDeparted
+        } else if flags.refused {
+            UnknownReason::ConnectionRefused
+        } else if flags.scrape_failed {
+            UnknownReason::ScrapeFailed
+        } else if self.age_ms.is_some() {
+            UnknownReason::Stale
+        } else if has_row || self.scrape_error.is_some() {
+            UnknownReason::NoSignal
+        } else {
+            UnknownReason::NoReport
+        });
+    }
+}
+
+/// Ranks the providers that are in `file`, declared in `config` or `expected`, best first.
 pub(crate) fn rank(
-    overlay: &Overlay,
+    file: &OverlayFile,
     watches: &BTreeMap<ProviderName, Watch>,
     config: &ProvidersFile,
     expected: impl Iterator<Item = Placement>,
@@ -97,27 +193,23 @@ pub(crate) fn rank(
             .map(|site| (site.clone(), backend.provider.clone()))
     });
     let mut all: BTreeMap<_, _> = declared.chain(expected).map(|key| (key, None)).collect();
-    for row in &overlay.rows {
+    for row in &file.overlay.rows {
         all.insert((row.site.clone(), row.provider.clone()), Some(row.signals));
     }
     let assessed = all.into_iter().map(|((site, provider), signals)| {
         let strategy = watches.get(&provider).map(|watch| watch.strategy);
-        let tier = tier(config, &overlay.site, &site);
-        assess(
+        let tier = tier(config, &file.overlay.site, &site);
+        let mut ranked = assess(
             (site, provider),
             signals,
             strategy.unwrap_or_default(),
             tier,
-        )
+        );
+        ranked.add_conditions(file, config, signals.is_some());
+        ranked
     });
     let mut ranking: Vec<_> = assessed.collect();
-    ranking.sort_by(|a, b| {
-        let (nearer, idler) = (a.tier.cmp(&b.tier), b.score.total_cmp(&a.score));
-        a.state.cmp(&b.state).then(match config.routing.policy {
-            RoutingPolicy::GeographyFirst => nearer.then(idler),
-            RoutingPolicy::ScoreFirst => idler.then(nearer),
-        })
-    });
+    ranking.sort_by(|a, b| a.compare(b, config.routing.policy));
     for (rank, provider) in (1..).zip(&mut ranking) {
         provider.rank = rank;
     }
@@ -163,19 +255,18 @@ fn assess(
         SignalState::Missing => None,
     });
     let [queue_depth, kv_cache_pressure, ready] = values;
-    let (load, queue_fill) = match strategy {
-        Strategy::QueueDepth { capacity } => {
-            let fill = queue_depth.map(|depth| depth / capacity.get());
-            (fill, fill)
-        }
-        Strategy::KvCachePressure => (kv_cache_pressure, None),
-        Strategy::None => {
-            let queue = queue_depth.map(|depth| depth / (depth + HALF_SCORE_DEPTH));
-            (
-                queue.into_iter().chain(kv_cache_pressure).reduce(f64::max),
-                None,
-            )
-        }
+    let queue_fill = queue_depth.map(|depth| match strategy {
+        Strategy::QueueDepth { capacity } => depth / capacity.get(),
+        Strategy::KvCachePressure | Strategy::None => depth / (depth + HALF_FULL_DEPTH),
+    });
+    let fill = queue_fill
+        .into_iter()
+        .chain(kv_cache_pressure)
+        .reduce(f64::max);
+    let load = match strategy {
+        Strategy::QueueDepth { .. } => queue_fill,
+        Strategy::KvCachePressure => kv_cache_pressure,
+        Strategy::None => fill,
     };
     let state = if ready == Some(0.0) {
         Availability::NotReady
@@ -193,6 +284,9 @@ fn assess(
         site,
         provider,
         state,
+        reason: None,
+        scrape_error: None,
+        draining: false,
         weight: if state == Availability::NotReady {
             0
         } else {
@@ -206,6 +300,7 @@ fn assess(
         congestion: Congestion::new(strategy, queue_sample, cache_sample),
         tier,
         score,
+        fill: fill.unwrap_or_default(),
     }
 }
 

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::providers::{Credential, ProvidersFile};
-use super::ranking::{Availability, RankedProvider, Tier};
+use super::ranking::{Availability, Group, RankedProvider, Tier};
 use crate::types::{Digest, MeshName, NodeName, ObjectName, ProviderName, RouteName};
 
 /// Gateways read at most 2 MiB. The remainder is for the envelope.
@@ -20,6 +20,8 @@ const MAX_CANDIDATES: usize = 1024;
 pub(super) const PLACEHOLDER: &str = "grid-no-provider";
 
 const KIND: &str = "inference_model";
+const ADMITTED: &str = "new_and_existing";
+const EXISTING_ONLY: &str = "existing_only";
 const NOT_ADMITTED: &str = "none";
 
 // Gateways verify a digest of the RFC 8785 form. serde_json produces that form as long as the fields of these
@@ -172,12 +174,8 @@ fn candidates<'a>(
     });
     let backends: BTreeMap<_, _> = backends.collect();
     let (mut candidates, mut invalid) = (Vec::new(), BTreeSet::new());
+    let mut models_with_room = HashSet::new();
     for ranked in ranking {
-        let admission_state = match ranked.state {
-            Availability::Available | Availability::Unknown => "new_and_existing",
-            Availability::Saturated => "existing_only",
-            Availability::NotReady => NOT_ADMITTED,
-        };
         let (site, provider) = (&ranked.site, &ranked.provider);
         let backend = backends.get(&(site, provider)).copied();
         let cluster = match backend.and_then(|backend| backend.cluster.as_ref()) {
@@ -193,6 +191,17 @@ fn candidates<'a>(
             None => vec![provider.as_str()],
         };
         for name in models {
+            let admission_state = match ranked.group() {
+                Group::Available | Group::Unknown => {
+                    models_with_room.insert(name);
+                    ADMITTED
+                }
+                Group::Saturated if models_with_room.contains(name) => EXISTING_ONLY,
+                // A gateway answers 404 for a model without an admitted candidate.
+                Group::Saturated | Group::Unreachable => ADMITTED,
+                Group::Draining => EXISTING_ONLY,
+                Group::NotReady => NOT_ADMITTED,
+            };
             candidates.push(Candidate {
                 admission_state,
                 cluster: cluster.clone(),

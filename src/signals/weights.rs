@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::clock::MonotonicMs;
-use super::ranking::{Availability, Placement, RankedProvider, percent};
+use super::ranking::{Group, Placement, RankedProvider, percent};
 use super::score::Strategy;
 use crate::types::ProviderName;
 
@@ -114,13 +114,13 @@ impl LoadHistory {
         let levels = self.update(ranking, scrape_interval, now);
         let usable = ranking.iter().zip(&levels);
         let lowest = usable
-            .filter(|(ranked, _)| ranked.state != Availability::NotReady)
+            .filter(|(ranked, _)| takes_work(ranked))
             .fold(MAX_CONGESTION, |lowest, (_, level)| lowest.min(*level));
         for (ranked, level) in ranking.iter_mut().zip(levels) {
             let share = ((1.0 + lowest) / (1.0 + level)).powi(2) * ranked.ready.unwrap_or(1.0);
-            ranked.agent_weight = match ranked.state {
-                Availability::NotReady => 0,
-                _ => percent(share, MIN_WEIGHT),
+            ranked.agent_weight = match takes_work(ranked) {
+                true => percent(share, MIN_WEIGHT),
+                false => 0,
             };
         }
     }
@@ -163,11 +163,13 @@ fn placement(ranked: &RankedProvider) -> Placement {
     (ranked.site.clone(), ranked.provider.clone())
 }
 
-/// The queue of a provider that is not ready says nothing about its capacity.
+fn takes_work(ranked: &RankedProvider) -> bool {
+    !matches!(ranked.group(), Group::Draining | Group::NotReady)
+}
+
+/// The queue of a provider that takes no work says nothing about its capacity.
 fn sample(ranked: &RankedProvider) -> Option<Congestion> {
-    ranked
-        .congestion
-        .filter(|_| ranked.state != Availability::NotReady)
+    ranked.congestion.filter(|_| takes_work(ranked))
 }
 
 /// The congestion assumed without readings: the mean of the same service at other sites, or else of all providers.

@@ -5,6 +5,7 @@
 //!
 //! One large exporter can fill a size-limited response, so the metrics that peers accept are written first.
 
+mod conditions;
 mod gossiped;
 mod restricted;
 
@@ -85,6 +86,8 @@ impl Entry {
 struct State {
     own: BTreeMap<ProviderName, Entry>,
     peers: BTreeMap<NodeName, Entry>,
+    /// The peers that have announced their departure, with its time.
+    departed: BTreeMap<NodeName, MonotonicMs>,
     /// The last clock reading. Row timestamps are consistent with its wall-clock time.
     last_clock: Option<Moment>,
 }
@@ -231,6 +234,7 @@ impl SignalCache {
         };
         let mut state = self.state.locked();
         state.sync_clock(at);
+        state.record_response(peer, at);
         state.peers.insert(peer.clone(), entry);
         self.publish(&state);
     }
@@ -245,6 +249,7 @@ impl SignalCache {
         self.gossiped.prune(now, peers);
         let mut state = self.state.locked();
         let stepped = state.sync_clock(now);
+        state.departed.retain(|peer, _| peers.contains(peer));
         let before = (state.own.len(), state.peers.len());
         state
             .own
@@ -306,9 +311,13 @@ impl SignalCache {
 
     fn publish(&self, state: &State) {
         let rows = |entry: &Entry| Arc::clone(&entry.rows);
+        let present = state
+            .peers
+            .iter()
+            .filter(|(peer, _)| !state.departed.contains_key(*peer));
         let snapshot = Snapshot {
             own: state.own.values().map(rows).collect(),
-            peers: state.peers.values().map(rows).collect(),
+            peers: present.map(|(_, entry)| rows(entry)).collect(),
             last_clock: state.last_clock,
             ..Snapshot::default()
         };

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use super::attempts::Polls;
 use super::config::LoadedConfig;
-use super::outcomes::Outcomes;
 use super::swim::SwimHandle;
 use crate::types::{NodeName, SignalMode};
 
@@ -21,7 +21,7 @@ pub struct Isolation {
 }
 
 impl Isolation {
-    pub fn assess(loaded: &LoadedConfig, swim: &SwimHandle, polls: &Outcomes) -> Self {
+    pub fn assess(loaded: &LoadedConfig, swim: &SwimHandle, polls: &Polls) -> Self {
         let gossips = loaded.site.mode == SignalMode::Gossip;
         let health = swim.health();
         let swim_error = match loaded.swim {
@@ -36,7 +36,7 @@ impl Isolation {
         let peers = loaded.peers.peers.iter().map(|peer| {
             let is_unreachable = match gossips {
                 true => has_no_transport || health.unreached.contains(&peer.name),
-                false => polls.is_failing(peer.name.as_str()),
+                false => polls.last(&peer.name).is_some_and(|last| last.failures > 0),
             };
             (peer.name.clone(), is_unreachable)
         });

@@ -5,11 +5,13 @@
 //! in gossip mode it carries the signals. The mode is read once, at startup.
 
 mod admission;
+mod attempts;
 mod cache;
 mod check;
 mod client;
 mod clock;
 mod config;
+mod diagnostics;
 mod difference;
 mod generated;
 mod isolation;
@@ -45,6 +47,7 @@ pub use difference::{LiveChange, SiteDeployment, difference, peers as peers_diff
 pub use metrics::{Family, FamilyKind, families};
 pub use restart::Restart;
 pub use run::{ExitReason, RunError, run};
+pub(crate) use state::StatusFile;
 pub use state::{SiteStatus, StateDir, evidence_in};
 
 const SIGNALS_PATH: &str = "/v1/site/signals";

@@ -17,12 +17,6 @@ impl Outcomes {
         before.unwrap_or("success") != outcome
     }
 
-    /// Whether the last outcome was a failure.
-    pub fn is_failing(&self, name: &str) -> bool {
-        let last = self.0.locked();
-        last.get(name).is_some_and(|outcome| *outcome != "success")
-    }
-
     /// Drops the entries of removed peers or providers.
     pub fn keep(&self, exists: impl Fn(&str) -> bool) {
         let mut last = self.0.locked();

@@ -11,6 +11,7 @@ use super::metrics::Counter;
 use super::routing::RoutingPublisher;
 use super::shared::Shared;
 use super::state::StateDir;
+use crate::signals::overlay::OverlayFile;
 
 /// Minimum time between two writes of the overlay.
 const MIN_WRITE_INTERVAL: Duration = Duration::from_millis(100);
@@ -33,11 +34,14 @@ pub async fn run(shared: Arc<Shared>, state: StateDir, mut routing: RoutingPubli
             let site = &loaded.site;
             let names = (site.network.mesh(), &site.site);
             let overlay = task.cache.overlay(names, site.mode, &loaded.watches, now);
-            let published = routing.publish(&overlay, &loaded, &state, &task.metrics, now.steady);
-            (
-                routing,
-                state.replace("overlay.json", &overlay).and(published),
-            )
+            let mut conditions = task.cache.conditions(now);
+            conditions.scrape_errors = task.scrapes.errors(&loaded);
+            let file = OverlayFile {
+                overlay,
+                conditions,
+            };
+            let published = routing.publish(&file, &loaded, &state, &task.metrics, now.steady);
+            (routing, state.replace("overlay.json", &file).and(published))
         };
         let Ok((publisher, written)) = tokio::task::spawn_blocking(write).await else {
             return;

@@ -10,18 +10,31 @@ use super::routing;
 use super::state::StateDir;
 use crate::signals::EpochMs;
 use crate::signals::measure::STALE_MS;
-use crate::signals::overlay::{MAX_BYTES, Overlay, SignalState};
+use crate::signals::overlay::{MAX_BYTES, OverlayFile, SignalState};
 use crate::signals::ranking::Placement;
-use crate::types::{MeshName, ProviderName};
+use crate::types::{MeshName, NodeName, ProviderName};
+
+fn recent_overlay(state: &StateDir, loaded: &LoadedConfig, now: EpochMs) -> Option<OverlayFile> {
+    let bytes = state.read("overlay.json", MAX_BYTES).unwrap_or_default();
+    OverlayFile::read(&bytes)
+        .ok()
+        .filter(|OverlayFile { overlay, .. }| {
+            overlay.mesh.as_ref() == loaded.site.network.mesh()
+                && overlay.written.age_at(now) < STALE_MS
+        })
+}
+
+/// The peers that had announced their departure.
+pub fn departed(state: &StateDir, loaded: &LoadedConfig, now: EpochMs) -> BTreeSet<NodeName> {
+    let file = recent_overlay(state, loaded, now);
+    file.map(|file| file.conditions.departed)
+        .unwrap_or_default()
+}
 
 /// The site's own providers that were not ready, unless those readings have expired.
 pub fn not_ready(state: &StateDir, loaded: &LoadedConfig, now: EpochMs) -> BTreeSet<ProviderName> {
-    let bytes = state.read("overlay.json", MAX_BYTES).unwrap_or_default();
-    let overlay = Overlay::read(&bytes).ok().filter(|overlay| {
-        overlay.mesh.as_ref() == loaded.site.network.mesh()
-            && overlay.written.age_at(now) < STALE_MS
-    });
-    let rows = overlay.into_iter().flat_map(|overlay| overlay.rows);
+    let file = recent_overlay(state, loaded, now);
+    let rows = file.into_iter().flat_map(|file| file.overlay.rows);
     rows.filter(|row| {
         row.site == loaded.site.site
             && matches!(row.signals.ready, SignalState::Fresh { value, .. } if value.get() == 0.0)

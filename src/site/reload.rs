@@ -6,26 +6,31 @@
 
 use std::fs::File;
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use rustls::pki_types::UnixTime;
 use tokio::sync::watch;
 
 use super::config::{ConfigSource, LoadedConfig};
+use super::diagnostics;
 use super::isolation::Isolation;
 use super::metrics::{ConfigGauges, Counter};
 use super::readiness::gossip_problem;
 use super::restart::{Restart, restarts};
 use super::self_check::{CertProblem, check_certificate};
 use super::shared::Shared;
-use super::state::{SiteStatus, StateDir};
+use super::state::{SiteStatus, StateDir, StatusFile};
 use super::swim::SwimHandle;
 use super::tls::credentials::Credentials;
 use super::tls::identity::Identity;
 use super::tls::trust::TrustStore;
+use crate::signals::faults::Diagnostics;
 use crate::signals::site::Site;
 use crate::types::sync::MutexExt as _;
 use crate::types::{Digest, PeerTrust, SignalMode};
+
+/// The interval between checks while a scrape is awaited, because a push waits for its result.
+const AWAITING_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Reloads the configuration and maintains `status.json`.
 pub struct Reloader {
@@ -42,6 +47,7 @@ pub struct Reloader {
     pub loaded: watch::Sender<Arc<LoadedConfig>>,
     pub state: StateDir,
     pub status: SiteStatus,
+    pub(super) diagnostics: Diagnostics,
     /// The locked status file, which shows that the daemon is running.
     pub status_lock: Option<File>,
     /// Whether the last reload succeeded, so unchanged files need not be parsed again.
@@ -59,7 +65,11 @@ impl Reloader {
     pub async fn run(&mut self) -> Restart {
         let every = self.running.settings.reread_ms.duration();
         loop {
-            tokio::time::sleep(every).await;
+            let pause = match self.diagnostics.awaits_scrape {
+                true => every.min(AWAITING_INTERVAL),
+                false => every,
+            };
+            tokio::time::sleep(pause).await;
             let (source, seen) = (self.source.clone(), Arc::clone(&self.loaded.borrow()));
             let reload_ok = self.reload_ok;
             let reload = move || {
@@ -67,7 +77,7 @@ impl Reloader {
                 (!is_unchanged).then(|| source.read())
             };
             let read = tokio::task::spawn_blocking(reload).await;
-            let before = self.status.clone();
+            let (status, diagnostics) = (self.status.clone(), self.diagnostics.clone());
             match read.ok().flatten() {
                 None => {}
                 Some(Ok(loaded)) => {
@@ -96,7 +106,7 @@ impl Reloader {
             self.update_metrics();
             // Rewrite a deleted status file, or the daemon would appear not to be running.
             self.is_written &= self.state.has("status.json");
-            if self.status != before || !self.is_written {
+            if self.status != status || self.diagnostics != diagnostics || !self.is_written {
                 self.write();
             }
         }
@@ -110,7 +120,11 @@ impl Reloader {
 
     /// Writes `status.json`.
     pub fn write(&mut self) {
-        let written = self.state.hold("status.json", &self.status);
+        let file = StatusFile {
+            status: &self.status,
+            diagnostics: &self.diagnostics,
+        };
+        let written = self.state.hold("status.json", &file);
         if let Err(error) = &written
             && self.is_written
         {
@@ -150,6 +164,13 @@ impl Reloader {
             .iter()
             .filter(|(_, is_reported)| *is_reported);
         let reported = reported.map(|(why, _)| format!("a certificate that peers accept: {why}"));
+        // After a successful reload, `waits` has only a certificate that gossip does not use.
+        let failed_reload = self.waits.iter().filter(|_| !self.reload_ok).cloned();
+        let needs = failed_reload.chain(reported.clone());
+        let causes = needs
+            .map(|need| format!("the daemon needs {need}"))
+            .collect();
+        self.diagnostics = diagnostics::collect(&self.shared, &self.swim, causes);
         self.status.waits_for = self.waits.iter().cloned().chain(reported).collect();
         self.report_isolation();
         if let Some(config) = self.source.latest_generated() {

@@ -25,6 +25,8 @@ pub enum Restart {
 impl Restart {
     /// The address of the agent listener changed.
     pub(crate) const AGENT: Self = Self::Place("routing.agent");
+    /// The daemon received SIGUSR1.
+    pub(super) const REQUESTED: Self = Self::Place("SIGUSR1");
 }
 
 impl fmt::Display for Restart {
@@ -33,6 +35,7 @@ impl fmt::Display for Restart {
             Self::Mode(mode) => write!(f, "mode = \"{mode}\" is declared"),
             Self::Trust(trust) => write!(f, "trust = \"{trust}\" is declared"),
             Self::Identity => f.write_str("the site has a new identity"),
+            &Self::REQUESTED => f.write_str("a restart was requested"),
             Self::Place(key) => write!(f, "{key} changed"),
         }
     }

@@ -12,7 +12,7 @@ use super::config::LoadedConfig;
 use super::metrics::Metrics;
 use super::state::StateDir;
 use crate::signals::clock::MonotonicMs;
-use crate::signals::overlay::{MAX_BYTES, Overlay};
+use crate::signals::overlay::{MAX_BYTES, Overlay, OverlayFile};
 use crate::signals::ranking::{Placement, RankedProvider, rank};
 use crate::signals::routing_overlay::{render, withdrawn};
 use crate::signals::weights::LoadHistory;
@@ -56,13 +56,13 @@ impl RoutingPublisher {
     /// Updates the weights and metrics even if the file cannot be written.
     pub fn publish(
         &mut self,
-        overlay: &Overlay,
+        file: &OverlayFile,
         loaded: &LoadedConfig,
         state: &StateDir,
         metrics: &Metrics,
         now: MonotonicMs,
     ) -> io::Result<()> {
-        self.remember(overlay, loaded, now);
+        self.remember(&file.overlay, loaded, now);
         let site = &loaded.site;
         let own = site
             .scrapes
@@ -70,7 +70,7 @@ impl RoutingPublisher {
             .map(|scrape| (site.site.clone(), scrape.provider.clone()));
         let expected = own.chain(self.last_seen.keys().cloned());
         let config = &loaded.providers.file;
-        let mut ranking = rank(overlay, &loaded.watches, config, expected);
+        let mut ranking = rank(file, &loaded.watches, config, expected);
         config.restrictions.apply(&site.site, &mut ranking);
         let scrape_interval = site.settings.scrape_interval_ms.duration();
         self.history.weigh(&mut ranking, scrape_interval, now);

@@ -32,6 +32,7 @@ use super::shared::Shared;
 use super::state::{FORMAT, SiteStatus, StateDir};
 use super::swim::{SwimHandle, SwimTask};
 use super::{clock, overlay_writer, previous_run};
+use crate::signals::faults::Diagnostics;
 use crate::types::{MeshName, SignalMode};
 
 /// Why the daemon failed to start or stopped unexpectedly.
@@ -110,6 +111,9 @@ pub(super) async fn serve(
     let mut daemon = Daemon::start(source, loaded, platform)?;
     daemon.announce();
     let ended = daemon.wait().await;
+    if let Ok(ExitReason::Restart(why)) = &ended {
+        tracing::info!(%why, "exiting so that the supervisor restarts the daemon");
+    }
     daemon.stop(&ended).await;
     ended
 }
@@ -124,6 +128,7 @@ struct Daemon {
     server: Option<SignalsServer>,
     terminated: Signal,
     interrupted: Signal,
+    restart_requested: Signal,
 }
 
 impl Daemon {
@@ -141,6 +146,8 @@ impl Daemon {
         let metrics_socket = listen(platform.metrics_address.unwrap_or(site.metrics), "metrics")?;
         let terminated = signal(SignalKind::terminate()).map_err(io("failed to handle SIGTERM"))?;
         let interrupted = signal(SignalKind::interrupt()).map_err(io("failed to handle SIGINT"))?;
+        let restart_requested =
+            signal(SignalKind::user_defined1()).map_err(io("failed to handle SIGUSR1"))?;
         let (configs, loaded) = watch::channel(Arc::new(loaded));
         let shared = Arc::new(Shared::new(loaded));
         let admission = Admission::new(Limits {
@@ -175,6 +182,7 @@ impl Daemon {
             loaded: configs,
             state,
             status: initial_status(&shared, started, server.as_ref()),
+            diagnostics: Diagnostics::default(),
             status_lock: None,
             shared,
             reload_ok: true,
@@ -188,6 +196,7 @@ impl Daemon {
             server,
             terminated,
             interrupted,
+            restart_requested,
         })
     }
 
@@ -215,10 +224,8 @@ impl Daemon {
         tokio::select! {
             _ = self.terminated.recv() => Ok(ExitReason::Stopped),
             _ = self.interrupted.recv() => Ok(ExitReason::Stopped),
-            why = self.reloader.run() => {
-                tracing::info!(%why, "exiting so that the supervisor restarts the daemon");
-                Ok(ExitReason::Restart(why))
-            }
+            _ = self.restart_requested.recv() => Ok(ExitReason::Restart(Restart::REQUESTED)),
+            why = self.reloader.run() => Ok(ExitReason::Restart(why)),
             task = self.tasks.join_next() => Err(RunError::Part(task.and_then(Result::ok).unwrap_or("background"))),
             Some(error) = server_failure => Err(error),
         }
@@ -261,6 +268,7 @@ fn spawn_poller(tasks: &mut Tasks, shared: &Arc<Shared>, server: &SignalsServer)
     let poller = Poller {
         shared: Arc::clone(shared),
         credentials: Arc::clone(&server.credentials),
+        last: Outcomes::default(),
     };
     tasks.spawn(poller.run().map(|()| "poller"));
 }
@@ -271,8 +279,12 @@ fn spawn_routing(
     shared: &Arc<Shared>,
     state: &StateDir,
 ) -> Result<(), RunError> {
+    let now = clock::now();
+    for peer in previous_run::departed(state, &shared.config(), now.wall) {
+        shared.cache.record_departure(&peer, now);
+    }
     let candidates = previous_run::candidates(state, &shared.config());
-    let routing = RoutingPublisher::new(candidates, clock::now().steady);
+    let routing = RoutingPublisher::new(candidates, now.steady);
     if let Some(address) = shared.config().agent() {
         let socket = listen(address, "agent checks")?;
         let agent = agent::run(socket, routing.weights(), Arc::clone(&shared.metrics));

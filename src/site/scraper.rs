@@ -1,6 +1,7 @@
 //! Scrapes the site's providers (every 5 s by default), each with its own timeout.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::io::ErrorKind;
 use std::sync::Arc;
 
 use tokio::sync::Semaphore;
@@ -14,11 +15,11 @@ use super::metrics::Counter;
 use super::outcomes::Outcomes;
 use super::provider_config::ScrapeTarget;
 use super::shared::Shared;
-use crate::signals::contract;
 use crate::signals::derive::{Deriver, Warning};
 use crate::signals::exposition::Limits;
 use crate::signals::measure::Mapping;
 use crate::signals::readiness::Readiness;
+use crate::signals::{Moment, Row, contract};
 use crate::types::ProviderName;
 
 /// Maximum number of concurrent scrapes.
@@ -67,13 +68,19 @@ impl Scraper {
         let every = self_.shared.config().site.settings.scrape_interval_ms;
         let mut ticks = interval(every.duration());
         ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
+        let mut configs = self_.shared.loaded.clone();
         loop {
-            ticks.tick().await;
+            tokio::select! {
+                _ = ticks.tick() => {}
+                // A push reports the result of the new configuration.
+                Ok(()) = configs.changed() => ticks.reset(),
+            }
             let loaded = self_.shared.config();
             let permits = Arc::new(Semaphore::new(MAX_CONCURRENT));
             let mut scrapes = JoinSet::new();
             let targets = &loaded.providers.targets;
             // No scrape is running now, so none can bring a removed provider's counters back.
+            self_.shared.scrapes.keep(|name| targets.contains_key(name));
             self_.last.keep(|name| targets.contains_key(name));
             self_
                 .shared
@@ -108,11 +115,11 @@ impl Scraper {
         &self,
         loaded: &LoadedConfig,
         provider: &ProviderName,
-        target: &ScrapeTarget,
+        target: &Arc<ScrapeTarget>,
         body: Result<Vec<u8>, ScrapeError>,
         history: &mut History,
     ) {
-        let (metrics, cache) = (&self.shared.metrics, &self.shared.cache);
+        let (metrics, scrapes) = (&self.shared.metrics, &self.shared.scrapes);
         let built_in = Mapping::default();
         let deriver = Deriver {
             site: &loaded.site.site,
@@ -123,7 +130,14 @@ impl Scraper {
                 .get(provider)
                 .map_or(&built_in, |watch| &watch.mapping),
         };
-        let Err(error) = body.and_then(|body| self.store(&deriver, &body, history)) else {
+        let stored = body.and_then(|body| self.store(&deriver, &body, history));
+        let result = match &stored {
+            Ok(false) => Err("the response has no valid samples".to_owned()),
+            Ok(true) => Ok(history.warning.as_ref().map(ToString::to_string)),
+            Err(error) => Err(error.to_string()),
+        };
+        scrapes.record(provider, target, result);
+        let Err(error) = stored else {
             return;
         };
         metrics.count(Counter::Scrapes, [provider.as_str(), error.outcome()]);
@@ -135,17 +149,29 @@ impl Scraper {
         let at = now();
         let is_unreachable = matches!(error, ScrapeError::Connect(_));
         if history.readiness.failed(is_unreachable, at.steady) {
-            cache.set_provider_rows(provider, deriver.unknown(at.wall), at);
+            let is_refused = matches!(&error, ScrapeError::Connect(cause) if cause.kind() == ErrorKind::ConnectionRefused);
+            self.publish(&deriver, deriver.unknown(is_refused, at.wall), at);
         }
     }
 
+    fn publish(&self, deriver: &Deriver<'_>, mut rows: Vec<Row>, at: Moment) {
+        let config = &self.shared.config().providers.file;
+        if config.is_draining(deriver.site, deriver.provider) {
+            deriver.mark_draining(&mut rows, at.wall);
+        }
+        self.shared
+            .cache
+            .set_provider_rows(deriver.provider, rows, at);
+    }
+
+    /// Returns whether the response has a valid sample.
     fn store(
         &self,
         deriver: &Deriver<'_>,
         body: &[u8],
         history: &mut History,
-    ) -> Result<(), ScrapeError> {
-        let (metrics, cache) = (&self.shared.metrics, &self.shared.cache);
+    ) -> Result<bool, ScrapeError> {
+        let metrics = &self.shared.metrics;
         let (provider, at) = (deriver.provider, now());
         let limits = Limits {
             body: body.len(), // limited by `fetch`
@@ -179,7 +205,7 @@ impl Scraper {
             }
             history.warning = warning;
         }
-        cache.set_provider_rows(provider, scrape.rows, at);
-        Ok(())
+        self.publish(deriver, scrape.rows, at);
+        Ok(!is_empty)
     }
 }

@@ -4,19 +4,19 @@ use std::sync::{Arc, Mutex};
 
 use tokio::sync::{Notify, watch};
 
+use super::attempts::{Polls, Scrapes};
 use super::cache::SignalCache;
 use super::config::LoadedConfig;
 use super::membership::PeerDirectory;
 use super::metrics::Metrics;
-use super::outcomes::Outcomes;
 use crate::types::MeshName;
 
 pub struct Shared {
     pub loaded: watch::Receiver<Arc<LoadedConfig>>,
     pub cache: SignalCache,
     pub members: PeerDirectory,
-    /// The last poll of each peer.
-    pub polls: Outcomes,
+    pub polls: Polls,
+    pub scrapes: Scrapes,
     /// Notified when rows or gossiped load arrive.
     pub changed: Notify,
     pub metrics: Arc<Metrics>,
@@ -34,7 +34,8 @@ impl Shared {
             loaded,
             cache: SignalCache::default(),
             members,
-            polls: Outcomes::default(),
+            polls: Polls::default(),
+            scrapes: Scrapes::default(),
             changed: Notify::new(),
             metrics: Arc::new(Metrics::new(
                 site.network.mesh().map_or("", MeshName::as_str),

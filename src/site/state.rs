@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
+use crate::signals::faults::Diagnostics;
 use crate::types::atomic_file::StagedFile;
 use crate::types::file::{is_at, read_up_to};
 use crate::types::{Digest, MeshName, NodeName, PeerTrust, SignalMode};
@@ -59,6 +60,16 @@ pub struct SiteStatus {
     /// Unresolved problems, such as a failed reload, an unreachable peer or a certificate that peers reject.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub waits_for: Vec<String>,
+}
+
+/// The site daemon's status, as written to `status.json`.
+#[derive(Serialize, schemars::JsonSchema)]
+#[schemars(rename = "SiteStatus")]
+pub(crate) struct StatusFile<'a> {
+    #[serde(flatten)]
+    pub status: &'a SiteStatus,
+    #[serde(flatten)]
+    pub diagnostics: &'a Diagnostics,
 }
 
 /// The path of the evidence file in a state directory.

@@ -9,10 +9,10 @@ use serde_json::{Value, json};
 use crate::support::site::{Authority, Provider, Site, address, until};
 
 const AGENT_PORT: u16 = 19_093;
-const IDLE: &str = "HTTP/1.1 200 OK\r\nConnection: close\r\n\r\ntgi_queue_size 0\n";
+pub(super) const IDLE: &str = "HTTP/1.1 200 OK\r\nConnection: close\r\n\r\ntgi_queue_size 0\n";
 
 /// Serves the last raw response that was sent to it, and stops listening once the sender is dropped.
-fn exporter() -> (String, Sender<&'static str>) {
+pub(super) fn exporter() -> (String, Sender<&'static str>) {
     let listener = TcpListener::bind((address(), 0)).unwrap();
     let url = format!("http://{}/metrics", listener.local_addr().unwrap());
     let (sender, responses) = channel();
@@ -44,26 +44,17 @@ fn pair(mode: &'static str, url: String) -> [Site; 2] {
     [atlas, borealis].map(|mut site| {
         site.mode = mode;
         let agent = format!("{}:{AGENT_PORT}", site.address);
-        for (file, text) in [
-            (
-                "providers.toml",
-                format!("format = 1\n[routing]\npolicy = 'score-first'\nagent = '{agent}'\n"),
-            ),
-            (
-                "swim.toml",
-                "[settings]\nport = 17946\nprobe_interval_ms = 500\nsuspicion_ms = 600000\n"
-                    .to_owned(),
-            ),
-            ("swim.key", "A".repeat(43) + "=\n"),
-        ] {
-            std::fs::write(site.folder().join(file), text).unwrap();
-        }
+        super::routing::configure(
+            &site,
+            &format!("[routing]\npolicy = 'score-first'\nagent = '{agent}'\n"),
+        );
+        site.enable_swim();
         site.start();
         site
     })
 }
 
-fn weight(site: &Site, name: &str) -> u8 {
+pub(super) fn weight(site: &Site, name: &str) -> u8 {
     let mut stream = TcpStream::connect((site.address, AGENT_PORT)).unwrap();
     stream.write_all(format!("{name}\n").as_bytes()).unwrap();
     let mut reply = String::new();

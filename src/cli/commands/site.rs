@@ -57,7 +57,7 @@ struct CheckArguments {
         travel by gossip, or in poll mode over mutual TLS, where the daemon also accepts reports from local \
         gateways. Exits with 75, to be \
         restarted by its supervisor, when the mode changes; in poll mode also when `trust` changes or, with pin \
-        trust, when its identity changes. The daemon's status is in status.json in its state directory.\n\n\
+        trust, when its identity changes; and on SIGUSR1. The daemon's status is in status.json in its state directory.\n\n\
         The mode is read once, at startup: from `mode` in site.toml or, with --kubernetes, from \
         spec.signalTransport.mode of the GridNetwork. The default is gossip."
 )]

@@ -5,9 +5,10 @@ use rand::seq::{IndexedRandom as _, SliceRandom as _};
 
 use super::{GossipNode, milliseconds};
 use crate::gossip::message::{Body, DropReason, Instance, MAX_BODY_BYTES, site_id};
-use crate::gossip::replica::{DigestPage, Record, pack};
+use crate::gossip::replica::{DigestPage, FlagRecord, Record, pack};
 use crate::gossip::sample::Sample;
 use crate::signals::Moment;
+use crate::signals::conditions::SiteFlags;
 use crate::signals::observation::Observation;
 use crate::signals::reading::TTL_MS;
 use crate::signals::site::MAX_SCRAPES;
@@ -43,6 +44,16 @@ impl GossipNode {
             .collect()
     }
 
+    /// Replaces the flags that accompany the site's observations.
+    pub(crate) fn set_flags(&mut self, flags: SiteFlags) {
+        self.own.flags = flags;
+    }
+
+    /// The flags of a peer's providers. They outlast its membership, so that an outage does not end a drain at once.
+    pub(crate) fn flags(&self, name: &NodeName) -> SiteFlags {
+        self.replica.site_flags(site_id(name), self.now)
+    }
+
     /// The number of stored records, including the site's own.
     #[must_use]
     pub fn record_count(&self) -> usize {
@@ -53,6 +64,9 @@ impl GossipNode {
         let own = &mut self.own;
         own.revision = own.revision.saturating_add(1);
         own.due = self.now + TTL_MS / 2;
+        if !own.flags.is_empty() {
+            own.flags_expire = self.now + TTL_MS;
+        }
         let elapsed = self.now.saturating_sub(milliseconds(own.at.steady));
         let wall = own.at.wall.before(-elapsed.cast_signed());
         let samples = own
@@ -60,10 +74,25 @@ impl GossipNode {
             .iter()
             .map(|observation| Sample::new(observation, wall));
         for record in Record::split(self.detector.identity(), own.revision, samples) {
-            for to in self.random_members(PUSH_FANOUT) {
-                self.send(to, None, Body::Records(vec![(record.clone(), 0)]));
+            self.replica.merge(record.clone(), 0, self.now);
+            if self.now < self.own.flags_expire {
+                let flags = FlagRecord::of(&record, &self.own.flags);
+                self.replica.merge_flags(flags, 0, self.now);
             }
-            self.replica.merge(record, 0, self.now);
+            for to in self.random_members(PUSH_FANOUT) {
+                self.send_records(to, vec![(record.clone(), 0)]);
+            }
+        }
+    }
+
+    fn send_records(&mut self, to: Instance, records: Vec<(Record, u64)>) {
+        let flags = records
+            .iter()
+            .filter_map(|(record, _)| self.replica.flags_behind(record, self.now));
+        let batches = pack(flags, MAX_BODY_BYTES, |(flags, _)| flags.max_bytes());
+        self.send(to, None, Body::Records(records));
+        for batch in batches {
+            self.send(to, None, Body::Flags(batch));
         }
     }
 
@@ -105,15 +134,10 @@ impl GossipNode {
         });
         batches.shuffle(&mut self.random);
         let replies = batches.into_iter().take(MAX_REPLY_DATAGRAMS).map(|batch| {
-            Body::Records(
-                batch
-                    .into_iter()
-                    .map(|(record, age)| (record.clone(), age))
-                    .collect(),
-            )
+            Vec::from_iter(batch.into_iter().map(|(record, age)| (record.clone(), age)))
         });
         for reply in replies.collect::<Vec<_>>() {
-            self.send(from, None, reply);
+            self.send_records(from, reply);
         }
         Ok(())
     }
@@ -142,6 +166,15 @@ impl GossipNode {
             }
         }
         Ok(())
+    }
+
+    pub(super) fn on_flags(&mut self, records: Vec<(FlagRecord, u64)>) {
+        for (record, age) in records {
+            let site = record.origin.site;
+            if self.peers.contains_key(&site) && self.replica.merge_flags(record, age, self.now) {
+                self.changed.insert(site);
+            }
+        }
     }
 
     /// Overwrites the records of an earlier run whose revision was higher.

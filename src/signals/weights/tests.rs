@@ -1,7 +1,7 @@
 use super::*;
 use crate::signals::EpochMs;
 use crate::signals::observation::{Watch, observe};
-use crate::signals::overlay::Overlay;
+use crate::signals::overlay::{Overlay, OverlayFile};
 use crate::signals::providers::ProvidersFile;
 use crate::signals::ranking::rank;
 use crate::signals::sample::row;
@@ -44,7 +44,11 @@ impl Pool {
         let overlay = Overlay::new(None, local, SignalMode::Poll, now, observations);
         let expected = SITES.map(|site| (NodeName::new(site).unwrap(), provider.clone()));
         let config = ProvidersFile::default();
-        let mut ranking = rank(&overlay, &watches, &config, expected.into_iter());
+        let file = OverlayFile {
+            overlay,
+            conditions: Default::default(),
+        };
+        let mut ranking = rank(&file, &watches, &config, expected.into_iter());
         self.history.weigh(
             &mut ranking,
             Duration::from_secs(5),

@@ -22,6 +22,7 @@ use crate::site::clock::now;
 use crate::site::config::LoadedConfig;
 use crate::site::membership::Member;
 use crate::site::metrics::Counter;
+use crate::site::outcomes::Outcomes;
 use crate::site::shared::Shared;
 use crate::site::tls::credentials::Credentials;
 
@@ -38,6 +39,7 @@ const MEMBERSHIP_INTERVAL: Duration = Duration::from_secs(1);
 pub struct Poller {
     pub shared: Arc<Shared>,
     pub credentials: Arc<Credentials>,
+    pub last: Outcomes,
 }
 
 impl Poller {
@@ -78,6 +80,7 @@ impl Poller {
             }
             let alive = poller.shared.members.alive();
             let names: BTreeSet<&str> = alive.iter().map(|member| member.name.as_str()).collect();
+            poller.last.keep(|name| names.contains(name));
             poller.shared.polls.keep(|name| names.contains(name));
             scheduler.set_members(alive, Instant::now().into_std());
         }
@@ -90,7 +93,8 @@ impl Poller {
         match self.poll_with_retries(member, state, &loaded).await {
             Ok((pulled, at)) => {
                 metrics.count(Counter::Polls, [peer, "success"]);
-                if self.shared.polls.record_change(peer, "success") {
+                self.shared.polls.record(&member.name, Ok(()));
+                if self.last.record_change(peer, "success") {
                     tracing::info!(peer, "peer poll recovered");
                 }
                 for (reason, times) in pulled.refused.iter() {
@@ -110,7 +114,10 @@ impl Poller {
             Err(error) => {
                 self.shared.members.poll_failed(member);
                 metrics.count(Counter::Polls, [peer, error.outcome()]);
-                if self.shared.polls.record_change(peer, error.outcome()) {
+                self.shared
+                    .polls
+                    .record(&member.name, Err(error.to_string()));
+                if self.last.record_change(peer, error.outcome()) {
                     tracing::warn!(peer, host = %member.host, %error, "failed to poll peer");
                 } else {
                     tracing::debug!(peer, host = %member.host, %error, "peer poll is still failing");

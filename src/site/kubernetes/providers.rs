@@ -151,6 +151,9 @@ impl Translator<'_> {
         let sites = self.hosting_sites(spec);
         // First, because peers may report a provider that is invalid here.
         self.restrict(provider, &sites);
+        if spec.traffic_policy.drain {
+            self.file.draining.insert(name.clone(), sites.clone());
+        }
         if let Some(metrics) = &spec.metrics_config {
             let watch = self.watch(name, metrics)?;
             if sites.contains(&self.site.site) {
@@ -253,7 +256,7 @@ impl Translator<'_> {
         }
         let sites = self.snapshot.sites.iter();
         sites
-            .filter(|site| spec.site_selector.matches(&site.labels))
+            .filter(|site| spec.site_selector.selects_host(&site.name, &site.labels))
             .map(|site| site.name.clone())
             .collect()
     }

@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 
 use serde::Deserialize;
 
+use crate::kube::SITE_LABEL_SUFFIX;
 use crate::signals::site::Pins;
-use crate::types::{Capacity, MetricName, ObjectName, PeerTrust, RouteName, SignalMode};
+use crate::types::{Capacity, MetricName, NodeName, ObjectName, PeerTrust, RouteName, SignalMode};
 
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
@@ -145,6 +146,7 @@ pub(super) struct ProviderSpec {
     pub(super) cluster_name: Option<RouteName>,
     pub(super) site_selector: Selector,
     pub(super) access_policy: AccessPolicy,
+    pub(super) traffic_policy: TrafficPolicy,
     pub(super) auth: Option<ProviderAuth>,
     pub(super) metrics_config: Option<MetricsConfig>,
     tls: Option<ProviderTls>,
@@ -173,6 +175,16 @@ pub(super) struct Selector {
 }
 
 impl Selector {
+    /// A `GridSite` of an earlier rendering lacks the label that a rendered provider selects, so its name counts.
+    pub(super) fn selects_host(&self, site: &NodeName, labels: &BTreeMap<String, String>) -> bool {
+        self.match_labels
+            .iter()
+            .all(|(label, value)| match labels.get(label) {
+                Some(found) => found == value,
+                None => label.ends_with(SITE_LABEL_SUFFIX) && value == site.as_str(),
+            })
+    }
+
     pub(super) fn matches(&self, labels: &BTreeMap<String, String>) -> bool {
         let mut wanted = self.match_labels.iter();
         wanted.all(|(label, value)| labels.get(label) == Some(value))
@@ -183,6 +195,12 @@ impl Selector {
 #[serde(default, rename_all = "camelCase")]
 pub(super) struct AccessPolicy {
     pub(super) site_selector: Selector,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub(super) struct TrafficPolicy {
+    pub(super) drain: bool,
 }
 
 /// How gateways authenticate to a provider.

@@ -11,7 +11,8 @@ const GRACE_PROBES: u64 = 3;
 
 #[derive(Debug, Clone, Default)]
 pub struct SwimHealth {
-    /// The declared peers that are not members.
+    pub members: BTreeSet<NodeName>,
+    /// The declared peers that have not been members for the grace period.
     pub unreached: BTreeSet<NodeName>,
     /// Whether another daemon runs under this site's name.
     pub has_duplicate: bool,
@@ -57,9 +58,7 @@ impl HealthMonitor {
             (true, false) => tracing::info!("the other daemon with this site's name is gone"),
             _ => {}
         }
-        *health = SwimHealth {
-            unreached,
-            has_duplicate,
-        };
+        health.unreached = unreached;
+        health.has_duplicate = has_duplicate;
     }
 }

@@ -13,6 +13,7 @@ use super::addresses::AddressBook;
 use super::health::HealthMonitor;
 use super::socket::Socket;
 use crate::gossip::{DropReason, GossipNode, MAX_DATAGRAM_BYTES, SwimConfig, SwimFile};
+use crate::signals::conditions::flags_in;
 use crate::signals::observation::observe;
 use crate::signals::{Moment, Row};
 use crate::site::clock::now;
@@ -200,10 +201,15 @@ impl<'a> Session<'a> {
         if shares_load {
             for site in changed {
                 let observations = self.node.observations(&site, now);
-                self.task.shared.cache.gossiped.set(site, observations, now);
+                let flags = self.node.flags(&site);
+                self.task
+                    .shared
+                    .cache
+                    .gossiped
+                    .set(site, observations, flags, now);
             }
-            self.task.shared.changed.notify_one();
         }
+        self.task.shared.changed.notify_one();
     }
 
     /// Scores and publishes the site's providers if there was a scrape since the last round.
@@ -221,6 +227,8 @@ impl<'a> Session<'a> {
             .iter()
             .flat_map(|rows| observe(rows, &self.loaded.watches, SignalMode::Gossip, now.wall));
         self.node.publish(observations.collect(), now);
+        self.node
+            .set_flags(visible.iter().flat_map(|rows| flags_in(rows)).collect());
         self.published = rows;
     }
 
@@ -229,9 +237,13 @@ impl<'a> Session<'a> {
             self.node.members().map(|(name, _)| name.clone()).collect();
         for peer in members.difference(&self.members) {
             tracing::info!(%peer, "SWIM member joined");
+            self.task.shared.cache.record_join(peer);
         }
         for peer in self.members.difference(&members) {
             tracing::info!(%peer, "SWIM member left or failed");
+            if self.node.has_left(peer) {
+                self.task.shared.cache.record_departure(peer, now());
+            }
         }
         self.task.shared.metrics.set_swim_members(members.len());
         self.members = members;
@@ -249,7 +261,10 @@ impl<'a> Session<'a> {
         let missing = declared.filter(|name| !self.members.contains(*name));
         let has_duplicate = self.node.has_duplicate();
         let health = &self.task.handle.health;
-        health.send_modify(|health| self.monitor.update(health, missing, has_duplicate));
+        health.send_modify(|health| {
+            self.monitor.update(health, missing, has_duplicate);
+            health.members.clone_from(&self.members);
+        });
     }
 
     /// Sends the node's datagrams and counts its drops. `source` is the sender of the datagram just handled.

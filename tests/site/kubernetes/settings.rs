@@ -272,3 +272,34 @@ fn declared_settings_that_the_resources_cannot_hold_are_named() {
     let output = bench.grid(&["signals", "render", "--layout", "0.3"]);
     assert!(output.exits(0).stdout().contains("127.0.0.1:9093"));
 }
+
+#[test]
+fn a_drained_provider_keeps_its_id_and_an_excluded_one_stays_excluded() {
+    let (mut fixture, exporter) = (labelled(), Provider::new("tgi_queue_size 1\n"));
+    fixture.borealis.start();
+    fixture.start("1");
+    let mut ids = BTreeSet::new();
+    for (drain, admission) in [(true, "existing_only"), (false, "new_and_existing")] {
+        let policy = json!({ "drain": drain });
+        let mut excluded = only_for("site", "nowhere");
+        excluded["trafficPolicy"] = policy.clone();
+        let providers = [
+            ("chat", json!({ "trafficPolicy": policy })),
+            ("excluded", excluded),
+        ];
+        set_providers(&fixture, &exporter, &providers);
+        for site in [&fixture.atlas, &fixture.borealis] {
+            let document = crate::site::routing::expect_candidates(
+                site,
+                "admission_state",
+                &json!([admission]),
+            );
+            ids.insert((
+                &site.name,
+                document["overlay"]["candidates"][0]["stable_id"].to_string(),
+            ));
+        }
+    }
+    assert_eq!(ids.len(), 2);
+    assert!(!fixture.atlas.log().contains("trafficPolicy"));
+}

@@ -195,6 +195,7 @@ pub struct Site {
     pub more: &'static str,
     /// What the daemon finds in its environment.
     pub variables: Vec<(&'static str, String)>,
+    pub program: PathBuf,
     folder: tempfile::TempDir,
     child: Option<Child>,
 }
@@ -220,6 +221,7 @@ impl Site {
             listens: None,
             more: "",
             variables: Vec::new(),
+            program: env!("CARGO_BIN_EXE_grid").into(),
             folder: tempfile::tempdir().unwrap(),
             child: None,
         }
@@ -267,6 +269,15 @@ impl Site {
         std::fs::rename(next, path).unwrap();
     }
 
+    /// The suspicion time outlasts a test, so only leaving removes a member.
+    pub fn enable_swim(&self) {
+        self.put(
+            "swim.toml",
+            "[settings]\nport = 17946\nprobe_interval_ms = 500\nsuspicion_ms = 600000\n",
+        );
+        self.put("swim.key", &("A".repeat(43) + "=\n"));
+    }
+
     /// Writes its files as a push would.
     pub fn write(&self) {
         let own = self.address.to_string();
@@ -299,7 +310,7 @@ impl Site {
     }
 
     pub fn command(&self) -> Command {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_grid"));
+        let mut command = Command::new(&self.program);
         command
             .args(["-v", "site", "run", "--config"])
             .arg(self.config());

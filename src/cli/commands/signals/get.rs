@@ -90,7 +90,9 @@ pub(super) fn get(context: &mut Context, arguments: &GetArguments) -> crate::cli
             )));
         }
         SignalMode::Gossip => {
-            let overlay = RemoteOverlay::new(context, &reading, node, signals)?.read()?;
+            let overlay = RemoteOverlay::new(context, &reading, node, signals)?
+                .read()?
+                .overlay;
             LocalSignals::from_overlay(&overlay, arguments.target.as_ref())
         }
     };

@@ -11,7 +11,7 @@ use crate::mesh::{Node, Signals};
 use crate::ops::sites::sent_site;
 use crate::signals::EpochMs;
 use crate::signals::measure::STALE_MS;
-use crate::signals::overlay::{MAX_BYTES, Overlay, SignalState};
+use crate::signals::overlay::{MAX_BYTES, OverlayFile, SignalState};
 
 /// Timeout for connecting, and again for reading.
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -63,7 +63,7 @@ impl RemoteOverlay {
     }
 
     /// Reads the overlay. Its ages include the age of the file, by the machine's clock.
-    pub(super) fn read(&self) -> Result<Overlay, CommandError> {
+    pub(super) fn read(&self) -> Result<OverlayFile, CommandError> {
         let name = &self.target.node.name;
         let failed = |why: &str| {
             CommandError::new(
@@ -105,8 +105,9 @@ impl RemoteOverlay {
             .and_then(|output| output.split_once('\n'))
             .and_then(|(time, document)| Some((time.parse::<i64>().ok()?, document)))
             .ok_or_else(|| failed("unexpected output"))?;
-        let mut overlay =
-            Overlay::read(document.as_bytes()).map_err(|error| failed(&error.to_string()))?;
+        let mut file =
+            OverlayFile::read(document.as_bytes()).map_err(|error| failed(&error.to_string()))?;
+        let overlay = &mut file.overlay;
         let elapsed = overlay
             .written
             .age_at(EpochMs::new(seconds.saturating_mul(1000)));
@@ -128,6 +129,6 @@ impl RemoteOverlay {
                 }
             }
         }
-        Ok(overlay)
+        Ok(file)
     }
 }

@@ -12,7 +12,7 @@ use crate::cli::exit::{CommandError, Exit};
 use crate::cli::ui::{Line, TextStyle, Ui};
 use crate::mesh::Node;
 use crate::ops::ranking::{Ranker, TopView};
-use crate::signals::ranking::{Availability, RankedProvider};
+use crate::signals::ranking::{Availability, RankedProvider, UnknownReason};
 
 /// Moves the cursor to the top left and erases the screen.
 const CLEAR_SCREEN: &[u8] = b"\x1b[H\x1b[J";
@@ -162,6 +162,24 @@ fn row(ranked: &RankedProvider) -> Vec<Line> {
         ),
         Line::of(format!("{}%", ranked.weight)),
         optional(ranked.age_ms.map(|ms| format!("{} s", ms / 1000))),
-        Line::new().look(style, state),
+        Line::new().look(style, state).plain(remarks(ranked)),
     ]
+}
+
+fn remarks(ranked: &RankedProvider) -> String {
+    let reason = ranked
+        .reason
+        .map(|reason| match (reason, &ranked.scrape_error) {
+            (UnknownReason::SiteDeparted, _) => "the site has left",
+            (UnknownReason::ConnectionRefused, _) => "connection refused",
+            (_, Some(error)) => error,
+            (UnknownReason::ScrapeFailed, None) => "the scrape fails",
+            (UnknownReason::Stale, None) => "the readings are stale",
+            (UnknownReason::NoSignal, None) => "the site has no load metric",
+            (UnknownReason::NoReport, None) => "no report from the site",
+        });
+    let remarks = reason
+        .into_iter()
+        .chain(ranked.draining.then_some("draining"));
+    Vec::from_iter(remarks.map(|remark| format!(" ({remark})"))).concat()
 }
