@@ -4,6 +4,7 @@ mod clear;
 mod network;
 mod remote;
 mod report;
+mod sites;
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -31,6 +32,8 @@ const STDIN: &str = "-";
     args_conflicts_with_subcommands = true,
     disable_help_subcommand = true,
     after_help = "Examples:\n  \
+        grid evidence                                                  one row for each site\n  \
+        grid evidence atlas @eu --exit-code                            exit with 6 unless all of these are clean\n  \
         grid evidence atlas                                            query the site atlas\n  \
         grid evidence --file /var/lib/grid-site/prod/evidence.json     on a site's machine\n  \
         ssh atlas cat /var/lib/grid-site/prod/evidence.json | grid evidence -\n  \
@@ -39,16 +42,16 @@ const STDIN: &str = "-";
         grid evidence --file evidence.json --exit-code                 exit with 6 unless clean\n\n\
         An ingest is a gateway's reading of its site's signals. Gateways report each ingest to the site, which accepts \
         reports only in poll mode (signalTransport.mode: poll).\n\n\
-        Shows the site's condition and, for each run of a gateway process, its last report and any active \
+        For one site, shows its condition and, for each run of a gateway process, its last report and any active \
         evidence of rejected ingests. A newer clean report with the same count resolves a process's evidence. \
         Evidence from a process that has ended stays until you run `grid evidence clear`."
 )]
 pub struct Arguments {
     #[command(subcommand)]
     command: Option<EvidenceCommand>,
-    /// The site's machine, or `-` to read standard input
+    /// Machine names or @TAG, or `-` to read standard input. Default: every site
     #[arg(value_name = "SITE", conflicts_with = "file")]
-    site: Option<String>,
+    site: Vec<String>,
     /// Read this status document (evidence.json in a site's state directory) or GridNetwork JSON, or `-` for standard input
     #[arg(long, value_name = "FILE", value_hint = clap::ValueHint::FilePath)]
     file: Option<PathBuf>,
@@ -58,7 +61,7 @@ pub struct Arguments {
     /// The API group of the GridNetwork. Default: the one installed in the cluster
     #[arg(long, requires = "context", conflicts_with_all = ["site", "file"], value_parser = |text: &str| ObjectName::new(text))]
     group: Option<ObjectName>,
-    /// Exit with 6 if ingests were rejected or there is no recent report
+    /// Exit with 6 if ingests were rejected, there is no recent report, or one of several sites cannot be read
     #[arg(long)]
     exit_code: bool,
 }
@@ -79,28 +82,32 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
     }
     let is_clean = match (
         &arguments.context,
-        arguments.site.as_deref(),
+        arguments.site.as_slice(),
         arguments.file,
     ) {
         (Some(name), ..) => Connection::open(name, arguments.group.as_ref())?
             .network
             .show(context, Some(name))?,
-        (_, Some(STDIN), _) => show_input(context, &from_stdin()?, None)?,
-        (_, None, Some(path)) if path == Path::new(STDIN) => {
+        (_, [site], _) if site == STDIN => show_input(context, &from_stdin()?, None)?,
+        (_, _, Some(path)) if path == Path::new(STDIN) => {
             show_input(context, &from_stdin()?, None)?
         }
-        (_, None, Some(path)) => show_input(context, &from_file(&path)?, Some(path))?,
-        (_, Some(site), _) => {
+        (_, _, Some(path)) => show_input(context, &from_file(&path)?, Some(path))?,
+        (None, [], None) if !context.names_a_mesh() && context.folder().is_err() => {
+            return Err(CommandError::usage(
+                "no evidence source given: run `grid evidence` in a mesh, or pass `--context NAME`, `--file FILE` or `-` for standard input",
+            ));
+        }
+        (None, names, None) => {
             let (directory, loaded) = context.load()?;
+            let chosen = context.choose(&directory, &loaded.mesh, names)?;
+            let ([site], 1) = (names, chosen.len()) else {
+                return sites::run(context, (&directory, &loaded), &chosen, arguments.exit_code);
+            };
             let machine = RemoteSite::find(context, &directory, &loaded, site)?;
             let view = machine.read();
             machine.note_fallback(&mut context.ui);
             show(context, &view?)?
-        }
-        (None, None, None) => {
-            return Err(CommandError::usage(
-                "no evidence source given: run `grid evidence SITE`, or pass `--context NAME`, `--file FILE` or `-` for standard input",
-            ));
         }
     };
     Ok(if arguments.exit_code && !is_clean {
@@ -226,14 +233,18 @@ fn hint_stale(ui: &mut Ui, processes: &[ProcessView], target: &str) {
     }
 }
 
-/// The condition, followed by a table of processes.
-fn table(ui: &Ui, view: &EvidenceView) -> Vec<Line> {
-    let condition = &view.condition;
-    let look = match condition.status() {
+fn style(status: Status) -> TextStyle {
+    match status {
         Status::True => TextStyle::Good,
         Status::False => TextStyle::Bad,
         Status::Unknown => TextStyle::Warn,
-    };
+    }
+}
+
+/// The condition, followed by a table of processes.
+fn table(ui: &Ui, view: &EvidenceView) -> Vec<Line> {
+    let condition = &view.condition;
+    let look = style(condition.status());
     let mut heading = Line::new();
     if let Some(site) = &view.site {
         heading = heading.look(TextStyle::Strong, format!("{site}  "));

@@ -14,7 +14,8 @@ use crate::store::Store as _;
 use crate::types::{NodeName, ServiceName, nearest};
 
 /// The commands that accept several machine arguments.
-const MULTI_NODE_COMMANDS: [&str; 5] = ["push", "status", "assign", "diff", "set-aside"];
+const MULTI_NODE_COMMANDS: [&str; 6] =
+    ["push", "status", "assign", "diff", "set-aside", "evidence"];
 
 /// Whether a name or tag is `all` or a glob, neither of which is supported.
 fn is_wildcard(name: &str) -> bool {

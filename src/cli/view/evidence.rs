@@ -33,6 +33,30 @@ pub struct EvidenceView {
     pub processes: Vec<ProcessView>,
 }
 
+/// The ingest evidence of several sites, as printed by `grid evidence --json`.
+#[derive(Debug, serde::Serialize, schemars::JsonSchema)]
+pub(crate) struct SitesEvidenceView {
+    /// Whether every site is clean.
+    pub clean: bool,
+    /// The sites, sorted by name.
+    pub sites: Vec<SiteEvidenceView>,
+}
+
+/// One of several sites.
+#[derive(Debug, serde::Serialize, schemars::JsonSchema)]
+pub(crate) struct SiteEvidenceView {
+    /// The site.
+    pub site: NodeName,
+    /// Whether the site answered, has a recent report and has no active rejection.
+    pub clean: bool,
+    /// The evidence, if it was read.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub evidence: Option<EvidenceView>,
+    /// The reason that the evidence was not read.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub error: Option<String>,
+}
+
 /// The last report from one run of a gateway process.
 #[derive(Debug, Clone, serde::Serialize, schemars::JsonSchema)]
 pub struct ProcessView {

@@ -31,6 +31,7 @@ pub use evidence::{
     ClearedView, EvidenceStateView, EvidenceView, ProcessView, ReportStatus, ReportView,
     ReportedView,
 };
+pub(crate) use evidence::{SiteEvidenceView, SitesEvidenceView};
 pub(crate) use history::HistoryOutput;
 pub use history::{HistoryEntry, HistoryView, UnfinishedPush};
 pub use problem::{FailureView, FenceView, ProblemView};
@@ -75,6 +76,7 @@ pub fn schemas() -> Vec<(&'static str, schemars::Schema)> {
             "evidence-reporter",
             output_schema::<crate::evidence::reporter::Reporter>(),
         ),
+        ("evidence-sites", output_schema::<SitesEvidenceView>()),
         (
             "evidence-status",
             output_schema::<crate::evidence::Document>(),
@@ -93,7 +95,10 @@ pub fn schemas() -> Vec<(&'static str, schemars::Schema)> {
             "signals-top",
             output_schema::<crate::ops::ranking::TopView>(),
         ),
-        ("site-status", output_schema::<crate::site::SiteStatus>()),
+        (
+            "site-status",
+            output_schema::<crate::site::StatusFile<'_>>(),
+        ),
         ("status", output_schema::<StatusOutput>()),
         ("transfer", output_schema::<crate::data::event::DataEvent>()),
         ("store", output_schema::<StoreView>()),

@@ -18,7 +18,7 @@ use crate::delivery::{
     CommandOutput, CourierSettings, Couriers, FailedStep, Failure, Gate, RemoteCommand, Target,
 };
 use crate::evidence::{Epoch, MAX_DOCUMENT_BYTES};
-use crate::mesh::{Loaded, Signals};
+use crate::mesh::{Loaded, Mesh, Node, Signals};
 use crate::site::evidence_in;
 use crate::store::Touch;
 use crate::types::NodeName;
@@ -57,6 +57,14 @@ pub(super) struct RemoteSite {
     signals: Signals,
 }
 
+pub(super) fn couriers(context: &Context, directory: &Utf8Path, loaded: &Loaded) -> Couriers {
+    let mut settings = CourierSettings::new(directory.to_owned());
+    settings.timeout = TIMEOUT;
+    settings.attempts = ATTEMPTS;
+    settings.passphrases = context.ui.passphrase_prompt(&Gate::default());
+    context.couriers(settings, loaded)
+}
+
 impl RemoteSite {
     /// Looks up `site`, which must select exactly one machine that grid can connect to.
     pub(super) fn find(
@@ -74,6 +82,11 @@ impl RemoteSite {
                 phrases::list(&chosen)
             )));
         };
+        Self::new(mesh, node, couriers(context, directory, loaded))
+    }
+
+    /// Fails unless `node` is a site that grid can connect to.
+    pub(super) fn new(mesh: &Mesh, node: &Node, couriers: Couriers) -> Result<Self, CommandError> {
         if !node.is_observed() {
             return Err(CommandError::usage(format!(
                 "cannot connect to {}: its courier is \"manifests\", which only writes resources to a directory",
@@ -91,17 +104,13 @@ impl RemoteSite {
             ))
             .hint("`grid evidence --file FILE` reads a status document directly"));
         };
-        let mut settings = CourierSettings::new(directory.to_owned());
-        settings.timeout = TIMEOUT;
-        settings.attempts = ATTEMPTS;
-        settings.passphrases = context.ui.passphrase_prompt(&Gate::default());
         let state = std::path::Path::new(signals.state.as_str());
         Ok(Self {
             target: Target {
                 mesh: mesh.name.clone(),
                 node: Arc::new(node.clone()),
             },
-            couriers: context.couriers(settings, loaded),
+            couriers,
             file: evidence_in(state),
             signals: signals.clone(),
         })
