@@ -287,7 +287,7 @@ fn config(world: &World<'_>, node: &Node, signals: &Signals) -> Result<Site, Com
 }
 
 /// The built-in `site` service. An unobserved site has no commands.
-pub(super) fn service(signals: &Signals, node: &Node, name: &ServiceName) -> Service {
+pub(crate) fn service(signals: &Signals, node: &Node, name: &ServiceName) -> Service {
     let here =
         |command: &Option<crate::types::Command>| command.clone().filter(|_| node.is_observed());
     Service {

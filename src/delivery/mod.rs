@@ -26,6 +26,7 @@ mod redact;
 mod remote;
 mod script;
 mod settings;
+pub(crate) mod site_daemon;
 mod ssh;
 mod ssh_files;
 pub(crate) mod sudo;

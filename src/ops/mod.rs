@@ -20,9 +20,11 @@ pub(crate) mod reports;
 pub(crate) mod restart;
 pub(crate) mod restore;
 pub(crate) mod secrets;
+pub(crate) mod site_service;
 pub(crate) mod sites;
 pub(crate) mod sources;
 pub(crate) mod status;
 pub(crate) mod store;
 pub(crate) mod swim_keys;
-pub(crate) mod text;
+
+pub(crate) use crate::types::text;

@@ -14,6 +14,7 @@ use crate::compose::{ComposeError, World};
 use crate::mesh::{Mesh, Node};
 use crate::provision::Need;
 use crate::provision::certificate::CertificateError;
+use crate::push::plan::PlannedRound;
 use crate::signals::providers::{self, ProvidersFile};
 use crate::signals::site::{Peers, Site};
 use crate::site::{LiveChange, Restart, SiteDeployment, difference, peers_differ};
@@ -21,6 +22,9 @@ use crate::state::manifest::Manifest;
 use crate::state::sent::Sent;
 use crate::store::{State, Store, StoreError, SystemRandom};
 use crate::types::{Digest, NodeName, PeerTrust, SignalMode};
+
+const RENEWAL_DUE: &str = "identity is due for renewal";
+const RENEWAL_STARTED: &str = "identity renewal in progress";
 
 /// The effect that a push would have on one site.
 #[derive(Debug, Clone, serde::Serialize, schemars::JsonSchema)]
@@ -91,6 +95,28 @@ pub(crate) fn diff(
     nodes
         .filter_map(|node| diff_site(reading, &world, &mut deployed, node, &renewals).transpose())
         .collect()
+}
+
+/// The reasons for each daemon that `rounds` restart. A renewal that waits for another site is left out.
+pub(crate) fn restarts(
+    reading: &Reading,
+    store: &mut dyn Store,
+    rounds: &[PlannedRound],
+    today: Date,
+) -> Result<BTreeMap<NodeName, Vec<String>>, DiffError> {
+    let mut restarts = BTreeMap::new();
+    let sends = rounds.iter().flat_map(|round| &round.sends);
+    let nodes = &BTreeSet::from_iter(sends.map(|send| send.node.clone()));
+    for mut site in diff(reading, Some(store), nodes, today)? {
+        if !site.first.iter().all(|peer| nodes.contains(peer)) {
+            site.why
+                .retain(|why| ![RENEWAL_DUE, RENEWAL_STARTED].contains(&why.as_str()));
+        }
+        if site.effect == SiteEffect::Restarts && !site.why.is_empty() {
+            restarts.insert(site.node, site.why);
+        }
+    }
+    Ok(restarts)
 }
 
 /// Mints into `state` the identities that a push would mint, and returns the reason for each.
@@ -291,8 +317,8 @@ fn note_pending_renewal(
     let is_due = renewals.get(&view.node) == Some(&Need::Renewal);
     view.effect = SiteEffect::Restarts;
     view.why.push(match is_due {
-        true => "identity is due for renewal".to_owned(),
-        false => "identity renewal in progress".to_owned(),
+        true => RENEWAL_DUE.to_owned(),
+        false => RENEWAL_STARTED.to_owned(),
     });
     view.first = blocking.into_iter().collect();
 }

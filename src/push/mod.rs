@@ -29,6 +29,7 @@ mod report;
 mod rollout;
 mod rounds;
 mod run;
+mod sites;
 mod stages;
 mod step;
 mod step_history;
@@ -83,6 +84,7 @@ pub(crate) use remote::Remote;
 pub(crate) use report::conclusion::PushResult;
 pub(crate) use report::{plan, problems, report};
 use run::Run;
+pub(crate) use sites::diagnosis as site_diagnosis;
 use stored_state::StoredState;
 pub(crate) use traffic::maintenance;
 
@@ -223,6 +225,8 @@ pub(crate) struct Hooks<'a> {
     pub data: DataOptions,
     /// Whether the names of images keep their stored IDs, as they must for a rollback or a restart.
     pub keeps_image_names: bool,
+    /// Whether the site daemons of the named machines are restarted.
+    pub restarts_site_daemons: bool,
     /// Whether a few large files could fill the store.
     pub has_small_store: bool,
 }

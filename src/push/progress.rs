@@ -12,6 +12,7 @@ use super::images::ImageProgress;
 use super::report::Problem;
 use super::rollout::RolloutProgress;
 use super::rounds::RoundProgress;
+use super::sites::SiteProgress;
 use super::traffic::TrafficProgress;
 use super::verification::VerificationProgress;
 use crate::types::{NodeName, ServiceName};
@@ -36,6 +37,7 @@ pub(super) struct Progress {
     pub images: ImageProgress,
     pub rollout: RolloutProgress,
     pub rounds: RoundProgress,
+    pub sites: SiteProgress,
     pub traffic: TrafficProgress,
     pub verification: VerificationProgress,
 }

@@ -22,6 +22,7 @@ const STAGES: &[&[Stage]] = &[
     MOVES,
     CONFIRMATIONS,
     DATA_RECORDS,
+    RESTARTS,
     FINAL_TESTS,
 ];
 
@@ -60,11 +61,15 @@ const DATA_RECORDS: &[Stage] = &[
     |planner| boxed(planner.unstamped_migrations()),
 ];
 
+/// `grid restart site` follows the sends, so that each daemon starts with its final program and files.
+const RESTARTS: &[Stage] = &[|planner| boxed(planner.daemon_restarts())];
+
 /// These come last, because the report must describe the state that the push leaves.
 const FINAL_TESTS: &[Stage] = &[
     |planner| boxed(planner.final_test()),
     |planner| boxed(planner.binding_test()),
     |planner| boxed(planner.site_visits()),
+    |planner| boxed(planner.daemon_faults()),
     |planner| boxed(planner.possible_clones()),
 ];
 

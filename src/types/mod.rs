@@ -33,6 +33,7 @@ mod store_url;
 mod swim;
 pub(crate) mod sync;
 pub(crate) mod tar_file;
+pub(crate) mod text;
 mod token;
 mod transport;
 mod url;

@@ -1,5 +1,6 @@
 //! The site daemon.
 
+mod admission;
 mod crash;
 mod example;
 mod external_clients;
@@ -12,6 +13,7 @@ mod kubernetes;
 mod limits;
 mod own_certificate;
 mod poll;
+mod probe;
 mod prometheus;
 mod providers;
 mod push;

@@ -60,8 +60,24 @@ fn push_waits_for_daemon_to_apply_config_and_mode_change() {
     assert!(status()["listens"].is_string());
     bench.grid(&["push", "--all"]).exits(0);
 
+    bench.edit("apply = [\"sh\", \"-c\",", "apply = [\"true\",");
+    let plan = bench.grid(&["plan"]).exits(0).all();
+    assert!(!plan.contains("restart"), "{plan}");
+    let first = status()["pid"].clone();
+    bench
+        .grid(&["restart", "site", "--flush", "--dry-run"])
+        .exits(0);
+    assert_eq!(status()["pid"], first);
+    bench.grid(&["restart", "site", "--flush"]).exits(0);
+    assert_ne!(status()["pid"], first);
+
     bench.file("mesh.toml", &declaration(&bench, &format!("port = {port}")));
     bench.edit("apply = [\"sh\", \"-c\",", "apply = [\"true\",");
+    let plan = bench.grid(&["plan"]).exits(0).all();
+    assert!(
+        plan.contains("the site daemon restarts on atlas: mode = \"gossip\" is declared"),
+        "{plan}"
+    );
     bench.grid(&["push", "--behind"]).exits(0);
     assert_eq!(status()["mode"], "gossip");
     assert!(status()["listens"].is_null());

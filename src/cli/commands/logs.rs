@@ -9,6 +9,7 @@ use crate::cli::output::phrases::list;
 use crate::mesh::extensions::application::unit_prefix;
 use crate::ops::layout::with_running_instances;
 use crate::ops::processes::JournalQuery;
+use crate::ops::site_service;
 
 /// Arguments of `grid logs`.
 #[derive(Debug, Args)]
@@ -17,6 +18,7 @@ use crate::ops::processes::JournalQuery;
         grid logs app -f                      and new lines, until Ctrl-C\n  \
         grid logs app web1 --since 2h         one machine's last two hours\n  \
         grid logs app --process worker        one process\n  \
+        grid logs site                        the site daemons\n  \
         grid logs app-web                     the access log of app's balancers\n\n\
         Shows the output of the processes in `run`, of `units` and of a provider's server, with secrets redacted. Output and exit codes are those of `grid exec`.")]
 pub(in crate::cli) struct Arguments {
@@ -45,7 +47,7 @@ pub(in crate::cli) fn run(context: &mut Context, arguments: Arguments) -> crate:
     let reading = context.reading()?;
     let (directory, extensions) = (&reading.folder, reading.loaded.extensions());
     let mesh = &with_running_instances(
-        &reading.loaded.mesh,
+        &site_service::added_to(&reading.loaded.mesh),
         &reading.state,
         !arguments.nodes.is_empty(),
     );
@@ -54,6 +56,9 @@ pub(in crate::cli) fn run(context: &mut Context, arguments: Arguments) -> crate:
     let name = &service.name;
     let processes = &extensions.service(name).application.run;
     let mut units = extensions.service(name).units(&mesh.name, service);
+    if site_service::is_named(mesh, name.as_str()) {
+        units = vec![site_service::unit(mesh)];
+    }
     if units.is_empty() {
         let error = CommandError::usage(format!(
             "{name} has neither `run` nor `units`, so its units are unknown"

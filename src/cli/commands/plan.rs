@@ -1,5 +1,7 @@
 //! `grid plan`: shows the rounds, files, grants and restarts of a push.
 
+use std::collections::BTreeMap;
+
 use clap::Args;
 
 use super::push;
@@ -11,8 +13,10 @@ use crate::cli::ui::{Line, TextStyle};
 use crate::cli::view::plan::{PlanView, RELEASED_ACTIONS};
 use crate::cli::view::{AccessView, PushSummary};
 use crate::compose::Composer;
+use crate::mesh::Mesh;
 use crate::ops::push::{DryRun, Observer, PushRequest};
 use crate::ops::status::rollouts;
+use crate::ops::{site_service, sites};
 use crate::provision::ProvisionId;
 use crate::push::plan::{Deferral, FileChange, Plan, PlannedSend, PlannedStep};
 use crate::push::{Difference, Event};
@@ -85,9 +89,17 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
         },
         note: &|note| print_note(&Line::note(note)),
     })?;
-    let reading = &dry_run.reading;
+    // The block consumes the dry run, which closes its store.
+    let DryRun {
+        reading, sources, ..
+    } = { dry_run };
     let mesh = &reading.loaded.mesh;
-    let composer = Composer::new(mesh, dry_run.sources.clone());
+    let mut site_restarts = BTreeMap::new();
+    if reading.has_store && mesh.signals.is_some() && !rounds.is_empty() {
+        let store = &mut context.open_reading(&reading.folder, "plan")?;
+        site_restarts = sites::restarts(&reading, store, &rounds, context.today)?;
+    }
+    let composer = Composer::new(mesh, sources);
     let earlier = rollouts(&composer, mesh, &reading.state, context.today);
     let earlier = earlier.into_iter().filter(|(_, rollout)| {
         !rollout.unsoaked.is_empty() && (arguments.resume || rollout.halted.is_none())
@@ -108,6 +120,7 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
         rounds,
         actions: released,
         steps: actions,
+        site_restarts,
         problems: result.problems.clone(),
         verified: result.report.contacted.clone(),
         summary: PushSummary::of_result(&result, true),
@@ -123,7 +136,7 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
         for step in recipients::planned_steps(&access) {
             context.ui.result(&Line::of(step))?;
         }
-        context.ui.results(&lines(&view, max_files))?;
+        context.ui.results(&lines(&view, mesh, max_files))?;
         let loaded = (reading.folder.as_path(), &reading.loaded);
         summary::print(
             &mut context.ui,
@@ -136,7 +149,7 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
     Ok(Exit::of_push(&result))
 }
 
-fn lines(view: &PlanView, max_files: usize) -> Vec<Line> {
+fn lines(view: &PlanView, mesh: &Mesh, max_files: usize) -> Vec<Line> {
     let mut lines: Vec<Line> = view
         .accounts
         .iter()
@@ -166,12 +179,13 @@ fn lines(view: &PlanView, max_files: usize) -> Vec<Line> {
                     .plain(why.unwrap_or_default()),
             );
             lines.extend(
-                steps(send, max_files)
+                steps(send, mesh, max_files)
                     .iter()
                     .map(|step| Line::of(format!("    {step}"))),
             );
         }
     }
+    lines.extend(site_restarts(view));
     lines.extend(actions_after(view.rounds.len()));
     if !view.verified.is_empty() {
         lines.push(Line::of(format!(
@@ -180,6 +194,18 @@ fn lines(view: &PlanView, max_files: usize) -> Vec<Line> {
         )));
     }
     lines
+}
+
+/// Daemons with the same reasons share a line.
+fn site_restarts(view: &PlanView) -> impl Iterator<Item = Line> {
+    let mut groups = BTreeMap::<_, Vec<_>>::new();
+    for (node, reasons) in &view.site_restarts {
+        groups.entry(reasons.join("; ")).or_default().push(node);
+    }
+    groups.into_iter().map(|(reasons, nodes)| {
+        let nodes = phrases::short_list(nodes);
+        Line::of(format!("the site daemon restarts on {nodes}: {reasons}"))
+    })
 }
 
 fn reason(deferral: &Deferral) -> String {
@@ -195,7 +221,7 @@ fn reason(deferral: &Deferral) -> String {
     }
 }
 
-fn steps(send: &PlannedSend, max_files: usize) -> Vec<String> {
+fn steps(send: &PlannedSend, mesh: &Mesh, max_files: usize) -> Vec<String> {
     let mut steps = Vec::new();
     for (path, change) in send.files.iter().take(max_files) {
         let sign = match change {
@@ -249,7 +275,11 @@ fn steps(send: &PlannedSend, max_files: usize) -> Vec<String> {
         ("restart", &send.restarts),
         ("remove", &send.removals),
     ] {
-        steps.extend(services.iter().map(|name| format!("{verb} {name}")));
+        steps.extend(services.iter().map(|name| match verb {
+            // The daemon's `apply` only starts it.
+            "restart" if site_service::is_named(mesh, name.as_str()) => format!("apply {name}"),
+            _ => format!("{verb} {name}"),
+        }));
     }
     steps.extend(
         send.soaks

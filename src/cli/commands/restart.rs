@@ -12,13 +12,14 @@ use crate::cli::exit::CommandError;
 use crate::cli::output::phrases::first_of;
 use crate::compose::Composer;
 use crate::ops::push::{Preparation, PushRequest, Targets};
-use crate::ops::restart;
+use crate::ops::{restart, site_service};
 
 /// Arguments of `grid restart`.
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  \
         grid restart app          on all of its machines that are not on hold\n  \
-        grid restart app web1     on one machine\n\n\
+        grid restart app web1     on one machine\n  \
+        grid restart site         the site daemons, one by one\n\n\
         Restarts the processes in `run` and runs `apply` and `check`. With `rollout`, it goes in waves and halts at the \
         first failure; otherwise all machines restart at once.\n\n\
         A restart is a push, so it is refused while a machine is behind. Output and exit codes are those of `grid push`.")]
@@ -43,11 +44,15 @@ pub(in crate::cli) struct Arguments {
 pub(in crate::cli) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::Result {
     context.warn_of_mesh_override();
     let (directory, loaded) = context.load()?;
-    let (mesh, today) = (&loaded.mesh, context.today);
+    let (mesh, today) = (&site_service::added_to(&loaded.mesh), context.today);
     let (service, mut nodes) =
         context.choose_service(&directory, mesh, &arguments.service, &arguments.nodes)?;
     let name = &service.name.clone();
-    if service.apply.is_none() && loaded.extensions().service(name).application.run.is_empty() {
+    let is_site = site_service::is_named(mesh, name.as_str());
+    if !is_site
+        && service.apply.is_none()
+        && loaded.extensions().service(name).application.run.is_empty()
+    {
         return Err(CommandError::usage(format!(
             "cannot restart {name}: it has neither `run` nor `apply`"
         )));
@@ -65,6 +70,7 @@ pub(in crate::cli) fn run(context: &mut Context, arguments: &Arguments) -> crate
     let request = PushRequest {
         wait: arguments.wait,
         keeps_image_names: true,
+        restarts_site_daemons: is_site,
         ..PushRequest::new(Targets::selected(&nodes))
     };
     let prepare: Preparation<'_, CommandError> = &|mesh, store, sources| {

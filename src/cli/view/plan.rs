@@ -40,6 +40,9 @@ pub(crate) struct PlanView {
     /// Those of `steps` whose kind of action 0.1.3 had.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub actions: Vec<PlannedAction>,
+    /// The site daemons that would restart, with the reasons. The others reload their files.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub site_restarts: BTreeMap<NodeName, Vec<String>>,
     /// The named machines that would be verified afterwards.
     pub verified: BTreeSet<NodeName>,
     /// The predicted result.

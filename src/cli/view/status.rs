@@ -50,6 +50,9 @@ pub(crate) struct StatusOutput {
     /// With `--probe`: the warnings about each machine itself, such as little disk space. Not counted by `--exit-code`.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub machine_warnings: BTreeMap<NodeName, Vec<String>>,
+    /// With `--probe`: the state of each site's daemon. Its faults are also in `unhealthy`.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub sites: BTreeMap<NodeName, crate::push::site_diagnosis::SiteHealth>,
     /// By machine and service: the load balancers that may have it drained. Counted by `--exit-code`.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub drained: BTreeMap<NodeName, BTreeMap<ServiceName, BTreeSet<NodeName>>>,
@@ -81,7 +84,8 @@ pub struct StatusView {
     /// Public keys of recipients that are no longer declared. They can decrypt the store until the next write.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub to_be_taken_out: Vec<String>,
-    /// Whether sites exchange signals. Omitted if the mesh declares no signals.
+    /// Whether sites are set up to exchange signals and, with `--probe`, whether each probed site reaches a peer.
+    /// Omitted if the mesh declares no signals.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub signals_cross: Option<bool>,
     /// The certificate authority that issues site identities, if any.

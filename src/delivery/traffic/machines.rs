@@ -11,6 +11,7 @@ use super::health::{BackendTest, HealthTest};
 use super::visit::Visit;
 use super::{Results, ScriptError};
 use crate::delivery::invocation::Invocation;
+use crate::delivery::site_daemon::DaemonAction;
 use crate::delivery::worker::uses_ssh;
 use crate::delivery::{
     ActivationHook, Answer, Couriers, DeliveryEvent, Dispatch, FailedStep, Outcome, Progress,
@@ -18,7 +19,7 @@ use crate::delivery::{
 };
 use crate::mesh::Mesh;
 use crate::mesh::extensions::drain::Drain;
-use crate::types::{Digest, NodeName};
+use crate::types::{AbsolutePath, Digest, NodeName};
 
 const LOGIN_TIMEOUT: Duration = Duration::from_secs(10);
 const NAMES_TIMEOUT: Duration = Duration::from_secs(30);
@@ -43,6 +44,8 @@ pub(crate) enum Operation<'a> {
     /// Appends the machine's name to this file in its root, and prints the file.
     AppendName(&'a str),
     RemoveNames(&'a str),
+    /// Concerns the site daemon with this state directory.
+    SiteDaemon(DaemonAction, &'a AbsolutePath),
     /// Only logs in.
     Reach,
     /// Runs the firewall's script with these arguments.
@@ -209,6 +212,7 @@ impl Machines for Couriers {
             )),
             Operation::Visit(visit) => Some(visit.request()),
             Operation::Journal(visit) => Some(visit.journal()),
+            Operation::SiteDaemon(action, state) => Some(action.invocation(state)),
             Operation::Reach => Some(Invocation::new(":", &[], LOGIN_TIMEOUT)),
             Operation::Firewall(arguments) => Some(super::firewall::invocation(arguments)),
             Operation::Connect(destinations) => connections::invocation(destinations, target),

@@ -85,6 +85,8 @@ pub(crate) struct PushRequest {
     pub data: DataOptions,
     /// Whether the names of images keep their stored IDs.
     pub keeps_image_names: bool,
+    /// Whether the site daemons of the targets are restarted.
+    pub restarts_site_daemons: bool,
 }
 
 impl PushRequest {
@@ -102,6 +104,7 @@ impl PushRequest {
             wait: None,
             data: DataOptions::default(),
             keeps_image_names: false,
+            restarts_site_daemons: false,
         }
     }
 
@@ -134,6 +137,7 @@ impl PushRequest {
             note: Some(note),
             data: self.data.clone(),
             keeps_image_names: self.keeps_image_names,
+            restarts_site_daemons: self.restarts_site_daemons,
             has_small_store,
             ..Hooks::default()
         }

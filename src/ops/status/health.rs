@@ -1,5 +1,7 @@
 //! The health of services, for `grid status --probe`.
 
+mod sites;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -8,6 +10,7 @@ use crate::delivery::traffic::health::Fact;
 use crate::delivery::{Couriers, Secrets};
 use crate::mesh::Loaded;
 use crate::ops::exec::targets;
+use crate::push::site_diagnosis::{SiteHealth, diagnose};
 use crate::push::{health_test, visits};
 use crate::store::State;
 use crate::types::{NodeName, ServiceName};
@@ -25,6 +28,7 @@ pub(crate) struct MachineHealth {
     pub warnings: BTreeMap<ServiceName, String>,
     /// The conditions of the machine itself that may lead to a failure.
     pub machine_warnings: Vec<String>,
+    pub site: Option<SiteHealth>,
 }
 
 pub(crate) fn probe(
@@ -95,6 +99,9 @@ pub(crate) fn probe(
             .unhealthy
             .insert(service, failure.cause);
     }
-    super::machine::probe(couriers, &targets(&loaded.mesh, nodes), &mut machines);
+    let targets = targets(&loaded.mesh, nodes);
+    super::machine::probe(couriers, &targets, &mut machines);
+    let daemons = diagnose(couriers, &loaded.mesh, state, &targets, today);
+    sites::record(&loaded.mesh, daemons, &mut machines);
     machines
 }

@@ -55,6 +55,7 @@ impl Step for Batch {
     fn execute(self: Box<Self>, run: &mut Run<'_>, couriers: &mut dyn Dispatch) -> StepResult {
         run.progress.traffic.servers.clear();
         run.progress.health.checked.clear();
+        run.progress.sites.record(run.inputs.mesh, &self.sends);
         run.run_batch(*self, couriers)?;
         // A new authority issues once all have acknowledged it.
         run.minter().mint_identities()

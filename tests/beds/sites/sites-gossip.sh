@@ -69,6 +69,9 @@ shows atlas 10
 all_see "10 2" atlas borealis
 all_see "30 4 5" caelum dorado eridanus
 expect neutral depth atlas caelum
+within 30 is 1 at atlas grep -c '"lasting":true' "$STATE/status.json"
+grid 6 status atlas --probe --exit-code
+matches 'site is unhealthy: cannot reach .*UDP port 7946'
 blackhole delete
 all_see "10 2 30 4 5" "${SITES[@]}"
 seen "each side of a partition treats the other as neutral, and both heal"
@@ -85,6 +88,15 @@ all_exited "75 75"
 ! listens atlas || fail "atlas kept its TCP listener"
 all_see "10 2 30 4 5" "${SITES[@]}"
 seen "gossip to poll and back: one restart each, with SWIM in both modes"
+
+grid 0 restart site atlas
+expect "75 75 75" exits atlas
+expect "75 75" exits borealis
+grid 0 logs site atlas
+matches 'a restart was requested'
+all_see "10 2 30 4 5" "${SITES[@]}"
+grid 0 status --probe --exit-code
+seen "one daemon restarts on request, and its log says so"
 
 # This daemon has another port, so it finds no peer at a declared address and no peer finds it.
 at eridanus systemctl stop grid-site

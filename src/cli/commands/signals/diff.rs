@@ -31,6 +31,16 @@ pub struct DiffArguments {
     exit_code: bool,
 }
 
+impl From<DiffError> for CommandError {
+    fn from(error: DiffError) -> Self {
+        match error {
+            DiffError::Store(error) => error.into(),
+            DiffError::Certificate(error) => error.into(),
+            DiffError::Compose(..) => Self::new(Exit::Declaration, error),
+        }
+    }
+}
+
 pub(super) fn diff(context: &mut Context, arguments: &DiffArguments) -> crate::cli::Result {
     let reading = context.reading()?;
     let mesh = &reading.loaded.mesh;
@@ -44,12 +54,7 @@ pub(super) fn diff(context: &mut Context, arguments: &DiffArguments) -> crate::c
         false => None,
     };
     let store = store.as_mut().map(|store| store as &mut dyn Store);
-    let mut sites =
-        sites::diff(&reading, store, &nodes, context.today).map_err(|error| match error {
-            DiffError::Store(error) => error.into(),
-            DiffError::Certificate(error) => error.into(),
-            DiffError::Compose(..) => CommandError::new(Exit::Declaration, error),
-        })?;
+    let mut sites = sites::diff(&reading, store, &nodes, context.today)?;
     for site in &mut sites {
         let hold = mesh
             .nodes

@@ -281,11 +281,12 @@ fn hints(
 /// For the unhealthy services on machines that no other hint sends a push to. A cause may have a command of its own.
 fn repair_hint(rows: &BTreeMap<NodeName, Row>) -> Option<String> {
     let needs_repair = |row: &Row| {
-        let mut causes = row.health.unhealthy.values();
+        let mut causes = row.health.unhealthy.iter();
         row.state == MachineState::Current
             && matches!(row.probe, Some(ProbeView::Known))
             && !row.status.is_unhealthy()
-            && causes.any(|cause| !cause.contains("run `"))
+            && causes
+                .any(|(name, cause)| !cause.contains("run `") && !row.health.is_site_fault(name))
     };
     let nodes = rows.iter().filter(|(_, row)| needs_repair(row));
     let arguments = Vec::from_iter(nodes.map(|(node, _)| node.as_str())).join(" ");

@@ -255,7 +255,14 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
             .filter(|(_, row)| !row.health.machine_warnings.is_empty())
             .map(|(node, row)| (node.clone(), row.health.machine_warnings.clone()))
             .collect();
+        let sites = rows
+            .iter()
+            .filter_map(|(node, row)| Some((node.clone(), row.health.site.clone()?)));
+        let sites = BTreeMap::from_iter(sites);
         let mut view = view(&reading, context.today, rows);
+        if sites.values().any(|site| site.crosses == Some(false)) {
+            view.signals_cross = Some(false);
+        }
         view.running = overall.running;
         view.rollouts = overall.rollouts;
         let output = StatusOutput {
@@ -269,6 +276,7 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
             certificates,
             route_warnings,
             machine_warnings,
+            sites,
             drained,
             data,
             last_backups,
