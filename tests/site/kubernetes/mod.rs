@@ -317,6 +317,7 @@ fn rendered_resources_rank_the_providers_of_all_sites_as_declared() {
         [services.unscored]
         node = "atlas"
         metrics = "{url}"
+        signals.models = ["llama"]
         signals.map.queue-depth = ["backlog"]
         [services.chat]
         node = "borealis"
@@ -355,7 +356,7 @@ fn rendered_resources_rank_the_providers_of_all_sites_as_declared() {
             .then_some(routing)
     });
     let candidates = &routing["overlay"]["candidates"];
-    assert_eq!(candidates[0]["name"], "unscored");
+    assert_eq!(candidates[0]["cluster"], "unscored-atlas");
     assert_eq!(candidates[0]["admission_state"], "new_and_existing");
     assert_eq!(candidates[1]["name"], "llama");
     assert_eq!(candidates[1]["admission_state"], "existing_only");
