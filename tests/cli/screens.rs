@@ -68,6 +68,7 @@ fn screens<Kept>(name: &str, arguments: &[&str], set_up: impl Fn() -> (Bench, Ke
     }
     // Each as long as what it stands for.
     let same_length = vec![
+        (r"\b\d\d s ago", "just now"),
         (r"\b\d\.\d s\b", "0.0 s"),
         (
             r"\b20\d\d-\d\d-\d\dT\d\d:\d\d:\d\dZ",
@@ -170,7 +171,9 @@ fn status_screen() {
             ])
             .exits(0);
         bench.file("notice.txt", "changed\n");
-        bench.grid(&["push", "borealis"]).exits(4);
+        bench
+            .grid_with(("USER", &user().1), &["push", "borealis"])
+            .exits(4);
         bench.file("notice.txt", "changed again\n");
         bench
     });

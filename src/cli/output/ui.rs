@@ -77,6 +77,18 @@ fn to_json(value: &impl Serialize, one_line: bool) -> serde_json::Result<String>
     }
 }
 
+/// serde_json leaves bidirectional marks and some control characters unescaped.
+fn escape_unsafe(json: &str) -> String {
+    let mut text = String::with_capacity(json.len());
+    for c in json.chars() {
+        match matches!(c, '\n' | ' '..='~') || clean(c.encode_utf8(&mut [0; 4])).starts_with(c) {
+            true => text.push(c),
+            false => text.push_str(&format!("\\u{:04x}", u32::from(c))),
+        }
+    }
+    text
+}
+
 /// The program's output streams and output options.
 pub struct Ui {
     out: AutoStream<io::Stdout>,
@@ -214,20 +226,8 @@ impl Ui {
             redact::keys_in_json(&mut value);
             to_json(&value, one_line)
         });
-        // serde_json leaves bidirectional marks and some control characters unescaped.
-        let mut text: String = text
-            .map_err(|error| CommandError::new(Exit::Failed, error))?
-            .chars()
-            .map(|c| match c {
-                '\n' => c.to_string(),
-                c if clean(c.encode_utf8(&mut [0; 4])).starts_with('\u{fffd}')
-                    && c != '\u{fffd}' =>
-                {
-                    format!("\\u{:04x}", u32::from(c))
-                }
-                c => c.to_string(),
-            })
-            .collect();
+        let mut text =
+            escape_unsafe(&text.map_err(|error| CommandError::new(Exit::Failed, error))?);
         text.push('\n');
         self.has_printed_json = true;
         self.write_out(text.as_bytes())

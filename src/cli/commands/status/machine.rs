@@ -9,6 +9,7 @@ use crate::cli::output::fitted_table::{Cell, FittedTable, TableRow};
 use crate::cli::output::phrases::list;
 use crate::cli::output::rollouts;
 use crate::cli::ui::{Line, TextStyle};
+use crate::ops::status::backups::last_backups;
 use crate::ops::status::overview::{MachineAccount, Overview};
 use crate::types::NodeName;
 
@@ -67,7 +68,12 @@ pub(super) fn lines(
         ];
         parts.extend(tables.map(|table| table.lines(width)));
     }
-    paragraphs(parts)
+    let mut lines = paragraphs(parts);
+    // The line on backups would look like a row of the last table.
+    if !last_backups(&reading.loaded, &reading.state).is_empty() {
+        lines.push(Line::new());
+    }
+    lines
 }
 
 fn label(text: &str) -> Line {

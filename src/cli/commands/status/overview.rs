@@ -59,9 +59,10 @@ pub(super) fn lines(
                 .map(|group| machine_row(group, overview, context.started, has_hosts)),
         ),
     };
-    let machines = Some(machines(true))
-        .filter(|table| table.fits(width))
-        .unwrap_or_else(|| machines(false));
+    let mut variants = [true, false].into_iter().map(machines);
+    let machines = variants
+        .find(|table| table.fits(width))
+        .unwrap_or_else(|| machines(true));
     let services = match context.ui.quiet {
         true => Vec::new(),
         false => services(overview).lines(width),
