@@ -3,8 +3,10 @@
 mod data;
 mod deployments;
 mod handovers;
+mod health;
 mod overview;
 mod recovery;
+mod runtimes;
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
