@@ -149,6 +149,7 @@ abandon() {
 	each_new_service own_old_data
 	discard_new_release
 	[ "$closed_early" ] || finish refused
+	[ -z "$has_unknown_list" ] || finish uncertain
 	kept_lists=$loaded_providers
 	report_kept_lists
 	finish rolled-back

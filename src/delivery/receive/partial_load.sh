@@ -19,13 +19,16 @@ is_partly_loaded() { [ -f "$scratch/failed.$svc" ]; }
 
 # Records whether the list of $svc in release $1 is fully loaded.
 record_load() {
-	local marker="$root/lists/$1/$svc/unknown"
-	if ! is_partly_loaded; then
-		[ ! -f "$marker" ] || { rm -f "$marker" && rmdir "${marker%/*}"; }
-		return 0
+	local kept="$root/lists/$1/$svc"
+	if is_partly_loaded; then
+		mark_list_unknown "$1"
+	elif [ -f "$kept/unknown" ]; then
+		if [ -f "$kept/list" ]; then rm -f "$kept/unknown"; else rm -rf "$kept"; fi || :
 	fi
-	{ make_private "$root/lists" && mkdir -p "${marker%/*}" && true >"$marker"; } 2>&6 || read_error ||
-		write_failed "the record of a partial load"
+}
+mark_list_unknown() {
+	{ make_private "$root/lists" && mkdir -p "$root/lists/$1/$svc" && true >"$root/lists/$1/$svc/unknown"; } 2>&6 ||
+		read_error || write_failed "the record of an unfinished load"
 }
 
 # Fails if $svc would switch to an account that its provider on this machine failed to load.

@@ -1,6 +1,6 @@
 # Prepares a release while the current one keeps serving. Apart from closing accounts, a failure changes no service.
 
-closed_early="" is_slow="" has_built=""
+closed_early="" has_unknown_list="" is_slow="" has_built=""
 
 prepare() {
 	select_previous_release
@@ -79,7 +79,8 @@ close_accounts_early() {
 	has "$request_closing" "$svc" && [ "$request_base" = "$old" ] && [ -z "$applies_all$is_standby" ] &&
 		! has "$closed_early" "$svc" &&
 		[ -f "$staging/swap/$svc_list" ] || return 0
-	store_token || return 1
+	# After a crash during the load, the server may have either list.
+	mark_list_unknown "$old" && store_token || return 1
 	closed_early="$closed_early $svc" list=$staging/swap/$svc_list list_commands=$staging/commands/$svc
 	select_workdir "$old" active
 	# The provider may read the file instead of its input.
@@ -91,7 +92,7 @@ close_accounts_early() {
 		loaded_providers="$loaded_providers $svc"
 	else
 		select_list "$old"
-		load_list
+		load_list && record_load "$old" && ! is_partly_loaded || has_unknown_list=1 load_attempts="$load_attempts $svc"
 		clear_failure
 	fi
 }

@@ -7,6 +7,7 @@ repair_release() {
 	[ "${1-}" = verified ] || repair_files || return 1
 	select_new "$current"
 	select_old "$current"
+	each_new_service replace_kept_list || return 1
 	each_new_service repair_setup && free_balancer_ports && each_new_service connect_containers &&
 		each_new_service provide_runtime && each_new_service link_dependencies &&
 		each_new_service expire_build && each_new_service build_service &&
@@ -26,6 +27,16 @@ repair_files() {
 	each_new_service restore_directory
 	find_drift "$releases/$current" "$staging"
 	await_controller && replace_drifted_files
+}
+# A send of the current release asks for that release's own grant list, in place of one that outlasted a rollback. The
+# load precedes the steps that could fail. If the server needs a repair first, `verify_service` loads again.
+replace_kept_list() {
+	local kept="$root/lists/$current/$svc"
+	[ -f "$kept/list" ] || return 0
+	mark_list_unknown "$current" || return 1
+	rm -f "$kept/list"
+	[ "$held_token" != "$request_token" ] || report_repair "$svc: it had the grant list of a failed push"
+	run_steps "$current" load || clear_failure
 }
 # Runs `setup` again, in newly received files, if a package or the user is missing.
 repair_setup() {

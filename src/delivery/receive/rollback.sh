@@ -47,7 +47,7 @@ keep_loaded_lists() {
 	for line in $old_services; do
 		parse_service "$line"
 		has_step l && has "$loaded_providers" "$svc" && select_service "$new_services" "$svc" || continue
-		has "$closed_early" "$svc" || keep_list "$releases/$new" || continue
+		keep_list "$releases/$new" || has "$closed_early" "$svc" || continue
 		kept_lists="$kept_lists $svc"
 	done
 }

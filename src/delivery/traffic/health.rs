@@ -40,6 +40,8 @@ pub(crate) struct HealthTest {
     pub machines: BTreeMap<NodeName, (Target, BTreeMap<ServiceName, u64>)>,
     /// Those among them whose containers are searched for data that a restart would delete.
     pub containers: BTreeSet<(NodeName, ServiceName)>,
+    /// The providers whose acknowledged grant list is that of a failed send.
+    pub kept_lists: BTreeSet<(NodeName, ServiceName)>,
     pub backends: Vec<BackendTest>,
     /// Whether a missing certificate is ordered.
     pub orders_certificates: bool,
@@ -91,7 +93,13 @@ impl HealthTest {
                 seconds += CONTAINER_SECONDS;
             }
         }
+        let kept = self
+            .kept_lists
+            .iter()
+            .filter(|(node, _)| *node == target.node.name);
+        let kept = Vec::from_iter(kept.map(|(_, name)| name.as_str()));
         let mut script = ShellScript::default();
+        script.set("kept_lists", &kept.join(" "));
         script.include(shell_library::VOLUME_RECORD);
         if !with_image.is_empty() {
             container_data::define_in(&mut script)

@@ -1,6 +1,7 @@
-# shellcheck shell=sh disable=SC2015
+# shellcheck shell=sh disable=SC2015,SC2154
 # Tests the health of services in the current release, and changes no service: ORDER SERVICE:TIMEOUT...
 # Unless ORDER is empty, a missing certificate is ordered.
+# $kept_lists names the providers whose acknowledged grant list is not that of the release.
 release=$GRID_RELEASE
 export GRID_READ_ONLY=1 GRID_ORDER="$1"
 shift
@@ -23,6 +24,8 @@ is_healthy() {
 	# A grant list that outlasted a rollback replaces that of the release.
 	list=$(readlink "$release") && list=${release%/*}/lists/${list##*/}/$service
 	if [ -f "$list/list" ]; then
+		output="its server has the grant list of a failed push, so closed accounts may still log in"
+		case " $kept_lists " in *" $service "*) ;; *) cmp -s grants.* "$list/list" || return 1 ;; esac
 		passes "$list/verify" "$list/list"
 	else
 		set -- grants.* && passes "$commands/verify" "$1"

@@ -77,6 +77,10 @@ pub(crate) fn health_test(
         let Some((held, target)) = held.zip(target(node, name)) else {
             continue;
         };
+        let sent = world.machine(node).sent.as_ref();
+        if sent.is_some_and(|sent| sent.lists.contains_key(name)) {
+            test.kept_lists.insert((node.clone(), name.clone()));
+        }
         if marked(name, held).is_some() {
             test.containers.insert((node.clone(), name.clone()));
         }
