@@ -37,6 +37,7 @@ mod image;
 mod init;
 pub mod kinds;
 pub mod kube;
+mod login;
 pub mod mesh;
 mod ops;
 pub mod provision;

@@ -26,6 +26,7 @@ mod versioned;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+pub(crate) use self::connection::binding;
 use self::versioned::VersionRenderers;
 use super::files::{Files, locate, seconds};
 use super::parts::Parts;
@@ -377,10 +378,12 @@ impl Composer {
             let runs = &provides.runs;
             let mut connection = connection::of_provider(world, node, service, provides);
             connection.endpoint = settings.admin_endpoint(connection.endpoint);
+            connection.has_generated_rules =
+                super::application::enforces_tls(service, &settings.setup);
             let [load, check] = kind.scripts(owner, connection);
             let mut load = runs.of(load).0;
             if settings.setup.sets_admin_password() {
-                load = super::application::with_password_change(&load, service, provides.port);
+                load = super::application::with_password_change(&load, service, provides);
             }
             files.command(Step::Load.name(), &load)?;
             files.command(Step::Verify.name(), &runs.of(check).0)?;
@@ -432,40 +435,20 @@ impl Composer {
     ) -> Result<BTreeMap<ServiceName, kinds::Binding>, ComposeError> {
         let mut all = BTreeMap::new();
         for (provider, bound) in bound {
-            let parts = (
-                world.mesh.services.get(provider),
-                world.mesh.endpoint(provider),
-                world
-                    .provisions
-                    .get(provider, &service.name)
-                    .and_then(|provision| provision.get(bound.generation)),
-            );
-            let (Some(declared), Some(endpoint), Some(credential)) = parts else {
+            let declared = world.mesh.services.get(provider);
+            if let Some(provides) = declared.and_then(|declared| declared.provides.as_ref()) {
+                kind_change::refuse_binding(provider, &provides.provider, &service.name, bound)?;
+            }
+            let Some(binding) = binding(
+                world.mesh,
+                world.provisions,
+                node,
+                &service.name,
+                (provider, bound),
+            ) else {
                 continue; // rule 2 binds only to an assigned provider and to a generation that is kept
             };
-            let Some(provides) = &declared.provides else {
-                continue;
-            };
-            kind_change::refuse_binding(provider, &provides.provider, &service.name, bound)?;
-            let account = Account {
-                owner: kinds::Owner {
-                    mesh: &world.mesh.name,
-                    provider,
-                },
-                consumer: &service.name,
-                generation: bound.generation,
-                secret: &credential.secret,
-                salt: credential.salt,
-                wants: &bound.wants,
-            };
-            let binding = provides
-                .provider
-                .kind()
-                .binding_for(
-                    connection::of_consumer(endpoint, node, &service.name, provider),
-                    &account,
-                )
-                .map_err(|source| files.kind_error(source))?;
+            let binding = binding.map_err(|source| files.kind_error(source))?;
             files.entries.reserve(binding.entries.len());
             for entry in &binding.entries {
                 let path = [

@@ -4,6 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::state::health::BindingId;
 use crate::types::{NodeName, ServiceName};
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -14,6 +15,8 @@ pub(crate) struct Schedule {
     pub restarts: BTreeMap<ServiceName, RestartWave>,
     /// By consumer: the provider files that its new machines wait for.
     pub awaited_files: BTreeMap<ServiceName, Vec<AwaitedFiles>>,
+    /// The changed bindings that have yet to log in. Their consumers wait.
+    pub withheld_bindings: BTreeSet<BindingId>,
     /// The services that wait for a removal, and that none of their new machines has prepared.
     pub unprepared: BTreeSet<ServiceName>,
     /// The retained balancers that do not answer.
@@ -104,6 +107,16 @@ impl Schedule {
     pub fn is_deferred(&self, service: &ServiceName, node: &NodeName) -> bool {
         let wave = self.restarts.get(service);
         wave.is_some_and(|wave| wave.deferred.contains(node))
+    }
+
+    pub fn withholds(
+        &self,
+        node: &NodeName,
+        consumer: &ServiceName,
+        provider: &ServiceName,
+    ) -> bool {
+        self.withheld_bindings
+            .contains(&BindingId::new(node, consumer, provider))
     }
 
     pub fn files_awaited_by(&self, consumer: &ServiceName) -> &[AwaitedFiles] {

@@ -10,6 +10,7 @@ use crate::types::ServiceName;
 const TAG_START: &str = " [grid:";
 const TIMEOUT: &str = "timeout";
 const HEALTH: &str = "health";
+const LOGIN: &str = "login";
 const PARTIAL: &str = "partial";
 
 /// The released step with the receiver's name `name`.
@@ -38,7 +39,7 @@ pub(super) fn nearest_step(name: &str) -> Option<FailedStep> {
         DeployStep::named(name).filter(|_| released_step(name).is_none()),
     ) {
         ("persist", _) => Some(FailedStep::Install),
-        (HEALTH, _) => Some(FailedStep::Check),
+        (HEALTH | LOGIN, _) => Some(FailedStep::Check),
         ("sync", _) => Some(FailedStep::Switch),
         (_, step) => step.map(|step| match step.phase {
             Phase::Prepare => FailedStep::Test,
@@ -106,6 +107,15 @@ impl Failure {
 
     pub(crate) fn is_of_health_test(&self) -> bool {
         self.exact_step() == Some(HEALTH)
+    }
+
+    /// Marks the failure as that of a binding which the service has not got.
+    pub(crate) fn of_new_binding(self) -> Self {
+        self.with_details(LOGIN, false)
+    }
+
+    pub(crate) fn is_of_new_binding(&self) -> bool {
+        self.exact_step() == Some(LOGIN)
     }
 
     pub(crate) fn is_of_setup(&self) -> bool {

@@ -23,6 +23,7 @@ mod pool;
 mod protocol;
 mod receipt;
 mod redact;
+mod relay;
 mod remote;
 mod script;
 mod settings;

@@ -104,6 +104,8 @@ pub struct Connection {
     pub(crate) delivered: Vec<String>,
     /// For scripts: the name of the machine on which they run.
     pub(crate) machine: String,
+    /// For scripts: whether grid itself makes the server require TLS.
+    pub(crate) has_generated_rules: bool,
 }
 
 impl Connection {
@@ -117,6 +119,7 @@ impl Connection {
             directory: None,
             delivered: Vec::new(),
             machine: String::new(),
+            has_generated_rules: false,
         }
     }
 

@@ -147,6 +147,18 @@ impl Provider {
     }
 }
 
+impl Wants {
+    /// Whether the account may write data or publish messages.
+    pub(crate) fn may_write(&self) -> bool {
+        match self {
+            Self::Postgresql(wants) | Self::Mysql(wants) => wants.writes(),
+            Self::Redis(wants) => wants.may_write(),
+            Self::Rabbitmq(wants) => !matches!(wants.write().as_str(), "" | "^$"),
+            Self::Custom(_) => true,
+        }
+    }
+}
+
 // Paths released in 0.1.0.
 #[doc(hidden)]
 pub use crate::template::{

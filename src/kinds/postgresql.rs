@@ -47,6 +47,12 @@ pub struct Postgresql {
     pooler: Option<AdminUser>,
 }
 
+impl Postgresql {
+    pub(crate) fn requires_tls(&self) -> bool {
+        self.require_tls.unwrap_or(true)
+    }
+}
+
 fn wants<'a>(account: &Account<'a>) -> Result<&'a SqlWants, KindError> {
     match account.wants {
         Wants::Postgresql(wants) => Ok(wants),
@@ -84,7 +90,7 @@ impl DatabaseKind for Postgresql {
             ("replicas", replica::script_words(&self.replicas, port)),
             (
                 "require_tls",
-                flag(to.tls && self.require_tls.unwrap_or(true)),
+                flag(to.tls && self.requires_tls() && !to.has_generated_rules),
             ),
             ("pooler", pooler.to_owned()),
         ]

@@ -129,6 +129,10 @@ impl RedisWants {
         }
     }
 
+    pub(super) fn may_write(&self) -> bool {
+        self.0.access == Access::Write
+    }
+
     /// Describes the keys and channels that `client` opens beyond the consumer's prefix.
     pub(crate) fn shared(&self, mesh: &MeshName) -> Option<String> {
         let profile = self.0.client?.profile();

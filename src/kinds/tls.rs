@@ -101,6 +101,13 @@ impl Provider {
             plain => plain,
         }
     }
+
+    pub(crate) fn without_tls_mut(&mut self) -> &mut Self {
+        match self {
+            Self::Tls(tls) => &mut tls.inner,
+            plain => plain,
+        }
+    }
 }
 
 impl ProviderKind for TlsProvider {

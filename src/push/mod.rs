@@ -22,6 +22,7 @@ mod handover;
 mod health;
 mod images;
 mod inputs;
+mod logins;
 mod planner;
 mod progress;
 mod remote;
@@ -80,6 +81,7 @@ pub(crate) use handover::retained;
 pub(crate) use health::selection::{health_test, visits};
 pub(crate) use images::execution::pending_images;
 use inputs::Inputs;
+pub(crate) use logins::probe::probe_logins;
 pub(crate) use remote::Remote;
 pub(crate) use report::conclusion::PushResult;
 pub(crate) use report::{plan, problems, report};
@@ -227,6 +229,8 @@ pub(crate) struct Hooks<'a> {
     pub keeps_image_names: bool,
     /// Whether the site daemons of the named machines are restarted.
     pub restarts_site_daemons: bool,
+    /// Whether the named machines are those of `--all`.
+    pub names_all: bool,
     /// Whether a few large files could fill the store.
     pub has_small_store: bool,
 }

@@ -9,6 +9,7 @@ use super::firewall::FirewallProgress;
 use super::handover::HandoverProgress;
 use super::health::HealthProgress;
 use super::images::ImageProgress;
+use super::logins::LoginProgress;
 use super::report::Problem;
 use super::rollout::RolloutProgress;
 use super::rounds::RoundProgress;
@@ -35,6 +36,7 @@ pub(super) struct Progress {
     pub handover: HandoverProgress,
     pub health: HealthProgress,
     pub images: ImageProgress,
+    pub logins: LoginProgress,
     pub rollout: RolloutProgress,
     pub rounds: RoundProgress,
     pub sites: SiteProgress,

@@ -96,6 +96,8 @@ impl Run<'_> {
         let (left, _) = self.planner().next_targets();
         let mut failures = partial_loads(&self.progress);
         failures.extend(self.health().failures()?);
+        let withheld = &self.state.schedule.withheld_bindings;
+        failures.extend(self.progress.logins.failures(withheld));
         failures.extend(outdated_machines(self.inputs, &self.progress.images));
         self.fail_all(failures);
         let drained = self.drains().finish()?;
@@ -151,6 +153,8 @@ impl Run<'_> {
         self.progress.failed.insert(node.clone(), problem);
         // A prepared machine that fails no longer lets the old one stop.
         self.state.is_scheduled &= self.progress.handover.prepared.is_empty();
+        // A binding that waits for this machine is tested now.
+        self.state.is_scheduled &= self.state.schedule.withheld_bindings.is_empty();
         if self
             .inputs
             .options

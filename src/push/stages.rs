@@ -67,7 +67,8 @@ const RESTARTS: &[Stage] = &[|planner| boxed(planner.daemon_restarts())];
 /// These come last, because the report must describe the state that the push leaves.
 const FINAL_TESTS: &[Stage] = &[
     |planner| boxed(planner.final_test()),
-    |planner| boxed(planner.binding_test()),
+    |planner| boxed(planner.login_test()),
+    |planner| boxed(planner.address_test()),
     |planner| boxed(planner.site_visits()),
     |planner| boxed(planner.daemon_faults()),
     |planner| boxed(planner.possible_clones()),

@@ -10,6 +10,7 @@ use crate::state::deployment::{Deployment, DeploymentUpdate};
 use crate::state::drains::OpenDrain;
 use crate::state::health::HealthRecords;
 use crate::state::images::ImageRecord;
+use crate::state::manifest::Grant;
 use crate::state::sent::Machine;
 use crate::store::{Change, Contents, Store, StoreError};
 use crate::types::{Digest, NodeName, ServiceName};
@@ -113,6 +114,24 @@ impl<'a> StoredState<'a> {
     pub fn machine(&mut self, node: &NodeName) -> &mut Machine {
         self.unrecorded.insert(node.clone());
         self.state.edit().fleet.entry(node.clone()).or_default()
+    }
+
+    /// Withdraws the acknowledgement of the grants that `provider` on `node` has lost. Their consumers then wait for a
+    /// send that loads the list again.
+    pub fn reload_accounts(
+        &mut self,
+        node: &NodeName,
+        provider: &ServiceName,
+        is_lost: impl Fn(&Grant) -> bool,
+    ) {
+        let machine = self.machine(node);
+        if let Some(sent) = &mut machine.sent
+            && let Some(mut grants) = sent.grants(provider).cloned()
+        {
+            grants.retain(|grant| !is_lost(grant));
+            sent.lists.insert(provider.clone(), grants);
+            machine.reload(provider);
+        }
     }
 
     /// Commits all changed machine states at once.

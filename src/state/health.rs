@@ -61,6 +61,24 @@ impl FailedChecks {
 #[doc(hidden)]
 pub use self::FailedChecks as Unwell;
 
+/// The binding of `consumer` on `node` to `provider`.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub(crate) struct BindingId {
+    pub node: NodeName,
+    pub consumer: ServiceName,
+    pub provider: ServiceName,
+}
+
+impl BindingId {
+    pub fn new(node: &NodeName, consumer: &ServiceName, provider: &ServiceName) -> Self {
+        Self {
+            node: node.clone(),
+            consumer: consumer.clone(),
+            provider: provider.clone(),
+        }
+    }
+}
+
 /// The tests that are due, and the pushes that failed one. It is stored, so it may only gain optional fields.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct HealthRecords {
@@ -70,6 +88,9 @@ pub(crate) struct HealthRecords {
     /// For each machine: the clients that have not connected since its firewall changed.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub untested_firewalls: BTreeMap<NodeName, BTreeSet<NodeName>>,
+    /// The bindings that have not logged in since their last change or failure.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub unproven_logins: BTreeSet<BindingId>,
     /// For each unhealthy machine: the pushes that it has failed, by the digest of their targets, each with the
     /// machines that it left unfinished.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]

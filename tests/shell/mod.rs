@@ -137,6 +137,7 @@ fn record_probes(couriers: &Couriers, loaded: &Loaded, state: &State, target: &T
         state,
         &[node.clone()].into(),
         TODAY,
+        |_| Default::default(),
     );
     let release = &*state.fleet[node].sent.as_ref().unwrap().manifest;
     ops::processes::probe(couriers, &mesh.name, &[(target.clone(), release)]);

@@ -16,20 +16,41 @@ fn the_store_keeps_its_optional_fields() {
     require!("faketime");
     let fixture = unpack();
     fixture.grid(&["store", "check"]);
-    assert_eq!(fixture.json(&["history"]), fixture.json_file("expected/history.json"));
-    assert_eq!(fixture.json(&["provisions", "--show-secrets"]), fixture.json_file("expected/provisions.json"));
+    assert_eq!(
+        fixture.json(&["history"]),
+        fixture.json_file("expected/history.json")
+    );
+    assert_eq!(
+        fixture.json(&["provisions", "--show-secrets"]),
+        fixture.json_file("expected/provisions.json")
+    );
     let problems = fixture.json(&["status"])["problems"].take();
-    for expected in fixture.json_file("expected/status.json")["problems"].as_array().unwrap() {
-        assert!(problems.as_array().unwrap().contains(expected), "{expected} is not in {problems}");
+    for expected in fixture.json_file("expected/status.json")["problems"]
+        .as_array()
+        .unwrap()
+    {
+        assert!(
+            problems.as_array().unwrap().contains(expected),
+            "{expected} is not in {problems}"
+        );
     }
 
     // No command prints these fields.
     let identity = Identity::read(&fixture.bench.path("identity.txt")).unwrap();
     let holder = Holder::here("maria", "read", jiff::Timestamp::now());
-    let mut store = SledStore::open_reading(StoreDir::beside(&fixture.bench.mesh), identity, holder);
+    let mut store =
+        SledStore::open_reading(StoreDir::beside(&fixture.bench.mesh), identity, holder);
     let state = format!("{:?}", store.load().unwrap());
-    for field in [r"stamped_push: Some\(2\)", r"untested_firewalls: \{[^}]*data[^}]*web", r"failed_pushes: \{[^}]*data", r"pages: Some\([^)]*/index.html"] {
-        assert!(regex::Regex::new(field).unwrap().is_match(&state), "{field}");
+    for field in [
+        r"stamped_push: Some\(2\)",
+        r"untested_firewalls: \{[^}]*data[^}]*web",
+        r"failed_pushes: \{[^}]*data",
+        r"pages: Some\([^)]*/index.html",
+    ] {
+        assert!(
+            regex::Regex::new(field).unwrap().is_match(&state),
+            "{field}"
+        );
     }
 }
 
@@ -44,6 +65,8 @@ fn the_providers_keep_their_apply_and_setup() {
             assert!(!changes.contains(&path.replace('@', provider)), "{changes}");
         }
     }
-    fixture.bench.edit("kind = \"redis\"", "kind = \"redis\", tls = true");
+    fixture
+        .bench
+        .edit("kind = \"redis\"", "kind = \"redis\", tls = true");
     assert!(diff().contains("commands/cache/apply"), "{}", diff());
 }

@@ -11,7 +11,10 @@ fn unpack() -> Fixture {
 fn the_snapshot_still_awaits_its_migration_on_the_installed_runtime() {
     require!("faketime");
     let fixture = unpack();
-    assert_eq!(fixture.json(&["history"]), fixture.json_file("expected/history.json"));
+    assert_eq!(
+        fixture.json(&["history"]),
+        fixture.json_file("expected/history.json")
+    );
     fixture
         .run(&["status", "--probe", "--exit-code"])
         .exits(6)
@@ -23,7 +26,9 @@ fn the_snapshot_still_awaits_its_migration_on_the_installed_runtime() {
 
     // The kept version has its `runtime`.
     fixture.grid(&["rollback", "shop"]);
-    fixture.grid(&["exec", "one", "--service", "shop", "--", "node"]).prints("90.1.0");
+    fixture
+        .grid(&["exec", "one", "--service", "shop", "--", "node"])
+        .prints("90.1.0");
 }
 
 #[test]
@@ -32,14 +37,20 @@ fn the_backup_restores_and_outlasts_one_with_less_content() {
     let fixture = unpack();
     let bench = &fixture.bench;
     let backup = std::fs::read_dir(bench.path("backups")).unwrap().flatten();
-    let backup = backup.map(|entry| entry.path()).find(|path| path.is_dir()).unwrap();
+    let backup = backup
+        .map(|entry| entry.path())
+        .find(|path| path.is_dir())
+        .unwrap();
     fixture.grid(&["forget", "--volume", "blog", "--yes"]);
     fixture.grid(&["push", "--all", "--migrate", "shop"]);
     let back_up = || fixture.run(&["backup", "--all", "backups", "--keep", "1"]);
     back_up();
     let archive = backup.join("blog.age");
     fixture.grid(&["restore", "blog", archive.to_str().unwrap(), "--yes"]);
-    assert_eq!(bench.read("machines/two/grid/current/services/blog/media/upload"), "saved");
+    assert_eq!(
+        bench.read("machines/two/grid/current/services/blog/media/upload"),
+        "saved"
+    );
 
     // The index says that `empty/` had no content, so nothing is lost with this backup.
     back_up().exits(0);

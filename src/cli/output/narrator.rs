@@ -285,9 +285,11 @@ impl<'a> Narrator<'a> {
         let outcome = phrases::problem(problem);
         let was_queried = self.querying.remove(node);
         let contact = !was_queried && !matches!(problem, Problem::Uncomposable(_));
-        let is_unhealthy =
-            phrases::failure_of(problem).is_some_and(|failure| failure.is_of_health_test());
-        let label = contact.then_some(if is_unhealthy { "health" } else { "contact" });
+        let label = contact.then_some(match phrases::failure_of(problem) {
+            Some(failure) if failure.is_of_health_test() => "health",
+            Some(failure) if failure.is_of_new_binding() => "login",
+            _ => "contact",
+        });
         let first = self.print_outcome(node, (round, label), TextStyle::Bad, &outcome);
         if let Some(failure) = phrases::failure_of(problem) {
             let source = failure

@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 
 use super::ShellScript;
 use crate::compose::World;
-use crate::kinds::Owner;
-use crate::mesh::extensions::setup::{Listener, Server, is_loopback};
-use crate::mesh::{Node, Service};
+use crate::kinds::{Owner, Provider};
+use crate::mesh::extensions::setup::{Server, Setup, is_loopback};
+use crate::mesh::{Node, Provides, Service};
 use crate::shell_library;
 
 /// A file and not part of the script, because a consumer's new machine waits for the provider's files that name it.
@@ -15,7 +15,8 @@ const CLIENTS_FILE: &str = "grid-clients";
 pub(in crate::compose) struct OpenServer<'a> {
     server: Server,
     host: &'a str,
-    port: u16,
+    provides: &'a Provides,
+    requires_tls: bool,
     mark: String,
     /// One line for each network, or for each machine with its address and name.
     clients: String,
@@ -27,8 +28,9 @@ impl<'a> OpenServer<'a> {
         world: &World<'_>,
         node: &'a Node,
         service: &'a Service,
-        listener: &Listener,
+        setup: &Setup,
     ) -> Option<Self> {
+        let listener = setup.listener.as_ref()?;
         let provides = service.provides.as_ref()?;
         let host = provides.host.as_deref().unwrap_or(node.host());
         let owner = Owner {
@@ -47,7 +49,8 @@ impl<'a> OpenServer<'a> {
         (!is_loopback(host)).then(|| Self {
             server: listener.server,
             host,
-            port: provides.port,
+            provides,
+            requires_tls: enforces_tls(service, setup) && !has_binding_without_tls(world, service),
             mark: owner.mark(),
             clients,
         })
@@ -58,24 +61,77 @@ impl<'a> OpenServer<'a> {
         (self.server == Server::Postgresql).then_some((CLIENTS_FILE, self.clients.as_str()))
     }
 
+    /// A variable for the type of the rules would change the `apply` of every server.
+    fn postgresql_functions(&self) -> String {
+        let rule = if self.requires_tls {
+            "hostssl all all"
+        } else {
+            "host all all"
+        };
+        include_str!("postgresql.sh").replace("host all all", rule)
+    }
+
     /// Calls a function that the script of every server defines.
     pub(super) fn call(&self, function: &str, script: &mut ShellScript) {
         script.line("require_root \"configure the database server\"");
         match self.server {
             Server::Postgresql => script
                 .set("host", self.host)
-                .set("port", &self.port.to_string())
+                .set("port", &self.provides.port.to_string())
                 .set("mark", &self.mark)
                 .set("clients", CLIENTS_FILE)
                 .include(shell_library::BECOME)
-                .include(include_str!("postgresql.sh")),
+                .include(&self.postgresql_functions()),
             Server::Mysql => script.include(include_str!("mysql.sh")),
-            Server::Redis => script
-                .set("port", &self.port.to_string())
-                .include(include_str!("redis.sh")),
+            Server::Redis => include_for_redis(script, self.provides, include_str!("redis.sh")),
         };
         script.line(format!("({function}) || exit"));
     }
+}
+
+/// Whether grid's rules in `pg_hba.conf` come to require TLS. That change runs `apply`, and a declared one may restart
+/// the server.
+pub(in crate::compose) fn enforces_tls(service: &Service, setup: &Setup) -> bool {
+    let Some(Provides {
+        provider: Provider::Tls(tls),
+        host,
+        ..
+    }) = &service.provides
+    else {
+        return false;
+    };
+    matches!(tls.inner(), Provider::Postgresql(server) if server.requires_tls())
+        && setup.listener.is_some()
+        && service.apply.is_none()
+        && !host.as_deref().is_some_and(is_loopback)
+}
+
+/// Such a consumer stays admitted until it has acknowledged its new binding.
+fn has_binding_without_tls(world: &World<'_>, provider: &Service) -> bool {
+    let held = world.fleet.values().flat_map(|machine| machine.possible());
+    let mut consumers = held.filter(|(_, held)| held.bindings.contains_key(&provider.name));
+    consumers.any(|(name, held)| {
+        let entry = format!("services/{name}/bindings/{}/sslmode", provider.name);
+        held.files.iter().all(|file| file.path.as_str() != entry)
+    })
+}
+
+/// Appends `source`, whose client connects over the loopback interface. The certificate need not be valid there.
+fn include_for_redis<'s>(
+    script: &'s mut ShellScript,
+    provides: &Provides,
+    source: &str,
+) -> &'s mut ShellScript {
+    let admin = provides.provider.redis_admin_with_tls(provides.port);
+    let (port, has_tls) = admin.unwrap_or((provides.port, false));
+    let options = if has_tls {
+        "-e --raw --tls --insecure"
+    } else {
+        "-e --raw"
+    };
+    script
+        .set("port", &port.to_string())
+        .include(&source.replace("-e --raw", options))
 }
 
 /// The addresses from which `client` connects to `provider` on `server`. A machine stays admitted until it has
@@ -98,12 +154,14 @@ fn client_lines(world: &World<'_>, provider: &Service, server: &Node, client: &N
 }
 
 /// Makes the `load` script of a Redis server change the admin password first, if its secret has changed.
-pub(in crate::compose) fn with_password_change(load: &str, service: &Service, port: u16) -> String {
+pub(in crate::compose) fn with_password_change(
+    load: &str,
+    service: &Service,
+    provides: &Provides,
+) -> String {
     let mut script = ShellScript::default();
-    script
-        .set("service", service.name.as_str())
-        .set("port", &port.to_string())
-        .include(include_str!("redis_password.sh"));
+    script.set("service", service.name.as_str());
+    include_for_redis(&mut script, provides, include_str!("redis_password.sh"));
     script
         .line(format!("printf %s \"${{list%.}}\" | (\n{load}\n)"))
         .with_prelude()

@@ -15,7 +15,7 @@ mod units;
 
 pub(super) use self::context::Context;
 pub(super) use self::http::HttpRequest;
-pub(super) use self::listener::{OpenServer, with_password_change};
+pub(super) use self::listener::{OpenServer, enforces_tls, with_password_change};
 pub(super) use self::packaged::PackagedUnits;
 pub(super) use self::setup::{named_files, requirements_script, script as setup_script};
 pub(super) use self::units::Units;

@@ -92,8 +92,7 @@ impl Composer {
             .as_ref()
             .map(|check| renderer.request(check));
         let request = request.transpose()?;
-        let listener = setup.listener.as_ref();
-        let server = listener.and_then(|listener| OpenServer::new(world, node, service, listener));
+        let server = OpenServer::new(world, node, service, setup);
         if let Some((name, text)) = server.as_ref().and_then(OpenServer::file) {
             let path = format!("services/{}/{name}", service.name);
             files.add(path, 0o644, None, text.as_bytes(), None)?;

@@ -1,24 +1,41 @@
 //! The facts about a machine that a kind needs for its bindings and scripts.
 
 use crate::compose::World;
-use crate::kinds::{Connection, Endpoint, Provider};
-use crate::mesh::{FilePath, Node, Provides, Service};
+use crate::kinds::{Account, Binding, Connection, Endpoint, KindError, Owner, Provider};
+use crate::mesh::{FilePath, Mesh, Node, Provides, Service};
+use crate::provision::Provisions;
+use crate::state::manifest::Bound;
 use crate::types::ServiceName;
 
-/// The connection of `consumer` on `node` to `provider`.
-pub(super) fn of_consumer(
-    endpoint: Endpoint,
+/// The binding of `consumer` on `node`. `None` if the provider is unassigned, or the generation is gone.
+pub(crate) fn binding(
+    mesh: &Mesh,
+    provisions: &Provisions,
     node: &Node,
     consumer: &ServiceName,
-    provider: &ServiceName,
-) -> Connection {
+    (provider, bound): (&ServiceName, &Bound),
+) -> Option<Result<Binding, KindError>> {
+    let provides = mesh.services.get(provider)?.provides.as_ref()?;
+    let credential = provisions.get(provider, consumer)?.get(bound.generation)?;
+    let account = Account {
+        owner: Owner {
+            mesh: &mesh.name,
+            provider,
+        },
+        consumer,
+        generation: bound.generation,
+        secret: &credential.secret,
+        salt: credential.salt,
+        wants: &bound.wants,
+    };
     let root = &node.root;
-    Connection {
+    let connection = Connection {
         directory: Some(format!(
             "{root}/current/services/{consumer}/bindings/{provider}"
         )),
-        ..Connection::new(endpoint)
-    }
+        ..Connection::new(mesh.endpoint(provider)?)
+    };
+    Some(provides.provider.kind().binding_for(connection, &account))
 }
 
 /// The connection of a provider's scripts on `node`.

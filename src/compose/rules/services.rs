@@ -98,6 +98,12 @@ fn start(
     }
     let mut bindings = BTreeMap::new();
     for (provider, consumption) in &service.consumes {
+        if world
+            .schedule
+            .is_some_and(|schedule| schedule.withholds(node, &service.name, provider))
+        {
+            missing.insert(provider.clone());
+        }
         match bindings::bind_with(
             world,
             (provider, consumption),

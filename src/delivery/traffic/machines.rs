@@ -15,13 +15,16 @@ use crate::delivery::site_daemon::DaemonAction;
 use crate::delivery::worker::uses_ssh;
 use crate::delivery::{
     ActivationHook, Answer, Couriers, DeliveryEvent, Dispatch, FailedStep, Outcome, Progress,
-    QueryMode, QueryRequest, Secrets, SendHook, SendRequest, Target, failure,
+    QueryMode, QueryRequest, Secrets, SendHook, SendRequest, Target, failure, relay,
 };
+use crate::login::{Login, LoginResult};
 use crate::mesh::Mesh;
 use crate::mesh::extensions::drain::Drain;
-use crate::types::{AbsolutePath, Digest, NodeName};
+use crate::types::{AbsolutePath, Digest, NodeName, parallel};
 
 const LOGIN_TIMEOUT: Duration = Duration::from_secs(10);
+/// More machines at a time could exhaust the connections of a server that they share.
+const MAX_RELAYS: usize = 8;
 const NAMES_TIMEOUT: Duration = Duration::from_secs(30);
 const APPEND_NAME: &str = r#"root=${GRID_RELEASE%/current}
 umask 022
@@ -104,6 +107,14 @@ pub(crate) trait Machines: std::fmt::Debug + Send + Sync {
 
     /// Stops and deletes the early builds that no send has used.
     fn discard_early_builds(&self) {}
+
+    /// Makes each machine's logins, and returns their results in the same order.
+    fn log_in(&self, sessions: Vec<(Target, Vec<Login>)>) -> BTreeMap<NodeName, Vec<LoginResult>> {
+        let assume = |(target, logins): (Target, Vec<Login>)| {
+            (target.node.name.clone(), vec![Ok(()); logins.len()])
+        };
+        sessions.into_iter().map(assume).collect()
+    }
 
     /// Opens a TCP connection from the controller, and closes it.
     fn connect(&self, _host: &str, _port: u16) -> std::io::Result<()> {
@@ -224,6 +235,20 @@ impl Machines for Couriers {
 
     fn activation_hook(&self) -> Option<Arc<dyn ActivationHook>> {
         self.worker().activation
+    }
+
+    fn log_in(&self, sessions: Vec<(Target, Vec<Login>)>) -> BTreeMap<NodeName, Vec<LoginResult>> {
+        let run = |(target, logins): (Target, Vec<Login>)| {
+            (
+                target.node.name.clone(),
+                relay::log_in(self, &target, &logins),
+            )
+        };
+        BTreeMap::from_iter(parallel::map(
+            sessions,
+            self.worker().parallel().min(MAX_RELAYS),
+            run,
+        ))
     }
 
     fn connect(&self, host: &str, port: u16) -> std::io::Result<()> {

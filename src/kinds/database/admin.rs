@@ -4,6 +4,8 @@ use std::num::NonZeroU16;
 
 use serde::{Deserialize, Serialize};
 
+use super::DatabaseKind as _;
+use crate::kinds::Provider;
 use crate::kinds::name::{NameError, all, text};
 use crate::types::SecretName;
 
@@ -61,5 +63,16 @@ impl AdminLogin {
 
     pub(super) fn port(&self) -> Option<u16> {
         self.port.map(NonZeroU16::get)
+    }
+}
+
+impl Provider {
+    /// For a Redis server whose consumers use TLS on `port`: the admin's port, and whether that has TLS.
+    pub(crate) fn redis_admin_with_tls(&self, port: u16) -> Option<(u16, bool)> {
+        let (Self::Tls(_), Self::Redis(redis)) = (self, self.without_tls()) else {
+            return None;
+        };
+        let admin = redis.admin()?;
+        Some((admin.port().unwrap_or(port), admin.tls.unwrap_or(true)))
     }
 }

@@ -18,6 +18,7 @@ struct Entry {
     provider: ServiceName,
     span: Span,
     consumption: Consumption,
+    is_tested: bool,
 }
 
 /// Parses `consumes` for all services.
@@ -32,6 +33,12 @@ pub(crate) fn read_all(drafts: &mut Drafts<'_>, problems: &mut Vec<Problem>) {
     }
     for (draft, found) in drafts.values_mut().zip(all) {
         for read in found {
+            if !read.is_tested {
+                draft
+                    .extensions
+                    .untested_providers
+                    .insert(read.provider.clone());
+            }
             draft.consumes.insert(read.provider.clone(), read.span);
             draft
                 .service
@@ -49,11 +56,13 @@ fn read_one(
     problems: &mut Vec<Problem>,
 ) {
     let consumer = &draft.service.name;
-    let mut add = |provider, span, consumption| {
+    let mut add = |provider, span, common: raw::ConsumptionCommon, wants| {
+        let wait = common.wait.unwrap_or(true);
         found.push(Entry {
             provider,
             span,
-            consumption,
+            consumption: Consumption { wait, wants },
+            is_tested: common.test_login.unwrap_or(true),
         });
     };
     match input.value.get_ref() {
@@ -71,11 +80,8 @@ fn read_one(
                 }
                 if let Some(provides) = provider(consumer, &name.value, name.span, drafts, problems)
                 {
-                    let consumption = Consumption {
-                        wait: true,
-                        wants: provides.provider.default_wants(),
-                    };
-                    add(name.value, name.span, consumption);
+                    let wants = provides.provider.default_wants();
+                    add(name.value, name.span, Default::default(), wants);
                 }
             }
         }
@@ -106,8 +112,7 @@ fn read_one(
                     provides.provider.read_wants(reader)
                 });
                 if let Some(wants) = wants {
-                    let wait = common.unwrap_or_default().wait.unwrap_or(true);
-                    add(name, input.key, Consumption { wait, wants });
+                    add(name, input.key, common.unwrap_or_default(), wants);
                 }
             }
         }

@@ -138,6 +138,7 @@ impl PushRequest {
             data: self.data.clone(),
             keeps_image_names: self.keeps_image_names,
             restarts_site_daemons: self.restarts_site_daemons,
+            names_all: matches!(self.targets, Targets::All),
             has_small_store,
             ..Hooks::default()
         }

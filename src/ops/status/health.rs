@@ -11,9 +11,9 @@ use crate::delivery::{Couriers, Secrets};
 use crate::mesh::Loaded;
 use crate::ops::exec::targets;
 use crate::push::site_diagnosis::{SiteHealth, diagnose};
-use crate::push::{health_test, visits};
-use crate::store::State;
-use crate::types::{NodeName, ServiceName};
+use crate::push::{health_test, probe_logins, visits};
+use crate::store::{Contents, State};
+use crate::types::{Digest, NodeName, ServiceName};
 
 /// Long enough for the first health check after a reload of the balancer.
 const BALANCER_SECONDS: u64 = 5;
@@ -38,6 +38,7 @@ pub(crate) fn probe(
     state: &State,
     nodes: &BTreeSet<NodeName>,
     today: jiff::civil::Date,
+    read_contents: impl FnOnce(&BTreeSet<Digest>) -> Contents,
 ) -> BTreeMap<NodeName, MachineHealth> {
     let world = state.world(&loaded.mesh);
     let held = |node| {
@@ -70,14 +71,10 @@ pub(crate) fn probe(
     let mut record = |node: &NodeName, service: &ServiceName, fact| {
         let machine = machines.entry(node.clone()).or_default();
         match fact {
-            Fact::Certificate(expiry) => machine.certificates.insert(service.clone(), expiry),
-            Fact::Warning(text) => {
-                let earlier = machine.warnings.remove(service);
-                let all = Vec::from_iter(earlier.into_iter().chain([text])).join("; ");
-                machine.warnings.insert(service.clone(), all)
-            }
-            Fact::NoTraffic(cause) => machine.unhealthy.insert(service.clone(), cause),
-        };
+            Fact::Certificate(expiry) => _ = machine.certificates.insert(service.clone(), expiry),
+            Fact::Warning(text) => append(&mut machine.warnings, service, text),
+            Fact::NoTraffic(cause) => _ = machine.unhealthy.insert(service.clone(), cause),
+        }
     };
     let findings = control.test_health_with(&test, &mut record);
     let is_healthy =
@@ -103,5 +100,20 @@ pub(crate) fn probe(
     super::machine::probe(couriers, &targets, &mut machines);
     let daemons = diagnose(couriers, &loaded.mesh, state, &targets, today);
     sites::record(&loaded.mesh, daemons, &mut machines);
+    for found in probe_logins(couriers, &world, &loaded.extensions(), nodes, read_contents) {
+        let machine = machines.entry(found.binding.node).or_default();
+        let consumer = found.binding.consumer;
+        match found.is_error {
+            true => append(&mut machine.unhealthy, &consumer, found.text),
+            false => machine
+                .machine_warnings
+                .push(format!("{consumer} {}", found.text)),
+        }
+    }
     machines
+}
+
+fn append(texts: &mut BTreeMap<ServiceName, String>, service: &ServiceName, text: String) {
+    let all = Vec::from_iter(texts.remove(service).into_iter().chain([text]));
+    texts.insert(service.clone(), all.join("; "));
 }

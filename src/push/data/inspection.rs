@@ -204,6 +204,9 @@ impl DataSteps<'_, '_> {
             self.inputs.note_once(error.to_string());
             return Ok(Decision::Wait(Finding::Outdated));
         }
+        if copy.database.is_some() && candidate.usage == Usage::InUse {
+            self.set_up_again(copy, candidate.place)?;
+        }
         if copy.database.is_none() {
             repeat_migration(self.inputs, self.state, self.name)?;
         }
@@ -211,6 +214,24 @@ impl DataSteps<'_, '_> {
             repeat_migration(self.inputs, self.state, &grant.consumer)?;
         }
         Ok(Decision::Accept)
+    }
+
+    /// A server that has lost its data may have lost its accounts and settings too, which a migration needs.
+    fn set_up_again(&mut self, copy: &LiveCopy, place: &Place) -> Result<(), StoreError> {
+        let (name, lost) = (self.name, self.grants_of(copy));
+        let is_lost = |grant: &Grant| lost.iter().any(|other| other.consumer == grant.consumer);
+        self.state.reload_accounts(&place.node, name, is_lost);
+        if self
+            .inputs
+            .extensions
+            .service(name)
+            .setup
+            .listener
+            .is_some()
+        {
+            self.state.machine(&place.node).force_reapply([name]);
+        }
+        self.state.record_all()
     }
 
     /// A server that gets no account would otherwise have no database into which the operator could copy the data.

@@ -50,6 +50,12 @@ impl<'a> Planner<'a> {
         if !self.unprepared(&arrivals).is_empty() {
             return None;
         }
+        if let Some(test) = self.connection_test(&arrivals) {
+            return Some(Box::new(test));
+        }
+        if self.lacks_connection(&arrivals) {
+            return None;
+        }
         let mut balancers = BTreeMap::new();
         for (service, nodes) in &arrivals {
             let Some(route) = self.changing_route(service, nodes) else {

@@ -136,7 +136,7 @@ impl HealthTests<'_, '_> {
             });
     }
 
-    /// Notes the sites and bindings that `sends` change. Routes are stored, so that the next push tests them if this one ends early.
+    /// Notes the sites that `sends` change. Routes are stored, so that the next push tests them if this one ends early.
     pub fn expect_tests(&mut self, sends: &[Send]) {
         for send in sends {
             for name in send.bundle.manifest.services.keys() {
@@ -160,7 +160,6 @@ impl HealthTests<'_, '_> {
                 }
             }
         }
-        self.expect_binding_tests(sends);
         self.forget_unassigned_routes();
     }
 

@@ -1,15 +1,11 @@
 //! Health: tests services between waves and at the end of a push.
 
-mod bindings;
 pub(super) mod execution;
 mod planning;
-mod scope;
+pub(super) mod scope;
 pub(super) mod selection;
 pub(super) mod steps;
 
-use std::collections::BTreeSet;
-
-use self::bindings::NewBinding;
 use self::selection::Subjects;
 use crate::delivery::traffic::health::Findings;
 
@@ -20,5 +16,4 @@ pub(super) struct HealthProgress {
     pub checked: Subjects,
     /// The services with `web` that a send to the machine changes, or whose route it changes.
     pub changed_sites: Subjects,
-    pub new_bindings: BTreeSet<NewBinding>,
 }

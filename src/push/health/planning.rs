@@ -164,18 +164,21 @@ impl Planner<'_> {
                 .contains(&(node.clone(), name.clone()))
     }
 
+    /// Whether the push has no other purpose than to try again.
+    pub fn is_retry(&self) -> bool {
+        self.progress.sent.is_empty() && self.options.named == Named::Behind
+    }
+
     /// The services that the push has affected, and those in its scope whose health is in doubt.
     fn final_subjects(&self) -> Subjects {
         let scope = LazyCell::new(|| Scope::new(self.inputs, self.state, self.progress));
-        // Such a push has no other purpose than to try again.
-        let is_retry = self.progress.sent.is_empty() && self.options.named == Named::Behind;
         let held = self
             .state
             .fleet
             .iter()
             .flat_map(|(node, machine)| machine.services().map(move |(name, _)| (node, name)));
         let is_retested = |&(node, name): &(&NodeName, &ServiceName)| {
-            self.is_in_doubt(node, name) && (is_retry || scope.covers(node, Some(name)))
+            self.is_in_doubt(node, name) && (self.is_retry() || scope.covers(node, Some(name)))
         };
         let (retested, mut others): (Vec<_>, Vec<_>) = held.partition(is_retested);
         others.retain(|(node, name)| {

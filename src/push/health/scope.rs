@@ -28,6 +28,17 @@ impl Scope {
                 dependencies.extend(drain.map(|drain| drain.via.clone()));
             }
         }
+        // The push may have repaired the provider that refused a login.
+        let unproven = state
+            .deployments
+            .health
+            .unproven_logins
+            .iter()
+            .filter(|id| {
+                let provider = inputs.mesh.services.get(&id.provider);
+                provider.is_some_and(|provider| !provider.nodes.is_disjoint(&machines))
+            });
+        machines.append(&mut unproven.map(|id| id.node.clone()).collect());
         let targets = inputs.options.named.digest();
         for (node, failed) in &state.deployments.health.failed_pushes {
             // A send to any other machine is a new change.

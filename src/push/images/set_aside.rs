@@ -35,7 +35,12 @@ impl Planner<'_> {
     }
 
     /// Whether `release` replaces `held` with an earlier version, and does not merely stay at one.
-    fn rolls_back(&self, name: &ServiceName, held: &ServiceManifest, release: &Release) -> bool {
+    pub fn rolls_back(
+        &self,
+        name: &ServiceName,
+        held: &ServiceManifest,
+        release: &Release,
+    ) -> bool {
         let next = release.services.get(name);
         if let Some(marker) = next.and_then(|next| next.command(name, Version::MARKER)) {
             return release.rolled_back.contains(name)

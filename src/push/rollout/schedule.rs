@@ -21,6 +21,7 @@ impl Planner<'_> {
             unprepared: self.unprepared_for_removals(),
             lost_balancers: self.inputs.lost_balancers(),
             closed_databases: self.closed_databases(),
+            withheld_bindings: self.withheld_bindings(),
             ..Schedule::default()
         };
         if has_deployments {

@@ -38,6 +38,9 @@ impl Planner<'_> {
         }
         let mut gates = self.gates();
         gates.retain(|gate| self.defer_wave(&gate.service, &mut batch));
+        if let Some(trials) = self.trials_before(&world, &batch.sends) {
+            return boxed([trials]);
+        }
         match gates.pop().filter(|_| batch.sends.is_empty()) {
             Some(gate) => boxed([gate]),
             None => self.divide(batch),

@@ -71,6 +71,7 @@ impl Run<'_> {
             .map(|planned| self.prepare_early_builds(planned))
             .transpose()?;
         self.health().expect_tests(&batch.sends);
+        self.expect_logins(&batch.sends);
         self.health().expect_firewall_tests(&batch.sends);
         load_kept_contents(&mut self.state, &mut batch.sends)?;
         let hook = batch_hook(self.inputs, &self.state, &self.assets, &mut batch.sends);

@@ -24,6 +24,7 @@ grid 0 push borealis
 vhosts broker | grep -qx billing || fail "the provider has not minted the vhost"
 users broker | grep -q . || fail "the provider has not minted the user"
 matches 'atlas +flushed'
+says "logged in to broker as billing from borealis"
 seen "one push of borealis: $(grep -E 'atlas +flushed' "$OUT" | tr -s ' ')"
 amqp round-trip "$(binding borealis billing broker)" orders "order 1" >"$OUT" || fail "the client was refused"
 [ "$(cat "$OUT")" = "order 1" ] || fail "the message did not come back"
@@ -34,3 +35,17 @@ grid 0 push borealis
 silent flushed
 matches '0 machines sent|nothing was sent'
 seen "a second push transferred nothing and applied nothing"
+
+grid 0 status --probe --exit-code borealis
+"$B/broker/rabbitmqctl" -q set_disk_free_limit 1000000GB
+code=0
+"$GRID" --mesh "$MESH" status --probe --exit-code borealis >"$OUT" 2>&1 || code=$?
+# Later beds share the broker.
+"$B/broker/rabbitmqctl" -q set_disk_free_limit 50MB
+[ $code = 6 ] || fail "the probe exited with $code during a disk alarm"
+says "publishers are blocked: low on disk"
+sed -i "s/port = $(broker_port broker),/port = $((PORT_BASE + 39)),/" "$MESH/mesh.toml"
+grid 4 push --behind
+says "the new binding of billing cannot connect to broker"
+expect "order 2" amqp round-trip "$(binding borealis billing broker)" orders "order 2"
+seen "the probe reported a disk alarm, and a wrong port left the consumer on its old binding"

@@ -151,7 +151,7 @@ END
   grid 0 push --all
   says "warning: app on box cannot connect to db at $(address ca):5432: timed out"
   says 'set `host = "127.0.0.1"` in `provides` of db'
-  grid 0 push --all
+  grid 0 push --behind
   silent "cannot connect"
 
   printf '[services.worker]\nnode = "ca"\nconsumes = ["db"]\ncheck = ["false"]\nlimits.check = "1s"\n' >>"$MESH/mesh.toml"

@@ -10,6 +10,7 @@ use crate::delivery::Couriers;
 use crate::ops::exec::{self, targets};
 use crate::ops::processes::{self, ProcessStatus};
 use crate::ops::status::health;
+use crate::store::Store as _;
 use crate::types::NodeName;
 
 const UNREDACTED: &str = "the cause is not shown, because a secret to redact cannot be read";
@@ -28,6 +29,13 @@ pub(super) fn probe(
     let reached = reached.map(|(node, _)| node.clone()).collect();
     let sources = context.sources_of(&reading.folder, &reading.loaded, &reading.sealed_for);
     let (secrets, unreadable) = exec::secrets(mesh, &reading.state, &*sources);
+    // The probe names each binding whose values are missing.
+    let read_contents = |digests: &_| {
+        let store = context.open_reading(&reading.folder, "read").ok();
+        store
+            .and_then(|mut store| store.contents(digests).ok())
+            .unwrap_or_default()
+    };
     for (node, mut found) in health::probe(
         couriers,
         secrets,
@@ -35,6 +43,7 @@ pub(super) fn probe(
         &reading.state,
         &reached,
         context.today,
+        read_contents,
     ) {
         if !unreadable.is_empty() {
             found

@@ -55,6 +55,13 @@ pub(crate) fn problem(problem: &Problem) -> String {
                 .unwrap_or_default();
             format!("{service} is unhealthy: {}", why.message())
         }
+        Problem::Refused(why) | Problem::Unwell(why) if why.is_of_new_binding() => {
+            format!(
+                "the new binding of {} {}",
+                list(&why.service),
+                why.message()
+            )
+        }
         Problem::Refused(why) | Problem::Unwell(why) => format!("failed at {}", failure(why)),
         Problem::RolledBack { failure: why, .. } => format!("failed at {}", failure(why)),
         Problem::Uncertain(why) => {
@@ -94,6 +101,10 @@ pub(crate) fn aftermath(problem: &Problem, first: bool) -> Option<String> {
         Problem::NotReached(_) => "nothing was sent".to_owned(),
         Problem::Refused(why) if why.is_of_setup() => {
             "the release is unchanged; the next push runs the unfinished setup again".to_owned()
+        }
+        Problem::Refused(why) if why.is_of_new_binding() => "the move has not started".to_owned(),
+        Problem::Unwell(why) if why.is_of_new_binding() => {
+            "held back: the service keeps its old binding, which logs in".to_owned()
         }
         Problem::Refused(_) | Problem::Fenced { .. } => "the machine is unchanged".to_owned(),
         Problem::Unwell(why) if why.is_partial_load() => {

@@ -77,6 +77,8 @@ pub(crate) struct ServiceExtensions {
     pub renamed_from: Vec<ServiceName>,
     /// The SQL providers on which the service names no `database`.
     pub default_databases: BTreeSet<ServiceName>,
+    /// The providers that the service consumes with `test_login = false`.
+    pub untested_providers: BTreeSet<ServiceName>,
     /// Whether the service has `web.port` or a `socket`, which a rename leaves as they are.
     pub has_fixed_port: bool,
     /// Its `via` is another declared service.

@@ -64,6 +64,7 @@ pub(crate) fn service(raw: &raw::Service, problems: &mut Vec<Problem>) -> Servic
             .cloned()
             .collect(),
         default_databases: Default::default(),
+        untested_providers: Default::default(),
         has_fixed_port,
         route: None,
         image_source: None,

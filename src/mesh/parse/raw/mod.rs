@@ -44,7 +44,7 @@ pub(crate) const TLS: &[&str] = &["ca", "tls"];
 /// [`PROVIDES`] and [`TLS`] together.
 pub(crate) const PROVIDES_WITH_TLS: &[&str] = &["as", "ca", "host", "kind", "port", "tls", "via"];
 /// The keys of a `consumes` entry that all kinds share.
-pub(crate) const CONSUMPTION: &[&str] = &["wait"];
+pub(crate) const CONSUMPTION: &[&str] = &["wait", "test_login"];
 
 /// The desired state of a mesh, declared in `mesh.toml` and `mesh.d/*.toml`.
 #[derive(JsonSchema)]
@@ -489,6 +489,9 @@ pub(crate) struct ConsumptionCommon {
     /// Whether to delay starting the service until its account exists on the provider. Use `false` for a service that
     /// retries its connection. Default: true.
     pub wait: Option<bool>,
+    /// Whether pushes and probes log in with the binding from the service's machines. Use `false` for a service that
+    /// reaches the provider in another way. Default: true.
+    pub test_login: Option<bool>,
 }
 
 /// A file of a service. Set exactly one of `template`, `source`, `content`, `directory`, `link` and `absent`.

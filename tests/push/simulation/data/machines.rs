@@ -19,6 +19,7 @@ use crate::delivery::{
 };
 use crate::image::{Delivered, Delivery, ImageError, Images, Lookup, Resolution};
 use crate::kinds::Owner;
+use crate::login::{Login, LoginErrorKind, LoginResult};
 use crate::state::images::{ImageRecord, marked};
 use crate::state::persist;
 use crate::types::sync::MutexExt as _;
@@ -258,6 +259,22 @@ impl Machines for Network {
         nodes
             .map(|node| (node.clone(), self.on(node, |world| answer(world, node))))
             .collect()
+    }
+
+    fn log_in(&self, sessions: Vec<(Target, Vec<Login>)>) -> BTreeMap<NodeName, Vec<LoginResult>> {
+        let session = |(target, logins): (Target, Vec<Login>)| {
+            let node = &target.node.name;
+            let attempt = |_| {
+                let refusal = self.on(node, |world| {
+                    world.logins.push(node.to_string());
+                    world.refusals.pop_front()
+                });
+                let refusal = refusal.unwrap_or(Some(LoginErrorKind::Untested));
+                refusal.map_or(Ok(()), |kind| Err(kind.with("simulated")))
+            };
+            (node.clone(), logins.iter().map(attempt).collect())
+        };
+        sessions.into_iter().map(session).collect()
     }
 
     fn can_stand_by(&self) -> bool {

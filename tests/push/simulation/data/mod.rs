@@ -7,6 +7,7 @@ mod commands;
 mod handovers;
 mod history;
 mod layouts;
+mod logins;
 mod machines;
 mod scenarios;
 mod site;

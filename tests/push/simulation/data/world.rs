@@ -142,6 +142,10 @@ pub struct World {
     pub broken_builder: Option<String>,
     /// Whether a standby build fails without its account.
     pub builds_need_account: bool,
+    /// The machines from which a login was made.
+    pub logins: Vec<String>,
+    /// The errors of the next logins.
+    pub refusals: std::collections::VecDeque<crate::login::LoginErrorKind>,
     last_row: u32,
 }
 

@@ -1,0 +1,88 @@
+//! Checks the handshakes of the login test. The first input byte selects the protocol and the second is the chunk size.
+//! The rest is the server's answer.
+
+#[allow(dead_code, reason = "the kinds of errors are only compared")]
+#[path = "../../src/login/mod.rs"]
+mod handshakes;
+
+use std::collections::BTreeMap;
+use std::io::{self, Read, Write};
+
+use handshakes::{Login, Transport};
+
+/// The limit of one connection, repeated so that the check is independent of it.
+const MAX_ANSWER_BYTES: usize = 128 * 1024;
+const KINDS: [&str; 4] = ["postgresql", "mysql", "redis", "rabbitmq"];
+
+struct Recording<'a> {
+    answer: &'a [u8],
+    position: usize,
+    chunk: usize,
+}
+
+impl Transport for Recording<'_> {
+    fn connect(&mut self, _: &str, _: u16) -> io::Result<()> {
+        self.position = 0;
+        Ok(())
+    }
+
+    fn read_authorities(&mut self, _: Option<&str>) -> io::Result<Vec<u8>> {
+        Ok(Vec::new())
+    }
+}
+
+impl Read for Recording<'_> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        assert!(self.position <= MAX_ANSWER_BYTES, "read past the limit");
+        let size = buffer.len().min(self.chunk);
+        let count = (&self.answer[self.position..]).read(&mut buffer[..size])?;
+        self.position += count;
+        Ok(count)
+    }
+}
+
+impl Write for Recording<'_> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        Ok(bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+/// Returns the number of bytes that the login has read, or the kind of its error.
+pub fn log_in(kind: u8, answer: &[u8], chunk: usize) -> Result<usize, String> {
+    let entries = BTreeMap::from([
+        ("type", KINDS[usize::from(kind) % KINDS.len()]),
+        ("host", "db"),
+        ("port", "1"),
+        ("username", "shop"),
+        ("password", "secret"),
+        ("uri", "db://shop:secret@db:1/1"),
+    ]);
+    let mut login = Login::of_binding(&entries).unwrap();
+    login.tests_writes = true;
+    let mut recording = Recording {
+        answer,
+        position: 0,
+        chunk,
+    };
+    let result = handshakes::log_in(&login, &mut recording);
+    result
+        .map(|()| recording.position)
+        .map_err(|error| format!("{:?}", error.kind))
+}
+
+/// # Panics
+/// If the result depends on the chunk size, the limit is exceeded, or a truncated answer logs in.
+pub fn check(data: &[u8]) {
+    let [kind, chunk, answer @ ..] = data else {
+        return;
+    };
+    let whole = log_in(*kind, answer, usize::MAX);
+    assert_eq!(whole, log_in(*kind, answer, usize::from(*chunk).max(1)));
+    if let Ok(length) = whole {
+        assert!(log_in(*kind, &answer[..length - 1], usize::MAX).is_err());
+    }
+}

@@ -1,0 +1,9 @@
+#![no_main]
+
+// Resolves the imports of the private handshakes, which are included by path.
+use grid::types;
+
+#[path = "../checks/login.rs"]
+mod login;
+
+libfuzzer_sys::fuzz_target!(|data: &[u8]| login::check(data));

@@ -1,0 +1,158 @@
+//! Logs in to providers from a machine. The controller speaks the protocols, and one session with the machine relays the
+//! bytes, so the machine needs no client.
+
+mod lane;
+
+use std::collections::BTreeMap;
+use std::io::{self, Write};
+use std::sync::{Mutex, mpsc};
+use std::time::Duration;
+
+use self::lane::Lane;
+use super::exec::{Input, InputEvent};
+use super::invocation::Invocation;
+use super::{Couriers, Secrets, Target, sanitize};
+use crate::login::{self, Login, LoginError, LoginErrorKind, LoginResult};
+use crate::types::parallel;
+use crate::types::sync::MutexExt as _;
+
+/// The deadline of one connection.
+const CONNECTION_TIMEOUT: Duration = Duration::from_secs(15);
+/// Covers a login's repetitions, and the reading of CA certificates.
+const LOGIN_TIMEOUT: Duration = Duration::from_secs(90);
+/// The script's descriptors. More logins at a time could take a server's last connections.
+const LANES: [&str; 4] = ["4", "5", "6", "7"];
+const BUSY_PAUSE: Duration = Duration::from_secs(1);
+/// Of the session's output, for each login. A file of CA certificates is the largest answer.
+const MAX_OUTPUT_BYTES: usize = 2 * 1024 * 1024;
+
+/// The result of each login, in their order.
+pub(super) fn log_in(couriers: &Couriers, target: &Target, logins: &[Login]) -> Vec<LoginResult> {
+    let (requests, queued) = mpsc::channel();
+    let mut router = AnswerRouter {
+        lanes: BTreeMap::new(),
+        pending: Vec::new(),
+        remaining: MAX_OUTPUT_BYTES.saturating_mul(logins.len()),
+    };
+    let seconds = CONNECTION_TIMEOUT.as_secs().to_string();
+    let (mut arguments, mut lanes) = (vec![seconds.as_str()], Vec::new());
+    for name in LANES.into_iter().take(logins.len()) {
+        let (sender, answers) = mpsc::channel();
+        router.lanes.insert(name, sender);
+        lanes.push(Lane::new(name, requests.clone(), answers));
+        arguments.push(name);
+    }
+    drop(requests);
+    let timeout = logins.iter().map(|_| LOGIN_TIMEOUT).sum();
+    let mut invocation = Invocation::new(include_str!("relay.sh"), &arguments, timeout);
+    invocation.input = Some(Box::new(RequestQueue(Some(queued))));
+    std::thread::scope(|scope| {
+        let clients = std::thread::Builder::new().spawn_scoped(scope, || run_logins(lanes, logins));
+        let exit = invocation.run(couriers, target, Some(&mut router));
+        // Ends the lanes that still wait for an answer.
+        drop(router);
+        let results = clients.ok().and_then(|clients| clients.join().ok());
+        let mut results = results.unwrap_or_default();
+        let cause = match exit.and_then(|exit| exit.into_text(&Secrets::default())) {
+            Ok(_) => "the machine's answer is incomplete".to_owned(),
+            Err(error) => error.cause,
+        };
+        let untested = || Err(LoginErrorKind::Untested.with(&cause));
+        let ordered =
+            (0..logins.len()).map(|index| results.remove(&index).unwrap_or_else(untested));
+        ordered.collect()
+    })
+}
+
+/// Omits the logins that the end of the session has cut off.
+fn run_logins(lanes: Vec<Lane>, logins: &[Login]) -> BTreeMap<usize, LoginResult> {
+    let queue = Mutex::new(logins.iter().enumerate());
+    let next = || queue.locked().next();
+    // Every further login would wait for the same timeout.
+    let blocked = Mutex::new(BTreeMap::<_, LoginError>::new());
+    let work = |mut lane: Lane| {
+        let mut results = Vec::new();
+        while let Some((index, login)) = next() {
+            let endpoint = (&login.host, login.port);
+            let known = blocked.locked().get(&endpoint).cloned();
+            let result = known.map_or_else(|| run_login(login, &mut lane), Err);
+            if lane.is_cut_off {
+                break;
+            }
+            if let Err(error) = &result
+                && error.kind == LoginErrorKind::Blocked
+            {
+                blocked.locked().insert(endpoint, error.clone());
+            }
+            results.push((index, result));
+        }
+        results
+    };
+    let results = parallel::map(lanes, LANES.len(), work);
+    results.into_iter().flatten().collect()
+}
+
+fn run_login(login: &Login, lane: &mut Lane) -> LoginResult {
+    let mut result = login::log_in(login, lane);
+    if result
+        .as_ref()
+        .is_err_and(|error| error.kind == LoginErrorKind::Busy)
+    {
+        lane.close();
+        std::thread::sleep(BUSY_PAUSE);
+        result = login::log_in(login, lane);
+    }
+    // A server may quote the request in its error.
+    result.map_err(|error| {
+        let message = Secrets::new([login.password.clone()]).redact(error.message);
+        error.kind.with(sanitize(&message))
+    })
+}
+
+/// The lines of all lanes. The input ends with the last lane.
+struct RequestQueue(Option<mpsc::Receiver<String>>);
+
+impl Input for RequestQueue {
+    fn next(&mut self) -> io::Result<Option<InputEvent>> {
+        let Some(queue) = &self.0 else {
+            return Ok(None);
+        };
+        Ok(match queue.recv_timeout(Duration::from_millis(1)) {
+            Ok(mut lines) => {
+                lines.extend(queue.try_iter());
+                Some(InputEvent::Data(lines.into_bytes()))
+            }
+            Err(mpsc::RecvTimeoutError::Timeout) => None,
+            Err(mpsc::RecvTimeoutError::Disconnected) => self.0.take().map(|_| InputEvent::End),
+        })
+    }
+}
+
+/// Passes each line of the script's output to its lane.
+struct AnswerRouter {
+    lanes: BTreeMap<&'static str, mpsc::Sender<String>>,
+    pending: Vec<u8>,
+    remaining: usize,
+}
+
+impl Write for AnswerRouter {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        let remaining = self.remaining.checked_sub(bytes.len());
+        self.remaining = remaining.ok_or_else(|| io::Error::other("the answers are too large"))?;
+        self.pending.extend(bytes);
+        while let Some(end) = memchr::memchr(b'\n', &self.pending) {
+            let line = Vec::from_iter(self.pending.drain(..=end));
+            if let Some((name, answer)) = String::from_utf8_lossy(&line).split_once(' ')
+                && let Some(lane) = self.lanes.get(name)
+            {
+                // A lane does not wait for the end of its last connection.
+                let _ = lane.send(answer.trim_end().to_owned());
+            }
+        }
+        Ok(bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}

@@ -1,0 +1,195 @@
+//! Judges a failed login, and names the setting that helps.
+
+use super::subject::Outcome;
+use crate::delivery::{FailedStep, Failure, failure};
+use crate::kinds::Endpoint;
+use crate::login::LoginErrorKind;
+use crate::mesh::{Extensions, Mesh, Service};
+use crate::state::health::BindingId;
+use crate::types::{NodeName, is_loopback};
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Severity {
+    Note,
+    Warning,
+    Error,
+}
+
+#[derive(Debug, Clone)]
+pub(super) struct Explanation {
+    id: BindingId,
+    pub kind: LoginErrorKind,
+    pub severity: Severity,
+    /// Follows the consumer's name.
+    cause: String,
+    remedy: Option<String>,
+}
+
+impl Explanation {
+    /// `None` after a success.
+    pub fn of(
+        mesh: &Mesh,
+        extensions: &Extensions,
+        id: &BindingId,
+        outcome: &Outcome,
+    ) -> Option<Self> {
+        let error = outcome.result.as_ref().err()?;
+        // Any other consumer may have its own way to the provider, such as a socket or a tunnel.
+        let is_run_by_grid = !extensions.service(&id.consumer).application.run.is_empty();
+        let (severity, verb) = match error.kind {
+            LoginErrorKind::Untested => (Severity::Note, "has an untested login to"),
+            LoginErrorKind::ReadOnly => (Severity::Error, "cannot write to"),
+            kind if !kind.is_of_connection() => (Severity::Error, "cannot log in to"),
+            _ if is_run_by_grid => (Severity::Error, "cannot connect to"),
+            _ => (Severity::Warning, "cannot connect to"),
+        };
+        let endpoint = outcome.endpoint.as_ref();
+        let place = endpoint.map(|endpoint| format!(" at {}", endpoint.authority()));
+        let route = endpoint.zip(mesh.services.get(&id.provider));
+        let route = route.map(|(endpoint, provider)| Route {
+            mesh,
+            extensions,
+            node: &id.node,
+            provider,
+            endpoint,
+        });
+        Some(Self {
+            id: id.clone(),
+            kind: error.kind,
+            severity,
+            cause: format!(
+                "{verb} {}{}: {}",
+                id.provider,
+                place.unwrap_or_default(),
+                error.message
+            ),
+            remedy: route.and_then(|route| route.remedy(error.kind)),
+        })
+    }
+
+    pub fn text(&self) -> String {
+        match &self.remedy {
+            Some(remedy) => format!("{}; {remedy}", self.cause),
+            None => self.cause.clone(),
+        }
+    }
+
+    /// For a finding that fails no machine.
+    pub fn note(&self) -> String {
+        let label = if self.severity == Severity::Note {
+            ""
+        } else {
+            "warning: "
+        };
+        format!(
+            "{label}{} on {} {}",
+            self.id.consumer,
+            self.id.node,
+            self.text()
+        )
+    }
+
+    pub fn failure(&self) -> Failure {
+        Failure {
+            service: Some(self.id.consumer.clone()),
+            hint: self.remedy.clone(),
+            ..failure(FailedStep::Check, &self.cause)
+        }
+    }
+}
+
+/// The way from a consumer's machine to a provider.
+struct Route<'a> {
+    mesh: &'a Mesh,
+    extensions: &'a Extensions,
+    node: &'a NodeName,
+    provider: &'a Service,
+    endpoint: &'a Endpoint,
+}
+
+impl Route<'_> {
+    fn remedy(&self, kind: LoginErrorKind) -> Option<String> {
+        let (node, name, endpoint) = (self.node, &self.provider.name, self.endpoint);
+        let is_opened = self.extensions.service(name).setup.listener.is_some();
+        let servers = Vec::from_iter(self.provider.nodes.iter().map(NodeName::as_str)).join(" ");
+        Some(match kind {
+            LoginErrorKind::Unresolved => {
+                format!("set `host` in `provides` of {name} to an address that {node} knows")
+            }
+            LoginErrorKind::NoListener if self.ends_on_wrong_machine() => {
+                format!("{name} is on another machine, so remove `host` from its `provides`")
+            }
+            LoginErrorKind::NoListener => format!(
+                "start the server of {name}, or set `host` and `port` in its `provides` to an address on which it listens"
+            ),
+            LoginErrorKind::Blocked if self.stays_on_machine() => {
+                format!(
+                    "both are on one machine, so set `host = \"127.0.0.1\"` in `provides` of {name}"
+                )
+            }
+            LoginErrorKind::Blocked if is_opened && self.meets_firewall_in_other_network() => {
+                format!(
+                    "`firewall` admits only the `address` of {node}, so add the network of {} to `firewall.allow`, or for PostgreSQL to `listen.from` of {name}",
+                    endpoint.host
+                )
+            }
+            LoginErrorKind::Blocked => format!(
+                "give the machines their `address` in a private network, or admit {node} to port {} in the cloud's firewall",
+                endpoint.port
+            ),
+            LoginErrorKind::Address if is_opened => {
+                format!("add the network of that host to `listen.from` of {name}")
+            }
+            LoginErrorKind::Address => format!("admit that host in the pg_hba.conf of {name}"),
+            LoginErrorKind::Protocol => {
+                format!("make `port` and `tls` in `provides` of {name} match its server")
+            }
+            LoginErrorKind::Tls => format!(
+                "give the server of {name} a certificate for {} from the `ca` in its `provides`, or remove `tls`",
+                endpoint.host
+            ),
+            LoginErrorKind::Account => format!(
+                "if {} is the server of {name}, `grid push {servers}` repairs its accounts",
+                endpoint.authority()
+            ),
+            LoginErrorKind::Untested
+            | LoginErrorKind::Busy
+            | LoginErrorKind::ReadOnly
+            | LoginErrorKind::Other => return None,
+        })
+    }
+
+    fn host(&self, node: &NodeName) -> Option<&str> {
+        Some(self.mesh.nodes.get(node)?.host())
+    }
+
+    /// A loopback `host` leads to the consumer's own machine.
+    fn ends_on_wrong_machine(&self) -> bool {
+        let consumer = self.mesh.nodes.get(self.node);
+        is_loopback(&self.endpoint.host)
+            && !self.provider.nodes.contains(self.node)
+            && consumer.is_some_and(|node| {
+                node.courier != crate::mesh::CourierKind::Local && !is_loopback(node.host())
+            })
+    }
+
+    /// Whether the provider is bound at the address of the machine, which has all of its consumers too.
+    fn stays_on_machine(&self) -> bool {
+        let consumers = self.mesh.services.values();
+        let consumers =
+            consumers.filter(|service| service.consumes.contains_key(&self.provider.name));
+        let mut machines = consumers
+            .chain([self.provider])
+            .flat_map(|service| &service.nodes);
+        machines.all(|other| other == self.node)
+            && self.host(self.node) == Some(&self.endpoint.host)
+    }
+
+    /// Connections to a second address of the server come from a second address of the consumer.
+    fn meets_firewall_in_other_network(&self) -> bool {
+        self.provider.nodes.iter().any(|server| {
+            self.extensions.node(server).enabled_firewall().is_some()
+                && self.host(server) != Some(&self.endpoint.host)
+        })
+    }
+}

@@ -1,0 +1,247 @@
+//! The logins at the end of a push: with every binding on a named machine, and with those that have yet to log in.
+
+use std::cell::LazyCell;
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::explanation::{Explanation, Severity};
+use super::subject::{Subject, held_on, is_testable};
+use crate::compose::World;
+use crate::delivery::Dispatch;
+use crate::delivery::traffic::health::Findings;
+use crate::login::LoginErrorKind;
+use crate::push::health::scope::Scope;
+use crate::push::planner::Planner;
+use crate::push::report::plan::ActionKind;
+use crate::push::run::Run;
+use crate::push::step::{Description, Step, StepKey, StepResult};
+use crate::state::health::BindingId;
+use crate::store::StoreError;
+
+pub(super) const TEST_LOGIN: ActionKind = ActionKind {
+    name: "test-login",
+    verb: "test the login of",
+};
+
+#[derive(Default)]
+pub(in crate::push) struct TestLogins {
+    held: Vec<Subject>,
+    /// The bindings of failed sends, which may be the cause.
+    undelivered: Vec<Subject>,
+    /// The bindings that logged in before their send.
+    passed: BTreeSet<BindingId>,
+    /// The unproven logins whose binding is gone, or is no longer tested.
+    obsolete: BTreeSet<BindingId>,
+}
+
+impl Planner<'_> {
+    pub fn login_test(&self) -> Option<TestLogins> {
+        if !self.tests_health || self.gate.is_shut() {
+            return None;
+        }
+        let (world, mut step) = (self.world(), TestLogins::default());
+        let mut due = self.unproven_in_scope();
+        step.obsolete.extend(due.extract_if(.., |id| {
+            !is_testable(self.mesh, self.extensions, id)
+                || !(world.is_uncertain(&id.node) || held_on(&world, &id.node).contains(id))
+        }));
+        due.retain(|id| self.is_reachable(&id.node));
+        self.add_named(&world, &mut due);
+        for subject in due.iter().filter_map(|id| Subject::held(&world, id)) {
+            match self.has_passed_trial(&subject) {
+                true => _ = step.passed.insert(subject.id),
+                false => step.held.push(subject),
+            }
+        }
+        let undelivered = self.progress.logins.sent.values().filter(|sent| {
+            self.has_failed(&sent.id.node)
+                && self.is_reachable(&sent.id.node)
+                && !self.has_passed_trial(sent)
+                && Subject::held(&world, &sent.id).is_none_or(|held| held.entries != sent.entries)
+        });
+        step.undelivered.extend(undelivered.cloned());
+        (!due.is_empty() || !step.obsolete.is_empty()).then_some(step)
+    }
+
+    fn unproven_in_scope(&self) -> BTreeSet<BindingId> {
+        let scope = LazyCell::new(|| Scope::new(self.inputs, self.state, self.progress));
+        let unproven = self.state.deployments.health.unproven_logins.iter();
+        let due = unproven.filter(|id| {
+            self.is_retry()
+                || self.has_failed(&id.node)
+                || self.progress.changed.contains(&id.consumer)
+                || !self.mesh.nodes.contains_key(&id.node)
+                || scope.covers(&id.node, Some(&id.consumer))
+        });
+        due.cloned().collect()
+    }
+
+    /// Also adds the machines whose send has failed. `--all` takes one machine for each account.
+    fn add_named(&self, world: &World<'_>, due: &mut BTreeSet<BindingId>) {
+        let account = |id: &BindingId| (id.provider.clone(), id.consumer.clone());
+        let mut accounts = BTreeSet::from_iter(due.iter().map(account));
+        for node in self
+            .mesh
+            .nodes
+            .keys()
+            .filter(|node| self.is_reachable(node))
+        {
+            let has_failed = self.has_failed(node);
+            if !self.options.names(node) && !has_failed {
+                continue;
+            }
+            for id in held_on(world, node) {
+                if is_testable(self.mesh, self.extensions, &id)
+                    && (accounts.insert(account(&id)) || !self.inputs.hooks.names_all || has_failed)
+                {
+                    due.insert(id);
+                }
+            }
+        }
+    }
+}
+
+impl Step for TestLogins {
+    fn key(&self) -> StepKey {
+        StepKey::once(())
+    }
+
+    fn describe(&self) -> Description<'_> {
+        Description::Actions(
+            self.held
+                .iter()
+                .map(|held| held.action(&TEST_LOGIN))
+                .collect(),
+        )
+    }
+
+    fn execute(mut self: Box<Self>, run: &mut Run<'_>, _: &mut dyn Dispatch) -> StepResult {
+        // Like a health test, a plan assumes that an earlier failure lasts.
+        if run.inputs.remote.machines.is_dry_run() {
+            return Ok(());
+        }
+        explain_failed_sends(run, &self.undelivered)?;
+        let (mut settled, mut refused) = (self.obsolete, BTreeMap::new());
+        for (id, outcome) in run.log_in(&self.held)? {
+            match Explanation::of(run.inputs.mesh, &run.inputs.extensions, &id, &outcome) {
+                None => _ = self.passed.insert(id),
+                Some(found) if found.severity == Severity::Error => _ = refused.insert(id, found),
+                Some(found) => {
+                    run.inputs.note(found.note());
+                    settled.insert(id);
+                }
+            }
+        }
+        announce(run, &self.passed);
+        settled.append(&mut self.passed);
+        settle(run, &settled);
+        Ok(record_refusals(run, refused)?)
+    }
+}
+
+fn explain_failed_sends(run: &mut Run<'_>, subjects: &[Subject]) -> Result<(), StoreError> {
+    let outcomes = run.log_in(subjects)?;
+    let world = LazyCell::new(|| run.state.world(run.inputs.mesh));
+    for subject in subjects {
+        let id = &subject.id;
+        let explain =
+            |outcome| Explanation::of(run.inputs.mesh, &run.inputs.extensions, id, outcome);
+        // A provider that has failed too lacks the account, and may not even listen.
+        if let Some(found) = outcomes.get(id).and_then(explain)
+            && (subject.is_granted(&world)
+                || matches!(
+                    found.kind,
+                    LoginErrorKind::Blocked | LoginErrorKind::Unresolved
+                ))
+        {
+            run.inputs.note(found.note());
+        }
+    }
+    Ok(())
+}
+
+/// Names the bindings that have logged in for the first time since a change or a failure.
+fn announce(run: &Run<'_>, passed: &BTreeSet<BindingId>) {
+    let mut accounts = BTreeMap::<_, Vec<_>>::new();
+    let unproven = &run.state.deployments.health.unproven_logins;
+    // After a failed send, that would be the old binding.
+    let delivered = passed
+        .iter()
+        .filter(|id| !run.progress.failed.contains_key(&id.node));
+    for id in delivered.filter(|id| unproven.contains(*id)) {
+        accounts
+            .entry((&id.consumer, &id.provider))
+            .or_default()
+            .push(&id.node);
+    }
+    for ((consumer, provider), nodes) in accounts {
+        let place = match nodes.as_slice() {
+            [node] => node.to_string(),
+            _ => format!("{} machines", nodes.len()),
+        };
+        run.inputs.note(format!(
+            "logged in to {provider} as {consumer} from {place}"
+        ));
+    }
+}
+
+fn is_unhealthy(run: &Run<'_>, id: &BindingId) -> bool {
+    let machine = run.state.fleet.get(&id.node);
+    machine.is_some_and(|machine| machine.unwell.services.contains_key(&id.consumer))
+}
+
+/// Clears the records of the `settled` logins. The health test has found any other fault of their consumers again.
+fn settle(run: &mut Run<'_>, settled: &BTreeSet<BindingId>) {
+    let unproven = run.state.deployments.health.unproven_logins.iter().cloned();
+    let (ended, left): (BTreeSet<_>, BTreeSet<_>) = unproven.partition(|id| {
+        settled.contains(id)
+            && !(run.progress.failed.contains_key(&id.node) && is_unhealthy(run, id))
+    });
+    let instance = |id: &BindingId| (id.node.clone(), id.consumer.clone());
+    let mut faulty = BTreeSet::from_iter(left.iter().map(instance));
+    faulty.extend(run.progress.health.unhealthy.keys().cloned());
+    for id in ended {
+        if is_unhealthy(run, &id) && !faulty.contains(&instance(&id)) {
+            run.state
+                .machine(&id.node)
+                .unwell
+                .services
+                .remove(&id.consumer);
+        }
+    }
+    run.state
+        .edit_health(|records| records.unproven_logins = left);
+}
+
+fn record_refusals(
+    run: &mut Run<'_>,
+    refused: BTreeMap<BindingId, Explanation>,
+) -> Result<(), StoreError> {
+    let mut findings = Findings::new();
+    // A machine's report has only one failure.
+    let mut reported = BTreeSet::from_iter(run.progress.failed.keys().cloned());
+    reported.extend(
+        run.progress
+            .health
+            .unhealthy
+            .keys()
+            .map(|(node, _)| node.clone()),
+    );
+    for (id, found) in &refused {
+        if !reported.insert(id.node.clone()) {
+            run.inputs.note(found.note());
+        }
+        let instance = (id.node.clone(), id.consumer.clone());
+        if !run.progress.health.unhealthy.contains_key(&instance) {
+            findings.entry(instance).or_insert_with(|| found.failure());
+        }
+        // No push verifies a machine that is behind, so the same send would fail every time.
+        if found.kind == LoginErrorKind::Account && run.progress.failed.contains_key(&id.node) {
+            run.state.reload_accounts(&id.node, &id.provider, |grant| {
+                grant.consumer == id.consumer
+            });
+        }
+    }
+    run.state
+        .edit_health(|records| records.unproven_logins.extend(refused.into_keys()));
+    run.health().record_findings(findings)
+}

@@ -1,0 +1,53 @@
+//! The logins of `grid status --probe`, which also find a provider that refuses writes.
+
+use std::collections::BTreeSet;
+
+use super::explanation::{Explanation, Severity};
+use super::subject::{Subject, held_on, is_testable, log_in, stored_values};
+use crate::compose::World;
+use crate::delivery::traffic::Machines;
+use crate::mesh::Extensions;
+use crate::state::health::BindingId;
+use crate::store::Contents;
+use crate::types::{Digest, NodeName};
+
+pub(crate) struct LoginFinding {
+    pub binding: BindingId,
+    pub is_error: bool,
+    pub text: String,
+}
+
+/// Logs in with every binding on `nodes`. `read` gets the values of outdated bindings from the store.
+pub(crate) fn probe_logins(
+    machines: &dyn Machines,
+    world: &World<'_>,
+    extensions: &Extensions,
+    nodes: &BTreeSet<NodeName>,
+    read: impl FnOnce(&BTreeSet<Digest>) -> Contents,
+) -> Vec<LoginFinding> {
+    let held = nodes.iter().flat_map(|node| held_on(world, node));
+    let testable = held.filter(|id| is_testable(world.mesh, extensions, id));
+    let mut subjects = Vec::from_iter(testable.filter_map(|id| Subject::held(world, &id)));
+    for subject in &mut subjects {
+        subject.tests_writes = subject
+            .bound
+            .as_ref()
+            .is_some_and(|bound| bound.wants.may_write());
+    }
+    let wanted = stored_values(&subjects);
+    let stored = if wanted.is_empty() {
+        Contents::new()
+    } else {
+        read(&wanted)
+    };
+    let finding = |(binding, outcome)| {
+        let found = Explanation::of(world.mesh, extensions, &binding, &outcome)?;
+        Some(LoginFinding {
+            binding,
+            is_error: found.severity == Severity::Error,
+            text: found.text(),
+        })
+    };
+    let outcomes = log_in(machines, world.mesh, &subjects, &stored);
+    outcomes.into_iter().filter_map(finding).collect()
+}

@@ -1,0 +1,294 @@
+//! The bindings that can be tested, and the logins with them.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use zeroize::Zeroizing;
+
+use crate::compose::World;
+use crate::compose::render::binding;
+use crate::compose::rules::bindings::acknowledged_on;
+use crate::compose::rules::data::uses_closed_database;
+use crate::delivery::Target;
+use crate::delivery::traffic::Machines;
+use crate::kinds::Endpoint;
+use crate::login::{Login, LoginErrorKind, LoginResult, Protocol};
+use crate::mesh::{CourierKind, Extensions, Mesh, Node};
+use crate::provision::Provisions;
+use crate::push::report::plan::{Action, ActionKind};
+use crate::push::rounds::batch::Send;
+use crate::push::run::Run;
+use crate::state::health::BindingId;
+use crate::state::manifest::{Bound, Grant, ServiceManifest};
+use crate::store::{Contents, StoreError};
+use crate::types::{Digest, NodeName, is_loopback};
+
+/// The digest of each entry of a binding.
+pub(super) type Entries = BTreeMap<String, Digest>;
+
+pub(super) fn entries(id: &BindingId, service: &ServiceManifest) -> Entries {
+    let directory = format!("services/{}/bindings/{}/", id.consumer, id.provider);
+    let entries = service.files.iter().filter_map(|file| {
+        let name = file.path.as_str().strip_prefix(&directory)?;
+        Some((name.to_owned(), file.sha256))
+    });
+    entries.collect()
+}
+
+/// A binding that a send adds or changes, with both versions of its consumer.
+pub(super) struct BindingChange<'a> {
+    pub id: BindingId,
+    pub old: Option<&'a ServiceManifest>,
+    pub new: &'a ServiceManifest,
+}
+
+pub(super) fn changes(send: &Send) -> Vec<BindingChange<'_>> {
+    let mut found = Vec::new();
+    for (consumer, new) in &send.bundle.manifest.services {
+        if new.bindings.is_empty() || !send.changes(consumer) {
+            continue;
+        }
+        let old = send
+            .base
+            .as_ref()
+            .and_then(|base| base.services.get(consumer));
+        for (provider, bound) in &new.bindings {
+            let id = BindingId::new(send.node(), consumer, provider);
+            let is_same = |old: &ServiceManifest| {
+                old.bindings.get(provider) == Some(bound) && entries(&id, old) == entries(&id, new)
+            };
+            if !old.is_some_and(is_same) {
+                found.push(BindingChange { id, old, new });
+            }
+        }
+    }
+    found
+}
+
+/// The bindings in the acknowledged release of `node`.
+pub(super) fn held_on(world: &World<'_>, node: &NodeName) -> Vec<BindingId> {
+    let ids = world.machine(node).services().flat_map(|(consumer, held)| {
+        let providers = held.bindings.keys();
+        providers.map(move |provider| BindingId::new(node, consumer, provider))
+    });
+    ids.collect()
+}
+
+pub(super) fn is_testable(mesh: &Mesh, extensions: &Extensions, id: &BindingId) -> bool {
+    let provides = mesh
+        .services
+        .get(&id.provider)
+        .and_then(|it| it.provides.as_ref());
+    let way = mesh.nodes.get(&id.node).zip(mesh.endpoint(&id.provider));
+    provides.is_some_and(|provides| Protocol::of_kind(provides.provider.name()).is_some())
+        && way.is_some_and(|(node, endpoint)| can_connect(node, &endpoint.host))
+        && !extensions
+            .service(&id.consumer)
+            .untested_providers
+            .contains(&id.provider)
+}
+
+fn can_connect(node: &Node, host: &str) -> bool {
+    match node.courier {
+        CourierKind::Ssh | CourierKind::Openssh => true,
+        // A local machine often stands in for one that runs the consumer elsewhere.
+        CourierKind::Local => is_loopback(host),
+        CourierKind::Manifests => false,
+    }
+}
+
+/// A binding to log in with.
+#[derive(Debug, Clone)]
+pub(super) struct Subject {
+    pub id: BindingId,
+    pub bound: Option<Bound>,
+    pub entries: Entries,
+    /// The values that the declaration gives. The store has the earlier ones.
+    declared: Contents,
+    pub tests_writes: bool,
+}
+
+impl Subject {
+    /// The binding that the declaration gives for `bound`.
+    pub fn declared(
+        mesh: &Mesh,
+        provisions: &Provisions,
+        id: &BindingId,
+        bound: Option<Bound>,
+    ) -> Self {
+        let rendered = mesh
+            .nodes
+            .get(&id.node)
+            .zip(bound.as_ref())
+            .and_then(|(node, bound)| {
+                binding(mesh, provisions, node, &id.consumer, (&id.provider, bound))?.ok()
+            });
+        let (mut entries, mut declared) = (Entries::new(), Contents::new());
+        for entry in rendered.into_iter().flat_map(|binding| binding.entries) {
+            let value = Zeroizing::new(entry.value.expose().as_bytes().to_vec());
+            let digest = Digest::of(&value);
+            entries.insert(entry.name, digest);
+            declared.insert(digest, Arc::new(value));
+        }
+        Self {
+            id: id.clone(),
+            bound,
+            entries,
+            declared,
+            tests_writes: false,
+        }
+    }
+
+    /// The binding that `service` has.
+    pub fn of(
+        mesh: &Mesh,
+        provisions: &Provisions,
+        id: &BindingId,
+        service: &ServiceManifest,
+    ) -> Self {
+        let bound = service.bindings.get(&id.provider).cloned();
+        Self {
+            entries: entries(id, service),
+            ..Self::declared(mesh, provisions, id, bound)
+        }
+    }
+
+    /// The binding on the machine, unless the records show already that it cannot log in.
+    pub fn held(world: &World<'_>, id: &BindingId) -> Option<Self> {
+        let held = world.machine(&id.node).holds_composed(&id.consumer)?;
+        let subject = Self::of(world.mesh, world.provisions, id, held);
+        let is_usable = !world.is_uncertain(&id.node)
+            && subject.is_granted(world)
+            && !uses_closed_database(world, &id.consumer, &id.node);
+        is_usable.then_some(subject)
+    }
+
+    /// Whether the account is open, and a machine of the provider has acknowledged it.
+    pub fn is_granted(&self, world: &World<'_>) -> bool {
+        let BindingId {
+            consumer, provider, ..
+        } = &self.id;
+        let provision = world.provisions.get(provider, consumer);
+        self.bound
+            .as_ref()
+            .zip(provision)
+            .is_some_and(|(bound, provision)| {
+                let grant = Grant {
+                    consumer: consumer.clone(),
+                    generation: bound.generation,
+                    wants: bound.wants.clone(),
+                };
+                let mut lists = bound
+                    .nodes
+                    .iter()
+                    .filter_map(|node| acknowledged_on(world, provider, node));
+                provision.is_live(bound.generation) && lists.any(|list| list.contains(&grant))
+            })
+    }
+
+    /// The line in `grid plan`.
+    pub fn action(&self, kind: &ActionKind) -> Action {
+        let mut action = kind.of(&self.id.consumer, Some(&self.id.node));
+        action.description += &format!(" to {}", self.id.provider);
+        action
+    }
+
+    fn login(&self, mesh: &Mesh, stored: &Contents) -> LoginResult<Login> {
+        let untested = |cause: String| LoginErrorKind::Untested.with(cause);
+        let mut values = BTreeMap::new();
+        for (name, digest) in &self.entries {
+            let bytes = self.declared.get(digest).or(stored.get(digest));
+            let value = bytes.and_then(|bytes| std::str::from_utf8(bytes).ok());
+            let value =
+                value.ok_or_else(|| untested(format!("the store lacks its entry `{name}`")))?;
+            values.insert(name.as_str(), value);
+        }
+        let mut login = Login::of_binding(&values)?;
+        login.tests_writes = self.tests_writes;
+        match mesh.nodes.get(&self.id.node) {
+            Some(node) if can_connect(node, &login.host) => Ok(login),
+            _ => Err(untested(format!(
+                "a local machine does not connect to {}",
+                login.host
+            ))),
+        }
+    }
+}
+
+/// The digests of the values that only the store has.
+pub(super) fn stored_values(subjects: &[Subject]) -> BTreeSet<Digest> {
+    let digests = subjects.iter().flat_map(|subject| {
+        let all = subject.entries.values().copied();
+        all.filter(|digest| !subject.declared.contains_key(digest))
+    });
+    digests.collect()
+}
+
+#[derive(Debug, Clone)]
+pub(super) struct Outcome {
+    pub endpoint: Option<Endpoint>,
+    pub result: LoginResult,
+}
+
+pub(super) type Outcomes = BTreeMap<BindingId, Outcome>;
+
+pub(super) fn log_in(
+    machines: &dyn Machines,
+    mesh: &Mesh,
+    subjects: &[Subject],
+    stored: &Contents,
+) -> Outcomes {
+    let logins = Vec::from_iter(
+        subjects
+            .iter()
+            .map(|subject| (&subject.id, subject.login(mesh, stored))),
+    );
+    let mut sessions = BTreeMap::<_, (Target, Vec<Login>)>::new();
+    for (id, login) in &logins {
+        if let (Ok(login), Some(node)) = (login, mesh.nodes.get(&id.node)) {
+            let target = Target {
+                mesh: mesh.name.clone(),
+                node: Arc::new(node.clone()),
+            };
+            let (_, logins) = sessions.entry(&id.node).or_insert((target, Vec::new()));
+            logins.push(login.clone());
+        }
+    }
+    let results = machines
+        .log_in(sessions.into_values().collect())
+        .into_iter();
+    let mut results = BTreeMap::from_iter(results.map(|(node, all)| (node, all.into_iter())));
+    let outcome = |(id, login): (&BindingId, LoginResult<Login>)| {
+        let endpoint = login.as_ref().ok().map(|login| Endpoint {
+            host: login.host.clone(),
+            port: login.port,
+        });
+        let result = login.and_then(|_| {
+            let result = results.get_mut(&id.node).and_then(Iterator::next);
+            result
+                .unwrap_or_else(|| Err(LoginErrorKind::Untested.with("the machine gave no result")))
+        });
+        (id.clone(), Outcome { endpoint, result })
+    };
+    logins.into_iter().map(outcome).collect()
+}
+
+impl Run<'_> {
+    pub(super) fn log_in(&mut self, subjects: &[Subject]) -> Result<Outcomes, StoreError> {
+        if subjects.is_empty() {
+            return Ok(Outcomes::new());
+        }
+        let wanted = stored_values(subjects);
+        let stored = match wanted.is_empty() {
+            true => Contents::new(),
+            false => self.state.contents(&wanted)?,
+        };
+        self.state.before_contact()?;
+        Ok(log_in(
+            &*self.inputs.remote.machines,
+            self.inputs.mesh,
+            subjects,
+            &stored,
+        ))
+    }
+}

@@ -1,0 +1,217 @@
+#!/usr/bin/env bash
+# bed: a binding that does not log in is held back or reported (without a variant: PostgreSQL)
+# needs: root sshd openssl busybox postgresql
+# default: redis mariadb
+# all: postgresql-18 valkey-9 mysql-9
+# needs@redis: root sshd openssl busybox redis-server
+# needs@mariadb: root sshd openssl busybox mariadbd
+# needs@postgresql-18: root sshd openssl busybox postgresql conda:postgresql-18
+# needs@valkey-9: root sshd openssl busybox conda:valkey-9
+# needs@mysql-9: root sshd openssl busybox conda:mysql-9
+# shellcheck disable=SC2016
+. "$(dirname "$0")/../support/bed.sh"
+# shellcheck source=tests/beds/support/database/common.sh
+. "$BEDS/support/database/common.sh"
+
+edit() { sed -i "$1" "$MESH/mesh.toml"; }
+probe() { grid "$1" status --probe --exit-code; }
+restart() { server_stop "$SERVER" && "${KIND}_start" "$SERVER" "$PORT" "$@"; }
+is_held_back() { # CAUSE
+  grid 4 push --behind
+  says "the new binding of shop"
+  matches "$1"
+  says "held back"
+  returns 1 get shop first
+}
+# Gives the provider its own `client`, so that its loads work whatever the consumers are told.
+administer_on_socket() {
+  [ "$KIND" != redis ] || SETTINGS=", client = ['redis-cli', '-s', '$SERVER/socket']"
+}
+
+refusals() {
+  delete_account "$(entry shop username)"
+  grid 4 push borealis
+  matches "shop is unhealthy: cannot log in to db at 127.0.0.1:$PORT: .*($LOGIN_FAILED|not allowed|sha256_password)"
+  says '`grid push atlas` repairs its accounts'
+  silent "$(entry shop password)"
+  grid 4 push --behind
+  grid 0 push atlas
+  says "logged in to db as shop from borealis"
+  probe 0
+  read_only on
+  probe 6
+  says "cannot write to db"
+  read_only off
+  seen "a deleted account failed every push until its repair, and the probe found a read-only server"
+}
+
+certificates_of_server() {
+  certificates
+  local tls
+  case $KIND in
+  postgresql) chown postgres "$B/tls.key" && tls=(-c ssl=on -c ssl_cert_file="$B/tls.pem" -c ssl_key_file="$B/tls.key") ;;
+  mysql) tls=(--ssl-cert="$B/tls.pem" --ssl-key="$B/tls.key") ;;
+  redis) tls=(--tls-port $((PORT + 1)) --tls-cert-file "$B/tls.pem" --tls-key-file "$B/tls.key" --tls-auth-clients no) ;;
+  esac
+  cp "$B/other-ca.pem" "$MESH/ca.pem"
+  grid 0 rotate db/shop
+  SETTINGS="$SETTINGS, tls = true, ca = 'ca.pem'" declare_mesh
+  [ "$KIND" != redis ] || edit "s/port = $PORT,/port = $((PORT + 1)),/"
+  is_held_back "does not offer TLS|connection refused|certificate verification failed"
+  restart "${tls[@]}"
+  is_held_back "certificate verification failed"
+  cp "$B/ca.pem" "$MESH/ca.pem"
+  edit 's/host = "127.0.0.1"/host = "localhost"/'
+  if [ "$KIND" = redis ]; then is_held_back "hostname mismatch"; fi
+  edit 's/host = "localhost"/host = "127.0.0.1"/'
+  grid 0 push --behind
+  says "logged in to db as shop from borealis"
+  MANAGED=1 returns 1 get shop first
+  expect bed.shop.2 entry shop username
+  push
+  seen "the consumer kept its old account until the server's certificate was valid"
+}
+
+wrong_port() { declare_mesh && edit "s/port = $PORT,/port = $SSH_PORT,/; s/\"127.0.0.1\"/\"$(address atlas)\"/"; }
+is_sent() { # EXIT
+  grid "$1" push --behind
+  silent "held back"
+  expect "$SSH_PORT" entry shop port
+}
+exemptions() {
+  wrong_port
+  grid 0 plan
+  says "test the login of shop on borealis to db"
+  is_held_back "the answer belongs to another protocol"
+  grid 0 rotate db/shop --cut
+  is_sent 4
+  push
+  CONSUMERS[shop]='wait = false'
+  wrong_port
+  is_sent 4
+  CONSUMERS[shop]='test_login = false'
+  wrong_port
+  is_sent 0
+  probe 0
+  CONSUMERS[shop]=''
+  push
+  echo 'files = [{ path = "code", content = "2" }]' >>"$MESH/mesh.toml"
+  grid 0 plan
+  silent "test the login"
+  grid 0 push --behind
+  edit "s/port = $PORT,/port = $SSH_PORT,/; s/\"127.0.0.1\"/\"$(address atlas)\"/"
+  grid 4 rollback shop
+  silent "held back"
+  lacks borealis services/shop/code
+  push
+  seen 'a cut, a rollback and `wait = false` were not held back, and `test_login = false` ended the test'
+}
+
+outages() {
+  admin CONFIG SET maxclients 1
+  exec 9<>"/dev/tcp/127.0.0.1/$PORT"
+  grid 4 push borealis
+  says "max number of clients reached"
+  exec 9>&-
+  within 5 admin CONFIG SET maxclients 100
+  grid 0 push --behind
+
+  rm -f "$SERVER/dump.rdb" && mkdir "$SERVER/dump.rdb"
+  admin BGSAVE
+  within 10 is 1 sh -c "redis-cli -p $PORT PING | grep -c MISCONF"
+  probe 6
+  says "cannot write to db at 127.0.0.1:$PORT: MISCONF"
+  rmdir "$SERVER/dump.rdb"
+  server_stop "$SERVER"
+  grid 0 push borealis
+  says "warning: shop on borealis cannot connect to db at 127.0.0.1:$PORT: connection refused"
+  start
+  seen "a server without connections or a disk was an error, and a stopped one a warning for a foreign process"
+}
+
+is_open() { redis_admin "$SERVER" ACL USERS | grep -cx bed.report.1; }
+undone_edit() {
+  local kept
+  grid 0 issue db/report --outside
+  printf '[services.worker]\nnode = "atlas"\napply = ["false"]\n' >>"$MESH/mesh.toml"
+  grid 4 push atlas
+  says "stays loaded"
+  kept=$B/machines/atlas/lists
+  cp -a "$kept" "$B/kept"
+  expect 1 is_open
+  declare_mesh
+  grid 0 revoke db/report
+  grid 0 push --behind
+  expect 0 is_open
+
+  # The state in which 0.1.4 left the machine.
+  cp -aT "$B/kept" "$kept"
+  sh "$kept"/*/db/load < <(cat "$kept"/*/db/list)
+  expect 1 is_open
+  probe 6
+  says "the grant list of a failed push"
+  grid 0 push atlas
+  expect 0 is_open
+  probe 0
+  seen "an account of a failed push was closed after the edit was undone"
+}
+
+# Runs the local machines in a mount namespace without these programs.
+without() { # PROGRAM...
+  local hide='' name
+  for name; do hide+="for f in /usr/bin/$name /bin/$name; do [ ! -x \$f ] || mount --bind /dev/null \$f; done; "; done
+  PATH=$B/bin:/usr/bin:/bin unshare --mount sh -c "$hide"'exec "$@"' sh "$GRID" --mesh "$MESH" push --all >"$OUT" 2>&1 ||
+    fail "the push without $* failed"
+}
+other_machines() {
+  local name MESH=$B/local
+  mkdir "$MESH" "$B/bin"
+  printf '%s\n' '[mesh]' 'name = "local"' '[defaults]' 'courier = "local"' '[nodes]' 'a.root = "a"' 'b.root = "b"' \
+    '[services]' "db = { node = 'a', provides = { $(server_provides "$SERVER") } }" >"$MESH/mesh.toml"
+  for name in app{1..6}; do echo "$name = { nodes = ['a', 'b'], consumes = ['db'] }"; done >>"$MESH/mesh.toml"
+  ln -s "$(command -v busybox)" "$B/bin/nc"
+  without bash
+  expect 6 grep -c "logged in to db as app. from 2 machines" "$OUT"
+  rm "$B/bin/nc"
+  without bash nc
+  expect 6 grep -c "^note: .* has an untested login .*neither bash nor nc" "$OUT"
+  edit 's/host = "127.0.0.1"/host = "db.invalid"/'
+  grid 0 push --all
+  silent "db.invalid"
+  seen "nc replaced bash, --all took one machine for each account, and a local machine tested only a loopback host"
+}
+
+recreated_cluster() {
+  cat >>"$MESH/mesh.toml" <<END
+[services.blog]
+node = "atlas"
+consumes = ["db"]
+migrate = ["sh", "-c", '$SERVER/bin/psql -w "\$(cat bindings/db/uri)" -c "CREATE TABLE IF NOT EXISTS t AS SELECT 1"']
+END
+  grid 0 push --all
+  server_stop "$SERVER"
+  rm -r "$SERVER"
+  start
+  grid 4 push --all
+  grid 0 push --all --accept-data db
+  expect 1 admin 'SELECT * FROM t' -d blog
+
+  disable_account bed.blog.1
+  echo 'files = [{ path = "code", content = "2" }]' >>"$MESH/mesh.toml"
+  grid 4 push atlas
+  says "blog on atlas cannot log in to db"
+  grid 0 push atlas --resume
+  seen "lost accounts returned before a migration on the server's own machine"
+}
+
+start
+administer_on_socket
+push
+says "logged in to db as shop from borealis"
+put shop first 1
+refusals
+certificates_of_server
+case $KIND in
+postgresql) recreated_cluster ;;
+redis) for scenario in exemptions outages undone_edit other_machines; do "$scenario"; done ;;
+esac
