@@ -193,6 +193,10 @@ fn rejected_evidence_fails_the_probe_and_an_unread_site_is_not_clean() {
         true
     );
 
+    bench.edit(
+        "[signals]\n",
+        "[signals]\nsettings.special_addresses = true\n",
+    );
     // No SSH server listens at the address of this test's daemon.
     let silent = format!(
         "[nodes.caelum]\ncourier = 'ssh'\naddress = '{}'\nport = 19099\n",

@@ -84,11 +84,10 @@ impl SiteHealth {
 
     fn without_status(error: &StatusError) -> Self {
         let (severity, crosses) = match error {
-            StatusError::Denied => (Severity::Warning, None),
+            // The default `check` fails in these cases. With another, the state may be out of sight, as in a container.
+            StatusError::Denied | StatusError::Missing => (Severity::Warning, None),
             StatusError::Unread(_) => (Severity::Fault, None),
-            StatusError::Missing | StatusError::Stopped | StatusError::OtherSite(_) => {
-                (Severity::Fault, Some(false))
-            }
+            StatusError::Stopped | StatusError::OtherSite(_) => (Severity::Fault, Some(false)),
         };
         let has_started = !matches!(error, StatusError::Missing);
         let mut health = Self {
@@ -107,7 +106,7 @@ enum StatusError {
     Unread(String),
     #[error("failed to read status.json: permission denied")]
     Denied,
-    #[error("the daemon has not started: its state directory has no status.json")]
+    #[error("the daemon's state directory has no status.json")]
     Missing,
     #[error("the daemon is not running")]
     Stopped,
