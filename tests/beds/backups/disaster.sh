@@ -8,6 +8,7 @@
 # shellcheck source=tests/beds/support/bare.sh
 . "$BEDS/support/bare.sh"
 manual=$BEDS/../../docs/tasks/backups.md
+export MAIL_PASSWORD="two words"
 if [ "${BED_VARIANT-}" = mariadb ]; then
   kind=mysql server=mariadb-server client=mariadb-client
   cat <<'END'
@@ -32,7 +33,8 @@ follow() { # TEXT
 install_timer() {
   local unit home=/home/deploy
   at vault useradd -m deploy
-  at vault install -D /dev/stdin /usr/local/bin/grid <"$GRID"
+  at vault install -D /dev/stdin $home/.cargo/bin/grid <"$GRID"
+  at vault install -m 600 /dev/stdin $home/grid.env <<<"MAIL_PASSWORD='$MAIL_PASSWORD'"
   at vault install -D -m 600 /dev/stdin $home/.config/grid/identity.txt <"$XDG_CONFIG_HOME/grid/identity.txt"
   at vault mkdir $home/mesh
   tar -cC "$MESH" . | at vault tar -xC $home/mesh
@@ -67,6 +69,7 @@ atlas = { address = "$(address atlas)" }
 web = { address = "$(address web)" }
 [secrets]
 key.generate = 32
+mail.env = "MAIL_PASSWORD"
 [services.db]
 node = "atlas"
 packages = ["$server"]
@@ -78,7 +81,7 @@ user = "shop"
 consumes = ["db"]
 persist = ["media/"]
 files = [{ path = "server.pl", source = "server.pl" }, { path = "sql", source = "sql" }]
-env = { KEY = "{{ secrets.key }}" }
+env = { KEY = "{{ secrets.key }}", MAIL_PASSWORD = "{{ secrets.mail }}" }
 migrate = ["sh", "sql", "CREATE TABLE IF NOT EXISTS orders (id serial)"]
 run.web = ["perl", "server.pl"]
 check = { http = "http://127.0.0.1:8000/", contains = "orders" }
@@ -110,6 +113,11 @@ machines vault
 install_timer
 within 300 has_finished
 says Finished
+# The guide's scheduled probe uses the same files, in the environment of cron.
+probe=$(manual=$REPOSITORY/docs/guide/server.md block text MAILTO | cut -s -d ' ' -f 6-)
+at vault ln -s mesh /home/deploy/shop
+at vault runuser -u deploy -- env -i HOME=/home/deploy PATH=/usr/bin:/bin sh -c "$probe; echo \"\$report\"" >"$OUT"
+matches 'web +current'
 at web systemctl stop ssh
 ! at vault systemctl start grid-backup 2>/dev/null || fail "an incomplete backup did not fail the unit"
 at vault tar -cC /home/deploy backups | tar -x
