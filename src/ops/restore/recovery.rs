@@ -4,6 +4,7 @@
 //! the writes since the first.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
 use std::slice;
 
 use super::{Restore, RestoredArchive, open_archive};
@@ -59,7 +60,6 @@ pub(crate) struct Recovery {
 }
 
 impl Recovery {
-    /// A service whose parts are all empty gets the last archive with content, if `emptied` names one.
     pub fn open(
         directory: &BackupDirectory,
         emptied: &[EmptiedPart],
@@ -69,20 +69,8 @@ impl Recovery {
         let (mut archives, mut notes) = (BTreeMap::new(), Vec::new());
         for name in &directory.index.services {
             let parts = Vec::from_iter(emptied.iter().filter(|part| part.service == *name));
-            let newest = parts.iter().max_by_key(|part| &part.last_content);
-            let substitute = newest.filter(|_| directory.has_only_empty_parts(name));
-            let file =
-                substitute.map_or_else(|| directory.archive(name), |part| part.archive.clone());
-            for part in parts.iter() {
-                notes.push(match part.archive == file {
-                    true => format!("{part}, so that backup is used for {name}"),
-                    false => format!(
-                        "warning: {part}; `grid restore {name} {} --only {}` brings that content back",
-                        quoted(&part.archive.to_string_lossy()),
-                        quoted(&part.name)
-                    ),
-                });
-            }
+            let file = choose_archive(directory, name, &parts);
+            notes.extend(parts.iter().map(|part| describe_emptied(part, &file)));
             archives.insert(name.clone(), open_archive(&file, identity.clone())?);
         }
         Ok(Self {
@@ -131,6 +119,7 @@ impl Recovery {
         report.is_repeated |= was_restored;
         let is_awaited =
             !missing(&state.world(&access.loaded.mesh), &service.name, |_| true).is_empty();
+        let is_recovered = was_restored && !is_awaited;
         let mut restore = Restore::plan(
             access.control(service),
             access.loaded.environment(),
@@ -139,14 +128,10 @@ impl Recovery {
             &selection(service, archive),
         )?;
         for replacement in std::mem::take(&mut restore.plan.replacements) {
-            let entry = archive.header.entries.get(replacement.index);
-            if was_restored && !is_awaited && entry.is_some_and(|entry| entry.is_empty) {
-                continue;
-            }
-            match is_missing(&restore, &replacement) {
-                Ok(true) => restore.plan.replacements.push(replacement),
-                Ok(false) if was_restored && !is_awaited => {}
-                Ok(false) => _ = report.kept.insert(service.name.clone()),
+            match decide(&restore, &replacement, is_recovered) {
+                Ok(Decision::Restore) => restore.plan.replacements.push(replacement),
+                Ok(Decision::KeepLiveData) => _ = report.kept.insert(service.name.clone()),
+                Ok(Decision::AlreadyRestored) => {}
                 Err(cause) => report
                     .problems
                     .push(DataFailure::new(Some(&service.name), cause)),
@@ -158,6 +143,56 @@ impl Recovery {
             report.archives.push(restore.summary());
         }
         Ok(())
+    }
+}
+
+/// A service whose parts are all empty gets the last archive with content, if `emptied` names one.
+fn choose_archive(
+    directory: &BackupDirectory,
+    name: &ServiceName,
+    emptied: &[&EmptiedPart],
+) -> PathBuf {
+    match emptied.iter().max_by_key(|part| &part.last_content) {
+        Some(newest) if directory.has_only_empty_parts(name) => newest.archive.clone(),
+        _ => directory.archive(name),
+    }
+}
+
+fn describe_emptied(part: &EmptiedPart, chosen: &Path) -> String {
+    let name = &part.service;
+    if part.archive == chosen {
+        return format!("{part}, so that backup is used for {name}");
+    }
+    format!(
+        "warning: {part}; `grid restore {name} {} --only {}` brings that content back",
+        quoted(&part.archive.to_string_lossy()),
+        quoted(&part.name)
+    )
+}
+
+/// The treatment of one database or path.
+enum Decision {
+    Restore,
+    KeepLiveData,
+    AlreadyRestored,
+}
+
+/// `is_recovered`: an earlier command has restored this archive, and no service waits for its data.
+fn decide(
+    restore: &Restore<'_>,
+    replacement: &Replacement,
+    is_recovered: bool,
+) -> Result<Decision> {
+    let entry = restore.archive.header.entries.get(replacement.index);
+    // An empty entry would look missing after every restore.
+    if is_recovered && entry.is_some_and(|entry| entry.is_empty) {
+        Ok(Decision::AlreadyRestored)
+    } else if is_missing(restore, replacement)? {
+        Ok(Decision::Restore)
+    } else if is_recovered {
+        Ok(Decision::AlreadyRestored)
+    } else {
+        Ok(Decision::KeepLiveData)
     }
 }
 
