@@ -74,3 +74,18 @@ fn invalid_settings_are_reported() {
         result.prints(message);
     }
 }
+
+#[test]
+fn a_new_broker_is_closed_or_named() {
+    let bench = Bench::bare();
+    bench.file(
+        "mesh.toml",
+        "[mesh]\nname = 'shop'\n[nodes.box]\n[services.mq]\nnode = 'box'\n\
+         packages = ['rabbitmq-server']\nprovides = { kind = 'rabbitmq', host = '127.0.0.1' }",
+    );
+    bench.grid(&["check"]).exits(0).prints("25672 (mq on box)");
+    bench.edit("[nodes.box]", "[nodes.box]\nfirewall = true");
+    bench.grid(&["plan"]).exits(0).prints("start grid-firewall");
+    bench.edit("firewall = true", "firewall.brokers = false");
+    assert!(!bench.grid(&["plan"]).exits(0).all().contains("firewall"));
+}

@@ -7,10 +7,10 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 
 use crate::compose::World;
-use crate::mesh::extensions::firewall::{FIREWALL_SERVICE, is_closable};
-use crate::mesh::{Extensions, Node};
+use crate::mesh::extensions::firewall::{BROKER_CLUSTER_PORTS, FIREWALL_SERVICE, is_closable};
+use crate::mesh::{Extensions, Mesh, Node};
 
-use crate::state::sent::Machine;
+use crate::state::sent::{Fleet, Machine};
 
 use crate::types::ServiceName;
 
@@ -21,6 +21,8 @@ const DERIVED_PORTS: Range<u16> = 20_000..32_000;
 pub(super) enum PortKind {
     Database,
     Web,
+    /// Only the machines of one broker connect to it.
+    Cluster,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -43,6 +45,7 @@ impl Port {
         let kind = match self.kind {
             PortKind::Database => "database",
             PortKind::Web => "web",
+            PortKind::Cluster => "cluster",
         };
         format!("port.{kind}.{}.{}", self.number, self.service)
     }
@@ -52,6 +55,7 @@ impl Port {
         let kind = match words.next()? {
             "database" => PortKind::Database,
             "web" => PortKind::Web,
+            "cluster" => PortKind::Cluster,
             _ => return None,
         };
         let number = words.next()?.parse().ok()?;
@@ -75,7 +79,7 @@ pub(super) fn recorded(machine: &Machine) -> impl Iterator<Item = Port> {
 
 /// Whether a recorded port may still have a listener that the declaration does not show.
 fn may_listen(port: &Port, machine: &Machine, extensions: &Extensions) -> bool {
-    if port.kind == PortKind::Database {
+    if port.kind != PortKind::Web {
         return true; // removing a provider does not stop its server
     }
     let declared = extensions.service(&port.service).web_ports().pop();
@@ -96,6 +100,34 @@ fn former_providers<'a>(world: &World<'a>, node: &Node) -> impl Iterator<Item = 
             .any(|place| place.node == node.name && place.server.is_some())
             .then_some(name)
     })
+}
+
+/// Whether the machine has had the broker `name` with open ports, so that it may have clients that grid does not know.
+fn has_open_broker(machine: &Machine, name: &ServiceName) -> bool {
+    machine.holds(name).is_some() && recorded(machine).all(|port| port.kind != PortKind::Cluster)
+}
+
+/// A warning for each broker that stays open although its machine has a firewall.
+pub(crate) fn open_brokers(mesh: &Mesh, extensions: &Extensions, fleet: &Fleet) -> Vec<String> {
+    let mut warnings = Vec::new();
+    for (name, service) in &mesh.services {
+        let ports = extensions.service(name).broker_ports(service);
+        let ports = Vec::from_iter(ports.iter().map(u16::to_string)).join(", ");
+        for node in service.nodes.iter().filter(|_| !ports.is_empty()) {
+            let firewall = extensions.node(node).enabled_firewall();
+            if firewall.is_some_and(|firewall| firewall.closes_brokers.is_none())
+                && fleet
+                    .get(node)
+                    .is_some_and(|machine| has_open_broker(machine, name))
+            {
+                warnings.push(format!(
+                    "ports open to every network: {ports} ({name} on {node}); set `firewall = {{ brokers = true }}` to \
+                     close them, or `brokers = false` to keep them open"
+                ));
+            }
+        }
+    }
+    warnings
 }
 
 pub(super) fn select(world: &World<'_>, extensions: &Extensions, node: &Node) -> BTreeSet<Port> {
@@ -123,6 +155,18 @@ pub(super) fn select(world: &World<'_>, extensions: &Extensions, node: &Node) ->
                 .into_iter()
                 .map(|port| Port::new(port, PortKind::Web, name)),
         );
+        let firewall = extensions.node(&node.name).enabled_firewall();
+        let closes_brokers = firewall.and_then(|firewall| firewall.closes_brokers);
+        for number in settings.broker_ports(service) {
+            let port = match BROKER_CLUSTER_PORTS.contains(&number) {
+                true => Port::new(number, PortKind::Cluster, name),
+                false => Port::new(number, PortKind::Database, name),
+            };
+            match closes_brokers.unwrap_or_else(|| !has_open_broker(machine, name)) {
+                true => ports.insert(port),
+                false => ports.remove(&port),
+            };
+        }
         // A provider may take over a closed port without `listen`, and its consumers need the port too.
         let provided = service.provides.as_ref().map(|provides| provides.port);
         let inherited = provided.filter(|number| {

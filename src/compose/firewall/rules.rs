@@ -8,9 +8,8 @@ use crate::compose::World;
 use crate::compose::replacements::domains::route_of;
 use crate::compose::rules::grants;
 use crate::mesh::extensions::firewall::Firewall;
-use crate::mesh::extensions::setup::is_loopback;
 use crate::mesh::{Extensions, Node};
-use crate::types::{NodeName, ServiceName};
+use crate::types::{NodeName, ServiceName, is_loopback};
 
 /// Hosts and ports.
 pub(crate) type Endpoints = BTreeSet<(String, u16)>;
@@ -85,6 +84,9 @@ impl<'a> Rules<'a> {
     }
 
     fn clients_of(&self, port: &Port) -> Vec<Client> {
+        if port.kind == PortKind::Cluster {
+            return Vec::new();
+        }
         let route = route_of(&port.service);
         let mut clients = self.consumers(&port.service);
         if let (PortKind::Web, Some(route)) = (port.kind, &route) {
@@ -120,6 +122,7 @@ impl<'a> Rules<'a> {
                 None,
                 self.extensions.service(&port.service).web_ports().pop()?,
             ),
+            PortKind::Cluster => return None,
             PortKind::Database => {
                 let provides = service.provides.as_ref()?;
                 let is_assigned = service.nodes.contains(&self.node.name);
@@ -159,6 +162,9 @@ impl<'a> Rules<'a> {
             .map(|client| client.node)
             .collect();
         let mut sources = BTreeSet::new();
+        if port.kind == PortKind::Cluster {
+            nodes.extend(self.machines(&port.service).into_iter().cloned());
+        }
         if port.kind == PortKind::Database {
             // The machines of one provider replicate from each other, or administer one server.
             let declared = self.world.mesh.services.get(&port.service).into_iter();
@@ -181,7 +187,7 @@ impl<'a> Rules<'a> {
             .mesh
             .nodes
             .values()
-            .filter(|node| node.name != self.node.name);
+            .filter(|node| node.name != self.node.name && port.kind != PortKind::Cluster);
         for node in others {
             sources.extend(
                 self.world
@@ -197,12 +203,13 @@ impl<'a> Rules<'a> {
     /// The lines `close PORT` and `admit PORT SOURCE`.
     pub fn text(&self) -> String {
         let mut lines = BTreeSet::new();
-        for Port { number, .. } in &self.ports {
+        for Port { number, kind, .. } in &self.ports {
             lines.insert(format!("close {number}\n"));
             lines.extend(
                 self.settings
                     .allow
                     .iter()
+                    .filter(|_| *kind != PortKind::Cluster)
                     .map(|network| format!("admit {number} {network}\n")),
             );
         }
@@ -218,7 +225,9 @@ impl<'a> Rules<'a> {
         let mut accounts = BTreeSet::new();
         for Port {
             number, service, ..
-        } in self.active_ports()
+        } in self
+            .active_ports()
+            .filter(|port| port.kind != PortKind::Cluster)
         {
             for grant in &grants::list(self.world, service) {
                 let provision = self.world.provisions.get(service, &grant.consumer);

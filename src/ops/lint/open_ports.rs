@@ -22,7 +22,8 @@ pub(super) fn run(loaded: &Loaded) -> Option<String> {
                 .web_ports()
                 .into_iter()
                 .filter(|_| !is_local)
-                .chain(settings.server_port(service, node));
+                .chain(settings.server_port(service, node))
+                .chain(settings.broker_ports(service));
             for port in opened.filter(|port| is_closable(*port, node)) {
                 ports.insert(port);
                 nodes.insert(&node.name);

@@ -9,6 +9,7 @@ use super::{
     Declaration, DryRunStore, Frontend, Notice, Observer, Preparation, Presentation, PushRequest,
     preview, refuse_renamed,
 };
+use crate::compose::firewall::open_brokers;
 use crate::compose::sources::Sources;
 use crate::delivery::{Dispatch, Gate};
 use crate::ops::lint::hazards;
@@ -48,6 +49,7 @@ impl<'a> DryRun<'a> {
         let sources: Arc<dyn Sources> = sources;
         let warnings = [
             data_left_behind(loaded, &state.fleet),
+            open_brokers(mesh, &loaded.extensions(), &state.fleet),
             pending_images(&state.world(mesh), &loaded.extensions()),
             hazards(directory, loaded, &sources),
         ];

@@ -7,6 +7,7 @@ use super::journal::PushLog;
 use super::journaling_store::JournalingStore;
 use super::refusal::refuse_superseded;
 use super::{Declaration, Frontend, Notice, Presentation, Purpose, PushRequest, refuse_renamed};
+use crate::compose::firewall::open_brokers;
 use crate::compose::sources::Sources;
 use crate::mesh::Mesh;
 use crate::ops::lint::hazards;
@@ -122,6 +123,12 @@ fn check_declaration<F: Frontend>(
 
 fn warnings(writing: &Writing, request: &PushRequest, sources: &Arc<dyn Sources>) -> Vec<String> {
     let mut warnings = hazards(&writing.folder, &writing.loaded, sources);
+    let loaded = &writing.loaded;
+    warnings.extend(open_brokers(
+        &loaded.mesh,
+        &loaded.extensions(),
+        &writing.state.fleet,
+    ));
     let records = writing.state.deployments.data.services.values();
     let is_moving = records
         .flat_map(|data| &data.transfer)

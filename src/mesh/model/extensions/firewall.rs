@@ -1,11 +1,18 @@
 //! A machine's `firewall`. It concerns only the ports that grid has opened.
 
+use std::collections::BTreeSet;
+
 use super::ServiceExtensions;
-use super::setup::is_loopback;
 use crate::mesh::{Node, Service};
+use crate::types::is_loopback;
 
 /// The generated service that has a machine's rules.
 pub(crate) const FIREWALL_SERVICE: &str = "grid-firewall";
+
+/// Erlang's port mapper and distribution.
+pub(crate) const BROKER_CLUSTER_PORTS: [u16; 2] = [4369, 25672];
+/// A broker with TLS listens here too.
+const AMQP_PORT: u16 = 5672;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Firewall {
@@ -14,6 +21,8 @@ pub(crate) struct Firewall {
     pub allow: Vec<String>,
     /// Whether a port is closed although it has other clients.
     pub is_confirmed: bool,
+    /// `None` closes only new brokers, because earlier releases left the others open.
+    pub closes_brokers: Option<bool>,
 }
 
 /// Whether the firewall may close `port` on `node`.
@@ -29,6 +38,24 @@ impl ServiceExtensions {
         let is_opened =
             self.setup.listener.is_some() || self.application.container_port().is_some();
         (is_opened && !is_loopback(host)).then_some(provides.port)
+    }
+
+    /// The ports of a RabbitMQ from `packages`, which listens on every address.
+    pub fn broker_ports(&self, service: &Service) -> BTreeSet<u16> {
+        let is_installed = self
+            .setup
+            .packages
+            .iter()
+            .any(|package| package == "rabbitmq-server");
+        match &service.provides {
+            Some(provides) if is_installed && provides.provider.name() == "rabbitmq" => {
+                [provides.port, AMQP_PORT]
+                    .into_iter()
+                    .chain(BROKER_CLUSTER_PORTS)
+                    .collect()
+            }
+            _ => BTreeSet::new(),
+        }
     }
 
     /// The ports of `web`. The balancers use the last one.

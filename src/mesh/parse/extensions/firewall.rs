@@ -29,6 +29,7 @@ pub(super) fn read(raw: &raw::Node, problems: &mut Vec<Problem>) -> Option<Firew
         is_enabled: true,
         allow,
         is_confirmed: table.confirmed,
+        closes_brokers: table.brokers,
     })
 }
 

@@ -217,6 +217,8 @@ pub(crate) struct Firewall {
     /// Closes a port although it has other clients or manually issued accounts.
     #[serde(default)]
     pub confirmed: bool,
+    /// Closes the ports of a RabbitMQ from `packages`. Default: only if the firewall is on when grid installs it.
+    pub brokers: Option<bool>,
 }
 
 impl Node {
