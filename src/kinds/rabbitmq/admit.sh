@@ -261,11 +261,27 @@ Load = fun (Changes) ->
             failed
     end
 end,
+% A node keeps its data in a directory of its own name, so it starts empty after a change of the host name.
+OtherNodes = fun () ->
+    Own = try rabbit:data_dir() catch error:undef -> rabbit_mnesia:dir() end,
+    Parent = filename:dirname(Own),
+    Names = [filename:dirname(Store) || Store <- filelib:wildcard("*@*/msg_stores", Parent)],
+    [filename:join(Parent, Name) || Name <- Names -- [filename:basename(Own)]]
+end,
+ReportIfEmpty = fun () ->
+    #{<<"users">> := Listed} = rabbit_json:decode(base64:decode(Encoded)),
+    Held = rabbit_json:decode(rabbit_json:encode(rabbit_definitions:list_users() ++ rabbit_definitions:list_vhosts())),
+    Listed =:= [] orelse lists:any(Ours, Held) orelse begin
+        io:format("grid-empty~n"),
+        [io:format("grid-other-node: ~ts~n", [Directory]) || Directory <- OtherNodes()]
+    end
+end,
 Verdict = try
     case Lacking =:= [] andalso rabbit:is_running() of
         false when Lacking =/= [] -> unsupported;
         false -> starting;
         true ->
+            catch ReportIfEmpty(),
             case Plan() of
                 {[], []} ->
                     Say({"the broker matches the grant list", []}),
@@ -293,11 +309,25 @@ evaluate() {
 	expression | ctl_stdin eval
 }
 
+# Reports a broker that has no user or vhost with the tag. $1 has the directories of other nodes. A check follows an
+# earlier load, but a load may be the first.
+report_empty() {
+	[ "$mode" = check ] || [ "$1" ] || return 0
+	echo "grid-note: warning: the broker is empty: it has none of this provider's users, vhosts or messages" >&2
+	[ -z "$1" ] || emit "$1" | sed 3q | while IFS= read -r other; do
+		echo "grid-note: warning: $other has the data of another node, as after a change of the host name;" \
+			"to use it, make ${other##*@} resolve, set NODENAME=${other##*/} in rabbitmq-env.conf and restart" >&2
+	done
+}
+
 list=$(cat)
 
 if [ "${GRID_RABBITMQ:-}" != public ]; then
 	retry evaluate
 	says=$(emit "$answer" | sed -n 's/^grid-says: //p')
+	case $answer in
+	*grid-empty"$newline"*) report_empty "$(emit "$answer" | sed -n 's/^grid-other-node: //p')" ;;
+	esac
 	case $verdict in
 	done)
 		emit "$says"
@@ -489,6 +519,7 @@ retry ctl -q await_startup </dev/null
 [ "$status" -eq 0 ] || give_up
 want=$(emit "$list" | flatten)
 plan
+[ -z "$users" ] || [ "$(records "$held" user 1 yes)$(records "$held" vhost 1 yes)" ] || report_empty ''
 [ "$mode" = check ] || [ -z "$gone" ] || while IFS= read -r user; do
 	change delete_user "$user"
 done <<EOF
