@@ -2,10 +2,11 @@
 # Acts on the running containers of a service: ACTION ROOT SERVICE RUNNING [NEXT RUN]
 # RUNNING and NEXT are the release directories before and after a restart, and RUN is a name in set-aside/.
 #
-#   check       fails if a container has an SQLite database that a restart would delete
-#   review      also names the other written directories, each once
+#   check       fails if a container has an SQLite database that a restart would delete, or files that find no room
+#   review      fails for such a database, and warns of the other written directories
 #   check-room  fails if the databases could not be set aside
-#   set-aside   stops each container that has such a database, and saves the database
+#   set-aside   stops each container that has written files, and saves those
+#   end-overlap does the same for the temporary instance of the web process
 #   copy-early  sets aside a copy of the paths that become persistent, while the container runs
 #   drop-early  deletes that copy, unless the container's own files are gone and never reached their volume
 #   connect     restores the containers' connections to other hosts
@@ -15,7 +16,7 @@
 set -u
 umask 022
 running=$4 next=${5:-/dev/null} run_name=${6-} GRID_RELEASE=$current
-at_risk="" data_directories="" code_directories=""
+prefix=grid at_risk="" data_directories="" code_directories=""
 
 print_volumes() { cut -s -f3 "$1/commands/$service/persist" 2>/dev/null; }
 
@@ -24,7 +25,7 @@ for_each_container() {
 	local mesh copy
 	mesh=$(head -qc 300 "$running/manifest.json" "$next/manifest.json" 2>/dev/null |
 		sed -n 's/.*"mesh":"\([^"]*\)".*/\1/p' | head -n 1)
-	for copy in "$copies/grid.$mesh.$service".*/; do
+	for copy in "$copies/$prefix.$mesh.$service".*/; do
 		container=$(basename "$copy")
 		[ -d "$copy" ] && [ "$(unit_property Type)" != oneshot ] || continue
 		read -r engine <"$root/engine" || exit
@@ -72,34 +73,34 @@ report_databases() {
 	say "$text; to keep $rest, set: $(print_persist_line)"
 	exit 3
 }
-# Names the directories of the lines $1, from `list_unnamed_files`. $2 ends the note.
-name_once() {
-	local directories
-	[ "$1" ] || return 0
-	directories=$(say "$1" | cut -f1 | sort -u)
-	say "grid-note: each restart deletes the files that $container writes in $(say "$directories" | print_first 8)$2"
-	say "$directories" >>"$named_directories"
-}
-review() {
-	collect_databases
-	name_once "$(list_unnamed_files)" "; \`persist\` keeps a directory"
-}
+review() { collect_databases && collect_directories; }
 
 # --- setting aside
 
 # Runs a command on the container's files whose paths are the input.
 on_files() { (cd "$files" && xargs -r -d '\n' "$@"); }
-# Whether a copy of the files $1 fits. Sets $needed and $free, in KiB.
+# Whether a copy of the files $1 fits, with a reserve of $2% of the disk or 256 MiB.
+# Sets $needed and $free, in KiB.
 has_room_for() {
 	local place="$root/set-aside"
 	[ -d "$place" ] || place=$root
 	needed=$(say "$1" | on_files du -k -- 2>/dev/null | awk '{ sum += $1 } END { printf "%.0f", sum * 1.1 + 1024 }')
 	free=$(df -Pk "$place" | awk 'NR == 2 { print $4 }')
+	needed=$((needed + $(df -Pk "$place" | awk -v share="$2" '
+		NR == 2 { reserve = $2 * share / 100 } END { print (reserve < 262144 ? int(reserve) : 262144) }')))
 	[ "$free" -gt "$needed" ]
 }
 require_room_for_databases() {
-	[ -z "$databases" ] || has_room_for "$(print_database_files)" ||
+	[ -z "$databases" ] || has_room_for "$(print_database_files)" 0 ||
 		fail "setting aside $(name_databases) of $container needs $needed KiB, but $root has $free KiB free"
+}
+name_written() { list_written_directories | cut -f1 | print_first 3; }
+describe_shortage() { say "a copy and a reserve need $needed KiB, but $root has $free KiB free"; }
+check() {
+	local remedy="free some space, or discard them with \`grid push --behind --accept-data $service\`"
+	collect_databases
+	[ "$databases" ] || [ -z "$(name_written)" ] || has_room_for "$(print_plain_files)" 5 ||
+		fail "a restart would delete the files of $container in $(name_written): $(describe_shortage); $remedy"
 }
 # Creates $aside. A send that rolls back stops two containers of the same name.
 create_aside() {
@@ -108,17 +109,48 @@ create_aside() {
 	while [ -e "$aside" ]; do aside=$first.$((number += 1)); done
 	make_private "$root/set-aside" && mkdir -p "$aside"
 }
-copy_aside() { printf %s "$1" | on_files cp -pP --parents -t "$aside" -- && sync -f "$aside"; }
+# $2 is a further option of cp.
+copy_aside() { printf %s "$1" | on_files cp -pP ${2-} --parents -t "$aside" -- && sync -f "$aside"; }
 copy_databases() { find_written_files && copy_aside "$(print_database_files)"; }
-# The operator has had no chance to keep a directory that is named only now.
-set_aside_unnamed_files() {
-	local unnamed paths outcome="failed to set aside all of them"
-	unnamed=$(list_unnamed_files)
-	[ "$unnamed" ] || return 0
-	paths=$(say "$unnamed" | cut -f2-)
-	has_room_for "$paths" && { [ "$aside" ] || create_aside; } && copy_aside "$paths" &&
-		outcome="this once, they are set aside in $aside"
-	name_once "$unnamed" "; $outcome"
+# Sets $aside, or reports the loss of the plain files. Neither a rollback nor a revocation may fail for them.
+prepare_plain_copy() {
+	names=$(name_written)
+	[ "$names" ] || return 1
+	if ! has_room_for "$(print_plain_files)" 5; then
+		report_loss "$(describe_shortage)"
+	else
+		[ "$aside" ] || create_aside || report_loss "failed to create $aside"
+	fi
+}
+report_loss() { say "grid-note: warning: files of $container in $names are lost: $1" && false; }
+copy_plain_files() {
+	if output=$(copy_aside "$(print_plain_files)" "${1-}" 2>&1); then
+		say "grid-note: set aside the files of $container from $names in $aside"
+	else
+		report_loss "${output%%"$nl"*}; the others are in $aside"
+	fi
+}
+# Fails if the container was not stopped. `hold_container` reads descriptor 8 of the main shell.
+stop_and_update_copy() {
+	(
+		trap 'kill ${!:-} 2>/dev/null' EXIT
+		hold_container
+		stop_processes
+		find_written_files
+		copy_plain_files "$1" || :
+	) || return
+} 8<"$files"
+# The first copy keeps the stop short, and outlasts an interruption.
+set_aside_plain_files() {
+	local option=--update
+	prepare_plain_copy || return 0
+	copy_aside "$(print_plain_files)" 2>/dev/null || option=""
+	# The stop for a new volume belongs to `apply`, which saves the last writes too.
+	if [ -z "$new_paths" ] && stop_and_update_copy "$option"; then
+		systemctl stop "$container.service"
+	else
+		copy_plain_files "$option"
+	fi
 }
 # The copy follows the last write. Every failure before the stop leaves the container running.
 stop_and_set_aside() {
@@ -129,7 +161,7 @@ stop_and_set_aside() {
 	stop_processes
 	insist copy_databases
 	say "grid-note: set aside $(name_databases) of $container in $aside"
-	set_aside_unnamed_files
+	! prepare_plain_copy || copy_plain_files
 	# `apply` will find no container from which to fill a new volume.
 	insist find_written_paths
 	for_each insist_on_path "$written_paths"
@@ -141,7 +173,16 @@ stop_and_set_aside() {
 }
 set_aside() {
 	aside=""
-	if [ "$databases" ]; then stop_and_set_aside; else set_aside_unnamed_files; fi
+	collect_directories
+	if [ "$databases" ]; then stop_and_set_aside; else set_aside_plain_files; fi
+}
+# The requests return to the main instance first, as in the script of `overlap`.
+end_overlap() {
+	local seconds
+	[ "$written" ] || return 0
+	seconds=$(sed -n 's/^drain_seconds=\([0-9]*\)$/\1/p' "$root/overlap/$service")
+	sh /var/lib/grid-balancer/balancer switch "$mesh.$service" main "${seconds:-30}" >/dev/null || exit
+	set_aside
 }
 
 # --- early copies
@@ -150,6 +191,7 @@ set_aside() {
 early_copies=$root/set-aside/$service/$run_name/before-stop
 copy_path_early() (
 	# The status 1 means that a file changed meanwhile.
+	# shellcheck disable=SC2317 # copy_from_container calls it
 	tar() { command tar "$@" || [ $? = 1 ]; }
 	copy_from_container "$1" "$early_copies/$container/$1"
 )
@@ -199,11 +241,13 @@ volumes=""
 read_caches "$running" "$next"
 caches=$caches$nl$container_caches
 case $action in
-check) for_each_container collect_databases ;;
+check) for_each_container check ;;
 review) for_each_container review ;;
 check-room) for_each_container require_room_for_databases ;;
-set-aside) for_each_container set_aside ;;
+set-aside) for_each_container set_aside; remember_directories ;;
+end-overlap) prefix=grid-overlap && for_each_container end_overlap ;;
 copy-early) for_each_container copy_early ;;
 drop-early) drop_early ;;
 esac
+[ "$action" != review ] || warn_of_directories
 report_databases

@@ -3,8 +3,6 @@
 
 # Chromium creates SQLite databases in .pki/.
 container_caches=".npm/$nl.pki/$nl/*/tmp/cache/$nl/*/.next/cache/"
-# Has the directories that a push has named.
-named_directories=$records/.named
 
 # Runs a function with the settings that the library's functions on lists need.
 with_lines() (
@@ -69,19 +67,22 @@ has_code() {
 	[ "$(print_difference "$found" "$added$nl$mount_points$nl$(say "$databases" | sed 's,^,/,')")" ]
 }
 
-# Prints "DIRECTORY<tab>FILE" for the other written files whose directory no push has named. A directory that the
-# container created stands for those inside it.
-list_unnamed_files() {
+# Prints the written files that are no part of a database.
+print_plain_files() {
+	print_difference "$written" "$databases$nl$(print_database_files)$nl$(say "$databases" | sed 's/$/-shm/')"
+}
+# Prints "DIRECTORY<tab>FILE" for each directory with such files, and one of them. A directory that the container
+# created stands for those inside it. Reading a database leaves journals too.
+list_written_directories() {
 	{
 		say "$added" | sed 's/^/A/'
-		sed 's/^/N/' "$named_directories" 2>/dev/null
-		print_difference "$written" "$databases" | grep -Ev -- '-(wal|shm|journal)$' | sed 's,^,F/,'
+		print_plain_files | grep -Ev -- '-(wal|shm|journal)$' | sed 's,^,F/,'
 	} | awk '
 		function parent(path) { sub("/[^/]*$", "", path); return path }
 		!/^F/ { known[$0]; next }
 		{
 			directory = parent(substr($0, 2))
 			while (parent(directory) != "" && ("A" parent(directory)) in known) directory = parent(directory)
-			if (!(("N" directory "/") in known)) print directory "/\t" substr($0, 3)
+			if (!seen[directory]++) print directory "/\t" substr($0, 3)
 		}'
 }

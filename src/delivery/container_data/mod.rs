@@ -18,6 +18,7 @@ pub(crate) fn define_in(script: &mut ShellScript) -> &mut ShellScript {
         .include(shell_library::CONTAINER_VOLUMES)
         .include(shell_library::CONTAINER_KEEP)
         .include(include_str!("files.sh"))
+        .include(include_str!("warnings.sh"))
         .include(include_str!("egress.sh"))
         .include(include_str!("actions.sh"))
         .with_prelude();

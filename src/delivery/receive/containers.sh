@@ -56,6 +56,11 @@ refuse_late_container_loss() {
 	if is_changed; then [ "$is_slow" ]; else has "$(print_disturbed | tail -n 1)" "$svc"; fi || return 0
 	require_restartable
 }
-# Precedes every stop, since a database may appear at any time. $2 is the release that follows release $1, or "-".
+# Precedes every stop, since a file may appear at any time. $2 is the release that follows release $1, or "-".
 # The stop and the copy may each take an hour.
 set_aside_container_data() { ! has_image "$1" "$2" || run_on_containers set-aside 7500 "$1" "$2"; }
+# A failure here must neither fail the send nor replace its cause.
+set_aside_overlap_data() {
+	[ "${container_script-}" ] && has_image "$current" "$current" || return 0
+	(clear_failure && run_on_containers end-overlap 7500 "$current" - || note "$svc: $failure_text")
+}

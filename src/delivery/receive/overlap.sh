@@ -38,6 +38,7 @@ end_overlaps() {
 	list_directory "$root/overlap"
 	for path in $entries; do
 		svc=${path##*/}
+		set_aside_overlap_data
 		run_overlap end "$(with_drain_time 120)" / && rm -f "$path" && continue
 		note "the temporary instance of $svc may still run: $run_error"
 		[ "$earlier" ] || clear_failure

@@ -1,6 +1,5 @@
 # shellcheck shell=sh disable=SC2154
 # Precedes health.sh, and reports the data and the network of the containers of the services $with_image.
-# Only a push, which passes ORDER, names the other written directories.
 test_containers() { # ACTION
 	output=$(timeout -k 5 "$container_seconds" sh -c "$container_script" grid "$1" \
 		"${GRID_RELEASE%/current}" "$service" "$GRID_RELEASE" 2>&1 </dev/null)
@@ -11,8 +10,7 @@ test_containers() { # ACTION
 	esac
 	printf '%s\n' "$output" | sed -n "s/^grid-note: /warning $service /p"
 }
-action=${1:+review}
 for service in $with_image; do
 	test_containers check-net
-	test_containers "${action:-check}"
+	test_containers review
 done

@@ -185,17 +185,13 @@ $(redis_provider 6383)"
 other_files() {
   application other 8084 :memory: <<<'caches = ["/index/", "*.cache"]'
   grid 0 push --all
-  silent "each restart"
+  silent "a crash or reboot"
   in_app 'mkdir -p /tmp /run /index /root/.cache /uploads/a; echo one >/uploads/a/one
     for FILE in /tmp/a /run/a /index/a /root/.cache/a /app/a.cache /app/shipped.db; do sql; done
     chown -R app /app' >/dev/null
   grid 0 push --all
-  says "writes in /uploads/;"
-  in_app 'mkdir /uploads/b /photos; echo two | tee /uploads/b/two /photos/two' >/dev/null
-  grid 0 restart app
-  says "writes in /photos/;"
-  expect two at box sh -c 'cat /var/lib/grid/other/set-aside/app/*/web/photos/two'
-  seen "caches and a database that was only read blocked nothing, and each other directory was named once"
+  says 'set: persist = ["/uploads/"]'
+  seen "caches and a database that was only read blocked nothing"
 
   in_app 'FILE=/app/shipped.db sql "INSERT INTO t VALUES (1)"' >/dev/null
   at box "$engine" kill grid-network.other.app.main >/dev/null
@@ -206,6 +202,53 @@ other_files() {
   seen "a row in the log of a shipped database stopped a repair"
 }
 
+uploads() {
+  application uploads 8085 :memory: </dev/null
+  local aside=/var/lib/grid/uploads/set-aside line='persist = ["/uploads/"]' version
+  install /dev/stdin "$MESH/base/app/cgi-bin/add" <<'END'
+#!/bin/sh
+mkdir -p /uploads && touch "/uploads/$QUERY_STRING" && printf 'Content-Type: text/plain\r\n\r\n%s\n' "$QUERY_STRING"
+END
+  oci_layout "$MESH/oci" '{"Env": ["PATH=/bin:/usr/bin"], "Cmd": ["/app/start"]}' "$MESH/base"
+  grid 0 push --all
+  for version in 2 3; do
+    at box rm -rf $aside
+    add 0 >"$B/rows"
+    write_rows &
+    edit_mesh "s/\"v[0-9]\"/\"v$version\"/"
+    grid 0 push --behind
+    says "$line"
+    wait $!
+    expect "" comm -23 <(sort "$B/rows") <(at box find $aside -type f -printf '%f\n' | sort)
+  done
+  grid 0 status --probe --exit-code
+  says "$line"
+  grid 0 backup --all "$B/backups"
+  says "$line"
+  seen "each push set aside every acknowledged upload, and the probe and the backup warned"
+
+  expect 1 add 1
+  at box mount -t tmpfs -o size=64k tmpfs $aside
+  edit_mesh s/v3/v4/
+  grid 4 push --all
+  says "KiB free"
+  edit_mesh s/v4/v3/
+  grid 0 push --all
+  grid 0 rollback app
+  says "in /uploads/ are lost"
+  at box umount $aside
+  expect 2 add 2
+  edit_mesh "s/v3/v5/; \$a $line"
+  grid 0 push --all
+  silent "a crash or reboot"
+  expect 2 in_app 'ls /uploads'
+  in_app 'echo note >/app/note' >/dev/null
+  grid 0 backup app "$B/uploads.age" --stop
+  says 'add "/app/note" to `caches`'
+  expect note at box sh -c "cat $aside/app/*/web/app/note"
+  seen "lack of room stopped a new version but no rollback, and the printed line ended the warning"
+}
+
 machines box
 install_engine box
-scenarios ignored_database beside_code emergencies other_files
+scenarios ignored_database beside_code emergencies other_files uploads

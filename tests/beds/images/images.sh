@@ -22,6 +22,7 @@ allow_containers box
 grid 0 init "$B/fresh"
 program_layer "$MESH/base" /bin/sh /bin/cat /usr/bin/perl /usr/bin/id /usr/bin/stat /bin/sleep
 mkdir -p "$MESH"/{base/etc,app/app}
+mkdir -m 777 "$MESH/base/uploads"
 echo 'app:x:4321:4321::/app:/bin/sh' >"$MESH/base/etc/passwd"
 cat >"$MESH/app/app/server.pl" <<'END'
 $SIG{TERM} = "IGNORE";
@@ -30,6 +31,7 @@ die "cannot start\n" if $version =~ /crashing/;
 socket(S, 2, 1, 0) && setsockopt(S, 1, 2, 1) && bind(S, pack("S n x12", 2, $ENV{PORT} // 80))
   && listen(S, 64) or die $!;
 while (accept(C, S)) {
+  open(UPLOAD, ">", $1) if <C> =~ m,^GET (/uploads/\d+),;
   while (<C>) { last if /^\r$/ }
   syswrite C, "HTTP/1.0 200 -\r\n\r\n$version";
   close C;
@@ -154,14 +156,23 @@ expect "4321 one two ignored" inside app 'id -u; echo "$LINES"; test -s $SERVICE
   cat $SERVICE_BINDING_ROOT/accounts/password >/dev/null && ! test -e /app/debug.log && echo ignored'
 at box systemctl start grid.bed.app.job
 expect 4321 inside app 'cat /app/media/job'
+upload() {
+  local number=0
+  while [ ! -e "$B/uploaded" ] && sleep 0.2; do ! get box /uploads/$((++number)) >/dev/null || echo $number; done
+}
+upload >"$B/uploads" &
 release v2
 earlier=$(logins box)
 grid 0 push --behind
+touch "$B/uploaded" && wait $!
+says 'persist = ["/app/media/", "/uploads/"]'
+at box sh -c "find /var/lib/grid/bed/set-aside -type f; $engine diff grid.bed.app.web" | sed 's,.*/,,' | sort >"$B/kept"
+expect "" comm -23 <(sort "$B/uploads") "$B/kept"
 expect $((earlier + 1)) logins box
 says "was killed"
 [ "$(sent)" -lt $((first / 50)) ] || fail "$(sent) KiB were sent for a small layer, after $first"
 serves v2
-seen "built and deployed twice, the second time with one layer"
+seen "built and deployed twice, the second time with one layer, and kept the uploads of both instances"
 
 key=$(inside app 'echo $KEY')
 grid 0 rotate --secret key
