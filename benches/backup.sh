@@ -1,29 +1,58 @@
 #!/usr/bin/env bash
-# Compares the time of `grid backup` with that of `ssh pg_dump | age`, and prints grid's peak memory.
+# Compares the time of `grid backup` with that of `ssh DUMP | age`, and prints the peak memory of each.
 #
-#   GRID=PROGRAM benches/backup.sh [MEBIBYTES]
+#   GRID=PROGRAM benches/backup.sh [MEBIBYTES]     pg_dump, by default of 1024 MiB
+#   GRID=PROGRAM benches/backup.sh redis [KEYS]    redis-cli --rdb, by default of a million keys, and of a tenth
 #
-# Needs root, openssh-server, postgresql and age, and three times the size, by default 1024, in temporary space.
+# Needs root, the programs of tests/setup, and three times the size in temporary space.
 . "$(dirname "$0")/../tests/beds/support/bed.sh"
-BED_VARIANT=postgresql
-# shellcheck source=tests/beds/support/database/two-servers.sh
-. "$BEDS/support/database/two-servers.sh"
-start_server db1
-grid 0 push --all
-as shop "CREATE UNLOGGED TABLE ballast AS SELECT n, repeat(md5(n::text), 32) AS text FROM generate_series(1, ${1:-1024} * 1024) n"
 recipient=$(age-keygen 2>/dev/null | age-keygen -y)
 
 measure() { # COMMAND...: prints seconds and MiB
   python3 -c 'import resource, subprocess, sys, time
 started = time.monotonic()
 subprocess.run(sys.argv[1:], stdout=sys.stderr, check=True)
-print(f"{time.monotonic() - started:.1f}", resource.getrusage(resource.RUSAGE_CHILDREN).ru_maxrss >> 10)' "$@" 2>"$OUT" || fail "$* failed"
+print(f"{time.monotonic() - started:.2f}", resource.getrusage(resource.RUSAGE_CHILDREN).ru_maxrss >> 10)' "$@" 2>"$OUT" || fail "$* failed"
 }
-peer="ssh -p $SSH_PORT -i $HOME/.ssh/id_ed25519 -o UserKnownHostsFile=$HOME/.ssh/known_hosts root@$(address db1) \
-  /sbin/runuser -u postgres -- pg_dump -h $B/db1 -p $PORT -Fc -Z0 shop | age -r $recipient -o $B/peer.age && sync $B/peer.age"
-for _ in 1 2 3; do
-  rm -f "$B"/*.age
-  echo "$(measure bash -o pipefail -c "$peer") $(measure "$GRID" --mesh "$MESH" backup db "$B/grid.age")" |
-    awk '{ printf "pg_dump | age: %s s   grid: %s s, %s MiB   ratio %.2f\n", $1, $3, $4, $3 / $1 }'
-done
-du -m "$B"/*.age
+compare() { # LABEL SSH_ARGUMENTS
+  local peer="ssh -i $HOME/.ssh/id_ed25519 -o UserKnownHostsFile=$HOME/.ssh/known_hosts $2"
+  peer+=" | age -r $recipient -o $B/peer.age && sync $B/peer.age"
+  for _ in 1 2 3; do
+    rm -f "$B"/*.age
+    echo "$(measure bash -o pipefail -c "$peer") $(measure "$GRID" --mesh "$MESH" backup db "$B/grid.age")" | awk \
+      -v label="$1" '{ printf "%s | age: %s s, %s MiB   grid: %s s, %s MiB   ratio %.2f\n", label, $1, $2, $3, $4, $3 / $1 }'
+  done
+  du -m "$B"/*.age
+}
+
+if [ "${1-}" = redis ]; then
+  # shellcheck source=tests/beds/support/bare.sh
+  . "$BEDS/support/bare.sh"
+  machines box
+  grid 0 init "$B/fresh"
+  cat >"$MESH/mesh.toml" <<END
+$(mesh_head)
+[nodes]
+box = { address = "$(address box)", user = "root" }
+[services]
+app = { node = "box", consumes = ["db"] }
+db = { node = "box", packages = ["redis-server", "zstd"], provides = { kind = "redis", host = "127.0.0.1", data = true } }
+END
+  grid 0 push --all
+  fill='for n = 1, tonumber(ARGV[1]) do redis.call("SET", "job:" .. n, redis.sha1hex(n) .. redis.sha1hex(-n)) end'
+  is_idle() { [[ $(at box redis-cli INFO persistence) != *_in_progress:1* ]]; }
+  for keys in $((${2:-1000000} / 10)) "${2:-1000000}"; do
+    at box redis-cli -e EVAL "$fill" 0 "$keys" >/dev/null
+    within 300 is_idle
+    compare "$keys keys, redis-cli --rdb" "root@$(address box) redis-cli --rdb -"
+  done
+else
+  BED_VARIANT=postgresql
+  # shellcheck source=tests/beds/support/database/two-servers.sh
+  . "$BEDS/support/database/two-servers.sh"
+  start_server db1
+  grid 0 push --all
+  as shop "CREATE UNLOGGED TABLE ballast AS SELECT n, repeat(md5(n::text), 32) AS text
+    FROM generate_series(1, ${1:-1024} * 1024) n"
+  compare pg_dump "-p $SSH_PORT root@$(address db1) /sbin/runuser -u postgres -- pg_dump -h $B/db1 -p $PORT -Fc -Z0 shop"
+fi

@@ -13,7 +13,7 @@ use crate::delivery::exec::InputEvent;
 use crate::delivery::invocation::ScriptExit;
 use crate::mesh::{Mesh, Service};
 use crate::state::data::{Item, Place};
-use crate::types::StoreId;
+use crate::types::{ServiceName, StoreId};
 
 const INSPECTION_TIMEOUT: Duration = Duration::from_secs(300);
 /// For an action whose time grows with the data.
@@ -30,12 +30,22 @@ pub(crate) enum Action {
     Inspect,
     /// Counts the dumps that are running on each database.
     CountDumps,
+    /// Counts the keys of Redis, or the messages in the vhosts that the items name.
+    Count,
     /// Lists the copies that restores and moves have replaced.
     ListReplaced,
     /// Writes the number of a copy on its server.
     Mark,
     /// Creates an empty database that no account can reach yet.
     Create,
+    /// Fails unless a Redis server can load the dump that the input describes.
+    Preflight,
+    /// Stops the processes of [`Call::consumer`].
+    StopConsumer,
+    /// Starts them again, if this transfer has stopped them.
+    StartConsumer,
+    /// Warns of the files that containers have written outside their volumes.
+    ReviewContainers,
     /// Keeps writers out.
     Shut,
     /// Prints the properties that a dump lacks.
@@ -72,6 +82,11 @@ impl Action {
             Self::ListReplaced => "replaced",
             Self::Mark => "mark",
             Self::Create => "create",
+            Self::Count => "count",
+            Self::Preflight => "preflight",
+            Self::StopConsumer => "stop-consumer",
+            Self::StartConsumer => "start-consumer",
+            Self::ReviewContainers => "review-containers",
             Self::Shut => "shut",
             Self::Describe => "describe",
             Self::Dump => "dump",
@@ -95,6 +110,10 @@ impl Action {
             Self::Rehearse => "rehearse a restore of",
             Self::Shut => "shut the writers out of",
             Self::Summarize => "verify",
+            Self::Preflight => "prepare for",
+            Self::StopConsumer => "stop a consumer of",
+            Self::StartConsumer => "start a consumer of",
+            Self::ReviewContainers => "search the containers for",
             Self::Undo => "reopen",
             Self::Finish => "switch to",
             Self::StampMigration => "record the migration of",
@@ -113,6 +132,9 @@ impl Action {
             | Self::CountDumps
             | Self::ListReplaced
             | Self::Mark
+            | Self::Count
+            | Self::Preflight
+            | Self::ReviewContainers
             | Self::Create => INSPECTION_TIMEOUT,
             _ => TRANSFER_TIMEOUT,
         }
@@ -162,6 +184,8 @@ pub(crate) struct Call<'a> {
     pub parent: Option<&'a str>,
     /// The place of the path to load in the input, if the input is a directory above that path.
     pub subpath: Option<&'a str>,
+    /// The service to stop or start.
+    pub consumer: Option<&'a ServiceName>,
 }
 
 impl<'a> Call<'a> {
@@ -176,6 +200,7 @@ impl<'a> Call<'a> {
             is_same: true,
             parent: None,
             subpath: None,
+            consumer: None,
         }
     }
 

@@ -32,6 +32,8 @@ pub(crate) struct Survey {
     pub sources: Vec<Source>,
     /// The causes for the data that cannot be read.
     pub failures: Vec<DataError>,
+    /// The mark of another provider on the same Redis server, which is then left out.
+    pub shared_with: Option<String>,
 }
 
 /// The result of the dumps so far.
@@ -103,6 +105,11 @@ impl DataControl<'_> {
             .iter()
             .filter(|copy| copy.place == *place)
         {
+            let keys = found.get(&copy.database).filter(|_| copy.is_keyspace());
+            if let Some(other) = keys.and_then(|found| self.other_owner(found)) {
+                survey.shared_with = Some(other.to_owned());
+                continue;
+            }
             for dataset in inventory.datasets_of(copy) {
                 let source = require_live(copy, dataset, found)
                     .and_then(|()| self.is_empty(place, &dataset.item, found))
@@ -260,6 +267,7 @@ fn part(sources: &[Source]) -> Option<Part> {
     Some(Part {
         place: sources.first()?.place.clone(),
         is_target: false,
+        consumers: Vec::new(),
         items: sources.iter().map(|source| source.item.clone()).collect(),
     })
 }

@@ -265,6 +265,19 @@ impl DataControl<'_> {
         }
     }
 
+    /// Fails unless the Redis server at `place` can load the dump with this description.
+    pub(super) fn preflight(&self, place: &Place, items: &[Item], description: &str) -> Result<()> {
+        let call = Call::new(Action::Preflight, place, items);
+        self.feed_dump(call, description.trim(), |_| Ok(()))
+            .map(drop)
+    }
+
+    /// Warns of the files that the containers at `place` have written outside their volumes.
+    pub fn review_containers(&self, place: &Place) -> Result<()> {
+        self.ask(Call::new(Action::ReviewContainers, place, &[]))
+            .map(drop)
+    }
+
     /// Writes the number of the copies on their server.
     pub fn mark(&self, place: &Place, items: &[Item], number: u64) -> Result<()> {
         let call = Call::new(Action::Mark, place, items);

@@ -11,6 +11,7 @@ pub(crate) struct Observation {
     /// The number that is written on a server, or 0 for a machine that has a data directory.
     pub number: Option<u64>,
     /// The mark of the mesh that the database belongs to, or `none`. `None` if the database does not exist.
+    /// A shared Redis server has the mark of another provider.
     pub owner: Option<String>,
     pub has_content: bool,
 }
@@ -133,11 +134,18 @@ impl Candidate<'_> {
             (true, false) if self.copy.has_content => Finding::Empty,
             (true, _) => Finding::Usable,
             (false, false) => Finding::Empty,
-            (false, true) if is_former || self.copy.place.former_name.is_some() => {
-                Finding::Outdated
-            }
+            (false, true) if is_former || !self.may_be_manual_copy() => Finding::Outdated,
             // The operator has copied the data.
             (false, true) => Finding::Usable,
+        }
+    }
+
+    /// Whether content without a number may be the operator's copy. A copy of Redis's files would have the number.
+    fn may_be_manual_copy(&self) -> bool {
+        let copy = self.copy;
+        match copy.is_keyspace() {
+            true => copy.number == 0 && copy.place.is_same_local_port(self.place),
+            false => copy.place.former_name.is_none(),
         }
     }
 
@@ -202,9 +210,11 @@ impl Candidate<'_> {
         self.intent == Intent::Accept && !is_premature
     }
 
+    /// An empty queue may get a job at any time.
     fn may_have_empty_source(&self) -> bool {
         self.observation().is_some()
             && !self.copy.has_content
+            && !self.copy.is_keyspace()
             && !self.copy.place.is_same_disk(self.place)
     }
 
@@ -259,8 +269,8 @@ impl Candidate<'_> {
     }
 
     fn has_content_after(&self, decision: Decision) -> bool {
-        // An application may delete all of its files.
-        if self.copy.database.is_none() {
+        // An application may delete all of its files or keys.
+        if self.copy.database.is_none() || self.copy.is_keyspace() {
             return false;
         }
         if !self.becomes_live(decision) {

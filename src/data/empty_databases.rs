@@ -27,7 +27,7 @@ impl DataControl<'_> {
             })
         };
         let copies = inventory.records.copies.iter();
-        for copy in copies.filter(|copy| copy.place == *place) {
+        for copy in copies.filter(|copy| copy.place == *place && !copy.is_keyspace()) {
             let observation = found.get(&copy.database);
             if !observation.is_some_and(|found| found.is_of(copy) && !found.has_content) {
                 continue;

@@ -7,7 +7,7 @@ use super::archive::FILES;
 use super::control::DataControl;
 use super::tracking::{with_known_copies, writes};
 use super::{DataError, Result};
-use crate::compose::rules::data::{database_of, is_sql};
+use crate::compose::rules::data::{database_of, is_data_server};
 use crate::compose::rules::grants;
 use crate::kinds::Account;
 use crate::mesh::Service;
@@ -49,7 +49,7 @@ pub(crate) struct Inventory<'a> {
 /// The kind of the archives of `service`.
 pub(crate) fn kind_of(service: &Service) -> &'static str {
     match &service.provides {
-        Some(provides) if is_sql(service) => provides.provider.name(),
+        Some(provides) if is_data_server(service) => provides.provider.name(),
         _ => FILES,
     }
 }
@@ -57,7 +57,7 @@ pub(crate) fn kind_of(service: &Service) -> &'static str {
 /// The kind of data that an acknowledged service has, if grid can copy it.
 pub(crate) fn deployed_kind(name: &ServiceName, held: &ServiceManifest) -> Option<&'static str> {
     match &held.provides {
-        Some(provider) if provider.is_sql() => Some(provider.name()),
+        Some(provider) if provider.holds_data() => Some(provider.name()),
         _ => held.command(name, persist::FILE).map(|_| FILES),
     }
 }
@@ -92,7 +92,7 @@ impl<'a> Inventory<'a> {
             .persist
             .iter()
             .map(ToString::to_string);
-        let common = match is_sql(service) {
+        let common = match is_data_server(service) {
             true => databases(state, control),
             false => declared_paths.map(Dataset::path).collect(),
         };

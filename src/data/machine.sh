@@ -1,4 +1,4 @@
-# shellcheck shell=sh disable=SC2154,SC2034
+# shellcheck shell=sh disable=SC2015,SC2154,SC2034
 # The start of every data script, which runs $action for $service. Data is copied or replaced only on a machine that no
 # other store has pushed to, and by one transfer at a time.
 set -u
@@ -24,6 +24,14 @@ load_accounts() (
 	run_step load "$list"
 )
 
+# Runs the action $1 of $container_script, if the service has containers.
+on_containers() {
+	[ -f "$live/.container" ] || return 0
+	run_name=$(date -u +%Y%m%dT%H%M%SZ)
+	sh -c "${container_script:?}" grid "$1" "$root" "$service" "$root/current" "" "$run_name" </dev/null >&2 8>&-
+}
+stop_service() { on_containers set-aside && run_step stop || fail "failed to stop the processes of $service"; }
+
 write_stamp() {
 	[ -f "$root/token" ] || fail "$root has no release"
 	echo "$tag" >"$1.new" && sync "$1.new" && mv "$1.new" "$1" && cat "$1"
@@ -44,7 +52,7 @@ lock_directory() {
 }
 
 case $action in
-inspect | dumps | replaced | mark | create) ;;
+inspect | count | dumps | replaced | mark | create) ;;
 *) check_fence ;;
 esac
 case $action in
@@ -55,7 +63,9 @@ reach)
 	;;
 stamp) write_stamp "$root/.stamp" ;;
 stamp-migration) write_stamp "$root/.stamp.$service" ;;
-shut | load | merge | undo | finish | retire) lock_directory "$root" || fail "another transfer still runs in $root" ;;
+shut | load | merge | undo | finish | retire | preflight | *-consumer)
+	lock_directory "$root" || fail "another transfer still runs in $root"
+	;;
 # A rehearsal removes the leftovers of others, and must not delay a restore.
 rehearse) lock_directory "$root/releases" || fail "another rehearsal still runs in $root" ;;
 esac

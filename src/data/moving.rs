@@ -10,11 +10,12 @@ use super::action::{Action, Call, CopyRole, new_tag};
 use super::control::DataControl;
 use super::decision::Observation;
 use super::event::Phase;
+use super::left_behind::LeftBehind;
 use super::transfer::Ledger;
 use super::{DataError, Result};
-use crate::compose::rules::data::is_sql;
 use crate::delivery::sanitize;
-use crate::state::data::{Item, LiveCopy, Part, Place, ServiceData};
+use crate::mesh::Service;
+use crate::state::data::{Consumer, Item, LiveCopy, Part, Place, ServiceData};
 use crate::types::ServiceName;
 
 /// The relocations of the services that move together.
@@ -30,6 +31,9 @@ pub(crate) struct Relocation {
     pub copies: Vec<usize>,
     /// The files of further machines that go to the same place.
     pub merged: Vec<LiveCopy>,
+    pub source_consumers: Vec<Consumer>,
+    /// A move that is reverted finds consumers that are still bound to its target.
+    pub target_consumers: Vec<Consumer>,
 }
 
 impl Relocation {
@@ -44,6 +48,10 @@ impl Relocation {
             place: place.clone(),
             is_target: *place == self.to,
             items: self.items.clone(),
+            consumers: match *place == self.to {
+                true => self.target_consumers.clone(),
+                false => self.source_consumers.clone(),
+            },
         })
     }
 }
@@ -84,6 +92,15 @@ pub(crate) fn record_move(
     }
     for source in relocations.iter().flat_map(|relocation| &relocation.merged) {
         data.retire_files(&source.place, Some(tag));
+    }
+}
+
+/// Applications, and then the workers of Redis, stop before their databases close. They resume in the reverse order.
+pub(crate) fn pause_order(service: &Service) -> u8 {
+    match &service.provides {
+        Some(provides) if provides.provider.is_sql() => 2,
+        Some(provides) if provides.provider.holds_keys() => 1,
+        _ => 0,
     }
 }
 
@@ -150,8 +167,7 @@ impl<'a> DataControl<'a> {
         if checked.is_empty() {
             return Ok(None);
         }
-        // Applications stop before their databases close, and start after those have opened.
-        checked.sort_by_key(|one| is_sql(one.control.service));
+        checked.sort_by_key(|one| pause_order(one.control.service));
         self.check_gate()?;
         let start = Instant::now();
         begin_pause()?;
@@ -185,6 +201,19 @@ impl<'a> DataControl<'a> {
                     continue;
                 }
             }
+            if relocation.items.iter().any(Item::is_keyspace) {
+                if self.leave_out_if_shared(ledger, &relocation, highest + 1)? {
+                    continue;
+                }
+                let Relocation {
+                    from, to, items, ..
+                } = &relocation;
+                self.preflight(
+                    to,
+                    items,
+                    &self.ask(Call::new(Action::Describe, from, items))?,
+                )?;
+            }
             self.check_merge(ledger, &mut relocation)?;
             relocations.extend(relocation.carries_data().then_some(relocation));
         }
@@ -196,6 +225,45 @@ impl<'a> DataControl<'a> {
             parts,
             highest,
         })
+    }
+
+    /// A whole Redis server can be neither copied nor replaced while another provider uses it. The keys at the target
+    /// then become the live copy, under `number`.
+    fn leave_out_if_shared(
+        &self,
+        ledger: &mut Ledger<'_>,
+        relocation: &Relocation,
+        number: u64,
+    ) -> Result<bool> {
+        let Relocation {
+            from, to, items, ..
+        } = relocation;
+        for place in [from, to] {
+            let found = self.inspect(place, items)?;
+            let Some(other) = found.values().find_map(|found| self.other_owner(found)) else {
+                continue;
+            };
+            let service = self.service.name.clone();
+            (self.note)(format!(
+                "warning: the move leaves {service} out, because {other} also uses the server on {place}"
+            ));
+            let left = LeftBehind {
+                service,
+                place: from.clone(),
+                items: items.clone(),
+            };
+            (self.note)(left.warning(self.count(from, items)));
+            ledger.left_behind.push(left);
+            self.record(ledger, |data| data.reserve_number(items, number))?;
+            self.mark(to, items, number)?;
+            self.record(ledger, |data| {
+                for index in &relocation.copies {
+                    data.relocate(*index, to, number, None);
+                }
+            })?;
+            return Ok(true);
+        }
+        Ok(false)
     }
 
     fn copy_route(&self, relocation: &Relocation, tag: &str) -> Result<()> {
@@ -237,7 +305,9 @@ impl<'a> DataControl<'a> {
             highest = highest.max(copy.highest_number());
             let source = self.check_source(copy, &relocation.items)?;
             for found in std::iter::once(&source).chain(target.get(&copy.database)) {
-                if let Some((owner, name)) = self.other_owner(found).zip(copy.database.as_ref()) {
+                if let Some((owner, name)) = self.other_owner(found).zip(copy.database.as_ref())
+                    && !copy.is_keyspace()
+                {
                     return Err(DataError::Refused(format!(
                         "cannot move {name}: it belongs to {owner}"
                     )));

@@ -4,13 +4,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::consumers::bound_to;
 use super::moving::Relocation;
 use super::problems::{DataState, problems};
 use super::tracking::items;
 use crate::compose::World;
-use crate::compose::rules::data::{destination, is_sql, leftovers, merge_target};
+use crate::compose::rules::data::{destination, is_data_server, leftovers, merge_target};
 use crate::mesh::{Extensions, Mesh, Service};
-use crate::state::data::ServiceData;
+use crate::state::data::{Place, ServiceData};
 use crate::types::ServiceName;
 
 /// The services whose live data is not where the declaration wants it.
@@ -37,8 +38,8 @@ fn data_of<'a>(mesh: &'a Mesh, service: &'a Service) -> impl Iterator<Item = &'a
     let providers = service
         .consumes
         .keys()
-        .filter(|name| mesh.services.get(*name).is_some_and(is_sql));
-    providers.chain((!is_sql(service)).then_some(&service.name))
+        .filter(|name| mesh.services.get(*name).is_some_and(is_data_server));
+    providers.chain((!is_data_server(service)).then_some(&service.name))
 }
 
 /// `name`, and the `relocated` services that must move with it.
@@ -79,7 +80,13 @@ pub(crate) fn relocations(
             continue;
         }
         if let Some(to) = destination(world.mesh, service, data, copy) {
+            let consumers = |place: &Place| match copy.is_keyspace() {
+                true => bound_to(world.fleet, &service.name, place),
+                false => Vec::new(),
+            };
             let relocation = Relocation {
+                source_consumers: consumers(&copy.place),
+                target_consumers: consumers(&to),
                 from: copy.place.clone(),
                 to,
                 items: Vec::new(),

@@ -11,6 +11,7 @@ use super::control::DataControl;
 use super::transfer::Ledger;
 use super::{DataError, Result};
 use crate::compose::rules::data::destination;
+use crate::kinds::KEYSPACE;
 use crate::state::data::{LiveCopy, Part, ServiceData};
 
 impl DataControl<'_> {
@@ -23,6 +24,19 @@ impl DataControl<'_> {
         self.settle(ledger)?;
         let parts = parts(replacements);
         let highest = self.check_targets(&parts)?;
+        for Replacement {
+            index, place, item, ..
+        } in replacements
+        {
+            if let Some(entry) = archive
+                .header
+                .entries
+                .get(*index)
+                .filter(|_| item.is_keyspace())
+            {
+                self.preflight(place, std::slice::from_ref(item), &entry.description)?;
+            }
+        }
         self.transfer(ledger, "restore", &parts, |ledger, tag| {
             for replacement in replacements {
                 self.load_entry(archive, replacement, tag)?;
@@ -43,10 +57,16 @@ impl DataControl<'_> {
         for Part { place, items, .. } in parts {
             for (database, found) in self.inspect(place, items)? {
                 if let Some(owner) = self.other_owner(&found) {
-                    let database = database.unwrap_or_default();
-                    return Err(DataError::Refused(format!(
-                        "the database {database} on {place} belongs to {owner}"
-                    )));
+                    return Err(DataError::Refused(
+                        match database.unwrap_or_default().as_str() {
+                            KEYSPACE => format!(
+                                "{owner} also uses the server on {place}, and would lose its keys"
+                            ),
+                            database => {
+                                format!("the database {database} on {place} belongs to {owner}")
+                            }
+                        },
+                    ));
                 }
                 highest = highest.max(found.number.unwrap_or(0));
             }
@@ -112,6 +132,7 @@ fn parts(replacements: &[Replacement]) -> Vec<Part> {
         Some(Part {
             place: same_place.first()?.place.clone(),
             is_target: true,
+            consumers: same_place.first()?.consumers.clone(),
             items: same_place.iter().map(|one| one.item.clone()).collect(),
         })
     };

@@ -10,7 +10,7 @@ use super::{DataError, Result};
 use crate::delivery::invocation::ScriptExit;
 use crate::delivery::{Couriers, Target, container_data};
 use crate::kinds::{Connection, Endpoint, Owner, Provider, data_argument};
-use crate::mesh::{Mesh, Node};
+use crate::mesh::{Mesh, Node, SecretSource};
 use crate::shell_library;
 use crate::state::data::{Item, Place};
 use crate::state::persist;
@@ -25,13 +25,16 @@ impl DataMachines for Couriers {
     ) -> Result<ScriptExit> {
         let call = request.call;
         let target = target(request.mesh, call.place)?;
+        let service = call
+            .consumer
+            .unwrap_or(call.place.holder(&request.service.name));
         let mut script = ShellScript::default();
         script
             .set("action", call.action.name())
             .set("copy", call.copy.name())
             .set("tag", call.tag)
             .set("is_forced", flag(request.is_forced))
-            .set("service", call.place.holder(&request.service.name).as_str())
+            .set("service", service.as_str())
             .set("store", &request.store.to_string())
             .include(include_str!("machine.sh"));
         let first_line = match &call.place.server {
@@ -41,6 +44,14 @@ impl DataMachines for Couriers {
                 Action::Reach | Action::Stamp | Action::StampMigration
             ) =>
             {
+                Vec::new()
+            }
+            _ if matches!(
+                call.action,
+                Action::StopConsumer | Action::StartConsumer | Action::ReviewContainers
+            ) =>
+            {
+                container_data::define_in(&mut script).include(include_str!("processes.sh"));
                 Vec::new()
             }
             Some(server) => {
@@ -68,7 +79,7 @@ impl DataMachines for Couriers {
     }
 }
 
-/// MySQL dumps and files are compressed, if the machine has a program for that.
+/// The dumps of MySQL and Redis, and files, are compressed, if the machine has a program for that.
 fn choose_compression(
     couriers: &Couriers,
     target: &Target,
@@ -89,7 +100,7 @@ fn choose_compression(
 }
 
 fn no_databases() -> DataError {
-    DataError::Refused("the service no longer provides SQL databases".to_owned())
+    DataError::Refused("the service no longer provides databases".to_owned())
 }
 
 fn flag(is_set: bool) -> &'static str {
@@ -137,6 +148,8 @@ fn add_server_actions(
     let provides = request.service.provides.as_ref().ok_or_else(no_databases)?;
     let variables = [
         ("tag", request.call.tag),
+        ("root", request.call.place.root.as_str()),
+        ("service", request.service.name.as_str()),
         ("number", &request.call.number.to_string()),
         ("is_same", flag(request.call.is_same)),
         ("is_forced", flag(request.is_forced)),
@@ -144,26 +157,34 @@ fn add_server_actions(
     let extensions = request.sources.extensions();
     let settings = extensions.service(&request.service.name);
     let connection = Connection::new(settings.admin_endpoint(server.clone()));
-    let engine = provides
-        .provider
-        .data_script(owner(request), connection, &variables)
-        .ok_or_else(no_databases)?;
+    let engine = match provides.provider.without_tls() {
+        Provider::Rabbitmq(broker) => {
+            broker.count_script(&Vec::from_iter(request.call.items.iter().map(Item::name)))
+        }
+        _ => provides
+            .provider
+            .data_script(owner(request), connection, &variables)
+            .ok_or_else(no_databases)?,
+    };
     let loads_in_place = matches!(provides.provider.without_tls(), Provider::Mysql(_));
     script
         .set("engine", &provides.runs.of(engine).0)
         .set("items", &item_arguments(request).join(" "))
         .set("loads_in_place", flag(loads_in_place))
+        .set("shuts_by_list", flag(provides.provider.holds_keys()))
         .include(include_str!("server.sh"));
     Ok(())
 }
 
-/// The admin's password, or an empty line.
+/// The admin's password, or an empty line. `-` stands for the generated one of Redis, which its machine has on record.
 fn password_line(request: Request<'_>) -> Result<Vec<u8>> {
     let provides = request.service.provides.as_ref().ok_or_else(no_databases)?;
     let mut line = Vec::new();
     if let Some(name) = provides.provider.kind().admin_secret() {
-        let secret = request.sources.secret(name)?;
-        line.extend(secret.expose().bytes());
+        match request.mesh.secrets.get(name) {
+            Some(SecretSource::Generated(_)) => line.push(b'-'),
+            _ => line.extend(request.sources.secret(name)?.expose().bytes()),
+        }
     }
     line.push(b'\n');
     Ok(line)
@@ -173,9 +194,8 @@ fn add_file_actions(script: &mut ShellScript, request: Request<'_>) {
     let owner = request.service.owner.as_ref();
     let extensions = request.sources.extensions();
     let image = &extensions.service(&request.service.name).application.image;
-    if image.is_some() && request.call.action == Action::Shut {
-        container_data::define_in(script)
-            .line(r#"sh -c "$container_script" grid check "$root" "$service" "$root/current" >&2 || exit"#);
+    if request.call.action == Action::Shut {
+        container_data::define_in(script);
     }
     script
         .set("has_image", flag(image.is_some()))

@@ -63,7 +63,12 @@ load)
 	if [ "$loads_in_place" ] && [ "$is_forced" ]; then make_room "$items" </dev/null || exit; fi
 	call load new "$items" with-input
 	;;
-rehearse) call rehearse new "$items" with-input ;;
+rehearse | preflight) call "$action" new "$items" with-input ;;
+shut)
+	# The engine tests the result.
+	[ -z "$shuts_by_list" ] || run_step load "$commands/empty"
+	call shut "$copy" "$items"
+	;;
 replaced)
 	for item in $items; do list_kept "$item"; done
 	call replaced live "$items"

@@ -7,14 +7,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::compose::World;
 use crate::compose::replacements;
 use crate::compose::rules::data::{
-    database_of, destination, is_served_on, is_sql, leftovers, place_on,
+    database_of, destination, is_data_server, is_served_on, leftovers, place_on,
 };
 use crate::compose::rules::grants;
 use crate::kinds::{Account, Owner};
 use crate::mesh::{Extensions, Mesh, Service};
 use crate::state::data::{DataRecords, Finding, Item, LiveCopy, Place, ServiceData};
-use crate::state::manifest::Grant;
+use crate::state::manifest::{Grant, ServiceManifest};
 use crate::state::persist;
+use crate::state::sent::Sent;
 use crate::store::State;
 use crate::types::{NodeName, ServiceName};
 
@@ -35,7 +36,7 @@ pub(crate) fn with_known_copies(
     super::renames::follow_machines(mesh, &state.fleet, &mut records);
     super::renames::follow_services(mesh, extensions, &mut records);
     for (name, service) in &mesh.services {
-        if !is_sql(service) && extensions.service(name).persist.is_empty() {
+        if !is_data_server(service) && extensions.service(name).persist.is_empty() {
             records
                 .services
                 .extract_if(name..=name, |_, data| data.transfer.is_none())
@@ -43,7 +44,7 @@ pub(crate) fn with_known_copies(
             continue;
         }
         let data = records.services.entry(name.clone()).or_default();
-        if is_sql(service) {
+        if is_data_server(service) {
             add_databases(mesh, service, state, data);
             continue;
         }
@@ -173,25 +174,37 @@ fn held_place(
     state: &State,
 ) -> Option<Place> {
     let machine = state.fleet.get(node)?;
-    let (at, held, declared) = (
-        &machine.sent.as_ref()?.at,
+    let mut place = held_server(
+        mesh,
+        service,
+        node,
+        machine.sent.as_ref()?,
         machine.holds(holder)?,
-        mesh.nodes.get(node),
-    );
-    let server = service
-        .provides
-        .as_ref()
-        .filter(|_| is_sql(service))
-        .map(|provides| {
-            let declared = provides
-                .declared_endpoint()
-                .filter(|_| service.nodes.len() > 1);
-            let own = crate::kinds::Endpoint {
-                host: at.address.clone(),
-                port: provides.port,
-            };
-            declared.or(held.endpoint.clone()).unwrap_or(own)
-        });
+    )?;
+    place.server.take_if(|_| !is_data_server(service));
+    place.former_name = (*holder != service.name).then(|| holder.clone());
+    Some(place)
+}
+
+/// The place of `held`, which is `service` in the release `sent`, with the server of any provider.
+pub(super) fn held_server(
+    mesh: &Mesh,
+    service: &Service,
+    node: &NodeName,
+    sent: &Sent,
+    held: &ServiceManifest,
+) -> Option<Place> {
+    let (at, declared) = (&sent.at, mesh.nodes.get(node));
+    let server = service.provides.as_ref().map(|provides| {
+        let declared = provides
+            .declared_endpoint()
+            .filter(|_| service.nodes.len() > 1);
+        let own = crate::kinds::Endpoint {
+            host: at.address.clone(),
+            port: provides.port,
+        };
+        declared.or(held.endpoint.clone()).unwrap_or(own)
+    });
     let root = at
         .root
         .as_ref()
@@ -204,7 +217,7 @@ fn held_place(
             address: at.address.clone(),
             root,
             server,
-            former_name: (*holder != service.name).then(|| holder.clone()),
+            former_name: None,
         })
 }
 
@@ -293,7 +306,11 @@ pub(crate) fn writes(grant: &Grant) -> bool {
 /// The databases that the grants of `service` name, or else its persistent paths.
 pub(crate) fn items(world: &World<'_>, extensions: &Extensions, service: &Service) -> Vec<Item> {
     let name = &service.name;
-    let Some(provides) = service.provides.as_ref().filter(|_| is_sql(service)) else {
+    let Some(provides) = service
+        .provides
+        .as_ref()
+        .filter(|_| is_data_server(service))
+    else {
         return Vec::from_iter(
             extensions
                 .service(name)
@@ -331,7 +348,7 @@ pub(crate) fn items(world: &World<'_>, extensions: &Extensions, service: &Servic
         .collect()
 }
 
-/// The place of `service` on each of its machines. An SQL provider has one, that of its data if it is still assigned.
+/// The place of `service` on each of its machines. A database server has one, that of its data if it is still assigned.
 pub(crate) fn places(world: &World<'_>, service: &Service) -> Vec<Place> {
     let mut places = Vec::from_iter(
         service
@@ -339,7 +356,7 @@ pub(crate) fn places(world: &World<'_>, service: &Service) -> Vec<Place> {
             .iter()
             .filter_map(|node| place_on(world.mesh, service, node)),
     );
-    if is_sql(service) {
+    if is_data_server(service) {
         let copies = world
             .deployments
             .data

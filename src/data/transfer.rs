@@ -5,6 +5,7 @@ use std::io::Write;
 use super::action::{Action, Call, CopyRole, new_tag};
 use super::control::DataControl;
 use super::event::Phase;
+use super::left_behind::LeftBehind;
 use super::{DataError, Result};
 use crate::state::data::{DataRecords, Part, Place, ServiceData, Transfer};
 use crate::state::deployment::DeploymentUpdate;
@@ -17,6 +18,8 @@ pub(crate) struct Ledger<'a> {
     pub records: DataRecords,
     /// The places where the service or its accounts failed to come back after a transfer.
     pub unfinished: Vec<(ServiceName, Place)>,
+    /// The shared servers that a move has left out.
+    pub left_behind: Vec<LeftBehind>,
 }
 
 impl<'a> Ledger<'a> {
@@ -25,6 +28,7 @@ impl<'a> Ledger<'a> {
             store,
             records,
             unfinished: Vec::new(),
+            left_behind: Vec::new(),
         }
     }
 
@@ -106,6 +110,7 @@ impl DataControl<'_> {
         self.record(ledger, |data| data.transfer = Some(transfer))?;
         let shut = |part: &Part| {
             self.announce(Phase::Pause, &part.place, &part.items);
+            self.stop_consumers(part, tag)?;
             self.ask(Call {
                 tag,
                 ..Call::new(Action::Shut, &part.place, &part.items)
@@ -122,12 +127,14 @@ impl DataControl<'_> {
         settled: Result<()>,
     ) -> Result<()> {
         match (worked.map_err(Box::new), settled) {
-            // This includes a forced load that has deleted the old data.
-            (Err(source), Ok(())) if !ledger.unfinished.is_empty() => Err(DataError::NotResumed {
-                source,
-                service: self.service.name.clone(),
+            (Err(source), Ok(())) => Err(match ledger.unfinished.first() {
+                // This includes a forced load that has deleted the old data.
+                Some((service, _)) => DataError::NotResumed {
+                    source,
+                    service: service.clone(),
+                },
+                None => DataError::Undone(source),
             }),
-            (Err(source), Ok(())) => Err(DataError::Undone(source)),
             (Err(source), Err(settling)) => Err(DataError::Unsettled {
                 source,
                 settling: Box::new(settling),
@@ -169,7 +176,7 @@ impl DataControl<'_> {
             transfer.committed = Some(number);
         }
         // Only servers store a number.
-        if crate::compose::rules::data::is_sql(self.service) {
+        if crate::compose::rules::data::is_data_server(self.service) {
             number
         } else {
             0
@@ -230,6 +237,10 @@ impl DataControl<'_> {
                     result = result.and(Err(error));
                     continue;
                 }
+            }
+            // The consumers of a closed copy start with their new binding.
+            if action != Action::Retire && !stays_closed {
+                self.start_consumers(ledger, part, &transfer.tag);
             }
             self.record(ledger, |data| data.end_parts(|other| other == part))?;
         }

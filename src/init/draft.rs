@@ -56,6 +56,7 @@ pub(crate) struct Draft {
     pub database_options: Vec<(&'static str, String)>,
     /// The option in `consumes` that grants the keys, if Redis is needed.
     pub redis: Option<(&'static str, &'static str)>,
+    pub has_job_queue: bool,
     /// A service whose `setup` tests the machine, in TOML.
     pub precondition: Option<String>,
     /// The keys of `image`, with values in TOML. Without any, the project's files are delivered.
@@ -171,18 +172,23 @@ impl Draft {
             };
             format!("[secrets.{name}]\n{source}")
         });
-        let provider = |name, package, kind| {
+        let provider = |name, package, kind, options| {
             format!(
                 "[services.{name}]\nnode = \"box\"\npackages = [\"{package}\"]\n\
-                 provides = {{ kind = \"{kind}\", host = \"127.0.0.1\" }}"
+                 provides = {{ kind = \"{kind}\", host = \"127.0.0.1\"{options} }}"
             )
         };
         let database = self
             .database
-            .and_then(|engine| Some(provider("db", engine.server()?, engine.name())));
+            .and_then(|engine| Some(provider("db", engine.server()?, engine.name(), "")));
+        let data = if self.has_job_queue {
+            ", data = true"
+        } else {
+            ""
+        };
         let redis = self
             .redis
-            .map(|_| provider("redis", "redis-server", "redis"));
+            .map(|_| provider("redis", "redis-server", "redis", data));
         secrets
             .chain(self.precondition.clone())
             .chain(database)

@@ -15,7 +15,7 @@ pub(super) mod url;
 mod wants;
 
 pub(super) use admin::{AdminLogin, AdminUser};
-pub(crate) use data::data_argument;
+pub(crate) use data::{KEYSPACE, data_argument};
 pub(super) use hash_cache::HashCache;
 pub use wants::SqlWants;
 
@@ -43,6 +43,11 @@ pub(super) trait DatabaseKind {
     const PROGRAMS: &'static [(&'static str, &'static str)] = &[];
     /// The rows of the list that is loaded when the provider leaves a machine.
     const REMOVAL_ROWS: &'static str = "";
+
+    /// The parts that follow [`Self::SCRIPT`], if they depend on the settings.
+    fn script_end(&self) -> String {
+        String::new()
+    }
 
     fn client(&self) -> Option<&Command>;
 
@@ -135,6 +140,7 @@ fn script<K: DatabaseKind>(kind: &K, owner: Owner<'_>, to: &Connection, mode: &s
             .text(include_str!("database/grant_list.sh"))
             .text(K::CONNECT)
             .text(K::SCRIPT)
+            .text(&kind.script_end())
             .finish(),
     )
 }

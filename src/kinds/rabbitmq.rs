@@ -20,6 +20,7 @@ use super::kind::{
 };
 use super::percent::encode;
 use super::variables;
+use crate::types::shell::ShellScript;
 use crate::types::{Command, Secret, ServiceName};
 
 /// The kind's name: in the declaration, and as the `type` of its bindings.
@@ -43,15 +44,27 @@ pub struct Rabbitmq {
 }
 
 impl Rabbitmq {
-    fn script(&self, owner: Owner<'_>, mode: &str) -> Script {
+    /// The definition of the shell function `ctl`.
+    fn ctl(&self) -> String {
         let rabbitmqctl = self
             .rabbitmqctl
             .as_ref()
             .map_or_else(|| RABBITMQCTL.to_owned(), Command::to_shell);
+        format!("ctl() {{ LC_ALL=C.UTF-8 {rabbitmqctl} \"$@\"; }}")
+    }
+
+    /// The script that counts the messages in `vhosts`.
+    pub(crate) fn count_script(&self, vhosts: &[&str]) -> Script {
+        let mut script = ShellScript::default();
+        script.line(self.ctl()).set("vhosts", &vhosts.join("\n"));
+        Script(script.include(include_str!("rabbitmq/count.sh")).finish())
+    }
+
+    fn script(&self, owner: Owner<'_>, mode: &str) -> Script {
         Script(format!(
-            "mode={mode}\nmark={}\nctl() {{ LC_ALL=C.UTF-8 {rabbitmqctl} \"$@\"; }}\n\
-             ctl_stdin() {{ ctl \"$1\"{}; }}\n{}",
+            "mode={mode}\nmark={}\n{}\nctl_stdin() {{ ctl \"$1\"{}; }}\n{}",
             owner.mark(),
+            self.ctl(),
             self.stdin_option(),
             include_str!("rabbitmq/admit.sh")
         ))

@@ -17,6 +17,7 @@ use super::database::{AdminLogin, DatabaseKind, flag};
 use super::name::{NameError, all, text};
 use super::variables::{self, Variables};
 use super::{Account, Binding, Connection, Entry, KindError, Owner, ProviderKind as _, Wants};
+use crate::types::shell::ShellScript;
 use crate::types::{Command, Digest, MeshName};
 
 const READ_RULES: &str = "-@all +@read +@connection +@transaction +@pubsub -publish -spublish";
@@ -39,6 +40,22 @@ text!(
     "a command must be a name such as \"scan\" or \"config|get\"",
     |text| all(text, 64, |b| b.is_ascii_alphanumeric() || b"_.|-".contains(&b))
 );
+
+/// One of the 16 databases that a server has by default.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, JsonSchema)]
+#[schemars(inline)]
+struct DatabaseNumber(#[schemars(range(max = 15))] u8);
+
+impl<'de> Deserialize<'de> for DatabaseNumber {
+    fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        match u8::try_from(i64::deserialize(deserializer)?) {
+            Ok(number @ 0..16) => Ok(Self(number)),
+            _ => Err(serde::de::Error::custom(
+                "a Redis database must be a number from 0 to 15",
+            )),
+        }
+    }
+}
 
 /// A consumer's access to its data.
 #[derive(
@@ -72,9 +89,27 @@ pub struct Redis {
     /// Also load accounts into a replica. Replication does not copy them.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     replicas: bool,
+    /// The keys are data, such as queued jobs: log each write, and include the server in backups and moves.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    data: bool,
 }
 
 impl Redis {
+    pub(crate) fn holds_data(&self) -> bool {
+        self.data
+    }
+
+    /// A setting that `data` cannot be combined with.
+    pub(crate) fn conflict_with_data(&self) -> Option<&'static str> {
+        if self.replicas {
+            Some("`replicas`")
+        } else if self.client.is_some() {
+            Some("`client`")
+        } else {
+            (self.persist == Some(false)).then_some("`persist = false`")
+        }
+    }
+
     pub(crate) fn set_default_admin(&mut self, secret: crate::types::SecretName) {
         self.admin =
             serde_json::from_value(serde_json::json!({ "user": "default", "secret": secret })).ok();
@@ -91,6 +126,9 @@ struct Options {
     /// The prefix of keys and channels, which consumers may share. `""` permits all. Default: `MESH:CONSUMER:`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     prefix: Option<KeyPrefix>,
+    /// The number of the database, which keeps the queues of two applications apart. Default: 0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    database: Option<DatabaseNumber>,
     /// The access to those keys and channels. Default: `write`.
     #[serde(default)]
     access: Access,
@@ -119,6 +157,18 @@ struct Options {
 pub struct RedisWants(#[schemars(with = "Options")] Arc<Options>);
 
 impl RedisWants {
+    pub(crate) fn database(&self) -> u8 {
+        self.0.database.map_or(0, |number| number.0)
+    }
+
+    /// The name of the job framework that `client` selects, unless the consumer only reads.
+    pub(crate) fn job_framework(&self) -> Option<&'static str> {
+        self.0
+            .client
+            .filter(|_| self.0.access == Access::Write)?
+            .job_framework()
+    }
+
     /// The start of the keys that the consumer reaches whatever its mesh is called.
     pub(crate) fn fixed_prefix(&self) -> Option<&str> {
         match (&self.0.prefix, self.0.client_keys()) {
@@ -197,7 +247,16 @@ impl DatabaseKind for Redis {
     const NAME: &'static str = "redis";
     const PORT: u16 = 6379;
     const MAX_USERNAME_BYTES: usize = usize::MAX;
+    const CONNECT: &'static str = include_str!("redis/connect.sh");
     const SCRIPT: &'static str = include_str!("redis/load.sh");
+
+    fn script_end(&self) -> String {
+        let mut script = ShellScript::default();
+        if self.data {
+            script.include(include_str!("redis/append_only.sh"));
+        }
+        script.text(include_str!("redis/accounts.sh")).finish()
+    }
 
     fn client(&self) -> Option<&Command> {
         self.client.as_ref()
@@ -244,7 +303,12 @@ impl DatabaseKind for Redis {
             form = client.profile().verify(form, &mut trust, to);
         }
         let form = form.customized(options.scheme.as_ref(), &options.query, to);
-        let (prefix, uri) = (options.prefix(account), form.render(authority));
+        let mut location = authority.to_owned();
+        if let Some(DatabaseNumber(number)) = options.database {
+            location += &format!("/{number}");
+            entries.push(Entry::plain("database", number.to_string()));
+        }
+        let (prefix, uri) = (options.prefix(account), form.render(&location));
         entries.push(Entry::plain("prefix", prefix.as_str()));
         entries.push(Entry::secret("uri", uri.as_str()));
         entries.extend(to.tls.then(|| Entry::plain("ssl", "true")));

@@ -13,13 +13,14 @@ use jiff::Timestamp;
 
 pub(crate) use self::mesh::unsupported;
 use super::data::{DataAccess, DataFailure};
-use crate::compose::rules::data::is_sql;
+use crate::compose::rules::data::{is_data_server, place_on};
 use crate::data::archive::{Archive, Header};
 use crate::data::backup::{Progress, Source, Survey};
 use crate::data::inventory::{Inventory, kind_of};
 use crate::data::{DataError, Ledger, Result};
 use crate::mesh::{Recipient, Service};
 use crate::state::deployment::DeploymentUpdate;
+use crate::state::images::marked;
 use crate::store::{Change, Identity, MeshStore, Store, StoreError};
 use crate::types::atomic_file::{StagedFile, sync_parent};
 use crate::types::{NodeName, ServiceName};
@@ -31,7 +32,7 @@ pub(crate) const NO_DATA: &str = "no machine has its data yet";
 pub(crate) struct SavedArchive {
     /// The provider, or the service with `persist`.
     pub service: ServiceName,
-    /// `postgresql`, `mysql` or `files`.
+    /// `postgresql`, `mysql`, `redis` or `files`.
     pub kind: String,
     /// The archive's path.
     pub file: Option<PathBuf>,
@@ -55,7 +56,7 @@ pub(crate) struct SavedEntry {
     pub node: NodeName,
     /// The size of the dump.
     pub bytes: u64,
-    /// Whether the database had no table, or the path no file.
+    /// Whether the database had no table or key, or the path no file.
     pub empty: bool,
 }
 
@@ -63,6 +64,8 @@ pub(crate) struct SavedEntry {
 pub(crate) struct BackupReport {
     pub archives: Vec<SavedArchive>,
     pub problems: Vec<DataFailure>,
+    /// Describes the data that turned out to be impossible to copy.
+    pub unsupported: BTreeSet<String>,
 }
 
 pub(crate) enum Destination<'a> {
@@ -91,7 +94,17 @@ impl Backup<'_> {
         nodes: Option<&BTreeSet<NodeName>>,
         destination: Destination<'_>,
     ) -> Result<()> {
-        let Survey { sources, failures } = self.survey(service, nodes)?;
+        self.review_containers(|name, node| {
+            *name == service.name && nodes.is_none_or(|nodes| nodes.contains(node))
+        })?;
+        let Survey {
+            sources,
+            failures,
+            shared_with,
+        } = self.survey(service, nodes)?;
+        if let Some(other) = shared_with {
+            return Err(DataError::Refused(format!("{other} also uses its server")));
+        }
         if !failures.is_empty() {
             return Err(DataError::Unreadable(failures));
         }
@@ -105,13 +118,39 @@ impl Backup<'_> {
         Ok(())
     }
 
+    /// Warns of the files that the selected containers have written outside their volumes, since no archive has them.
+    fn review_containers(
+        &mut self,
+        is_selected: impl Fn(&ServiceName, &NodeName) -> bool,
+    ) -> Result<()> {
+        let (state, access) = (self.store.load()?, self.access);
+        let mesh = &access.loaded.mesh;
+        self.store.idle();
+        for (node, machine) in &state.fleet {
+            for (name, held) in machine
+                .services()
+                .filter(|(name, _)| is_selected(name, node))
+            {
+                if marked(name, held).is_some()
+                    && !access.gate.is_shut()
+                    && let Some(service) = mesh.services.get(name)
+                    && let Some(place) = place_on(mesh, service, node)
+                    && let Err(error) = access.control(service).review_containers(&place)
+                {
+                    (access.note)(format!("warning: {error}"));
+                }
+            }
+        }
+        Ok(())
+    }
+
     /// Runs `work` with the ledger that records a stop, if `service` is to stop.
     fn with_ledger(
         &mut self,
         service: &Service,
         work: impl FnOnce(Option<&mut Ledger<'_>>) -> Result<()>,
     ) -> Result<()> {
-        if !self.stops || is_sql(service) {
+        if !self.stops || is_data_server(service) {
             return work(None);
         }
         let state = self.store.load()?;
@@ -228,14 +267,17 @@ impl SavedArchive {
     }
 }
 
-/// Stores the times of the complete archives, for `grid status`. The store must be locked.
+/// Stores the times of the complete archives, for `grid status`, and the `order` of their directory.
+/// The store must be locked.
 pub(crate) fn record(
     store: &mut MeshStore,
     archives: &[SavedArchive],
+    order: Option<Timestamp>,
 ) -> std::result::Result<(), StoreError> {
     // A backup must not apply the recipients of a declaration that was not pushed.
     store.keep_recipients()?;
     let mut records = store.load()?.deployments.data;
+    records.backup_order = records.backup_order.max(order);
     for archive in archives.iter().filter(|archive| archive.complete) {
         records
             .services

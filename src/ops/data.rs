@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt::Display;
 use std::sync::Arc;
 
-use crate::compose::rules::data::{is_sql, place_on};
+use crate::compose::rules::data::{is_data_server, place_on};
 use crate::compose::sources::Sources;
 use crate::data::DataControl;
 use crate::data::event::DataEvent;
@@ -16,7 +16,7 @@ use crate::store::State;
 use crate::types::{NodeName, ServiceName, StoreId};
 
 pub(crate) fn has_data(loaded: &Loaded, service: &Service) -> bool {
-    is_sql(service)
+    is_data_server(service)
         || !loaded
             .extensions()
             .service(&service.name)
@@ -26,7 +26,7 @@ pub(crate) fn has_data(loaded: &Loaded, service: &Service) -> bool {
 
 /// Whether grid can keep the writers of `service` out.
 pub(crate) fn can_shut_out(loaded: &Loaded, service: &Service) -> bool {
-    is_sql(service) || loaded.extensions().service(&service.name).can_be_stopped()
+    is_data_server(service) || loaded.extensions().service(&service.name).can_be_stopped()
 }
 
 /// The services that have data on a machine or on record, whether or not the declaration still says so.

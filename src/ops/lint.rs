@@ -20,6 +20,7 @@ mod not_executable;
 mod open_ports;
 mod persist;
 mod private_source;
+mod queues;
 mod schedules;
 mod scripts;
 mod shared_keys;
@@ -88,6 +89,7 @@ pub(crate) fn run(
     notes.extend(persist::unshared_data(loaded));
     notes.extend(persist::shared_by_overlap(loaded));
     notes.extend(clients::run(mesh));
+    notes.extend(queues::unprotected(loaded));
     let unseen = Vec::from_iter(
         shared_keys::run(directory, loaded, true)
             .into_iter()
@@ -121,6 +123,7 @@ pub(crate) fn hazards(
         .chain(logins::closed_servers(directory, loaded))
         .chain(logins::beyond_loopback(&loaded.mesh))
         .chain(shared_keys::run(directory, loaded, false))
+        .chain(queues::shared(loaded))
         .chain(open_ports::run(loaded))
         .chain(certificate_limits::run(loaded))
         .chain(unexpanded_env::run(loaded))

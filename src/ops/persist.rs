@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use crate::kinds::Wants;
 use crate::mesh::{Loaded, Mesh, Service};
 use crate::ops::text::short_list;
 use crate::state::sent::Fleet;
@@ -14,6 +15,7 @@ pub(crate) fn data_left_behind(loaded: &Loaded, fleet: &Fleet) -> Vec<String> {
     let warnings = services.filter_map(|name| data_left_by(loaded, fleet, name));
     warnings
         .chain(databases_left(&loaded.mesh, fleet))
+        .chain(keys_left(&loaded.mesh, fleet))
         .chain(
             loaded
                 .mesh
@@ -55,6 +57,27 @@ fn databases_left(mesh: &Mesh, fleet: &Fleet) -> BTreeSet<String> {
         declared.all(|other| other != (provider, old)).then(|| format!("{name} switches to database {} of {}; its data stays behind in {old} of {provider}", new.1, new.0))
     });
     warnings.collect()
+}
+
+/// The consumers of Redis that name another database than the one that they use.
+fn keys_left(mesh: &Mesh, fleet: &Fleet) -> BTreeSet<String> {
+    let mut warnings = BTreeSet::new();
+    for (name, held) in fleet.values().flat_map(|machine| machine.services()) {
+        for (provider, bound) in &held.bindings {
+            let declared = mesh
+                .consumption(provider, name)
+                .map(|consumption| &consumption.wants);
+            if let (Wants::Redis(old), Some(Wants::Redis(new))) = (&bound.wants, declared)
+                && old.database() != new.database()
+            {
+                warnings.insert(format!(
+                    "{name} switches to database {} of {provider}; its keys and queued jobs stay behind in database {}",
+                    new.database(), old.database()
+                ));
+            }
+        }
+    }
+    warnings
 }
 
 /// The warning of [`data_left_behind`] for one service.

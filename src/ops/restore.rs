@@ -12,7 +12,7 @@ use jiff::Timestamp;
 use jiff::civil::Date;
 
 use super::data::DataFailure;
-use crate::compose::rules::data::is_sql;
+use crate::compose::rules::data::is_data_server;
 use crate::data::archive::Archive;
 use crate::data::inventory::Inventory;
 use crate::data::problems::{DataProblem, DataState, problems};
@@ -144,7 +144,7 @@ impl<'a> Restore<'a> {
     pub fn check_machines(&self) -> Result<()> {
         let (world, service) = (self.state.world(self.control.mesh), self.control.service);
         let is_unready = |node: &&NodeName| {
-            world.is_uncertain(node) || (is_sql(service) && !self.is_deployed_on(node))
+            world.is_uncertain(node) || (is_data_server(service) && !self.is_deployed_on(node))
         };
         match self.nodes().find(is_unready) {
             Some(node) => Err(DataError::Refused(format!(
@@ -205,8 +205,8 @@ impl<'a> Restore<'a> {
         let mut ledger = Ledger::new(store, self.state.deployments.data.clone());
         let result = control.restore(&mut ledger, self.archive, &self.plan.replacements);
         self.state.deployments.data = ledger.records;
-        let stopped = ledger.unfinished.iter().map(|(_, place)| {
-            let (name, node) = (&control.service.name, &place.node);
+        let stopped = ledger.unfinished.iter().map(|(name, place)| {
+            let node = &place.node;
             DataFailure::new(Some(name), format!("{name} failed to resume on {node}"))
         });
         result.map(|()| stopped.collect())

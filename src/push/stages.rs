@@ -12,6 +12,7 @@ type Stage = fn(&Planner<'_>) -> Steps;
 const PREPARATIONS: &[Stage] = &[
     |planner| boxed(planner.unfinished_transfers()),
     |planner| boxed(planner.relocated_machines()),
+    |planner| boxed(planner.first_counts()),
     |planner| planner.image_steps(),
     |planner| boxed(planner.retained_balancers()),
 ];
@@ -72,6 +73,7 @@ const FINAL_TESTS: &[Stage] = &[
     |planner| boxed(planner.site_visits()),
     |planner| boxed(planner.daemon_faults()),
     |planner| boxed(planner.possible_clones()),
+    |planner| boxed(planner.last_counts()),
 ];
 
 impl Planner<'_> {

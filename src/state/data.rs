@@ -7,9 +7,8 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::handovers::Handovers;
-use crate::kinds::Endpoint;
-use crate::mesh::extensions::setup::is_loopback;
-use crate::types::{AbsolutePath, Digest, NodeName, ServiceName};
+use crate::kinds::{Endpoint, KEYSPACE};
+use crate::types::{AbsolutePath, Digest, NodeName, ServiceName, is_loopback};
 
 /// The oldest are dropped first.
 const MAX_FORMER_COPIES: usize = 1024;
@@ -24,11 +23,14 @@ pub(crate) struct DataRecords {
     /// Whether `grid restore --all` has found a lost store or machine, and has yet to finish.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_recovering: bool,
+    /// The position of the last `grid backup --all` among the backups.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub backup_order: Option<Timestamp>,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ServiceData {
-    /// One for each database of an SQL provider, or for each machine of a service with `persist`.
+    /// One for each database of a provider, or for each machine of a service with `persist`.
     pub copies: Vec<LiveCopy>,
     pub former: Vec<FormerCopy>,
     pub transfer: Option<Transfer>,
@@ -142,6 +144,16 @@ pub(crate) struct Part {
     pub place: Place,
     pub is_target: bool,
     pub items: Vec<Item>,
+    /// They are stopped while the place is shut.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub consumers: Vec<Consumer>,
+}
+
+/// An instance of a service that uses a Redis server.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Consumer {
+    pub service: ServiceName,
+    pub place: Place,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -154,6 +166,10 @@ pub(crate) enum Item {
 }
 
 impl Item {
+    pub fn is_keyspace(&self) -> bool {
+        self.database() == Some(KEYSPACE)
+    }
+
     pub fn database(&self) -> Option<&str> {
         match self {
             Self::Database { name, .. } => Some(name),
@@ -230,6 +246,11 @@ impl LiveCopy {
         }
     }
 
+    /// Whether these are the keys of a Redis server. A queue is often empty, so only their number identifies them.
+    pub fn is_keyspace(&self) -> bool {
+        self.database.as_deref() == Some(KEYSPACE)
+    }
+
     /// A new number must exceed this one.
     pub fn highest_number(&self) -> u64 {
         self.number.max(self.reserved_number.unwrap_or(0))
@@ -238,6 +259,7 @@ impl LiveCopy {
     /// The copy's name in messages.
     pub fn describe(&self, service: &ServiceName) -> String {
         match &self.database {
+            _ if self.is_keyspace() => format!("the data of {service}"),
             Some(database) => format!("database {database} of {service}"),
             None => format!("the persistent data of {service}"),
         }

@@ -37,6 +37,7 @@ mod pages;
 mod project_source;
 mod push;
 mod push_notes;
+mod queues;
 mod quiet_output;
 mod recipes;
 mod remote_diff;

@@ -173,15 +173,17 @@ fn record_data_actions(
             server: mesh.endpoint(&service.name),
             former_name: None,
         };
-        let request = Request {
-            call: Call::new(Action::Shut, &place, &[]),
-            mesh,
-            service,
-            sources,
-            store: STORE,
-            is_forced: false,
-        };
-        drop(couriers.run_action(request, None, &mut std::io::sink()));
+        for action in [Action::Shut, Action::StopConsumer] {
+            let request = Request {
+                call: Call::new(action, &place, &[]),
+                mesh,
+                service,
+                sources,
+                store: STORE,
+                is_forced: false,
+            };
+            drop(couriers.run_action(request, None, &mut std::io::sink()));
+        }
     }
 }
 

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::Args;
+use jiff::Timestamp;
 
 use super::data::{
     access, choose_deployed, confirm, confirm_stopped, report_problems, with_json_failure,
@@ -14,7 +15,7 @@ use crate::cli::exit::{CommandError, Exit};
 use crate::cli::output::phrases::{bytes, short_list};
 use crate::cli::ui::Line;
 use crate::cli::view::backup::{BackupView, Problems};
-use crate::compose::rules::data::is_sql;
+use crate::compose::rules::data::is_data_server;
 use crate::data::DataError;
 use crate::data::archive::FILES;
 use crate::mesh::Service;
@@ -35,9 +36,9 @@ use crate::store::{Change, MeshStore, Store as _};
     Archives are encrypted for the store's recipients. A database is dumped in one transaction. Files are copied while \
     the service runs, unless you pass --stop. The exit status is 4 if the backup was written, but lacks a part or will \
     not restore as it is.\n\n\
-    PostgreSQL and MySQL databases are copied. The data of Redis, RabbitMQ and custom providers is left out.")]
+    PostgreSQL, MySQL and a Redis with `data = true` are copied. The data of other providers is left out.")]
 pub(in crate::cli) struct Arguments {
-    /// An SQL provider, or a service with `persist`
+    /// A provider with data, or a service with `persist`
     #[arg(value_name = "SERVICE", required_unless_present = "all")]
     service: Option<String>,
     /// The file to write. Default: standard output
@@ -76,11 +77,11 @@ pub(in crate::cli) fn run(context: &mut Context, arguments: &Arguments) -> crate
 
 fn back_up(context: &mut Context, arguments: &Arguments) -> crate::cli::Result {
     let reading = context.reading()?;
-    let view = match &arguments.all {
+    let (view, order) = match &arguments.all {
         Some(parent) => save_mesh(context, &reading, arguments, parent)?,
-        None => save_service(context, &reading, arguments)?,
+        None => (save_service(context, &reading, arguments)?, None),
     };
-    if let Err(error) = record(context, &reading, &view.archives) {
+    if let Err(error) = record(context, &reading, &view.archives, order) {
         context.ui.note(&Line::note(format!(
             "`grid status` will not show this backup: {}",
             error.cause
@@ -151,12 +152,13 @@ fn check_destination(
     }
 }
 
+/// Also returns the order of the new backup.
 fn save_mesh(
     context: &mut Context,
     reading: &Reading,
     arguments: &Arguments,
     parent: &Path,
-) -> Result<BackupView, CommandError> {
+) -> Result<(BackupView, Option<Timestamp>), CommandError> {
     let (loaded, state) = (&reading.loaded, &reading.state);
     let names = services_with_data(loaded, state);
     let services = Vec::from_iter(
@@ -179,9 +181,9 @@ fn save_mesh(
     view.problems
         .0
         .extend(pruned.err().map(|error| DataFailure::new(None, error)));
-    view.unsupported = backup::unsupported(loaded, state);
+    view.unsupported.extend(backup::unsupported(loaded, state));
     view.directory = Some(directory.path);
-    Ok(view)
+    Ok((view, directory.index.order))
 }
 
 /// Runs `work`. Only a backup that stops one of the `services` takes the mesh lock, and is journaled.
@@ -192,7 +194,7 @@ fn with_backup<T>(
     services: &[&Service],
     work: impl FnOnce(&mut Backup<'_>) -> Result<T, CommandError>,
 ) -> Result<(T, BackupView), CommandError> {
-    let stops = arguments.stop && services.iter().any(|service| !is_sql(service));
+    let stops = arguments.stop && services.iter().any(|service| !is_data_server(service));
     let mut gate = context.gate()?;
     let mut writing = None;
     let store = if stops {
@@ -223,7 +225,11 @@ fn with_backup<T>(
         report: BackupReport::default(),
     };
     let result = work(&mut backup);
-    let BackupReport { archives, problems } = backup.report;
+    let BackupReport {
+        archives,
+        problems,
+        unsupported,
+    } = backup.report;
     let result = result.inspect_err(|_| _ = report_problems(context, &problems))?;
     if let Some(writing) = &mut writing {
         let exit = if problems.is_empty() {
@@ -239,6 +245,7 @@ fn with_backup<T>(
         BackupView {
             archives,
             problems: Problems(problems),
+            unsupported,
             ..BackupView::default()
         },
     ))
@@ -248,6 +255,7 @@ fn record(
     context: &mut Context,
     reading: &Reading,
     archives: &[SavedArchive],
+    order: Option<Timestamp>,
 ) -> Result<(), CommandError> {
     if !archives.iter().any(|archive| archive.complete) {
         return Ok(());
@@ -256,7 +264,7 @@ fn record(
     let lock = context.lock(&location, "backup", Duration::ZERO)?;
     location.check_not_moved()?;
     let mut store = MeshStore::under(lock, context.identity()?, &[]);
-    Ok(backup::record(&mut store, archives)?)
+    Ok(backup::record(&mut store, archives, order)?)
 }
 
 fn print(

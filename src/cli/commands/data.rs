@@ -28,7 +28,7 @@ pub(super) fn choose<'a>(
     match data::has_data(loaded, service) {
         true => Ok((service, nodes)),
         false => Err(CommandError::usage(format!(
-            "grid cannot copy the data of {name}: it has no `persist`, and provides neither PostgreSQL nor MySQL"
+            "grid cannot copy the data of {name}: it has no `persist`, and provides neither PostgreSQL nor MySQL, nor Redis with `data = true`"
         ))),
     }
 }

@@ -24,7 +24,7 @@ use crate::push::DataOptions;
     interruption, run the command again.\n\n\
     A move is a push, so it also flushes all machines that are behind. Output and exit codes are those of `grid push`.")]
 pub(in crate::cli) struct Arguments {
-    /// An SQL provider, or a service with `persist`. Default: all whose data is relocated
+    /// A provider with data, or a service with `persist`. Default: all whose data is relocated
     #[arg(value_name = "SERVICE")]
     service: Option<String>,
     /// Assign the service to this machine first

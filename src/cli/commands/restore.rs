@@ -40,7 +40,7 @@ use crate::store::{Change, Store as _};
     --all imports the store if it is lost, pushes to every machine, restores the data that is missing, and starts the \
     services. After an interruption, run it again.")]
 pub(in crate::cli) struct Arguments {
-    /// An SQL provider, or a service with `persist`
+    /// A provider with data, or a service with `persist`
     #[arg(value_name = "SERVICE", required_unless_present = "all")]
     service: Option<String>,
     /// The file that `grid backup` wrote, or - for standard input

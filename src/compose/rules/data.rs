@@ -10,28 +10,32 @@ use crate::state::data::{Finding, LiveCopy, Place, ServiceData};
 use crate::state::manifest::{Grant, Grants};
 use crate::types::{NodeName, ServiceName};
 
-pub(crate) fn is_sql(service: &Service) -> bool {
-    (service.provides.as_ref()).is_some_and(|provides| provides.provider.is_sql())
+/// Whether `service` is an SQL provider, or a Redis with `data = true`.
+pub(crate) fn is_data_server(service: &Service) -> bool {
+    (service.provides.as_ref()).is_some_and(|provides| provides.provider.holds_data())
 }
 
 pub(crate) fn database_of(grant: &Grant) -> Option<&str> {
-    Some(grant.wants.sql()?.database_of(&grant.consumer))
+    grant.wants.database_of(&grant.consumer)
 }
 
 /// The declared place of the data of `service` on `node`.
 pub(crate) fn place_on(mesh: &Mesh, service: &Service, node: &NodeName) -> Option<Place> {
+    let mut place = server_on(mesh, service, node)?;
+    place.server.take_if(|_| !is_data_server(service));
+    Some(place)
+}
+
+/// Like [`place_on`], with the server of any provider.
+pub(crate) fn server_on(mesh: &Mesh, service: &Service, node: &NodeName) -> Option<Place> {
     let node = mesh.nodes.get(node).filter(|node| node.is_observed())?;
-    let server = service
-        .provides
-        .as_ref()
-        .filter(|_| is_sql(service))
-        .map(|provides| {
-            let host = provides.host.as_deref().unwrap_or(node.host()).to_owned();
-            Endpoint {
-                host,
-                port: provides.port,
-            }
-        });
+    let server = service.provides.as_ref().map(|provides| {
+        let host = provides.host.as_deref().unwrap_or(node.host()).to_owned();
+        Endpoint {
+            host,
+            port: provides.port,
+        }
+    });
     Some(Place {
         node: node.name.clone(),
         address: node.host().to_owned(),
@@ -49,7 +53,7 @@ pub(crate) fn destination(
     copy: &LiveCopy,
 ) -> Option<Place> {
     let node = match &copy.database {
-        _ if copy.database.is_some() != is_sql(service) => return None,
+        _ if copy.database.is_some() != is_data_server(service) => return None,
         Some(_) => service
             .nodes
             .get(&copy.place.node)
@@ -150,14 +154,11 @@ pub(crate) fn awaits_database(
     provider: &ServiceName,
     consumer: &Service,
 ) -> bool {
-    let wants = consumer
-        .consumes
-        .get(provider)
-        .and_then(|consumption| consumption.wants.sql());
-    wants.is_some_and(|wants| {
-        let database = Some(wants.database_of(&consumer.name));
-        !missing(world, provider, |copy| copy.database.as_deref() == database).is_empty()
-    })
+    let consumption = consumer.consumes.get(provider);
+    let database =
+        consumption.and_then(|consumption| consumption.wants.database_of(&consumer.name));
+    database.is_some()
+        && !missing(world, provider, |copy| copy.database.as_deref() == database).is_empty()
 }
 
 /// Whether persistent paths of `name` have yet to reach or to leave `node`. No new machine starts while a unique copy is
@@ -224,7 +225,7 @@ pub(crate) fn uses_closed_database(world: &World<'_>, name: &ServiceName, node: 
         return false;
     };
     held.bindings.iter().any(|(provider, bound)| {
-        let database = bound.wants.sql().map(|wants| wants.database_of(name));
+        let database = bound.wants.database_of(name);
         let former = world
             .deployments
             .data

@@ -25,8 +25,9 @@ inspect() {
 
 shut() {
 	[ -d "$commands" ] || return 0
+	on_containers check || return
 	mkdir -p "${paused%/*}" && true >>"$paused" && sync "$paused" || return
-	run_step stop || fail "failed to stop the processes of $service"
+	stop_service
 }
 # Packaged daemons may still point to the old copy when a reboot, a rollback or another service starts them. So their
 # workers lose access to the service's directory, whose mode is kept in $paused.

@@ -9,8 +9,8 @@ use crate::data::archive::{Entry, FILES, Header};
 use crate::data::control::DataControl;
 use crate::data::inventory::{Dataset, Inventory, kind_of};
 use crate::data::schema::{self, Origin};
-use crate::data::{DataError, Result, tracking};
-use crate::state::data::{Item, Place, RestoredSchema, SchemaVersion};
+use crate::data::{DataError, Result, consumers, tracking};
+use crate::state::data::{Consumer, Item, Place, RestoredSchema, SchemaVersion};
 use crate::types::{EnvironmentName, NodeName, ReleasePath, ServiceName};
 
 /// The part of an archive to restore. The default is all of it.
@@ -30,6 +30,7 @@ pub(crate) struct Replacement {
     pub index: usize,
     pub place: Place,
     pub item: Item,
+    pub(super) consumers: Vec<Consumer>,
     /// The persistent directory that contains `item`, if `persist` was widened after the backup.
     pub(super) parent: Option<String>,
     /// The path of `item` inside the entry, if `persist` was narrowed after the backup.
@@ -200,6 +201,7 @@ impl Mapping<'_> {
             plan.replacements.push(Replacement {
                 index,
                 place: place.clone(),
+                consumers: self.consumers_to_stop(&item, place),
                 item,
                 parent: parent(entry, dataset).map(str::to_owned),
                 subpath: subpath(entry, dataset).map(str::to_owned),
@@ -207,6 +209,18 @@ impl Mapping<'_> {
             });
         }
         Ok(())
+    }
+
+    /// The consumers of a server that has no accounts run no jobs, and could not start again before a push.
+    fn consumers_to_stop(&self, item: &Item, place: &Place) -> Vec<Consumer> {
+        let (fleet, name) = (&self.inventory.state.fleet, &self.control.service.name);
+        let grants = fleet
+            .get(&place.node)
+            .and_then(|machine| machine.sent.as_ref()?.grants(name));
+        match item.is_keyspace() && grants.is_some_and(|grants| !grants.is_empty()) {
+            true => consumers::bound_to(fleet, name, place),
+            false => Vec::new(),
+        }
     }
 
     fn no_target(&self, entry: &Entry) -> DataError {
@@ -273,6 +287,7 @@ fn fits(entry: &Entry, dataset: &Dataset) -> bool {
         Item::Path(path) => {
             entry.name == *path || parent(entry, dataset).or(subpath(entry, dataset)).is_some()
         }
+        item if item.is_keyspace() => true,
         Item::Database { .. } => {
             !entry.consumers.is_disjoint(&dataset.consumers)
                 && (dataset.has_writers || !entry.has_writers)

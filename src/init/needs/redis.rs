@@ -5,6 +5,20 @@ use crate::init::pattern::Search as _;
 use crate::init::survey::Survey;
 use crate::init::variables::Role;
 
+const JOB_LIBRARIES: &[&str] = &[
+    "arq",
+    "bee-queue",
+    "bull",
+    "bullmq",
+    "celery",
+    "django-rq",
+    "dramatiq",
+    "huey",
+    "resque",
+    "rq",
+    "sidekiq",
+];
+
 pub(crate) fn declare(survey: &Survey, draft: &mut Draft) {
     let has_client = survey.libraries.iter().any(|name| {
         name.has_match("redis|valkey|^(?:sidekiq|bull|bullmq|rq|django-rq|resque)$")
@@ -39,6 +53,7 @@ pub(crate) fn declare(survey: &Survey, draft: &mut Draft) {
         .into_iter()
         .find(|library| survey.uses(library));
     draft.redis = Some(client.map_or(("prefix", ""), |client| ("client", client)));
+    draft.has_job_queue = JOB_LIBRARIES.iter().any(|library| survey.uses(library));
     draft.assume(
         "no other project uses the machine's Redis, since they would share keys and queues",
     );

@@ -1,8 +1,12 @@
-//! The scripts that inspect, dump and load the databases of an SQL provider.
+//! The scripts that inspect, dump and load the databases of an SQL provider, or the keys of Redis.
 
 use super::{DatabaseKind, bounded_name, script_start};
 use crate::kinds::{Connection, Owner, Provider, Script, SqlWants, Wants};
+use crate::types::ServiceName;
 use crate::types::shell::ShellScript;
+
+/// All keys of a Redis server, which count as one database. No SQL database can have this name. It is stored.
+pub(crate) const KEYSPACE: &str = "(keys)";
 
 /// Leaves room for a suffix with a transfer's tag in PostgreSQL's 63 bytes.
 const MAX_STEM_BYTES: usize = 38;
@@ -34,6 +38,13 @@ const MYSQL_ACTIONS: &str = concat!(
     include_str!("../mysql/data.sh"),
 );
 
+const REDIS_ACTIONS: &str = concat!(
+    include_str!("../redis/data/session.sh"),
+    include_str!("../redis/data/scratch.sh"),
+    include_str!("../redis/data/switch.sh"),
+    "run_action\n",
+);
+
 /// The awk programs of [`MYSQL_ACTIONS`], by the variable that holds each.
 const MYSQL_PROGRAMS: [(&str, &str); 8] = [
     ("text_awk", include_str!("../mysql/data/text.awk")),
@@ -47,6 +58,14 @@ const MYSQL_PROGRAMS: [(&str, &str); 8] = [
 ];
 
 impl Wants {
+    /// The database that has the data of `consumer`, if its provider holds data.
+    pub(crate) fn database_of<'a>(&'a self, consumer: &'a ServiceName) -> Option<&'a str> {
+        match self {
+            Self::Redis(_) => Some(KEYSPACE),
+            _ => Some(self.sql()?.database_of(consumer)),
+        }
+    }
+
     pub(crate) fn sql(&self) -> Option<&SqlWants> {
         match self {
             Self::Postgresql(wants) | Self::Mysql(wants) => Some(wants),
@@ -60,16 +79,26 @@ impl Provider {
         matches!(self.without_tls(), Self::Postgresql(_) | Self::Mysql(_))
     }
 
+    /// Whether this is a Redis with `data = true`.
+    pub(crate) fn holds_keys(&self) -> bool {
+        matches!(self.without_tls(), Self::Redis(redis) if redis.holds_data())
+    }
+
+    /// Whether grid tracks, backs up and moves the server's data.
+    pub(crate) fn holds_data(&self) -> bool {
+        self.is_sql() || self.holds_keys()
+    }
+
     /// Whether the provider's machine reaches its server on the default socket.
     pub(crate) fn is_on_its_machine(&self) -> bool {
         match self.without_tls() {
             Self::Postgresql(kind) => kind.admin().is_none() && kind.client().is_none(),
             Self::Mysql(kind) => kind.admin().is_none() && kind.client().is_none(),
-            _ => false,
+            _ => self.holds_keys(),
         }
     }
 
-    /// The script of `data.sh`. `None` unless the provider is an SQL server.
+    /// The script of `data.sh`. `None` unless the provider is a database server.
     pub(crate) fn data_script(
         &self,
         owner: Owner<'_>,
@@ -86,6 +115,7 @@ impl Provider {
                 MYSQL_PROGRAMS.as_slice(),
                 MYSQL_ACTIONS,
             ),
+            Self::Redis(kind) => (connect(kind, owner, &to), [].as_slice(), REDIS_ACTIONS),
             _ => return None,
         };
         for (name, value) in variables {

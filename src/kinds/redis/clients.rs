@@ -51,6 +51,16 @@ pub(super) struct Profile {
 }
 
 impl RedisClient {
+    pub(super) const fn job_framework(self) -> Option<&'static str> {
+        match self {
+            Self::Bullmq => Some("BullMQ"),
+            Self::Celery => Some("Celery"),
+            Self::Rq => Some("RQ"),
+            Self::Sidekiq => Some("Sidekiq"),
+            Self::Django | Self::Ioredis | Self::RedisPy => None,
+        }
+    }
+
     pub(super) const fn profile(self) -> Profile {
         const NODE: Trust = Trust::Variable("NODE_EXTRA_CA_CERTS");
         let (keys, channels, trust) = match self {

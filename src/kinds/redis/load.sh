@@ -1,14 +1,3 @@
-# shellcheck shell=sh disable=SC2154
-if [ $# = 0 ] || [ "$admin" ]; then
-	[ $# != 0 ] || { find_client redis-cli valkey-cli && set -- "$program"; }
-	set -- "$@" -h "$host" -p "$port"
-	[ -z "$tls" ] || { find_ca && set -- "$@" --tls --sni "$host" --cacert "$ca_file"; }
-fi
-if [ "$admin" ]; then
-	export REDISCLI_AUTH="$password"
-	set -- "$@" --user "$admin"
-fi
-set -- "$@" -e --raw
 
 read_users() { users=$("$@" ACL LIST) || fail "failed to list the accounts" "$users"; }
 
@@ -129,27 +118,3 @@ case $info in
 *role:slave*) [ "$replicas" ] || fail "the server is a read-only replica; set \`replicas = true\` in \`provides\` to load accounts into it" ;;
 esac
 
-errors='' is_first=1
-unset hazard
-read_users "$@"
-[ "$persist" ] || report_saved_accounts "$@"
-if [ "$mode" = check ]; then
-	plan check
-	finish
-fi
-plan begin
-[ "$commands" ] || { plan accounts && finish; }
-# A server that cannot save is refused before its first account. Later, a failed save must not block a revocation.
-case $users in *"user $mark "*) is_first= ;; *) save "$@" || fail "$(unsaved)" ;; esac
-send_commands "$@"
-read_users "$@"
-plan accounts
-require_commands "$@"
-if save "$@"; then
-	if [ "$rows" ]; then commands="ACL SETUSER $mark resetkeys"; else commands="ACL DELUSER $mark"; fi
-	require_commands "$@"
-	save "$@" && finish
-fi
-add_failures "* $(unsaved)"
-report_saved_accounts "$@"
-finish

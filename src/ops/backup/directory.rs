@@ -7,13 +7,14 @@ use std::fs::{self, File};
 use std::io::{self, BufReader, Read as _};
 use std::path::{Path, PathBuf};
 
-use jiff::Timestamp;
 use jiff::civil::DateTime;
 use jiff::tz::Offset;
+use jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use super::SavedArchive;
 use crate::data::{DataError, Result};
+use crate::kinds::KEYSPACE;
 use crate::mesh::Loaded;
 use crate::types::atomic_file::{replace, sync_parent};
 use crate::types::{MeshName, NodeName, ServiceName};
@@ -22,6 +23,7 @@ const FORMAT: u32 = 1;
 const INDEX: &str = "index.json";
 const INCOMPLETE: &str = "incomplete";
 const MAX_INDEX_BYTES: u64 = 16 << 20;
+const CLOCK_TOLERANCE: SignedDuration = SignedDuration::from_mins(10);
 
 /// Stored, so it may only gain optional fields.
 #[derive(Debug, Serialize, Deserialize)]
@@ -30,11 +32,23 @@ pub(crate) struct Index {
     mesh: MeshName,
     environment: Option<String>,
     pub time: Timestamp,
+    /// A logical clock: `time`, or just after the latest backup that the parent directory or the store knew of.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub order: Option<Timestamp>,
     pub services: BTreeSet<ServiceName>,
     complete: bool,
     /// Absent up to grid 0.1.3, whose parts count as having content.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) parts: Option<Vec<Part>>,
+}
+
+/// Sorts backups: their order, and then their time.
+pub(crate) type Position = (Timestamp, Timestamp);
+
+impl Index {
+    pub(super) fn position(&self) -> Position {
+        (self.order.unwrap_or(self.time), self.time)
+    }
 }
 
 /// A database, or a persistent path of one machine.
@@ -51,7 +65,7 @@ pub(super) struct Part {
 pub(super) enum Content {
     Present,
     Empty,
-    /// Empty, and the operator has accepted the loss of its earlier content.
+    /// Empty, and the operator has accepted the loss of its earlier content. An empty queue is no loss.
     Accepted,
 }
 
@@ -72,18 +86,32 @@ pub(crate) struct BackupDirectory {
 }
 
 impl BackupDirectory {
-    pub(super) fn create(parent: &Path, loaded: &Loaded) -> Result<Self> {
+    /// `recorded` is the order of the last backup in the store, which may have gone to another directory.
+    pub(super) fn create(
+        parent: &Path,
+        loaded: &Loaded,
+        recorded: Option<Timestamp>,
+    ) -> Result<Self> {
+        fs::create_dir_all(parent).map_err(DataError::file("create", parent))?;
+        let time = Timestamp::now();
+        let others = Self::scan(parent, loaded)?.into_iter();
+        let orders = others.filter_map(|(path, opened)| match opened {
+            Ok(other) => Some(other.index.position().0),
+            Err(_) => time_in_name(&path, &loaded.mesh.name),
+        });
+        let latest = orders.chain(recorded).max();
+        let next = latest.and_then(|latest| latest.checked_add(SignedDuration::from_nanos(1)).ok());
         let index = Index {
             format: FORMAT,
             mesh: loaded.mesh.name.clone(),
             environment: loaded.environment().map(ToString::to_string),
-            time: Timestamp::now(),
+            time,
+            order: next.max(Some(time)),
             services: BTreeSet::new(),
             complete: false,
             parts: Some(Vec::new()),
         };
         let path = unused_path(parent, &index).with_added_extension(INCOMPLETE);
-        fs::create_dir_all(parent).map_err(DataError::file("create", parent))?;
         fs::create_dir(&path).map_err(DataError::file("create", &path))?;
         let directory = Self { path, index };
         directory.write_index().map(|()| directory)
@@ -103,7 +131,7 @@ impl BackupDirectory {
                 service: service.clone(),
                 name: entry.name.clone(),
                 node: entry.node.clone(),
-                content: match (entry.empty, accepts_empty) {
+                content: match (entry.empty, accepts_empty || entry.name == KEYSPACE) {
                     (false, _) => Content::Present,
                     (true, false) => Content::Empty,
                     (true, true) => Content::Accepted,
@@ -160,10 +188,12 @@ impl BackupDirectory {
             let is_incomplete = path.extension().is_some_and(|end| end == INCOMPLETE);
             let cause = match opened {
                 Ok(directory) if directory.is_complete() => {
+                    let earlier = Vec::from_iter(all.filter_map(|(_, opened)| opened.ok()));
+                    directory.require_known_order(&earlier)?;
                     return Ok(Choice {
                         directory,
                         passed_over,
-                        earlier: all.filter_map(|(_, opened)| opened.ok()).collect(),
+                        earlier,
                     });
                 }
                 _ if is_incomplete => {
@@ -190,6 +220,25 @@ impl BackupDirectory {
         )))
     }
 
+    /// A backup of an earlier release has only its time, which proves nothing if it lies in the future.
+    fn require_known_order(&self, others: &[Self]) -> Result<()> {
+        let is_ahead =
+            |one: &Self| one.index.time.duration_since(Timestamp::now()) > CLOCK_TOLERANCE;
+        match others
+            .iter()
+            .find(|other| other.is_complete() && !is_ahead(other))
+        {
+            Some(other) if self.index.order.is_none() && is_ahead(self) => {
+                Err(DataError::Refused(format!(
+                    "{} is dated in the future, so {} may be newer; name the backup to restore",
+                    self.path.display(),
+                    other.path.display()
+                )))
+            }
+            _ => Ok(()),
+        }
+    }
+
     /// The backups of this mesh and environment below `parent`, newest first, with those that only their name
     /// identifies.
     fn scan(parent: &Path, loaded: &Loaded) -> Result<Vec<(PathBuf, io::Result<Self>)>> {
@@ -209,7 +258,19 @@ impl BackupDirectory {
             };
             found.extend(time.map(|time| (time, path, opened)));
         }
-        found.sort_by_key(|(time, ..)| std::cmp::Reverse(*time));
+        let readable = found.iter().filter_map(|(.., opened)| opened.as_ref().ok());
+        let known = Vec::from_iter(readable.map(|one| one.index.position()));
+        // A backup without an index follows those that are dated before it.
+        let estimate = |time: Timestamp| {
+            let earlier = known.iter().filter(|(_, other)| *other <= time);
+            (earlier.map(|(order, _)| *order).fold(time, Ord::max), time)
+        };
+        found.sort_by_cached_key(|(time, _, opened)| {
+            std::cmp::Reverse(match opened {
+                Ok(one) => one.index.position(),
+                Err(_) => estimate(*time),
+            })
+        });
         Ok(Vec::from_iter(
             found.into_iter().map(|(_, path, opened)| (path, opened)),
         ))
@@ -223,7 +284,7 @@ impl BackupDirectory {
         let all = Self::scan(parent, loaded)?.into_iter();
         let readable = all.filter_map(|(_, opened)| opened.ok());
         Ok(readable
-            .filter(|other| other.index.time < self.index.time)
+            .filter(|other| other.index.position() < self.index.position())
             .collect())
     }
 

@@ -20,7 +20,9 @@ impl Backup<'_> {
     pub fn save_mesh(&mut self, parent: &Path, accepts_empty: bool) -> Result<BackupDirectory> {
         let loaded = self.access.loaded;
         let before = self.store.load()?;
-        let mut directory = BackupDirectory::create(parent, loaded)?;
+        let mut directory =
+            BackupDirectory::create(parent, loaded, before.deployments.data.backup_order)?;
+        self.review_containers(|_, _| true)?;
         for name in services_with_data(loaded, &before) {
             if let Err(cause) = self.save_readable_data(name, &directory.archive(name)) {
                 self.add_failure(name, cause);
@@ -56,7 +58,11 @@ impl Backup<'_> {
         let Survey {
             mut sources,
             failures,
+            shared_with,
         } = self.survey(service, None)?;
+        let shared = shared_with
+            .map(|other| format!("the keys of {name}, because {other} also uses its server"));
+        self.report.unsupported.extend(shared);
         for cause in &failures {
             self.add_failure(name, cause);
         }
@@ -97,10 +103,10 @@ pub(crate) fn unsupported(loaded: &Loaded, state: &State) -> BTreeSet<String> {
                 _ if !is_observed => {
                     format!("the data of {name} on {node}, where grid runs no commands")
                 }
-                Some(provider) if provider.is_sql() && has_paths => {
+                Some(provider) if provider.holds_data() && has_paths => {
                     format!("the files of {name}, apart from its databases")
                 }
-                Some(provider) if !provider.is_sql() && !has_paths => {
+                Some(provider) if !provider.holds_data() && !has_paths => {
                     format!("the data of {name}, a {} provider", provider.name())
                 }
                 _ => continue,

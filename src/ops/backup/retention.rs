@@ -4,7 +4,7 @@ use std::fmt;
 use std::fs;
 use std::path::PathBuf;
 
-use super::directory::{BackupDirectory, Content, Part};
+use super::directory::{BackupDirectory, Content, Part, Position};
 use crate::data::{DataError, Result};
 use crate::types::{NodeName, ServiceName};
 
@@ -21,6 +21,8 @@ pub(crate) struct EmptiedPart {
     pub last_content: PathBuf,
     #[serde(skip)]
     pub archive: PathBuf,
+    #[serde(skip)]
+    pub position: Position,
 }
 
 impl fmt::Display for EmptiedPart {
@@ -72,6 +74,7 @@ impl BackupDirectory {
                 node: part.node.clone(),
                 last_content: backup.path.clone(),
                 archive: backup.archive(service),
+                position: backup.index.position(),
             })
         };
         let empty = self.parts().filter(|part| part.content == Content::Empty);
@@ -127,7 +130,7 @@ impl BackupDirectory {
         };
         for Self { path, index } in earlier {
             let is_needed = emptied.iter().any(|part| part.last_content == *path);
-            if index.time < oldest_kept.index.time && !is_needed {
+            if index.position() < oldest_kept.index.position() && !is_needed {
                 fs::remove_dir_all(path).map_err(DataError::file("remove", path))?;
                 removed.push(path.clone());
             }

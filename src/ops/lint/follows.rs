@@ -38,7 +38,7 @@ pub(super) fn missing(loaded: &Loaded) -> Vec<String> {
     notes
 }
 
-fn sources(service: &Service) -> impl Iterator<Item = &Utf8Path> {
+pub(super) fn sources(service: &Service) -> impl Iterator<Item = &Utf8Path> {
     service.files.iter().filter_map(|file| match &file.content {
         FileContent::Source(path) => Some(normalize(path)),
         FileContent::Inline(_) | FileContent::Template(_) => None,

@@ -152,7 +152,7 @@ fn choose_archive(
     name: &ServiceName,
     emptied: &[&EmptiedPart],
 ) -> PathBuf {
-    match emptied.iter().max_by_key(|part| &part.last_content) {
+    match emptied.iter().max_by_key(|part| part.position) {
         Some(newest) if directory.has_only_empty_parts(name) => newest.archive.clone(),
         _ => directory.archive(name),
     }
@@ -222,5 +222,9 @@ fn is_missing(restore: &Restore<'_>, replacement: &Replacement) -> Result<bool> 
     let is_refused = awaited
         .iter()
         .any(|(copy, _)| matches!(copy.finding_at(place), Finding::Empty | Finding::Outdated));
-    Ok(is_refused || found.values().all(|found| !found.has_content))
+    // A queue that has survived may be empty, and must not get its finished jobs back.
+    let has_survived = found
+        .values()
+        .any(|found| found.has_content || (item.is_keyspace() && found.number.is_some()));
+    Ok(is_refused || !has_survived)
 }

@@ -79,9 +79,12 @@ impl DataSteps<'_, '_> {
         let Ledger {
             records,
             unfinished,
+            left_behind,
             ..
         } = ledger;
         self.state.set_data(records);
+        let uncounted = left_behind.into_iter().map(|left| (left, None));
+        self.progress.data.left_behind.extend(uncounted);
         // The send repeats the step that failed, and reports the cause.
         for (service, place) in unfinished {
             self.state

@@ -210,7 +210,7 @@ impl DataSteps<'_, '_> {
         if copy.database.is_none() {
             repeat_migration(self.inputs, self.state, self.name)?;
         }
-        for grant in self.grants_of(copy) {
+        for grant in self.grants_of(copy).iter().filter(|_| !copy.is_keyspace()) {
             repeat_migration(self.inputs, self.state, &grant.consumer)?;
         }
         Ok(Decision::Accept)

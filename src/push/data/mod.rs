@@ -4,6 +4,7 @@ mod clones;
 mod dropped_paths;
 mod execution;
 mod inspection;
+mod left_behind;
 mod leftovers;
 mod moves;
 mod owners;
@@ -17,6 +18,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use self::pause::Pause;
 use crate::data::decision::Intent;
+use crate::data::left_behind::LeftBehind;
 use crate::types::{NodeName, ServiceName};
 
 /// The operator's decisions about data.
@@ -51,6 +53,8 @@ pub(super) struct DataProgress {
     /// The databases of moves that are known to change their server, each after its provider and the new machine.
     pub separate_targets: BTreeSet<(ServiceName, NodeName, String)>,
     pub pauses: Vec<Pause>,
+    /// The servers whose keys or messages stay, each with its first count.
+    pub left_behind: Vec<(LeftBehind, Option<u64>)>,
     /// Whether the operator has answered that the writers of a move are not stopped.
     pub is_declined: bool,
     /// The providers that have loaded or verified a grant list.

@@ -6,7 +6,7 @@ use super::steps::MoveData;
 use crate::compose::World;
 use crate::compose::replacements::domains::route_of;
 use crate::compose::rules::data::{
-    awaited, is_sql, is_stopped_by_move, missing, uses_closed_database,
+    awaited, is_data_server, is_stopped_by_move, missing, uses_closed_database,
 };
 use crate::compose::rules::services::has_revoked_account;
 use crate::compose::schedule::Outlook;
@@ -101,7 +101,7 @@ impl<'a> Planner<'a> {
     fn move_step(&self, moves: Moves) -> MoveData {
         let services = moves.keys().filter_map(|name| self.mesh.services.get(name));
         let unstoppable = services.filter(|service| {
-            !is_sql(service) && !self.extensions.service(&service.name).can_be_stopped()
+            !is_data_server(service) && !self.extensions.service(&service.name).can_be_stopped()
         });
         MoveData {
             unstoppable: unstoppable.map(|service| service.name.clone()).collect(),
@@ -212,7 +212,7 @@ impl<'a> Planner<'a> {
                 let node = &relocation.to.node;
                 let has_server =
                     world.machine(node).holds(name).is_some() && !world.is_uncertain(node);
-                self.is_available(node) && (has_server || !is_sql(service))
+                self.is_available(node) && (has_server || !is_data_server(service))
             };
             if data.transfer.is_some() || !relocations.iter().all(is_possible) {
                 return None;

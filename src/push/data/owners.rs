@@ -3,7 +3,7 @@
 use crate::compose::World;
 use crate::data::Observations;
 use crate::data::tracking::{databases, writes};
-use crate::kinds::Owner;
+use crate::kinds::{KEYSPACE, Owner};
 use crate::state::manifest::Grant;
 use crate::types::ServiceName;
 
@@ -31,6 +31,12 @@ pub(super) fn ownership_notes(
 
 fn note(own: Owner<'_>, database: &str, owner: &str, grants: &[Grant]) -> Option<String> {
     let grant = grants.first().filter(|_| owner != own.mark())?;
+    if database == KEYSPACE {
+        return Some(format!(
+            "warning: {} shares its server with {owner}, so backups and moves leave it out; each application needs a `database` of its own there",
+            own.provider
+        ));
+    }
     let (consumer, mesh) = (&grant.consumer, own.mesh);
     let subject = format!("database {database} on {}", own.provider);
     let remedy = format!("give {consumer} its own with `database = \"{mesh}_{database}\"`");

@@ -1,11 +1,14 @@
 //! Plans the data steps. A place is inspected before a service starts to use it, and before a send could create an
 //! empty database there.
 
+use std::cmp::Reverse;
+
 use super::steps::{
     AwaitDumps, CompareFiles, InspectData, InspectPredecessors, RecordContent, ResumeTransfer,
 };
-use crate::compose::rules::data::{is_sql, unmerged};
+use crate::compose::rules::data::{is_data_server, unmerged};
 use crate::data::decision::Intent;
+use crate::data::moving::pause_order;
 use crate::data::relocations::relocations;
 use crate::data::tracking::{items, places};
 use crate::push::planner::Planner;
@@ -22,8 +25,7 @@ impl Planner<'_> {
             data.transfer.is_some() && self.mesh.services.contains_key(*name)
         });
         let mut unfinished = Vec::from_iter(unfinished);
-        // An application that resumes needs its database.
-        unfinished.sort_by_key(|(name, _)| !self.mesh.services.get(*name).is_some_and(is_sql));
+        unfinished.sort_by_key(|(name, _)| Reverse(self.mesh.services.get(*name).map(pause_order)));
         unfinished
             .into_iter()
             .map(|(name, _)| ResumeTransfer(name.clone()))
@@ -45,7 +47,7 @@ impl Planner<'_> {
                 .services
                 .get(name)
                 .unwrap_or(&none);
-            let is_loaded = is_sql(service) && self.progress.data.loaded.contains(name);
+            let is_loaded = is_data_server(service) && self.progress.data.loaded.contains(name);
 
             if !(is_loaded || data.is_flagged()) || data.transfer.is_some() || self.gate.is_shut() {
                 continue;

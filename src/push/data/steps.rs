@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use crate::data::left_behind::LeftBehind;
 use crate::data::moving::{Moves, Relocation};
 use crate::delivery::Dispatch;
 use crate::push::report::plan::ActionKind;
@@ -169,6 +170,35 @@ impl Step for InspectPredecessors {
 
     fn execute(self: Box<Self>, run: &mut Run<'_>, _: &mut dyn Dispatch) -> StepResult {
         Ok(run.data(&self.0).inspect_predecessors()?)
+    }
+}
+
+/// Counts the keys or messages on a server that its provider leaves.
+pub(in crate::push) struct CountLeftBehind {
+    pub left: LeftBehind,
+    pub is_first: bool,
+}
+
+impl Step for CountLeftBehind {
+    fn key(&self) -> StepKey {
+        StepKey::once((
+            &self.left.service,
+            self.left.place.to_string(),
+            self.is_first,
+        ))
+    }
+
+    fn describe(&self) -> Description<'_> {
+        let LeftBehind { service, place, .. } = &self.left;
+        Description::Actions(vec![INSPECT_DATA.of(service, Some(&place.node))])
+    }
+
+    fn execute(self: Box<Self>, run: &mut Run<'_>, _: &mut dyn Dispatch) -> StepResult {
+        let mut steps = run.data(&self.left.service);
+        match self.is_first {
+            true => Ok(steps.count_first(&self.left)?),
+            false => Ok(steps.count_again(&self.left)?),
+        }
     }
 }
 

@@ -1,6 +1,5 @@
 //! Runs a migration again, for a database that is not the one on which it ran.
 
-use crate::compose::rules::data::is_sql;
 use crate::compose::rules::waves::reachable;
 use crate::push::inputs::Inputs;
 use crate::push::rounds::batch::Send;
@@ -91,8 +90,8 @@ pub(in crate::push) fn note_skipped_migrations(inputs: &Inputs<'_>, state: &Stat
             .into_iter()
             .flat_map(|service| service.consumes.keys());
         let is_inspected = providers
-            .filter_map(|provider| inputs.mesh.services.get(provider))
-            .any(is_sql);
+            .filter_map(|provider| inputs.mesh.services.get(provider)?.provides.as_ref())
+            .any(|provides| provides.provider.is_sql());
         if !is_inspected
             && state
                 .fleet

@@ -35,7 +35,7 @@ fn uses_moved_database(moves: &Moves, name: &ServiceName, held: &ServiceManifest
             .into_iter()
             .flatten()
             .flat_map(|one| &one.items);
-        let database = bound.wants.sql().map(|wants| wants.database_of(name));
+        let database = bound.wants.database_of(name);
         database.is_some() && items.any(|item| item.database() == database)
     })
 }

@@ -139,3 +139,51 @@ fn a_header_with_too_many_recipients_is_refused() {
         .exits(1)
         .prints("its header exceeds 4 MiB");
 }
+
+fn save_at(bench: &Bench, offset: &str, parent: &str) -> String {
+    let seen = bench.grid_at(offset, &["backup", "--all", parent, "--json"]);
+    json("backup", seen.exits(0))["directory"]
+        .as_str()
+        .unwrap()
+        .to_owned()
+}
+
+#[test]
+fn a_backup_from_a_clock_that_was_ahead_neither_wins_nor_stays() {
+    require!("faketime");
+    let bench = with_data("");
+    let ahead = save_at(&bench, "+365d", "safe");
+    write(&bench, "m", "later");
+    save(&bench, 0);
+    lose(&bench, &["m", ".grid"]);
+    bench.grid(&RECOVER).exits(0);
+    assert_data(&bench, "m", "later");
+    let newest = save(&bench, 0);
+    assert!(!bench.path(&ahead).exists());
+    delete(&bench, &format!("{newest}/index.json"));
+    bench.grid(&RECOVER).exits(1).prints("is damaged");
+}
+
+#[test]
+fn the_store_orders_a_backup_from_a_slow_clock_in_another_directory() {
+    slow!();
+    require!("faketime");
+    let bench = with_data("");
+    save(&bench, 0);
+    let behind = save_at(&bench, "-30d", "spool");
+    let collected = behind.replace("spool", "safe");
+    std::fs::rename(bench.path(&behind), bench.path(&collected)).unwrap();
+    bench.grid(&RECOVER[..3]).exits(2).prints(&collected);
+}
+
+#[test]
+fn a_future_backup_without_an_order_is_not_chosen() {
+    require!("faketime");
+    let bench = with_data("");
+    save(&bench, 0);
+    let path = format!("{}/index.json", save_at(&bench, "+365d", "safe"));
+    let mut index: serde_json::Value = serde_json::from_str(&bench.read(&path)).unwrap();
+    index.as_object_mut().unwrap().remove("order").unwrap();
+    bench.file(&path, &index.to_string());
+    bench.grid(&RECOVER).exits(1).prints("dated in the future");
+}

@@ -20,6 +20,7 @@ fn a_python_project_runs_its_procfile() {
             "env.QUEUE = \"{{ bindings.redis.uri }}\"",
             "env.RQ_REDIS_URL = \"{{ bindings.redis.uri }}\"",
             "persist = [\"files/\"]",
+            "data = true",
             "!run.old",
             "!to do",
         ],

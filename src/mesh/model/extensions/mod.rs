@@ -7,6 +7,7 @@ pub(crate) mod drain;
 pub(crate) mod firewall;
 pub(crate) mod image;
 pub(crate) mod persist;
+mod redis;
 pub(crate) mod runtime;
 pub(crate) mod setup;
 pub(crate) mod web;

@@ -94,6 +94,7 @@ pub(crate) fn validate(drafts: &Drafts<'_>, problems: &mut Vec<Problem>) {
         application::validate(draft, problems);
         container::validate(draft, problems);
         persist::validate(draft, problems);
+        setup::validate_redis_data(draft, problems);
     }
     follows::validate(drafts, problems);
     renamed::validate(drafts, problems);

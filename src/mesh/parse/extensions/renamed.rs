@@ -46,7 +46,7 @@ pub(super) fn validate(drafts: &Drafts<'_>, problems: &mut Vec<Problem>) {
                 .service
                 .provides
                 .as_ref()
-                .is_some_and(|provides| provides.provider.is_sql())
+                .is_some_and(|provides| provides.provider.holds_data())
         {
             report(
                 "`renamed_from` cannot carry the databases of a provider, which have its name as their owner".to_owned(),

@@ -10,12 +10,12 @@ use crate::mesh::SecretSource;
 use crate::mesh::diagnostics::span::{At, Problem};
 use crate::mesh::extensions::setup;
 use crate::mesh::model::FilePath;
-use crate::mesh::model::extensions::setup::{Listener, Server, Setup, is_loopback};
+use crate::mesh::model::extensions::setup::{Listener, Server, Setup};
 use crate::mesh::parse::raw::{self, application::OrTable};
 use crate::mesh::parse::read_error::quoted;
 use crate::mesh::parse::service::Draft;
 use crate::mesh::parse::service::Drafts;
-use crate::types::SecretName;
+use crate::types::{SecretName, is_loopback};
 use std::collections::BTreeMap;
 
 /// The listener follows once `provides` and `files` are read.
@@ -92,6 +92,16 @@ pub(crate) fn listener(
         server,
         networks: networks.collect(),
     })
+}
+
+pub(super) fn validate_redis_data(draft: &Draft<'_>, problems: &mut Vec<Problem>) {
+    if let Some(provides) = &draft.service.provides
+        && provides.provider.holds_keys()
+        && let Some(obstacle) = draft.extensions.obstacle_to_redis_data(&draft.service)
+    {
+        let message = format!("`data = true` {obstacle}");
+        problems.push(Problem::bare(span_of(draft, "provides"), message));
+    }
 }
 
 pub(crate) fn is_left_closed(draft: &Draft<'_>) -> bool {

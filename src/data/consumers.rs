@@ -1,0 +1,93 @@
+//! Stops the consumers of a Redis server during a transfer. A worker that only lost its account could neither finish
+//! the jobs that it has taken, nor return them to the queue.
+
+use jiff::Timestamp;
+use jiff::tz::Offset;
+
+use super::action::{Action, Call};
+use super::control::DataControl;
+use super::transfer::Ledger;
+use super::{DataError, Result};
+use crate::state::data::{Consumer, Part, Place};
+use crate::state::sent::Fleet;
+use crate::types::{ServiceName, is_loopback};
+
+/// The instances whose binding leads to `provider` at `place`.
+pub(super) fn bound_to(fleet: &Fleet, provider: &ServiceName, place: &Place) -> Vec<Consumer> {
+    let Some(server) = &place.server else {
+        return Vec::new();
+    };
+    let mut consumers = Vec::new();
+    for (node, machine) in fleet {
+        // After a change of `address`, the source of a move is a former location.
+        let former = machine.former.iter().flat_map(|former| &former.sent);
+        let former = former.filter(|sent| sent.at.address == place.address);
+        for sent in former.chain(&machine.sent) {
+            let can_connect = !is_loopback(&server.host) || sent.at.address == place.address;
+            let Some(root) = sent.at.root.as_ref().filter(|_| can_connect) else {
+                continue;
+            };
+            let services = sent.manifest.services.iter();
+            let bound = services.filter(|(name, held)| held.is_told(name, provider, server));
+            consumers.extend(bound.map(|(name, _)| Consumer {
+                service: name.clone(),
+                place: Place {
+                    node: node.clone(),
+                    address: sent.at.address.clone(),
+                    root: root.clone(),
+                    server: None,
+                    former_name: None,
+                },
+            }));
+        }
+    }
+    consumers
+}
+
+impl DataControl<'_> {
+    /// A dead machine must not block a restore. Its consumers still lose their accounts.
+    pub(super) fn stop_consumers(&self, part: &Part, tag: &str) -> Result<()> {
+        for consumer in &part.consumers {
+            let cause = match self.control_consumer(Action::StopConsumer, consumer, tag) {
+                Ok(true) => continue,
+                Ok(false) => "grid runs no commands there now".to_owned(),
+                Err(DataError::Action { source, .. })
+                    if matches!(*source, DataError::Connection(_)) =>
+                {
+                    source.to_string()
+                }
+                Err(error) => return Err(error),
+            };
+            (self.note)(format!(
+                "warning: {} was not stopped on {}, so its running jobs may fail: {cause}",
+                consumer.service, consumer.place.node
+            ));
+        }
+        Ok(())
+    }
+
+    pub(super) fn start_consumers(&self, ledger: &mut Ledger<'_>, part: &Part, tag: &str) {
+        for consumer in &part.consumers {
+            if let Err(error) = self.control_consumer(Action::StartConsumer, consumer, tag) {
+                (self.note)(error.to_string());
+                ledger
+                    .unfinished
+                    .push((consumer.service.clone(), consumer.place.clone()));
+            }
+        }
+    }
+
+    /// Returns false for a machine that grid must leave alone.
+    fn control_consumer(&self, action: Action, consumer: &Consumer, tag: &str) -> Result<bool> {
+        let today = Offset::UTC.to_datetime(Timestamp::now()).date();
+        let node = self.mesh.nodes.get(&consumer.place.node);
+        if !node.is_some_and(|node| node.is_observed() && node.hold_in_force(today).is_none()) {
+            return Ok(false);
+        }
+        let call = Call {
+            consumer: Some(&consumer.service),
+            ..Call::new(action, &consumer.place, &[]).in_transfer(tag)
+        };
+        self.ask(call).map(|_| true)
+    }
+}

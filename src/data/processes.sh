@@ -1,0 +1,23 @@
+# shellcheck shell=sh disable=SC2015,SC2154
+# The actions on the processes of $service. Only the transfer that has stopped a consumer starts it again.
+stopped=$root/setup/.$service.stopped
+
+stop_consumer() {
+	if [ -f "$commands/units" ] || { [ -f "$commands/apply" ] && [ ! -f "$commands/stop" ]; }; then
+		note "warning: grid stops only the processes in \`run\`, so the running jobs of $service may fail"
+	fi
+	[ -f "$commands/stop" ] || return 0
+	on_containers check && mkdir -p "${stopped%/*}" && echo "$tag" >"$stopped" && sync "$stopped" && stop_service
+}
+start_consumer() {
+	[ "$(cat "$stopped" 2>/dev/null)" = "$tag" ] || return 0
+	# The transfer of its own files starts a paused service.
+	[ -f "$root/paused/$service" ] || { run_step apply && load_accounts; } || fail "$service failed to start"
+	rm "$stopped"
+}
+
+case $action in
+stop-consumer) stop_consumer ;;
+start-consumer) start_consumer ;;
+review-containers) on_containers review ;;
+esac

@@ -1,0 +1,106 @@
+# shellcheck shell=sh disable=SC2015,SC2034,SC2154
+# Replaces the keys of the live server. Its append-only file overrides dump.rdb, so the new copy is such a log.
+#
+# The switch only renames, and can be repeated from any point. $record describes the server while that is stopped.
+record=$root/setup/.$service.transfer
+new_marker=new$(echo "$tag" | tr -d -)
+
+read_record() { [ -f "$record" ] && read -r unit uid gid log_directory directory <"$record" && cd /; }
+require_replaceable() {
+	connect && require_single_server && find_owner && locate_server
+	[ "$owner" = "$mark" ] || fail "$owner uses the server too"
+	[ "$(field aof_enabled)" = 1 ] || fail "the server's append-only file is off; a push to its machine turns it on"
+}
+# Tries an empty dump of the described format, before any writer is shut out.
+on_preflight() {
+	read_description && require_replaceable && require_room
+	[ "$(field maxmemory)" = 0 ] || [ "$(field maxmemory)" -gt "$bytes" ] ||
+		fail "the keys need $bytes bytes, but the server's maxmemory is $(field maxmemory)"
+	open_scratch grid-preflight
+	printf '%s\377\0\0\0\0\0\0\0\0' "$header" | save_input dump.rdb || exit
+	start_scratch || fail "the server cannot read dumps of the format $header: $cause"
+	[ "$last_database" -lt "$database_count" ] ||
+		fail "database $last_database has keys, but the server has only $database_count databases"
+}
+
+# Prints a value that changes with each write and each restart.
+print_write_count() {
+	names=$(ask ACL CAT write) && calls=$(ask INFO commandstats) || exit
+	printf '%s\n' "$names" "$calls" | awk -F '[:=,]' -v run="$(field run_id)" '
+		NF == 1 { writes["cmdstat_" $1] }
+		$1 in writes { sum += $3 }
+		END { printf "%s %.0f\n", run, sum }'
+}
+# Follows the load of an empty grant list.
+on_shut() {
+	connect && find_owner
+	! printf '%s\n' "$users" | grep -F "(~$mark " | grep -q '^user [^ ]* on ' || fail "its accounts are still open"
+	mkdir -p "${record%/*}" && print_write_count >"$record.writes"
+}
+
+# The other keys may expire between two summaries.
+print_summary() {
+	echo keys
+	list_databases | awk '$2 > $3 { printf "database %d has %.0f keys without an expiry\n", $1, $2 - $3 }'
+}
+on_summarize() {
+	[ "$copy" != new ] || { read_record && as_server cat "$directory/grid-new/summary"; return; }
+	connect
+	[ "$(print_write_count)" = "$(cat "$record.writes")" ] ||
+		fail "the server restarted during the copy, or a client wrote without an account from grid"
+	print_summary
+}
+
+write_log() {
+	write_marker "$new_marker" && ask CONFIG SET appendonly yes >/dev/null
+	while connect && [ "$(field aof_rewrite_in_progress)" = 1 ]; do sleep 0.05; done
+	[ "$(field aof_last_bgrewrite_status) $(field aof_rewrite_scheduled)" = "ok 0" ] ||
+		fail "a scratch server failed to write its append-only file: $(as_server tail -n 2 "$scratch/messages")"
+	print_summary | save_input summary
+}
+on_load() {
+	read_description && require_replaceable
+	log_directory=$(setting appenddirname) || exit
+	echo "$unit $uid $gid $log_directory $directory" >"$record" && sync -f "$record" || exit
+	load_input grid-new
+	as_server rm "$scratch/dump.rdb" && in_scratch write_log && sync -f "$scratch" || exit
+	[ "$(count_keys)" != 0 ] || as_server touch "$scratch/replaces-nothing"
+	scratch=""
+}
+
+replace_log() {
+	systemctl stop "$unit" || exit
+	if [ -e "$directory/$log_directory" ]; then
+		# A boot between the two renames creates another log.
+		as_server mkdir -p "$kept" && as_server mv --backup=numbered "$directory/$log_directory" "$kept/" || exit
+	fi
+	as_server mv -T "$directory/grid-new/log" "$directory/$log_directory" && sync -f "$directory" || exit
+}
+on_finish() {
+	if read_record; then
+		kept=$directory/grid-replaced-$tag
+		[ ! -d "$directory/grid-new/log" ] || replace_log
+		systemctl reset-failed "$unit" 2>/dev/null
+		systemctl start "$unit" || exit
+	fi
+	connect && read_marker
+	[ "$marker" = "$new_marker" ] || [ "$marker" = "$number" ] || fail "the server has not loaded the new copy"
+	write_marker "$number"
+	[ -f "$record" ] || return 0
+	[ ! -f "$directory/grid-new/replaces-nothing" ] || as_server rm -rf "$kept"
+	[ ! -d "$kept" ] || note "the replaced keys are kept in $kept"
+	clean_up
+}
+clean_up() {
+	! read_record || as_server rm -rf "$directory/grid-new" || return
+	rm -f "$record" "$record.writes"
+}
+on_undo() { clean_up; }
+on_retire() { clean_up && note "the old keys stay in this server"; }
+
+on_replaced() {
+	connect && directory=$(setting dir) || exit
+	for kept in "$directory"/grid-replaced-*; do
+		[ ! -d "$kept" ] || echo "replaced $(($(du -sk "$kept" | cut -f1) * 1024)) $kept"
+	done
+}

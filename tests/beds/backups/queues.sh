@@ -1,0 +1,243 @@
+#!/usr/bin/env bash
+# bed: RQ runs every job that was queued at a kill of Redis, a move or a backup
+# needs: root ip nsenter cgroup2 bare
+# needs@valkey: root ip nsenter cgroup2 bare conda:valkey-9
+# slow
+# all: faults shared address valkey
+# shellcheck disable=SC2016
+# shellcheck source=tests/beds/support/bed.sh
+. "$(dirname "$0")/../support/bed.sh"
+# shellcheck source=tests/beds/support/bare.sh
+. "$BEDS/support/bare.sh"
+machines one two
+grid 0 init "$B/fresh"
+APP=/var/lib/grid/bed/current/services/app
+
+# The worker takes the queue `default`. The jobs in `later` wait for `all_jobs_run`.
+cat >"$MESH/jobs.py" <<'END'
+import os, sys, time
+import redis, rq
+
+def record(number, seconds):
+    time.sleep(seconds)
+    with open("/var/lib/done", "a") as done:
+        print(number, file=done)
+
+if __name__ == "__main__":
+    queue = rq.Queue(sys.argv[1], connection=redis.from_url(open("bindings/queue/uri").read()))
+    for number in sys.argv[3:]:
+        queue.enqueue("jobs.record", number, float(sys.argv[2]))
+        print(number)
+END
+cat >"$MESH/mesh.toml" <<END
+[mesh]
+name = "bed"
+[defaults]
+user = "root"
+firewall = false
+[nodes]
+one = { address = "$(address one)" }
+two = { address = "$(address two)" }
+[services.queue]
+node = "one"
+packages = ["redis-server"]
+provides = { kind = "redis", data = true }
+[services.app]
+node = "one"
+packages = ["python3-rq"]
+files = [{ path = "jobs.py", source = "jobs.py" }]
+consumes.queue = { client = "rq", database = 3, commands = ["client|list"], env = { RQ_REDIS_URL = "uri" } }
+run.worker = ["rq", "worker"]
+END
+worker=one last=0
+edit() { sed -i "$1" "$MESH/mesh.toml"; }
+admin() { at "$1" sh -c 'REDISCLI_AUTH=$(cat /var/lib/grid/bed/setup/.queue.redis) exec redis-cli -e "$@"' sh "${@:2}"; }
+enqueue() { # QUEUE SECONDS COUNT
+  seq $((last + 1)) $((last + $3)) | at $worker env -C $APP xargs python3 jobs.py "$1" "$2" >>"$B/queued"
+  last=$((last + $3))
+}
+finished() { cat "$BM_DISKS"/*/upper/var/lib/done | sort -n; }
+# Each job must run exactly once. The last one shows that the worker runs.
+all_jobs_run() {
+  at $worker env -C $APP sh -c 'RQ_REDIS_URL=$(cat bindings/queue/uri) rq worker --burst --quiet later'
+  enqueue default 0 1
+  within 60 is "$(sort -n "$B/queued")" finished
+}
+is_move_idle() { [ -e "$B/stopped" ] || [ ! -d "/proc/$mover" ]; }
+move_until() { # NOTE MACHINE
+  rm -f "$B/stopped"
+  GRID_STOP_AT=$1 GRID_STOP_FILE=$B/stopped "$GRID" --mesh "$MESH" move queue "$2" >"$OUT" 2>&1 </dev/null &
+  mover=$!
+  within 180 is_move_idle
+  [ -e "$B/stopped" ] || fail "the move ended before: $1"
+}
+kill_move() { move_until "$@" && kill -KILL $mover && { wait $mover 2>/dev/null || :; }; }
+reinstall() {
+  ssh-keygen -q -f "$HOME/.ssh/known_hosts" -R "$(address "$1")" >/dev/null 2>&1
+  bare down "$1"
+  local MACHINES=()
+  machines "$1"
+}
+
+main() {
+  grid 0 push --all
+  enqueue later 0 5
+  at one systemctl kill --signal KILL redis-server
+  within 30 is 5 admin one -n 3 LLEN rq:queue:later
+  seen "a kill of Redis lost no job"
+
+  move_until "shutting the writers" two
+  enqueue default 2 1
+  enqueue default 0 3
+  rm "$B/stopped"
+  wait $mover || fail "the move failed"
+  expect default admin one ACL USERS
+  all_jobs_run
+  seen "the move let the running job finish, and carried the queued ones"
+
+  enqueue later 0 5
+  grid 0 backup --all "$B/backups" --verify
+  silent "does not back up"
+  reinstall two
+  grid 4 push two
+  says "the data of queue is empty"
+  grid 0 restore --all "$B/backups" --yes
+  all_jobs_run
+  seen "a reinstalled server got no account until the recovery had restored its jobs"
+}
+
+faults() {
+  edit 's/, data = true//'
+  grid 0 push --all
+  admin one SET stale 1 >/dev/null
+  grid 0 assign queue two
+  grid 0 push --all
+  expect 2 grep -Ec 'queue leaves [0-9]+ keys? behind on one' "$OUT"
+  enqueue later 0 3
+  local pid here=two there=one phase next code
+  pid=$(at two pidof redis-server)
+  edit 's/kind = "redis"/&, data = true/'
+  grid 0 push --all
+  expect "$pid" at two pidof redis-server
+  admin two CONFIG SET appendonly no >/dev/null
+  grid 0 push two
+  at two systemctl kill --signal KILL redis-server
+  within 30 is 3 admin two -n 3 LLEN rq:queue:later
+  grid 0 assign queue one
+  grid 4 push --all
+  says "is an outdated copy on one"
+  seen "the key protected a running server without a restart, and stale keys did not pass for its data"
+
+  move_until verifying one
+  admin two INCR outsider >/dev/null
+  rm "$B/stopped"
+  ! wait $mover || fail "the move lost a write"
+  says "wrote without an account"
+  all_jobs_run
+
+  for phase in "shutting the writers of queue out on "{THERE,HERE} copying verifying switching retiring; do
+    for next in "move queue" "push --behind"; do
+      enqueue later 0 2
+      enqueue default 0.5 6
+      kill_move "$(sed "s/THERE/$there/; s/HERE/$here/" <<<"$phase")" "$there"
+      case "$next $phase" in move* | *switching | *retiring) code=0 ;; *) code=4 ;; esac
+      # shellcheck disable=SC2086
+      grid $code $next
+      all_jobs_run
+      [ $code = 4 ] || read -r here there <<<"$there $here"
+    done
+  done
+  enqueue later 0 2
+  kill_move switching "$there"
+  bare reboot "$there"
+  grid 0 assign queue "$here"
+  grid 0 push --behind
+  all_jobs_run
+  seen "killed 13 times; each of $last jobs ran once"
+
+  grid 0 backup queue "$B/queue.age"
+  admin "$here" SET later 1 >/dev/null
+  grid 0 restore queue "$B/queue.age" --yes
+  says "the replaced keys are kept in"
+  expect 0 admin "$here" EXISTS later
+  all_jobs_run
+  grid 0 status --probe --exit-code
+  says grid-replaced-
+
+  grid 0 backup --all "$B/backups"
+  at one systemctl stop grid.bed.app.worker
+  admin "$here" FLUSHALL >/dev/null
+  grid 0 backup --all "$B/backups" --keep 1
+  silent "is empty"
+  grid 4 restore --all "$B/backups" --yes
+  says "no data is missing"
+  seen "a restore kept the replaced keys, and an empty queue counted as no loss"
+}
+
+shared() {
+  edit 's/kind = "redis"/&, host = "127.0.0.1"/'
+  cp -r "$MESH" "$B/other"
+  sed -i 's/"bed"/"other"/; s/database = 3/database = 4/' "$B/other/mesh.toml"
+  grid 0 push --all
+  grid 0 backup queue "$B/queue.age"
+  MESH=$B/other grid 0 push --all
+  says "shares its server with grid.bed.queue"
+  grid 0 push --all
+  grid 0 backup --all "$B/backups"
+  says "because grid.other.queue also uses its server"
+  grid 1 restore queue "$B/queue.age" --yes --force
+  says "would lose its keys"
+  edit 's/node = "one"/node = "two"/'
+  grid 0 move
+  says "the move leaves queue out"
+  expect 2 grep -Ec 'queue leaves [0-9]+ keys behind on one' "$OUT"
+  worker=two
+  all_jobs_run
+  MESH=$B/other grid 0 backup queue "$B/other.age" --verify
+  seen "two projects deployed, and neither copied nor replaced the server while they shared it"
+}
+
+# The layout of `grid init`, with files and a database, on a machine that is replaced.
+new_address() {
+  edit 's/kind = "redis"/&, host = "127.0.0.1"/; /^two =/d'
+  printf '%s\n' 'persist = ["media/"]' 'consumes.db = {}' '[services.db]' 'node = "one"' 'packages = ["postgresql"]' \
+    'provides = { kind = "postgresql", host = "127.0.0.1" }' >>"$MESH/mesh.toml"
+  grid 0 push --all
+  at one touch $APP/media/upload
+  enqueue later 0 27
+  edit "s/$(address one)/$(address two)/"
+  grid 4 push --all
+  grid 0 move
+  expect inactive at one systemctl is-active grid.bed.app.worker
+  worker=two
+  all_jobs_run
+  enqueue later 0 3
+  grid 0 backup --all "$B/backups"
+  reinstall two
+  rm -r "$MESH/.grid"
+  seq $((last - 2)) $last >"$B/queued"
+  grid 0 restore --all "$B/backups" --yes
+  all_jobs_run
+  seen "the jobs followed a new address, and returned after the loss of the machine and the store"
+}
+
+valkey() {
+  at two sh -c 'apt-get -qq update && apt-get -qq install redis-server && systemctl stop redis-server' >/dev/null 2>&1
+  tar -C "$TOOLS" -c valkey-9/{bin,lib} | at two tar -xC /usr/lib
+  at two sh -ec 'ln -sf /usr/lib/valkey-9/bin/valkey-server /usr/bin/redis-server
+    ln -sf /usr/lib/valkey-9/bin/valkey-cli /usr/bin/redis-cli
+    sed -i s/Type=notify/Type=exec/ /lib/systemd/system/redis-server.service
+    systemctl daemon-reload && systemctl start redis-server'
+  grid 0 push --all
+  enqueue later 0 5
+  grid 0 move queue two
+  grid 0 backup queue "$B/queue.age" --verify
+  grid 0 restore queue "$B/queue.age" --yes
+  grid 4 move queue one
+  says "cannot read dumps of the format VALKEY"
+  silent "shutting the writers"
+  all_jobs_run
+  seen "the jobs moved to Valkey 9, and the way back was refused before any pause"
+}
+
+case ${BED_VARIANT-} in address) new_address ;; *) "${BED_VARIANT:-main}" ;; esac

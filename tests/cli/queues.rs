@@ -1,0 +1,82 @@
+//! The declaration of job queues in Redis. The bed `queues` covers their data.
+
+use crate::support::Bench;
+
+const SHARED: &str = "may discard the other's jobs";
+
+fn declare() -> Bench {
+    let bench = Bench::bare();
+    for file in ["shop/tasks.py", "blog/tasks.py", "common.py"] {
+        bench.file(file, file);
+    }
+    bench.file(
+        "mesh.toml",
+        r#"
+[mesh]
+name = "prod"
+[nodes.box]
+[nodes.spare]
+[services.queue]
+nodes = ["box"]
+packages = ["redis-server"]
+provides = { kind = "redis", host = "127.0.0.1" }
+[services.shop]
+node = "box"
+files = [{ path = "app", source = "shop/" }, { path = "common.py", source = "common.py" }]
+consumes.queue = { client = "celery" }
+[services.blog]
+node = "box"
+files = [{ path = "app", source = "blog/" }, { path = "common.py", source = "common.py" }]
+consumes.queue = { client = 'celery' }
+"#,
+    );
+    bench
+}
+
+#[test]
+fn different_code_in_one_queue_gets_a_warning() {
+    declare().grid(&["plan"]).exits(0).prints(SHARED);
+    for (old, new, is_shared) in [
+        ("'celery'", "'celery', database = 0", true),
+        ("'celery'", "'celery', database = 1", false),
+        ("'celery'", "'celery', prefix = 'blog:'", false),
+        ("'celery'", "'rq'", false),
+        ("blog/", "shop/", false),
+    ] {
+        let bench = declare();
+        bench.edit(old, new);
+        let output = bench.grid(&["check"]).exits(0).all();
+        assert_eq!(output.contains(SHARED), is_shared, "{new}: {output}");
+    }
+}
+
+#[test]
+fn check_suggests_data_for_a_job_framework() {
+    let bench = declare();
+    bench.grid(&["check"]).exits(0).prints("add `data = true`");
+    bench.edit("host =", "data = true, host =");
+    assert!(!bench.grid(&["check"]).exits(0).all().contains("data ="));
+}
+
+#[test]
+fn invalid_settings_are_reported() {
+    for (old, new, message) in [
+        ("'celery'", "'celery', database = 16", "from 0 to 15"),
+        ("'celery'", "'celery', database = -1", "from 0 to 15"),
+        ("host =", "replicas = true, host =", "with `replicas`"),
+        (
+            "host =",
+            "persist = false, host =",
+            "with `persist = false`",
+        ),
+        ("[\"box\"]", "['box', 'spare']", "with several machines"),
+        ("redis-server", "redis-tools", "a server from `packages`"),
+    ] {
+        let bench = declare();
+        bench.edit("host =", "data = true, host =");
+        bench.edit(old, new);
+        let result = bench.grid(&["check"]);
+        assert_ne!(result.code(), 0, "{new}");
+        result.prints(message);
+    }
+}
