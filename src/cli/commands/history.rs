@@ -192,14 +192,16 @@ fn keep_sends(
 }
 
 fn effect_on(entry: &Entry, node: &NodeName) -> &'static str {
-    let effect = entry
-        .machines
-        .get(node)
-        .map(|touched| (touched.how, touched.mended));
-    let known = EFFECTS
-        .iter()
-        .find(|(how, is_repaired, _)| effect == Some((*how, *is_repaired)));
-    known.map_or("not recorded", |(.., word)| word)
+    let word = entry.machines.get(node).and_then(|touched| {
+        if touched.how == Touch::Verified && touched.why.is_some() {
+            return Some("unhealthy");
+        }
+        let mut effects = EFFECTS.iter();
+        let effect = effects
+            .find(|(how, is_repaired, _)| touched.how == *how && touched.mended == *is_repaired);
+        effect.map(|(.., word)| *word)
+    });
+    word.unwrap_or("not recorded")
 }
 
 /// Journal entries are hash-chained to reveal edits by users with store access.

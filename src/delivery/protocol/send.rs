@@ -258,6 +258,24 @@ fn stopped(
     }
 }
 
+/// A repair that fails does not undo its earlier steps, which may have replaced an operator's edit.
+fn with_restored_files(mut failure: Failure, repairs: &[String]) -> Failure {
+    let mut files = repairs
+        .iter()
+        .filter_map(|line| line.strip_suffix(" had drifted"));
+    if let Some(first) = files.next() {
+        let others = if files.next().is_some() {
+            " and others"
+        } else {
+            ""
+        };
+        failure.append_message(&format!(
+            "; the repair had already restored {first}{others}"
+        ));
+    }
+    failure
+}
+
 fn final_outcome(
     request: &SendRequest,
     ending: FinalStatus,
@@ -274,7 +292,9 @@ fn final_outcome(
     };
     Some(match (ending, first) {
         (FinalStatus::Applied, None) => Outcome::Applied(received.applied),
-        (FinalStatus::Refused, Some(failure)) => Outcome::Refused(failure),
+        (FinalStatus::Refused, Some(failure)) => {
+            Outcome::Refused(with_restored_files(failure, &received.applied.mended))
+        }
         (FinalStatus::RolledBack, Some(failure)) => {
             if !received.kept.iter().all(provides) {
                 return None;

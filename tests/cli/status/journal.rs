@@ -76,3 +76,24 @@ fn history_of_a_machine_lists_its_sends_and_repairs() {
     let last: serde_json::Value = serde_json::from_slice(last.raw()).unwrap();
     assert_eq!(last["entries"][0]["push"], 3);
 }
+
+#[test]
+fn a_failed_repair_names_the_restored_file_and_is_in_the_history() {
+    let bench = shop(
+        1,
+        "persist = ['data/']\ncheck = ['test', '!', '-e', 'data/broken']\nlimits.check = '2s'",
+    );
+    for path in ["build", "data/broken"] {
+        bench.file(
+            &format!("machines/web1/current/services/app/{path}"),
+            "edited",
+        );
+    }
+    bench
+        .grid(&["push", "web1"])
+        .exits(4)
+        .prints("had already restored services/app/build");
+    bench
+        .grid(&["history", "--node", "web1"])
+        .prints("push 2  unhealthy");
+}

@@ -1,7 +1,7 @@
 //! The version that status names is the one in the machine's files, also without `rollout`.
 
 use super::{json, push_build, shop};
-use crate::support::{Bench, a_push_that_applies, all_current, go_on};
+use crate::support::{Bench, a_push_that_applies, all_current, go_on, one_service};
 
 /// Each build starts with the number of the push that first delivers it.
 #[track_caller]
@@ -51,4 +51,23 @@ fn a_send_in_progress_is_in_the_history_but_not_yet_deployed() {
     assert_eq!(status["releases"]["cygnus"]["push"], 1);
     assert_eq!(status["services"]["notice"]["versions"][0]["push"], 1);
     history.prints("running  push 2  not recorded");
+}
+
+#[test]
+fn a_version_that_is_declared_again_keeps_its_number() {
+    let bench = shop(2, "rollout = { waves = [1] }");
+    push_build(&bench, "2 bad for web2", 4);
+    push_build(&bench, "1", 0);
+    assert_versions(&bench, [1, 1]);
+}
+
+#[test]
+fn a_service_named_site_has_a_version() {
+    let bench = one_service("apply = ['true']");
+    bench.edit("services.app", "services.site");
+    bench.grid(&["push", "m"]).exits(0);
+    assert_eq!(
+        json(&bench, &[])["services"]["site"]["versions"][0]["push"],
+        1
+    );
 }

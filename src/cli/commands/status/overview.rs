@@ -231,7 +231,10 @@ fn service_rows(
         TableRow {
             cells: vec![
                 Cell::styled(TextStyle::Strong, name),
-                version(deployed),
+                match deployed.is_none() && assigned == 0 {
+                    true => Cell::default(),
+                    false => version(deployed),
+                },
                 Cell::list(origin.and_then(commit)),
                 machines,
             ],

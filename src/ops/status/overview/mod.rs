@@ -117,9 +117,14 @@ impl Overview {
                 continue;
             };
             let push = pushes.last_send(state, node, machine);
+            // Without signals, `site` is an ordinary name.
+            let is_site = machine
+                .sent
+                .as_ref()
+                .is_some_and(|sent| sent.manifest.site.is_some());
             let mut services = BTreeMap::new();
             for (name, manifest) in machine.services() {
-                if [SITE_SERVICE, FIREWALL_SERVICE].contains(&name.as_str()) {
+                if name.as_str() == FIREWALL_SERVICE || (is_site && name.as_str() == SITE_SERVICE) {
                     services.insert(name.clone(), DeployedVersion::default());
                     continue;
                 }

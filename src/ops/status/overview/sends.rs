@@ -78,7 +78,7 @@ pub(super) fn last_accepted(state: &State, machine: &Machine) -> Option<u64> {
     (token.store == state.id && !is_foreign).then_some(token.push)
 }
 
-/// Whether the entry is a push that sent a release to `node`, with any outcome, or repaired its release.
+/// Whether the entry is a push that sent a release to `node` or had to repair it, with any outcome.
 pub(crate) fn has_sent_to(state: &State, entry: &Entry, node: &NodeName) -> bool {
     let is_journaled = entry
         .machines
@@ -89,7 +89,7 @@ pub(crate) fn has_sent_to(state: &State, entry: &Entry, node: &NodeName) -> bool
             | Touch::RolledBack
             | Touch::Uncertain
             | Touch::Fenced => true,
-            Touch::Verified => touched.mended,
+            Touch::Verified => touched.mended || touched.why.is_some(),
             Touch::NotReached | Touch::Uncomposed | Touch::Forgotten | Touch::Cleared => false,
         });
     // A push that is running or was killed has journaled no machine.

@@ -84,17 +84,22 @@ impl Versions<'_> {
     }
 
     fn recorded(&self, name: &ServiceName, id: Digest) -> DeployedVersion {
-        let push = match self.state.deployments.services.get(name) {
-            Some(it) if it.target == id => {
-                Some(it.rollback.map_or(it.since, |rollback| rollback.to))
-            }
-            _ => {
-                let mut entries = self.catalog.entries(name).iter();
-                entries
-                    .rfind(|entry| entry.id == id)
-                    .map(|entry| entry.since)
-            }
-        };
+        let deployment = self
+            .state
+            .deployments
+            .services
+            .get(name)
+            .filter(|it| it.target == id);
+        // A version that is declared again keeps its number, since some machines may never have left it.
+        let first = self
+            .catalog
+            .entries(name)
+            .iter()
+            .find(|entry| entry.id == id);
+        let push = deployment
+            .and_then(|it| Some(it.rollback?.to))
+            .or(first.map(|entry| entry.since))
+            .or(deployment.map(|it| it.since));
         DeployedVersion { push, id: Some(id) }
     }
 
