@@ -26,14 +26,14 @@ cat >"$MESH/mesh.toml" <<END
 name = "shop"
 [defaults]
 user = "root"
-firewall = false
+firewall = true
 [nodes]
 data.address = "$(address data)"
 web.address = "$(address web)"
 [services.db]
 node = "data" # db
 packages = ["postgresql"]
-provides = { kind = "postgresql", host = "$second.11" }
+provides = { kind = "postgresql" }
 [services.cache]
 node = "data"
 packages = ["redis-server"]
@@ -44,22 +44,24 @@ packages = ["postgresql-client"]
 consumes = { db = { client = "psql" }, cache = {} }
 run.worker = ["sleep", "infinity"]
 END
-grid 4 push --all
+grid 0 push --all
+set_provides postgresql "host = \"$second.11\""
+grid 4 push --behind
+says '`firewall` admits only the `address` of web'
+silent "cloud"
+edit 's/^firewall = true/firewall = false/'
+grid 0 rotate db/app --cut
+grid 4 push --behind
 says "no pg_hba.conf entry for host \"$second.12\""
 says '`listen.from` of db'
 grid 6 status --probe --exit-code
 says "no pg_hba.conf entry"
-edit 's/^firewall = false/firewall.confirmed = true/'
-grid 4 push --all
-says '`firewall` admits only the `address` of web'
-silent "cloud"
 edit "/^packages = \[\"postgresql\"\]/a listen.from = [\"$second.0/24\"]"
 grid 0 push --behind
 says "logged in to db as app from web"
 query 'CREATE TABLE t AS SELECT 7 AS n'
 seen "a consumer in a second network failed the push, with the setting that admitted it"
 
-edit 's/^firewall.confirmed = true/firewall = false/'
 set_provides redis 'host = "127.0.0.1"'
 grid 4 push --all
 says "held back"
