@@ -19,13 +19,13 @@ use super::rollouts::Goals;
 use crate::compose::World;
 use crate::compose::schedule::Outlook;
 use crate::kinds::Wants;
-use crate::mesh::extensions::setup::is_loopback;
 use crate::mesh::{Consumption, Extensions, Service};
 use crate::provision::Provision;
 use crate::state::manifest::{Bound, Grant};
 use crate::state::sent::AcknowledgedGrants;
 use crate::state::steps::OVERLAP;
 use crate::state::version::Version;
+use crate::types::is_loopback;
 use crate::types::{NodeName, ServiceName};
 
 /// Binds `consumer` on `node` to `provider`, or returns `None` if it must wait. `here` holds the services placed on

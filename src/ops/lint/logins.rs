@@ -4,10 +4,10 @@ use camino::Utf8Path;
 
 use super::drain::configuration;
 use crate::kinds::Provider;
-use crate::mesh::extensions::setup::is_loopback;
 use crate::mesh::{Loaded, Mesh, Service};
 use crate::ops::text::short_list;
 use crate::types::NodeName;
+use crate::types::is_loopback;
 
 /// Every account has a generated name, so a client that gets only the password logs in as another user.
 pub(super) fn without_username(directory: &Utf8Path, loaded: &Loaded) -> Vec<String> {

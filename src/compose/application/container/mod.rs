@@ -13,10 +13,10 @@ use super::units::quote;
 use crate::mesh::extensions::ServiceExtensions;
 use crate::mesh::extensions::application::{Process, ProcessName, unit_prefix};
 use crate::mesh::extensions::image::{ASSETS_DIRECTORY, DEFAULT_COMMAND, Image, is_server_kind};
-use crate::mesh::extensions::setup::is_loopback;
 use crate::mesh::{Node, Service};
 use crate::shell_library;
 use crate::state::images::{CONTROL_FILE, repository};
+use crate::types::is_loopback;
 use crate::types::{Command, MeshName, shell};
 
 /// In the service's directory, so that each command finds the image of its own version.

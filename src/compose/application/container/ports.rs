@@ -8,9 +8,9 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use crate::kinds::Binding;
 use crate::mesh::extensions::application::Application;
 use crate::mesh::extensions::image::Image;
-use crate::mesh::extensions::setup::is_loopback;
 use crate::mesh::{Node, Service};
 use crate::types::ServiceName;
+use crate::types::is_loopback;
 
 const LOOPBACK: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
 

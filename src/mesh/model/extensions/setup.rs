@@ -1,7 +1,6 @@
 //! The keys that prepare a machine for a service: `packages`, `setup` and `listen`. They are not part of a version.
 
 use crate::types::Command;
-pub(crate) use crate::types::is_loopback;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Setup {

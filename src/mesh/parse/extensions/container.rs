@@ -10,9 +10,9 @@ use crate::mesh::FilePath;
 use crate::mesh::diagnostics::span::{At, Problem};
 use crate::mesh::extensions::application::unit_prefix;
 use crate::mesh::extensions::image::{MAX_MOUNTS, PrivateNetwork, is_server_kind};
-use crate::mesh::extensions::setup::is_loopback;
 use crate::mesh::parse::raw::{self, application::NetworkMode};
 use crate::mesh::parse::service::{Draft, Drafts};
+use crate::types::is_loopback;
 use crate::types::{Command, MeshName};
 
 /// The first `test` creates the network, and the first `check` waits for a server to initialise its data.
