@@ -93,6 +93,25 @@ spec:
                 description: "The provider's API, such as self_hosted."
                 maxLength: 253
                 type: string
+              siteSelector:
+                description: "The sites that host the provider."
+                properties:
+                  matchLabels:
+                    additionalProperties:
+                      type: string
+                    description: "The labels that a GridSite must have."
+                    type: object
+                    x-kubernetes-preserve-unknown-fields: true
+                type: object
+                x-kubernetes-preserve-unknown-fields: true
+              trafficPolicy:
+                description: "Administrative limits on the provider's traffic."
+                properties:
+                  drain:
+                    description: "Whether the provider gets no new sessions."
+                    type: boolean
+                type: object
+                x-kubernetes-preserve-unknown-fields: true
             required:
             - gridNetworkRef
             - endpoint
