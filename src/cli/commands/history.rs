@@ -162,7 +162,7 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
             .as_ref()
             .map(|node| format!(" --node {node}"));
         context.ui.hint(&format!(
-            "`grid history{} --last 100` lists older ones too",
+            "`grid history --last 100{}` lists older ones too",
             node.unwrap_or_default()
         ));
     }
