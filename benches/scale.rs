@@ -4,6 +4,7 @@
 //! build of grid. `-- --small` stops after 1,000 machines.
 //!
 //! `cargo bench --bench scale -- --etcd [MACHINES...]` instead compares sled with an etcd on its default limits.
+//! `-- --status` measures the layouts of `grid status`.
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,
@@ -16,6 +17,8 @@
 mod bed;
 #[path = "scale/etcd.rs"]
 mod etcd;
+#[path = "scale/status.rs"]
+mod status;
 
 use std::fmt::Write as _;
 use std::path::Path;
@@ -26,7 +29,7 @@ use bed::{Operator, Used, conditions, measure, middle};
 use camino::Utf8PathBuf;
 use grid::cli::sources::FsSources;
 use grid::delivery::Gate;
-use grid::push::{DryRunDispatch, Named, Ports, PushOptions, Verdict, push};
+use grid::push::{DeployOptions, DryRunDispatch, Named, Ports, PushOptions, Verdict, push_with};
 use grid::store::{Holder, Identity, MeshStore, SystemRandom};
 use jiff::Timestamp;
 
@@ -46,6 +49,9 @@ fn main() {
     );
     if std::env::args().any(|argument| argument == "--etcd") {
         return etcd::compare();
+    }
+    if std::env::args().any(|argument| argument == "--status") {
+        return status::compare();
     }
     compare(1_000, &["push", "--behind", "--quiet"]);
     if !std::env::args().any(|argument| argument == "--small") {
@@ -124,14 +130,22 @@ fn show(what: &str, used: Used) {
 /// A store on etcd, filled by pushing to `count` simulated machines.
 fn pushed(count: usize, url: &str) -> Operator {
     let operator = Operator::new();
+    let (identity, holder) = credentials(&operator);
+    let mut store =
+        MeshStore::open_or_create_etcd(url, identity, holder, &[], Duration::ZERO).unwrap();
+    simulate_push(&operator, count, &mut store);
+    operator
+}
+
+fn credentials(operator: &Operator) -> (Identity, Holder) {
+    let identity = Identity::find(None, None, Some(operator.home.as_os_str())).unwrap();
+    (identity, Holder::here("bench", "push 1", Timestamp::now()))
+}
+
+fn simulate_push(operator: &Operator, count: usize, store: &mut MeshStore) {
     operator.write("mesh.toml", declaration(count));
     let folder = Utf8PathBuf::from_path_buf(operator.mesh.clone()).unwrap();
     let mesh = grid::mesh::load(&folder).unwrap().mesh;
-    let identity = Identity::find(None, None, Some(operator.home.as_os_str())).unwrap();
-    let now = Timestamp::now();
-    let holder = Holder::here("bench", "push 1", now);
-    let mut store =
-        MeshStore::open_or_create_etcd(url, identity, holder, &[], Duration::ZERO).unwrap();
     let orders = PushOptions {
         named: Named::Behind,
         max_rounds: None,
@@ -141,7 +155,7 @@ fn pushed(count: usize, url: &str) -> Operator {
         today: jiff::civil::date(2026, 1, 1),
     };
     let ports = Ports {
-        store: &mut store,
+        store,
         couriers: &mut DryRunDispatch,
         sources: Arc::new(FsSources::new(
             folder,
@@ -152,10 +166,11 @@ fn pushed(count: usize, url: &str) -> Operator {
         gate: Gate::default(),
         hear: &mut |_| {},
     };
-    let report = push(&mesh, &orders, ports).unwrap();
+    let mut deploy = DeployOptions::default();
+    deploy.keeps_all_versions = true;
+    let report = push_with(&mesh, &orders, deploy, ports).unwrap();
     assert_eq!(report.verdict(), Verdict::Done);
     assert_eq!(report.minted, (count - providers(count)) * ACCOUNTS);
-    operator
 }
 
 /// The number of provider machines. Each runs five providers.
