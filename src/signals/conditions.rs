@@ -48,6 +48,9 @@ pub(crate) struct Conditions {
     /// The sites that have announced their departure.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub departed: BTreeSet<NodeName>,
+    /// The former members that SWIM has declared down.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub failed: BTreeSet<NodeName>,
     /// For this site's own providers, the error or warning of the last scrape.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub scrape_errors: BTreeMap<ProviderName, String>,

@@ -43,6 +43,8 @@ pub(crate) enum Availability {
 pub(crate) enum UnknownReason {
     /// The provider's site has announced its departure.
     SiteDeparted,
+    /// SWIM has declared the provider's site down.
+    SiteFailed,
     /// The provider's metrics endpoint refuses connections.
     ConnectionRefused,
     /// The scrapes fail for another reason.
@@ -128,11 +130,11 @@ pub(crate) struct RankedProvider {
 
 impl RankedProvider {
     pub(super) fn group(&self) -> Group {
-        use UnknownReason::{ConnectionRefused, SiteDeparted};
+        use UnknownReason::{ConnectionRefused, SiteDeparted, SiteFailed};
         match (self.state, self.reason) {
             (Availability::NotReady, _) => Group::NotReady,
             _ if self.draining => Group::Draining,
-            (_, Some(ConnectionRefused | SiteDeparted)) => Group::Unreachable,
+            (_, Some(ConnectionRefused | SiteDeparted | SiteFailed)) => Group::Unreachable,
             (Availability::Saturated, _) => Group::Saturated,
             (Availability::Unknown, _) => Group::Unknown,
             (Availability::Available, _) => Group::Available,
@@ -165,6 +167,8 @@ impl RankedProvider {
         }
         self.reason = Some(if conditions.departed.contains(&self.site) {
             UnknownReason::SiteDeparted
+        } else if conditions.failed.contains(&self.site) {
+            UnknownReason::SiteFailed
         } else if flags.refused {
             UnknownReason::ConnectionRefused
         } else if flags.scrape_failed {

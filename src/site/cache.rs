@@ -88,6 +88,8 @@ struct State {
     peers: BTreeMap<NodeName, Entry>,
     /// The peers that have announced their departure, with its time.
     departed: BTreeMap<NodeName, MonotonicMs>,
+    /// The peers that SWIM has declared down. Their rows stay, since only UDP may be blocked.
+    failed: BTreeSet<NodeName>,
     /// The last clock reading. Row timestamps are consistent with its wall-clock time.
     last_clock: Option<Moment>,
 }
@@ -250,6 +252,7 @@ impl SignalCache {
         let mut state = self.state.locked();
         let stepped = state.sync_clock(now);
         state.departed.retain(|peer, _| peers.contains(peer));
+        state.failed.retain(|peer| peers.contains(peer));
         let before = (state.own.len(), state.peers.len());
         state
             .own

@@ -215,6 +215,9 @@ fn in_gossip_mode_the_overlay_is_read_through_the_courier() {
     );
 
     site.kill();
+    let stopped = bench.grid(&get).exits(4).all();
+    assert!(stopped.contains("daemon is not running"), "{stopped}");
+    std::fs::remove_file(site.state("status.json")).unwrap();
     let mut overlay = site.json("overlay.json").unwrap();
     overlay["written"] = (overlay["written"].as_i64().unwrap() - 200_000).into();
     std::fs::write(site.state("overlay.json"), overlay.to_string()).unwrap();

@@ -44,7 +44,7 @@ fn lists_measured_and_silent_providers() {
     let words = table.split_whitespace().collect::<Vec<_>>().join(" ");
     assert!(words.contains("1 atlas llm 20 25% 80%"), "{table}");
     assert!(
-        words.ends_with("2 borealis llm - - 50% - unknown (no report from the site)"),
+        words.ends_with("2 borealis llm - - 50% - unknown (no readings from the site)"),
         "{table}"
     );
     bench.grid(&["signals", "top", "altas"]).exits(2);

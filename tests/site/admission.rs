@@ -126,6 +126,18 @@ fn a_departed_site_is_last_until_it_returns() {
 }
 
 #[test]
+fn a_crashed_site_is_last_once_it_is_declared_down() {
+    let (busy, idle) = (Provider::new(&queue(90)), Provider::new(&queue(5)));
+    let sites = mesh("gossip", CAPACITY, &[&busy.url, &idle.url]);
+    let settings = "[settings]\nport = 17946\nprobe_interval_ms = 500\nsuspicion_ms = 3000\n";
+    std::fs::write(sites[0].folder().join("swim.toml"), settings).unwrap();
+    let mut sites = started(sites);
+    expect(&sites, "b a-");
+    sites[1].kill();
+    expect(&sites[..1], "a b?");
+}
+
+#[test]
 fn saturated_providers_are_admitted_while_their_model_has_nothing_better() {
     for mode in MODES {
         let (first, second) = (Provider::new(&queue(900)), Provider::new(&queue(150)));

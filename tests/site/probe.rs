@@ -125,19 +125,28 @@ fn a_peer_on_hold_is_no_fault_but_an_empty_scrape_and_a_dead_daemon_are() {
         &["no valid samples"],
     );
     assert_has(&bench.grid(PROBE).exits(6).all(), &["no valid samples"]);
+    bench.edit(
+        "[services.llm]\n",
+        "[services.llm]\nsignals.score.by = 'kv-cache-pressure'\n",
+    );
+    assert_has(
+        &bench.grid(&["signals", "top"]).exits(0).all(),
+        &["atlas is behind"],
+    );
     atlas.kill();
+    bench.grid(&["signals", "top"]).exits(4);
     assert_has(
         &bench.grid(PROBE).exits(6).all(),
         &["the daemon is not running"],
     );
     assert_has(
-        &bench.grid(&["restart", "site"]).exits(4).all(),
+        &bench.grid(&["restart", "site", "--flush"]).exits(4).all(),
         &["failed to restart the site daemon"],
     );
 }
 
 #[test]
-fn the_status_of_an_older_daemon_is_a_fault_only_if_it_reaches_no_peer() {
+fn an_older_daemon_is_judged_by_the_fields_that_it_writes() {
     let (bench, mut atlas, _borealis) = mesh("poll", &Provider::new("tgi_queue_size 0\n").url);
     wait_for_lasting_faults(&atlas, 1);
     atlas.kill();
@@ -146,6 +155,7 @@ fn the_status_of_an_older_daemon_is_a_fault_only_if_it_reaches_no_peer() {
         .as_object_mut()
         .unwrap()
         .retain(|key, _| !["faults", "reached_peers"].contains(&key.as_str()));
+    std::fs::remove_file(atlas.state("overlay.json")).unwrap();
     let state = grid::site::StateDir::open(&atlas.state("")).unwrap();
     let _lock = state.hold("status.json", &status).unwrap();
     assert_has(
@@ -160,6 +170,22 @@ fn the_status_of_an_older_daemon_is_a_fault_only_if_it_reaches_no_peer() {
     assert_has(
         &bench.grid(&["restart", "site"]).exits(4).all(),
         &["is not a site daemon"],
+    );
+
+    status["started"] = "2020-01-01T00:00:00Z".into();
+    let _lock = state.hold("status.json", &status).unwrap();
+    state
+        .replace("overlay.json", &serde_json::json!({ "written": 1 }))
+        .unwrap();
+    assert_has(
+        &bench.grid(PROBE).exits(6).all(),
+        &["has not written overlay.json"],
+    );
+    status["site"] = "borealis".into();
+    let _lock = state.hold("status.json", &status).unwrap();
+    assert_has(
+        &bench.grid(&["restart", "site"]).exits(4).all(),
+        &["belongs to another site"],
     );
 }
 

@@ -1,6 +1,6 @@
 # shellcheck shell=sh
-# Arguments: `read` or `restart`, and the state directory of the site daemon.
-state=$2 status=$2/status.json
+# Arguments: `read` or `restart`, the state directory of the site daemon, and the site's name.
+state=$2 status=$2/status.json site=$3
 
 # The daemon locks its status while it runs. The second test covers a file that was replaced during the first.
 has_exited() {
@@ -37,6 +37,9 @@ read_daemon() {
 	fi
 	print_file status.json 65536
 	print_file evidence.json 1048576
+	echo '== written'
+	head -c 512 "$state/overlay.json" 2>/dev/null | sed -n 's/.*"written":\([0-9]*\).*/\1/p'
+	echo
 	echo '== time'
 	date -u +%s
 }
@@ -54,6 +57,7 @@ is_gone() { ! is_daemon; }
 restart_daemon() {
 	[ -f "$status" ] || fail "$status not found"
 	! has_exited || fail "the daemon is not running"
+	grep -qF "\"site\":\"$site\"" "$status" || fail "$status belongs to another site"
 	started=$(start_time)
 	pid=$(sed -n 's/.*"pid":\([1-9][0-9]*\).*/\1/p' "$status")
 	{ [ -n "$pid" ] && is_daemon; } || fail "process $pid of $status is not a site daemon on this machine"

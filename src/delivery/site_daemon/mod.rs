@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::invocation::Invocation;
-use crate::types::AbsolutePath;
+use crate::types::{AbsolutePath, NodeName};
 
 const SCRIPT: &str = include_str!("daemon.sh");
 /// Longer than the waits in the script.
@@ -19,12 +19,13 @@ pub(crate) enum DaemonAction {
 
 impl DaemonAction {
     /// `state` is the daemon's state directory.
-    pub(super) fn invocation(self, state: &AbsolutePath) -> Invocation {
+    pub(super) fn invocation(self, state: &AbsolutePath, site: &NodeName) -> Invocation {
         let action = match self {
             Self::Read => "read",
             Self::Restart => "restart",
         };
-        let mut invocation = Invocation::new(SCRIPT, &[action, state.as_str()], TIMEOUT);
+        let mut invocation =
+            Invocation::new(SCRIPT, &[action, state.as_str(), site.as_str()], TIMEOUT);
         invocation.max_output_bytes = MAX_OUTPUT_BYTES;
         invocation
     }

@@ -223,7 +223,9 @@ impl Machines for Couriers {
             )),
             Operation::Visit(visit) => Some(visit.request()),
             Operation::Journal(visit) => Some(visit.journal()),
-            Operation::SiteDaemon(action, state) => Some(action.invocation(state)),
+            Operation::SiteDaemon(action, state) => {
+                Some(action.invocation(state, &target.node.name))
+            }
             Operation::Reach => Some(Invocation::new(":", &[], LOGIN_TIMEOUT)),
             Operation::Firewall(arguments) => Some(super::firewall::invocation(arguments)),
             Operation::Connect(destinations) => connections::invocation(destinations, target),

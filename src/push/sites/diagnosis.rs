@@ -17,6 +17,9 @@ use crate::store::State;
 use crate::types::text::short_list;
 use crate::types::{NodeName, SignalMode};
 
+/// A working daemon writes its overlay at least every 5 s.
+const MAX_OVERLAY_AGE_SECONDS: i64 = 30;
+
 /// The state of a site's daemon.
 #[derive(Debug, Clone, Default, Serialize, schemars::JsonSchema)]
 pub(crate) struct SiteHealth {
@@ -86,7 +89,7 @@ impl SiteHealth {
         let (severity, crosses) = match error {
             // The default `check` fails in these cases. With another, the state may be out of sight, as in a container.
             StatusError::Denied | StatusError::Missing => (Severity::Warning, None),
-            StatusError::Unread(_) => (Severity::Fault, None),
+            StatusError::Unread(_) | StatusError::Stalled(_) => (Severity::Fault, None),
             StatusError::Stopped | StatusError::OtherSite(_) => (Severity::Fault, Some(false)),
         };
         let has_started = !matches!(error, StatusError::Missing);
@@ -110,6 +113,8 @@ enum StatusError {
     Missing,
     #[error("the daemon is not running")]
     Stopped,
+    #[error("the daemon has not written overlay.json for {0} s")]
+    Stalled(i64),
     #[error("the daemon in this state directory runs as {0}")]
     OtherSite(NodeName),
 }
@@ -154,6 +159,14 @@ impl Answer {
             serde_json::from_str(&text).map_err(|error| StatusError::Unread(error.to_string()))?;
         if status.site != *node {
             return Err(StatusError::OtherSite(status.site));
+        }
+        if let Some(written_ms) =
+            section(output, "written").and_then(|text| text.parse::<i64>().ok())
+        {
+            let age = now.as_second() - (written_ms / 1000).max(status.started.as_second());
+            if age > MAX_OVERLAY_AGE_SECONDS {
+                return Err(StatusError::Stalled(age));
+            }
         }
         Ok(Self {
             status,

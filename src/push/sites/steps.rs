@@ -20,7 +20,7 @@ const RESTART: ActionKind = ActionKind {
 };
 const READ: ActionKind = ActionKind {
     name: "read-site-daemons",
-    verb: "read the status of",
+    verb: "look for faults of",
 };
 
 /// At least one daemon.

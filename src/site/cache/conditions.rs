@@ -1,4 +1,4 @@
-//! Departed peers, and the flags of all providers.
+//! Departed and failed peers, and the flags of all providers.
 
 use super::{SignalCache, State};
 use crate::signals::Moment;
@@ -12,6 +12,7 @@ const IN_FLIGHT_MS: u64 = 2_000;
 impl State {
     /// A peer may return without SWIM, which poll mode does not need.
     pub(super) fn record_response(&mut self, peer: &NodeName, at: Moment) {
+        self.failed.remove(peer);
         let departure = self.departed.get(peer);
         if departure.is_some_and(|departure| departure.age_at(at.steady) > IN_FLIGHT_MS) {
             self.departed.remove(peer);
@@ -27,8 +28,13 @@ impl SignalCache {
         self.publish(&state);
     }
 
+    pub(crate) fn record_failure(&self, peer: &NodeName) {
+        self.state.locked().failed.insert(peer.clone());
+    }
+
     pub(crate) fn record_join(&self, peer: &NodeName) {
         let mut state = self.state.locked();
+        state.failed.remove(peer);
         if state.departed.remove(peer).is_some() {
             self.publish(&state);
         }
@@ -40,7 +46,9 @@ impl SignalCache {
 
     pub(crate) fn conditions(&self, now: Moment) -> Conditions {
         let snapshot = self.snapshot(now);
+        let failed = self.state.locked().failed.clone();
         let mut conditions = Conditions {
+            failed,
             departed: self.state.locked().departed.keys().cloned().collect(),
             ..Conditions::default()
         };

@@ -243,6 +243,8 @@ impl<'a> Session<'a> {
             tracing::info!(%peer, "SWIM member left or failed");
             if self.node.has_left(peer) {
                 self.task.shared.cache.record_departure(peer, now());
+            } else {
+                self.task.shared.cache.record_failure(peer);
             }
         }
         self.task.shared.metrics.set_swim_members(members.len());

@@ -16,8 +16,12 @@ use crate::signals::overlay::{MAX_BYTES, OverlayFile, SignalState};
 /// Timeout for connecting, and again for reading.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Prints the machine's time, then the file `$1`. Exits with 66 if the file is missing.
-const READ_SCRIPT: &str = r#"[ -f "$1" ] || exit 66; date -u +%s && cat "$1""#;
+/// Prints the machine's time, then the file `$1`. Exits with 66 if the file is missing, and with 69 if no daemon locks
+/// the status beside it. The second test covers a status that was replaced during the first.
+const READ_SCRIPT: &str = r#"[ -f "$1" ] || exit 66
+is_unlocked() { flock -ns 9 9<"${1%/*}/status.json"; } 2>/dev/null
+if is_unlocked "$1" && is_unlocked "$1"; then exit 69; fi
+date -u +%s && cat "$1""#;
 
 pub(super) struct RemoteOverlay {
     target: Target,
@@ -93,6 +97,7 @@ impl RemoteOverlay {
         match result.code {
             0 => {}
             66 => return Err(no_daemon("file not found")),
+            69 => return Err(no_daemon("the site daemon is not running")),
             code => {
                 return Err(failed(&format!(
                     "exit code {code}: {}",

@@ -12,6 +12,7 @@ use crate::cli::exit::{CommandError, Exit};
 use crate::cli::ui::{Line, TextStyle, Ui};
 use crate::mesh::Node;
 use crate::ops::ranking::{Ranker, TopView};
+use crate::ops::sites::{self, SiteEffect};
 use crate::signals::ranking::{Availability, RankedProvider, UnknownReason};
 
 /// Moves the cursor to the top left and erases the screen.
@@ -50,6 +51,7 @@ pub(super) fn top(context: &mut Context, arguments: &TopArguments) -> crate::cli
     let ranker = Ranker::new(mesh);
     let read = || remote.read().map(|overlay| ranker.rank(overlay));
     let view = read()?;
+    note_pending_changes(context, &reading, node)?;
     let ui = &mut context.ui;
     if ui.json {
         ui.json(&view, false)?;
@@ -93,6 +95,30 @@ fn choose_site<'a>(
                 "cannot read the overlay of {name}: its site is managed externally"
             ))
         })
+}
+
+fn note_pending_changes(
+    context: &mut Context,
+    reading: &Reading,
+    node: &Node,
+) -> Result<(), CommandError> {
+    if !reading.has_store {
+        return Ok(());
+    }
+    let mut store = context.open_reading(&reading.folder, "signals top")?;
+    let name = &node.name;
+    let changes = sites::diff(
+        reading,
+        Some(&mut store),
+        &[name.clone()].into(),
+        context.today,
+    );
+    if changes.is_ok_and(|sites| sites.iter().any(|site| site.effect != SiteEffect::Unknown)) {
+        context.ui.note(&Line::note(format!(
+            "{name} is behind the declaration, so its own ranks may differ from these"
+        )));
+    }
+    Ok(())
 }
 
 fn can_redraw(ui: &Ui) -> bool {
@@ -171,12 +197,13 @@ fn remarks(ranked: &RankedProvider) -> String {
         .reason
         .map(|reason| match (reason, &ranked.scrape_error) {
             (UnknownReason::SiteDeparted, _) => "the site has left",
+            (UnknownReason::SiteFailed, _) => "the site is down",
             (UnknownReason::ConnectionRefused, _) => "connection refused",
             (_, Some(error)) => error,
             (UnknownReason::ScrapeFailed, None) => "the scrape fails",
             (UnknownReason::Stale, None) => "the readings are stale",
             (UnknownReason::NoSignal, None) => "the site has no load metric",
-            (UnknownReason::NoReport, None) => "no report from the site",
+            (UnknownReason::NoReport, None) => "no readings from the site",
         });
     let remarks = reason
         .into_iter()
