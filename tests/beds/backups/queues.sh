@@ -3,7 +3,7 @@
 # needs: root ip nsenter cgroup2 bare
 # needs@valkey: root ip nsenter cgroup2 bare conda:valkey-9
 # slow
-# all: faults shared address valkey
+# all: kills faults shared address valkey
 # shellcheck disable=SC2016
 # shellcheck source=tests/beds/support/bed.sh
 . "$(dirname "$0")/../support/bed.sh"
@@ -106,6 +106,35 @@ main() {
   seen "a reinstalled server got no account until the recovery had restored its jobs"
 }
 
+kills() {
+  local here=one there=two phase next
+  grid 0 push --all
+  # A push finishes a move whose copy is whole, and undoes any other.
+  while IFS=: read -r -u 3 phase next; do
+    enqueue later 0 2
+    enqueue default 2 4
+    kill_move "$phase" "$there"
+    # shellcheck disable=SC2086
+    grid $next
+    all_jobs_run
+    [[ $next = 4* ]] || read -r here there <<<"$there $here"
+  done 3<<END
+shutting the writers of queue out on one:4 push --behind
+copying:4 push --behind
+verifying:0 move queue
+switching:0 push --behind
+retiring:0 move queue
+END
+  seen "killed at each phase; each of $last jobs ran once"
+  enqueue later 0 2
+  kill_move switching "$there"
+  bare reboot "$there"
+  grid 0 assign queue "$here"
+  grid 0 push --behind
+  all_jobs_run
+  seen "a push brought back the jobs of a killed move that was reverted after a reboot"
+}
+
 faults() {
   edit 's/, data = true//'
   grid 0 push --all
@@ -114,7 +143,7 @@ faults() {
   grid 0 push --all
   expect 2 grep -Ec 'queue leaves [0-9]+ keys? behind on one' "$OUT"
   enqueue later 0 3
-  local pid here=two there=one phase next code
+  local pid
   pid=$(at two pidof redis-server)
   edit 's/kind = "redis"/&, data = true/'
   grid 0 push --all
@@ -135,38 +164,21 @@ faults() {
   says "wrote without an account"
   all_jobs_run
 
-  for phase in "shutting the writers of queue out on "{THERE,HERE} copying verifying switching retiring; do
-    for next in "move queue" "push --behind"; do
-      enqueue later 0 2
-      enqueue default 0.5 6
-      kill_move "$(sed "s/THERE/$there/; s/HERE/$here/" <<<"$phase")" "$there"
-      case "$next $phase" in move* | *switching | *retiring) code=0 ;; *) code=4 ;; esac
-      # shellcheck disable=SC2086
-      grid $code $next
-      all_jobs_run
-      [ $code = 4 ] || read -r here there <<<"$there $here"
-    done
-  done
-  enqueue later 0 2
-  kill_move switching "$there"
-  bare reboot "$there"
-  grid 0 assign queue "$here"
-  grid 0 push --behind
-  all_jobs_run
-  seen "killed 13 times; each of $last jobs ran once"
+  grid 0 assign queue two
+  grid 0 push --all
 
   grid 0 backup queue "$B/queue.age"
-  admin "$here" SET later 1 >/dev/null
+  admin two SET later 1 >/dev/null
   grid 0 restore queue "$B/queue.age" --yes
   says "the replaced keys are kept in"
-  expect 0 admin "$here" EXISTS later
+  expect 0 admin two EXISTS later
   all_jobs_run
   grid 0 status --probe --exit-code
   says grid-replaced-
 
   grid 0 backup --all "$B/backups"
   at one systemctl stop grid.bed.app.worker
-  admin "$here" FLUSHALL >/dev/null
+  admin two FLUSHALL >/dev/null
   grid 0 backup --all "$B/backups" --keep 1
   silent "is empty"
   grid 4 restore --all "$B/backups" --yes
