@@ -1,4 +1,5 @@
 //! Mentions a database without a table whose consumer runs. Such an application may ignore its binding.
+//! Also mentions a Redis server that has lost its keys, since its accounts still work.
 
 use super::control::{DataControl, Observations};
 use super::inventory::Inventory;
@@ -27,8 +28,16 @@ impl DataControl<'_> {
             })
         };
         let copies = inventory.records.copies.iter();
-        for copy in copies.filter(|copy| copy.place == *place && !copy.is_keyspace()) {
+        for copy in copies.filter(|copy| copy.place == *place) {
             let observation = found.get(&copy.database);
+            if copy.is_keyspace() {
+                if observation.is_some_and(|found| !found.is_of(copy)) {
+                    (self.note)(format!(
+                        "warning: {place} has lost the data of {provider}; `grid restore {provider} FILE` restores a backup"
+                    ));
+                }
+                continue;
+            }
             if !observation.is_some_and(|found| found.is_of(copy) && !found.has_content) {
                 continue;
             }

@@ -18,7 +18,7 @@ use super::name::{NameError, all, text};
 use super::variables::{self, Variables};
 use super::{Account, Binding, Connection, Entry, KindError, Owner, ProviderKind as _, Wants};
 use crate::types::shell::ShellScript;
-use crate::types::{Command, Digest, MeshName};
+use crate::types::{Command, Digest, MeshName, ServiceName};
 
 const READ_RULES: &str = "-@all +@read +@connection +@transaction +@pubsub -publish -spublish";
 /// Denies the commands that ignore key patterns. Client libraries send INFO when they connect.
@@ -157,6 +157,10 @@ struct Options {
 pub struct RedisWants(#[schemars(with = "Options")] Arc<Options>);
 
 impl RedisWants {
+    pub(crate) fn prefix_of(&self, mesh: &MeshName, consumer: &ServiceName) -> String {
+        self.0.prefix(mesh, consumer)
+    }
+
     pub(crate) fn database(&self) -> u8 {
         self.0.database.map_or(0, |number| number.0)
     }
@@ -198,11 +202,11 @@ impl Options {
         }
     }
 
-    fn prefix(&self, account: &Account<'_>) -> String {
+    fn prefix(&self, mesh: &MeshName, consumer: &ServiceName) -> String {
         match &self.prefix {
             Some(prefix) => prefix.as_str().to_owned(),
             // Keys cannot carry a mark, so the mesh's name keeps two meshes on one server apart.
-            None => format!("{}:{}:", account.owner.mesh, account.consumer),
+            None => format!("{mesh}:{consumer}:"),
         }
     }
 
@@ -214,7 +218,7 @@ impl Options {
 
     /// The grant list field `PATTERN`, or `KEY,KEY...|CHANNEL,CHANNEL...`.
     fn patterns(&self, account: &Account<'_>) -> String {
-        let own = format!("{}*", self.prefix(account));
+        let own = format!("{}*", self.prefix(account.owner.mesh, account.consumer));
         let mut keys = self.client_keys().patterns(account.owner.mesh.as_str());
         let channels = match self.client.and_then(|client| client.profile().channels) {
             // The server rejects other patterns beside `*`, and drops duplicates.
@@ -308,7 +312,10 @@ impl DatabaseKind for Redis {
             location += &format!("/{number}");
             entries.push(Entry::plain("database", number.to_string()));
         }
-        let (prefix, uri) = (options.prefix(account), form.render(&location));
+        let (prefix, uri) = (
+            options.prefix(account.owner.mesh, account.consumer),
+            form.render(&location),
+        );
         entries.push(Entry::plain("prefix", prefix.as_str()));
         entries.push(Entry::secret("uri", uri.as_str()));
         entries.extend(to.tls.then(|| Entry::plain("ssl", "true")));

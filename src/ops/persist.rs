@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::kinds::Wants;
+use crate::kinds::{RedisWants, Wants};
 use crate::mesh::{Loaded, Mesh, Service};
 use crate::ops::text::short_list;
 use crate::state::sent::Fleet;
@@ -15,7 +15,6 @@ pub(crate) fn data_left_behind(loaded: &Loaded, fleet: &Fleet) -> Vec<String> {
     let warnings = services.filter_map(|name| data_left_by(loaded, fleet, name));
     warnings
         .chain(databases_left(&loaded.mesh, fleet))
-        .chain(keys_left(&loaded.mesh, fleet))
         .chain(
             loaded
                 .mesh
@@ -59,25 +58,61 @@ fn databases_left(mesh: &Mesh, fleet: &Fleet) -> BTreeSet<String> {
     warnings.collect()
 }
 
-/// The consumers of Redis that name another database than the one that they use.
-fn keys_left(mesh: &Mesh, fleet: &Fleet) -> BTreeSet<String> {
+/// The consumers of Redis that lose sight of their keys: by another provider, database or prefix. No move carries those.
+pub(crate) fn keys_left(loaded: &Loaded, fleet: &Fleet) -> Vec<String> {
     let mut warnings = BTreeSet::new();
     for (name, held) in fleet.values().flat_map(|machine| machine.services()) {
         for (provider, bound) in &held.bindings {
-            let declared = mesh
-                .consumption(provider, name)
-                .map(|consumption| &consumption.wants);
-            if let (Wants::Redis(old), Some(Wants::Redis(new))) = (&bound.wants, declared)
-                && old.database() != new.database()
-            {
-                warnings.insert(format!(
-                    "{name} switches to database {} of {provider}; its keys and queued jobs stay behind in database {}",
-                    new.database(), old.database()
-                ));
+            if let Wants::Redis(old) = &bound.wants {
+                warnings.extend(keys_left_by(loaded, name, provider, old));
             }
         }
     }
-    warnings
+    Vec::from_iter(warnings)
+}
+
+fn keys_left_by(
+    loaded: &Loaded,
+    old_name: &ServiceName,
+    provider: &ServiceName,
+    old: &RedisWants,
+) -> Option<String> {
+    let (mesh, extensions) = (&loaded.mesh, loaded.extensions());
+    let is_successor = |service: &&Service| {
+        extensions
+            .service(&service.name)
+            .renamed_from
+            .contains(old_name)
+    };
+    let service = mesh
+        .services
+        .get(old_name)
+        .or_else(|| mesh.services.values().find(is_successor))?;
+    let name = &service.name;
+    let start = format!("warning: the keys and queued jobs of {name} stay behind");
+    let Some(Wants::Redis(new)) = service
+        .consumes
+        .get(provider)
+        .map(|consumption| &consumption.wants)
+    else {
+        return Some(format!(
+            "{start} in {provider}, which it no longer consumes"
+        ));
+    };
+    let prefix = old.prefix_of(&mesh.name, old_name);
+    // A framework without a declared prefix ignores the default one.
+    let keeps_prefix = prefix == new.prefix_of(&mesh.name, name)
+        || (old.fixed_prefix().is_some() && old.fixed_prefix() == new.fixed_prefix());
+    let setting = if old.database() != new.database() {
+        format!("database = {}", old.database())
+    } else if !keeps_prefix {
+        format!("prefix = \"{}\"", old.fixed_prefix().unwrap_or(&prefix))
+    } else {
+        return None;
+    };
+    Some(format!(
+        "{start}; `{setting}` in `consumes.{provider}` reaches them"
+    ))
 }
 
 /// The warning of [`data_left_behind`] for one service.

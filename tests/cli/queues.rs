@@ -80,3 +80,26 @@ fn invalid_settings_are_reported() {
         result.prints(message);
     }
 }
+
+#[test]
+fn an_edit_that_hides_keys_gets_a_warning() {
+    let bench = crate::support::one_service(
+        "consumes.queue = { database = 3, test_login = false }\n[services.queue]\nnode = 'm'\n\
+         provides = { kind = 'redis', host = '127.0.0.1', port = 1, via = ['true'] }",
+    );
+    bench.grid(&["push", "--all"]).exits(0);
+    let deployed = bench.read("mesh.toml");
+    for (old, new, message) in [
+        ("database = 3", "database = 4", "`database = 3` in"),
+        ("database = 3", "database = 3, prefix = 'x:'", ":app:\"` in"),
+        (
+            "[services.app]",
+            "[services.worker]\nrenamed_from = 'app'",
+            ":app:\"` in",
+        ),
+        (".queue", ".jobs", "stay behind in queue"),
+    ] {
+        bench.file("mesh.toml", &deployed.replace(old, new));
+        bench.grid(&["plan"]).prints(message);
+    }
+}

@@ -13,7 +13,7 @@ use crate::compose::firewall::open_brokers;
 use crate::compose::sources::Sources;
 use crate::delivery::{Dispatch, Gate};
 use crate::ops::lint::hazards;
-use crate::ops::persist::data_left_behind;
+use crate::ops::persist::{data_left_behind, keys_left};
 use crate::ops::store::{Reading, superseded_by};
 use crate::push::plan::Plan;
 use crate::push::{
@@ -49,6 +49,7 @@ impl<'a> DryRun<'a> {
         let sources: Arc<dyn Sources> = sources;
         let warnings = [
             data_left_behind(loaded, &state.fleet),
+            keys_left(loaded, &state.fleet),
             open_brokers(mesh, &loaded.extensions(), &state.fleet),
             pending_images(&state.world(mesh), &loaded.extensions()),
             hazards(directory, loaded, &sources),

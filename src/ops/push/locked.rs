@@ -11,7 +11,7 @@ use crate::compose::firewall::open_brokers;
 use crate::compose::sources::Sources;
 use crate::mesh::Mesh;
 use crate::ops::lint::hazards;
-use crate::ops::persist::data_left_behind;
+use crate::ops::persist::{data_left_behind, keys_left};
 use crate::ops::store::{Writing, record_checkout};
 use crate::ops::swim_keys;
 use crate::push::{Hooks, Named, Ports, PushResult, push_with_hooks};
@@ -124,6 +124,7 @@ fn check_declaration<F: Frontend>(
 fn warnings(writing: &Writing, request: &PushRequest, sources: &Arc<dyn Sources>) -> Vec<String> {
     let mut warnings = hazards(&writing.folder, &writing.loaded, sources);
     let loaded = &writing.loaded;
+    warnings.extend(keys_left(loaded, &writing.state.fleet));
     warnings.extend(open_brokers(
         &loaded.mesh,
         &loaded.extensions(),
