@@ -102,6 +102,10 @@ impl Provider {
         }
     }
 
+    pub(crate) fn has_private_ca(&self) -> bool {
+        matches!(self, Self::Tls(tls) if tls.ca.is_some())
+    }
+
     pub(crate) fn without_tls_mut(&mut self) -> &mut Self {
         match self {
             Self::Tls(tls) => &mut tls.inner,

@@ -113,10 +113,12 @@ fn encryption(protocol: Protocol, entries: &BTreeMap<&str, &str>, url: &Url<'_>)
                 && !python_option.eq_ignore_ascii_case("false")
         }
     };
+    // The binding's own file may have yet to reach the machine.
+    let is_own = |path: &str| path.contains("/bindings/") && path.ends_with("/certificates");
     let authorities = match (entries.get("certificates"), url.parameter(CA_PARAMETERS)) {
-        (Some(pem), _) => Authorities::Pem((*pem).to_owned()),
-        (None, None | Some("system")) => Authorities::System,
-        (None, Some(path)) => Authorities::File(path.to_owned()),
+        (Some(pem), path) if path.is_none_or(is_own) => Authorities::Pem((*pem).to_owned()),
+        (_, None | Some("system")) => Authorities::System,
+        (_, Some(path)) => Authorities::File(path.to_owned()),
     };
     Encryption::Verified {
         authorities,

@@ -80,6 +80,11 @@ fn check_rejects_invalid_settings_and_options() {
         ),
         ("kind = 'mysql'", "access = 'all'", "write"),
         (
+            "kind = 'postgresql'",
+            "client = 'django', query.sslmode = 'required'",
+            "`sslmode` must be one of",
+        ),
+        (
             "kind = 'mysql'",
             "env = { URL = 'url' }",
             "URL must name one of the binding entries",

@@ -1,6 +1,7 @@
 //! The user and the environment in which an application's commands and processes run.
 
 use super::{ShellScript, runtime, sequence_with};
+use crate::mesh::Mesh;
 use crate::mesh::extensions::application::{Application, Steps};
 use crate::shell_library;
 use crate::types::{Command, Digest, ServiceName, shell};
@@ -24,16 +25,32 @@ const SHELL_VARIABLES: [&str; 12] = [
     "FUNCNAME",
 ];
 
+#[derive(Clone, Copy)]
 pub(in crate::compose) struct Context<'a> {
     pub service: &'a ServiceName,
     pub application: &'a Application,
     pub is_consumer: bool,
+    /// Whether paths of bindings are redirected to the command's own release. A URL names its CA file under `current`,
+    /// which lacks a new one before the switch.
+    pub redirects_bindings: bool,
 }
 
 impl Context<'_> {
     /// Whether the service uses any of the keys that give its commands a context.
     pub fn is_active(&self) -> bool {
         self.application.has_context()
+    }
+
+    /// The context of the commands that run before their release is current.
+    pub fn before_switch(self, mesh: &Mesh) -> Self {
+        let declared = mesh.services.get(self.service).into_iter();
+        let providers = declared.flat_map(|service| service.consumes.keys());
+        let mut providers = providers.filter_map(|name| mesh.services.get(name)?.provides.as_ref());
+        Self {
+            redirects_bindings: self.is_consumer
+                && providers.any(|provides| provides.provider.has_private_ca()),
+            ..self
+        }
     }
 
     /// Shell commands, each ending in `; `, that export the environment. They run as the user, who owns the file and
@@ -51,8 +68,20 @@ impl Context<'_> {
             commands.push("export SERVICE_BINDING_ROOT=\"$GRID_RELEASE/bindings\"".to_owned());
         }
         let reserved = Vec::from_iter(self.shell_variables()).join("|");
-        if !reserved.is_empty() {
-            commands.push(format!("set -a; eval \"$(sed -E 's/^({reserved})=/GRID_&/' {file} || echo exit 1)\"; set +a"));
+        let renaming = (!reserved.is_empty()).then(|| format!("s/^({reserved})=/GRID_&/"));
+        let load_edited =
+            |edits: &str| format!("eval \"$(sed -E '{edits}' {file} || echo exit 1)\"");
+        if self.redirects_bindings {
+            let bindings = format!("/[^=\" ,:]*/current/services/{}/bindings/", self.service);
+            let renaming = renaming.unwrap_or_default();
+            let load = load_edited(&format!(
+                "s|{bindings}|$GRID_RELEASE/bindings/|g; {renaming}"
+            ));
+            commands.push(format!(
+                "set -a; ! [ -e {file} -o -L {file} ] || {load}; set +a"
+            ));
+        } else if let Some(renaming) = renaming {
+            commands.push(format!("set -a; {}; set +a", load_edited(&renaming)));
         } else if !self.application.env.is_empty() {
             commands.push(format!("set -a; . {file}; set +a"));
         } else if self.is_consumer {

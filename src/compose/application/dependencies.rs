@@ -62,6 +62,7 @@ pub(in crate::compose) fn script(
         service: &service.name,
         application: &application,
         is_consumer: false,
+        redirects_bindings: false,
     }
     .enter(&body.finish(), &mut script);
     script

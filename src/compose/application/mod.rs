@@ -50,6 +50,8 @@ fn exec(command: &Command) -> String {
 pub(super) struct Commands<'a> {
     pub service: &'a Service,
     pub context: &'a Context<'a>,
+    /// For `test` and the temporary instance.
+    pub early_context: Context<'a>,
     pub units: Option<&'a Units<'a>>,
     pub container: Option<&'a container::Container<'a>>,
     pub packaged: Option<&'a PackagedUnits<'a>>,
@@ -87,7 +89,7 @@ impl Commands<'_> {
         if let Some(container) = self.container {
             container.test(&mut script);
         }
-        self.end_in_context(script, self.service.test.as_ref())
+        end_in_context(&self.early_context, script, self.service.test.as_ref())
     }
 
     /// The declared command runs first, so that it can make way for the processes.
@@ -153,7 +155,7 @@ impl Commands<'_> {
         if let Some(web) = self.web {
             web.check_pages(web.web.port, &units, &mut script);
         }
-        self.end_in_context(script, self.service.check.as_ref())
+        end_in_context(self.context, script, self.service.check.as_ref())
     }
 
     fn remove(&self) -> Option<String> {
@@ -188,7 +190,7 @@ impl Commands<'_> {
     pub fn overlap(&self) -> Option<String> {
         let web = self.web?;
         let port = web.web.overlap?.port;
-        let (unit, text) = self.units?.overlap(port)?;
+        let (unit, text) = self.units?.overlap(&self.early_context, port)?;
         let mut script = ShellScript::default();
         script
             .set("prefix", "")
@@ -221,16 +223,19 @@ impl Commands<'_> {
         self.units?.stop(&mut script);
         Some(script.with_prelude())
     }
+}
 
-    fn end_in_context(&self, mut script: ShellScript, command: Option<&Command>) -> Option<String> {
-        match command {
-            Some(command) if self.context.is_active() => {
-                self.context
-                    .enter(&self.context.exec(&command.to_shell()), &mut script);
-                Some(script.with_prelude())
-            }
-            _ => end(script, command.map(exec)),
+fn end_in_context(
+    context: &Context<'_>,
+    mut script: ShellScript,
+    command: Option<&Command>,
+) -> Option<String> {
+    match command {
+        Some(command) if context.is_active() => {
+            context.enter(&context.exec(&command.to_shell()), &mut script);
+            Some(script.with_prelude())
         }
+        _ => end(script, command.map(exec)),
     }
 }
 

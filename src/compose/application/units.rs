@@ -84,7 +84,7 @@ impl Units<'_> {
         );
         let mut files = vec![(
             self.unit(name, "service"),
-            head.clone() + &self.service_unit(name, process, None),
+            head.clone() + &self.service_unit(self.context, name, process, None),
         )];
         if let Some(address) = self.sockets.get(name) {
             let text = format!(
@@ -142,7 +142,7 @@ impl Units<'_> {
     }
 
     /// The name and text of the unit for the temporary instance of the web process, which runs in `@DIRECTORY@`.
-    pub(super) fn overlap(&self, port: u16) -> Option<(String, String)> {
+    pub(super) fn overlap(&self, context: &Context<'_>, port: u16) -> Option<(String, String)> {
         let application = self.context.application;
         let (name, process) = application
             .run
@@ -152,7 +152,7 @@ impl Units<'_> {
             .replacen("grid", "grid-overlap", 1);
         Some((
             unit,
-            "[Unit]\n".to_owned() + &self.service_unit(name, process, Some(port)),
+            "[Unit]\n".to_owned() + &self.service_unit(context, name, process, Some(port)),
         ))
     }
 
@@ -165,6 +165,7 @@ impl Units<'_> {
     /// The service unit, after its description.
     fn service_unit(
         &self,
+        context: &Context<'_>,
         name: &ProcessName,
         process: &Process,
         overlap_port: Option<u16>,
@@ -222,7 +223,7 @@ impl Units<'_> {
         let command = [
             home,
             pin,
-            &self.context.exports(),
+            &context.exports(),
             &port.unwrap_or_default(),
             &self.context.exec(&process.command.to_shell()),
         ]

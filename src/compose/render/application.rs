@@ -82,6 +82,7 @@ impl Composer {
             service: &service.name,
             application,
             is_consumer: !service.consumes.is_empty(),
+            redirects_bindings: false,
         };
         let user = application.user.as_deref();
         let long_variables = renderer.environment_file(application, files)?;
@@ -128,6 +129,7 @@ impl Composer {
             packaged: packaged.as_ref(),
             service,
             context: &context,
+            early_context: context.before_switch(world.mesh),
             units: units.as_ref(),
             request: request.as_ref(),
             server: server.as_ref(),

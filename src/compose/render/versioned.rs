@@ -11,6 +11,7 @@ use crate::compose::rules::rollouts::{Goals, Selected, select};
 use crate::compose::rules::services::{Outline, Placed};
 use crate::compose::versions::Restored;
 use crate::compose::{ComposeError, World};
+use crate::mesh::extensions::application::Application;
 use crate::mesh::{FileContent, Mesh, Node, Service};
 use crate::state::manifest::{Bound, Grants, ServiceManifest};
 use crate::state::version::Version;
@@ -59,7 +60,7 @@ impl Composer {
             && let Some(Selected { version, is_marked }) = select(world, goal, service, &node.name)
         {
             if is_marked {
-                add_policy_files(version, files)?;
+                add_policy_files(world.mesh, version, files)?;
             }
             if version.id != goal.declared.id {
                 let renderer = self.renderer(world.mesh, service, version)?;
@@ -148,22 +149,27 @@ impl Composer {
 }
 
 /// Adds the version marker and the migration script.
-fn add_policy_files(version: &Version, files: &mut Files<'_>) -> Result<(), ComposeError> {
+fn add_policy_files(
+    mesh: &Mesh,
+    version: &Version,
+    files: &mut Files<'_>,
+) -> Result<(), ComposeError> {
     files.command(Version::MARKER, &version.id.to_string())?;
     let Some(command) = &version.definition.migrate else {
         return Ok(());
     };
-    if let Some(application) = version
-        .definition
-        .application
-        .as_ref()
-        .filter(|keys| keys.has_context())
-    {
-        let context = Context {
-            service: files.service,
-            application,
-            is_consumer: !version.definition.consumes.is_empty(),
-        };
+    let none = Application::default();
+    let context = Context {
+        service: files.service,
+        application: match &version.definition.application {
+            Some(application) => application,
+            None => &none,
+        },
+        is_consumer: !version.definition.consumes.is_empty(),
+        redirects_bindings: false,
+    }
+    .before_switch(mesh);
+    if context.is_active() || context.redirects_bindings {
         return files.command(Version::MIGRATE, &context.command(command));
     }
     let environment = match version.definition.consumes.is_empty() {

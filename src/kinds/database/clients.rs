@@ -59,6 +59,30 @@ pub(crate) fn postgresql(
     })
 }
 
+/// Fails if a client of PostgreSQL uses libpq, and that would reject the `sslmode` of `form`.
+pub(crate) fn check_sslmode(client: Option<SqlClient>, form: &UrlForm) -> Result<(), String> {
+    const MODES: [&str; 6] = [
+        "disable",
+        "allow",
+        "prefer",
+        "require",
+        "verify-ca",
+        "verify-full",
+    ];
+    let is_strict = matches!(
+        client,
+        Some(
+            SqlClient::Activerecord | SqlClient::Django | SqlClient::Libpq | SqlClient::Sqlalchemy
+        )
+    );
+    match form.parameter("sslmode") {
+        Some(mode) if is_strict && !MODES.contains(&mode) => {
+            Err(format!("`sslmode` must be one of {}", MODES.join(", ")))
+        }
+        _ => Ok(()),
+    }
+}
+
 /// The URL form for a MySQL client, or the names of the valid clients.
 pub(crate) fn mysql(client: Option<SqlClient>, to: &Connection) -> Result<UrlForm, &'static str> {
     use SqlClient as C;

@@ -73,6 +73,11 @@ impl UrlForm {
         })
     }
 
+    pub(crate) fn parameter(&self, name: &str) -> Option<&str> {
+        let found = self.query.iter().find(|(other, _)| other == name);
+        found.map(|(_, value)| value.as_str())
+    }
+
     /// The URL for `location`, which is the part between the scheme and the query.
     pub(crate) fn render(&self, location: &str) -> String {
         let mut url = format!("{}://{location}", self.scheme);

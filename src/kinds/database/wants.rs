@@ -149,6 +149,15 @@ impl SqlWants {
             why: format!("this kind of server needs {valid}"),
         })?;
         let form = form.customized(self.0.scheme.as_ref(), &self.0.query, to);
+        if matches!(account.wants, crate::kinds::Wants::Postgresql(_)) {
+            super::clients::check_sslmode(self.0.client, &form).map_err(|why| {
+                KindError::Value {
+                    consumer: account.consumer.clone(),
+                    what: "the option `query`",
+                    why,
+                }
+            })?;
+        }
         let database = self.database(account);
         let uri = form.render(&format!("{authority}/{database}"));
         entries.push(Entry::plain("database", database));

@@ -145,17 +145,19 @@ impl Route<'_> {
                 format!("make `port` and `tls` in `provides` of {name} match its server")
             }
             LoginErrorKind::Tls => format!(
-                "give the server of {name} a certificate for {} from the `ca` in its `provides`, or remove `tls`",
-                endpoint.host
+                "make the server of {name} offer TLS on port {}, with a certificate for {} from the `ca` in its `provides`",
+                endpoint.port, endpoint.host
             ),
             LoginErrorKind::Account => format!(
                 "if {} is the server of {name}, `grid push {servers}` repairs its accounts",
                 endpoint.authority()
             ),
-            LoginErrorKind::Untested
-            | LoginErrorKind::Busy
-            | LoginErrorKind::ReadOnly
-            | LoginErrorKind::Other => return None,
+            LoginErrorKind::Busy => {
+                format!("wait until the server of {name} takes connections, or raise its limit")
+            }
+            LoginErrorKind::Untested | LoginErrorKind::ReadOnly | LoginErrorKind::Other => {
+                return None;
+            }
         })
     }
 

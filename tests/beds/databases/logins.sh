@@ -45,6 +45,17 @@ refusals() {
   seen "a deleted account failed every push until its repair, and the probe found a read-only server"
 }
 
+ca_files() {
+  local query="['sh', '-c', '$SERVER/bin/psql -w \"\$DATABASE_URL\" -c \"SELECT 1\"']"
+  edit "s|^consumes = .*|consumes.db.query.sslrootcert = '$B/other-ca.pem'|"
+  grid 4 push --behind
+  says "certificate verification failed"
+  edit 's|^consumes.db.*|consumes = ["db"]|'
+  # These steps run before `current` has the CA file.
+  printf '[services.%s]\nnode = "borealis"\nconsumes.db = { client = "psql", database = "shop" }\n%s\n' \
+    migrated "migrate = $query" tested "env.UID = '7'"$'\n'"test = $query" >>"$MESH/mesh.toml"
+  grid 0 push --behind
+}
 certificates_of_server() {
   certificates
   local tls
@@ -68,6 +79,7 @@ certificates_of_server() {
   says "logged in to db as shop from borealis"
   MANAGED=1 returns 1 get shop first
   expect bed.shop.2 entry shop username
+  [ "$KIND" != postgresql ] || ca_files
   push
   seen "the consumer kept its old account until the server's certificate was valid"
 }
