@@ -178,10 +178,11 @@ set_aside() {
 }
 # The requests return to the main instance first, as in the script of `overlap`.
 end_overlap() {
-	local seconds
+	local seconds hop
 	[ "$written" ] || return 0
 	seconds=$(sed -n 's/^drain_seconds=\([0-9]*\)$/\1/p' "$root/overlap/$service")
-	sh /var/lib/grid-balancer/balancer switch "$mesh.$service" main "${seconds:-30}" >/dev/null || exit
+	hop=$(sed -n "/^drain_seconds=/ { n; s/^key='\(.*\)'\$/\1/p; }" "$root/overlap/$service")
+	sh /var/lib/grid-balancer/balancer switch "$hop" main "${seconds:-30}" >/dev/null || exit
 	set_aside
 }
 

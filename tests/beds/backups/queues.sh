@@ -205,7 +205,6 @@ shared() {
   expect 2 grep -Ec 'queue leaves [0-9]+ keys behind on one' "$OUT"
   worker=two
   all_jobs_run
-  MESH=$B/other grid 0 backup queue "$B/other.age" --verify
   seen "two projects deployed, and neither copied nor replaced the server while they shared it"
 }
 

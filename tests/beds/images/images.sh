@@ -22,7 +22,6 @@ allow_containers box
 grid 0 init "$B/fresh"
 program_layer "$MESH/base" /bin/sh /bin/cat /usr/bin/perl /usr/bin/id /usr/bin/stat /bin/sleep
 mkdir -p "$MESH"/{base/etc,app/app}
-mkdir -m 777 "$MESH/base/uploads"
 echo 'app:x:4321:4321::/app:/bin/sh' >"$MESH/base/etc/passwd"
 cat >"$MESH/app/app/server.pl" <<'END'
 $SIG{TERM} = "IGNORE";
@@ -31,7 +30,7 @@ die "cannot start\n" if $version =~ /crashing/;
 socket(S, 2, 1, 0) && setsockopt(S, 1, 2, 1) && bind(S, pack("S n x12", 2, $ENV{PORT} // 80))
   && listen(S, 64) or die $!;
 while (accept(C, S)) {
-  open(UPLOAD, ">", $1) if <C> =~ m,^GET (/uploads/\d+),;
+  open(UPLOAD, ">", $1) or die "$1: $!" if <C> =~ m,^GET (/uploads/\d+),;
   while (<C>) { last if /^\r$/ }
   syswrite C, "HTTP/1.0 200 -\r\n\r\n$version";
   close C;
@@ -142,7 +141,8 @@ fi
 machines builder
 install_engine builder
 build_on builder
-printf 'FROM scratch\nCOPY base /\nCOPY app /\nUSER app\n' >"$MESH/Containerfile"
+install -D /dev/null "$MESH/empty/uploads/.keep"
+printf 'FROM scratch\nCOPY base /\nCOPY --chown=4321 empty /\nCOPY app /\nUSER app\n' >"$MESH/Containerfile"
 echo '**/*.log' >"$MESH/.dockerignore"
 echo private >"$MESH/app/app/debug.log"
 release() { echo "$1" >"$MESH/app/app/version"; }
@@ -160,6 +160,7 @@ upload() {
   local number=0
   while [ ! -e "$B/uploaded" ] && sleep 0.2; do ! get box /uploads/$((++number)) >/dev/null || echo $number; done
 }
+get box /uploads/0 >/dev/null
 upload >"$B/uploads" &
 release v2
 earlier=$(logins box)
