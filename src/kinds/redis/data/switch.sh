@@ -76,12 +76,19 @@ replace_log() {
 	fi
 	as_server mv -T "$directory/grid-new/log" "$directory/$log_directory" && sync -f "$directory" || exit
 }
+# Only a unit of the type `notify` waits for its server.
+await_listener() {
+	for _ in $(seq 150); do
+		case $(redis PING 2>&1) in *"Could not connect"*) sleep 0.2 ;; *) return 0 ;; esac
+	done
+}
 on_finish() {
 	if read_record; then
 		kept=$directory/grid-replaced-$tag
 		[ ! -d "$directory/grid-new/log" ] || replace_log
 		systemctl reset-failed "$unit" 2>/dev/null
 		systemctl start "$unit" || exit
+		await_listener
 	fi
 	connect && read_marker
 	[ "$marker" = "$new_marker" ] || [ "$marker" = "$number" ] || fail "the server has not loaded the new copy"
