@@ -215,6 +215,7 @@ mod tests {
         grid exec nodes: Machines
         grid exec service: Service
         grid history push: Push
+        grid history node: Machine
         grid evidence site: Machine
         grid evidence clear site: Machine
         grid signals render site: Machine

@@ -196,8 +196,8 @@ fn conflicting_arguments_show_the_valid_usage() {
     ! next: see `grid history --help`
     [exit 2]
     $ grid evidence atlas --file x
-    ! error: the argument '[SITE]' cannot be used with '--file <FILE>'
-    ! Usage: grid evidence [OPTIONS] [SITE]
+    ! error: the argument '[SITE]...' cannot be used with '--file <FILE>'
+    ! Usage: grid evidence [OPTIONS] [SITE]...
     !        grid evidence <COMMAND>
     ! next: see `grid evidence --help`
     [exit 2]

@@ -72,8 +72,7 @@ fn failed_apply_rolls_back_and_keeps_newer_grant_list(shell: Shell) {
     assert_eq!(holding.manifest, bed.base);
     assert_eq!(holding.lists[&name("broker")], grants(&["app", "more"]));
     assert_eq!(bed.releases(), 1);
-    // The newer list is what a contact with the old release verifies, and mends.
-    fs::write(state.join("broker.list"), "app").unwrap();
+    // A send of the old release, as after an undone edit, returns to its list.
     let mut same = bed.parcel(crate::support::delivery::bundle(&[service("x")]));
     let manifest = bed.base.clone().unwrap();
     same.bundle = std::sync::Arc::new(grid::state::bundle::Bundle {
@@ -89,12 +88,10 @@ fn failed_apply_rolls_back_and_keeps_newer_grant_list(shell: Shell) {
     let Outcome::Applied(applied) = bed.deliver(same) else {
         panic!("not applied");
     };
-    assert_eq!(
-        applied.mended,
-        ["broker: its accounts differed from its grant list"]
-    );
+    assert_eq!(applied.loaded, [name("broker")]);
     let loaded = fs::read_to_string(state.join("broker.list")).unwrap();
-    assert_eq!(loaded, "app\nmore");
+    assert_eq!(loaded, "app");
+    assert!(bed.ask().lists.is_empty());
     // Once it is applied, the list is that of the release.
     bed.log();
     let good = app3(&bed);
