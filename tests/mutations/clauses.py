@@ -223,7 +223,7 @@ CLAUSES = [
     ("9: an inspection precedes the load of a grant list", DATA_STEPS, "is_verification || send.changes(name)", NEVER),
     ("9: an interrupted transfer is resumed", DATA_STEPS, "self.mesh.services.contains_key(*name)", NEVER),
     ("9: a transfer is stored before it starts", TRANSFER, "data.transfer = Some(transfer)", "OLD.filter(|_| !MUT)"),
-    ("9: the source of a move stays closed", TRANSFER, "Action::Retire", without("Action::Undo")),
+    ("9: the source of a move stays closed", TRANSFER, "(Action::Retire, Phase::Retire)", without("(Action::Undo, Phase::Retire)")),
     ("9: only the live copy moves", MOVING, "found.is_of(copy)", ALWAYS),
     ("a migration waits for a dump", DATA_STEPS, "|_| !batch.is_verification", "OLD && !MUT"),
     ("a step that changed nothing does not run again", HISTORY, "self.0.insert((kind, key.subject, revision))", ALWAYS),

@@ -64,6 +64,12 @@ fi
 # The admin connection must not notice what the clients are to notice.
 sed -i 's/via = \[.*\]/via = ["true"]/' "$SERVER/provides"
 cp "$B/other-ca.pem" "$MESH/ca.pem"
+# The login test holds these bindings back, until it is turned off.
+for settings in "$SETTINGS" ', tls = true'; do
+  SETTINGS=$settings push 4
+  says "certificate verification failed"
+done
+for name in "${!CONSUMERS[@]}"; do CONSUMERS[$name]+="${CONSUMERS[$name]:+, }test_login = false"; done
 push
 all_refuse
 SETTINGS=', tls = true' push
