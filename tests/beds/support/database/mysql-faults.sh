@@ -77,6 +77,8 @@ move_between_primaries() {
   local SERVER=$B/replica PROVIDER_NODE=cygnus
   machines cygnus
   sed -i 's/host = "127.0.0.1", //' "$SERVER/provides" "$first/provides"
+  # The servers listen only on 127.0.0.1, where the client below finds them.
+  CONSUMERS['shop']='test_login = false'
   SERVER=$first PROVIDER_NODE=atlas push
   push
   lacks atlas services/db
@@ -90,6 +92,7 @@ move_between_primaries() {
 
   SERVER=$first PROVIDER_NODE=atlas
   server_describe "$SERVER" mysql "$PORT"
+  CONSUMERS['shop']=''
   push
   admin 'STOP REPLICA; RESET REPLICA ALL'
   server_stop "$B/replica"
@@ -159,7 +162,8 @@ granted_role() {
 anonymous_user() {
   admin "CREATE USER ''@localhost; CREATE USER IF NOT EXISTS operator@localhost IDENTIFIED BY '$ADMIN_PASSWORD';
     GRANT ALL ON *.* TO operator@localhost WITH GRANT OPTION"
-  push
+  push 4
+  says "shop is unhealthy: cannot log in"
   says "the anonymous user ''@'localhost' takes precedence"
   admin "DROP USER ''@localhost, operator@localhost"
   seen "an anonymous user was named"
