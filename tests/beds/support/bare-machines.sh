@@ -2,12 +2,14 @@
 # Bare Debian machines with their own systemd, sshd, address and disk, and no route out.
 # Needs root, cgroup v2, overlayfs, debootstrap, dpkg-dev, iproute2, util-linux, ssh-keygen and pip.
 #
-#   BM_DIR=DIR [BM_DISKS=DIR] [BM_PREFIX=NAME] [BM_NET=A.B.C] [BM_SUITE=testing] bare-machines.sh VERB
+#   BM_DIR=DIR [BM_DISKS=DIR] [BM_PREFIX=NAME] [BM_NET=A.B.C] [BM_SUITE=NAME] bare-machines.sh VERB
 #
 # BM_DIR holds the system and the packages, which beds share. The other variables keep parallel beds apart.
+# A new system is Debian 13, unless BM_SUITE names another release, and keeps its release.
 # BM_LAYER=DIR adds a saved disk to a new machine's system. BM_DISK_SIZE=SIZE keeps a new disk in memory.
 #
-#   base [PACKAGE...]   install the system that all machines share; put PACKAGEs in the offline directory
+#   base [PACKAGE...]   install the system that all machines share; put PACKAGEs in the offline directory,
+#                       with the packages that they recommend, which apt installs on a real server
 #   wheels ARG...       put `pip download ARG...` there too; needs python3-venv among the PACKAGEs
 #   up NAME [NUMBER]    start a machine and print its address, which ends in NUMBER; root accepts the key DIR/key
 #   at NAME COMMAND...  run a command on it, without SSH
@@ -50,8 +52,10 @@ base() {
   # shellcheck disable=SC2016 # apt expands these
   mirror=$(apt-get indextargets --no-release-info --format '$(REPO_URI)' "Release: $suite" 'Component: main' | sed -n 1p)
   [ -n "$mirror" ] || fail "apt has no source for $suite"
-  suite=${BM_SUITE:-$suite}
+  suite=${BM_SUITE:-trixie}
+  [ ! -f "$dir/key" ] || read -r _ _ suite _ <"$dir/sources.list"
   mkdir -p "$repo"/{debs,wheels} "$dir"/{downloads,lists}/partial
+  echo "deb $mirror $suite main" >"$dir/sources.list"
   if [ ! -f "$dir/key" ]; then # the key is made last, so it marks a finished base
     rm -rf "$base"
     # A mount namespace keeps debootstrap's mounts off the host.
@@ -62,20 +66,23 @@ base() {
     # These units would change the host's kernel, or start work that nobody asked for.
     for unit in systemd-{sysctl,binfmt,modules-load,pstore,random-seed,remount-fs}.service systemd-journald-audit.socket \
       proc-sys-fs-binfmt_misc.automount sys-{kernel-{config,debug,tracing},fs-fuse-connections}.mount \
+      systemd-{hibernate-clear,tpm2-setup,tpm2-setup-early}.service {apparmor,e2scrub_reap}.service \
       getty.target console-getty.service {apt-daily,apt-daily-upgrade,dpkg-db-backup,e2scrub_all,fstrim}.timer; do
       ln -sf /dev/null "$base/etc/systemd/system/$unit"
     done
+    # This generator may offer SSH on a vsock, which no network namespace confines.
+    mkdir -p "$base/etc/systemd/system-generators"
+    ln -sf /dev/null "$base/etc/systemd/system-generators/systemd-ssh-generator"
     echo 'deb [trusted=yes] file:/repo/debs ./' >"$base/etc/apt/sources.list"
     printf '[global]\nno-index = true\nfind-links = /repo/wheels\n' >"$base/etc/pip.conf"
     echo force-unsafe-io >"$base/etc/dpkg/dpkg.cfg.d/unsafe-io"
     ssh-keygen -q -t ed25519 -N '' -f "$dir/key"
   fi
   # Resolve against the base's packages, with lists of our own.
-  echo "deb $mirror $suite main" >"$dir/sources.list"
   apt=(apt-get -qq -o "Dir::Etc::SourceList=$dir/sources.list" -o Dir::Etc::SourceParts=- -o "Dir::State::Lists=$dir/lists"
     -o "Dir::State::Status=$base/var/lib/dpkg/status" -o "Dir::Cache=$dir/lists" -o "Dir::Cache::Archives=$dir/downloads")
   "${apt[@]}" update
-  "${apt[@]}" install --download-only --no-install-recommends "$@"
+  "${apt[@]}" install --download-only --install-recommends "$@"
   shopt -s nullglob
   for package in "$dir"/downloads/*.deb; do offer_uncompressed "$package"; done
   (cd "$repo/debs" && dpkg-scanpackages --hash sha256 . >Packages)
