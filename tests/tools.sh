@@ -26,6 +26,7 @@ unmet() {
   bare) [ -e "$TOOLS/bare/.packages" ] || echo "the system of the bare machines is not installed" ;;
   bare-projects) [ -e "$TOOLS/$1/.packages" ] || echo "the system for Rails and Node is not installed" ;;
   django) [ -e "$TOOLS/bare/.django" ] || echo "Django is not installed" ;;
+  bare-debian-12) [ -e "$TOOLS/$1/.django" ] || echo "Debian 12 is not installed" ;;
   bare-testing) [ -e "$TOOLS/$1/.packages" ] || echo "Debian testing is not installed" ;;
   bare-servers) [ -e "$TOOLS/$1/.packages" ] || echo "the system for pods and Ceph is not installed" ;;
   database-clients) [ -e "$TOOLS/$1/.packages" ] && command -v ruby >/dev/null || echo "the database clients are not installed" ;;

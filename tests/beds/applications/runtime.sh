@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # bed: Django 6 and Next 16 run on interpreters that Debian 12 lacks, through a change of runtime, a rollback and a reboot
 # needs: root ip nsenter cgroup2 curl openssl python3 bare runtime-mirror
+# all: debian-12
 # tier: all
 # slow
 # shellcheck source=tests/beds/support/bed.sh

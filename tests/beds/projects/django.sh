@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # bed: the manual's example deploys a new Django project, whose data outlives a deploy and, in `all`, the loss of its machine
 # needs: root ip nsenter cgroup2 curl openssl python3 bare django
+# all: debian-12
 # slow
 # shellcheck source=tests/beds/support/bed.sh
 . "$(dirname "$0")/../support/bed.sh"

@@ -24,6 +24,8 @@ dir=$(realpath -m "${BM_DIR:?name a directory for the machines}")
 prefix=${BM_PREFIX:-bm} net=${BM_NET:-10.93.0}
 verb=${1:-} name=${2:-}
 disks=${BM_DISKS:-$dir/machines}
+# A machine keeps the system that it was made from, so that one bed can have several.
+[ ! -f "$disks/$name/system" ] || read -r dir <"$disks/$name/system"
 base=$dir/base repo=$dir/repo disk=$disks/$name netns=$prefix-$name
 
 fail() { echo "bare-machines: $*" >&2; exit 1; }
@@ -176,6 +178,7 @@ up() { # [NUMBER [SNAPSHOT]]
   [ ! -d "$disk" ] || fail "$name exists"
   [ -z "${BM_DISK_SIZE:-}" ] || mount --mkdir -t tmpfs -o "size=$BM_DISK_SIZE,mode=755" tmpfs "$disk"
   mkdir -p "$disk"/{upper,work,root}
+  echo "$dir" >"$disk/system"
   if [ "${2:-}" ]; then cp -a "$2"/{upper,layer} "$disk"; else echo "${BM_LAYER:-}" >"$disk/layer"; fi
   # Fixed hardware addresses keep ARP caches right when machines come and go.
   if [ ! -d "/sys/class/net/${prefix}0" ]; then
@@ -213,7 +216,7 @@ clone() { # NEW [NUMBER]
   local copy=$disks/$name.clone
   trap 'rm -rf "$disks/$name.clone"' EXIT
   snapshot "$copy"
-  bash "$0" up "$1" "${2:-}" "$copy"
+  BM_DIR=$dir bash "$0" up "$1" "${2:-}" "$copy"
 }
 
 save() {

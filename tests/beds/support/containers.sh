@@ -17,7 +17,6 @@ printf '[containers]\npids_limit = 0\ndefault_ulimits = ["nofile=1024:1024", "np
 printf '[storage]\ndriver = "vfs"\nrunroot = "/run/containers/storage"\ngraphroot = "/var/lib/containers/storage"\n' \
   >/etc/containers/storage.conf
 echo '{"storage-driver": "vfs"}' >/etc/docker/daemon.json
-echo 'APT::Install-Recommends "false";' >/etc/apt/apt.conf.d/bare
 printf '%s\n' '[Unit]' DefaultDependencies=no Before=sysinit.target '[Service]' Type=oneshot RemainAfterExit=yes \
   'ExecStart=mount --bind /proc/sys/net /proc/sys/net' 'ExecStart=mount -o remount,bind,rw /proc/sys/net' \
   '[Install]' WantedBy=sysinit.target >/etc/systemd/system/writable-net.service
