@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# bed: Django 6 and Next 16 run on interpreters that Debian 12 lacks, through a change of runtime, a rollback and a reboot
+# bed: Django 6 and Next 16 run on interpreters that Debian lacks, through a change of runtime, a rollback and a reboot
 # needs: root ip nsenter cgroup2 curl openssl python3 bare runtime-mirror
 # all: debian-12
 # tier: all
@@ -12,7 +12,13 @@
 . "$BEDS/support/acme.sh"
 
 MIRROR=$TOOLS/runtime-mirror RUNTIMES=/var/lib/grid/shop/runtimes
-python_release() { "$TOOLS/python-$1/bin/python" -c 'import platform; print(platform.python_version())'; }
+is_debian_12() { [ "$BM_DIR" = "$TOOLS/bare-debian-12" ]; }
+if is_debian_12; then SYSTEM_PYTHON=3.11; else SYSTEM_PYTHON=3.13; fi
+python_release() {
+  local python=("$TOOLS/python-$1/bin/python")
+  [ "$1" != $SYSTEM_PYTHON ] || python=(at box python3)
+  "${python[@]}" -c 'import platform; print(platform.python_version())'
+}
 node_release() { "$TOOLS/nodejs-$1/bin/node" -p process.versions.node; }
 edit() { sed -i "$1" "$MESH/mesh.toml"; }
 site() { curl --noproxy '*' -fsS --max-time 90 --cacert "$B/root.pem" --connect-to "::$(address box):" "https://$1/"; }
@@ -104,7 +110,7 @@ provides = { kind = "postgresql" }
 node = "box"
 user = "shop"
 packages = ["python3-venv"]
-runtime = { python = "3.11" }
+runtime = { python = "$SYSTEM_PYTHON" }
 consumes = ["db"]
 files = [{ path = ".", source = "django/" }]
 dependencies.inputs = ["requirements.txt"]
@@ -117,12 +123,16 @@ check = { http = "/" }
 limits.check = "2m"
 web = { domains = ["shop.example"], email = "ops@shop.example", acme = "$ACME", overlap = true }
 END
-grid 4 push --all
-says python-system-3.11
-says "requires a different Python"
-seen "the system's Python was used where it fitted, and could not install Django 6"
+if is_debian_12; then
+  grid 4 push --all
+  says "requires a different Python"
+else
+  grid 0 push --all
+fi
+says python-system-$SYSTEM_PYTHON
+seen "the system's Python was used where it fitted"
 
-edit 's/python = "3.11"/python = "3.12"/'
+edit 's/python = "[0-9.]*"/python = "3.12"/'
 cat >>"$MESH/mesh.toml" <<END
 
 [services.front]
@@ -142,9 +152,11 @@ END
 grid 0 push --all
 grid 0 exec box --service app -- venv/bin/python manage.py createsuperuser --noinput --username a --email a@shop.example
 serves 3.12 22
-grid 0 exec box --service front -- sh -c '! /usr/bin/node node_modules/.bin/next build'
-says "is required"
-seen "Django 6 and Next 16 serve, and the system's Node cannot run Next"
+if is_debian_12; then
+  grid 0 exec box --service front -- sh -c '! /usr/bin/node node_modules/.bin/next build'
+  says "is required"
+fi
+seen "Django 6 and Next 16 serve"
 
 visitors=()
 for domain in shop.example front.example; do

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# bed: unusual machines work or get the right hint (without a variant: Debian 12 with bash as sh; testing has uutils and sudo-rs)
+# bed: unusual machines work or get the right hint (without a variant: Debian 13 with bash as sh; testing has uutils and sudo-rs)
 # needs: root ip nsenter cgroup2 curl bare
 # tier: all
 # all: testing

@@ -87,7 +87,7 @@ base() {
   "${apt[@]}" install --download-only --install-recommends "$@"
   shopt -s nullglob
   for package in "$dir"/downloads/*.deb; do offer_uncompressed "$package"; done
-  (cd "$repo/debs" && dpkg-scanpackages --hash sha256 . >Packages)
+  (cd "$repo/debs" && dpkg-scanpackages --hash sha256 . >Packages.new && mv Packages.new Packages)
 }
 
 # Resolves for the machines' Python: even a newer patch release on the host picks wheels that they refuse.

@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
 # bed: on a machine that 30900c1 set up, a push restarts only `run` and `image`, once, as planned, and no request fails
-# needs: root ip nsenter cgroup2 curl bare /lib64/ld-linux-x86-64.so.2
+# needs: root ip nsenter cgroup2 curl bare-debian-12 /lib64/ld-linux-x86-64.so.2
 # slow
 # tier: all
 #
-# tests/fixtures/upgrade/generate-web.sh describes the fixture. Its image is for x86-64.
+# tests/fixtures/upgrade/generate-web.sh describes the fixture. It is from Debian 12, and its image is for x86-64.
 # shellcheck source=tests/beds/support/bed.sh
 . "$(dirname "$0")/../support/bed.sh"
 # shellcheck source=tests/beds/support/bare.sh
@@ -14,7 +14,7 @@
 # shellcheck source=tests/beds/support/acme.sh
 . "$BEDS/support/acme.sh"
 
-BM_NET=10.159.1
+BM_DIR=$TOOLS/bare-debian-12 BM_NET=10.159.1
 # Without an engine, only the `images` record can name the image of the build context.
 export GRID_IDENTITY=$MESH/identity.txt GRID_ENGINE=missing
 tar -xzpf "$REPOSITORY/tests/fixtures/upgrade/30900c1-web.tar.gz" -C "$B"

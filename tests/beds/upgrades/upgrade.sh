@@ -18,7 +18,9 @@ current=/var/lib/grid/shop/current/services
 
 restore() { # MACHINE PACKAGE...
   at "$1" sh -c "apt-get -qq update && DEBIAN_FRONTEND=noninteractive apt-get -qq install ${*:2}" >/dev/null 2>&1
-  at "$1" sh -c 'useradd --system --create-home shop && tar -xpf - -C / && install -m 666 /dev/null /var/tmp/steps' <"$B/$1.tar"
+  at "$1" sh -c 'useradd --system --create-home shop && install -m 666 /dev/null /var/tmp/steps'
+  # The fixture is from Debian 12. The newer cluster gets its settings, as from pg_upgradecluster.
+  at "$1" tar -xpf - -C / --transform s,postgresql/15/,postgresql/17/, <"$B/$1.tar"
   at "$1" sh -c 'systemctl daemon-reload && systemctl start grid.shop.app.web.service'
 }
 starts() { at "$1" journalctl --quiet --output cat --unit "$2" | grep -c '^Started\|^Reloaded'; }
