@@ -10,7 +10,7 @@ use super::serving::Serving;
 use crate::kinds;
 use crate::mesh::{FilePath, Limits, Owner};
 use crate::state::bundle::Content;
-use crate::state::manifest::{FileEntry, StepSeconds};
+use crate::state::manifest::{FileEntry, ServiceManifest, StepSeconds};
 use crate::state::masks::Masks;
 use crate::state::persist;
 use crate::types::{AbsolutePath, Digest, ReleasePath, ServiceName};
@@ -39,7 +39,20 @@ pub(super) struct Files<'a> {
     pub contents: Option<&'a mut BTreeMap<Digest, Content>>,
 }
 
-impl Files<'_> {
+impl<'a> Files<'a> {
+    pub fn new(
+        service: &'a ServiceName,
+        contents: Option<&'a mut BTreeMap<Digest, Content>>,
+    ) -> Self {
+        Self {
+            service,
+            entries: Vec::new(),
+            masks: Masks::new(),
+            serving: Arc::default(),
+            contents,
+        }
+    }
+
     pub fn kind_error(&self, source: kinds::KindError) -> ComposeError {
         ComposeError::Kind {
             service: self.service.clone(),
@@ -146,6 +159,21 @@ impl Files<'_> {
             self.command(persist::CACHES_FILE, &text)?;
         }
         Ok(())
+    }
+
+    /// Takes the entries as a service that neither consumes nor provides.
+    pub fn take_generated(&mut self, limits: Limits) -> ServiceManifest {
+        ServiceManifest {
+            bindings: BTreeMap::new(),
+            unwaited: Default::default(),
+            provides: None,
+            endpoint: None,
+            grants: None,
+            files: self.take().into(),
+            limits: seconds(limits),
+            again: 0,
+            reloads: 0,
+        }
     }
 
     /// Takes the entries, sorted by path.

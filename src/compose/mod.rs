@@ -26,6 +26,7 @@ mod site_files;
 pub mod sources;
 pub(crate) mod swim;
 pub mod templates;
+pub(crate) mod tunnel;
 pub mod validate;
 mod variables;
 mod versions;

@@ -257,6 +257,9 @@ impl Composer {
         if let Some(rules) = super::firewall::Rules::of(world, &self.sources.extensions(), node) {
             rules.add_service(&mut services, contents.as_deref_mut())?;
         }
+        if let Some(tunnels) = super::tunnel::Tunnels::of(world, &self.extensions()) {
+            masks.extend(tunnels.add_service(declared, &mut services, contents.as_deref_mut())?);
+        }
         let has_contents = contents.is_some();
         let masks = has_contents.then_some(masks);
         let site = self.site(world, declared, contents)?;

@@ -4,6 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::tunnel::TunnelSchedule;
 use crate::state::health::BindingId;
 use crate::types::{NodeName, ServiceName};
 
@@ -23,6 +24,7 @@ pub(crate) struct Schedule {
     pub lost_balancers: BTreeSet<NodeName>,
     /// The databases for which a move's new server gets no account yet, each after its provider and that machine.
     pub closed_databases: BTreeSet<(ServiceName, NodeName, String)>,
+    pub tunnels: TunnelSchedule,
     /// Set for a standby send.
     pub outlook: Option<Outlook>,
 }

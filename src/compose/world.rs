@@ -11,6 +11,7 @@ use super::rules::serving::{Listings, ServingLists};
 use super::rules::uses::Uses;
 use super::schedule::{Outlook, Schedule};
 use super::site_files::Shared;
+use super::tunnel::Ends;
 use crate::mesh::{Mesh, Service};
 use crate::provision::{Identities, Provisions};
 use crate::state::deployment::Deployments;
@@ -44,6 +45,7 @@ pub struct World<'a> {
     pub(super) shared: OnceLock<Result<Shared, ComposeError>>,
     pub(super) serving: OnceLock<Arc<ServingLists>>,
     pub(super) listings: OnceLock<Listings>,
+    pub(super) tunnel_ends: OnceLock<Ends>,
     lowest_serials: OnceLock<Slowest>,
 }
 
@@ -71,6 +73,7 @@ impl<'a> World<'a> {
             shared: OnceLock::new(),
             serving: OnceLock::new(),
             listings: OnceLock::new(),
+            tunnel_ends: OnceLock::new(),
         }
     }
 

@@ -11,6 +11,7 @@ use camino::{Utf8Path, Utf8PathBuf};
 use super::diagnostics::span::{At, Problem, Span};
 use super::diagnostics::{Diagnostic, DiagnosticKind, Diagnostics, Position};
 use super::model::extensions::Extensions;
+use super::model::extensions::tunnel::Encryption;
 use super::model::variables::Variables;
 use super::model::{FileContent, Mesh, Recipient, SecretSource};
 use super::parse::headers::Section;
@@ -266,6 +267,9 @@ fn load_all(
         extensions::renamed::inherit_databases(&mut drafts);
         extensions::validate(&drafts, &mut problems);
         extensions::firewall::reserve_name(&drafts, &machines, &mut problems);
+        if settings.encryption.is_on() {
+            extensions::tunnel::validate(&items, &machines, &mut problems);
+        }
         validate::admin_secrets(&drafts, &items.secrets, &mut problems);
         extensions::setup::generate_admin_passwords(&mut drafts, &mut secrets, &mut problems);
         extensions::image::check_secrets(&drafts, &secrets, &mut problems);
@@ -300,6 +304,7 @@ fn load_all(
         extensions: Arc::new(Extensions {
             ambiguous: BTreeSet::new(),
             trims_blocks: settings.trims_blocks,
+            encryption: settings.encryption,
             services: drafts
                 .iter_mut()
                 .map(|(name, draft)| (name.clone(), std::mem::take(&mut draft.extensions)))
@@ -387,6 +392,7 @@ struct MeshSettings {
     store: Option<StoreUrl>,
     recipients: Vec<Recipient>,
     trims_blocks: bool,
+    encryption: Encryption,
 }
 
 impl MeshSettings {
@@ -449,6 +455,7 @@ impl MeshSettings {
             store: raw.store.and_then(|store| store.0),
             recipients,
             trims_blocks: raw.whitespace == Some(raw::Whitespace::Ansible),
+            encryption: extensions::tunnel::read(raw.encrypt),
         }
     }
 

@@ -5,6 +5,7 @@
 mod agent_weight;
 mod bare_name;
 mod certificate_limits;
+mod clear_text;
 mod clients;
 mod daemons;
 mod document_root;
@@ -89,6 +90,7 @@ pub(crate) fn run(
     notes.extend(persist::unshared_data(loaded));
     notes.extend(persist::shared_by_overlap(loaded));
     notes.extend(clients::run(mesh));
+    notes.extend(clear_text::run(loaded));
     notes.extend(queues::unprotected(loaded));
     let unseen = Vec::from_iter(
         shared_keys::run(directory, loaded, true)

@@ -31,6 +31,11 @@ pub(crate) fn mint(mesh: &Mesh, name: &SecretName, rng: &mut dyn RandomSource) -
     }
 }
 
+/// Mints the secret from which the keys of `encrypt` derive.
+pub(crate) fn mint_for_tunnels(rng: &mut dyn RandomSource) -> Secret {
+    Secret::generate(32, rng)
+}
+
 /// The values for templates. A push mints before it composes, so only previews see the placeholder of an unminted secret.
 pub(crate) fn current(mesh: &Mesh, stored: &GeneratedSecrets) -> GeneratedSecrets {
     let values = mesh.secrets.iter().filter_map(|(name, source)| {

@@ -44,6 +44,7 @@ impl<'a> Inputs<'a> {
         let composer = Composer::new(mesh, Arc::clone(&sources));
         let needs_operations = !state.deployments.drains.is_empty()
             || extensions.has_traffic_tasks()
+            || extensions.encryption.is_on()
             || composer
                 .policies
                 .values()

@@ -37,6 +37,7 @@ mod step_history;
 mod stored_state;
 mod superseded;
 mod traffic;
+mod tunnel;
 mod verification;
 pub(crate) mod versions;
 
@@ -65,6 +66,7 @@ pub use rollout::status::{HeldService, RolloutStatus};
 pub use rounds::behind::{NodeEvaluation, NodeSummary, Reason, Survey, evaluate, survey};
 pub use superseded::{CommitRelation, Origin, Superseded, superseded};
 pub(crate) use superseded::{History, Repository, compare_checkout, superseded_copy};
+pub(crate) use tunnel::handshakes::HandshakeTest;
 pub use versions::retained_contents;
 
 pub use crate::compose::rules::rollouts::LeaderState;

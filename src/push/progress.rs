@@ -15,6 +15,7 @@ use super::rollout::RolloutProgress;
 use super::rounds::RoundProgress;
 use super::sites::SiteProgress;
 use super::traffic::TrafficProgress;
+use super::tunnel::TunnelProgress;
 use super::verification::VerificationProgress;
 use crate::types::{NodeName, ServiceName};
 
@@ -41,6 +42,7 @@ pub(super) struct Progress {
     pub rounds: RoundProgress,
     pub sites: SiteProgress,
     pub traffic: TrafficProgress,
+    pub tunnel: TunnelProgress,
     pub verification: VerificationProgress,
 }
 

@@ -95,6 +95,7 @@ impl Run<'_> {
     fn finish(mut self) -> Result<PushResult, PushError> {
         let (left, _) = self.planner().next_targets();
         let mut failures = partial_loads(&self.progress);
+        failures.append(&mut self.progress.tunnel.failures);
         failures.extend(self.health().failures()?);
         let withheld = &self.state.schedule.withheld_bindings;
         failures.extend(self.progress.logins.failures(withheld));
@@ -155,6 +156,8 @@ impl Run<'_> {
         self.state.is_scheduled &= self.progress.handover.prepared.is_empty();
         // A binding that waits for this machine is tested now.
         self.state.is_scheduled &= self.state.schedule.withheld_bindings.is_empty();
+        // A new machine no longer waits for its tunnel to this one.
+        self.state.is_scheduled &= !self.inputs.extensions.encryption.is_on();
         if self
             .inputs
             .options

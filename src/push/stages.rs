@@ -18,6 +18,7 @@ const PREPARATIONS: &[Stage] = &[
 ];
 
 const STAGES: &[&[Stage]] = &[
+    TUNNELS,
     SAFEGUARDS,
     ROUNDS,
     MOVES,
@@ -25,6 +26,13 @@ const STAGES: &[&[Stage]] = &[
     DATA_RECORDS,
     RESTARTS,
     FINAL_TESTS,
+];
+
+/// These come first, because any other step may connect one machine to another.
+const TUNNELS: &[Stage] = &[
+    |planner| boxed(planner.tunnel_preflight()),
+    |planner| boxed(planner.tunnel_repairs()),
+    |planner| boxed(planner.first_handshakes()),
 ];
 
 /// These precede every send, because the send depends on their result, or would remove the data or service in question.
@@ -67,6 +75,7 @@ const RESTARTS: &[Stage] = &[|planner| boxed(planner.daemon_restarts())];
 
 /// These come last, because the report must describe the state that the push leaves.
 const FINAL_TESTS: &[Stage] = &[
+    |planner| boxed(planner.last_handshakes()),
     |planner| boxed(planner.final_test()),
     |planner| boxed(planner.login_test()),
     |planner| boxed(planner.address_test()),
@@ -85,6 +94,7 @@ impl Planner<'_> {
     pub fn steps(&self) -> impl Iterator<Item = Box<dyn Step>> {
         STAGES
             .iter()
+            .filter(|_| !self.progress.tunnel.is_refused)
             .copied()
             .flatten()
             .flat_map(|stage| stage(self))

@@ -12,7 +12,7 @@ pub use super::file_list::FileEntry;
 use super::steps::WEB_MARKER;
 use crate::kinds::{Endpoint, Provider, Wants};
 use crate::mesh::Owner;
-use crate::mesh::extensions::firewall::FIREWALL_SERVICE;
+use crate::mesh::extensions::is_network_service;
 use crate::types::{Digest, Generation, MeshName, NodeName, ServiceName};
 
 /// The manifest format that this version writes.
@@ -218,8 +218,8 @@ impl Manifest {
     #[must_use]
     pub fn apply_order(&self) -> Vec<&ServiceName> {
         let mut left: Vec<(&ServiceName, &ServiceManifest)> = self.services.iter().collect();
-        // A port is closed before its server starts.
-        left.sort_by_key(|(name, _)| name.as_str() != FIREWALL_SERVICE);
+        // A port is closed before its server starts, and a route exists before its client does.
+        left.sort_by_key(|(name, _)| !is_network_service(name));
         let mut order = Vec::with_capacity(left.len());
         while !left.is_empty() {
             let awaits = |service: &ServiceManifest, unwaited_too: bool| {

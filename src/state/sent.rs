@@ -9,7 +9,7 @@ use super::Release;
 use super::health::FailedChecks;
 use super::location::Location;
 use super::manifest::{Grant, Grants, ServiceManifest};
-use crate::mesh::extensions::firewall::FIREWALL_SERVICE;
+use crate::mesh::extensions::is_network_service;
 use crate::mesh::{Mesh, Node, SITE_SERVICE};
 use crate::types::{Digest, Era, NodeName, ServiceName, Token};
 
@@ -560,10 +560,10 @@ impl Machine {
             .filter(|(name, _)| !self.forgotten.contains(*name))
     }
 
-    /// The services that may be on the machine, except the built-in `site` service and the firewall.
+    /// The services that may be on the machine, except the built-in `site` service, the firewall and the tunnel.
     pub fn declarable(&self) -> impl Iterator<Item = &ServiceName> {
         let held = self.possible().map(|(name, _)| name);
-        held.filter(|name| ![SITE_SERVICE, FIREWALL_SERVICE].contains(&name.as_str()))
+        held.filter(|name| name.as_str() != SITE_SERVICE && !is_network_service(name))
     }
 
     /// The grant lists that may be loaded for `provider`: the last acknowledged one and that of any unsettled attempt.

@@ -12,6 +12,7 @@ mod diff;
 mod directories;
 mod docker_env;
 mod docs;
+mod encrypt;
 mod environments;
 mod errors;
 mod exec;

@@ -16,7 +16,7 @@ pub(super) fn rotate(context: &mut Context, names: &[String]) -> crate::cli::Res
     let writing = context.writing("rotate", Duration::ZERO)?;
     let (mut changes, mut changed) = (Vec::new(), Vec::new());
     for secret in names {
-        changes.push(secrets::rotate(&writing.loaded.mesh, &secret).map_err(with_hint)?);
+        changes.push(secrets::rotate(&writing.loaded, &writing.state, &secret).map_err(with_hint)?);
         changed.push(Changed::RotatedSecret { secret });
     }
     commit(context, writing, changes, changed)
@@ -28,6 +28,12 @@ fn with_hint(error: RotateError) -> CommandError {
         RotateError::NotGenerated(_) => {
             usage.hint("change the value at its source, then run `grid push --behind`")
         }
+        RotateError::Encrypting => usage.hint(
+            "set `encrypt = false`, run `grid push --all`, rotate the secret, and push with `encrypt = true` again",
+        ),
+        RotateError::TunnelRemains(_) => usage.hint(
+            "run `grid push --all`, and forget the machines and former addresses that are gone",
+        ),
         RotateError::Unknown(..) => usage,
     }
 }

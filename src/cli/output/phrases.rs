@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::ui::strip_errno;
 use crate::compose::rules::services::Kept;
 use crate::compose::rules::services::Wait;
+use crate::mesh::extensions::tunnel::TUNNEL_SERVICE;
 use crate::mesh::{Hold, Mesh};
 use crate::provision::ProvisionId;
 use crate::push::{Blocker, Reason};
@@ -155,6 +156,7 @@ pub(crate) fn waits(mesh: &Mesh, waiting: &BTreeMap<ServiceName, Wait>) -> Strin
 fn located(mesh: &Mesh, service: &ServiceName) -> String {
     match mesh.services.get(service).map(|service| &service.nodes) {
         Some(nodes) if !nodes.is_empty() => format!("{service} on {}", list(nodes)),
+        None if service.as_str() == TUNNEL_SERVICE => service.to_string(),
         _ => format!("{service}, which is unassigned"),
     }
 }

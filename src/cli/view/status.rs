@@ -66,6 +66,9 @@ pub(crate) struct StatusOutput {
     /// With `--probe`: the copies that restores and moves have replaced.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub replaced: BTreeSet<crate::ops::status::backups::ReplacedCopy>,
+    /// With `encrypt`: the pairs of machines whose traffic may still be in clear.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub clear_pairs: Vec<[NodeName; 2]>,
     /// The open problems that the store shows. Counted by `--exit-code`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub problems: Vec<crate::push::problems::OpenProblem>,

@@ -5,13 +5,13 @@
 mod ports;
 mod rules;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 pub(crate) use self::ports::open_brokers;
 pub(crate) use self::rules::{Client, Rules};
 use super::ComposeError;
-use super::files::{Files, seconds};
+use super::files::Files;
 use crate::mesh::Limits;
 use crate::mesh::extensions::firewall::FIREWALL_SERVICE;
 use crate::shell_library;
@@ -48,13 +48,7 @@ impl Rules<'_> {
         else {
             return Ok(());
         };
-        let mut files = Files {
-            service: &name,
-            entries: Vec::new(),
-            masks: Default::default(),
-            serving: Default::default(),
-            contents,
-        };
+        let mut files = Files::new(&name, contents);
         for port in &self.ports {
             files.command(&port.marker(), "")?;
         }
@@ -62,21 +56,11 @@ impl Rules<'_> {
             files.command(name, &text)?;
         }
         files.command(RULES_FILE, &self.text())?;
-        let manifest = ServiceManifest {
-            bindings: BTreeMap::new(),
-            unwaited: BTreeSet::new(),
-            provides: None,
-            endpoint: None,
-            grants: None,
-            files: files.take().into(),
-            limits: seconds(Limits {
-                test: TEST_TIMEOUT,
-                check: CHECK_TIMEOUT,
-                ..Limits::default()
-            }),
-            again: 0,
-            reloads: 0,
-        };
+        let manifest = files.take_generated(Limits {
+            test: TEST_TIMEOUT,
+            check: CHECK_TIMEOUT,
+            ..Limits::default()
+        });
         services.insert(name, manifest);
         Ok(())
     }

@@ -9,7 +9,7 @@ use super::outline::has_revoked_account;
 use super::serving::has_acknowledged;
 use crate::compose::World;
 use crate::compose::replacements::domains::{backend_of, route_files, route_of};
-use crate::mesh::extensions::firewall::FIREWALL_SERVICE;
+use crate::mesh::extensions::is_network_service;
 use crate::mesh::{Move, Node, Service};
 use crate::state::manifest::ServiceManifest;
 use crate::types::{NodeName, ServiceName};
@@ -211,7 +211,8 @@ pub(super) fn awaits_successor(world: &World<'_>, name: &ServiceName, node: &Nod
 pub(crate) fn is_only_retained(world: &World<'_>, node: &NodeName) -> bool {
     world.handovers().retained.contains_key(node)
         && world.services_on(node).next().is_none()
-        && world.machine(node).services().all(|(name, held)| {
-            name.as_str() == FIREWALL_SERVICE || route_files(name, held).is_some()
-        })
+        && world
+            .machine(node)
+            .services()
+            .all(|(name, held)| is_network_service(name) || route_files(name, held).is_some())
 }

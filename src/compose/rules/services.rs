@@ -15,6 +15,7 @@ use super::serving::listed_by;
 use super::{bindings, data, predecessors};
 use crate::compose::World;
 use crate::compose::schedule::Outlook;
+use crate::compose::tunnel::awaited_tunnel;
 use crate::mesh::{Extensions, Service};
 use crate::types::{NodeName, ServiceName};
 
@@ -82,6 +83,7 @@ fn adopted(world: &World<'_>, service: &Service, node: &NodeName) -> Option<Plac
 /// Places `service` on `node`, or returns the reason it must wait. `here` holds the services placed so far.
 fn start(
     world: &World<'_>,
+    extensions: &Extensions,
     service: &Service,
     node: &NodeName,
     here: &BTreeMap<ServiceName, Placed>,
@@ -91,6 +93,7 @@ fn start(
     if world.outlook() == Some(Outlook::AfterMoves) && !data::leaves_data(world, &service.name) {
         missing.clear();
     }
+    missing.extend(awaited_tunnel(world, extensions, service, node));
     let old = removals_to_await(world, service, node);
     // While rule 10 keeps the old instance, its removal is not the cause of the wait.
     if missing.is_empty() && !old.is_empty() && !predecessors::is_unready(world, service) {
@@ -258,7 +261,14 @@ fn try_place(
         return true;
     }
     let is_early = bindings::logs_in_early(world, goals, extensions, service, node);
-    match start(world, service, node, &outline.services, is_early) {
+    match start(
+        world,
+        extensions,
+        service,
+        node,
+        &outline.services,
+        is_early,
+    ) {
         Ok(placed) => {
             outline.waits.remove(name);
             if let Some(placed) = for_version(world, goals, service, node, placed) {

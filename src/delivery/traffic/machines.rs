@@ -8,6 +8,7 @@ use super::assets::{AssetAction, AssetDirectories};
 use super::balancer::{BalancerAction, Member, haproxy};
 use super::connections::{self, Destinations};
 use super::health::{BackendTest, HealthTest};
+use super::tunnel::TunnelAction;
 use super::visit::Visit;
 use super::{Results, ScriptError};
 use crate::delivery::invocation::Invocation;
@@ -54,6 +55,7 @@ pub(crate) enum Operation<'a> {
     /// Runs the firewall's script with these arguments.
     Firewall(&'a [&'a str]),
     Connect(&'a Destinations),
+    Tunnel(TunnelAction<'a>),
 }
 
 impl Operation<'_> {
@@ -229,6 +231,7 @@ impl Machines for Couriers {
             Operation::Reach => Some(Invocation::new(":", &[], LOGIN_TIMEOUT)),
             Operation::Firewall(arguments) => Some(super::firewall::invocation(arguments)),
             Operation::Connect(destinations) => connections::invocation(destinations, target),
+            Operation::Tunnel(action) => action.invocation(&target.node.name),
             Operation::RemoveNames(file) => {
                 Some(Invocation::new(REMOVE_NAMES, &[file], NAMES_TIMEOUT))
             }

@@ -1,10 +1,12 @@
 //! The health of services, for `grid status --probe`.
 
 mod sites;
+mod tunnels;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use crate::compose::tunnel::Tunnels;
 use crate::delivery::traffic::TrafficControl;
 use crate::delivery::traffic::health::Fact;
 use crate::delivery::{Couriers, Secrets};
@@ -95,6 +97,16 @@ pub(crate) fn probe(
             .or_default()
             .unhealthy
             .insert(service, failure.cause);
+    }
+    if let Some(found) = Tunnels::of(&world, &loaded.extensions()) {
+        tunnels::probe(
+            &control,
+            &loaded.mesh,
+            &found,
+            nodes,
+            is_reachable,
+            &mut machines,
+        );
     }
     let targets = targets(&loaded.mesh, nodes);
     super::machine::probe(couriers, &targets, &mut machines);

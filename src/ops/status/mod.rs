@@ -16,6 +16,7 @@ use crate::compose::rules::identities;
 use crate::compose::rules::identities::IdentityStatus;
 use crate::compose::rules::predecessors::is_only_retained;
 use crate::compose::rules::services::{Kept, Wait};
+use crate::compose::tunnel::Tunnels;
 use crate::compose::{Composer, World};
 use crate::mesh::Mesh;
 use crate::provision::{Need, ProvisionId};
@@ -102,6 +103,8 @@ pub(crate) struct Evaluation {
     pub nodes: BTreeMap<NodeName, NodeStatus>,
     pub rollouts: BTreeMap<ServiceName, RolloutStatus>,
     pub problems: Vec<OpenProblem>,
+    /// The pairs that `encrypt` has yet to cover.
+    pub clear_pairs: Vec<[NodeName; 2]>,
     /// The next steps for retained balancers.
     pub balancer_notes: Vec<String>,
 }
@@ -115,6 +118,8 @@ impl Evaluation {
                 .is_some_and(|service| !service.nodes.is_disjoint(selected))
         };
         self.rollouts.retain(|name, _| runs_there(name));
+        self.clear_pairs
+            .retain(|pair| pair.iter().any(|node| selected.contains(node)));
         self.problems.retain(|problem| match &problem.node {
             Some(node) => selected.contains(node),
             None => {
@@ -139,6 +144,7 @@ pub(crate) fn evaluate(composer: &Composer, mesh: &Mesh, state: &State, today: D
     let mut report = report(&world, &survey, &Named::Behind, today);
     report.rollouts = rollouts(composer, mesh, state, today);
     let problems = open_problems(&world, &report);
+    let clear_pairs = Tunnels::clear_pairs(&world, &extensions);
     let mut nodes = node_statuses(world, survey, today);
     for node in problems.iter().flat_map(|problem| &problem.node) {
         if let Some(status) = nodes.get_mut(node) {
@@ -148,6 +154,7 @@ pub(crate) fn evaluate(composer: &Composer, mesh: &Mesh, state: &State, today: D
     Evaluation {
         nodes,
         rollouts: report.rollouts,
+        clear_pairs,
         problems,
         balancer_notes,
     }

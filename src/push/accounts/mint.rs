@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use crate::mesh::extensions::tunnel::TUNNEL_SECRET;
 use crate::mesh::extensions::web::{ACME_ACCOUNT, Tls};
 use crate::provision;
 use crate::provision::ProvisionId;
@@ -83,6 +84,12 @@ impl Minter<'_, '_> {
             && !self.state.provisions.secrets.contains_key(ACME_ACCOUNT)
         {
             minted.extend(ACME_ACCOUNT.parse().ok().zip(acme_account_key()));
+        }
+        if self.inputs.extensions.encryption.is_on()
+            && !self.state.provisions.secrets.contains_key(TUNNEL_SECRET)
+            && let Ok(name) = TUNNEL_SECRET.parse()
+        {
+            minted.insert(name, provision::secrets::mint_for_tunnels(self.random));
         }
         if !minted.is_empty() {
             let changes = minted.clone().into_iter();

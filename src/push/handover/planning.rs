@@ -109,6 +109,7 @@ impl<'a> Planner<'a> {
         }
         let mut schedule = Schedule {
             outlook: Some(outlook),
+            tunnels: self.state.schedule.tunnels.clone(),
             awaited_files: self.state.schedule.awaited_files.clone(),
             closed_databases: self.state.schedule.closed_databases.clone(),
             ..Schedule::default()

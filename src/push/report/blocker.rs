@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use crate::compose::World;
 use crate::compose::rules::bindings::{acknowledged_on, declared};
 use crate::compose::rules::services::has_revoked_account;
+use crate::mesh::extensions::tunnel::TUNNEL_SERVICE;
 use crate::types::{NodeName, ServiceName};
 
 /// The reason a provider has not acknowledged a grant.
@@ -36,6 +37,10 @@ pub fn blockers(
     waits: &dyn Fn(&NodeName) -> bool,
     today: jiff::civil::Date,
 ) -> BTreeSet<Blocker> {
+    // The report names the pairs that are in clear instead.
+    if provider.as_str() == TUNNEL_SERVICE && !world.mesh.services.contains_key(provider) {
+        return BTreeSet::new();
+    }
     let Some(service) = world
         .mesh
         .services

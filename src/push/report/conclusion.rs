@@ -6,6 +6,7 @@ use super::problems::{OpenProblem, ProblemKind, open_problems, verdict};
 use super::{Problem, Report, Verdict, Waiting, report};
 use crate::compose::rules::predecessors::is_only_retained;
 use crate::compose::rules::services::Wait;
+use crate::compose::tunnel::{Tunnels, clear_pairs_note};
 use crate::mesh::Mesh;
 use crate::push::accounts::open_accounts::open_accounts;
 use crate::push::cached_state::CachedState;
@@ -67,6 +68,9 @@ pub(in crate::push) fn conclude(
         .flat_map(|node| open_accounts(&world, node))
     {
         inputs.note(accounts.to_string());
+    }
+    if let Some(note) = clear_pairs_note(&Tunnels::clear_pairs(&world, &inputs.extensions)) {
+        inputs.note(note);
     }
     let failed_after_move = report_pauses(inputs, &progress);
     retained::notes(&world, &inputs.extensions)

@@ -22,6 +22,7 @@ impl Planner<'_> {
             lost_balancers: self.inputs.lost_balancers(),
             closed_databases: self.closed_databases(),
             withheld_bindings: self.withheld_bindings(),
+            tunnels: self.tunnel_schedule(),
             ..Schedule::default()
         };
         if has_deployments {

@@ -95,7 +95,8 @@ impl Planner<'_> {
     fn max_rounds(&self) -> usize {
         self.options.max_rounds.unwrap_or_else(|| {
             let start_and_leave = self.mesh.longest_chain().saturating_mul(2);
-            start_and_leave.saturating_add(self.firewall_rounds() + SPARE_ROUNDS)
+            let network = self.firewall_rounds() + self.tunnel_rounds();
+            start_and_leave.saturating_add(network + SPARE_ROUNDS)
         })
     }
 

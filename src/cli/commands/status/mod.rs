@@ -169,6 +169,7 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
     }
     let Evaluation {
         nodes: mut all,
+        clear_pairs,
         rollouts,
         problems,
         balancer_notes,
@@ -280,6 +281,7 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
             drained,
             data,
             last_backups,
+            clear_pairs,
             replaced,
             problems,
         };
@@ -303,6 +305,9 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
         context.ui.results_within(&lines, width)?;
         backups::print(context, &last_backups, &replaced)?;
         hints::print(context, &reading, &rows, &overall);
+        if let Some(note) = crate::compose::tunnel::clear_pairs_note(&clear_pairs) {
+            context.ui.note(&Line::note(note));
+        }
         // The table shows the other kinds.
         for problem in &problems {
             match problem.kind {

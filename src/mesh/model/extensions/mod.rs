@@ -10,6 +10,7 @@ pub(crate) mod persist;
 mod redis;
 pub(crate) mod runtime;
 pub(crate) mod setup;
+pub(crate) mod tunnel;
 pub(crate) mod web;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -23,6 +24,11 @@ pub(crate) use self::persist::PersistentPath;
 use self::setup::Setup;
 use crate::types::{NodeName, ReleasePath, SecretName, ServiceName};
 
+/// Whether `name` is the service that `firewall` or `encrypt` generates.
+pub(crate) fn is_network_service(name: &ServiceName) -> bool {
+    [firewall::FIREWALL_SERVICE, tunnel::TUNNEL_SERVICE].contains(&name.as_str())
+}
+
 /// The settings of a declaration that are not part of [`Mesh`](super::Mesh). Opaque: pass it from
 /// [`Loaded::extensions`](crate::mesh::Loaded::extensions) to a push through its sources.
 #[derive(Debug, Clone, Default)]
@@ -31,6 +37,7 @@ pub struct Extensions {
     pub(crate) nodes: BTreeMap<NodeName, NodeExtensions>,
     /// Whether template files get Ansible's whitespace handling.
     pub(crate) trims_blocks: bool,
+    pub(crate) encryption: tunnel::Encryption,
     /// The services whose settings depend on an environment that is not known. They cannot be composed.
     pub(crate) ambiguous: BTreeSet<ServiceName>,
 }

@@ -14,6 +14,7 @@ mod persist;
 pub(crate) mod renamed;
 mod runtime;
 pub(crate) mod setup;
+pub(crate) mod tunnel;
 pub(crate) mod web;
 
 use super::items::Items;

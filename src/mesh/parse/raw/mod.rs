@@ -100,6 +100,16 @@ pub(crate) struct Mesh {
     pub recipients: Vec<At<Recipient>>,
     /// The whitespace handling of template files. Default: "keep".
     pub whitespace: Option<Whitespace>,
+    /// Encrypts TCP between the machines' addresses with WireGuard, except SSH. A table also turns it on.
+    pub encrypt: Option<application::OrTable<bool, Encrypt>>,
+}
+
+/// The settings of the tunnels between machines.
+#[derive(Debug, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Encrypt {
+    /// WireGuard's UDP port on every machine. Default: 51820.
+    pub port: Option<std::num::NonZeroU16>,
 }
 
 /// The handling of whitespace around block tags.

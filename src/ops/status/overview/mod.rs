@@ -15,6 +15,7 @@ use super::NodeStatus;
 use super::journal::RECENT_ENTRIES;
 use crate::compose::Composer;
 use crate::mesh::extensions::firewall::FIREWALL_SERVICE;
+use crate::mesh::extensions::is_network_service;
 use crate::mesh::{Extensions, Mesh, SITE_SERVICE};
 use crate::ops::store::MAX_JOURNAL_ENTRIES;
 use crate::push::versions::Catalog;
@@ -124,7 +125,7 @@ impl Overview {
                 .is_some_and(|sent| sent.manifest.site.is_some());
             let mut services = BTreeMap::new();
             for (name, manifest) in machine.services() {
-                if name.as_str() == FIREWALL_SERVICE || (is_site && name.as_str() == SITE_SERVICE) {
+                if is_network_service(name) || (is_site && name.as_str() == SITE_SERVICE) {
                     services.insert(name.clone(), DeployedVersion::default());
                     continue;
                 }

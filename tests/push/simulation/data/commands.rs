@@ -81,7 +81,11 @@ fn load(declaration: &str) -> (Loaded, Arc<dyn Sources>) {
     trace(format_args!("{}", declaration.replace('\n', " ")));
     let directory = tempfile::tempdir().unwrap();
     let path = Utf8Path::from_path(directory.path()).unwrap();
-    let text = format!("mesh.name = 'sim'\n[nodes.m0]\n[nodes.m1]\n[nodes.m2]\n{declaration}");
+    let nodes = match declaration.contains("nodes.m0.address") {
+        true => "",
+        false => "[nodes.m0]\n[nodes.m1]\n[nodes.m2]\n",
+    };
+    let text = format!("mesh.name = 'sim'\n{nodes}{declaration}");
     std::fs::write(path.join("mesh.toml"), text).unwrap();
     let loaded = crate::mesh::load(path).unwrap();
     let sources = FsSources::for_declaration(
@@ -128,6 +132,7 @@ impl Controller {
         let mut world = self.network.world();
         trace(format_args!("{command} with {:?}", world.fault));
         world.steps = 0;
+        world.tunnels.is_on = self.loaded.extensions().encryption.is_on();
         for node in self.loaded.mesh.nodes.keys() {
             let route = self.loaded.mesh.services.get("app-web");
             world.machine(node.as_str()).is_declared_balancer =

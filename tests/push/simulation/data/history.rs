@@ -29,6 +29,7 @@ pub struct Declaration {
     pub has_image: bool,
     pub migrates: bool,
     pub starts_first: bool,
+    pub encrypts: bool,
 }
 
 impl Declaration {
@@ -37,6 +38,9 @@ impl Declaration {
             db, app, version, ..
         } = self;
         let mut text = format!("[services.db]\nnode = 'm{db}'\nprovides.kind = 'postgresql'\n");
+        if self.encrypts {
+            text.insert_str(0, &super::tunnels::header("true", NODES.len()));
+        }
         if let Some(node) = self.api {
             text += &format!("[services.api]\nnode = 'm{node}'\nconsumes = ['db']\n");
         }
@@ -337,6 +341,10 @@ impl History {
 }
 
 pub fn simulate(seed: u64) -> BTreeSet<&'static str> {
+    simulate_with(seed, false)
+}
+
+pub fn simulate_with(seed: u64, encrypts: bool) -> BTreeSet<&'static str> {
     let mut random = Rng::with_seed(seed);
     let declaration = Declaration {
         db: random.usize(..3),
@@ -348,6 +356,7 @@ pub fn simulate(seed: u64) -> BTreeSet<&'static str> {
         has_image: random.usize(..3) == 0,
         migrates: random.usize(..3) == 0,
         starts_first: random.bool(),
+        encrypts,
     };
     let controller = Controller::new(&declaration.text());
     controller.network.world().seed = seed;

@@ -131,6 +131,8 @@ fn receive(world: &mut World, request: &SendRequest) -> Outcome {
             log: Vec::new(),
         };
     }
+    world.check_tunnel(node, release);
+    let machine = world.machine(node);
     let is_verification = machine.token.replace(request.token) == Some(request.token);
     let old = machine.release.replace(Arc::clone(release));
     let mut applied = Applied::default();
@@ -252,6 +254,7 @@ impl Machines for Network {
                 world.seen.insert("a move holds requests");
                 "idle".to_owned()
             }
+            Operation::Tunnel(action) => world.operate_tunnel(action, node),
             Operation::Backend(..) => "up m0\nup m1\nup m2".to_owned(),
             _ => operation.assumed_output(),
         };

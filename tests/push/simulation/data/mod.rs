@@ -11,6 +11,7 @@ mod logins;
 mod machines;
 mod scenarios;
 mod site;
+mod tunnels;
 mod world;
 
 use std::collections::BTreeSet;
@@ -78,6 +79,21 @@ fn run_histories(
 #[test]
 fn no_history_loses_a_write() {
     run_histories(history::simulate, 20, RARE_HISTORIES, &EXPECTED_EVENTS);
+}
+
+#[test]
+fn no_history_with_tunnels_loses_a_write() {
+    run_histories(|seed| history::simulate_with(seed, true), 4, &[], &[]);
+}
+
+#[test]
+fn no_machine_requires_a_tunnel_that_its_peer_lacks() {
+    run_histories(
+        tunnels::simulate,
+        16,
+        &[],
+        &["an answer is lost", "the controller crashes"],
+    );
 }
 
 #[test]

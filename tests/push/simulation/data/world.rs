@@ -146,6 +146,7 @@ pub struct World {
     pub logins: Vec<String>,
     /// The errors of the next logins.
     pub refusals: std::collections::VecDeque<crate::login::LoginErrorKind>,
+    pub tunnels: super::tunnels::Conditions,
     last_row: u32,
 }
 
@@ -268,6 +269,7 @@ impl World {
     pub fn reinstall(&mut self, node: &str) -> Vec<String> {
         let datasets = Vec::from_iter(std::mem::take(self.machine(node)).disk.into_keys());
         self.destroyed.extend(datasets.clone());
+        self.tunnels.wiped.insert(node.to_owned());
         datasets
     }
 

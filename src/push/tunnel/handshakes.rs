@@ -1,0 +1,115 @@
+//! The test of handshakes, for a push and for `grid status --probe`.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::Ipv4Addr;
+use std::sync::Arc;
+
+use crate::compose::tunnel::{Pair, Tunnels};
+use crate::delivery::traffic::TrafficControl;
+use crate::delivery::traffic::tunnel::{PeersByNode, TunnelAction};
+use crate::delivery::{FailedStep, Failure, Target, failure};
+use crate::mesh::Mesh;
+use crate::mesh::extensions::tunnel::TUNNEL_SERVICE;
+use crate::types::text::short_list;
+use crate::types::{NodeName, ServiceName};
+
+pub(crate) struct HandshakeTest {
+    pub pairs: BTreeSet<Pair>,
+    /// The machines that are asked.
+    pub targets: Vec<Target>,
+    peers: PeersByNode,
+    members: BTreeMap<Ipv4Addr, NodeName>,
+    port: u16,
+}
+
+#[derive(Default)]
+pub(crate) struct HandshakeResults {
+    /// The pairs whose ends have both seen a handshake.
+    pub passed: BTreeSet<Pair>,
+    pub failures: BTreeMap<NodeName, Failure>,
+}
+
+pub(super) fn tunnel_failure(step: FailedStep, cause: String) -> Failure {
+    Failure {
+        service: ServiceName::new(TUNNEL_SERVICE).ok(),
+        ..failure(step, cause)
+    }
+}
+
+impl HandshakeTest {
+    /// `None` if no accepted pair is due.
+    pub fn of(
+        mesh: &Mesh,
+        tunnels: &Tunnels<'_>,
+        is_due: impl Fn(Pair, [&NodeName; 2]) -> bool,
+    ) -> Option<Self> {
+        let (mut pairs, mut peers) = (BTreeSet::new(), PeersByNode::new());
+        for (pair, nodes) in tunnels.pairs() {
+            if is_due(pair, nodes) && tunnels.is_accepted(pair) {
+                pairs.insert(pair);
+                for (node, (_, peer)) in nodes.into_iter().zip(pair.directions()) {
+                    peers.entry(node.clone()).or_default().insert(peer);
+                }
+            }
+        }
+        let nodes = peers.keys().filter_map(|node| mesh.nodes.get(node));
+        let targets = nodes.map(|node| Target {
+            mesh: mesh.name.clone(),
+            node: Arc::new(node.clone()),
+        });
+        let members = tunnels
+            .members()
+            .map(|(address, node)| (address, node.clone()));
+        Some(Self {
+            port: tunnels.port.filter(|_| !pairs.is_empty())?,
+            targets: targets.collect(),
+            members: members.collect(),
+            pairs,
+            peers,
+        })
+    }
+
+    pub fn run(&self, control: &TrafficControl) -> HandshakeResults {
+        let answers = control.operate_tunnels(TunnelAction::Handshakes(&self.peers), &self.targets);
+        let has_seen = |(own, peer): (Ipv4Addr, Ipv4Addr)| {
+            let answer = self.members.get(&own).and_then(|node| answers.get(node));
+            matches!(answer, Some(Ok(silent)) if !silent.contains(&peer.to_string()))
+        };
+        let mut results = HandshakeResults::default();
+        let pairs = self.pairs.iter();
+        results
+            .passed
+            .extend(pairs.filter(|pair| pair.directions().into_iter().all(has_seen)));
+        for (node, answer) in &answers {
+            let found = match answer {
+                Ok(silent) => {
+                    let peers = silent
+                        .iter()
+                        .filter_map(|peer| self.members.get(&peer.parse().ok()?));
+                    // A peer whose own test has failed is the cause, and the port is not.
+                    let peers = peers.filter(|peer| !matches!(answers.get(*peer), Some(Err(_))));
+                    self.missing_handshakes(&Vec::from_iter(peers))
+                }
+                Err(error) => {
+                    let cause = format!("failed to test the handshakes: {}", error.cause);
+                    Some(tunnel_failure(FailedStep::Check, cause))
+                }
+            };
+            results
+                .failures
+                .extend(found.map(|found| (node.clone(), found)));
+        }
+        results
+    }
+
+    fn missing_handshakes(&self, peers: &[&NodeName]) -> Option<Failure> {
+        let port = self.port;
+        let cause = format!("no handshake with {} on UDP port {port}", short_list(peers));
+        (!peers.is_empty()).then(|| Failure {
+            hint: Some(format!(
+                "admit UDP port {port} between the machines, also in the cloud's firewall"
+            )),
+            ..tunnel_failure(FailedStep::Check, cause)
+        })
+    }
+}

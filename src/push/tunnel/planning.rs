@@ -1,0 +1,111 @@
+//! Plans the steps of tunnels. Composition decides which peers a machine accepts and routes.
+
+use std::collections::BTreeSet;
+
+use super::handshakes::HandshakeTest;
+use super::steps::{Preflight, RepairTunnels};
+use crate::compose::tunnel::{Pair, TunnelSchedule, Tunnels};
+use crate::mesh::extensions::tunnel::TUNNEL_SECRET;
+use crate::push::planner::Planner;
+use crate::types::NodeName;
+
+/// One round finds a machine reinstalled, one accepts, one routes, and one drops a former peer.
+const TUNNEL_ROUNDS: usize = 4;
+
+impl Planner<'_> {
+    pub fn tunnel_rounds(&self) -> usize {
+        match self.state.provisions.secrets.contains_key(TUNNEL_SECRET) {
+            true => TUNNEL_ROUNDS,
+            false => 0,
+        }
+    }
+
+    pub fn tunnel_schedule(&self) -> TunnelSchedule {
+        if !self.extensions.encryption.is_on() {
+            return TunnelSchedule::default();
+        }
+        let is_absent = |node: &&NodeName| {
+            let machine = self.state.fleet.get(*node);
+            let is_rolled_back = machine.is_some_and(|machine| machine.rolled_back.is_some());
+            !self.is_available(node) || (is_rolled_back && !self.options.requests(node))
+        };
+        TunnelSchedule {
+            handshakes: self.progress.tunnel.handshakes.clone(),
+            absent: self.mesh.nodes.keys().filter(is_absent).cloned().collect(),
+        }
+    }
+
+    fn with_tunnels<T>(&self, plan: impl FnOnce(&Tunnels<'_>) -> Option<T>) -> Option<T> {
+        if !self.extensions.encryption.is_on() || self.gate.is_shut() {
+            return None;
+        }
+        plan(&Tunnels::of(&self.world(), self.extensions)?)
+    }
+
+    /// The machines that are about to get a tunnel, or another address, port or key for it.
+    pub fn tunnel_preflight(&self) -> Option<Preflight> {
+        self.with_tunnels(|tunnels| {
+            let mut step = Preflight::default();
+            for (address, name) in tunnels.members() {
+                let is_due = !tunnels.is_installed(address)
+                    && self.is_available(name)
+                    && !self.progress.tunnel.joining.contains(name);
+                let node = self.mesh.nodes.get(name).filter(|_| is_due);
+                let Some(script) = node.and_then(|node| tunnels.preflight(node)) else {
+                    continue;
+                };
+                step.scripts.insert(name.clone(), script);
+                let mut peers = tunnels.peers_of_foreign_key(address).into_iter();
+                if let Some(peer) = peers.find(|peer| self.keeps_foreign_key(peer)) {
+                    step.stranded_peers.insert(name.clone(), peer.clone());
+                }
+            }
+            (!step.scripts.is_empty()).then_some(step)
+        })
+    }
+
+    fn keeps_foreign_key(&self, node: &NodeName) -> bool {
+        self.options.take_over && !self.options.takes_over(node) && !self.is_on_hold(node)
+    }
+
+    /// A verification would come too late, because a build or a migration needs the tunnel.
+    pub fn tunnel_repairs(&self) -> Option<RepairTunnels> {
+        if self.progress.rounds.current.is_some() {
+            return None;
+        }
+        self.with_tunnels(|tunnels| {
+            let (targets, _) = self.first_targets();
+            let due = tunnels.members().filter(|(address, node)| {
+                tunnels.is_installed(*address) && targets.contains(*node)
+            });
+            let nodes = BTreeSet::from_iter(due.map(|(_, node)| node.clone()));
+            (!nodes.is_empty()).then_some(RepairTunnels(nodes))
+        })
+    }
+
+    /// The test of the pairs that are about to switch, and those of a machine that has just got its tunnel.
+    pub fn first_handshakes(&self) -> Option<HandshakeTest> {
+        let joining = &self.progress.tunnel.joining;
+        self.handshake_test(|tunnels, pair, nodes| {
+            !tunnels.is_routed(pair) || nodes.iter().any(|node| joining.contains(*node))
+        })
+    }
+
+    /// The test of the other pairs between named machines.
+    pub fn last_handshakes(&self) -> Option<HandshakeTest> {
+        self.handshake_test(|_, _, nodes| nodes.iter().all(|node| self.options.names(node)))
+    }
+
+    fn handshake_test(
+        &self,
+        is_due: impl Fn(&Tunnels<'_>, Pair, [&NodeName; 2]) -> bool,
+    ) -> Option<HandshakeTest> {
+        self.with_tunnels(|tunnels| {
+            HandshakeTest::of(self.mesh, tunnels, |pair, nodes| {
+                is_due(tunnels, pair, nodes)
+                    && !self.progress.tunnel.handshakes.contains_key(&pair)
+                    && nodes.iter().all(|node| self.is_reachable(node))
+            })
+        })
+    }
+}

@@ -1,0 +1,150 @@
+//! The steps that inspect, repair and test tunnels.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::handshakes::{HandshakeTest, tunnel_failure};
+use crate::delivery::traffic::tunnel::TunnelAction;
+use crate::delivery::{Dispatch, FailedStep};
+use crate::mesh::extensions::tunnel::{TUNNEL_SERVICE, tunnel_address};
+use crate::push::report::Problem;
+use crate::push::report::plan::ActionKind;
+use crate::push::run::Run;
+use crate::push::step::{Description, Step, StepKey, StepResult};
+use crate::store::StoreError;
+use crate::types::{NodeName, ServiceName};
+
+const PREFLIGHT: ActionKind = ActionKind {
+    name: "inspect-network",
+    verb: "inspect the machines' networks for",
+};
+const REPAIR: ActionKind = ActionKind {
+    name: "verify-tunnel",
+    verb: "verify",
+};
+const TEST_HANDSHAKES: ActionKind = ActionKind {
+    name: "test-handshakes",
+    verb: "test the handshakes of",
+};
+
+fn describe(kind: &ActionKind) -> Description<'static> {
+    let name = ServiceName::new(TUNNEL_SERVICE);
+    Description::Actions(name.iter().map(|name| kind.of(name, None)).collect())
+}
+
+/// The first finding of each machine. A machine that fails is left to its send, which repeats the work.
+fn findings<'a>(
+    run: &mut Run<'_>,
+    action: TunnelAction<'_>,
+    nodes: impl Iterator<Item = &'a NodeName>,
+) -> Result<BTreeMap<NodeName, String>, StoreError> {
+    run.state.before_contact()?;
+    let targets = Vec::from_iter(nodes.filter_map(|node| run.inputs.target(node)));
+    let control = run.inputs.traffic_control(&run.state);
+    let answers = control.operate_tunnels(action, &targets).into_iter();
+    let found = answers.filter_map(|(node, answer)| Some((node, answer.ok()?.into_iter().next()?)));
+    Ok(found.collect())
+}
+
+#[derive(Default)]
+pub(in crate::push) struct Preflight {
+    pub scripts: BTreeMap<NodeName, String>,
+    /// For each machine whose key a take-over changes: a peer that would not learn the new one.
+    pub stranded_peers: BTreeMap<NodeName, NodeName>,
+}
+
+impl Step for Preflight {
+    fn key(&self) -> StepKey {
+        StepKey::once(Vec::from_iter(self.scripts.keys()))
+    }
+
+    fn describe(&self) -> Description<'_> {
+        describe(&PREFLIGHT)
+    }
+
+    fn execute(self: Box<Self>, run: &mut Run<'_>, _: &mut dyn Dispatch) -> StepResult {
+        let mut refusals = findings(
+            run,
+            TunnelAction::Preflight(&self.scripts),
+            self.scripts.keys(),
+        )?;
+        for (node, peer) in self.stranded_peers {
+            let cause = format!(
+                "the key of this store would cut the machine off from {peer}: take over all machines in one push"
+            );
+            refusals.insert(node, cause);
+        }
+        self.scripts.into_keys().for_each(|node| join(run, node));
+        run.progress.tunnel.is_refused =
+            !refusals.is_empty() && run.progress.rounds.current.is_none();
+        for (node, cause) in refusals {
+            run.fail(
+                &node,
+                Problem::Refused(tunnel_failure(FailedStep::Test, cause)),
+            );
+        }
+        Ok(())
+    }
+}
+
+/// The push may have tested the machine before it found it reinstalled. Those results are void.
+fn join(run: &mut Run<'_>, node: NodeName) {
+    let address = run.inputs.mesh.nodes.get(&node).and_then(tunnel_address);
+    let progress = &mut run.progress.tunnel;
+    progress.handshakes.retain(|pair, _| {
+        pair.directions()
+            .iter()
+            .all(|(own, _)| Some(*own) != address)
+    });
+    progress.failures.retain(|(other, _)| *other != node);
+    progress.joining.insert(node);
+    run.state.is_scheduled = false;
+}
+
+pub(in crate::push) struct RepairTunnels(pub BTreeSet<NodeName>);
+
+impl Step for RepairTunnels {
+    fn key(&self) -> StepKey {
+        StepKey::once(())
+    }
+
+    fn describe(&self) -> Description<'_> {
+        describe(&REPAIR)
+    }
+
+    fn execute(self: Box<Self>, run: &mut Run<'_>, _: &mut dyn Dispatch) -> StepResult {
+        for (node, fault) in findings(run, TunnelAction::Repair, self.0.iter())? {
+            run.inputs
+                .note(format!("repaired {TUNNEL_SERVICE} on {node}: {fault}"));
+            run.progress.verification.repaired.insert(node);
+        }
+        Ok(())
+    }
+}
+
+impl Step for HandshakeTest {
+    fn key(&self) -> StepKey {
+        StepKey::repeatable(&self.pairs)
+    }
+
+    fn describe(&self) -> Description<'_> {
+        describe(&TEST_HANDSHAKES)
+    }
+
+    fn execute(self: Box<Self>, run: &mut Run<'_>, _: &mut dyn Dispatch) -> StepResult {
+        run.state.before_contact()?;
+        let results = self.run(&run.inputs.traffic_control(&run.state));
+        let progress = &mut run.progress.tunnel;
+        for pair in self.pairs {
+            progress
+                .handshakes
+                .insert(pair, results.passed.contains(&pair));
+        }
+        for (node, failure) in results.failures {
+            progress
+                .failures
+                .push((node, Problem::Unwell(failure.of_health_test())));
+        }
+        run.state.is_scheduled = false;
+        Ok(())
+    }
+}

@@ -1,0 +1,96 @@
+//! The declaration of `encrypt`. The simulation covers the order of its sends, and the bed `encrypt` the packets.
+
+use crate::support::Bench;
+
+const MESH: &str = r#"
+[nodes]
+box.address = "198.51.100.1"
+data.address = "198.51.100.2"
+[services.db]
+node = "data"
+provides.kind = "redis"
+[services.app]
+node = "box"
+consumes = ["db"]
+run.web = ["server"]
+web = { domains = ["shop.example"], https = false, on = "data" }
+"#;
+const NOTE: &str = "traffic crosses public addresses in clear";
+
+fn declare(setting: &str) -> Bench {
+    let bench = Bench::bare();
+    bench.file(
+        "mesh.toml",
+        &format!("[mesh]\nname = 'shop'\n{setting}{MESH}"),
+    );
+    bench
+}
+
+#[test]
+fn public_traffic_is_named_until_the_key_is_set_either_way() {
+    let bench = declare("");
+    let links = "app to db (198.51.100.2), app-web to app (198.51.100.1);";
+    bench
+        .grid(&["check"])
+        .exits(0)
+        .prints(&format!("{NOTE}: {links}"));
+    bench.edit("198.51.100.1", "100.64.0.1");
+    bench.edit("198.51.100.2", "fd00::2");
+    for bench in [bench, declare("encrypt = false"), declare("encrypt = true")] {
+        assert!(!bench.grid(&["check"]).exits(0).all().contains("encrypt"));
+    }
+}
+
+#[test]
+fn a_provider_at_another_host_is_named_as_not_covered() {
+    let bench = declare("encrypt = true");
+    bench.edit(
+        "provides.kind",
+        "provides.host = 'db.example'\nprovides.kind",
+    );
+    bench
+        .grid(&["check"])
+        .exits(0)
+        .prints("not app to db (db.example)");
+}
+
+#[test]
+fn invalid_settings_and_addresses_are_reported() {
+    for (old, new, message) in [
+        ("encrypt = true", "encrypt.port = 0", "port"),
+        ("encrypt = true", "encrypt.port = 65536", "port"),
+        ("encrypt = true", "encrypt.prot = 1", "port"),
+        ("198.51.100.1", "box.example", "needs an IPv4 address"),
+        ("198.51.100.1", "2001:db8::1", "needs an IPv4 address"),
+        ("198.51.100.1", "127.0.0.2", "needs an IPv4 address"),
+        ("198.51.100.1", "198.51.100.2", "same address"),
+        ("[nodes]", "[services.grid-tunnel]\n[nodes]", "declared too"),
+        (
+            "[nodes]",
+            "[secrets.grid-tunnel]\ngenerate = 32\n[nodes]",
+            "declared too",
+        ),
+    ] {
+        let bench = declare("encrypt = true");
+        bench.edit(old, new);
+        let result = bench.grid(&["check"]);
+        assert_ne!(result.code(), 0, "{new}");
+        result.prints(message);
+    }
+}
+
+#[test]
+fn only_the_setting_adds_tunnels_to_the_plan_and_the_status() {
+    let bench = declare("encrypt = true");
+    bench
+        .grid(&["plan"])
+        .exits(0)
+        .prints("test the handshakes of grid-tunnel");
+    bench
+        .grid(&["status"])
+        .exits(0)
+        .prints("still in clear: box <-> data");
+    bench.edit("encrypt = true", "encrypt = false");
+    assert!(!bench.grid(&["plan"]).exits(0).all().contains("tunnel"));
+    assert!(!bench.grid(&["status"]).exits(0).all().contains("in clear"));
+}
