@@ -49,7 +49,7 @@ for count; do
 done
 
 tunnel_machines a b
-at b systemd-run --quiet perl -MIO::Socket::INET -e '$server = IO::Socket::INET->new(LocalPort => 7000, Listen => 9);
+at b systemd-run --quiet perl -MIO::Socket::INET -e 'my $server = IO::Socket::INET->new(LocalPort => 7000, Listen => 9);
   while ($peer = $server->accept) { while (sysread $peer, $data, 1 << 20) { syswrite $peer, "!" if substr($data, -1) eq "?" } }'
 round_trips=() rates=()
 for setting in false true; do

@@ -24,7 +24,7 @@ print_rules() {
 # Adds or deletes the rules of the input. Some may be in that state already.
 change_rules() { sed "s/.*/rule $1 & protocol kernel/" | ip -4 -force -batch - 2>/dev/null; }
 has_rules() {
-	count=$(ip -4 rule show | awk -F: -v first="$priority" '$1 >= first && $1 <= first + 4 && /proto (kernel|2)/' | wc -l)
+	count=$(ip -4 -details rule show | awk -F: -v first="$priority" '$1 >= first && $1 <= first + 4 && /proto (kernel|2)/' | wc -l)
 	[ "$count" -ge "$(print_rules | wc -l)" ]
 }
 load_rules() {

@@ -59,8 +59,11 @@ has_handshakes() {
 	silent=$(printf '%s\n' "$@" | grep -vxF "$recent")
 	[ -z "$silent" ]
 }
-# WireGuard repeats a handshake every 5 seconds.
+# WireGuard repeats a handshake every 5 seconds, but pauses after 90. Turning the keepalive on ends that pause.
 report_handshakes() {
+	has_handshakes "$@" || echo "$peers" | grep -wF "$silent" | while read -r _ _ key _; do
+		wg set "$interface" peer "$key" persistent-keepalive 0 peer "$key" persistent-keepalive $keepalive
+	done
 	within 12 has_handshakes "$@" || echo "$silent" | sed 's/^/silent /'
 	echo end
 }

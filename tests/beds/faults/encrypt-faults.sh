@@ -46,7 +46,7 @@ grid 0 init "$B/fresh"
 at b sh -c 'printf "Port 22\nPort 2222\n" >/etc/ssh/sshd_config.d/ports.conf && systemctl restart ssh'
 trust b "[$B_ADDRESS]:2222"
 # shellcheck disable=SC2016 # Perl's variables
-at b systemd-run --quiet perl -MIO::Socket::INET -e '$server = IO::Socket::INET->new(LocalPort => 7000, Listen => 9);
+at b systemd-run --quiet perl -MIO::Socket::INET -e 'my $server = IO::Socket::INET->new(LocalPort => 7000, Listen => 9);
   while ($client = $server->accept) { next if fork; print $client scalar <$client>; exit }'
 start_capture
 
