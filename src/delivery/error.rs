@@ -5,6 +5,9 @@ use std::path::Path;
 use super::receipt::{FailedStep, Failure};
 use super::script::quote;
 
+/// The line with which OpenSSH 9.8 and later drops a connection.
+const SSHD_REFUSAL: &str = "Not allowed at this time";
+
 /// The message for a missing key file.
 pub(super) fn absent(file: &Path) -> String {
     let shown = file.strip_prefix(".").unwrap_or(file);
@@ -70,6 +73,9 @@ pub(super) enum DeliveryError {
     /// The connection failed before authentication ended.
     #[error("SSH handshake with {address} failed: {why}")]
     Handshake { address: String, why: String },
+    /// The server sent `reply` in place of its SSH banner.
+    #[error("{address} closed the connection before the SSH handshake: {reply}")]
+    Dropped { address: String, reply: String },
     /// The configuration needs a feature that only the system's `ssh` has.
     #[error("the built-in SSH client does not support {feature}")]
     Unsupported { feature: String },
@@ -144,7 +150,10 @@ pub(super) enum DeliveryError {
 impl DeliveryError {
     /// Whether a retry may succeed.
     pub(super) fn is_transient(&self) -> bool {
-        matches!(self, Self::Connect { .. } | Self::Handshake { .. })
+        matches!(
+            self,
+            Self::Connect { .. } | Self::Handshake { .. } | Self::Dropped { .. }
+        )
     }
 
     /// The feature that the built-in client lacked, if the system's `ssh` may succeed instead.
@@ -164,6 +173,7 @@ impl DeliveryError {
             Self::Resolve { .. } => FailedStep::Resolve,
             Self::Connect { .. }
             | Self::Handshake { .. }
+            | Self::Dropped { .. }
             | Self::Unsupported { .. }
             | Self::Negotiate { .. }
             | Self::Config { .. } => FailedStep::Connect,
@@ -223,7 +233,13 @@ impl DeliveryError {
                 "load the key with `ssh-add {}`, or run grid in a terminal to enter the passphrase",
                 quote(file)
             ),
+            Self::Dropped { reply, .. } if reply == SSHD_REFUSAL => {
+                "sshd blocks an address after failed logins (PerSourcePenalties, 15 s to 10 min by default), \
+                 and during too many simultaneous logins (MaxStartups): wait, then try again"
+                    .to_owned()
+            }
             Self::Handshake { .. }
+            | Self::Dropped { .. }
             | Self::Config { .. }
             | Self::KnownHosts { .. }
             | Self::Session { .. }

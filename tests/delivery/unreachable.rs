@@ -463,3 +463,31 @@ fn too_many_agent_keys_are_reported_and_declared_key_is_offered_first() {
     push(0);
     assert!(root.join("current/services/app/a").exists());
 }
+
+#[test]
+fn a_reply_in_place_of_the_banner_is_shown() {
+    use std::io::{BufRead as _, BufReader, Write as _};
+    for (reply, has_hint) in [
+        ("Not allowed at this time", true),
+        ("Exceeded MaxStartups", false),
+    ] {
+        let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let port = listener.local_addr().unwrap().port();
+        std::thread::spawn(move || {
+            for mut stream in listener.incoming().flatten() {
+                _ = BufReader::new(&stream).read_line(&mut String::new());
+                _ = write!(stream, "{reply}\r\n");
+            }
+        });
+        let bench = Bench::new(&format!(
+            "[mesh]\nname = 'try'\n[nodes.m]\naddress = '127.0.0.1'\nport = {port}\nuser = 'root'\n\
+             [services.app]\nnode = 'm'\nfiles = [{{ path = 'a', content = '' }}]\n"
+        ));
+        let output = bench.grid(&["push", "m"]).exits(4).all();
+        assert!(
+            output.contains(&format!("before the SSH handshake: {reply}")),
+            "{output}"
+        );
+        assert_eq!(output.contains("PerSourcePenalties"), has_hint, "{output}");
+    }
+}

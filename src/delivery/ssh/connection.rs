@@ -13,6 +13,7 @@ use std::time::{Duration, Instant};
 
 use super::proxy::ProxyProcess;
 use super::route::Route;
+use crate::delivery::protocol::message::sanitize;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use ssh2::{BlockDirections, ErrorCode, Session};
 
@@ -20,6 +21,7 @@ use ssh2::{BlockDirections, ErrorCode, Session};
 const AGAIN: ErrorCode = ErrorCode::Session(-37);
 /// libssh2's message when the peer sends no SSH banner.
 const NO_BANNER: &str = "Failed getting banner";
+const MAX_REPLY_CHARS: usize = 200;
 /// The default keepalive interval, which stops firewalls from dropping an idle connection.
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(15);
 /// The default number of unanswered keepalives before a disconnect.
@@ -135,6 +137,17 @@ impl Connection {
         };
         let suffix = |stderr| format!("; the proxy reported: {stderr}");
         proxy.stderr().map(suffix).unwrap_or_default()
+    }
+
+    /// The server's last line, unless that is an SSH banner.
+    pub(super) fn reply_without_banner(&self) -> Option<String> {
+        let line = self
+            .session
+            .banner()
+            .filter(|line| !line.starts_with("SSH-"))?;
+        Some(sanitize(&String::from_iter(
+            line.chars().take(MAX_REPLY_CHARS),
+        )))
     }
 
     /// Whether the last operation stopped in the middle of an outgoing packet.

@@ -202,13 +202,16 @@ fn handshake(
                 {
                     DeliveryError::Negotiate { address, why }
                 }
-                _ => match &route.proxy {
-                    Some(proxy) => DeliveryError::Handshake {
-                        address: format!("{address} through {}", proxy.shown()),
-                        why,
-                    },
-                    None => DeliveryError::Handshake { address, why },
-                },
+                _ => {
+                    let address = match &route.proxy {
+                        Some(proxy) => format!("{address} through {}", proxy.shown()),
+                        None => address,
+                    };
+                    match (&stop, connection.reply_without_banner()) {
+                        (SessionError::Refused(_), Some(reply)) => DeliveryError::Dropped { address, reply },
+                        _ => DeliveryError::Handshake { address, why },
+                    }
+                }
             }
         })
 }
