@@ -138,3 +138,30 @@ fn a_push_restores_the_same_release_of_a_deleted_or_damaged_runtime() {
     push(&bench);
     assert_runs(&bench, "node", "90.1.0");
 }
+
+#[test]
+fn a_missing_libatomic_is_installed_and_another_library_is_named() {
+    require!("root", "curl");
+    let (mut bench, mirror) = before_change("node = '92'");
+    let log = bench.path("apt.log").display().to_string();
+    bench.add_program("apt-get", &format!("echo \"$*\" >>{log}"));
+    bench.add_program(
+        "dpkg-query",
+        &format!("grep -qs libatomic1 {log} && echo installed"),
+    );
+    for program in ["apt-cache", "dpkg"] {
+        bench.add_program(program, "true");
+    }
+    for (release, library) in [("92.0.0", "libother"), ("93.0.0", "libatomic")] {
+        let error = format!("{library}.so.1: cannot open shared object file");
+        mirror.add_node_script(
+            release,
+            &format!("grep -qs {library}1 {log} || {{ echo {error}; exit 127; }}; echo {release}"),
+        );
+    }
+    assert_refused(&bench, "add the package of that library");
+    assert!(!bench.path("apt.log").exists());
+    bench.edit("'92'", "'93'");
+    push(&bench);
+    assert_runs(&bench, "node", "93.0.0");
+}

@@ -19,11 +19,18 @@ download_runtime() {
 	! fits "$runtimes/$selected/bin/$interpreter" || return 0
 	echo "downloading $interpreter $release"
 	"${interpreter}_download"
-	fits "$work/$archive_directory/bin/$interpreter" || fail_to_run
+	program=$work/$archive_directory/bin/$interpreter
+	fits "$program" || { install_missing_library && fits "$program"; } || fail_to_run
 	"${interpreter}_finish" "$work/$archive_directory" || fail "failed to prepare $interpreter $release in $runtimes"
 	sync -f "$work" || fail "failed to write $interpreter $release to the disk of $runtimes"
 	[ ! -e "$runtimes/$selected" ] || mv -T "$runtimes/$selected" "$work/damaged" || exit
 	mv -T "$work/$archive_directory" "$runtimes/$selected" || exit
+}
+
+# Node links to libatomic from version 25, and earlier on ARMv7. A minimal system lacks it.
+install_missing_library() {
+	case $answer in *"libatomic.so.1: cannot open shared object"*) ;; *) return 1 ;; esac
+	if installed apt-get; then (install_packages libatomic1); else (install_packages libatomic); fi
 }
 
 detect_platform() {
