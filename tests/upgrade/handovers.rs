@@ -52,15 +52,16 @@ fn the_providers_and_the_firewall_rules_are_unchanged() {
     let diff = || fixture.grid(&["diff", "box"]).all();
     let changes = diff();
     assert!(!changes.contains("grid-firewall/rules"), "{changes}");
-    for provider in ["db", "cache"] {
-        for path in [
-            "services/@/",
-            "commands/@/load",
-            "commands/@/verify",
-            "commands/@/apply",
-        ] {
-            assert!(!changes.contains(&path.replace('@', provider)), "{changes}");
-        }
+    // PostgreSQL's `load` and `verify` have changed, which reloads its grant list without a restart.
+    for path in [
+        "services/db/",
+        "commands/db/apply",
+        "services/cache/",
+        "commands/cache/load",
+        "commands/cache/verify",
+        "commands/cache/apply",
+    ] {
+        assert!(!changes.contains(path), "{changes}");
     }
 
     // The diff does name such files, and compares them with the stored ones.

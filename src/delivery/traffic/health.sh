@@ -29,7 +29,8 @@ is_healthy() {
 		passes "$list/verify" "$list/list"
 	else
 		set -- grants.* && passes "$commands/verify" "$1"
-	fi
+	fi || return 1
+	case $output in *"grid-warning: "*) printf '%s\n' "$output" | sed -n "s/^grid-warning:/warning $service/p" ;; esac
 }
 # A route reports its facts even if it fails, since a closed port may be the cause.
 serves_visitors() {

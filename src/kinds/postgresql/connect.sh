@@ -1,4 +1,4 @@
-# shellcheck shell=sh disable=SC2154
+# shellcheck shell=sh disable=SC2034,SC2154
 export PGCONNECT_TIMEOUT=10 PGAPPNAME=grid
 on_socket=
 if [ $# = 0 ]; then
@@ -24,3 +24,12 @@ if [ "$admin" ]; then
 		export PGSSLMODE=verify-full PGSSLROOTCERT="$ca_file"
 	fi
 fi
+
+# Prints "outdated" if the system's collation library has changed since template1 was created. The server then refuses to
+# copy it. template0 has no collation version, and is equivalent unless the second query counts an object in template1.
+template_state_sql="SELECT :SERVER_VERSION_NUM >= 150000 AS has_versions \\gset
+\\if :has_versions
+SELECT 'outdated' FROM pg_database WHERE datname = 'template1' AND datcollversion <> pg_database_collation_actual_version(oid);
+\\endif"
+template_objects_sql='SELECT (SELECT count(*) FROM pg_depend WHERE objid >= 16384 OR refobjid >= 16384)
+	+ (SELECT count(*) FROM pg_namespace WHERE oid >= 16384) + (SELECT count(*) FROM pg_default_acl);'

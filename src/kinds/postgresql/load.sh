@@ -7,7 +7,7 @@ probe() {
 	backend='SELECT pg_backend_pid();'
 	answer=$(printf '%s\n' "$backend $backend $backend" "SELECT 'port', current_setting('port');" \
 		"SELECT 'busy' FROM pg_stat_activity WHERE datname = 'template1' AND usename IS NOT NULL AND pid <> pg_backend_pid();" \
-		"SET grid.probe = 'set';" | "$@") || exit
+		"$template_state_sql" "SET grid.probe = 'set';" | "$@") || exit
 	[ "$answer" ] || fail "psql ran no statements; \`client\` must forward standard input"
 	[ -z "$on_socket" ] || [ "$(tagged port "$answer")" != "$port" ] || return 0
 	inherited=$(echo "SELECT current_setting('grid.probe', true); RESET grid.probe;" | "$@") || exit
@@ -17,13 +17,11 @@ probe() {
 		"connect to the server itself with \`host\` and \`port\` in \`admin\`, or with \`client\`"
 }
 
-# A session on template1 blocks CREATE DATABASE. template0 is equivalent unless objects were added to template1.
+# A session on template1 blocks CREATE DATABASE too.
 choose_template() {
 	template=template1
-	case $mode$answer in load*busy*) ;; *) return 0 ;; esac
-	added=$(echo 'SELECT count(*) FROM pg_depend WHERE objid >= 16384 OR refobjid >= 16384;' \
-		'SELECT count(*) FROM pg_namespace WHERE oid >= 16384; SELECT count(*) FROM pg_default_acl;' | "$@" -d template1 2>/dev/null)
-	case $added in '' | *[1-9]*) ;; *) template=template0 ;; esac
+	case $mode$answer in load*busy* | load*outdated*) ;; *) return 0 ;; esac
+	[ "$(printf '%s\n' "$template_objects_sql" | "$@" -d template1 2>/dev/null)" != 0 ] || template=template0
 }
 
 # Sets $tasks to the output of accounts.sql. The list is sent as COPY data, which the server does not log.
@@ -46,7 +44,8 @@ evict_from_replicas() {
 	done
 }
 
-first_line() { printf '%s\n' "$1" | awk 'NF { print; exit }'; }
+# A session in a database with an outdated collation starts with a warning.
+first_line() { printf '%s\n' "$1" | awk 'NF && !/^(WARNING|DETAIL|HINT):/ { print; exit }'; }
 
 # Runs objects.sql for each task, and prints a failure for each account of a database in which it fails. A failed
 # extension concerns only the accounts that list it.
@@ -101,4 +100,5 @@ if [ "$again" = true ]; then
 	reconcile_accounts "$@"
 	add_failures "$(tagged failed "$tasks")"
 fi
+case $mode$tasks in check*warning*) printf '%s\n' "$tasks" | sed -n 's/^warning /grid-warning: /p' ;; esac
 finish

@@ -1,4 +1,5 @@
--- Prints "note MESSAGE" for server state that weakens the accounts and that a load cannot change.
+-- Prints "note MESSAGE" for server state that weakens the accounts and that a load cannot change, and
+-- "warning MESSAGE" for the health test.
 
 SELECT 'note', format('sessions of %s may still be open on a replica (%s) that is not in `replicas`',
   (SELECT left(string_agg(login, ', '), 200) FROM closing), string_agg(name, ', '))
@@ -23,4 +24,16 @@ FROM (
   WHERE type IN ('host', 'hostnossl') AND 'all' = ANY (user_name) AND database <> '{replication}'
     AND address NOT IN ('127.0.0.1', '::1', 'localhost') ORDER BY line_number LIMIT 1
 ) first_rule WHERE auth_method <> 'reject' AND EXISTS (SELECT FROM listed);
+\endif
+
+-- Rebuilding an index blocks writes, so the operator chooses the time.
+SELECT :SERVER_VERSION_NUM >= 150000 AS has_versions \gset
+\if :has_versions
+SELECT 'warning', format('collation version mismatch in %s: the system''s sort order may have changed, so indexes on text may miss rows; '
+  'in each database, run `REINDEX DATABASE NAME` and `ALTER DATABASE NAME REFRESH COLLATION VERSION`',
+  left(string_agg(quote_ident(datname), ', ' ORDER BY datname), 200))
+FROM pg_database
+WHERE CASE WHEN datname IN (SELECT db FROM listed) OR datname IN ('template1', current_database())
+  THEN datcollversion <> pg_database_collation_actual_version(oid) END
+HAVING count(*) > 0;
 \endif

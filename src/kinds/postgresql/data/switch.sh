@@ -16,8 +16,10 @@ on_mark() {
 
 # As the load of a grant list would.
 on_create() {
+	template=template1
+	[ -z "$(sql "$template_state_sql")" ] || [ "$(sql_in template1 "$template_objects_sql")" != 0 ] || template=template0
 	sql "$create_writer
-		CREATE DATABASE :\"db\" OWNER :\"writer\"; REVOKE ALL ON DATABASE :\"db\" FROM PUBLIC"
+		CREATE DATABASE :\"db\" OWNER :\"writer\" TEMPLATE $template; REVOKE ALL ON DATABASE :\"db\" FROM PUBLIC"
 }
 
 # Without superuser rights, only a member can end the sessions of a role. The rename fails while one remains.
