@@ -44,6 +44,8 @@ pub(crate) enum Action {
     StopConsumer,
     /// Starts them again, if this transfer has stopped them.
     StartConsumer,
+    /// Makes health tests ignore the failures of those processes so far.
+    ResetFailures,
     /// Warns of the files that containers have written outside their volumes.
     ReviewContainers,
     /// Keeps writers out.
@@ -86,6 +88,7 @@ impl Action {
             Self::Preflight => "preflight",
             Self::StopConsumer => "stop-consumer",
             Self::StartConsumer => "start-consumer",
+            Self::ResetFailures => "reset-failures",
             Self::ReviewContainers => "review-containers",
             Self::Shut => "shut",
             Self::Describe => "describe",
@@ -113,6 +116,7 @@ impl Action {
             Self::Preflight => "prepare for",
             Self::StopConsumer => "stop a consumer of",
             Self::StartConsumer => "start a consumer of",
+            Self::ResetFailures => "reset the failure count of a consumer of",
             Self::ReviewContainers => "search the containers for",
             Self::Undo => "reopen",
             Self::Finish => "switch to",
@@ -134,6 +138,7 @@ impl Action {
             | Self::Mark
             | Self::Count
             | Self::Preflight
+            | Self::ResetFailures
             | Self::ReviewContainers
             | Self::Create => INSPECTION_TIMEOUT,
             _ => TRANSFER_TIMEOUT,

@@ -1,5 +1,8 @@
 //! Stops the consumers of a Redis server during a transfer. A worker that only lost its account could neither finish
 //! the jobs that it has taken, nor return them to the queue.
+//!
+//! The consumers of other servers keep running. Their processes may exit while they are shut out, so their count of
+//! failures starts again afterwards.
 
 use jiff::Timestamp;
 use jiff::tz::Offset;
@@ -8,7 +11,7 @@ use super::action::{Action, Call};
 use super::control::DataControl;
 use super::transfer::Ledger;
 use super::{DataError, Result};
-use crate::state::data::{Consumer, Part, Place};
+use crate::state::data::{Consumer, Item, Part, Place};
 use crate::state::sent::Fleet;
 use crate::types::{ServiceName, is_loopback};
 
@@ -44,9 +47,16 @@ pub(super) fn bound_to(fleet: &Fleet, provider: &ServiceName, place: &Place) -> 
     consumers
 }
 
+fn stops_consumers(part: &Part) -> bool {
+    part.items.iter().any(Item::is_keyspace)
+}
+
 impl DataControl<'_> {
     /// A dead machine must not block a restore. Its consumers still lose their accounts.
     pub(super) fn stop_consumers(&self, part: &Part, tag: &str) -> Result<()> {
+        if !stops_consumers(part) {
+            return Ok(());
+        }
         for consumer in &part.consumers {
             let cause = match self.control_consumer(Action::StopConsumer, consumer, tag) {
                 Ok(true) => continue,
@@ -67,12 +77,29 @@ impl DataControl<'_> {
     }
 
     pub(super) fn start_consumers(&self, ledger: &mut Ledger<'_>, part: &Part, tag: &str) {
+        if !stops_consumers(part) {
+            return self.reset_failures(part, tag);
+        }
         for consumer in &part.consumers {
             if let Err(error) = self.control_consumer(Action::StartConsumer, consumer, tag) {
                 (self.note)(error.to_string());
                 ledger
                     .unfinished
                     .push((consumer.service.clone(), consumer.place.clone()));
+            }
+        }
+    }
+
+    /// An error is only a warning, since old failures expire by themselves.
+    fn reset_failures(&self, part: &Part, tag: &str) {
+        let extensions = self.sources.extensions();
+        for consumer in &part.consumers {
+            let application = &extensions.service(&consumer.service).application;
+            let has_processes = !application.run.is_empty() || !application.units.is_empty();
+            if has_processes
+                && let Err(error) = self.control_consumer(Action::ResetFailures, consumer, tag)
+            {
+                (self.note)(format!("warning: {error}"));
             }
         }
     }

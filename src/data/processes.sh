@@ -9,7 +9,11 @@ stop_consumer() {
 	[ -f "$commands/stop" ] || return 0
 	on_containers check && mkdir -p "${stopped%/*}" && echo "$tag" >"$stopped" && sync "$stopped" && stop_service
 }
+# `is_crashing` in the service's check counts failures from this time.
+reset_failures() { echo $(($(date +%s) + 1)) >"/run/${prefix}applied"; }
 start_consumer() {
+	# Its `units` were not stopped.
+	[ ! -f "$commands/units" ] || reset_failures
 	[ "$(cat "$stopped" 2>/dev/null)" = "$tag" ] || return 0
 	# The transfer of its own files starts a paused service.
 	[ -f "$root/paused/$service" ] || { run_step apply && load_accounts; } || fail "$service failed to start"
@@ -19,5 +23,6 @@ start_consumer() {
 case $action in
 stop-consumer) stop_consumer ;;
 start-consumer) start_consumer ;;
+reset-failures) reset_failures ;;
 review-containers) on_containers review ;;
 esac

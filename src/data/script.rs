@@ -10,6 +10,7 @@ use super::{DataError, Result};
 use crate::delivery::invocation::ScriptExit;
 use crate::delivery::{Couriers, Target, container_data};
 use crate::kinds::{Connection, Endpoint, Owner, Provider, data_argument};
+use crate::mesh::extensions::application::unit_prefix;
 use crate::mesh::{Mesh, Node, SecretSource};
 use crate::shell_library;
 use crate::state::data::{Item, Place};
@@ -48,10 +49,15 @@ impl DataMachines for Couriers {
             }
             _ if matches!(
                 call.action,
-                Action::StopConsumer | Action::StartConsumer | Action::ReviewContainers
+                Action::StopConsumer
+                    | Action::StartConsumer
+                    | Action::ResetFailures
+                    | Action::ReviewContainers
             ) =>
             {
-                container_data::define_in(&mut script).include(include_str!("processes.sh"));
+                container_data::define_in(&mut script)
+                    .set("prefix", &unit_prefix(&request.mesh.name, service))
+                    .include(include_str!("processes.sh"));
                 Vec::new()
             }
             Some(server) => {

@@ -144,12 +144,12 @@ pub(crate) struct Part {
     pub place: Place,
     pub is_target: bool,
     pub items: Vec<Item>,
-    /// They are stopped while the place is shut.
+    /// Those of a Redis server are stopped while the place is shut.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub consumers: Vec<Consumer>,
 }
 
-/// An instance of a service that uses a Redis server.
+/// An instance of a service that uses a database server.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Consumer {
     pub service: ServiceName,
