@@ -25,6 +25,7 @@ activate() {
 	#@ switched
 	remove_replaced_services &&
 		install_new_files &&
+		enable_used_units &&
 		each_new_service load_changed_list &&
 		each_new_service update_service &&
 		each_new_service confirm_reach &&

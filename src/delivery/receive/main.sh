@@ -117,7 +117,7 @@ finish() {
 	end_overlaps
 	drop_early_copies
 	# A failed send may have installed packages and units too.
-	[ -z "$is_admitted" ] || { reconcile_web_servers "$current"; configure_needrestart; }
+	[ -z "$is_admitted" ] || { reconcile_web_servers; configure_needrestart; }
 	[ "$request_mode" != send ] || [ "$is_standby" ] || append_log "$request_digest" "$status"
 	# Clean up before the slow sync, so that a kill during it leaves no scratch files.
 	[ -z "$lock_number" ] || empty_trash "$scratch" "$root/lock/new.$$" "$root/lock/$((lock_number - 1))"

@@ -17,6 +17,7 @@ prepare() {
 		each_new_service provide_runtime &&
 		each_new_service link_dependencies &&
 		each_new_service expire_build &&
+		each_new_service require_units_if_applied &&
 		each_new_service build_service &&
 		each_new_service test_service &&
 		record_permissions &&

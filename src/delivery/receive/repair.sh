@@ -8,7 +8,8 @@ repair_release() {
 	select_new "$current"
 	select_old "$current"
 	each_new_service replace_kept_list || return 1
-	each_new_service repair_setup && free_balancer_ports && each_new_service connect_containers &&
+	each_new_service repair_setup && each_new_service require_units &&
+		free_balancer_ports && each_new_service connect_containers &&
 		each_new_service provide_runtime && each_new_service link_dependencies &&
 		each_new_service expire_build && each_new_service build_service &&
 		repair_installed_files && each_new_service repair_service && store_token || return 1

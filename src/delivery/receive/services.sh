@@ -73,7 +73,7 @@ release_units() {
 	[ "$first_line" != "$GRID_UNITS" ] || return 0
 	export GRID_UNITS
 	# The restored files of a package may have a default site on the balancer's port.
-	reconcile_web_servers "$current"
+	reconcile_web_servers
 	run_step release "$releases/$1/commands/$svc/release" "$svc_remove_timeout" /
 }
 # `apply` starts the stopped `units` in their listed order, while a running one may still point to the old copy of the

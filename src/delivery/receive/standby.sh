@@ -8,7 +8,7 @@ is_standby="" prebuilt_services=""
 
 detect_standby() { [ ! -f "$staging/commands/$svc/standby" ] || is_standby=1; }
 stand_by() {
-	each_new_service stage_without_data && place && each_new_service build_for_later || abandon
+	each_new_service stage_without_data && place && free_balancer_ports && each_new_service build_for_later || abandon
 	sync_disks || fail sync - "$sync_error" "$sync_codes" || abandon
 	each_new_service record_standby || abandon
 	fresh_services=""
@@ -23,7 +23,7 @@ stage_without_data() {
 }
 build_for_later() {
 	locate_directory "$releases/$new" && ! is_live "$directory" || return 0
-	provide_runtime && link_dependencies && expire_build && build_service &&
+	require_units && provide_runtime && link_dependencies && expire_build && build_service &&
 		locate_directory "$releases/$new" || return 1
 	# The service's own `test` may need its data.
 	! has_step t || has "$request_tested" "$svc" || [ "$request_early_build" ] ||

@@ -45,11 +45,10 @@ is_unit_used_in() {
 	done
 	return 1
 }
-# The same for the releases $2... of this mesh, and the current ones of the meshes beside it.
+# The same for release $2 of this mesh, and the current ones of the meshes beside it.
 is_unit_used() {
 	local unit="$1" path
-	shift
-	for path; do ! is_unit_used_in "$unit" "$releases/$path" || return 0; done
+	! is_unit_used_in "$unit" "$releases/$2" || return 0
 	list_directory "${root%/*}"
 	for path in $entries; do
 		[ "$path" = "$root" ] || [ ! -f "$path/token" ] || ! is_unit_used_in "$unit" "$path/current" || return 0
@@ -67,17 +66,24 @@ control_unit() {
 	announce tidy - 100
 	timeout 90 systemctl --quiet "$@" </dev/null >/dev/null 5>&- 6>&-
 }
-# Disables the recorded units that would take a port of the balancer, unless the releases "$@" use them.
-reconcile_web_servers() {
-	local path unit ports enabled line
-	[ -d "$root/setup/.units" ] && [ -d /run/systemd/system ] || return 0
-	ports=$(print_needed_ports "$1") enabled=""
+has_recorded_units() { [ -d "$root/setup/.units" ] && [ -d /run/systemd/system ]; }
+# Brings back the disabled units that the current release uses. The service's `apply` reports one that fails to start.
+enable_used_units() {
+	local path unit
+	has_recorded_units || return 0
 	list_directory "$root/setup/.units"
 	for path in $entries; do
 		unit=${path##*/}
-		[ -s "$path" ] && is_unit_used "$unit" "$@" || continue
-		control_unit enable "$unit" && true >"$path"
+		[ -s "$path" ] && is_unit_used "$unit" "$current" || continue
+		control_unit enable "$unit" && true >"$path" && control_unit start "$unit"
 	done
+	return 0
+}
+# Disables the recorded units that would take a port of the balancer in release $1, unless the current release uses them.
+# A unit that only release $1 uses still has its package's configuration, and returns with that release's files.
+disable_conflicting_units() {
+	local unit ports enabled="" line
+	ports=$(print_needed_ports "$1")
 	[ "$ports" ] || return 0
 	for unit in $(print_enabled_listeners); do
 		[ ! -f "$root/setup/.units/$unit" ] || enabled=$enabled$unit$nl
@@ -85,12 +91,51 @@ reconcile_web_servers() {
 	[ "$enabled" ] || return 0
 	for line in $(print_port_conflicts "$ports" $enabled); do
 		unit=${line% *}
-		! is_unit_used "$unit" "$@" && say disabled >"$root/setup/.units/$unit" || continue
+		! is_unit_used "$unit" "$current" && say disabled >"$root/setup/.units/$unit" || continue
 		control_unit disable --now "$unit" || continue
 		control_unit reset-failed "$unit"
-		note "disabled $unit, which no service uses: it would take the balancer's port ${line#* }"
+		is_unit_used "$unit" "$1" ||
+			note "disabled $unit, which no service uses: it would take the balancer's port ${line#* }"
 	done
 	return 0
 }
-# A route's test fails while a server that `setup` has started holds its port.
-free_balancer_ports() { [ -z "$has_set_up" ] || reconcile_web_servers "$new" "$current"; }
+reconcile_web_servers() {
+	has_recorded_units || return 0
+	enable_used_units
+	disable_conflicting_units "$current"
+}
+
+# Whether process $1 listens on port $2.
+holds_port() {
+	local inode
+	for inode in $(listening_sockets "$2"); do
+		[ -z "$(find "/proc/$1/fd" -lname "socket:\[$inode\]")" ] || return 0
+	done
+	return 1
+}
+# Reloads the recorded servers that hold a port of the balancer although their configuration no longer has it: a package
+# starts its server before `setup` can remove the default site.
+reload_outdated_servers() {
+	local unit pid port deadline
+	for unit in apache2.service nginx.service; do
+		[ -f "$root/setup/.units/$unit" ] && pid=$(timeout 20 systemctl show --value --property MainPID $unit) || continue
+		for port in $(print_needed_ports "$new"); do
+			holds_port "$pid" "$port" && [ -z "$(print_port_conflicts "$port" $unit)" ] && control_unit reload $unit || continue
+			read_clock
+			deadline=$((now + 10))
+			while [ "$(listening_sockets "$port")" ] && [ "$now" -lt $deadline ]; do
+				short_sleep 0.2
+				read_clock
+			done
+		done
+	done
+	return 0
+}
+keeps_its_route() { [ ! -f "$releases/$new/commands/$svc/certificate" ] || ! has "$changes" apply; }
+# A route's test fails while a server that `setup` has started, in this send or an earlier one, holds its port.
+free_balancer_ports() {
+	has_recorded_units && [ -z "$request_early_build" ] || return 0
+	[ "$has_set_up" ] || ! each_new_service keeps_its_route || return 0
+	disable_conflicting_units "$new"
+	reload_outdated_servers
+}

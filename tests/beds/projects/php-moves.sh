@@ -56,7 +56,7 @@ move_as_asked() { # EXIT MACHINE
   {
     within 600 grep -q 'Is it stopped' "$OUT"
     echo "$EPOCHREALTIME" >"$B/asked"
-    at "$2" systemctl stop php8.2-fpm >&2
+    at "$2" systemctl stop php8.4-fpm >&2
     echo y
   } | TERM=dumb script -qefc "stty cols 500; '$GRID' --mesh '$MESH' move" /dev/null >"$OUT" || code=$?
   [ $code = "$1" ] || fail "grid move exited with $code, not $1"
@@ -95,7 +95,7 @@ seen "a rename"
 edit 's/services\.shop/services.store/; s/\["site"\]/["site", "shop"]/; s,/site\.conf,/store.conf,'
 edit 's/contains = "uploads" }/contains = "a typo" }\nlimits.check = "5s"/'
 move_as_asked 4 box
-at box systemctl is-active --quiet php8.2-fpm
+at box systemctl is-active --quiet php8.4-fpm
 ! at box php -r 'exit(@file_get_contents("http://127.0.0.1:8080/") ? 0 : 1);' || fail "the old copy is served"
 edit 's/a typo/uploads/; /^limits.check/d'
 grid 0 push box

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# bed: examples/php goes from a bare machine through an upgrade, a syntax error, stopped daemons and its removal
+# bed: examples/php goes from a bare machine through an upgrade, a syntax error, stopped daemons, restores and its removal
 # needs: root ip nsenter cgroup2 curl bare
 # tier: all
 # shellcheck source=tests/beds/support/bed.sh
@@ -11,6 +11,10 @@
 
 machines box
 copy_example
+edit 's/8\.4/8.2/'
+grid 4 push box
+says "the unit php8.2-fpm.service is missing or masked: this machine has php8.4-fpm.service"
+edit 's/8\.2/8.4/'
 edit 's/^process = false/#&/'
 grid 0 push box
 expect Hello greeting
@@ -34,7 +38,7 @@ sed -i 's/ listen 22;//' "$MESH/nginx.conf.j2"
 grid 0 push box
 seen "a syntax error, and a reload that nginx accepts but cannot perform, roll back"
 
-for fault in "systemctl stop php8.2-fpm" "systemctl disable nginx" "systemctl stop mariadb" "dpkg --remove --force-depends php-mysql"; do
+for fault in "systemctl stop php8.4-fpm" "systemctl disable nginx" "systemctl stop mariadb" "dpkg --remove --force-depends php-mysql"; do
   at box sh -c "$fault" >/dev/null 2>&1
   grid 6 status --probe --exit-code
   grid 0 push box
@@ -43,6 +47,51 @@ done
 grid 0 logs site
 says "Reloaded nginx"
 seen "the probe finds stopped and disabled daemons and a removed package, and a push repairs them"
+
+grid 0 restart site
+upload=$(visit / --data-binary kept)
+grid 0 backup --all "$B/backups"
+# Delays the restore until the worker, which is shut out, has exited three times.
+at box install /dev/stdin /usr/local/bin/flock <<'END'
+#!/bin/sh
+restarts() { systemctl show --value --property NRestarts grid.php.site.worker; }
+sleep 4
+for _ in $(seq 60); do case $(restarts) in 1 | 2) sleep 1 ;; *) break ;; esac done
+exec /usr/bin/flock "$@"
+END
+grid 0 restore db "$B"/backups/*/db.age --yes
+at box rm /usr/local/bin/flock
+[ "$(at box systemctl show --value --property NRestarts grid.php.site.worker)" -ge 3 ] || fail "the worker kept running"
+grid 0 status --probe --exit-code
+for _ in 1 2; do
+  within 30 at box systemctl is-active --quiet grid.php.site.worker
+  at box systemctl kill --signal KILL grid.php.site.worker
+  sleep 3
+done
+grid 6 status --probe --exit-code
+says "failed twice in ten minutes"
+grid 0 restart site
+seen "the worker's exits during a restore did not count as crashes, and later ones did"
+
+cat >>"$MESH/mesh.toml" <<'END'
+[services.second]
+node = "box"
+packages = ["php-cli"]
+files = [{ path = "index.html", content = "second" }]
+run.web = ["sh", "-c", "exec php -S 127.0.0.1:$PORT"]
+check.http = "/"
+web = { domains = ["second.example"], https = false }
+END
+grid 0 push box
+grid 0 backup --all "$B/backups"
+bare down box
+MACHINES=()
+rm -r "$MESH/.grid" "$HOME/.ssh/known_hosts"
+machines box
+grid 0 restore --all "$B/backups" --yes
+expect kept visit "/$upload"
+expect second get box / --header "Host: second.example"
+seen "a new machine got the site and a second one from a backup"
 
 sed -i '/^\[services.site\]/,$d' "$MESH/mesh.toml"
 grid 0 push box
