@@ -27,6 +27,7 @@ unmet() {
   bare-projects) [ -e "$TOOLS/$1/.packages" ] || echo "the system for Rails and Node is not installed" ;;
   django) [ -e "$TOOLS/bare/.django" ] || echo "Django is not installed" ;;
   bare-debian-12) [ -e "$TOOLS/$1/.django" ] || echo "Debian 12 is not installed" ;;
+  bare-upgrade) [ -e "$TOOLS/bare/repo/system/Packages" ] || echo "the upgrade to Debian 13 is not downloaded" ;;
   bare-testing) [ -e "$TOOLS/$1/.packages" ] || echo "Debian testing is not installed" ;;
   bare-servers) [ -e "$TOOLS/$1/.packages" ] || echo "the system for pods and Ceph is not installed" ;;
   database-clients) [ -e "$TOOLS/$1/.packages" ] && command -v ruby >/dev/null || echo "the database clients are not installed" ;;

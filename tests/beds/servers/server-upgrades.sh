@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# bed: the README's site and MariaDB survive needrestart, nftables.service, a reboot and a staged upgrade to Debian 13
-# needs: root ip nsenter cgroup2 curl openssl python3 bare django
+# bed: the README's site and MariaDB survive needrestart, nftables.service, a reboot and, with examples/php, the upgrade from Debian 12 to 13
+# needs: root ip nsenter cgroup2 curl openssl python3 bare bare-debian-12 bare-upgrade django
 # slow
 # tier: all
 # shellcheck disable=SC2016
@@ -36,9 +36,11 @@ mariadb_listener() { at box ss -Htln 'sport = :3306' | awk '{ print $4 }'; }
 (cd "$MESH" && PYTHONPATH=$TOOLS/django python3 -m django startproject shop .)
 machines ca
 start_authority
-boot_box
+BM_DIR=$TOOLS/bare-debian-12 boot_box
 point www.shop.example box
-install_on box needrestart
+install_on box needrestart locales
+# Unlike C.UTF-8, this locale has a collation version.
+at box sh -ec 'echo en_US.UTF-8 UTF-8 >/etc/locale.gen; locale-gen; update-locale LANG=en_US.UTF-8' >/dev/null
 # Stages the packages of MariaDB that enable its socket, whichever version the mirror has.
 at box tee /etc/apt/apt.conf.d/mariadb-socket >/dev/null <<'END'
 DPkg::Post-Invoke { "[ -e /run/staged ] || ! systemctl enable --quiet mariadb.socket 2>/dev/null || touch /run/staged"; };
@@ -113,12 +115,67 @@ says '`grid push box` tries to repair'
 grid 0 push box
 is_sound "after PostgreSQL was killed and the suggested push"
 
-# Stages the upgrade to Debian 13, by its name alone.
-at box sed -i 's/^VERSION_ID=.*/VERSION_ID="13"/' /usr/lib/os-release
+# --- the upgrade to Debian 13, by the steps of docs/guide/server.md
+
+php_site() { get box "$1" --header 'Host: php.example' "${@:2}"; }
+manage() { grid 0 exec box --service app -- venv/bin/python manage.py "$@"; }
+has_data() {
+  expect kept php_site "/$upload"
+  manage dumpdata auth.user
+  says '"username": "maria"'
+}
+as_root() { at box sh -ec "export DEBIAN_FRONTEND=noninteractive; $1" >"$OUT" 2>&1 </dev/null || fail "$1"; }
+upgrade_system() {
+  local mirror=http://$BM_NET.1:$PORT_BASE apt='apt-get -y -o Dpkg::Options::=--force-confold'
+  python3 -m http.server --bind "$BM_NET.1" --directory "$TOOLS/bare/repo" "$PORT_BASE" >/dev/null 2>&1 &
+  within 30 curl --noproxy '*' -fso /dev/null "$mirror/system/Packages"
+  printf 'deb [trusted=yes] %s ./\n' "$mirror"/{system,debs} | at box tee /etc/apt/sources.list >/dev/null
+  as_root "rm /etc/apt/apt.conf.d/mariadb-socket; apt-get update; $apt upgrade; $apt full-upgrade"
+  at box grep -qx 'VERSION_ID="13"' /etc/os-release
+  tar -cC "$TOOLS/bare/repo" wheels | at box tar -xC /srv
+  at box sed -i s,/repo/,/srv/, /etc/pip.conf
+}
+
+cp -a "$REPOSITORY"/examples/php/{site,nginx.conf.j2} "$MESH"
+sed -i s,/db/,/maria/, "$MESH/site/bin/cache-config.php"
+sed -n 's/"db"/"maria"/; s/8\.4/8.2/; s/shop\.example"]/php.example"]/; s/^email = .*/https = false/; /^\[services.site\]/,$p' \
+  "$REPOSITORY/examples/php/mesh.toml" >>"$MESH/mesh.toml"
+grid 0 push box
+upload=$(php_site / --data-binary kept)
+manage createsuperuser --noinput --username maria --email maria@shop.example
+has_data
+
+grid 0 backup --all "$B/backups"
+upgrade_system
 grid 6 status --probe --exit-code
-says "app is unhealthy: its dependencies were built for debian12, but the machine runs debian13"
+says "its dependencies were built for debian12, but the machine runs debian13"
 says "reports is unhealthy: it was built for debian12, but the machine runs debian13"
+says "collation version mismatch in postgres, shop, template1"
+expect kept php_site "/$upload"
+grid 4 push box
+says "this machine has php8.4-fpm.service"
+silent drained
+expect kept php_site "/$upload"
+seen "after the system's upgrade, a push that still named PHP 8.2 left the site serving"
+
+edit '/php/s/8\.2/8.4/'
 grid 0 push box
 at box grep -qx 'VERSION_ID="13"' /var/lib/grid/shop/current/services/reports/system
 [[ $(at box readlink /var/lib/grid/shop/current/services/app/venv) = */debian13-* ]] || fail "the old virtualenv is in use"
-is_sound "after the system's upgrade and a push, which built again"
+bare reboot box
+is_sound "after a push, which built again, and a reboot"
+has_data
+
+printf '[services.wiki]\nnode = "box"\nconsumes = ["db"]\n' >>"$MESH/mesh.toml"
+grid 0 push box
+grid 0 backup --all "$B/backups" --verify
+seen "PostgreSQL 15 still created a database, and rehearsed a restore"
+
+as_root '[ ! -d /etc/postgresql/17/main ] || pg_dropcluster --stop 17 main; pg_upgradecluster 15 main'
+grid 0 push box
+has_data
+as_root 'pg_dropcluster 15 main'
+bare reboot box
+is_sound "on PostgreSQL 17"
+silent collation
+has_data

@@ -10,6 +10,7 @@
 #
 #   base [PACKAGE...]   install the system that all machines share; put PACKAGEs in the offline directory,
 #                       with the packages that they recommend, which apt installs on a real server
+#   upgrades OLD_DIR    put the system's own packages in repo/system, for the upgrade of a machine from OLD_DIR
 #   wheels ARG...       put `pip download ARG...` there too; needs python3-venv among the PACKAGEs
 #   up NAME [NUMBER]    start a machine and print its address, which ends in NUMBER; root accepts the key DIR/key
 #   at NAME COMMAND...  run a command on it, without SSH
@@ -48,8 +49,14 @@ offer_uncompressed() { # PACKAGE_FILE
   rm -r "$parts"
 }
 
+# Resolves against a system's packages, with lists of our own.
+apt_for() { # SYSTEM DOWNLOADS ARG...
+  apt-get -qq -o "Dir::Etc::SourceList=$dir/sources.list" -o Dir::Etc::SourceParts=- -o "Dir::State::Lists=$dir/lists" \
+    -o "Dir::State::Status=$1/var/lib/dpkg/status" -o "Dir::Cache=$dir/lists" -o "Dir::Cache::Archives=$2" "${@:3}"
+}
+
 base() {
-  local suite mirror apt package
+  local suite mirror package
   suite=$(sed -n 's/^VERSION_CODENAME=//p' /etc/os-release)
   # shellcheck disable=SC2016 # apt expands these
   mirror=$(apt-get indextargets --no-release-info --format '$(REPO_URI)' "Release: $suite" 'Component: main' | sed -n 1p)
@@ -80,14 +87,20 @@ base() {
     echo force-unsafe-io >"$base/etc/dpkg/dpkg.cfg.d/unsafe-io"
     ssh-keygen -q -t ed25519 -N '' -f "$dir/key"
   fi
-  # Resolve against the base's packages, with lists of our own.
-  apt=(apt-get -qq -o "Dir::Etc::SourceList=$dir/sources.list" -o Dir::Etc::SourceParts=- -o "Dir::State::Lists=$dir/lists"
-    -o "Dir::State::Status=$base/var/lib/dpkg/status" -o "Dir::Cache=$dir/lists" -o "Dir::Cache::Archives=$dir/downloads")
-  "${apt[@]}" update
-  "${apt[@]}" install --download-only --install-recommends "$@"
+  apt_for "$base" "$dir/downloads" update
+  apt_for "$base" "$dir/downloads" install --download-only --install-recommends "$@"
   shopt -s nullglob
   for package in "$dir"/downloads/*.deb; do offer_uncompressed "$package"; done
   (cd "$repo/debs" && dpkg-scanpackages --hash sha256 . >Packages.new && mv Packages.new Packages)
+}
+
+upgrades() { # OLD_DIR
+  local packages
+  mkdir -p "$repo/system/partial"
+  mapfile -t packages < <(sed -n 's/^Package: //p' "$base/var/lib/dpkg/status")
+  apt_for "$base" "$repo/system" install --download-only --reinstall "${packages[@]}"
+  apt_for "$1/base" "$repo/system" dist-upgrade --download-only
+  (cd "$repo/system" && dpkg-scanpackages --hash sha256 . >Packages.new && mv Packages.new Packages)
 }
 
 # Resolves for the machines' Python: even a newer patch release on the host picks wheels that they refuse.
@@ -241,6 +254,6 @@ case $verb in
     [ "$verb" = up ] || [ -d "$disk" ] || fail "no machine $name"
     "$verb" "${@:3}"
     ;;
-  base | wheels) "$verb" "${@:2}" ;;
-  *) fail "verbs: base, wheels, up, at, reboot, snapshot, revert, clone, save, down" ;;
+  base | upgrades | wheels) "$verb" "${@:2}" ;;
+  *) fail "verbs: base, upgrades, wheels, up, at, reboot, snapshot, revert, clone, save, down" ;;
 esac
