@@ -13,25 +13,28 @@ import socket
 import statistics
 import subprocess
 import sys
-import tempfile
 import threading
 import time
 import urllib.request
-from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import NamedTuple
 
-from link import Link
+from machines import (
+    BARE,
+    BARE_SCRIPT,
+    PID_MAX,
+    PYTHON_TOOLS,
+    REPOSITORY,
+    Machines,
+    install_python_tools,
+)
 
-REPOSITORY = Path(__file__).resolve().parent.parent
 PEERS = REPOSITORY / "benches/deploy"
-BARE = REPOSITORY / "target/tools/bare"
 PORTS = {"grid": 8001, "script": 8002, "ansible": 8003, "baseline": 8004}
 REQUIREMENTS = ["django==5.2.*", "gunicorn"]
 INSTALL = [["python3", "-m", "venv", "venv"], ["venv/bin/pip", "install", "-qr", "requirements.txt"]]
 COLLECT = ["venv/bin/python", "manage.py", "collectstatic", "--noinput"]
 SLOW_BUILD = ["sleep", "20"]
-PID_MAX = int(Path("/proc/sys/kernel/pid_max").read_text())
 BALLAST = ["sh", "-c", "mkdir ballast && cd ballast && seq 12000 | xargs touch"]
 
 
@@ -52,44 +55,15 @@ def busy_seconds() -> float:
     return (int(user) + int(nice) + int(system)) / os.sysconf("SC_CLK_TCK")
 
 
-class Bed:
-    """The machines, a slow link to each, and the project."""
+class Bed(Machines):
+    """The machines and the project."""
 
-    def __init__(self, directory: Path) -> None:
-        self.directory = directory
-        self.addresses: dict[str, str] = {}
-        self.links: dict[str, Link] = {}
-        self.version = 0
-        self.programs = {"grid": Path(os.environ.get("GRID", REPOSITORY / "target/release/grid")).resolve()}
-        if "GRID_BASELINE" in os.environ:
-            self.programs["baseline"] = Path(os.environ["GRID_BASELINE"]).resolve()
-        self.environment = {
-            "PATH": f"{directory}/bin:{os.environ['PATH']}", "HOME": str(directory), "USER": "root", "LC_ALL": "C.UTF-8",
-            "BM_DIR": str(BARE), "BM_DISKS": str(directory / "disks"), "BM_PREFIX": "bench", "BM_NET": "10.158.0",
-            "ANSIBLE_PIPELINING": "1", "ANSIBLE_FORKS": "16", "ANSIBLE_PYTHON_INTERPRETER": "/usr/bin/python3",
-            "ANSIBLE_SSH_CONTROL_PATH": f"{directory}/control-%%n",
-        }  # fmt: skip
-
-    def run(self, *command: str | Path, cwd: str = ".") -> str:
-        result = subprocess.run(
-            command, cwd=self.directory / cwd, env=self.environment, input="", capture_output=True, text=True, check=False
-        )
-        if result.returncode:
-            sys.exit(f"{command} exited with {result.returncode}:\n{result.stdout}{result.stderr}")
-        return result.stdout
-
-    def bare(self, *arguments: str) -> str:
-        return self.run(REPOSITORY / "tests/beds/support/bare-machines.sh", *arguments).strip()
-
-    def write(self, path: str, text: str) -> None:
-        (self.directory / path).parent.mkdir(parents=True, exist_ok=True)
-        (self.directory / path).write_text(text)
+    version = 0
 
     def create_project(self) -> None:
-        subprocess.run([REPOSITORY / "tests/beds/support/bare-machines.sh", "wheels", *REQUIREMENTS], env={**os.environ, "BM_DIR": str(BARE)}, check=True)
-        subprocess.run([sys.executable, "-m", "venv", self.directory / "tools"], check=True)
-        subprocess.run([self.directory / "tools/bin/pip", "install", "-q", "ansible-core==2.19.*", REQUIREMENTS[0]], check=True)
-        self.run("tools/bin/django-admin", "startproject", "shop")
+        subprocess.run([BARE_SCRIPT, "wheels", *REQUIREMENTS], env={**os.environ, "BM_DIR": str(BARE)}, check=True)
+        install_python_tools("ansible-core==2.19.*", REQUIREMENTS[0])
+        self.run(PYTHON_TOOLS / "django-admin", "startproject", "shop")
         self.write("shop/requirements.txt", "\n".join(REQUIREMENTS))
         with (self.directory / "shop/shop/settings.py").open("a") as settings:
             settings.write('ALLOWED_HOSTS = ["*"]\nSTATIC_ROOT = BASE_DIR / "static"\n')
@@ -100,19 +74,9 @@ class Bed:
         self.write("shop/shop/urls.py", f'from django.http import HttpResponse\nfrom django.urls import path\nurlpatterns = [path("", {view})]\n')
 
     def boot(self, count: int) -> None:
-        config, keys = "", ""
-        for name in ["edge", *(f"web{number}" for number in range(count))]:
-            address = self.addresses[name] = self.bare("up", name)
-            link = self.links[name] = Link(22, address)
-            config += f"Host {name} {address}\nHostName 127.0.0.1\nPort {link.port}\n"
-            keys += f"[127.0.0.1]:{link.port} {self.bare('at', name, 'cat', '/etc/ssh/ssh_host_ed25519_key.pub')}\n"
-        self.write(".ssh/known_hosts", keys)
-        self.write(".ssh/config", f"{config}Host *\nUser root\nIdentityFile {BARE}/key\nUserKnownHostsFile {self.directory}/.ssh/known_hosts\n")
-        options = f"-o ControlMaster=auto -o ControlPersist=600 -o ControlPath={self.directory}/control-%n -o KexAlgorithms=curve25519-sha256"
-        self.write("bin/ssh", f'#!/bin/sh\nexec {shutil.which("ssh")} -F {self.directory}/.ssh/config {options} "$@"\n')
-        (self.directory / "bin/ssh").chmod(0o755)
-        with ThreadPoolExecutor(2) as pool:
-            list(pool.map(self.provision, self.addresses))
+        self.start("edge", "haproxy socat python3")
+        for number in range(count):
+            self.provision(f"web{number}")
         config = "global\n stats socket /run/haproxy/admin.sock level admin\n stats socket ipv4@*:9999\n server-state-file /run/haproxy/state\n"
         config += "defaults\n mode http\n load-server-state-from-file global\n timeout connect 2s\n timeout client 30s\n timeout server 30s\n"
         for tool, port in PORTS.items():
@@ -120,8 +84,7 @@ class Bed:
         self.bare("at", "edge", "sh", "-c", 'echo "$0" >/etc/haproxy/haproxy.cfg; systemctl restart haproxy', config + "frontend http\n bind :80")
 
     def provision(self, name: str) -> None:
-        packages = "haproxy socat python3" if name == "edge" else "python3-venv rsync"
-        self.bare("at", name, "sh", "-c", f"apt-get -qq update && DEBIAN_FRONTEND=noninteractive apt-get -qq install --no-install-recommends {packages}")
+        self.start(name, "python3-venv rsync")
         for tool in ["script", "ansible"]:
             unit = f"[Service]\nWorkingDirectory=/srv/{tool}/current\nExecStart=/srv/{tool}/current/venv/bin/gunicorn -b :{PORTS[tool]} shop.wsgi"
             self.bare("at", name, "sh", "-c", f'mkdir -p /srv/{tool}/releases; echo "$0" >/etc/systemd/system/{tool}.service', unit)
@@ -136,7 +99,7 @@ class Bed:
             return ["env", f"BUILD_SECONDS={wait}", "bash", PEERS / "script.sh", str(port), tool, *hosts]
         if tool == "ansible":
             variables = f"stamp={self.version} listen={port} half={(count + 1) // 2} source={self.directory}/shop"
-            return ["tools/bin/ansible-playbook", "-i", ",".join(hosts) + ",", "-e", variables, PEERS / "playbook.yml"]
+            return [PYTHON_TOOLS / "ansible-playbook", "-i", ",".join(hosts) + ",", "-e", variables, PEERS / "playbook.yml"]
         if not (self.directory / tool).exists():
             self.run(self.programs[tool], "init", tool)
         shutil.copytree(self.directory / "shop", self.directory / tool / "shop", dirs_exist_ok=True)
@@ -160,12 +123,6 @@ class Bed:
             rollout.waves = [1, '50%']
         """)  # fmt: skip
         return [self.programs[tool], "--mesh", tool, "push", "--behind"]
-
-    def read_usage(self, name: str) -> tuple[int, float]:
-        """A machine's latest process ID, which counts its starts of processes and threads, and its CPU seconds."""
-        groups = Path(self.run("findmnt", "-nf", "-t", "cgroup2", "-o", "TARGET").strip())
-        words = (groups / f"{self.environment['BM_PREFIX']}-{name}/cpu.stat").read_text().split()
-        return int(self.bare("at", name, "sh", "-c", "echo $$")), int(words[words.index("usage_usec") + 1]) / 1e6
 
     def count_drained(self, tool: str) -> int:
         with socket.create_connection((self.addresses["edge"], 9999), timeout=10) as connection:
@@ -195,8 +152,7 @@ class Bed:
         for name, (first_id, first_seconds) in before.items():
             last_id, last_seconds = self.read_usage(name)
             starts, cpu_seconds = starts + (last_id - first_id - 1) % PID_MAX, cpu_seconds + last_seconds - first_seconds
-        for control in self.directory.glob("control-*"):
-            self.run("ssh", "-O", "exit", control.name.removeprefix("control-"))
+        self.close_connections()
         for name in self.hosts(count):
             page = urllib.request.build_opener(urllib.request.ProxyHandler({})).open(f"http://{self.addresses[name]}:{PORTS[tool]}/", timeout=30)
             if page.read().decode() != f"v{self.version}":
@@ -218,7 +174,7 @@ def measure(bed: Bed, tools: list[str], count: int, build: list[list[str]], repe
     return medians
 
 
-def compare(bed: Bed, sizes: list[int], repetitions: int) -> None:
+def compare(bed: Bed, sizes: list[int], repetitions: int, is_brief: bool) -> None:
     tools = ["script", "ansible", *bed.programs]
     print("machines  tool      seconds    CPU  logins  most to one  drained  grid's ratio  starts/machine  CPU/machine")
     for count in sizes:
@@ -227,6 +183,8 @@ def compare(bed: Bed, sizes: list[int], repetitions: int) -> None:
         medians = measure(bed, tools, count, [COLLECT], repetitions)
     print(f"with a build that waits {SLOW_BUILD[1]} s:")
     measure(bed, ["script", *bed.programs], count, [COLLECT, SLOW_BUILD], 1)
+    if is_brief:
+        return
     for link in bed.links.values():
         link.round_trip = 0.35
     print(f"round trips in sequence: {(bed.deploy('grid', count, [COLLECT]).seconds - medians['grid'].seconds) / 0.3:.0f}")
@@ -240,16 +198,12 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--machines", type=int, nargs="+", default=[1, 3, 10])
     parser.add_argument("--repetitions", type=int, default=3)
+    parser.add_argument("--brief", action="store_true", help="only compare the tools")
     arguments = parser.parse_args()
-    with tempfile.TemporaryDirectory() as directory:
-        bed = Bed(Path(directory))
-        try:
-            bed.create_project()
-            bed.boot(max(arguments.machines))
-            compare(bed, sorted(arguments.machines), arguments.repetitions)
-        finally:
-            for name in bed.addresses:
-                bed.bare("down", name)
+    with Bed.temporary() as bed:
+        bed.create_project()
+        bed.boot(max(arguments.machines))
+        compare(bed, sorted(arguments.machines), arguments.repetitions, arguments.brief)
 
 
 if __name__ == "__main__":
