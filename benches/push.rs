@@ -2,7 +2,7 @@
 //! every delivery is verified.
 //!
 //! `cargo bench --bench push [-- --loop-only]`; needs root, openssh-server and python3-venv. `GRID_BASELINE=PROGRAM` adds
-//! another build of grid.
+//! another build of grid. `ROW=N` selects one row, counted from 1, and `RUNS=N` sets the least number of runs.
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,
@@ -61,10 +61,18 @@ fn main() {
         return;
     }
     conditions();
-    for (machines, files, round_trip) in [(64, 20, 0), (64, 20, 50), (1, 2_000, 0), (1, 20, 0)] {
+    let rows = [(64, 20, 0), (64, 20, 50), (1, 2_000, 0), (1, 20, 0)];
+    for (row, (machines, files, round_trip)) in (1..).zip(rows) {
+        if setting("ROW").is_some_and(|selected| selected != row) {
+            continue;
+        }
         println!("\nmachines: {machines}, files: {files}, round trip: {round_trip} ms");
         compare(machines, files, Duration::from_millis(round_trip));
     }
+}
+
+fn setting(name: &str) -> Option<usize> {
+    Some(std::env::var(name).ok()?.parse().unwrap())
 }
 
 fn compare(machines: usize, files: usize, round_trip: Duration) {
@@ -89,8 +97,8 @@ fn compare(machines: usize, files: usize, round_trip: Duration) {
     }
     let mut runs = vec![Vec::new(); tools.len()];
     let mut totals = vec![(0.0, 0.0); tools.len()];
-    let deadline = until(30);
-    for run in (0..=15).take_while(|run| *run <= 5 || Instant::now() < deadline) {
+    let (least, deadline) = (setting("RUNS").unwrap_or(5), until(30));
+    for run in (0..=15).take_while(|run| *run <= least || Instant::now() < deadline) {
         for file in 0..files {
             let mut bytes = [0; FILE_BYTES];
             rand::rng().fill_bytes(&mut bytes);

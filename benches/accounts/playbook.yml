@@ -10,9 +10,11 @@
   gather_facts: false
   tasks:
     - community.rabbitmq.rabbitmq_vhost:
+        node: rabbit@rabbitmq
         name: "{{ item }}"
       loop: "{{ consumers | list if generation == 1 else [] }}"
     - community.rabbitmq.rabbitmq_user:
+        node: rabbit@rabbitmq
         user: "{{ item }}_{{ generation }}"
         password: "{{ passwords[item] }}"
         vhost: "{{ item }}"
@@ -90,6 +92,7 @@
     former: "{{ consumers | product([generation - 1]) | map('join', '_') }}"
   tasks:
     - community.rabbitmq.rabbitmq_user:
+        node: rabbit@rabbitmq
         user: "{{ item }}"
         state: absent
       loop: "{{ former if kind == 'rabbitmq' else [] }}"

@@ -24,7 +24,7 @@ postgresql_close() {
 }
 
 rabbitmq_variable() { echo "AMQP_URL=amqp://$1_$generation:${passwords[$1]}@$address/$1"; }
-# RabbitMQ 4 reads standard input only if the command is the only argument.
+# RabbitMQ 4.0 reads the definitions from standard input only if an argument contains "decode".
 rabbitmq_open() {
   local users="" vhosts="" permissions=""
   for name in "${names[@]}"; do
@@ -32,7 +32,7 @@ rabbitmq_open() {
     users+=",{\"name\":\"${name}_$generation\",\"password\":\"${passwords[$name]}\",\"tags\":[]}"
     permissions+=",{\"user\":\"${name}_$generation\",\"vhost\":\"$name\",\"configure\":\".*\",\"write\":\".*\",\"read\":\".*\"}"
   done
-  ssh rabbitmq rabbitmqctl import_definitions <<<"{\"users\":[${users#,}],\"vhosts\":[${vhosts#,}],\"permissions\":[${permissions#,}]}"
+  ssh rabbitmq rabbitmqctl import_definitions --file=decode <<<"{\"users\":[${users#,}],\"vhosts\":[${vhosts#,}],\"permissions\":[${permissions#,}]}"
 }
 # `delete_user` would start an Erlang VM for each user.
 rabbitmq_close() {
