@@ -1,5 +1,6 @@
 # shellcheck shell=sh disable=SC2154,SC2034
 # The start of a data script. "$@" is the connected client. The kind defines a function on_ACTION for each action.
+# It may add batch_ACTION, which handles all databases at once.
 #
 # Input: the action, "live", "old" or "new" for the copy that it reads, and the databases as DATABASE,STEM,ROLE,ACCOUNT.
 read -r action copy databases
@@ -25,12 +26,15 @@ sibling() {
 	done
 	[ "$found" ] || fail "\`client\` does not name the program ${pair%=*}, so ${pair#*=} cannot be run in its place"
 }
-run_action() {
+each_database() {
 	for entry in $databases; do
 		IFS=, read -r db stem writer account <<-END
 			$entry
 		END
-		"on_$action" || exit
+		"$1" || exit
 	done
+}
+run_action() {
+	if command -v "batch_$action" >/dev/null; then "batch_$action" || exit; else each_database "on_$action"; fi
 }
 client=$(quote "$@")

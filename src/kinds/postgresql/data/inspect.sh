@@ -3,14 +3,29 @@
 
 # The number of a copy is the fifth word in the comment of its write role.
 # A database that no mesh created counts as that of another mesh which writes to it.
+origin_sql="SELECT
+	coalesce((SELECT nullif(split_part(comment, ' ', 5), '') FROM $roles WHERE rolname = :'writer'), '-') AS number,
+	coalesce((SELECT coalesce((
+		SELECT split_part(comment, ' ', 1) FROM $roles WHERE comment ~ '^grid[.]' AND (oid = datdba OR (
+			rolname <> :'writer' AND split_part(comment, ' ', 2) = 'write' AND split_part(comment, ' ', 3) = :'db'
+			AND oid IN (SELECT roleid FROM pg_auth_members WHERE pg_get_userbyid(member) <> current_user)))
+		ORDER BY oid <> datdba LIMIT 1), 'none') FROM pg_database WHERE datname = :'db'), '-') AS creator"
+
+# A database that is missing or unreadable ends the batch, and each one then gets sessions of its own.
+batch_inspect() {
+	if found=$(each_database print_inspection | batch_session 2>/dev/null) && [ "$found" ]; then
+		printf '%s\n' "$found"
+	else
+		each_database on_inspect
+	fi
+}
+# The catalogs of roles and databases are the same in every database.
+print_inspection() {
+	print_selection
+	printf '%s\n' '\connect :"db"' "$session_settings" "SELECT 'found', :'db', *, ($has_content) FROM ($origin_sql) origin;"
+}
 on_inspect() {
-	found=$(sql "SELECT
-		coalesce((SELECT nullif(split_part(comment, ' ', 5), '') FROM $roles WHERE rolname = :'writer'), '-'),
-		coalesce((SELECT coalesce((
-			SELECT split_part(comment, ' ', 1) FROM $roles WHERE comment ~ '^grid[.]' AND (oid = datdba OR (
-				rolname <> :'writer' AND split_part(comment, ' ', 2) = 'write' AND split_part(comment, ' ', 3) = :'db'
-				AND oid IN (SELECT roleid FROM pg_auth_members WHERE pg_get_userbyid(member) <> current_user)))
-			ORDER BY oid <> datdba LIMIT 1), 'none') FROM pg_database WHERE datname = :'db'), '-')") || return
+	found=$(sql "$origin_sql") || return
 	case ${found#* } in
 	-) content=0 ;;
 	"$mark") content=$(sql_in "$db" "$has_content" 2>/dev/null || content_after_failure) || return ;;

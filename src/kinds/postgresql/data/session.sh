@@ -5,14 +5,15 @@
 scratch=new
 copy_name() { if [ "$1" = live ]; then echo "$db"; else echo "$stem.$1-$tag"; fi; }
 
+session_settings="SET statement_timeout = 0; SET search_path = pg_catalog, pg_temp; SET ROLE NONE;
+	SET client_min_messages = warning; SET default_transaction_read_only = off; SET lock_timeout = '60s';
+	SET standard_conforming_strings = on; SET quote_all_identifiers = off; SET jit = off;
+	SELECT count(set_config(name, '0', false)) FROM unnest('{idle_session_timeout,transaction_timeout}'::text[])
+	name WHERE current_setting(name, true) <> '0' \\gset"
 # Runs its input in database $1.
 session() {
 	{
-		echo "SET statement_timeout = 0; SET search_path = pg_catalog, pg_temp; SET ROLE NONE;
-			SET client_min_messages = warning; SET default_transaction_read_only = off; SET lock_timeout = '60s';
-			SET standard_conforming_strings = on; SET quote_all_identifiers = off; SET jit = off;
-			SELECT count(set_config(name, '0', false)) FROM unnest('{idle_session_timeout,transaction_timeout}'::text[])
-			name WHERE current_setting(name, true) <> '0' \\gset"
+		printf '%s\n' "$session_settings"
 		cat
 	} | eval "$client" '-XqtAw -F " " -d "$1" -v ON_ERROR_STOP=1 -v SHOW_CONTEXT=never' \
 		'-v mark="$mark" -v db="$db" -v stem="$stem" -v writer="$writer"' \
@@ -21,6 +22,9 @@ session() {
 sql_in() { printf '%s\n' "$2" | session "$1"; }
 sql() { sql_in "${PGDATABASE:-postgres}" "$1"; }
 sql_in_new() { sql_in "$stem.$scratch-$tag" "$1"; }
+# Runs its input, which names each database with `print_selection`. Starting psql costs more than most statements.
+batch_session() { db="" stem="" writer="" session "${PGDATABASE:-postgres}"; }
+print_selection() { printf '%s\n' "\\set db '$db'" "\\set writer '$writer'"; }
 
 has_database() {
 	answer=$(sql "SELECT count(*) FROM pg_database WHERE datname = '$1'") || exit

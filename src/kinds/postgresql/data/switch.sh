@@ -8,11 +8,14 @@ is_alterable="datconnlimit <> -2"
 allow_connections_to="SELECT format('ALTER DATABASE %I ALLOW_CONNECTIONS true', datname) FROM pg_database
 	WHERE NOT datallowconn AND $is_alterable AND datname ="
 
-on_mark() {
-	sql "$create_writer
+print_mark() {
+	print_selection
+	printf '%s\n' "$create_writer
 		SELECT format('COMMENT ON ROLE %I IS %L', :'writer', concat_ws(' ', :'mark', 'write', :'db', '-', $number))
 		\\gexec"
 }
+on_mark() { print_mark | batch_session; }
+batch_mark() { each_database print_mark | batch_session; }
 
 # As the load of a grant list would.
 on_create() {
