@@ -84,6 +84,10 @@ impl Couriers {
         move |node| times.get(node)
     }
 
+    pub(super) fn for_early_session(&self) -> Self {
+        Self(self.0.for_early_session())
+    }
+
     pub(super) fn worker(&self) -> Worker {
         self.0.clone()
     }

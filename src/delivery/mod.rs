@@ -10,6 +10,7 @@ mod courier;
 mod detail;
 mod dispatch;
 mod early_builds;
+mod early_sessions;
 mod error;
 pub(crate) mod exec;
 mod gate;

@@ -15,6 +15,7 @@ use super::activation::SendHook;
 use super::compression::FrameCache;
 use super::courier::{Progress, QueryMode, QueryRequest, SendRequest, Target};
 use super::early_builds::{EarlyAction, EarlyBuilds};
+use super::early_sessions::EarlySessions;
 use super::inspect::{Inspection, ProbeDetails};
 use super::link::{Courier, Link};
 use super::local::Local;
@@ -73,6 +74,9 @@ pub(super) struct Worker {
     pub early_builds: Arc<EarlyBuilds>,
     /// Set if the sends are early builds.
     early_action: Option<EarlyAction>,
+    pub early_sessions: Arc<EarlySessions>,
+    /// Whether a script only opens a session for a later one.
+    is_early_session: bool,
     pub(super) pool: Arc<Pool>,
     handshakes: Arc<HandshakeLimiter>,
     pub times: SendTimes,
@@ -97,6 +101,8 @@ impl Worker {
             send_hook: None,
             early_builds: Arc::default(),
             early_action: None,
+            early_sessions: Arc::default(),
+            is_early_session: false,
             settings: Arc::new(settings),
             fallback: Arc::default(),
             extensions: Arc::default(),
@@ -119,6 +125,13 @@ impl Worker {
         }
     }
 
+    pub(super) fn for_early_session(&self) -> Self {
+        Self {
+            is_early_session: true,
+            ..self.clone()
+        }
+    }
+
     pub(super) fn is_interrupted(&self) -> bool {
         self.settings.gate.is_shut()
     }
@@ -131,10 +144,13 @@ impl Worker {
         self.fallback.notes()
     }
 
-    /// Waits until the machine's jump host, if it has one, can take another handshake.
+    /// Waits for an early session to the machine, and until its jump host, if it has one, can take another handshake.
     fn queue(&self, target: &Target) -> Option<Permit<'_>> {
         if !uses_ssh(target) || self.settings.gate.is_shut() {
             return None;
+        }
+        if !self.is_early_session {
+            self.early_sessions.wait(&target.node.name);
         }
         let hop = self.ssh.first_hop(target, &self.openssh)?;
         Some(self.handshakes.acquire(hop))
@@ -213,7 +229,7 @@ impl Worker {
                 .as_ref()
                 .filter(|_| reuse.is_some_and(|test| test(result)))
             {
-                lease.keep(link.link, is_reused);
+                lease.keep(link.link, is_reused || self.is_early_session);
             }
         };
         if let Some((session, output)) = resumed.flatten() {
@@ -268,7 +284,8 @@ impl Worker {
                 }
             };
             let is_over = end.is_some_and(|end| end <= Instant::now());
-            if attempt >= self.settings.attempts || is_over || self.settings.gate.is_shut() {
+            let is_last = attempt >= self.settings.attempts || self.is_early_session;
+            if is_last || is_over || self.settings.gate.is_shut() {
                 return result;
             }
             let pause = backoff(attempt, rand::rng().random_range(0.0..1.0));

@@ -5,6 +5,7 @@ mod controller_faults;
 mod draining;
 mod drift;
 mod early_logins;
+mod early_sessions;
 mod fence;
 mod haproxy_draining;
 mod health;

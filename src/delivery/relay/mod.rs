@@ -22,9 +22,16 @@ const CONNECTION_TIMEOUT: Duration = Duration::from_secs(15);
 const LOGIN_TIMEOUT: Duration = Duration::from_secs(90);
 /// The script's descriptors. More logins at a time could take a server's last connections.
 const LANES: [&str; 4] = ["4", "5", "6", "7"];
+/// Of all machines together, which may share a server.
+const MAX_CONNECTIONS: usize = 32;
 const BUSY_PAUSE: Duration = Duration::from_secs(1);
 /// Of the session's output, for each login. A file of CA certificates is the largest answer.
 const MAX_OUTPUT_BYTES: usize = 2 * 1024 * 1024;
+
+/// The number of machines that may relay at a time, if each has up to `logins`.
+pub(super) fn max_sessions(logins: usize) -> usize {
+    MAX_CONNECTIONS / logins.clamp(1, LANES.len())
+}
 
 /// The result of each login, in their order.
 pub(super) fn log_in(couriers: &Couriers, target: &Target, logins: &[Login]) -> Vec<LoginResult> {

@@ -13,7 +13,6 @@ use super::visit::Visit;
 use super::{Results, ScriptError};
 use crate::delivery::invocation::Invocation;
 use crate::delivery::site_daemon::DaemonAction;
-use crate::delivery::worker::uses_ssh;
 use crate::delivery::{
     ActivationHook, Answer, Couriers, DeliveryEvent, Dispatch, FailedStep, Outcome, Progress,
     QueryMode, QueryRequest, Secrets, SendHook, SendRequest, Target, failure, relay,
@@ -24,8 +23,6 @@ use crate::mesh::extensions::drain::Drain;
 use crate::types::{AbsolutePath, Digest, NodeName, parallel};
 
 const LOGIN_TIMEOUT: Duration = Duration::from_secs(10);
-/// More machines at a time could exhaust the connections of a server that they share.
-const MAX_RELAYS: usize = 8;
 const NAMES_TIMEOUT: Duration = Duration::from_secs(30);
 const APPEND_NAME: &str = r#"root=${GRID_RELEASE%/current}
 umask 022
@@ -101,6 +98,9 @@ pub(crate) trait Machines: std::fmt::Debug + Send + Sync {
         BTreeMap::new()
     }
 
+    /// Starts to log in to these machines over SSH, in the background.
+    fn open_sessions(&self, _targets: Vec<Target>) {}
+
     /// Starts to build these releases in the background.
     fn build_early(&self, _requests: Vec<SendRequest>) {}
 
@@ -159,6 +159,10 @@ impl Machines for Couriers {
         outcomes
     }
 
+    fn open_sessions(&self, targets: Vec<Target>) {
+        self.worker().early_sessions.open(self, targets);
+    }
+
     fn build_early(&self, requests: Vec<SendRequest>) {
         let worker = self.worker();
         worker.early_builds.start(&worker, requests);
@@ -184,25 +188,15 @@ impl Machines for Couriers {
         let Some(hook) = hook else {
             return dispatch.send(requests, on_event);
         };
-        let mut targets = hook.expected_targets();
-        targets.retain(uses_ssh);
-        targets.truncate(self.worker().parallel());
-        let mut log_in = Some(move || {
-            let nothing = |_: &Target| Some(Invocation::new(":", &[], LOGIN_TIMEOUT));
-            Invocation::run_all(self, &targets, &Secrets::default(), nothing)
-        });
-        // Logs in while the machines prepare. By the first step, the sends have taken their own sessions.
-        std::thread::scope(|scope| {
-            Dispatch::send(
-                &mut self.clone().with_send_hook(hook),
-                requests,
-                &mut |node, event| {
-                    if let DeliveryEvent::Progress(Progress::Step { .. }) = event {
-                        drop(log_in.take().map(|log_in| scope.spawn(log_in)));
-                    }
-                    on_event(node, event);
-                },
-            );
+        let mut expected = Some(hook.expected_targets());
+        let mut couriers = self.clone().with_send_hook(hook);
+        Dispatch::send(&mut couriers, requests, &mut |node, event| {
+            // Logs in while the machines prepare. By the first step, the sends have taken their own sessions.
+            let has_begun = matches!(event, DeliveryEvent::Progress(Progress::Step { .. }));
+            if let Some(targets) = expected.take_if(|_| has_begun) {
+                self.open_sessions(targets);
+            }
+            on_event(node, event);
         });
     }
 
@@ -249,11 +243,9 @@ impl Machines for Couriers {
                 relay::log_in(self, &target, &logins),
             )
         };
-        BTreeMap::from_iter(parallel::map(
-            sessions,
-            self.worker().parallel().min(MAX_RELAYS),
-            run,
-        ))
+        let most_logins = sessions.iter().map(|(_, logins)| logins.len()).max();
+        let limit = relay::max_sessions(most_logins.unwrap_or(1)).min(self.worker().parallel());
+        BTreeMap::from_iter(parallel::map(sessions, limit, run))
     }
 
     fn connect(&self, host: &str, port: u16) -> std::io::Result<()> {

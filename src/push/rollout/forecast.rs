@@ -3,7 +3,6 @@
 //! The batches equal those of a push, since every send of a dry run succeeds and these sends affect no other machine.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
 use super::early_builds::planning::WAVES_AHEAD;
 use super::steps::Forecast;
@@ -14,10 +13,7 @@ use crate::push::planner::Planner;
 use crate::push::rounds::batch::{Batch, Send};
 use crate::push::rounds::behind::survey;
 use crate::push::traffic::planning::Balancers;
-use crate::state::location::Location;
 use crate::state::persist;
-use crate::state::sent::Sent;
-use crate::store::State;
 use crate::types::{NodeName, ServiceName};
 
 /// The first wave may migrate and the last one ends the rollout, so neither is part of a forecast.
@@ -130,14 +126,7 @@ impl Planner<'_> {
 
     /// Whether the acknowledgements of `sends` leave their machines current, and all others as they are.
     fn affects_no_other_machine(&self, name: &ServiceName, sends: &[Send]) -> bool {
-        let mut state = State::clone(self.state);
-        for send in sends {
-            let sent = Sent::acknowledged(
-                Arc::clone(&send.bundle.manifest),
-                Location::of(&send.target.node),
-            );
-            state.fleet.entry(send.node().clone()).or_default().sent = Some(sent);
-        }
+        let state = self.state_after(sends);
         let nodes = BTreeSet::from_iter(sends.iter().map(Send::node));
         let mut schedule = self.state.schedule.clone();
         schedule.open_wave(name, nodes.iter().copied().cloned());

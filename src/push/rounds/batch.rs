@@ -22,6 +22,8 @@ pub(crate) struct Batch {
     pub is_verification: bool,
     pub sends: Vec<Send>,
     pub early_builds: Option<EarlyBuilds>,
+    /// The machines of the next round, whose SSH sessions open during the sends.
+    pub upcoming: Vec<Target>,
     /// The machines that wait for a later batch or round.
     pub deferred: BTreeMap<NodeName, Deferral>,
     pub omitted: Vec<(NodeName, Omission)>,

@@ -7,6 +7,7 @@ pub(super) mod outcome;
 mod planning;
 pub(super) mod send;
 mod steps;
+mod upcoming;
 
 use std::collections::BTreeSet;
 

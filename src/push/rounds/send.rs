@@ -9,7 +9,7 @@ use zeroize::Zeroizing;
 
 use super::batch::{Batch, Omission, Send};
 use crate::compose::render::MAX_STORED_BYTES;
-use crate::delivery::{DeliveryEvent, Dispatch, Outcome, SendRequest};
+use crate::delivery::{DeliveryEvent, Dispatch, Outcome, Progress, SendRequest, Target};
 use crate::push::PushError;
 use crate::push::images::execution::deliver_images;
 use crate::push::report::Failures;
@@ -122,11 +122,11 @@ impl Run<'_> {
                 .commit_in_batches(stored_contents(&requests).chain(attempts))?;
         }
         let Some(hook) = hook else {
-            return self.deliver(&requests, couriers, None, early);
+            return self.deliver(&requests, couriers, None, early, batch.upcoming);
         };
         let earlier = self.state.deployments.drains.clone();
         self.drains().open_drains(&hook)?;
-        let sent = self.deliver(&requests, couriers, Some(&hook), early);
+        let sent = self.deliver(&requests, couriers, Some(&hook), early, batch.upcoming);
         let closed = self.drains().close_drains(&requests, &hook, &earlier);
         sent.and(closed.map_err(PushError::from))
     }
@@ -145,6 +145,7 @@ impl Run<'_> {
         couriers: &mut dyn Dispatch,
         hook: Option<&Arc<BatchHook>>,
         mut early: Option<PendingBuilds>,
+        upcoming: Vec<Target>,
     ) -> Result<(), PushError> {
         self.state.store_push_number()?;
         let by_node: BTreeMap<&NodeName, &SendRequest> = requests
@@ -204,9 +205,15 @@ impl Run<'_> {
             }
             DeliveryEvent::Answered(_) => {}
         };
+        let mut upcoming = Some(upcoming);
         machines.send(couriers, requests.to_vec(), pause, &mut |node, event| {
             if let Some(due) = early.take_if(|early| early.is_due(node, &event)) {
                 due.start(inputs);
+            }
+            // A batch that reaches no machine leads to no further send.
+            let has_begun = matches!(event, DeliveryEvent::Progress(Progress::Step { .. }));
+            if let Some(targets) = upcoming.take_if(|_| has_begun) {
+                machines.open_sessions(targets);
             }
             on_event(node, event);
         });

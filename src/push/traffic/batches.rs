@@ -61,6 +61,7 @@ impl Planner<'_> {
         }
         if !batch.is_verification {
             batch.early_builds = self.early_builds(&batch);
+            batch.upcoming = self.upcoming_targets(&batch);
         }
         let mut steps = boxed(retry.filter(|_| !batch.sends.is_empty()));
         steps.extend(self.data_steps_before(&batch));
