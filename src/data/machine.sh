@@ -30,7 +30,9 @@ on_containers() {
 	run_name=$(date -u +%Y%m%dT%H%M%SZ)
 	sh -c "${container_script:?}" grid "$1" "$root" "$service" "$root/current" "" "$run_name" </dev/null >&2 8>&-
 }
-stop_service() { on_containers set-aside && run_step stop || fail "failed to stop the processes of $service"; }
+# The temporary instance of the last deploy may still be stopping, and writing.
+confirm_stop() { [ ! -f "$root/stopping/$service" ] || GRID_ACTION=end timeout -k 5 120 sh "$root/stopping/$service" </dev/null >&2 8>&-; }
+stop_service() { confirm_stop && on_containers set-aside && run_step stop || fail "failed to stop the processes of $service"; }
 
 write_stamp() {
 	[ -f "$root/token" ] || fail "$root has no release"

@@ -158,6 +158,31 @@ fn push_behind_recovers_rolled_back_machine_after_fix() {
 }
 
 #[test]
+fn only_a_successful_load_that_has_verified_itself_skips_its_read_back() {
+    let provider = |load: &str, port: u16| {
+        format!(
+            "limits.load = '3s'\nprovides = {{ kind = 'custom', port = {port}, template = 'list.j2', \
+             load = ['sh', '-c', '{load}'], check = ['false'] }}\n"
+        )
+    };
+    let verified = provider("echo grid-verified", 1);
+    let second = format!(
+        "{verified}[services.second]\nnode = 'm'\n{}",
+        provider("true", 2)
+    );
+    for (keys, code, text) in [
+        (verified, 0, "loaded app"),
+        (provider("echo grid-verified; exit 1", 1), 4, "load of app"),
+        (second, 4, "verification failed"),
+    ] {
+        let bench = crate::support::one_service(&keys);
+        bench.file("list.j2", "");
+        let pushed = bench.grid(&["push", "--behind"]).exits(code).prints(text);
+        assert!(!pushed.all().contains("grid-verified"), "{}", pushed.all());
+    }
+}
+
+#[test]
 fn failed_apply_rolls_back_and_shows_prefixed_output() {
     let bench = three_machines();
     bench.grid(&["push", "--all"]).exits(0);

@@ -147,13 +147,33 @@ impl Units<'_> {
         let (name, process) = application
             .run
             .get_key_value(application.web.as_ref()?.process.as_ref()?)?;
-        let unit = self
-            .unit(name, "service")
-            .replacen("grid", "grid-overlap", 1);
+        // No command waits for the stop, so none would reset a failure.
+        let head = "[Unit]\nCollectMode=inactive-or-failed\n".to_owned();
         Some((
-            unit,
-            "[Unit]\n".to_owned() + &self.service_unit(context, name, process, Some(port)),
+            self.overlap_unit(name),
+            head + &self.service_unit(context, name, process, Some(port)),
         ))
+    }
+
+    fn overlap_unit(&self, process: &ProcessName) -> String {
+        self.unit(process, "service")
+            .replacen("grid", "grid-overlap", 1)
+    }
+
+    /// The temporary instance, if its watch can replace that of all daemons.
+    fn watched_overlap(&self) -> Option<String> {
+        let web = self.context.application.web.as_ref()?;
+        let name = web.overlap.and(web.process.as_ref())?;
+        let mut daemons = self
+            .processes()
+            .filter(|(_, process)| process.schedule.is_none());
+        // `apply` lists the open ports of a container on the machine's network, which needs time to open them.
+        let lists_ports = self
+            .container
+            .is_some_and(|container| !container.image.is_private());
+        // An upgrade must not change the `apply` of a provider.
+        let keeps_watch = lists_ports || self.service.provides.is_some();
+        (!keeps_watch && daemons.all(|(other, _)| other == name)).then(|| self.overlap_unit(name))
     }
 
     fn web_port(&self, name: &ProcessName) -> Option<u16> {
@@ -374,10 +394,13 @@ impl Units<'_> {
                 .map(|(name, _)| self.unit(name, "service")),
         )
         .join(" ");
-        script
-            .set("unchecked", &unchecked)
-            .line("restart_all")
-            .line("watch_start");
+        script.set("unchecked", &unchecked).line("restart_all");
+        match self.watched_overlap() {
+            Some(unit) => script
+                .include(include_str!("overlap_watch.sh"))
+                .line(format!("watch_overlap {unit}")),
+            None => script.line("watch_start"),
+        };
     }
 
     pub(super) fn check(&self, script: &mut ShellScript) {

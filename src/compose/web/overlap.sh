@@ -1,7 +1,10 @@
 # shellcheck shell=sh disable=SC2034,SC2154
 # Controls $unit, the temporary instance of the web process, whose file has $text. An instance stops only after its
 # requests have ended, or after $drain_seconds. The receiver sets $GRID_ACTION, and $GRID_FAILED after a failure.
-file=/run/systemd/system/$unit since=-10min tool=/var/lib/grid-balancer/balancer
+#
+# With $GRID_DETACH, `end` only requests the stop. $stop_mark then has the time of that request, until the next `end`.
+file=/run/systemd/system/$unit stop_mark=/run/$unit.stopping stop_seconds=90
+since=-10min tool=/var/lib/grid-balancer/balancer
 switch() {
 	[ -f $tool ] || return 0
 	end=$(($(date +%s) + drain_seconds))
@@ -20,13 +23,37 @@ explain_pid_file() {
 	echo "grid-note: with \`overlap\`, each instance needs its own pid file: put \$PORT in its name," \
 		"as in [\"sh\", \"-c\", \"exec bin/rails server --pid tmp/pids/\$PORT.pid\"]"
 }
+is_running() { ! has "inactive failed" "$(property "$unit" ActiveState)"; }
+is_overdue() { [ "$(date +%s)" -ge $((requested + stop_seconds)) ]; }
+complete_stop() {
+	read -r requested <"$stop_mark"
+	while is_running; do
+		if is_overdue; then
+			echo "grid-note: $unit was killed, because it had not stopped after $stop_seconds s"
+			systemctl kill --signal KILL "$unit"
+			systemctl stop "$unit"
+			return
+		fi
+		sleep 0.2
+	done
+	[ -z "$(journalctl --quiet --since "@$requested" "UNIT=$unit" UNIT_RESULT=timeout 2>/dev/null)" ] ||
+		echo "grid-note: $unit was killed, because it had not stopped within its TimeoutStopSec"
+}
+report_overdue_stop() {
+	[ -s "$stop_mark" ] && read -r requested <"$stop_mark" && is_overdue && is_running || return 0
+	echo "$unit has not stopped after $stop_seconds s; a push to this machine ends it"
+}
 end_overlap() {
 	[ -f "$file" ] || return 0
-	[ -z "${GRID_FAILED-}" ] || explain_pid_file
-	switch main || exit
-	systemctl stop "$unit" || exit
-	systemctl reset-failed "$unit" 2>/dev/null
-	rm "$file"
+	if [ -s "$stop_mark" ]; then
+		complete_stop || exit
+	else
+		[ -z "${GRID_FAILED-}" ] || explain_pid_file
+		switch main || exit
+		[ "${GRID_DETACH-}" ] && systemctl stop --no-block "$unit" && date +%s >"$stop_mark" && return
+		systemctl stop "$unit" || exit
+	fi
+	rm -f "$stop_mark" "$file"
 }
 start_overlap() {
 	end_overlap
@@ -38,6 +65,7 @@ case $GRID_ACTION in
 start) start_overlap ;;
 switch) switch next ;;
 end) end_overlap ;;
+report) report_overdue_stop ;;
 check) check_units "$unit" ;;
 esac || exit
 [ "$GRID_ACTION" = check ] || exit 0

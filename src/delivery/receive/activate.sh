@@ -141,7 +141,7 @@ mark_applied() {
 	[ ! -f "$releases/$current/.broken" ] || rm -f "$releases/$current/.broken"
 }
 clean_up() {
-	end_overlaps
+	end_overlaps applied
 	each_new_service own_late_data || { note "$failure_service: $failure_text" && clear_failure; }
 	delete_backups "$old_installs" "$new_installs"
 	each_new_service report_dropped_paths

@@ -60,6 +60,7 @@ has_long_line() {
 	return 1
 }
 forward_line() {
+	[ "$1" != grid-verified ] || { true >"$scratch/verified.$run_count"; return 0; }
 	record_failed_account "$1"
 	printf "out %s %.500s\n" "$svc" "$1"
 	forwarded=$((forwarded + ${#1} + 80))

@@ -1,5 +1,6 @@
 # The temporary instance of a web process, which serves while the main one restarts. overlap/ has the script of each
 # that may be running, so that every ending, and the next run after a crash, stops it before a directory is deleted.
+# After a success, the script moves to stopping/, and the next run confirms the stop.
 
 overlaps=""
 
@@ -17,30 +18,56 @@ with_drain_time() {
 }
 # The balancers reach both instances only if the running release has `overlap` too.
 can_overlap() { [ -f "$releases/$new/commands/$svc/overlap" ] && [ -f "$releases/$old/commands/$svc/overlap" ]; }
+# Sets $overlap_started to the uptime.
 start_overlap() {
 	{ make_private "$root/overlap" && cp "$releases/$new/commands/$svc/overlap" "$root/overlap/$svc" &&
 		select_incoming_workdir; } 2>&6 || read_error || fail overlap "$svc" "$error" root-io || return
 	overlaps=1 is_slow=1
-	run_overlap start 90 "$workdir" && run_overlap check "$svc_check_timeout" / retry_script
+	run_overlap start 90 "$workdir" || return 1
+	IFS=" " read -r overlap_started _ </proc/uptime
+	run_overlap check "$svc_check_timeout" / retry_script
 }
 start_overlap_if_applied() {
 	! is_paused || return 0
 	can_overlap && { [ "$applies_all" ] || has "$changes" apply || has "$drifted_services" "$svc"; } || return 0
-	start_overlap
+	start_overlap || return 1
+	# `apply` counts its watch from here.
+	say "$overlap_started" >"$scratch/overlap.$svc" || :
 }
 switch_overlap() { [ ! -f "$root/overlap/$svc" ] || run_overlap switch "$(with_drain_time 90)" /; }
 # A repair goes ahead without a temporary instance that fails as well.
 overlap_repair() { ! can_overlap || { start_overlap && switch_overlap; } || clear_failure; }
+# Whether the temporary instance may outlast a send that has succeeded. The clean-up deletes a view or a container.
+can_detach() { [ -f "$scratch/overlap.$svc" ] && [ ! -d "$releases/$current/view/$svc" ] && ! has_image "$current" "$current"; }
+# $1 is "applied" after a success.
 end_overlaps() {
-	local path svc earlier="$failure_step"
+	local path svc earlier="$failure_step" GRID_DETACH
+	export GRID_DETACH
 	[ "$overlaps" ] || return 0
 	overlaps=""
 	list_directory "$root/overlap"
 	for path in $entries; do
 		svc=${path##*/}
 		set_aside_overlap_data
-		run_overlap end "$(with_drain_time 120)" / && rm -f "$path" && continue
+		GRID_DETACH=""
+		[ "${1-}" != applied ] || ! can_detach || GRID_DETACH=1
+		if run_overlap end "$(with_drain_time 120)" /; then
+			if [ "$GRID_DETACH" ]; then make_private "$root/stopping" && mv -T "$path" "$root/stopping/$svc"; else rm -f "$path"; fi
+			continue
+		fi
 		note "the temporary instance of $svc may still run: $run_error"
 		[ "$earlier" ] || clear_failure
+	done
+}
+# Ends the temporary instances that the last send left to stop by themselves.
+confirm_stops() {
+	local path svc GRID_ACTION=end
+	export GRID_ACTION
+	[ -d "$root/stopping" ] || return 0
+	list_directory "$root/stopping"
+	for path in $entries; do
+		svc=${path##*/}
+		announce overlap "$svc" 120
+		run_script "$path" 120 / && rm -f "$path" || note "the temporary instance of $svc may still run: $run_error"
 	done
 }

@@ -109,6 +109,7 @@
 #   entries                     the paths in a directory (list_directory)
 #   first_line                  the first line of a file (read_line)
 #   reversed                    a list in reverse order (reverse)
+#   overlap_started             the uptime at the start of a temporary instance (start_overlap)
 #   now                         the seconds since the machine started (read_clock)
 #
 # shellcheck shell=sh disable=SC2015,SC2030,SC2031,SC2086,SC2119,SC2120,SC2317,SC3013,SC3043

@@ -26,6 +26,7 @@ require_valid_state() {
 
 recover() {
 	recovering=1
+	confirm_stops
 	[ ! -d "$root/overlap" ] || overlaps=1
 	if [ -f "$root/undo" ]; then
 		resume_rollback

@@ -31,7 +31,9 @@ run_steps() {
 }
 
 apply_service() {
-	local other="$old" status=0 is_unused="" is_bridged=""
+	local other="$old" status=0 is_unused="" is_bridged="" GRID_OVERLAP_STARTED=""
+	export GRID_OVERLAP_STARTED
+	[ "$rolling_back" ] || [ -z "$overlaps" ] || { read_line "$scratch/overlap.$svc"; GRID_OVERLAP_STARTED=$first_line; }
 	[ "$1" = "$new" ] || other=$new
 	[ "$rolling_back" ] || apply_attempts="$apply_attempts $svc"
 	set_aside_container_data "$other" "$1" || return 1
@@ -106,12 +108,12 @@ select_list() {
 	list=$releases/$1/$svc_list list_commands=$releases/$1/commands/$svc
 	[ ! -f "$root/lists/$1/$svc/list" ] || list=$root/lists/$1/$svc/list list_commands=$root/lists/$1/$svc
 }
-# Loads and verifies $list, in $workdir.
+# Loads and verifies $list, in $workdir. A load that has printed "grid-verified" has read the accounts back itself.
 load_list() {
 	#@ load
 	run_load || return 1
 	#@ loaded
-	[ -f "$list_commands/verify" ] && ! is_partly_loaded || return 0
+	[ -f "$list_commands/verify" ] && ! is_partly_loaded && [ ! -f "$scratch/verified.$run_count" ] || return 0
 	announce read-back "$svc" "$svc_load_timeout"
 	retry_script "$list_commands/verify" "$svc_load_timeout" "$workdir" "$list" ||
 		fail check "$svc" "the grant list was loaded, but verification failed: $run_error" "read-back $run_code"

@@ -52,9 +52,14 @@ keeps_its_ports() {
 	output="$output; give it another port, or run \`systemctl disable $units\`"
 	return 1
 }
+report_overdue_stop() {
+	[ -f "${release%/*}/stopping/$service" ] || return 0
+	GRID_ACTION=report timeout -k 5 10 sh "${release%/*}/stopping/$service" 2>/dev/null | sed "s/^/warning $service /"
+}
 
 for subject; do
 	service=${subject%:*} limit=${subject#*:}
+	report_overdue_stop
 	{ is_healthy || { sleep 1 && is_healthy; }; } && serves_visitors && keeps_its_ports ||
 		printf '%s\n' "$output" | sed "s/^/unhealthy $service /"
 done

@@ -147,6 +147,13 @@ refuse() {
 	exit 1
 }
 
+# Prints $1, once the broker has been compared with the list. The last line spares a load its check, which
+# would start another Erlang VM.
+report_success() {
+	emit "$1"
+	[ "$mode" = check ] || echo grid-verified
+}
+
 # Generates the Erlang expression for `eval`, which prints messages and then a verdict.
 expression() {
 	cat <<EOF
@@ -330,7 +337,7 @@ if [ "${GRID_RABBITMQ:-}" != public ]; then
 	esac
 	case $verdict in
 	done)
-		emit "$says"
+		report_success "$says"
 		exit 0
 		;;
 	refused)
@@ -527,7 +534,7 @@ $gone
 EOF
 [ -z "$refused" ] || refuse "$refused"
 if [ -z "$changes" ]; then
-	echo 'the broker matches the grant list'
+	report_success 'the broker matches the grant list'
 	exit 0
 fi
 if [ "$mode" = check ]; then
@@ -537,7 +544,8 @@ fi
 report="users: $(count "$written") written, $(count "$gone") deleted; vhosts: $(count "$new_vhosts") created;"
 report="$report permissions: $(count "$set") set, $(count "$stale") cleared"
 if [ -n "$written$new_vhosts$set" ]; then
-	answer=$(without_existing_vhosts | ctl_stdin import_definitions 2>&1) || {
+	# RabbitMQ 4.0 needs the option of `ctl_stdin` even if this command is the only argument.
+	answer=$(without_existing_vhosts | ctl import_definitions --file=decode 2>&1) || {
 		status=$?
 		log_ctl_output "$answer"
 		echo "rabbitmqctl import_definitions failed (exit $status)" >&2
@@ -555,4 +563,4 @@ if [ -n "$refused$changes" ]; then
 	log_error "$refused$newline$changes"
 	exit 1
 fi
-emit "$report"
+report_success "$report"

@@ -230,6 +230,12 @@ impl Planner<'_> {
         (!visits.is_empty()).then_some(VisitSites(visits))
     }
 
+    /// Whether a send may have watched the temporary instance of the service, instead of the main one.
+    fn has_overlapped(&self, name: &ServiceName) -> bool {
+        let web = self.extensions.service(name).application.web.as_ref();
+        self.progress.changed.contains(name) && web.is_some_and(|web| web.overlap.is_some())
+    }
+
     pub fn final_test(&self) -> Option<FinalTest> {
         let progress = self.progress;
         if !self.tests_health || self.gate.is_shut() {
@@ -245,6 +251,7 @@ impl Planner<'_> {
                 self.extensions.service(name).route.is_some()
                     || test.containers.contains(&(node.clone(), name.clone()))
                     || self.is_in_doubt(node, name)
+                    || self.has_overlapped(name)
                     || !progress
                         .health
                         .checked

@@ -6,13 +6,18 @@
 begin
 machines atlas borealis
 broker broker
+install /dev/stdin "$B/counted" <<END
+#!/bin/sh
+echo "\$1" >>"$B/calls"
+exec "$B/broker/rabbitmqctl" "\$@"
+END
 cp -r "$BEDS/../../examples/cross-node/." "$MESH/"
 # The example's machines are somebody's; here they are this bed's.
 for node in atlas borealis; do
   sed -i "/^\[nodes.$node\]/a address = \"$(address $node)\"\nport = $SSH_PORT\nuser = \"root\"\nroot = \"$B/machines/$node\"" "$MESH/mesh.toml"
 done
 sed -i -e '/^\[defaults\]/,/^$/d' \
-  -e "s|port = 5672|host = \"127.0.0.1\", port = $(broker_port broker), rabbitmqctl = [\"$B/broker/rabbitmqctl\"]|" "$MESH/mesh.toml"
+  -e "s|port = 5672|host = \"127.0.0.1\", port = $(broker_port broker), rabbitmqctl = [\"$B/counted\"]|" "$MESH/mesh.toml"
 grid 0 push atlas borealis
 grid 0 status --exit-code
 seen "both machines are pushed and current without the consumer"
@@ -20,7 +25,9 @@ grid 0 assign billing borealis
 says "minted"
 [ -z "$(vhosts broker)" ] || fail "the vhost exists before the push"
 seen "the consumer is registered; the vhost is absent"
+: >"$B/calls"
 grid 0 push borealis
+expect eval cat "$B/calls"
 vhosts broker | grep -qx billing || fail "the provider has not minted the vhost"
 users broker | grep -q . || fail "the provider has not minted the user"
 matches 'atlas +flushed'

@@ -145,7 +145,12 @@ impl Bed<'_> {
             self.way.name,
             said(&output)
         );
-        assert_eq!(said(&output), format!("{says}\n"), "{}", self.way.name);
+        assert_eq!(
+            said(&output),
+            format!("{says}\ngrid-verified\n"),
+            "{}",
+            self.way.name
+        );
         self.holds(entries);
     }
 

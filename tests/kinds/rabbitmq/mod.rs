@@ -333,7 +333,7 @@ fn three_hundred_users_load_at_once(bed: &Bed<'_>) {
     let took = began.elapsed();
     assert_eq!(
         said(&output),
-        "users: 300 written, 0 deleted; vhosts: 30 created; permissions: 300 set, 0 cleared\n"
+        "users: 300 written, 0 deleted; vhosts: 30 created; permissions: 300 set, 0 cleared\ngrid-verified\n"
     );
     bed.holds(&entries);
     // No test fails on a clock: what a machine has for a load is for whoever reads this.
@@ -380,7 +380,7 @@ fn a_broker_of_another_version_is_loaded_by_the_public_commands(bed: &Bed<'_>) {
     let output = bed.run(&Script(changed), &bed.list(&[(&name, 1, "")]));
     assert_eq!(
         said(&output),
-        "users: 1 written, 0 deleted; vhosts: 1 created; permissions: 1 set, 0 cleared\n"
+        "users: 1 written, 0 deleted; vhosts: 1 created; permissions: 1 set, 0 cleared\ngrid-verified\n"
     );
     assert_eq!(called(), before + 2);
     assert!(bed.load(&[]).status.success());

@@ -50,7 +50,7 @@ pub fn the_declared_command_can_name_the_node(bed: &Bed<'_>) {
         let output = bed.run(&provider.kind().load(bed.owner()), &bed.list(&entries));
         assert_eq!(
             said(&output),
-            "users: 1 written, 0 deleted; vhosts: 0 created; permissions: 1 set, 0 cleared\n",
+            "users: 1 written, 0 deleted; vhosts: 0 created; permissions: 1 set, 0 cleared\ngrid-verified\n",
             "{form:?}"
         );
     }

@@ -39,7 +39,7 @@ pub fn a_rotation_preserves_vhost_settings_and_user_limits(bed: &Bed<'_>) {
     ]);
     assert_eq!(
         said(&output),
-        "users: 3 written, 0 deleted; vhosts: 2 created; permissions: 3 set, 0 cleared\n"
+        "users: 3 written, 0 deleted; vhosts: 2 created; permissions: 3 set, 0 cleared\ngrid-verified\n"
     );
     let after = bed.broker.definitions();
     assert_eq!(exported("vhosts", &name, &after), before);
