@@ -218,14 +218,15 @@ END
   seen "neither that push nor needrestart restarted the container"
 
   [ $engine = podman ] || return 0
-  # Stages netavark's nftables driver, as on Debian 13, by its table.
   install_on box ufw
-  at box sh -ec 'nft add table inet netavark; ufw allow 22; ufw --force enable' >/dev/null 2>&1
+  at box sh -ec 'ufw allow 22; ufw --force enable' >/dev/null 2>&1
+  expect 0 reaches_outside
   grid 0 status --probe --exit-code
   says "ufw keeps its containers from other hosts"
   at box sh -c "$(grep -o 'ufw route allow from [0-9./]*' "$OUT")" >/dev/null
   grid 0 status --probe --exit-code
   silent ufw
+  expect 1 reaches_outside
   at box ufw disable >/dev/null
   seen "the probe named the rule that ufw lacked"
 }
