@@ -3,8 +3,9 @@
 
 use super::control::{DataControl, Observations};
 use super::inventory::Inventory;
-use crate::state::data::Place;
+use crate::state::data::{LiveCopy, Place};
 use crate::state::manifest::Step;
+use crate::store::State;
 use crate::types::ServiceName;
 
 impl DataControl<'_> {
@@ -16,17 +17,6 @@ impl DataControl<'_> {
         found: &Observations,
     ) {
         let provider = &self.service.name;
-        let is_running = |name: &&ServiceName| {
-            let mut held = inventory
-                .state
-                .fleet
-                .values()
-                .filter_map(|machine| machine.holds(name));
-            held.any(|held| {
-                held.bindings.contains_key(provider)
-                    && held.command(name, Step::Apply.name()).is_some()
-            })
-        };
         let copies = inventory.records.copies.iter();
         for copy in copies.filter(|copy| copy.place == *place) {
             let observation = found.get(&copy.database);
@@ -43,12 +33,33 @@ impl DataControl<'_> {
             }
             let datasets = inventory.datasets_of(copy);
             let consumers = datasets.iter().flat_map(|dataset| &dataset.consumers);
-            for consumer in consumers.filter(is_running) {
-                (self.note)(format!(
-                    "{} has no table, although {consumer} runs: {consumer} may keep its data elsewhere",
-                    copy.describe(provider)
-                ));
+            for consumer in consumers {
+                if let Some(text) = empty_database_note(inventory.state, provider, copy, consumer) {
+                    (self.note)(text);
+                }
             }
         }
     }
+}
+
+/// The note about `copy`, which has no table. `None` unless `consumer` runs.
+pub(crate) fn empty_database_note(
+    state: &State,
+    provider: &ServiceName,
+    copy: &LiveCopy,
+    consumer: &ServiceName,
+) -> Option<String> {
+    let mut held = state
+        .fleet
+        .values()
+        .filter_map(|machine| machine.holds(consumer));
+    let is_running = held.any(|held| {
+        held.bindings.contains_key(provider) && held.command(consumer, Step::Apply.name()).is_some()
+    });
+    is_running.then(|| {
+        format!(
+            "{} has no table, although {consumer} runs: {consumer} may keep its data elsewhere",
+            copy.describe(provider)
+        )
+    })
 }

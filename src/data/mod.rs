@@ -10,7 +10,7 @@ mod compression;
 mod consumers;
 mod control;
 pub(crate) mod decision;
-mod empty_databases;
+pub(crate) mod empty_databases;
 mod error;
 pub(crate) mod event;
 pub(crate) mod inventory;

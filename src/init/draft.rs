@@ -41,12 +41,19 @@ pub(crate) struct Dependencies {
     pub build: Vec<Command>,
 }
 
-#[derive(Default)]
 pub(crate) enum Check {
-    #[default]
-    HomePage,
+    /// A path that need not exist. `web.pages` tests the home page.
+    AnyAnswer(&'static str),
     Path(String),
     Image,
+    /// The balancer sends no request.
+    Connection,
+}
+
+impl Default for Check {
+    fn default() -> Self {
+        Self::AnyAnswer("/.grid/health")
+    }
 }
 
 #[derive(Default)]
@@ -61,6 +68,10 @@ pub(crate) struct Draft {
     pub precondition: Option<String>,
     /// The keys of `image`, with values in TOML. Without any, the project's files are delivered.
     pub image: Vec<(&'static str, String)>,
+    pub image_has_workers: bool,
+    pub image_has_redis: bool,
+    /// The key `files` in TOML, unless it delivers the whole project.
+    pub files: Option<String>,
     /// The files that belong to the developer's computer.
     pub excluded: Vec<String>,
     pub runtime: Vec<(&'static str, String)>,
@@ -81,6 +92,7 @@ pub(crate) struct Draft {
     secrets: BTreeMap<String, Secret>,
     env: Vec<(String, String)>,
     findings: Vec<Finding>,
+    tasks: BTreeSet<String>,
 }
 
 impl Draft {
@@ -93,7 +105,10 @@ impl Draft {
     }
 
     pub fn task(&mut self, text: impl Into<String>) {
-        self.findings.push(Finding::Task(text.into()));
+        let text = text.into();
+        if self.tasks.insert(text.clone()) {
+            self.findings.push(Finding::Task(text));
+        }
     }
 
     pub fn add_file(&mut self, path: &'static str, content: impl Into<String>) {
@@ -138,11 +153,6 @@ impl Draft {
     }
 
     pub fn finish(mut self, mesh: &MeshName, site: Site<'_>) -> Proposal {
-        if matches!(self.check, Check::HomePage) {
-            self.assume(
-                "a healthy application answers / with a page, a redirect or a request to log in",
-            );
-        }
         self.assume(format!(
             "ops@{} is your contact for Let's Encrypt, whose terms a push accepts",
             site.domain
@@ -233,7 +243,10 @@ impl Draft {
                 true => excluded,
                 false => format!("\n  {excluded},\n"),
             };
-            lines.push(format!(r#"files = [{{ path = ".", source = ".", gitignore = true, exclude = [{excluded}] }}]"#));
+            let project = format!(
+                r#"files = [{{ path = ".", source = ".", gitignore = true, exclude = [{excluded}] }}]"#
+            );
+            lines.push(self.files.clone().unwrap_or(project));
         } else {
             lines.push(format!("image = {}", table(self.image.iter().cloned())));
         }
@@ -300,16 +313,16 @@ impl Draft {
 
     fn exposure(&self, domain: &str) -> Vec<String> {
         let mut lines = match &self.check {
-            Check::HomePage => {
-                vec![r#"check = { http = "/", status = [200, 302, 303, 307, 401] }"#.to_owned()]
-            }
+            Check::AnyAnswer(path) => vec![format!(
+                r#"check = {{ http = "{path}", status = [200, 301, 302, 303, 307, 308, 401, 403, 404] }}  # or your health route"#
+            )],
             Check::Path(path) => vec![format!("check = {{ http = {} }}", string(path))],
-            Check::Image => Vec::new(),
+            Check::Image | Check::Connection => Vec::new(),
         };
         if self.starts_slowly {
             lines.push(r#"limits.check = "2m"  # the start is slow on a small machine"#.to_owned());
         }
-        let overlap = if self.is_exclusive {
+        let overlap = if self.is_exclusive || matches!(self.check, Check::Connection) {
             ""
         } else {
             ", overlap = true"

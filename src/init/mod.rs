@@ -11,6 +11,7 @@ mod pattern;
 mod project;
 pub(crate) mod recipe;
 mod recipes;
+mod stack;
 mod survey;
 mod variables;
 

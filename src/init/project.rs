@@ -110,6 +110,15 @@ impl Project {
         self.root.join(path).exists()
     }
 
+    pub fn is_file(&self, path: &str) -> bool {
+        self.root.join(path).is_file()
+    }
+
+    /// The name of the directory.
+    pub fn name(&self) -> Option<&str> {
+        self.root.file_name()
+    }
+
     pub fn has_code_in(&self, directory: &str) -> bool {
         self.files_in(directory)
             .any(|file| Language::of(file).is_some())

@@ -4,14 +4,15 @@ use camino::Utf8Path;
 
 use super::Site;
 use super::draft::{Command, Draft};
-use super::needs::{environment, processes, redis, storage};
+use super::needs::{compose_gaps, environment, health, processes, redis, storage};
 use super::project::Project;
-use super::recipes::{django, example, image, node, python, rails};
-use super::survey::Survey;
+use super::recipes::{django, example, image, node, python, rails, static_site};
+use super::stack::{self, Stack};
+use super::survey::{Image, Survey};
 use super::variables::Role;
 use crate::types::MeshName;
 
-pub(crate) const RECIPES: [&str; 5] = ["dockerfile", "django", "rails", "python", "node"];
+pub(crate) const RECIPES: [&str; 6] = ["dockerfile", "django", "rails", "python", "static", "node"];
 
 /// Stands for a command that only the user knows. `grid check` names it.
 pub(crate) const PLACEHOLDER: &str = "FILL-IN";
@@ -40,34 +41,41 @@ struct Recipe {
     name: &'static str,
     recognises: fn(&Survey) -> bool,
     declare: fn(&Survey, &str, &mut Draft),
-    command: fn(&str) -> Command,
+    /// `None` if none of the project's code runs after the build.
+    command: Option<fn(&str, &Survey) -> Command>,
 }
 
 /// The first that recognises a project is used.
-const NATIVE: [Recipe; 4] = [
+const NATIVE: [Recipe; 5] = [
     Recipe {
         name: "django",
         recognises: |survey| survey.django.is_some(),
         declare: django::declare,
-        command: python::command,
+        command: Some(|line, _| python::command(line)),
     },
     Recipe {
         name: "rails",
         recognises: rails::recognises,
         declare: |survey, _, draft| rails::declare(survey, draft),
-        command: rails::command,
+        command: Some(|line, _| rails::command(line)),
     },
     Recipe {
         name: "python",
         recognises: python::recognises,
         declare: |survey, _, draft| python::declare(survey, draft),
-        command: python::command,
+        command: Some(|line, _| python::command(line)),
+    },
+    Recipe {
+        name: "static",
+        recognises: static_site::recognises,
+        declare: static_site::declare,
+        command: None,
     },
     Recipe {
         name: "node",
         recognises: node::recognises,
         declare: |survey, _, draft| node::declare(survey, draft),
-        command: node::command,
+        command: Some(node::command),
     },
 ];
 
@@ -84,17 +92,24 @@ pub(crate) fn propose(
     let native = NATIVE
         .iter()
         .find(|recipe| is_allowed(recipe.name) && (recipe.recognises)(&survey));
-    let builds = image::candidates(&root);
-    let build = builds.first().filter(|build| {
-        is_allowed("dockerfile")
-            && (native.is_none() || prefers_image(&build.file, &survey, &mut draft))
-    });
-    if let Some(build) = build {
-        survey = Survey::new(&root, Some(build.clone()));
+    let builds = image::candidates(&root, &survey.compose);
+    let image = match builds.first() {
+        _ if !is_allowed("dockerfile") => None,
+        Some(build) => Some(Image::read(&root, build.clone())),
+        None => stack::published_image(&root, &survey.compose).map(Image::named),
+    };
+    let image =
+        image.filter(|image| native.is_none() || prefers_image(&root, image, &survey, &mut draft));
+    let mut runs_code = true;
+    if image.is_some() {
+        survey = Survey::new(&root, image);
         image::declare(&root, &survey, &builds, &mut draft);
     } else if let Some(recipe) = native {
         (recipe.declare)(&survey, site.domain, &mut draft);
-        processes::declare(&survey, recipe.command, &mut draft);
+        match recipe.command {
+            Some(command) => processes::declare(&survey, command, &mut draft),
+            None => runs_code = false,
+        }
     } else if let Some(name) = chosen {
         let mut causes = vec![format!(
             "found no {name} project in the directory {directory}"
@@ -104,17 +119,32 @@ pub(crate) fn propose(
     } else {
         example::declare(&survey, &mut draft);
     }
-    redis::declare(&survey, &mut draft);
-    storage::declare(&survey, &mut draft);
-    environment::declare(&survey, site.domain, &mut draft);
+    if runs_code {
+        processes::report(&survey, &mut draft);
+        health::declare(&survey, &mut draft);
+        redis::declare(&survey, &mut draft);
+        storage::declare(&survey, &mut draft);
+        environment::declare(&survey, site.domain, &mut draft);
+    }
+    compose_gaps::report(&root, &survey, &mut draft);
     for failure in root.take_failures() {
         draft.task(format!("{failure}; the declaration does not cover it"));
     }
     Ok(draft.finish(mesh, site))
 }
 
-/// Whether a project that another recipe recognises should run in the image of `file`.
-fn prefers_image(file: &str, survey: &Survey, draft: &mut Draft) -> bool {
+/// Whether a project that another recipe recognises should run in `image`.
+fn prefers_image(root: &Project, image: &Image, survey: &Survey, draft: &mut Draft) -> bool {
+    let Some(file) = image.build().map(|build| &build.file) else {
+        return false;
+    };
+    let stack = Stack::new(root, &survey.compose, Some(image));
+    let runs_development_server = stack
+        .web
+        .as_ref()
+        .is_some_and(|web| web.command_line().contains("runserver"));
+    let has_server =
+        image.stage.has_command() || (image.starts_itself(&stack) && !runs_development_server);
     let reads_url = survey
         .with_role(Role::Database("uri"))
         .any(|(_, variable)| variable.is_read);
@@ -123,6 +153,8 @@ fn prefers_image(file: &str, survey: &Survey, draft: &mut Draft) -> bool {
     } else if survey.django.is_some() && !reads_url {
         // The site could keep its data inside the container.
         "the settings ignore DATABASE_URL"
+    } else if survey.django.is_some() && !has_server {
+        "it has no start command"
     } else {
         return true;
     };

@@ -3,16 +3,17 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::formats::code::SourceFile;
-use super::formats::compose::{self, Build, Service};
+use super::formats::compose::{Build, Compose};
 use super::formats::django_settings::Settings;
 use super::formats::dockerfile::{Dockerfile, Stage, resolve};
 use super::formats::gemfile::Gemfile;
-use super::formats::hosting::{Hosting, Setting};
+use super::formats::hosting::Hosting;
 use super::formats::package_json::Package;
 use super::formats::prisma::Schema;
 use super::formats::requirements::Requirements;
 use super::pattern::Search as _;
 use super::project::{Project, parent};
+use super::stack::Stack;
 use super::variables::{self, Role, Variable};
 
 const MANIFESTS: &str = "package.json requirements* pyproject.toml Pipfile Gemfile";
@@ -24,6 +25,8 @@ pub(crate) struct Survey {
     pub project: Project,
     pub image: Option<Image>,
     pub hosting: Hosting,
+    pub compose: Compose,
+    pub stack: Stack,
     pub package: Package,
     pub requirements: Requirements,
     pub gemfile: Gemfile,
@@ -35,14 +38,44 @@ pub(crate) struct Survey {
     pub variables: BTreeMap<String, Variable>,
 }
 
+pub(crate) enum ImageSource {
+    Build(Build),
+    Name(String),
+}
+
 pub(crate) struct Image {
-    pub build: Build,
+    pub source: ImageSource,
     pub dockerfile: Dockerfile,
     pub stage: Stage,
 }
 
 impl Image {
-    fn read(root: &Project, mut build: Build) -> Self {
+    /// The contents of a published image are unknown.
+    pub fn named(name: &str) -> Self {
+        Self {
+            source: ImageSource::Name(name.to_owned()),
+            dockerfile: Dockerfile::default(),
+            stage: Stage::default(),
+        }
+    }
+
+    pub fn build(&self) -> Option<&Build> {
+        match &self.source {
+            ImageSource::Build(build) => Some(build),
+            ImageSource::Name(_) => None,
+        }
+    }
+
+    pub fn starts_itself(&self, stack: &Stack) -> bool {
+        self.build().is_none()
+            || self.stage.has_command()
+            || stack
+                .web
+                .as_ref()
+                .is_some_and(|web| !web.command_line().is_empty())
+    }
+
+    pub fn read(root: &Project, mut build: Build) -> Self {
         let dockerfile = Dockerfile::parse(&root.read(&build.file));
         build.target = build.target.or(dockerfile.production_target());
         let stage = dockerfile.stage(build.target.as_deref());
@@ -50,7 +83,7 @@ impl Image {
             .inspect_err(|cause| root.fail(&build.file, cause))
             .unwrap_or_default();
         Self {
-            build,
+            source: ImageSource::Build(build),
             dockerfile,
             stage,
         }
@@ -58,19 +91,19 @@ impl Image {
 }
 
 impl Survey {
-    /// With `build`, the application runs in that image.
-    pub fn new(root: &Project, build: Option<Build>) -> Self {
-        let project = application_directory(root, build.as_ref());
-        let services = compose::read(root);
-        let mut hosting = Hosting::read(root);
-        hosting
-            .servers
-            .extend(services.iter().map(|service| service.image.clone()));
-        match &build {
-            Some(build) => add_compose(&mut hosting, root, &services, build),
-            None => hosting.add_process_managers(root),
-        }
-        let django = Settings::read(&project);
+    /// With `image`, the application runs in it.
+    pub fn new(root: &Project, image: Option<Image>) -> Self {
+        let project = application_directory(root, image.as_ref().and_then(Image::build));
+        let compose = Compose::read(root);
+        let stack = Stack::new(root, &compose, image.as_ref());
+        let hosting = read_hosting(root, &compose, &stack, image.as_ref());
+        let django = Settings::read(&project, stated_settings(&hosting, image.as_ref()));
+        let installed = Vec::from_iter(
+            image
+                .iter()
+                .flat_map(|image| image.dockerfile.requirements_files()),
+        );
+        let requirements = Requirements::read(&project, &installed);
         let mut sources = project.sources();
         sources.retain(|file| {
             !django
@@ -78,9 +111,11 @@ impl Survey {
                 .is_some_and(|settings| settings.is_alternative(&file.path))
         });
         let mut survey = Self {
-            image: build.map(|build| Image::read(root, build)),
+            image,
+            compose,
+            stack,
             package: Package::read(&project),
-            requirements: Requirements::read(&project),
+            requirements,
             gemfile: Gemfile::read(&project),
             prisma: Schema::find(&sources),
             libraries: BTreeSet::new(),
@@ -91,7 +126,7 @@ impl Survey {
             sources,
         };
         survey.libraries = survey.list_libraries();
-        survey.variables = variables::collect(root, &survey, &services);
+        survey.variables = variables::collect(root, &survey);
         survey
     }
 
@@ -157,64 +192,39 @@ fn application_directory(root: &Project, build: Option<&Build>) -> Project {
     }
 }
 
-/// Adds the Compose services that run the application's image.
-fn add_compose(hosting: &mut Hosting, root: &Project, services: &[Service], build: &Build) {
-    let is_built = |service: &Service| {
-        service
-            .build
-            .as_ref()
-            .is_some_and(|it| it.file == build.file)
-    };
-    let uncertain = compose::read_all(root).into_iter().filter(|service| {
-        is_built(service) && (service.has_profile || service.is_for_development(root))
-    });
-    let commands = uncertain.filter_map(|service| Some((service.name, service.command?)));
-    hosting.uncertain_commands.extend(commands);
-    let tag = services
+fn read_hosting(
+    root: &Project,
+    compose: &Compose,
+    stack: &Stack,
+    image: Option<&Image>,
+) -> Hosting {
+    let mut hosting = Hosting::read(root);
+    let started = compose
+        .services
         .iter()
-        .find(|it| is_built(it) && !it.image.is_empty())
-        .map(|it| &it.image);
-    let own = services
-        .iter()
-        .filter(|it| (is_built(it) || Some(&it.image) == tag) && !it.is_for_development(root));
-    let mut own = Vec::from_iter(own);
-    own.sort_by_key(|service| (service.ports.is_empty(), service.command.is_some()));
-    let Some((web, others)) = own.split_first() else {
-        return;
-    };
-    hosting.ports.extend(&web.ports);
-    hosting.health_path = hosting.health_path.take().or(web.health_path.clone());
-    hosting.web = hosting.web.take().or(web.command.clone());
-    let directories = web.mounts.iter().filter(|mount| {
-        !mount
-            .target
-            .has_match(r"\w\.\w+$|node_modules|^/(?:etc|tmp|run|dev)\b|static")
-    });
+        .filter(|service| !service.has_profile);
     hosting
-        .volumes
-        .extend(directories.map(|mount| mount.target.clone()));
-    for (name, value) in &web.environment {
-        let is_required = value.has_match(r"^\$\{\w+:?\?");
-        let value = value.capture(r"^\$\{\w+:?-([^}]*)\}$").unwrap_or(value);
-        let is_other_service =
-            name.contains("HOST") && services.iter().any(|service| service.name == value);
-        let value = if is_other_service { "" } else { value }.to_owned();
-        hosting.settings.push(Setting {
-            name: name.clone(),
-            value,
-            is_required,
-            is_generated: false,
-        });
+        .servers
+        .extend(started.map(|service| service.image.clone()));
+    stack.add_settings(&mut hosting);
+    // A Procfile is written for a buildpack, and says nothing about an image that starts itself.
+    if !image.is_some_and(|image| image.starts_itself(stack)) {
+        hosting.adopt_procfile();
     }
-    let has_workers = !hosting.workers.is_empty();
-    for (name, command) in others
+    if image.is_none() {
+        hosting.add_process_managers(root);
+    }
+    hosting
+}
+
+fn stated_settings<'a>(hosting: &'a Hosting, image: Option<&'a Image>) -> Option<&'a str> {
+    let name = "DJANGO_SETTINGS_MODULE";
+    let setting = hosting
+        .settings
         .iter()
-        .filter_map(|service| Some((&service.name, service.command.clone()?)))
-    {
-        if name.has_match("migrat|prestart|release|init|setup") {
-            hosting.release.get_or_insert(command);
-        } else if !has_workers && !name.has_match("test|seed|lint|flower") {
-            hosting.workers.insert(name.clone(), command);
-        }
-    }
+        .rfind(|setting| setting.name == name && !setting.is_unresolved);
+    setting
+        .map(|setting| &setting.value)
+        .or_else(|| image?.stage.environment.get(name))
+        .map(String::as_str)
 }

@@ -1,4 +1,5 @@
 //! Reads YAML as Ansible does: with the scalars of YAML 1.1, merge keys, and the tags `!vault` and `!unsafe`.
+//! Also reads it as Compose does.
 
 use std::collections::HashMap;
 use std::sync::LazyLock;
@@ -116,7 +117,55 @@ struct Size {
     depth: usize,
 }
 
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) enum Dialect {
+    Ansible,
+    /// The scalars of YAML 1.2. A value with the tag `!reset` or `!override` becomes a map with that key.
+    Compose,
+}
+
+impl Dialect {
+    fn scalar(self, text: &str) -> Data {
+        match (self, plain_scalar(text)) {
+            (Self::Ansible, value) | (_, value @ Data::Null) => value,
+            (_, Data::Bool(flag)) if text.eq_ignore_ascii_case(&flag.to_string()) => {
+                Data::Bool(flag)
+            }
+            // Compose keeps the integers of YAML 1.1, except those in base 60.
+            (_, value @ Data::Integer(_)) if !text.contains(':') => value,
+            _ => {
+                let octal = text
+                    .strip_prefix("0o")
+                    .and_then(|digits| i64::from_str_radix(digits, 8).ok());
+                // An integer that is too long would lose digits as a float.
+                let float = text
+                    .parse::<f64>()
+                    .ok()
+                    .filter(|number| number.abs() < 1e15);
+                octal
+                    .map(Data::Integer)
+                    .or(float.map(Data::Float))
+                    .unwrap_or_else(|| Data::Text(text.to_owned()))
+            }
+        }
+    }
+
+    fn merge_tag(self, suffix: Option<&str>) -> Option<String> {
+        let suffix = suffix
+            .filter(|suffix| self == Self::Compose && matches!(*suffix, "reset" | "override"))?;
+        Some(format!("!{suffix}"))
+    }
+}
+
+fn tagged(tag: Option<String>, value: Data) -> Data {
+    match tag {
+        Some(tag) => Data::Map(vec![(tag, value)]),
+        None => value,
+    }
+}
+
 struct Collection {
+    tag: Option<String>,
     is_map: bool,
     anchor: usize,
     /// For a map, keys and values in turn.
@@ -127,6 +176,10 @@ struct Collection {
 
 /// Reads one document. An empty one is [`Data::Null`].
 pub(crate) fn read(text: &str) -> Result<Data, SyntaxError> {
+    read_as(text, Dialect::Ansible)
+}
+
+pub(crate) fn read_as(text: &str, dialect: Dialect) -> Result<Data, SyntaxError> {
     let (mut open, mut anchors) = (Vec::<Collection>::new(), HashMap::new());
     let (mut total, mut root) = (Size::default(), None);
     for event in Parser::new_from_str(text) {
@@ -142,8 +195,9 @@ pub(crate) fn read(text: &str) -> Result<Data, SyntaxError> {
             .last()
             .is_some_and(|parent| parent.is_map && parent.items.len().is_multiple_of(2));
         let (value, anchor, size) = match event {
-            Event::SequenceStart(_, anchor, _) | Event::MappingStart(_, anchor, _) => {
+            Event::SequenceStart(_, anchor, ref tag) | Event::MappingStart(_, anchor, ref tag) => {
                 open.push(Collection {
+                    tag: dialect.merge_tag(tag.as_ref().map(|tag| tag.suffix())),
                     is_map: matches!(event, Event::MappingStart(..)),
                     anchor,
                     items: Vec::new(),
@@ -163,7 +217,7 @@ pub(crate) fn read(text: &str) -> Result<Data, SyntaxError> {
                     true => merged(done.items).map_err(error)?,
                     false => Data::List(done.items),
                 };
-                (value, done.anchor, size)
+                (tagged(done.tag, value), done.anchor, size)
             }
             Event::Scalar(text, style, anchor, tag) => {
                 let size = Size {
@@ -172,15 +226,17 @@ pub(crate) fn read(text: &str) -> Result<Data, SyntaxError> {
                     depth: 0,
                 };
                 (total.values, total.bytes) = (total.values + 1, total.bytes + size.bytes);
-                let value = match tag.as_ref().map(|tag| tag.suffix()) {
+                let suffix = tag.as_ref().map(|tag| tag.suffix());
+                let merge_tag = dialect.merge_tag(suffix);
+                let value = match suffix.filter(|_| merge_tag.is_none()) {
                     Some("vault" | "vault-encrypted") => Data::Encrypted,
                     Some("unsafe") => Data::Literal(text.into_owned()),
-                    Some("int" | "float" | "bool" | "null") => plain_scalar(&text),
-                    None if style == ScalarStyle::Plain && !is_key => plain_scalar(&text),
+                    Some("int" | "float" | "bool" | "null") => dialect.scalar(&text),
+                    None if style == ScalarStyle::Plain && !is_key => dialect.scalar(&text),
                     None | Some("str") => Data::Text(text.into_owned()),
                     Some(_) => return Err(error("unsupported tag")),
                 };
-                (value, anchor, size)
+                (tagged(merge_tag, value), anchor, size)
             }
             Event::Alias(anchor) => {
                 let (value, size): &(Data, Size) = anchors

@@ -1,9 +1,12 @@
 //! `grid init` recognises a project. The beds `django`, `rails` and `express` deploy its declarations.
 
+mod compose;
+mod django;
 mod images;
 mod libraries;
 mod limits;
 mod services;
+mod static_sites;
 mod variables;
 mod versions;
 

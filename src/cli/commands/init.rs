@@ -29,8 +29,8 @@ use crate::types::MeshName;
     grid init ops/mesh --name prod\n  \
         grid init --inventory hosts.ini\n  \
         ansible-inventory -i aws_ec2.yml --list | grid init --inventory -\n\n\
-        With --host and --domain, recognises a Dockerfile or a Django, Rails, Python or Node project, and declares it \
-        for production. A Django project also gets a settings module that imports its own.\n\n\
+        With --host and --domain, recognises a Dockerfile, a static site, or a Django, Rails, Python or Node project, \
+        and declares it for production. A Django project also gets a settings module that imports its own.\n\n\
         Writes mesh.toml, its JSON Schema for your editor, and a .gitignore. If you have no identity (the \
         private key that decrypts the store), creates one in ~/.config/grid/identity.txt, readable only by you: back \
         it up. Existing files are never overwritten.")]

@@ -25,8 +25,6 @@ pub(crate) struct Stage {
     pub environment: BTreeMap<String, String>,
     pub entrypoint: Vec<String>,
     pub command: Vec<String>,
-    /// The sources of `COPY` and `ADD`, in the context or in another stage.
-    pub copied: Vec<String>,
     expanded_bytes: usize,
 }
 
@@ -111,6 +109,20 @@ impl Dockerfile {
         Ok(stage)
     }
 
+    /// The files from which any stage installs Python libraries.
+    pub fn requirements_files(&self) -> BTreeSet<&str> {
+        let all = self
+            .sections
+            .iter()
+            .flat_map(|section| &section.instructions);
+        all.flat_map(|instruction| {
+            instruction
+                .arguments
+                .captures(r"pip3? [^&;]*-r +[./]*([\w./-]+\.txt)")
+        })
+        .collect()
+    }
+
     /// The literal paths that any stage copies from the build context.
     pub fn context_paths(&self) -> BTreeSet<String> {
         let all = self
@@ -177,6 +189,10 @@ impl Instruction {
 }
 
 impl Stage {
+    pub fn has_command(&self) -> bool {
+        !self.command.is_empty() || !self.entrypoint.is_empty()
+    }
+
     fn apply(&mut self, instruction: &Instruction) -> Result<(), ExpansionError> {
         match instruction.keyword.as_str() {
             keyword @ ("ARG" | "ENV") => {
@@ -212,7 +228,7 @@ impl Stage {
             }
             "ENTRYPOINT" => self.entrypoint = instruction.words(),
             "CMD" => self.command = instruction.words(),
-            _ => self.copied.extend(instruction.sources()),
+            _ => {}
         }
         Ok(())
     }

@@ -2,14 +2,14 @@
 
 use serde_json::Value;
 
-use crate::types::yaml_reader::{self, Data};
+use crate::types::yaml_reader::{self, Data, Dialect};
 
 /// The extension selects the syntax. An error does not quote the text, which may have passwords.
 pub(crate) fn parse(path: &str, text: &str) -> Result<Value, String> {
     match path.rsplit('.').next() {
         _ if text.trim().is_empty() => Ok(Value::Null),
         Some("json") => serde_json::from_str(text).map_err(|error| error.to_string()),
-        Some("yml" | "yaml") => yaml_reader::read(text)
+        Some("yml" | "yaml") => yaml_reader::read_as(text, Dialect::Compose)
             .map(from_yaml)
             .map_err(|error| error.to_string()),
         _ => toml::from_str(text).map_err(|error| error.message().to_owned()),
@@ -21,7 +21,7 @@ fn from_yaml(data: Data) -> Value {
         Data::Null | Data::Encrypted => Value::Null,
         Data::Bool(value) => value.into(),
         Data::Integer(value) => value.into(),
-        Data::Float(value) => value.into(),
+        Data::Float(value) => value.to_string().into(),
         Data::Text(text) | Data::Literal(text) => text.into(),
         Data::List(items) => items.into_iter().map(from_yaml).collect(),
         Data::Map(entries) => entries

@@ -17,8 +17,8 @@ pub(crate) struct Hosting {
     /// Runs once, after the first deploy.
     pub first_run: Option<String>,
     pub workers: BTreeMap<String, String>,
-    /// The commands of the Compose services that production may not use: those with a profile or with mounted code.
-    pub uncertain_commands: BTreeMap<String, String>,
+    /// The lines of the Procfile, unless they have been adopted.
+    pub procfile: BTreeMap<String, String>,
     pub settings: Vec<Setting>,
     /// The names of add-ons, or of the images of other services.
     pub servers: Vec<String>,
@@ -36,6 +36,8 @@ pub(crate) struct Setting {
     pub value: String,
     pub is_required: bool,
     pub is_generated: bool,
+    /// The value refers to a variable that has none.
+    pub is_unresolved: bool,
 }
 
 impl Hosting {
@@ -62,8 +64,16 @@ impl Hosting {
     fn add_procfile(&mut self, text: &str) {
         for (name, command) in text.lines().filter_map(|line| line.split_once(':')) {
             if name.trim().has_match(r"^[\w-]+$") && !command.trim().is_empty() {
-                self.add_process(name.trim(), command.trim().to_owned());
+                self.procfile
+                    .insert(name.trim().to_owned(), command.trim().to_owned());
             }
+        }
+    }
+
+    /// Makes the Procfile's commands those of production.
+    pub fn adopt_procfile(&mut self) {
+        for (name, command) in std::mem::take(&mut self.procfile) {
+            self.add_process(&name, command);
         }
     }
 
@@ -74,6 +84,7 @@ impl Hosting {
                 value: entry.text("").or(entry.text("/value")).unwrap_or_default(),
                 is_required: entry.get("required") != Some(&Value::Bool(false)),
                 is_generated: entry.get("generator").is_some(),
+                is_unresolved: false,
             });
         }
         let addons = app.items("/addons").iter();

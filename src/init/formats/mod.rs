@@ -10,6 +10,7 @@ pub(super) mod gemfile;
 pub(super) mod hosting;
 pub(super) mod package_json;
 pub(super) mod prisma;
+mod python_paths;
 pub(super) mod requirements;
 pub(super) mod variable_reads;
 pub(super) mod versions;

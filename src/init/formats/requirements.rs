@@ -30,11 +30,15 @@ pub(crate) struct Requirements {
 }
 
 impl Requirements {
-    pub fn read(project: &Project) -> Self {
+    /// `installed` has the files that the project's image installs.
+    pub fn read(project: &Project, installed: &[&str]) -> Self {
         let pyproject = project.document("pyproject.toml");
         let uses_poetry = pyproject.pointer("/tool/poetry/dependencies").is_some();
         let has_libraries = uses_poetry || pyproject.pointer("/project/dependencies").is_some();
-        let source = project.delivered(SOURCES).into_iter().next();
+        let source = match installed {
+            [file] if project.has(file) => Some((*file).to_owned()),
+            _ => project.delivered(SOURCES).into_iter().next(),
+        };
         let source = source.or(has_libraries.then(|| "pyproject.toml".to_owned()));
         let python_range = pyproject
             .text("/project/requires-python")

@@ -10,8 +10,12 @@ const CONTEXT_BYTES: usize = 400;
 pub(crate) struct Read {
     /// The application fails to start without a value.
     pub is_required: bool,
-    /// Empty if the fallback is not a literal.
-    pub fallback: Option<String>,
+    pub fallback: Option<Fallback>,
+}
+
+pub(crate) enum Fallback {
+    Literal(String),
+    Expression,
 }
 
 /// A word in capitals, with the code around it.
@@ -238,22 +242,25 @@ fn until<'a>(text: &'a str, ends: &[char]) -> &'a str {
 }
 
 /// The fallback after `||`, `??` or `or`, or in Ruby's block.
-fn alternative(text: &str) -> Option<String> {
+fn alternative(text: &str) -> Option<Fallback> {
     let rest = ["||", "??", "?:", "or ", "{ "]
         .iter()
         .find_map(|operator| text.trim_start().strip_prefix(operator));
     rest.map(literal)
 }
 
-/// The string, number or boolean at the start of an expression, or else nothing.
-fn literal(expression: &str) -> String {
+/// The string, number or boolean at the start of an expression.
+fn literal(expression: &str) -> Fallback {
     let text = expression.trim_start_matches([' ', '\n', '\\']);
     let value = match text.split_at_checked(1) {
         Some((quote @ ("\"" | "'" | "`"), rest)) => rest.split(quote).next(),
+        _ if text.has_match(r"\A(?:None|nil|null|undefined)\b") => Some(""),
         _ => text
             .split(|c| !is_word(c))
             .next()
             .filter(|word| word.has_match(r"(?i)^(?:\d+|true|false)$")),
     };
-    value.unwrap_or_default().to_owned()
+    value.map_or(Fallback::Expression, |text| {
+        Fallback::Literal(text.to_owned())
+    })
 }

@@ -77,11 +77,16 @@ impl Range {
         Self(text.split("||").map(alternative).collect())
     }
 
+    pub fn admits_newest(&self, series: &str) -> bool {
+        let newest = newest(series);
+        self.0
+            .iter()
+            .any(|all| all.iter().all(|it| it.matches(&newest)))
+    }
+
     /// Whether the newest release of a series like `3.13` fits, or a release of it that the range names.
     pub fn admits(&self, series: &str) -> bool {
-        let mut numbers = series.split('.').filter_map(|number| number.parse().ok());
-        let mut next = || numbers.next().unwrap_or(u64::MAX);
-        let newest = Version::new(next(), next(), next());
+        let newest = newest(series);
         self.0.iter().any(|all| {
             let named = all
                 .first()
@@ -94,6 +99,12 @@ impl Range {
                 .any(|version| all.iter().all(|it| it.matches(version)))
         })
     }
+}
+
+fn newest(series: &str) -> Version {
+    let mut numbers = series.split('.').filter_map(|number| number.parse().ok());
+    let mut next = || numbers.next().unwrap_or(u64::MAX);
+    Version::new(next(), next(), next())
 }
 
 fn comparator(text: &str) -> Option<Comparator> {

@@ -221,6 +221,15 @@ fn place_sqlite(name: &str, variable: &Variable, survey: &Survey, draft: &mut Dr
         storage::keep(parent(path), survey, draft);
         return draft.set(name, value);
     }
+    if let Some(volume) = storage::stated_volume(parent(path), survey)
+        .filter(|volume| storage::can_keep(volume, survey))
+    {
+        storage::keep(volume, survey, draft);
+        return draft.set(
+            name,
+            &value.replacen(path, &format!("{volume}/{}", file_name(path)), 1),
+        );
+    }
     let directory = if survey.project.has("data") {
         "sqlite"
     } else {

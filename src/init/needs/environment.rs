@@ -1,11 +1,13 @@
 //! Accounts for each variable that no other decision has set.
 
+use std::collections::BTreeMap;
+
 use super::database::Engine;
-use super::listed;
+use super::{MAX_LISTED, listed};
 use crate::init::draft::{Draft, Secret};
 use crate::init::pattern::Search as _;
 use crate::init::survey::Survey;
-use crate::init::variables::{Role, Variable, is_confidential};
+use crate::init::variables::{Role, Variable, is_confidential, is_site_address};
 
 const CONSTANT_KEY: &str =
     r#"\b(?:secret:|secret_key *=|(?:SECRET_KEY|JWT_SECRET)['"\]]* *=) *b?['"][^'"]+['"]"#;
@@ -13,6 +15,12 @@ const CONSTANT_KEY: &str =
 /// A bare number under any other name may be a code that grants access.
 const QUANTITY: &str = r"(?x) PORT|TIME|TTL|LIFE|EXPIR|AGE$|INTERVAL|DELAY|DURATION|WINDOW|SECONDS|MINUTES|HOURS|DAYS|_MS$
     | SIZE|LENGTH|BYTES|MAX|MIN|LIMIT|COUNT|RATE|ROUNDS|COST|RETR|ATTEMPTS|POOL|WORKERS|THREADS|CONCURRENCY|PER_";
+
+const DEVELOPMENT: &str =
+    r"(?i)^(?:[\w.]+\.)?(?:dev|devel|develop|development|testing)(?:config|settings)?$";
+/// These words suggest development only in a variable that selects the settings.
+const LOCAL_PROFILE: &str = r"(?i)^(?:[\w.]+\.)?(?:default|local|test|debug)(?:config|settings)?$";
+const SELECTOR: &str = "(?:ENV|ENVIRONMENT|CONFIG|CONFIGURATION|SETTINGS|PROFILES?|MODE|STAGE)$";
 
 enum Source {
     Generated,
@@ -26,11 +34,17 @@ enum Source {
 
 pub(crate) fn declare(survey: &Survey, domain: &str, draft: &mut Draft) {
     let (mut from_owner, mut from_example, mut open) = (Vec::new(), Vec::new(), Vec::new());
+    let mut doubts = BTreeMap::<_, Vec<_>>::new();
     for (name, variable) in &survey.variables {
         if draft.is_set(name) || is_bound(name, draft) {
             continue;
         }
-        match source(name, variable, domain) {
+        let source = source(name, variable, survey, domain);
+        let doubt = doubt(name, variable, &source, domain);
+        if let Some(text) = doubt {
+            doubts.entry(text).or_default().push(name);
+        }
+        match source {
             Source::Generated => draft.set_secret(name, name, Secret::Generated),
             Source::Text(text) => draft.set(name, &text),
             Source::Example(text) => {
@@ -43,11 +57,16 @@ pub(crate) fn declare(survey: &Survey, domain: &str, draft: &mut Draft) {
             }
             Source::Unset => {
                 draft.optional_variables.push(name.clone());
-                if may_be_needed(name, variable) {
+                if doubt.is_none() && may_be_needed(name, variable) {
                     open.push(name);
                 }
             }
             Source::Elsewhere => {}
+        }
+    }
+    for (text, names) in doubts {
+        for names in names.chunks(MAX_LISTED) {
+            draft.task(format!("set {} for production: {text}", listed(names)));
         }
     }
     report_constant_keys(survey, draft);
@@ -75,6 +94,55 @@ pub(crate) fn declare(survey: &Survey, domain: &str, draft: &mut Draft) {
             listed(open)
         ));
     }
+}
+
+fn suggests_development(name: &str, value: &str) -> bool {
+    value.has_match(DEVELOPMENT) || (name.has_match(SELECTOR) && value.has_match(LOCAL_PROFILE))
+}
+
+/// The reason to ask about the value that production would get.
+fn doubt(name: &str, variable: &Variable, source: &Source, domain: &str) -> Option<&'static str> {
+    let value = match source {
+        Source::Text(text) => text.as_str(),
+        Source::Generated | Source::Example(_) | Source::Owner => return None,
+        _ if variable.role == Role::Irrelevant => return None,
+        _ if variable.is_unresolved => {
+            return Some("Compose takes the value from a variable without a default");
+        }
+        _ if variable.production.is_some() && variable.role != Role::Debug => {
+            return Some("the project's value seems to be private, or to suit only its own setup");
+        }
+        _ if variable.is_in_env_file => {
+            return Some("only the name is taken from Compose's `env_file`");
+        }
+        _ if variable.image.is_none() && has_unknown_default(variable) => {
+            return Some("the default is an expression, which may not suit it");
+        }
+        _ if variable.role == Role::Mode && variable.built_in().is_none() => {
+            return Some("no file has the value");
+        }
+        _ => variable.built_in()?,
+    };
+    if suggests_development(name, value) || value.has_match(r"^https?://(?:localhost|127\.0\.0\.1)")
+    {
+        Some("the default suggests development")
+    } else if is_site_address(name) && value.has_match(r"\w\.[a-z]{2}") && !value.contains(domain) {
+        Some("the default names another site")
+    } else if name.contains("TRUST_PROXY") && value.has_match("(?i)^(?:false|0)$") {
+        Some("the application runs behind a proxy")
+    } else {
+        None
+    }
+}
+
+/// Such a default may be right, and another value may not even have the right form.
+fn has_unknown_default(variable: &Variable) -> bool {
+    variable.has_computed_fallback
+        && match variable.role {
+            Role::Mode | Role::Debug => variable.deployed().or(variable.built_in()).is_none(),
+            Role::SiteHost | Role::SiteUrl => variable.values().next().is_none(),
+            _ => false,
+        }
 }
 
 /// Whether an environment file lists a variable that has no default. Libraries often read their keys themselves.
@@ -127,10 +195,22 @@ fn is_bound(name: &str, draft: &Draft) -> bool {
     }
 }
 
-fn source(name: &str, variable: &Variable, domain: &str) -> Source {
+fn source(name: &str, variable: &Variable, survey: &Survey, domain: &str) -> Source {
     let value = variable.values().next().unwrap_or_default();
+    let is_in_compose = survey
+        .stack
+        .web
+        .as_ref()
+        .is_some_and(|web| web.environment.contains_key(name));
     match variable.role {
+        Role::Irrelevant if is_in_compose && !name.ends_with("PORT") && !is_confidential(name) => {
+            plain_source(name, variable, survey)
+        }
         Role::Irrelevant => Source::Elsewhere,
+        Role::SiteHost if survey.django.is_some() && name.ends_with("ALLOWED_HOSTS") => {
+            Source::Text(domain.to_owned())
+        }
+        _ if has_unknown_default(variable) && !variable.is_required => Source::Unset,
         Role::SigningKey => Source::Generated,
         Role::SiteHost => Source::Text(domain.to_owned()),
         Role::SiteUrl => {
@@ -139,8 +219,12 @@ fn source(name: &str, variable: &Variable, domain: &str) -> Source {
                 .unwrap_or_default();
             Source::Text(format!("https://{domain}{path}"))
         }
-        Role::Mode if value.has_match("^(?:dev|prod)$") => Source::Text("prod".to_owned()),
-        Role::Mode => Source::Text("production".to_owned()),
+        Role::Mode => mode_source(name, variable, survey),
+        Role::Debug
+            if variable.production.is_some() && value.has_match("(?i)^(?:false|0|off|no)$") =>
+        {
+            Source::Text(value.to_owned())
+        }
         Role::Debug => match variable.built_in() {
             Some("True") => Source::Text("False".to_owned()),
             Some("true") => Source::Text("false".to_owned()),
@@ -149,10 +233,33 @@ fn source(name: &str, variable: &Variable, domain: &str) -> Source {
             _ => Source::Unset,
         },
         Role::Other if is_confidential(name) => confidential_source(variable),
-        Role::Other => plain_source(name, variable),
+        Role::Other => plain_source(name, variable, survey),
         // These belong to a server that is not declared.
         _ if variable.is_required && variable.image.is_none() => Source::Owner,
         _ => Source::Unset,
+    }
+}
+
+/// The project's own word for production: in its deployment, its default, or the code that reads the variable.
+fn mode_source(name: &str, variable: &Variable, survey: &Survey) -> Source {
+    let stated = variable
+        .deployed()
+        .filter(|value| !variable.is_unresolved && !suggests_development(name, value));
+    let conventional = name
+        .has_match("^(?:RACK|RAILS|FLASK)_ENV$")
+        .then_some("production");
+    let in_code = survey.search(name, r#"(?i)['"](prod|production)['"]"#);
+    let named = variable
+        .values()
+        .find(|value| value.has_match("(?i)^prod(?:uction)?$"));
+    match stated
+        .or(conventional)
+        .or(named)
+        .or(in_code.first().copied())
+    {
+        Some(value) => Source::Text(value.to_owned()),
+        None if variable.is_required => Source::Owner,
+        None => Source::Unset,
     }
 }
 
@@ -170,9 +277,20 @@ fn confidential_source(variable: &Variable) -> Source {
     }
 }
 
-fn plain_source(name: &str, variable: &Variable) -> Source {
+fn plain_source(name: &str, variable: &Variable, survey: &Survey) -> Source {
+    let is_other_service = |value: &str| {
+        let host = value
+            .capture(r"^([\w-]+):\d+$")
+            .or(name.has_match("HOST|SERVER|ADDR").then_some(value));
+        survey
+            .compose
+            .services
+            .iter()
+            .any(|service| Some(service.name.as_str()) == host)
+    };
     let is_portable = |value: &&String| {
-        !value.has_match(r"\$|://[^/]*@|://[\w-]+(?:[:/]|$)|localhost|127\.0\.0\.1|^dev(?:elopment)?$|[\w+]{32}|[\x00-\x1f]")
+        !variable.is_unresolved && !is_other_service(value)
+   && !value.has_match(r"\$[{A-Z]|://[^/]*@|://[\w-]+(?:[:/]|$)|localhost|127\.0\.0\.1|^dev(?:elopment)?$|[\w+]{32}|[\x00-\x1f]")
     };
     // Switches in an example often enable aids for development.
     let is_harmless = |value: &&String| {
@@ -183,6 +301,8 @@ fn plain_source(name: &str, variable: &Variable) -> Source {
     let lacks_value = variable.is_required || (variable.is_read && variable.fallback.is_none());
     if let Some(value) = variable.production.as_ref().filter(is_portable) {
         Source::Text(value.clone())
+    } else if variable.is_cleared {
+        Source::Text(String::new())
     } else if variable.image.is_some() {
         Source::Elsewhere
     } else if let Some(value) = variable

@@ -1,7 +1,9 @@
 //! Decisions that are the same in every language. Each module answers one question from the survey.
 
+pub(super) mod compose_gaps;
 pub(super) mod database;
 pub(super) mod environment;
+pub(super) mod health;
 pub(super) mod processes;
 pub(super) mod redis;
 pub(super) mod runtime;

@@ -20,6 +20,9 @@ const JOB_LIBRARIES: &[&str] = &[
 ];
 
 pub(crate) fn declare(survey: &Survey, draft: &mut Draft) {
+    if draft.image_has_redis {
+        return draft.found("a Redis server inside the image");
+    }
     let has_client = survey.libraries.iter().any(|name| {
         name.has_match("redis|valkey|^(?:sidekiq|bull|bullmq|rq|django-rq|resque)$")
             && !name.contains("upstash")

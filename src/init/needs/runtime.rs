@@ -43,6 +43,16 @@ const NEWER_FRAMEWORKS: [(&str, u64); 9] = [
     ("vite", 7),
 ];
 
+struct Demands<'a> {
+    /// The project's own range.
+    range: &'a str,
+    /// Whether the installer refuses a release outside that range.
+    is_enforced: bool,
+    /// The range that the installer itself runs on.
+    installer: &'a str,
+    libraries: Vec<Range>,
+}
+
 pub(crate) fn python(survey: &Survey, draft: &mut Draft) {
     let locked = survey
         .requirements
@@ -64,12 +74,17 @@ pub(crate) fn python(survey: &Survey, draft: &mut Draft) {
         draft.task(".python-version asks for another interpreter than CPython, which `runtime` lacks: use a Dockerfile, or confirm CPython");
     }
     let libraries = Vec::from_iter((django >= Some(6)).then(|| Range::parse(">=3.12")));
-    PYTHON.declare(
-        survey.requirements.python_range.as_deref(),
-        &libraries,
-        survey,
-        draft,
-    );
+    let demands = Demands {
+        range: survey
+            .requirements
+            .python_range
+            .as_deref()
+            .unwrap_or_default(),
+        is_enforced: true,
+        installer: "",
+        libraries,
+    };
+    PYTHON.declare(&demands, survey, draft);
 }
 
 pub(crate) fn node(survey: &Survey, draft: &mut Draft) {
@@ -86,22 +101,50 @@ pub(crate) fn node(survey: &Survey, draft: &mut Draft) {
     if NEWER_FRAMEWORKS.iter().any(is_newer) {
         libraries.push(Range::parse(">=20.19"));
     }
-    if !NODE.declare(package.node_range.as_deref(), &libraries, survey, draft) {
+    let installer = package.installer(&survey.project).unwrap_or_default();
+    let demands = Demands {
+        range: package.node_range.as_deref().unwrap_or_default(),
+        is_enforced: !installer.is_empty()
+            || survey
+                .project
+                .code(".npmrc")
+                .has_match("^engine-strict *= *true"),
+        installer: match installer.split('.').next() {
+            Some("pnpm@11") => ">=22.13",
+            Some("pnpm@9" | "pnpm@10" | "pnpm@12" | "@yarnpkg/cli-dist@4") => ">=18.12",
+            _ => "",
+        },
+        libraries,
+    };
+    if !NODE.declare(&demands, survey, draft) {
         draft.packages.extend(["nodejs", "npm"]);
     }
 }
 
 impl Interpreter {
-    /// Returns whether `runtime` is set.
-    fn declare(
-        &self,
-        range: Option<&str>,
-        libraries: &[Range],
-        survey: &Survey,
-        draft: &mut Draft,
-    ) -> bool {
-        let (name, text) = (self.name, range.unwrap_or_default());
+    /// A longer version from the range `text`, if a machine could select a release of `series` outside that range.
+    fn narrow<'a>(&self, series: &str, text: &'a str) -> Option<&'a str> {
         let range = Range::parse(text);
+        let is_in = |version: &str, series: &str| version.starts_with(&format!("{series}."));
+        let is_safe = |series: &str| {
+            let mut installed = self.system.iter().filter(|version| is_in(version, series));
+            range.admits_newest(series) && installed.all(|version| range.admits_newest(version))
+        };
+        let named = [
+            text.captures(r"(\d+\.\d+)[.\d]*"),
+            text.captures(r"\d+\.\d+\.\d+"),
+        ]
+        .concat();
+        named
+            .into_iter()
+            .find(|version| !is_safe(series) && is_in(version, series) && is_safe(version))
+    }
+
+    /// Returns whether `runtime` is set.
+    fn declare(&self, demands: &Demands<'_>, survey: &Survey, draft: &mut Draft) -> bool {
+        let (name, text, libraries) = (self.name, demands.range, &demands.libraries);
+        let (range, installer) = (Range::parse(text), Range::parse(demands.installer));
+        let fits = |version: &str| range.admits(version) && installer.admits(version);
         let pins = versions::pins(&survey.project, name);
         let pinned = Vec::from_iter(
             pins.iter()
@@ -117,7 +160,7 @@ impl Interpreter {
             && self
                 .system
                 .iter()
-                .all(|version| range.admits(version) && objections(version) == 0)
+                .all(|version| fits(version) && objections(version) == 0)
         {
             return false;
         }
@@ -125,14 +168,18 @@ impl Interpreter {
             .candidates
             .iter()
             .copied()
-            .filter(|series| range.admits(series));
+            .filter(|series| fits(series));
         let own = pinned
             .iter()
             .map(|(_, series)| *series)
-            .find(|series| range.admits(series));
+            .find(|series| fits(series));
         let Some(chosen) = own.or_else(|| fitting.min_by_key(|series| objections(series))) else {
+            let also = match demands.installer {
+                "" => String::new(),
+                range => format!(" and the package manager's \"{range}\""),
+            };
             draft.task(format!(
-                "no known version of {name} fits \"{text}\": set `runtime.{name}`"
+                "no known version of {name} fits \"{text}\"{also}: set `runtime.{name}`"
             ));
             return false;
         };
@@ -142,9 +189,11 @@ impl Interpreter {
                  confirm {chosen} in `runtime`"
             ));
         }
-        // The newest release of the series would not satisfy an exact requirement.
-        let exact = text.capture(r"^ *===? *(\d+\.\d+\.\d+) *$");
+        let exact = self.narrow(chosen, text).filter(|_| demands.is_enforced);
         let chosen = exact.unwrap_or(chosen);
+        if !installer.admits_newest(chosen) {
+            draft.task(format!("the package manager needs {name} {}, but the project asks for {chosen}: change one of them", demands.installer));
+        }
         match exact.or(own) {
             Some(_) => draft.found(format!("its version of {name}, {chosen}")),
             None => draft.assume(format!(

@@ -38,7 +38,7 @@ pub(crate) fn declare(survey: &Survey, draft: &mut Draft) {
         let own = variable
             .values()
             .find(|path| can_keep(path, survey))
-            .map(str::to_owned);
+            .map(|path| stated_volume(path, survey).unwrap_or(path).to_owned());
         let fresh = || {
             variable
                 .is_required
@@ -70,7 +70,7 @@ pub(crate) fn declare(survey: &Survey, draft: &mut Draft) {
     for path in usual.iter().filter(|path| can_keep(path, survey)) {
         keep(path, survey, draft);
     }
-    summarize(draft);
+    summarize(survey, draft);
 }
 
 pub(crate) fn keep(directory: &str, survey: &Survey, draft: &mut Draft) {
@@ -82,6 +82,25 @@ pub(crate) fn keep(directory: &str, survey: &Survey, draft: &mut Draft) {
             "{directory} is not kept, since {cause}: add the directory with the data to `persist`"
         )),
     }
+}
+
+/// The only volume whose path ends like a relative one. A start script may leave the image's working directory.
+pub(crate) fn stated_volume<'a>(relative: &str, survey: &'a Survey) -> Option<&'a str> {
+    let suffix = format!("/{}", relative.capture(r"^(?:\.\.?/)*([^/].*?)/?$")?);
+    let mounts = survey
+        .stack
+        .followed()
+        .flat_map(|service| &service.mounts)
+        .filter(|mount| mount.is_writable);
+    let volumes = mounts
+        .map(|mount| &mount.target)
+        .chain(&survey.stage()?.volumes)
+        .chain(&survey.hosting.volumes);
+    let mut matches = volumes.filter(|volume| volume.ends_with(&suffix));
+    let first = matches.next()?;
+    matches
+        .all(|other| other == first)
+        .then_some(first.as_str())
 }
 
 pub(crate) fn can_keep(directory: &str, survey: &Survey) -> bool {
@@ -111,7 +130,7 @@ fn persistent_path(directory: &str, survey: &Survey) -> Result<String, &'static 
 }
 
 /// Drops the paths that lie inside others, and reports the rest.
-fn summarize(draft: &mut Draft) {
+fn summarize(survey: &Survey, draft: &mut Draft) {
     let mut paths = Vec::from_iter(std::mem::take(&mut draft.persist));
     paths.dedup_by(|inner, outer| outer.ends_with('/') && inner.starts_with(outer.as_str()));
     if paths.len() > MAX_PATHS {
@@ -120,7 +139,15 @@ fn summarize(draft: &mut Draft) {
             listed(paths.split_off(MAX_PATHS))
         ));
     }
+    let stack = &survey.stack;
+    let mut services = stack
+        .followed()
+        .chain(&stack.foreign)
+        .chain(stack.skipped.iter().map(|(service, _)| service));
+    let has_mounts = services.any(|service| !service.mounts.is_empty());
     match paths.is_empty() {
+        true if has_mounts => draft
+            .assume("Compose's mounts have no data of the application, so no directory is kept"),
         true => draft.assume("the application stores no files, so no directory is kept"),
         false => draft.assume(format!(
             "the application stores files only in {}",

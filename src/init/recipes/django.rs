@@ -25,6 +25,7 @@ pub(crate) fn declare(survey: &Survey, domain: &str, draft: &mut Draft) {
     if !settings.is_named {
         draft.assume("production uses these settings, although manage.py names none");
     }
+    review_settings(settings, "grid_settings.py", draft);
     draft.set("DJANGO_SETTINGS_MODULE", "grid_settings");
     draft.set("ALLOWED_HOSTS", domain);
     draft.set_secret("SECRET_KEY", "key", Secret::Generated);
@@ -51,29 +52,53 @@ pub(super) fn declare_in_image(settings: &Settings, survey: &Survey, draft: &mut
         "the image's own Django settings apply: \
          they must turn DEBUG off, allow the domain and serve the static files",
     );
-    if survey
-        .stage()
-        .is_some_and(|stage| !stage.environment.contains_key("DJANGO_SETTINGS_MODULE"))
-    {
-        draft.set("DJANGO_SETTINGS_MODULE", &settings.module);
-    }
+    review_settings(settings, "`env.DJANGO_SETTINGS_MODULE`", draft);
+    draft.set("DJANGO_SETTINGS_MODULE", &settings.module);
     if !survey.has_role(Role::SigningKey) {
         draft
             .task("the settings read no variable for SECRET_KEY: make them use a generated secret");
     }
     draft.database_options.push(("client", "django".to_owned()));
     database::declare(survey, draft);
-    storage::keep(
-        settings
-            .directory("MEDIA_ROOT")
-            .as_deref()
-            .unwrap_or("media"),
-        survey,
-        draft,
-    );
+    set_scheme(settings, draft);
+    match (settings.value("MEDIA_ROOT"), settings.directory("MEDIA_ROOT")) {
+ (None, _) => storage::keep("media", survey, draft),
+ (_, Some(directory)) => storage::keep(&directory, survey, draft),
+ (_, None) => draft.task("MEDIA_ROOT cannot be evaluated: make sure that `persist` has the directory of the uploads"),
+}
     draft
         .migrate
         .push(Command::line("python manage.py migrate --noinput"));
+}
+
+/// `place` selects the module.
+fn review_settings(settings: &Settings, place: &str, draft: &mut Draft) {
+    let module = &settings.module;
+    if !settings.rivals.is_empty() {
+        draft.task(format!(
+            "the project also has the settings {}: confirm {module} in {place}",
+            listed(&settings.rivals)
+        ));
+    } else if settings.is_for_development() {
+        draft.task(format!("{module} seems to be for development or tests: name the settings of production in {place}"));
+    }
+    if settings
+        .value("ALLOWED_HOSTS")
+        .is_some_and(|hosts| hosts.has_match(r#"['"]\."#))
+    {
+        draft.task("ALLOWED_HOSTS has a wildcard, and `web.domains` cannot: list each subdomain that the site needs in both");
+    }
+}
+
+/// Follows settings that test for the older spelling of PostgreSQL's scheme.
+fn set_scheme(settings: &Settings, draft: &mut Draft) {
+    if draft.database == Some(Engine::Postgresql)
+        && settings.code.has_match(r#"['"]postgres://['"]"#)
+    {
+        draft
+            .database_options
+            .push(("scheme", "postgres".to_owned()));
+    }
 }
 
 fn manage(arguments: &str) -> Command {
@@ -94,6 +119,7 @@ fn declare_database(settings: &Settings, survey: &Survey, draft: &mut Draft) {
     };
     draft.database_options.push(("client", "django".to_owned()));
     database::declare_server(engine, survey, draft);
+    set_scheme(settings, draft);
     database::set_selectors(engine, survey, draft);
     if backends.contains(&"postgis") {
         draft.task("PostGIS is not set up: add its packages, `extensions` and the ENGINE in grid_settings.py");
@@ -140,6 +166,11 @@ fn install(settings: &Settings, survey: &Survey, draft: &mut Draft) {
 
 fn keep_files(settings: &Settings, survey: &Survey, draft: &mut Draft) {
     draft.assume("uploads are public at MEDIA_URL, unless the settings have only MEDIA_ROOT");
+    match settings.directory("MEDIA_ROOT") {
+ Some(own) if own != "media" => draft.assume(format!("uploads can go to media/ instead of {own}/, as grid_settings.py sets")),
+ None if settings.value("MEDIA_ROOT").is_some() => draft.task("MEDIA_ROOT cannot be evaluated: confirm that uploads can go to media/, as grid_settings.py sets"),
+ _ => {}
+}
     draft.exclude(&["/media/"]);
     draft.persist.insert("media/".to_owned());
     for directory in settings.code.captures(DATA_DIRECTORY) {

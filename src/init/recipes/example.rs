@@ -6,7 +6,7 @@ use crate::init::recipe::PLACEHOLDER;
 use crate::init::survey::Survey;
 
 pub(crate) fn declare(survey: &Survey, draft: &mut Draft) {
-    draft.found("no Dockerfile, and no Django, Rails, Python or Node server");
+    draft.found("no Dockerfile, no static site, and no Django, Rails, Python or Node server");
     let nested = survey
         .project
         .delivered("*/manage.py */package.json */Gemfile */requirements.txt */pyproject.toml");
@@ -21,7 +21,7 @@ pub(crate) fn declare(survey: &Survey, draft: &mut Draft) {
     draft.task("add the `packages`, `build` and `migrate` that the application needs");
     ask_for_server(draft);
     database::declare(survey, draft);
-    processes::declare(survey, Command::line, draft);
+    processes::declare(survey, |line, _| Command::line(line), draft);
 }
 
 pub(crate) fn ask_for_server(draft: &mut Draft) {

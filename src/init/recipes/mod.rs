@@ -7,4 +7,5 @@ pub(super) mod node;
 pub(super) mod python;
 pub(super) mod rails;
 mod ruby_version;
+pub(super) mod static_site;
 mod virtualenv;

@@ -1,5 +1,7 @@
 //! A Node project runs the scripts of its package.json.
 
+use std::collections::BTreeSet;
+
 use super::example;
 use crate::init::draft::{Command, Dependencies, Draft};
 use crate::init::needs::database::{self, Engine};
@@ -18,8 +20,8 @@ const MIGRATION_SCRIPTS: [&str; 7] = [
     "migrate",
     "migration:run",
 ];
-const DEVELOPMENT_SERVER: &str =
-    r"react-scripts start|n[gx] serve|nodemon|dev-server|^vite|^\w+ dev(?:elop)?(?: |$)";
+const MANAGER_CALL: &str = r"\b(pnpm|yarn)[ :]";
+const DEVELOPMENT_SERVER: &str = r"react-scripts start|n[gx] serve|nodemon|dev-server|^vite|^astro preview|^\w+ dev(?:elop)?(?: |$)";
 /// Without a flag, this command refuses to lose data.
 const PRISMA_PUSH: &str = "npx prisma db push";
 /// Frameworks whose build is a server, with its command.
@@ -41,7 +43,7 @@ pub(crate) fn recognises(survey: &Survey) -> bool {
 }
 
 /// The command line of the server for production.
-fn server(survey: &Survey) -> Option<String> {
+pub(super) fn server(survey: &Survey) -> Option<String> {
     let package = &survey.package;
     let script = START_SCRIPTS.iter().find_map(|name| {
         let line = package.scripts.get(*name)?;
@@ -82,15 +84,14 @@ pub(crate) fn declare(survey: &Survey, draft: &mut Draft) {
         draft.assets.push(".next/static/".to_owned());
         draft.caches.push("/.next/");
     }
-    draft
-        .migrate
-        .extend(migration(survey).as_deref().map(Command::line));
+    install_managers(survey, draft);
+    declare_migration(survey, draft);
     let Some(line) = server(survey) else {
         draft.found("a start script that runs a development server");
         return example::ask_for_server(draft);
     };
     draft.assume(format!("`{line}` listens on $PORT"));
-    draft.web = Some(command(&line));
+    draft.web = Some(command(&line, survey));
     if survey.package.version("@sveltejs/kit").is_some()
         && survey
             .search("adapter-node", "@sveltejs/adapter-node")
@@ -106,7 +107,16 @@ pub(crate) fn declare(survey: &Survey, draft: &mut Draft) {
 /// The part that also applies in an image.
 pub(super) fn configure(survey: &Survey, draft: &mut Draft) {
     draft.found("a Node project");
-    draft.set("NODE_ENV", "production");
+    let stated = survey
+        .variables
+        .get("NODE_ENV")
+        .and_then(|variable| variable.deployed());
+    draft.set(
+        "NODE_ENV",
+        stated
+            .filter(|mode| !mode.has_match(r"^(?:dev|test|local)|\$"))
+            .unwrap_or("production"),
+    );
     database::declare(survey, draft);
     let takes_uploads = survey
         .libraries
@@ -115,6 +125,12 @@ pub(super) fn configure(survey: &Survey, draft: &mut Draft) {
     if takes_uploads && storage::can_keep("uploads", survey) {
         storage::keep("uploads", survey, draft);
     }
+}
+
+fn declare_migration(survey: &Survey, draft: &mut Draft) {
+    draft
+        .migrate
+        .extend(migration(survey).map(|line| command(&line, survey)));
     if draft.database.is_some() && survey.hosting.release.is_none() {
         match migration(survey).as_deref() {
             None => draft
@@ -136,7 +152,7 @@ pub(super) fn configure(survey: &Survey, draft: &mut Draft) {
     }
 }
 
-pub(super) fn migration(survey: &Survey) -> Option<String> {
+fn migration(survey: &Survey) -> Option<String> {
     let line = if survey.prisma.is_some() {
         match survey
             .project
@@ -167,7 +183,7 @@ pub(super) fn migration(survey: &Survey) -> Option<String> {
 
 fn build(survey: &Survey, draft: &mut Draft) {
     let package = &survey.package;
-    let install = install(survey);
+    let install = install(survey, draft);
     // `dependencies` is read-only and sees no source file, which suits neither bundlers nor installation hooks.
     let hook = package.first_script(&["build", "preinstall", "install", "postinstall", "prepare"]);
     if hook.is_some()
@@ -209,43 +225,36 @@ pub(super) fn build_frontend(survey: &Survey, draft: &mut Draft) {
 pub(super) fn install_frontend(survey: &Survey, draft: &mut Draft) {
     runtime::node(survey, draft);
     draft.exclude(&["node_modules/"]);
-    draft.build.push(install(survey));
+    let install = install(survey, draft);
+    draft.build.push(install);
 }
 
-/// The package of pnpm or Yarn, in the version that wrote the lock file.
 fn manager(survey: &Survey) -> Option<String> {
-    let declared = |name| {
-        survey
-            .package
-            .manager
-            .strip_prefix(name)?
-            .capture(r"^@([\d.]+)")
-    };
-    match survey.package.lock.as_deref()? {
-        lock @ "pnpm-lock.yaml" => {
-            let usual = match survey
-                .project
-                .read(lock)
-                .lines()
-                .next()
-                .and_then(|line| line.capture(r"\d+"))
-            {
-                Some("5") => "7",
-                Some("6") => "8",
-                _ => "10",
-            };
-            Some(format!("pnpm@{}", declared("pnpm").unwrap_or(usual)))
-        }
-        "yarn.lock" if survey.project.has(".yarnrc.yml") => Some(format!(
-            "@yarnpkg/cli-dist@{}",
-            declared("yarn").unwrap_or("4")
-        )),
-        "yarn.lock" => Some("yarn@1".to_owned()),
-        _ => None,
+    survey.package.installer(&survey.project)
+}
+
+/// Puts the package managers that run after the build into the release. npx could need the registry at each start.
+fn install_managers(survey: &Survey, draft: &mut Draft) {
+    let hosting = &survey.hosting;
+    let others = hosting.workers.values().chain(&hosting.release).cloned();
+    let lines = others.chain(server(survey)).chain(migration(survey));
+    let code = Vec::from_iter(lines.map(|line| survey.package.expand(&with_npm(&line, survey))))
+        .join("\n");
+    for name in BTreeSet::from_iter(code.captures(MANAGER_CALL)) {
+        let package = survey.package.manager_package(name, &survey.project);
+        draft.build.push(Command::line(&format!(
+            "npm install --global --prefix .tools {package}"
+        )));
     }
 }
 
-fn install(survey: &Survey) -> Command {
+fn install(survey: &Survey, draft: &mut Draft) -> Command {
+    if let [chosen, others @ ..] = survey.package.rival_locks.as_slice() {
+        draft.task(format!(
+            "the project also has {}: confirm that {chosen} is its lock file",
+            others.join(", ")
+        ));
+    }
     Command::line(&match manager(survey) {
         Some(pnpm) if pnpm.starts_with("pnpm") => {
             format!("npx --yes {pnpm} install --frozen-lockfile --prod=false")
@@ -271,10 +280,21 @@ pub(super) fn with_manager(line: &str, survey: &Survey) -> Command {
     }
 }
 
-pub(crate) fn command(line: &str) -> Command {
+/// npm can run a script for any package manager.
+fn with_npm(line: &str, survey: &Survey) -> String {
     match line.capture(r"^(?:yarn|pnpm) (?:run )?([\w:-]+)$") {
-        Some(script) => Command::new(["npm", "run", script]),
-        None if line.has_match("^(?:node|npm|npx) [^;&|]*$") => Command::line(line),
-        None => processes::with_path("node_modules/.bin", line),
+        Some(script) if survey.package.scripts.contains_key(script) => format!("npm run {script}"),
+        _ => line.to_owned(),
+    }
+}
+
+pub(crate) fn command(line: &str, survey: &Survey) -> Command {
+    let line = with_npm(line, survey);
+    if survey.package.expand(&line).has_match(MANAGER_CALL) {
+        processes::with_path(".tools/bin:$PWD/node_modules/.bin", &line)
+    } else if line.has_match("^(?:node|npm|npx) [^;&|]*$") {
+        Command::line(&line)
+    } else {
+        processes::with_path("node_modules/.bin", &line)
     }
 }

@@ -11,6 +11,8 @@ use crate::init::variables::Role;
 /// Threads keep slow uploads from stalling the site. An idle connection could close just as the balancer reuses it.
 pub(super) const GUNICORN_OPTIONS: &str = "--workers=2 --threads=16 --keep-alive=0";
 const PROGRAM: &str = r"^(?:python3?|gunicorn|uvicorn|hypercorn|daphne|celery|rq|flask|fastapi|alembic|django-admin) ";
+const APPLICATION_FILES: &str =
+    "wsgi.py app.py main.py application.py server.py app/main.py src/main.py app/__init__.py";
 const APPLICATION: &str =
     r"^(\w+)(?: *: *\w+)? *= *(?:\w+\.)?(?:Flask|FastAPI|create_app|get_application)\(";
 /// A function that makes the application, and needs no argument.
@@ -41,9 +43,7 @@ fn server(survey: &Survey) -> Option<String> {
     if let Some(line) = &survey.hosting.web {
         return (!line.has_match("^(?:node|npm|yarn|pnpm|bundle) ")).then(|| line.clone());
     }
-    let files = survey.project.delivered(
-        "wsgi.py app.py main.py application.py server.py app/main.py src/main.py app/__init__.py",
-    );
+    let files = survey.project.delivered(APPLICATION_FILES);
     let find = |pattern| {
         files.iter().find_map(|file| {
             let module = file
@@ -68,6 +68,14 @@ fn server(survey: &Survey) -> Option<String> {
 pub(crate) fn declare(survey: &Survey, draft: &mut Draft) {
     let line = server(survey).unwrap_or_default();
     draft.found(format!("a Python project that starts with `{line}`"));
+    let mut files = survey.project.delivered(APPLICATION_FILES);
+    files.retain(|file| survey.project.code(file).has_match(APPLICATION));
+    if files.len() > 1 && survey.hosting.web.is_none() && !line.contains(" wsgi:") {
+        draft.task(format!(
+            "several files create an application ({}): confirm `run.web`",
+            files.join(", ")
+        ));
+    }
     declare_database(survey, draft);
     let mut additions = Vec::from_iter(
         ["gunicorn", "uvicorn"]
@@ -146,7 +154,7 @@ fn set_scheme(scheme: &str, survey: &Survey, draft: &mut Draft) {
     }
 }
 
-pub(super) fn migration(survey: &Survey) -> Option<String> {
+fn migration(survey: &Survey) -> Option<String> {
     if let Some(script) = survey.project.first("prestart.sh scripts/prestart.sh") {
         Some(format!("bash {script}"))
     } else if survey.uses("flask-migrate") && survey.project.has("migrations") {

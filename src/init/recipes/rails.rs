@@ -118,7 +118,7 @@ pub(super) fn configure(survey: &Survey, draft: &mut Draft) {
         );
     }
     declare_database(survey, draft);
-    if survey.hosting.workers.is_empty() {
+    if survey.hosting.workers.is_empty() && survey.stack.workers.is_empty() {
         if survey.uses("sidekiq") {
             draft
                 .workers

@@ -4,11 +4,11 @@ mod role;
 
 use std::collections::BTreeMap;
 
-pub(super) use self::role::{Role, is_confidential};
-use super::formats::compose::Service;
+pub(super) use self::role::{Role, is_confidential, is_site_address};
+use super::formats::variable_reads::Fallback;
 use super::formats::{dotenv, variable_reads};
 use super::pattern::Search as _;
-use super::project::Project;
+use super::project::{Project, join};
 use super::survey::Survey;
 
 const MAX_VARIABLES: usize = 2000;
@@ -31,6 +31,13 @@ pub(crate) struct Variable {
     pub image: Option<String>,
     /// The code's default. Empty if that is not a literal.
     pub fallback: Option<String>,
+    pub has_computed_fallback: bool,
+    /// Whether the value for another host refers to a variable without a value.
+    pub is_unresolved: bool,
+    /// Whether the value for another host is the empty string.
+    pub is_cleared: bool,
+    /// Whether an `env_file` of Compose gives it a value.
+    pub is_in_env_file: bool,
     pub example: Option<String>,
 }
 
@@ -61,23 +68,30 @@ impl Variable {
 #[derive(Default)]
 struct Variables(BTreeMap<String, Variable>);
 
-pub(super) fn collect(
-    root: &Project,
-    survey: &Survey,
-    services: &[Service],
-) -> BTreeMap<String, Variable> {
+pub(super) fn collect(root: &Project, survey: &Survey) -> BTreeMap<String, Variable> {
     let mut all = Variables::default();
     all.add_code(survey);
     all.add_libraries(survey);
     all.add_environment_files(&survey.project);
     all.add_environment_files(root);
-    for (name, value) in services
+    for (name, value) in survey
+        .compose
+        .services
         .iter()
         .filter(|it| it.build.is_some())
         .flat_map(|it| &it.environment)
     {
         if let Some(variable) = all.0.get_mut(name) {
             variable.example.get_or_insert(value.clone());
+        }
+    }
+    let files = survey
+        .stack
+        .followed()
+        .flat_map(|service| &service.environment_files);
+    for file in files.filter_map(|file| join("", file)) {
+        for (name, value) in dotenv::parse(&root.read(&file)) {
+            all.entry(name).is_in_env_file |= !value.is_empty();
         }
     }
     all.add_deployments(survey);
@@ -108,7 +122,12 @@ impl Variables {
             let variable = self.entry(&name);
             variable.is_read = true;
             variable.is_required |= read.is_required;
-            variable.fallback = variable.fallback.take().max(read.fallback);
+            variable.has_computed_fallback |= matches!(read.fallback, Some(Fallback::Expression));
+            let fallback = read.fallback.map(|fallback| match fallback {
+                Fallback::Literal(text) => text,
+                Fallback::Expression => String::new(),
+            });
+            variable.fallback = variable.fallback.take().max(fallback);
         }
         let settings = survey.django.as_ref().map_or("", |settings| &settings.code);
         for name in settings.captures(r#"^SECRET_KEY = [\w.]+[(\[]\s*['"]([A-Z_]+)['"]"#) {
@@ -173,11 +192,17 @@ impl Variables {
         for setting in &survey.hosting.settings {
             let variable = self.entry(&setting.name);
             variable.is_required |= setting.is_required;
+            variable.is_unresolved = setting.is_unresolved;
             if setting.is_generated {
                 variable.role = Role::SigningKey;
-            } else if !setting.value.is_empty() && !setting.value.starts_with('$') {
+            } else if !setting.value.is_empty()
+                && !(setting.is_unresolved && setting.value.starts_with('$'))
+            {
                 variable.production = Some(setting.value.clone());
             }
+        }
+        for (name, value) in survey.stack.web.iter().flat_map(|web| &web.environment) {
+            self.entry(name).is_cleared = value.is_empty();
         }
         for (name, value) in survey.stage().iter().flat_map(|stage| &stage.environment) {
             self.entry(name).image =

@@ -161,3 +161,10 @@ fn binding_entry(suffix: &str) -> Option<&'static str> {
 pub(crate) fn is_confidential(name: &str) -> bool {
     name.has_match(CONFIDENTIAL) && !name.has_match("PUBLIC|PUBLISHABLE")
 }
+
+/// Whether the name is usual for the address of the site itself.
+pub(crate) fn is_site_address(name: &str) -> bool {
+    name.capture(FRAMEWORK_PREFIX)
+        .unwrap_or(name)
+        .has_match(SITE)
+}

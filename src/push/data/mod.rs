@@ -2,6 +2,7 @@
 
 mod clones;
 mod dropped_paths;
+mod empty_databases;
 mod execution;
 mod inspection;
 mod left_behind;

@@ -99,7 +99,7 @@ impl Step for InspectData {
     }
 }
 
-/// Records that the databases at a place have got their first content.
+/// Records that the databases at a place have got their first content, and warns of those that have none.
 pub(in crate::push) struct RecordContent(pub ServiceName, pub Place);
 
 impl Step for RecordContent {
@@ -114,7 +114,9 @@ impl Step for RecordContent {
 
     fn execute(self: Box<Self>, run: &mut Run<'_>, _: &mut dyn Dispatch) -> StepResult {
         let Self(name, place) = *self;
-        Ok(run.data(&name).inspect(&place)?)
+        run.data(&name).inspect(&place)?;
+        run.warn_of_empty_databases(&name, &place);
+        Ok(())
     }
 }
 

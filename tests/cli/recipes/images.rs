@@ -167,3 +167,62 @@ fn commands_that_only_compose_has_are_named() {
         ],
     );
 }
+
+#[test]
+fn a_procfile_adds_no_process_to_an_image_that_starts_itself() {
+    let procfile = (
+        "Procfile",
+        "web: serve\ncache: redis-server\nrelease: prepare",
+    );
+    let (image, gems) = (
+        ("Dockerfile", "FROM a\nCMD bin/all"),
+        ("Gemfile", "gem 'sidekiq'"),
+    );
+    for script in ["run_each('Procfile')", "exec foreman start"] {
+        init(
+            &[image, procfile, gems, super::RAILS[1], ("bin/all", script)],
+            &["runs the Procfile", "!\nrun.", "!services.redis"],
+        );
+    }
+    init(
+        &[image, procfile],
+        &[
+            "to do  the Procfile has `cache:",
+            "`release: prepare`",
+            "!\nrun.",
+            "!migrate =",
+        ],
+    );
+}
+
+#[test]
+fn no_migration_is_guessed_for_an_image() {
+    let image = "FROM python\nCOPY . .\nRUN pip install -r image.txt\nENTRYPOINT [\"./up.sh\"]";
+    for (step, expected) in [
+        ("alembic upgrade head", "also migrates"),
+        ("flask prepare", "to do  set `migrate`"),
+    ] {
+        init(
+            &[
+                ("Dockerfile", image),
+                ("up.sh", &format!(". env/bin/activate\n{step}\nexec serve")),
+                ("alembic.ini", ""),
+                ("requirements.txt", "psycopg2"),
+                ("image.txt", "pymysql"),
+                ("app.py", "os.environ['DATABASE_URL']"),
+            ],
+            &[expected, "!migrate =", "!entrypoint =", "mariadb-server"],
+        );
+    }
+    init(
+        &[
+            NODE,
+            ("knexfile.js", "process.env.DATABASE_URL"),
+            (
+                "Dockerfile",
+                "FROM node\nENV NODE_ENV=docker\nCOPY . .\nCMD node .",
+            ),
+        ],
+        &["!knex", "to do  set `migrate`", "NODE_ENV = \"docker\""],
+    );
+}

@@ -93,3 +93,51 @@ fn an_application_factory_is_called_and_missing_tables_are_a_task() {
         &["!create_app"],
     );
 }
+
+#[test]
+fn the_check_needs_no_home_page_and_opens_no_session() {
+    init(
+        &[NODE],
+        &["http = \"/.grid/health\"", "404]", "pages = [\"/\"]"],
+    );
+    init(
+        &[NODE, ("public/robots.txt", "")],
+        &["http = \"/robots.txt\""],
+    );
+    let package = NODE.1.replace("pg", "express-session");
+    let package = ("package.json", package.as_str());
+    init(
+        &[package],
+        &[
+            "to do  express-session stores",
+            "!check =",
+            "pages = [\"/\"] }",
+        ],
+    );
+    init(
+        &[package, ("a.js", "session({ saveUninitialized: false })")],
+        &["overlap = true", "!to do"],
+    );
+}
+
+#[test]
+fn rival_files_and_scheduled_jobs_are_tasks() {
+    init(
+        &[
+            NODE,
+            ("yarn.lock", ""),
+            ("package-lock.json", ""),
+            ("ops/mail.timer", ""),
+        ],
+        &["also has yarn.lock", "jobs of ops/mail.timer"],
+    );
+    let code = "app = Flask(__name__)";
+    init(
+        &[
+            ("requirements.txt", "flask"),
+            ("app.py", code),
+            ("main.py", code),
+        ],
+        &["(app.py, main.py): confirm"],
+    );
+}

@@ -168,3 +168,33 @@ fn a_bare_scheme_is_not_the_address_of_the_database() {
         &["env.POSTGRES_USER", "!env.POSTGRES_PREFIX"],
     );
 }
+
+#[test]
+fn a_doubtful_default_is_a_task_and_is_not_overridden() {
+    for (name, default, reason) in [
+        ("APP_PROFILE", "'development'", "suggests development"),
+        (
+            "SHOP_CONFIG",
+            "'config.LocalConfig'",
+            "suggests development",
+        ),
+        ("APP_ENV", "'dev'", "suggests development"),
+        ("LINKS", "'http://localhost:3000'", "suggests development"),
+        ("DOMAIN", "'notes.blog'", "names another site"),
+        ("APP_ENV", "Stage.live", "is an expression"),
+        ("ALLOWED_HOSTS", "hosts()", "is an expression"),
+    ] {
+        let code = format!("app = Flask(__name__)\nos.getenv('{name}', {default})");
+        init(
+            &[FLASK, ("app.py", &code)],
+            &[
+                &format!("to do  set {name} for production: the default {reason}"),
+                &format!("!env.{name}"),
+            ],
+        );
+    }
+    init(
+        &[NODE, ("a.js", "(process.env.APP_ENV || 'local') == 'prod'")],
+        &["env.APP_ENV = \"prod\"", "!set APP_ENV"],
+    );
+}

@@ -120,3 +120,49 @@ fn an_exact_requirement_gets_that_release() {
         &["\"3.12.4\"", "!names no single version"],
     );
 }
+
+#[test]
+fn node_is_as_precise_as_the_package_manager_needs() {
+    for (lock, manager, range, expected) in [
+        ("yarn.lock", "", "20.11.1", "node = \"20.11.1\""),
+        ("yarn.lock", "", "~22.3.1", "node = \"22.3\""),
+        ("yarn.lock", "", "^20.20.0", "node = \"20.20\""),
+        ("yarn.lock", "", "^22.3.1", "node = \"22\""),
+        ("pnpm-lock.yaml", "pnpm@11.0.0", ">=18", "node = \"22\""),
+        (
+            "pnpm-lock.yaml",
+            "pnpm@11.0.0",
+            "20",
+            "the package manager's \">=22.13\"",
+        ),
+    ] {
+        let package = serde_json::json!({"scripts": {"start": "node ."}, "packageManager": manager, "engines": {"node": range}});
+        init(
+            &[("package.json", &package.to_string()), (lock, "")],
+            &[expected, "!.tools"],
+        );
+    }
+}
+
+#[test]
+fn a_package_manager_that_the_start_calls_is_on_its_path() {
+    for (scripts, lock, package) in [
+        (r#""start": "pnpm serve""#, "pnpm-lock.yaml", "pnpm@10"),
+        (
+            r#""start": "node .", "prestart": "npm run a", "a": "yarn b""#,
+            "yarn.lock",
+            "yarn@1",
+        ),
+    ] {
+        init(
+            &[
+                ("package.json", &format!(r#"{{"scripts": {{{scripts}}}}}"#)),
+                (lock, ""),
+            ],
+            &[
+                &format!(r#"".tools", "{package}"]"#),
+                "PATH=$PWD/.tools/bin:",
+            ],
+        );
+    }
+}

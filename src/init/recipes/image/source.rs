@@ -1,18 +1,18 @@
 //! Chooses the Dockerfile and its build context.
 
 use crate::init::draft::Draft;
-use crate::init::formats::compose::{self, Build};
+use crate::init::formats::compose::{Build, Compose};
 use crate::init::formats::dockerfile::Dockerfile;
 use crate::init::formats::document::Document as _;
 use crate::init::needs::listed;
 use crate::init::pattern::Search as _;
 use crate::init::project::{Project, is_auxiliary, join, parent};
-use crate::init::survey::Image;
+use crate::init::stack;
 use crate::mesh::DockerIgnore;
 use crate::mesh::corrections::string;
 
 /// The project's images. The first is the likeliest to be the application.
-pub(crate) fn candidates(root: &Project) -> Vec<Build> {
+pub(crate) fn candidates(root: &Project, compose: &Compose) -> Vec<Build> {
     let at_root = |file| Build {
         context: String::new(),
         file,
@@ -24,14 +24,16 @@ pub(crate) fn candidates(root: &Project) -> Vec<Build> {
             .and_then(|file| join("", file.trim_start_matches('/')))
             .map(at_root),
     );
+    let mut services = Vec::from_iter(&compose.services);
+    services.retain(|service| !service.has_profile && !service.is_for_development(root));
+    services.sort_by_key(|service| stack::rank(service));
+    let composed = services.iter().filter_map(|service| service.build.clone());
+    builds.extend(composed.clone().filter(|build| build.file.contains("prod")));
     builds.extend(
         root.first("Dockerfile.prod Dockerfile.production")
             .map(at_root),
     );
-    let services = compose::read(root)
-        .into_iter()
-        .filter(|service| !service.is_for_development(root));
-    builds.extend(services.filter_map(|service| service.build));
+    builds.extend(composed);
     builds.extend(root.first("Containerfile Dockerfile").map(at_root));
     builds.extend(
         root.delivered("*/Containerfile */Dockerfile")
@@ -110,8 +112,13 @@ pub(super) fn declare(root: &Project, build: &Build, draft: &mut Draft) {
 }
 
 /// Names the private files that would enter the image, and the files that the build lacks.
-pub(super) fn inspect_context(root: &Project, image: &Image, draft: &mut Draft) {
-    let Build { context, file, .. } = &image.build;
+pub(super) fn inspect_context(
+    root: &Project,
+    build: &Build,
+    dockerfile: &Dockerfile,
+    draft: &mut Draft,
+) {
+    let Build { context, file, .. } = build;
     let [own, container, usual] =
         DockerIgnore::files(context.as_str().into(), file.as_str().into());
     let name = [own, container]
@@ -124,8 +131,7 @@ pub(super) fn inspect_context(root: &Project, image: &Image, draft: &mut Draft) 
     };
     let context = root.below(context);
     let copied = Vec::from_iter(
-        image
-            .dockerfile
+        dockerfile
             .context_paths()
             .iter()
             .filter_map(|path| join("", path.trim_start_matches('/'))),

@@ -1,0 +1,116 @@
+//! The commands that a container runs when it starts, as far as the project's files show them.
+
+use std::collections::BTreeSet;
+
+use crate::init::formats::dockerfile::Stage;
+use crate::init::needs::processes::MIGRATION;
+use crate::init::pattern::Search as _;
+use crate::init::project::file_name;
+use crate::init::survey::Survey;
+
+const MAX_WORDS: usize = 200;
+pub(super) const DEVELOPMENT_SERVER: &str = r"runserver|--reload|nodemon|[ :]dev$|\.dev\.sh";
+
+pub(super) struct Startup {
+    /// Compose's, or else the image's.
+    pub entrypoint: Vec<String>,
+    /// The command that Compose gives in place of the image's.
+    pub stated_command: Option<Vec<String>>,
+    /// The command line, with the scripts that it leads to.
+    pub code: String,
+    /// The same for the entrypoint alone.
+    pub entrypoint_code: String,
+}
+
+impl Startup {
+    pub fn read(stage: &Stage, survey: &Survey) -> Self {
+        let web = survey
+            .stack
+            .web
+            .as_ref()
+            .filter(|web| !web.command_line().has_match(DEVELOPMENT_SERVER));
+        let stated_entrypoint = web.and_then(|web| web.entrypoint.clone());
+        // A new entrypoint drops the image's command.
+        let stated_command = web
+            .and_then(|web| web.command.clone())
+            .filter(|words| !words.is_empty())
+            .or(stated_entrypoint.as_ref().map(|words| {
+                if words.is_empty() {
+                    stage.command.clone()
+                } else {
+                    Vec::new()
+                }
+            }));
+        let entrypoint = stated_entrypoint.unwrap_or_else(|| stage.entrypoint.clone());
+        let command = stated_command.as_ref().unwrap_or(&stage.command);
+        Self {
+            code: with_scripts(
+                [entrypoint.as_slice(), command.as_slice()]
+                    .concat()
+                    .join(" "),
+                survey,
+            ),
+            entrypoint_code: with_scripts(entrypoint.join(" "), survey),
+            entrypoint,
+            stated_command,
+        }
+    }
+
+    pub fn migrates(&self) -> bool {
+        self.code.has_match(MIGRATION)
+    }
+
+    pub fn runs_procfile(&self) -> bool {
+        self.code
+            .has_match(r"\b(?:Procfile|foreman|honcho|overmind|hivemind)\b")
+    }
+
+    /// Whether the entrypoint executes its arguments as a command.
+    pub fn runs_arguments(&self) -> bool {
+        self.entrypoint
+            .last()
+            .is_none_or(|word| word.has_match("^(?:--|exec)$|tini$|dumb-init$"))
+            || self
+                .entrypoint_code
+                .has_match(r"\$\{?[@*]|exec\(\*ARGV|process\.argv\.slice")
+    }
+}
+
+fn with_scripts(line: String, survey: &Survey) -> String {
+    let (mut pending, mut texts, mut seen) = (vec![line], Vec::new(), BTreeSet::new());
+    while let Some(text) = pending.pop() {
+        for word in text.captures(r"[\w./:-]+") {
+            // Inside a script, a bare word is rarely the name of another.
+            let may_be_file = texts.is_empty() || word.has_match(r"/|\.sh$|^Procfile$");
+            let script = survey.package.scripts.get(word);
+            if (may_be_file || script.is_some())
+                && seen.len() < MAX_WORDS
+                && seen.insert(word.to_owned())
+            {
+                let script = script.filter(|_| text.has_match(r"\b(?:p?npm|yarn|bun|run-s)\b"));
+                pending.extend(script.cloned().or_else(|| script_file(word, survey)));
+            }
+        }
+        texts.push(text);
+    }
+    texts.join("\n")
+}
+
+/// The code of the project's script, or process list, that has the same file name as `word`.
+fn script_file(word: &str, survey: &Survey) -> Option<String> {
+    let name = match file_name(word) {
+        "foreman" | "honcho" | "overmind" | "hivemind" => "Procfile",
+        "supervisord" => "supervisord.conf",
+        name if name.has_match(r"\.sh$|entrypoint|^[^.]+$") => name,
+        _ => return None,
+    };
+    let files = survey
+        .project
+        .files_in("")
+        .filter(|file| file_name(file) == name);
+    Some(
+        survey
+            .project
+            .code(files.min_by_key(|file| !word.ends_with(file))?),
+    )
+}

@@ -1,0 +1,213 @@
+//! Tells the Compose services that run the application from the others.
+
+use std::collections::BTreeSet;
+
+use super::formats::compose::{Compose, Service};
+use super::formats::hosting::{Hosting, Setting};
+use super::needs::processes::MIGRATION;
+use super::pattern::Search as _;
+use super::project::{Project, file_name};
+use super::survey::{Image, ImageSource};
+
+/// The images whose work a declaration does with its own providers and balancer.
+const PROVIDED: &str = r"(?x) ^(?:postgres(?:ql)?|postgis|pgvector|mysql(?:-server)?|mariadb|redis|valkey
+    |nginx|caddy|traefik|haproxy|certbot)(?:[:@]|$)";
+
+#[derive(Default)]
+pub(crate) struct Stack {
+    pub web: Option<Service>,
+    pub workers: Vec<Service>,
+    pub migration: Option<Service>,
+    /// The application's services that the declaration does not follow, each with the reason.
+    pub skipped: Vec<(Service, &'static str)>,
+    /// The services with other images, for which the declaration has no replacement.
+    pub foreign: Vec<Service>,
+}
+
+impl Stack {
+    pub fn new(root: &Project, compose: &Compose, image: Option<&Image>) -> Self {
+        let tag = image.and_then(|image| own_tag(root, compose, image));
+        let mut services = compose.services.clone();
+        services.sort_by_key(rank);
+        let mut stack = Self::default();
+        for service in services {
+            let is_own = match (&service.build, image.and_then(Image::build)) {
+                (Some(its), Some(own)) => {
+                    its.file == own.file
+                        && (its.target.is_none()
+                            || its.target == own.target
+                            || service.is_for_development(root))
+                }
+                (Some(its), None) if image.is_none() => its.context.is_empty(),
+                _ => Some(service.image.as_str()) == tag,
+            };
+            if !is_own {
+                let is_needed = !service.has_profile && !is_provided(&service);
+                stack.foreign.extend(is_needed.then_some(service));
+            } else if service.is_for_development(root) {
+                stack
+                    .skipped
+                    .push((service, "it is set up for development"));
+            } else if image.is_none() {
+                stack.skipped.push((service, "its image is not used"));
+            } else {
+                stack.add(service);
+            }
+        }
+        stack
+    }
+
+    fn add(&mut self, service: Service) {
+        let line = service.command_line();
+        let migrates = service.name.has_match(MIGRATION) || line.has_match(MIGRATION);
+        if service.has_profile {
+            self.skipped.push((service, "it has a profile"));
+        } else if is_job(&service) && migrates && self.migration.is_none() {
+            self.migration = Some(service);
+        } else if is_job(&service) {
+            self.skipped.push((service, "it does not keep running"));
+        } else if self.web.is_none()
+            && self
+                .skipped
+                .iter()
+                .all(|(other, _)| other.has_profile || rank(other) >= rank(&service))
+            && !is_worker(&service)
+        {
+            self.web = Some(service);
+        } else if line.is_empty() || !service.ports.is_empty() {
+            self.skipped.push((service, "it may be a second server"));
+        } else {
+            self.workers.push(service);
+        }
+    }
+
+    /// The services that the declaration follows.
+    pub fn followed(&self) -> impl Iterator<Item = &Service> {
+        self.web.iter().chain(&self.workers).chain(&self.migration)
+    }
+
+    /// Adds the port, the health path and the variables of the web service.
+    pub fn add_settings(&self, hosting: &mut Hosting) {
+        let Some(web) = &self.web else {
+            return;
+        };
+        hosting.ports.extend(&web.ports);
+        hosting.health_path = hosting.health_path.take().or(web.health_path.clone());
+        for (name, value) in &web.environment {
+            let unresolved = web.unresolved_in(value);
+            hosting.settings.push(Setting {
+                name: name.clone(),
+                value: value.clone(),
+                is_required: unresolved.iter().any(|(_, is_mandatory)| **is_mandatory),
+                is_unresolved: !unresolved.is_empty(),
+                is_generated: false,
+            });
+        }
+    }
+}
+
+/// The service that is likeliest to answer visitors sorts first.
+pub(crate) fn rank(service: &Service) -> [bool; 4] {
+    [
+        service.ports.is_empty(),
+        !has_web_name(service),
+        is_worker(service),
+        !service.command_line().is_empty(),
+    ]
+}
+
+fn has_web_name(service: &Service) -> bool {
+    service
+        .name
+        .has_match("^(?:web|app|server|site|api|backend)$")
+}
+
+fn is_worker(service: &Service) -> bool {
+    service.name.has_match(
+        r"(?:\b|_)(?:workers?|queue|celery\w*|sidekiq|scheduler|cron|beat|flower)(?:\b|_)",
+    )
+}
+
+fn is_job(service: &Service) -> bool {
+    let has_job_name = service
+        .name
+        .has_match(r"migrat|(?:\b|_)(?:prestart|release|init|setup|tests?|seed|lint)(?:\b|_)");
+    (service.is_job || has_job_name)
+        && service.ports.is_empty()
+        && !has_web_name(service)
+        && !service.command_line().is_empty()
+}
+
+fn is_provided(service: &Service) -> bool {
+    file_name(&service.image).has_match(PROVIDED)
+}
+
+/// The only image, apart from databases and proxies, whose service `fits`.
+fn only_image(compose: &Compose, fits: impl Fn(&Service) -> bool) -> Option<&str> {
+    let services = compose.services.iter().filter(|service| {
+        service.build.is_none()
+            && !service.image.is_empty()
+            && !service.has_profile
+            && !is_provided(service)
+            && fits(service)
+    });
+    let mut images = BTreeSet::from_iter(services.map(|service| service.image.as_str()));
+    images.pop_first().filter(|_| images.is_empty())
+}
+
+/// The application's image, in a project that builds none.
+pub(crate) fn published_image<'a>(root: &Project, compose: &'a Compose) -> Option<&'a str> {
+    // Beside source code, Compose often has only the tools for its development.
+    let has_code = root.has_code_in("");
+    let fits = |service: &Service| {
+        !service.is_for_development(root)
+            && !service.image.contains('$')
+            && (!has_code || has_web_name(service))
+    };
+    only_image(compose, fits)
+        .or_else(|| only_image(compose, |service| fits(service) && has_web_name(service)))
+        .or_else(|| {
+            only_image(compose, |service| {
+                fits(service) && !service.ports.is_empty()
+            })
+        })
+}
+
+/// The name under which Compose knows the application's image.
+fn own_tag<'a>(root: &Project, compose: &'a Compose, image: &'a Image) -> Option<&'a str> {
+    let build = match &image.source {
+        ImageSource::Name(name) => return Some(name),
+        ImageSource::Build(build) => build,
+    };
+    let builders = compose.services.iter().filter(|service| {
+        service
+            .build
+            .as_ref()
+            .is_some_and(|its| its.file == build.file)
+    });
+    if let Some(tag) = builders.map(|service| service.image.as_str()).max() {
+        return Some(tag).filter(|tag| !tag.is_empty());
+    }
+    let stage = &image.stage;
+    let is_own_path = |path: &String| {
+        stage.volumes.contains(path)
+            || (!stage.workdir.is_empty() && path.starts_with(&format!("{}/", stage.workdir)))
+    };
+    only_image(compose, |service| {
+        file_name(&service.image).split(':').next() == root.name()
+    })
+    .or_else(|| only_image(compose, has_web_name))
+    .or_else(|| {
+        only_image(compose, |service| {
+            service
+                .mounts
+                .iter()
+                .any(|mount| is_own_path(&mount.target))
+        })
+    })
+    .or_else(|| {
+        only_image(compose, |service| {
+            service.ports.iter().any(|port| stage.ports.contains(port))
+        })
+    })
+}
