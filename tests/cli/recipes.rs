@@ -146,6 +146,10 @@ fn rails_keeps_the_adapter_of_production() {
         format!("{sqlite}  primary:\n    adapter: postgresql\n  queue:\n    database: q\n");
     for (configuration, expected) in [
         (sqlite, "sqlite3:storage/"),
+        (
+            &format!("{sqlite}  database: storage/db/a.db"),
+            "sqlite3:storage/db/a.db",
+        ),
         (&several, "schema_search_path=queue"),
     ] {
         let bench = init(
@@ -154,7 +158,7 @@ fn rails_keeps_the_adapter_of_production() {
         );
         assert_eq!(
             bench.read("mesh.toml").contains("overlap"),
-            configuration != sqlite
+            configuration == several
         );
     }
 }

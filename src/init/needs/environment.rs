@@ -66,7 +66,7 @@ pub(crate) fn declare(survey: &Survey, domain: &str, draft: &mut Draft) {
     }
     for (text, names) in doubts {
         for names in names.chunks(MAX_LISTED) {
-            draft.task(format!("set {} for production: {text}", listed(names)));
+            draft.task(format!("review {} for production: {text}", listed(names)));
         }
     }
     report_constant_keys(survey, draft);
@@ -115,8 +115,11 @@ fn doubt(name: &str, variable: &Variable, source: &Source, domain: &str) -> Opti
         _ if variable.is_in_env_file => {
             return Some("only the name is taken from Compose's `env_file`");
         }
-        _ if variable.image.is_none() && has_unknown_default(variable) => {
-            return Some("the default is an expression, which may not suit it");
+        _ if variable.image.is_none()
+            && (has_unknown_default(variable)
+                || (variable.has_computed_fallback && name.has_match("KEY$|SECRET$"))) =>
+        {
+            return Some("the default is an expression that cannot be evaluated");
         }
         _ if variable.role == Role::Mode && variable.built_in().is_none() => {
             return Some("no file has the value");

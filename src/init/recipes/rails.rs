@@ -181,7 +181,14 @@ fn declare_database(survey: &Survey, draft: &mut Draft) {
     }
     if engine == Engine::Sqlite {
         database::use_sqlite(draft);
-        draft.set("DATABASE_URL", "sqlite3:storage/production.sqlite3");
+        let primary = others
+            .first()
+            .and_then(|name| production.split(&format!("  {name}:")).next())
+            .unwrap_or(production);
+        let path = primary
+            .capture(r"database: *(storage/[\w./-]+) *$")
+            .unwrap_or("storage/production.sqlite3");
+        draft.set("DATABASE_URL", &format!("sqlite3:{path}"));
     } else {
         draft
             .database_options

@@ -131,9 +131,10 @@ fn deliver(survey: &Survey, draft: &mut Draft) -> Layout {
     draft.assume(format!(
         "every file in ./{directory} is public, unless it is hidden or git ignores it"
     ));
+    let source = if directory.is_empty() { "." } else { directory };
     draft.files = Some(format!(
         r#"files = [
-  {{ path = "site", source = "./{directory}", gitignore = true, exclude = [".*", "!.well-known/", "node_modules/", "/{CONFIGURATION}"] }},
+  {{ path = "site", source = "{source}", gitignore = true, exclude = [".*", "!.well-known/", "node_modules/", "/{CONFIGURATION}"] }},
   {{ path = "{CONFIGURATION}", source = "{CONFIGURATION}" }},
 ]"#
     ));

@@ -193,11 +193,10 @@ impl Variables {
             let variable = self.entry(&setting.name);
             variable.is_required |= setting.is_required;
             variable.is_unresolved = setting.is_unresolved;
+            let is_reference = setting.is_unresolved && setting.value.starts_with('$');
             if setting.is_generated {
                 variable.role = Role::SigningKey;
-            } else if !setting.value.is_empty()
-                && !(setting.is_unresolved && setting.value.starts_with('$'))
-            {
+            } else if !setting.value.is_empty() && !is_reference {
                 variable.production = Some(setting.value.clone());
             }
         }

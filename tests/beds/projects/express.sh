@@ -78,6 +78,7 @@ initialise
 says "found  a Node project"
 ! has_dockerfile || says "found  a Dockerfile"
 first_push
+says "has no table, although app runs"
 has_no_debug_page node_modules
 site /notes --form title=Milk --form "file=@$B/upload.txt"
 deploy_and_recover

@@ -54,6 +54,13 @@ grid 0 status --probe --exit-code
 says "warning: app: $problem"
 seen "without the key, a broken home page is a warning with the journal"
 
+for status in 400 421; do
+  release $status 'pages = ["/"]'
+  grid 0 push box
+  says "warning: app is deployed, but ${problem/500/$status}"
+done
+seen "a refused host is a warning, and passes web.pages"
+
 release 404 'pages = ["/"]'
 grid 0 push box
 silent "is deployed, but"

@@ -181,7 +181,12 @@ fn a_procfile_adds_no_process_to_an_image_that_starts_itself() {
     for script in ["run_each('Procfile')", "exec foreman start"] {
         init(
             &[image, procfile, gems, super::RAILS[1], ("bin/all", script)],
-            &["runs the Procfile", "!\nrun.", "!services.redis"],
+            &[
+                "runs the Procfile",
+                "!\nrun.",
+                "!services.redis",
+                "!overlap",
+            ],
         );
     }
     init(
@@ -224,5 +229,16 @@ fn no_migration_is_guessed_for_an_image() {
             ),
         ],
         &["!knex", "to do  set `migrate`", "NODE_ENV = \"docker\""],
+    );
+}
+
+#[test]
+fn an_argument_is_not_taken_for_a_script() {
+    init(
+        &[
+            ("Dockerfile", "FROM a\nCMD rails server"),
+            ("bin/server", "foreman start"),
+        ],
+        &["!Procfile"],
     );
 }

@@ -188,13 +188,13 @@ fn a_doubtful_default_is_a_task_and_is_not_overridden() {
         init(
             &[FLASK, ("app.py", &code)],
             &[
-                &format!("to do  set {name} for production: the default {reason}"),
+                &format!("to do  review {name} for production: the default {reason}"),
                 &format!("!env.{name}"),
             ],
         );
     }
     init(
         &[NODE, ("a.js", "(process.env.APP_ENV || 'local') == 'prod'")],
-        &["env.APP_ENV = \"prod\"", "!set APP_ENV"],
+        &["env.APP_ENV = \"prod\"", "!review APP_ENV"],
     );
 }

@@ -16,7 +16,7 @@ pub(super) fn declare(stage: &Stage, startup: &Startup, survey: &Survey, draft: 
     processes::declare(survey, |line, _| Command::line(line), draft);
     review_server(stage, startup, survey, draft);
     follow_compose(stage, startup, survey, draft);
-    if startup.migrates() {
+    if startup.migrates() && draft.migrate.is_empty() {
         draft.found("a start command that also migrates the database");
     } else if draft.migrate.is_empty() && (draft.database.is_some() || lacks_convention) {
         draft.task("set `migrate`, unless the image creates its own tables when it starts");
@@ -37,6 +37,8 @@ fn review_conventions(
     draft.image_has_workers =
         startup.runs_procfile() || startup.code.has_match("supervisord|sidekiq|celery");
     draft.image_has_redis = startup.code.contains("redis-server");
+    // A second container would repeat the workers, and compete for the ports of the servers.
+    draft.is_exclusive |= draft.image_has_workers || draft.image_has_redis;
     if startup.runs_procfile() || startup.code.contains("sidekiq") {
         draft.workers.clear();
     }
@@ -47,7 +49,7 @@ fn review_conventions(
             .is_some_and(|path| path.contains("env"))
         || (startup.runs_arguments() && startup.entrypoint_code.has_match(r"bin/activate|\bPATH="));
     let is_unsuitable = !has_path
-        || (startup.migrates() && !startup.runs_arguments())
+        || (startup.migrates() && (!startup.runs_arguments() || draft.image_has_redis))
         || survey.stack.migration.is_some();
     is_unsuitable && draft.migrate.pop().is_some()
 }

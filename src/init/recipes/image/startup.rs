@@ -79,17 +79,24 @@ impl Startup {
 fn with_scripts(line: String, survey: &Survey) -> String {
     let (mut pending, mut texts, mut seen) = (vec![line], Vec::new(), BTreeSet::new());
     while let Some(text) = pending.pop() {
+        let mut previous = "exec";
         for word in text.captures(r"[\w./:-]+") {
-            // Inside a script, a bare word is rarely the name of another.
-            let may_be_file = texts.is_empty() || word.has_match(r"/|\.sh$|^Procfile$");
-            let script = survey.package.scripts.get(word);
-            if (may_be_file || script.is_some())
+            // Any other word is an argument, even if a script has its name.
+            let is_program = word
+                .has_match(r"/|\.sh$|^(?:Procfile|foreman|honcho|overmind|hivemind|supervisord)$")
+                || previous.has_match(r"\b(?:exec|sh|bash|entrypoint)$|^--$");
+            let script = survey
+                .package
+                .scripts
+                .get(word)
+                .filter(|_| previous.has_match("^(?:p?npm|yarn|run|run-s)$"));
+            if (is_program || script.is_some())
                 && seen.len() < MAX_WORDS
                 && seen.insert(word.to_owned())
             {
-                let script = script.filter(|_| text.has_match(r"\b(?:p?npm|yarn|bun|run-s)\b"));
                 pending.extend(script.cloned().or_else(|| script_file(word, survey)));
             }
+            previous = word;
         }
         texts.push(text);
     }
