@@ -233,10 +233,11 @@ fn no_migration_is_guessed_for_an_image() {
 }
 
 #[test]
-fn an_argument_is_not_taken_for_a_script() {
+fn an_argument_or_a_library_is_not_taken_for_a_script() {
     init(
         &[
             ("Dockerfile", "FROM a\nCMD rails server"),
+            ("bin/rails", "require 'rack/server'"),
             ("bin/server", "foreman start"),
         ],
         &["!Procfile"],

@@ -23,7 +23,7 @@ fn only_a_single_page_application_gets_the_fallback() {
         (vec![PAGE], "path = \"site\"", false),
         (
             vec![("public/index.html", "")],
-            "source = \"./public/\"",
+            "source = \"public/\"",
             false,
         ),
     ] {

@@ -111,10 +111,12 @@ fn script_file(word: &str, survey: &Survey) -> Option<String> {
         name if name.has_match(r"\.sh$|entrypoint|^[^.]+$") => name,
         _ => return None,
     };
+    // An image may have a script in another directory. But `bundler/setup` is a library, and not bin/setup.
+    let may_have_moved = !word.has_match(r"^\w[^.]*/[^.]*$|^\.\./");
     let files = survey
         .project
         .files_in("")
-        .filter(|file| file_name(file) == name);
+        .filter(|file| file_name(file) == name && (may_have_moved || word.ends_with(file)));
     Some(
         survey
             .project
