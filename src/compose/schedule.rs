@@ -25,6 +25,8 @@ pub(crate) struct Schedule {
     /// The databases for which a move's new server gets no account yet, each after its provider and that machine.
     pub closed_databases: BTreeSet<(ServiceName, NodeName, String)>,
     pub tunnels: TunnelSchedule,
+    /// Whether the operator has ordered a move.
+    pub moves_data: bool,
     /// Set for a standby send.
     pub outlook: Option<Outlook>,
 }

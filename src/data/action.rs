@@ -16,6 +16,7 @@ use crate::state::data::{Item, Place};
 use crate::types::{ServiceName, StoreId};
 
 const INSPECTION_TIMEOUT: Duration = Duration::from_secs(300);
+const SCHEMA_TIMEOUT: Duration = Duration::from_secs(60 * 60);
 /// For an action whose time grows with the data.
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(24 * 60 * 60);
 
@@ -38,7 +39,7 @@ pub(crate) enum Action {
     Mark,
     /// Creates an empty database that no account can reach yet.
     Create,
-    /// Fails unless a Redis server can load the dump that the input describes.
+    /// Fails unless a Redis server can load the dump that the input describes, or an SQL server the schema in the input.
     Preflight,
     /// Stops the processes of [`Call::consumer`].
     StopConsumer,
@@ -53,6 +54,8 @@ pub(crate) enum Action {
     /// Prints the properties that a dump lacks.
     Describe,
     Dump,
+    /// Dumps an SQL database without its rows.
+    DumpSchema,
     /// Prints lines that are equal for equal contents.
     Summarize,
     /// Prints each persistent file with its checksum.
@@ -93,6 +96,7 @@ impl Action {
             Self::Shut => "shut",
             Self::Describe => "describe",
             Self::Dump => "dump",
+            Self::DumpSchema => "dump_schema",
             Self::Summarize => "summarize",
             Self::List => "list",
             Self::Load => "load",
@@ -112,6 +116,7 @@ impl Action {
             Self::ListReplaced => "list the replaced copies of",
             Self::Rehearse => "rehearse a restore of",
             Self::Shut => "shut the writers out of",
+            Self::DumpSchema => "dump the schema for",
             Self::Summarize => "verify",
             Self::Preflight => "prepare for",
             Self::StopConsumer => "stop a consumer of",
@@ -137,10 +142,10 @@ impl Action {
             | Self::ListReplaced
             | Self::Mark
             | Self::Count
-            | Self::Preflight
             | Self::ResetFailures
             | Self::ReviewContainers
             | Self::Create => INSPECTION_TIMEOUT,
+            Self::DumpSchema | Self::Preflight => SCHEMA_TIMEOUT,
             _ => TRANSFER_TIMEOUT,
         }
     }

@@ -41,7 +41,7 @@ pub(crate) enum Phase {
     Merge,
     /// The new copy is compared with its source.
     Verify,
-    /// An archive is restored into a scratch place.
+    /// An archive, or the schema of a moving database, is restored into a scratch place.
     Rehearse,
     /// The new copy is discarded, and the writers return to the old one.
     Reopen,

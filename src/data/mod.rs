@@ -19,6 +19,7 @@ mod listing;
 mod merging;
 pub(crate) mod moving;
 pub(crate) mod problems;
+mod rehearsal;
 pub(crate) mod relocations;
 mod renames;
 pub(crate) mod restore;

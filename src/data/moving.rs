@@ -213,6 +213,8 @@ impl<'a> DataControl<'a> {
                     items,
                     &self.ask(Call::new(Action::Describe, from, items))?,
                 )?;
+            } else if relocation.from.server.is_some() {
+                self.rehearse_schemas(&relocation)?;
             }
             self.check_merge(ledger, &mut relocation)?;
             relocations.extend(relocation.carries_data().then_some(relocation));

@@ -172,12 +172,17 @@ fn add_server_actions(
             .data_script(owner(request), connection, &variables)
             .ok_or_else(no_databases)?,
     };
+    let installs_locales = matches!(provides.provider.without_tls(), Provider::Postgresql(_))
+        && provides.provider.is_on_its_machine()
+        && !settings.setup.server_units.is_empty();
     let loads_in_place = matches!(provides.provider.without_tls(), Provider::Mysql(_));
     script
         .set("engine", &provides.runs.of(engine).0)
         .set("items", &item_arguments(request).join(" "))
         .set("loads_in_place", flag(loads_in_place))
         .set("shuts_by_list", flag(provides.provider.holds_keys()))
+        .set("installs_locales", flag(installs_locales))
+        .include(include_str!("locales.sh"))
         .include(include_str!("server.sh"));
     Ok(())
 }

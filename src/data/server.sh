@@ -6,7 +6,20 @@
 # No table is dropped before its dump is whole, exact and on disk.
 IFS= read -r password
 # call ACTION COPY DATABASES [with-input]
-call() { { printf '%s\n' ${password:+"$password"} "$1 $2 $3" && { [ -z "${4-}" ] || cat; }; } | sh -c "$engine"; }
+call() {
+	{
+		printf '%s\n' ${password:+"$password"} "$1 $2 $3" ${description:+"$description"} && { [ -z "${4-}" ] || cat; }
+	} | sh -c "$engine"
+}
+
+# The engine may lack root's rights, so it only names the locales. Later calls repeat the line that this reads.
+description=""
+provide_locales() {
+	[ "$installs_locales" ] || return 0
+	read -r description
+	missing=$(call locales new "$items") || return
+	[ -z "$missing" ] || printf '%s\n' "$missing" | install_locales
+}
 
 kept() { echo "$aside/${1%%,*}.sql"; }
 # The first line of the dump is the description.
@@ -61,9 +74,10 @@ list_kept() {
 case $action in
 load)
 	if [ "$loads_in_place" ] && [ "$is_forced" ]; then make_room "$items" </dev/null || exit; fi
-	call load new "$items" with-input
+	provide_locales && call load new "$items" with-input
 	;;
-rehearse | preflight) call "$action" new "$items" with-input ;;
+preflight) provide_locales && call preflight new "$items" with-input ;;
+rehearse) call rehearse new "$items" with-input ;;
 shut)
 	# The engine tests the result.
 	[ -z "$shuts_by_list" ] || run_step load "$commands/empty"

@@ -24,7 +24,10 @@ impl Scope {
         match self {
             Self::Machine => true,
             Self::Service(service) => machine.declarable().any(|held| held == service),
-            Self::LeftBehind => !machine.left_behind(None).is_empty(),
+            Self::LeftBehind => {
+                !machine.left_behind(None).is_empty()
+                    || (machine.sent.is_some() && machine.has_earlier_address())
+            }
         }
     }
 

@@ -3,13 +3,13 @@
 use std::collections::BTreeSet;
 
 use crate::kinds::{RedisWants, Wants};
-use crate::mesh::{Loaded, Mesh, Service};
+use crate::mesh::{Loaded, Mesh, Node, Service};
 use crate::ops::text::short_list;
 use crate::state::sent::Fleet;
 use crate::types::{NodeName, ServiceName};
 
 /// One warning for each provider or service with `persist` that the next push takes from a machine, or sends to a machine's new
-/// address or root.
+/// root.
 pub(crate) fn data_left_behind(loaded: &Loaded, fleet: &Fleet) -> Vec<String> {
     let services = loaded.mesh.services.keys();
     let warnings = services.filter_map(|name| data_left_by(loaded, fleet, name));
@@ -154,6 +154,14 @@ pub(crate) fn data_left_by(loaded: &Loaded, fleet: &Fleet, name: &ServiceName) -
         let declared = mesh.nodes.get(node);
         // No push reaches an undeclared machine, so its record outlasts the move. It may also just have been renamed.
         if declared.is_none() && (arriving.is_empty() || machine.declared_there(mesh).is_some()) {
+            return None;
+        }
+        // A new address may lead to the same host, which only the push can tell.
+        let has_same_root = |declared: &Node| {
+            let before = machine.location_before(declared.host());
+            before.is_some_and(|at| at.root.as_ref().is_none_or(|root| *root == declared.root))
+        };
+        if service.nodes.contains(node) && declared.is_some_and(has_same_root) {
             return None;
         }
         match machine.elsewhere(declared) {

@@ -79,7 +79,7 @@ use crate::store::{Store, StoreError};
 use crate::types::{Digest, NodeName, RandomSource, ServiceName};
 pub(crate) use data::DataOptions;
 pub(crate) use data::persist::undelivered;
-pub(crate) use handover::retained;
+pub(crate) use handover::{addresses, retained};
 pub(crate) use health::selection::{health_test, visits};
 pub(crate) use images::execution::pending_images;
 use inputs::Inputs;

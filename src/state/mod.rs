@@ -5,6 +5,7 @@ pub(crate) mod chunk_list;
 pub(crate) mod data;
 pub mod deployment;
 pub(crate) mod drains;
+mod earlier_addresses;
 mod file_list;
 pub(crate) mod handovers;
 pub mod health;

@@ -415,7 +415,7 @@ impl Machine {
             || sent.any(|one| one.manifest.digest() == *release)
     }
 
-    fn took_here(&self, token: &Token) -> bool {
+    pub(crate) fn took_here(&self, token: &Token) -> bool {
         let attempted = self.attempt.as_ref().map(|attempt| &attempt.token);
         self.token.as_ref() == Some(token) || attempted == Some(token)
     }
@@ -468,7 +468,7 @@ impl Machine {
             former.at.is_at(declared) || held.is_some_and(|held| former.took(held))
         };
         let mut since = self.former.iter().skip_while(|former| !is_this(former));
-        let was_elsewhere = since.any(|former| !is_this(former));
+        let was_elsewhere = since.any(|former| !is_this(former) && !former.is_earlier_address());
         self.former.retain(|former| !is_this(former));
         let too_many = self.former.len().saturating_sub(FormerLocation::MAX_COUNT);
         self.former.drain(..too_many);

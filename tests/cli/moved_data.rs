@@ -61,6 +61,22 @@ fn changing_a_root_or_replacing_a_machine_warns() {
 }
 
 #[test]
+fn a_new_address_of_the_same_host_leaves_nothing_behind() {
+    let bench = deployed("persist = ['media/']");
+    bench.file("m/current/services/app/media/a", "upload");
+    bench.edit("root = \"m\"", "root = 'm'\naddress = '127.0.0.9'");
+    assert_no_warning(&bench, &["plan"]);
+    assert_no_warning(&bench, &["push", "--all"]);
+    let status = bench.grid(&["status", "--exit-code"]).exits(0).all();
+    assert!(!status.contains("behind"), "{status}");
+    for code in [0, 2] {
+        bench
+            .grid(&["forget", "m", "--left-behind", "--yes"])
+            .exits(code);
+    }
+}
+
+#[test]
 fn a_provider_that_grid_cannot_copy_names_what_stays_behind() {
     let bench = one_service(&format!(
         "provides = {{ kind = 'custom', port = 1, template = 'list', load = ['true'], check = ['true'] }}\n{SECOND_MACHINE}"

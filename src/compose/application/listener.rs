@@ -146,6 +146,7 @@ fn client_lines(world: &World<'_>, provider: &Service, server: &Node, client: &N
             .possible()
             .any(|(_, consumer)| consumer.bindings.contains_key(name));
     let mut addresses = BTreeSet::from_iter(is_client.then_some(client.host()));
+    addresses.extend(machine.earlier_addresses().filter(|_| is_client));
     if client.name != server.name {
         addresses
             .extend(machine.former_clients(client, |_, held| held.bindings.contains_key(name)));

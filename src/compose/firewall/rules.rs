@@ -178,6 +178,7 @@ impl<'a> Rules<'a> {
         }
         for node in nodes.iter().filter(|node| **node != self.node.name) {
             sources.extend(self.world.mesh.nodes.get(node).map(Node::host));
+            sources.extend(self.world.machine(node).earlier_addresses());
             let sent = self.world.machine(node).sent.as_ref();
             sources.extend(sent.map(|sent| sent.at.address.as_str()));
         }
@@ -198,6 +199,11 @@ impl<'a> Rules<'a> {
             );
         }
         sources
+    }
+
+    pub fn admits(&self, address: &str) -> bool {
+        self.active_ports()
+            .any(|port| self.sources(port).contains(address))
     }
 
     /// The lines `close PORT` and `admit PORT SOURCE`.

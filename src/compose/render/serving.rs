@@ -6,6 +6,7 @@ use std::sync::Arc;
 use super::Composer;
 use crate::compose::files::Files;
 use crate::compose::rules::leaders::leaders;
+use crate::compose::rules::predecessors::replaces_balancer;
 use crate::compose::rules::serving::marker;
 use crate::compose::serving::Serving;
 use crate::compose::{ComposeError, World};
@@ -34,6 +35,13 @@ impl Composer {
         serving: &Serving,
     ) -> BTreeSet<ServiceName> {
         let mesh = world.mesh;
+        // The old host's balancer cannot bridge the pause of a move, so its successor must be ready before that.
+        if world.schedule.is_some_and(|schedule| schedule.moves_data)
+            && self.extensions().service(reader).route.is_some()
+            && replaces_balancer(world, node)
+        {
+            return BTreeSet::new();
+        }
         let is_awaited = |name: &&ServiceName| {
             let (Some(service), Some(declared)) =
                 (mesh.services.get(*name), mesh.services.get(reader))

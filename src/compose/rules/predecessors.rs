@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 
 use super::data;
 use super::outline::has_revoked_account;
-use super::serving::has_acknowledged;
+use super::serving::{MARKER_PREFIX, has_acknowledged};
 use crate::compose::World;
 use crate::compose::replacements::domains::{backend_of, route_files, route_of};
 use crate::mesh::extensions::is_network_service;
@@ -196,7 +196,25 @@ pub(super) fn leads_to_former_location(
         .any(|server| has_acknowledged(world, &backend, server))
         && !world.is_elsewhere(node)
         && world.mesh.nodes.values().any(has_left)
-        && route_files(name, held).is_some()
+        && route_files(name, held)
+            .is_some_and(|files| files.iter().any(|file| file.starts_with(MARKER_PREFIX)))
+}
+
+/// Whether `node` has left a balancer on another host.
+pub(crate) fn replaces_balancer(world: &World<'_>, node: &NodeName) -> bool {
+    world.mesh.nodes.get(node).is_some_and(|declared| {
+        let mut former = world.machine(node).former_instances(declared).into_iter();
+        former.any(|(address, name, held)| {
+            address != declared.host() && route_files(name, held).is_some()
+        })
+    })
+}
+
+/// Whether `name`, under this name or an earlier one, may still run at a former location of a machine.
+pub(crate) fn has_former_instance(world: &World<'_>, name: &ServiceName) -> bool {
+    let nodes = world.mesh.nodes.values();
+    let mut former = nodes.flat_map(|node| world.machine(&node.name).former_instances(node));
+    former.any(|(_, held, _)| world.handovers().current_name(world.mesh, held) == name)
 }
 
 /// Whether `name`, which is not assigned to `node`, stays there for a successor.

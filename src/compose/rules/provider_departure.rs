@@ -16,10 +16,10 @@ use std::collections::BTreeSet;
 use super::services::{has_revoked_account, is_kept_there};
 use crate::compose::World;
 use crate::kinds::Endpoint;
-use crate::mesh::{Mesh, Service};
+use crate::mesh::{CourierKind, Mesh, Node, Service};
 use crate::state::manifest::{Manifest, ServiceManifest};
 use crate::state::sent::Machine;
-use crate::types::{NodeName, ServiceName};
+use crate::types::{NodeName, ServiceName, is_loopback};
 
 /// The server that stores a provider's accounts.
 #[derive(Debug, Clone)]
@@ -110,7 +110,45 @@ pub fn continuing_providers(
     });
     let leaving = leaving.map(|(name, _)| name);
     let names = leaving.chain(arriving.map(|service| &service.name));
-    names.cloned().collect()
+    names
+        .filter(|name| !has_own_server(world, node, name))
+        .cloned()
+        .collect()
+}
+
+/// Whether the provider's loopback address leads to a server that only `node` has. An SQL server with `admin` or
+/// `client` may be behind a local proxy, and several machines of one provider may form a cluster.
+fn has_own_server(world: &World<'_>, node: &NodeName, name: &ServiceName) -> bool {
+    let Some((service, here)) = world
+        .mesh
+        .services
+        .get(name)
+        .zip(world.mesh.nodes.get(node))
+    else {
+        return false;
+    };
+    let is_local = service.provides.as_ref().is_some_and(|provides| {
+        provides.host.as_deref().is_some_and(is_loopback)
+            && (!provides.provider.is_sql() || provides.provider.is_on_its_machine())
+    });
+    let mut held = world
+        .machine(node)
+        .possible()
+        .filter(|(held, _)| *held == name);
+    let is_controller =
+        |node: &Node| node.courier == CourierKind::Local || is_loopback(node.host());
+    let shares_host = |other: &Node| {
+        other.name != *node
+            && (other.host() == here.host() || (is_controller(other) && is_controller(here)))
+    };
+    is_local
+        && service.nodes.len() == 1
+        && held.all(|(_, held)| {
+            held.endpoint
+                .as_ref()
+                .is_none_or(|at| is_loopback(&at.host))
+        })
+        && !world.mesh.nodes.values().any(shares_host)
 }
 
 /// Whether a provider that leaves `node` continues at `place` on another machine.
@@ -226,6 +264,24 @@ mod tests {
         // One of several leaves.
         let several = Sample::of(&["broker@m1+m2"]).hosted("broker", "db");
         assert_eq!(on_m0(&sent(several)), ["broker"]);
+    }
+
+    #[test]
+    fn loopback_host_is_another_server_on_each_host() {
+        for host in ["127.0.0.1", "localhost", "::1"] {
+            let moved = |to: &str| {
+                let mut sample = Sample::of(&[to]).hosted("broker", host);
+                for node in sample.mesh.nodes.values_mut() {
+                    node.courier = CourierKind::Ssh;
+                }
+                sample.sent("m0", vec![("broker", at(host))])
+            };
+            assert!(on_m0(&moved("broker@m1")).is_empty());
+            assert_eq!(on_m0(&moved("broker@m1+m2")), ["broker"]);
+            let mut one_host = moved("broker@m1");
+            one_host.mesh.nodes.get_mut("m1").unwrap().address = Some("m0".to_owned());
+            assert_eq!(on_m0(&one_host), ["broker"]);
+        }
     }
 
     #[test]

@@ -10,6 +10,7 @@ use std::sync::Arc;
 use camino::Utf8PathBuf;
 
 use crate::compose::World;
+use crate::compose::schedule::Outlook;
 use crate::compose::sources::normalize;
 use crate::mesh::{DeployPolicy, Service};
 use crate::state::deployment::Deployment;
@@ -224,6 +225,13 @@ fn is_exempt(
     service: &Service,
     node: &NodeName,
 ) -> bool {
+    // Without an instance to keep, the service starts with its target after the move, so a standby send builds that.
+    if world.outlook() == Some(Outlook::AfterMoves)
+        && held.state == LeaderState::Unfinished
+        && world.uses.holders(&service.name).next().is_none()
+    {
+        return true;
+    }
     let machine = world.machine(node);
     if machine.holds_reported(&service.name).is_some() {
         let wave = world

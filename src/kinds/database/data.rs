@@ -19,6 +19,7 @@ const POSTGRESQL_ACTIONS: &str = concat!(
     include_str!("../postgresql/data/disk.sh"),
     include_str!("../postgresql/data/archive.sh"),
     include_str!("../postgresql/data/database.sh"),
+    include_str!("../postgresql/data/locales.sh"),
     include_str!("../postgresql/data/roles.sh"),
     include_str!("../postgresql/data/history.sh"),
     include_str!("../postgresql/data/timestamps.sh"),

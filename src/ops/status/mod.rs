@@ -105,7 +105,7 @@ pub(crate) struct Evaluation {
     pub problems: Vec<OpenProblem>,
     /// The pairs that `encrypt` has yet to cover.
     pub clear_pairs: Vec<[NodeName; 2]>,
-    /// The next steps for retained balancers.
+    /// The next steps for retained balancers and former addresses.
     pub balancer_notes: Vec<String>,
 }
 
@@ -134,7 +134,8 @@ pub(crate) fn evaluate(composer: &Composer, mesh: &Mesh, state: &State, today: D
     let extensions = composer.extensions();
     let deployments = super::layout::tracked(mesh, &extensions, state);
     let world = state.world(mesh).with_deployments(&deployments);
-    let balancer_notes = crate::push::retained::notes(&world, &extensions);
+    let mut balancer_notes = crate::push::retained::notes(&world, &extensions);
+    balancer_notes.extend(crate::push::addresses::notes(&world, &extensions));
     let mut survey = survey(composer, &world);
     for node in renewals_due(&world, today) {
         if let Some(summary) = survey.get_mut(&node) {

@@ -37,7 +37,10 @@ pub(in crate::push) fn awaited_files(
                 let consumer_nodes: BTreeSet<NodeName> = new_nodes
                     .iter()
                     .filter(|node| {
-                        (node.name != *provider_node || needs_own_send) && changed.may_name(node)
+                        let waits = node.name != *provider_node
+                            || needs_own_send
+                            || switches_network(world, &consumer.name, &provider.name, &node.name);
+                        waits && changed.may_name(node)
                     })
                     .map(|node| node.name.clone())
                     .collect();
@@ -57,7 +60,24 @@ pub(in crate::push) fn awaited_files(
     awaited
 }
 
-/// The machines on which `consumer` does not yet use `provider`.
+/// Whether `node` has a new address, from which the next binding of `consumer` may make it connect.
+pub(in crate::push) fn switches_network(
+    world: &World<'_>,
+    consumer: &ServiceName,
+    provider: &ServiceName,
+    node: &NodeName,
+) -> bool {
+    let machine = world.machine(node);
+    let held = machine
+        .holds(consumer)
+        .filter(|_| machine.has_earlier_address());
+    held.is_some_and(|held| {
+        let endpoint = world.mesh.endpoint(provider);
+        endpoint.is_some_and(|endpoint| !held.is_told(consumer, provider, &endpoint))
+    })
+}
+
+/// The machines on which `consumer` does not yet use `provider` from their declared address.
 fn unbound_nodes<'a>(
     world: &World<'a>,
     consumer: &Service,
@@ -66,6 +86,7 @@ fn unbound_nodes<'a>(
     let is_unbound = |node: &&NodeName| {
         let held = world.machine(node).holds(&consumer.name);
         held.is_none_or(|held| !held.bindings.contains_key(provider))
+            || switches_network(world, &consumer.name, provider, node)
     };
     let nodes = consumer.nodes.iter().filter(is_unbound);
     nodes

@@ -2,16 +2,17 @@
 
 use super::execution::DataSteps;
 use super::steps::CompareDisks;
-use crate::compose::rules::data::destination;
+use crate::compose::rules::data::{destination, place_on};
 use crate::data::stamps::Disks;
 use crate::data::tracking::items;
 use crate::data::{DataControl, DataError};
+use crate::mesh::Node;
 use crate::push::planner::Planner;
-use crate::state::data::{Item, ServiceData};
+use crate::state::data::{Item, Place, ServiceData};
 use crate::store::StoreError;
 
 impl Planner<'_> {
-    /// The live copies whose machine is declared with another address or root.
+    /// The live copies whose machine is declared with another address or root, and the other machines with a new address.
     pub fn relocated_machines(&self) -> Vec<CompareDisks> {
         let mut steps: Vec<CompareDisks> = Vec::new();
         for (name, data) in &self.state.deployments.data.services {
@@ -34,7 +35,34 @@ impl Planner<'_> {
                 steps.extend(step.filter(|step| !steps.contains(step)));
             }
         }
+        for node in self.mesh.nodes.values() {
+            let is_covered = steps.iter().any(|step| step.old.node == node.name);
+            if !is_covered && !self.is_on_hold(&node.name) {
+                steps.extend(self.comparison_without_data(node));
+            }
+        }
         steps
+    }
+
+    fn comparison_without_data(&self, node: &Node) -> Option<CompareDisks> {
+        let machine = self.state.fleet.get(&node.name)?;
+        let at = machine.location_before(node.host())?;
+        let mut names = machine.services().map(|(name, _)| name);
+        let service = names.find_map(|name| self.mesh.services.get(name))?;
+        let new = Place {
+            server: None,
+            ..place_on(self.mesh, service, &node.name)?
+        };
+        let old = Place {
+            address: at.address.clone(),
+            root: at.root.as_ref().unwrap_or(&node.root).clone(),
+            ..new.clone()
+        };
+        Some(CompareDisks {
+            service: service.name.clone(),
+            old,
+            new,
+        })
     }
 }
 
@@ -42,17 +70,29 @@ impl DataSteps<'_, '_> {
     /// Records the data of a clone as a former copy, for which rule 9 makes its users wait.
     pub fn compare_disks(&mut self, step: &CompareDisks) -> Result<(), StoreError> {
         let (inputs, name) = (self.inputs, self.name);
+        if inputs.remote.data.assumption().is_some() {
+            return Ok(());
+        }
+        let disks = self.act(|control, _| control.compare_disks(&step.old, &step.new))?;
+        let machine = self.state.fleet.get(&step.old.node);
+        let last = machine.and_then(|machine| machine.location_before(&step.new.address));
+        if last.is_some_and(|at| at.address == step.old.address) {
+            let known = self
+                .progress
+                .data
+                .disks
+                .entry(step.old.node.clone())
+                .or_default();
+            *known = disks.as_ref().ok().copied().or(*known);
+        }
         let records = self.state.deployments.data.services.get(name).cloned();
-        let (Some(service), Some(mut data), None) = (
-            inputs.mesh.services.get(name),
-            records,
-            inputs.remote.data.assumption(),
-        ) else {
+        let records = records.filter(|data| data.copies.iter().any(|copy| copy.place == step.old));
+        let Some((service, mut data)) = inputs.mesh.services.get(name).zip(records) else {
             return Ok(());
         };
         let items = items(&self.state.world(inputs.mesh), &inputs.extensions, service);
         if let Err(error) =
-            self.act(|control, _| record_clones(control, step, &items, &mut data))?
+            self.act(|control, _| record_clones(control, step, disks?, &items, &mut data))?
         {
             inputs.note(format!(
                 "warning: if {} is a clone, it may lack the last writes to {name}: {error}",
@@ -66,10 +106,11 @@ impl DataSteps<'_, '_> {
 fn record_clones(
     control: &DataControl<'_>,
     CompareDisks { old, new, .. }: &CompareDisks,
+    disks: Disks,
     items: &[Item],
     data: &mut ServiceData,
 ) -> Result<(), DataError> {
-    match control.compare_disks(old, new)? {
+    match disks {
         Disks::Unrelated => {}
         Disks::Same => data.former.retain(|former| former.place != *new),
         Disks::Cloned => {

@@ -3,6 +3,7 @@
 use super::execution::DataSteps;
 use super::steps::CountLeftBehind;
 use crate::data::left_behind::{self, LeftBehind, declared_servers};
+use crate::data::stamps::Disks;
 use crate::push::planner::Planner;
 use crate::store::StoreError;
 
@@ -39,6 +40,9 @@ impl Planner<'_> {
 
 impl DataSteps<'_, '_> {
     pub fn count_first(&mut self, left: &LeftBehind) -> Result<(), StoreError> {
+        if self.stays_on_its_host(left) {
+            return Ok(());
+        }
         let mut known = None;
         if self.inputs.remote.data.assumption().is_none() {
             let count = self.act(|control, _| control.count(&left.place, &left.items))?;
@@ -48,6 +52,17 @@ impl DataSteps<'_, '_> {
         }
         self.progress.data.left_behind.push((left.clone(), known));
         Ok(())
+    }
+
+    /// Whether the server only has a new address.
+    fn stays_on_its_host(&self, left: &LeftBehind) -> bool {
+        let node = &left.place.node;
+        let service = self.inputs.mesh.services.get(self.name);
+        service.is_some_and(|service| service.nodes.contains(node))
+            && matches!(
+                self.progress.data.disks.get(node),
+                Some(Some(Disks::Same) | None)
+            )
     }
 
     /// The provider's removal may have stopped the server, in which case the first count stands.

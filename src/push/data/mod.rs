@@ -20,6 +20,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use self::pause::Pause;
 use crate::data::decision::Intent;
 use crate::data::left_behind::LeftBehind;
+use crate::data::stamps::Disks;
 use crate::types::{NodeName, ServiceName};
 
 /// The operator's decisions about data.
@@ -47,6 +48,8 @@ impl DataOptions {
 
 #[derive(Debug, Default)]
 pub(super) struct DataProgress {
+    /// The comparison of the old and the new address of each machine. `None` if only the new one has answered.
+    pub disks: BTreeMap<NodeName, Option<Disks>>,
     /// The inspections that no send has outdated.
     pub inspected: BTreeSet<(NodeName, ServiceName)>,
     /// The machines whose files were compared with those of the remaining ones.

@@ -8,13 +8,15 @@ use crate::compose::replacements::domains::route_of;
 use crate::compose::rules::data::{
     awaited, is_data_server, is_stopped_by_move, missing, uses_closed_database,
 };
+use crate::compose::rules::predecessors::{has_former_instance, replaces_balancer};
 use crate::compose::rules::services::has_revoked_account;
 use crate::compose::schedule::Outlook;
 use crate::data::moving::{Moves, Relocation};
 use crate::data::relocations::{group_of, relocated, relocations, users};
 use crate::mesh::Service;
 use crate::push::handover::planning::Arrivals;
-use crate::push::handover::steps::RequireBalancers;
+use crate::push::handover::steps::{RequireBalancers, TestRoutes};
+use crate::push::health::selection::Subjects;
 use crate::push::planner::Planner;
 use crate::push::step::{Step, Steps};
 use crate::state::data::{Finding, Place, ServiceData};
@@ -56,6 +58,17 @@ impl<'a> Planner<'a> {
         if self.lacks_connection(&arrivals) {
             return None;
         }
+        let routes = self.routes_on_new_hosts(&arrivals);
+        if !routes.is_subset(&self.progress.handover.tested_routes) {
+            return Some(Box::new(TestRoutes(routes)));
+        }
+        let unhealthy = &self.progress.health.unhealthy;
+        if routes
+            .iter()
+            .any(|route| unhealthy.contains_key(route) || self.has_failed(&route.0))
+        {
+            return None;
+        }
         let mut balancers = BTreeMap::new();
         for (service, nodes) in &arrivals {
             let Some(route) = self.changing_route(service, nodes) else {
@@ -77,6 +90,20 @@ impl<'a> Planner<'a> {
         }
         let can_reroute = balancers.keys().all(|node| self.is_available(node));
         can_reroute.then_some(Box::new(self.move_step(moves)))
+    }
+
+    /// The routes of `arrivals` whose balancer has a new host. They need their certificates before the pause.
+    fn routes_on_new_hosts(&self, arrivals: &Arrivals<'_>) -> Subjects {
+        let (world, mut subjects) = (self.world(), Subjects::new());
+        let names = arrivals.iter().filter_map(|(site, _)| route_of(&site.name));
+        for name in names.filter(|name| self.extensions.service(name).route.is_some()) {
+            let nodes =
+                self.mesh.nodes.keys().filter(|node| {
+                    self.is_assigned(&name, node) && replaces_balancer(&world, node)
+                });
+            subjects.extend(nodes.map(|node| (node.clone(), name.clone())));
+        }
+        subjects
     }
 
     /// A standby build that migrated the empty database would pass, and the copy would then undo its work.
@@ -230,7 +257,8 @@ impl<'a> Planner<'a> {
         for service in users(self.mesh, &moves.keys().cloned().collect()) {
             let name = &service.name;
             let is_running = world.uses.holders(name).next().is_some()
-                || world.handovers().successions.contains_key(name);
+                || world.handovers().successions.contains_key(name)
+                || has_former_instance(&world, name);
             let waiting = service
                 .nodes
                 .iter()

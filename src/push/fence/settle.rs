@@ -3,24 +3,27 @@
 //! Takeover targets are queried too, because consumers must not rely on grant lists that another store loaded.
 
 use std::collections::BTreeSet;
+use std::net::IpAddr;
 use std::sync::Arc;
 
 use super::aliases::find_aliases;
 use super::owner::{FenceOwner, fence_owner};
 use crate::compose::is_uncertain;
+use crate::data::stamps::Disks;
 use crate::delivery::{
     Answer, DeliveryEvent, Dispatch, Progress, QueryMode, QueryRequest, RemoteState, Secrets,
 };
 use crate::mesh::Node;
 use crate::push::accounts::recovery::{RecordedLists, RecoveryNote, recover};
 use crate::push::data::snapshots::record_snapshot;
+use crate::push::handover::addresses::advance_notes;
 use crate::push::report::Problem;
 use crate::push::report::event::Event;
 use crate::push::run::Run;
 use crate::push::{Named, PushError};
 use crate::state::health::FailedChecks;
 use crate::state::location::Location;
-use crate::state::sent::{Fleet, Machine, Sent};
+use crate::state::sent::{Fleet, FormerLocation, Machine, Sent};
 use crate::store::{Change, StoreError};
 use crate::types::{Digest, NodeName};
 
@@ -91,6 +94,11 @@ impl Run<'_> {
         notes
             .iter()
             .for_each(|found| self.inputs.note(found.to_string()));
+        let world = self.state.world(self.inputs.mesh);
+        for note in advance_notes(&world, &self.inputs.extensions) {
+            self.inputs.note_once(note);
+        }
+        drop(world);
         store_error.map_or_else(|| Ok(self.state.record_all()?), |error| Err(error.into()))
     }
 
@@ -262,7 +270,13 @@ impl Run<'_> {
             self.progress.fence.found_empty.insert(node.clone());
         }
         let matches_record = !is_uncertain && !is_foreign && remote.token.is_some();
-        settle(self.state.machine(node), remote, declared, origin);
+        let disks = self.progress.data.disks.get(node).copied().flatten();
+        let machine = self.state.machine(node);
+        let former = former_with_same_token(machine, &remote, declared, disks);
+        settle(machine, remote, declared, origin);
+        if let Some(former) = former {
+            machine.add_former(former);
+        }
         if !matches_record {
             (self.emit)(Event::SettledAs {
                 node: node.clone(),
@@ -276,6 +290,28 @@ impl Run<'_> {
 struct Origin {
     is_foreign: bool,
     is_hearsay: bool,
+}
+
+/// The record of the old address, if the machine has its last token at a new one. It is then the same host, or a clone.
+fn former_with_same_token(
+    machine: &Machine,
+    remote: &RemoteState,
+    declared: &Node,
+    disks: Option<Disks>,
+) -> Option<FormerLocation> {
+    remote.token.filter(|held| machine.took_here(held))?;
+    let former = FormerLocation::of(machine.location_before(declared.host())?.clone(), None);
+    match disks {
+        Some(Disks::Cloned) => Some(former.with(machine.sent.clone()?)),
+        Some(Disks::Same) => Some(former),
+        // A host name that no longer resolves would fail every push to a server that admits it.
+        _ => former
+            .at
+            .address
+            .parse::<IpAddr>()
+            .is_ok()
+            .then_some(former),
+    }
 }
 
 /// Replaces the recorded state with the machine's answer.

@@ -9,6 +9,7 @@ use crate::compose::firewall::{Client, Rules, rules_digest};
 use crate::compose::schedule::{AwaitedFiles, Schedule};
 use crate::delivery::traffic::firewall::FirewallTest;
 use crate::mesh::extensions::firewall::FIREWALL_SERVICE;
+use crate::push::accounts::provider_files::switches_network;
 use crate::push::planner::Planner;
 use crate::types::{Digest, NodeName};
 
@@ -83,8 +84,9 @@ impl Planner<'_> {
                 .any(|service| service.name == client.server);
             let is_shut_out =
                 self.has_failed_firewall(node) && self.is_untested(node, &client.node);
+            let is_switching = self.is_available(node) && may_switch_network(world, client, node);
             (stays || self.is_reachable(node))
-                && is_new(world, client)
+                && (is_new(world, client) || is_switching)
                 && (!is_current || is_shut_out)
         });
         clients
@@ -142,5 +144,18 @@ fn is_new(world: &World<'_>, client: &Client) -> bool {
             consumption.wait && held.is_none_or(|held| !held.bindings.contains_key(&client.server))
         }
         None => held.is_none(),
+    }
+}
+
+/// Whether the client's next release may make it connect from a new address, to a new one of `server`.
+fn may_switch_network(world: &World<'_>, client: &Client, server: &NodeName) -> bool {
+    match world.mesh.consumption(&client.server, &client.service) {
+        Some(consumption) => {
+            consumption.wait
+                && switches_network(world, &client.service, &client.server, &client.node)
+        }
+        None => [&client.node, server]
+            .iter()
+            .all(|node| world.machine(node).has_earlier_address()),
     }
 }

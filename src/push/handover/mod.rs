@@ -1,5 +1,6 @@
 //! Handovers: prepares a successor and its balancers before the old instance stops.
 
+pub(crate) mod addresses;
 mod execution;
 pub(super) mod planning;
 pub(crate) mod retained;
@@ -14,6 +15,8 @@ use crate::types::NodeName;
 pub(super) struct HandoverProgress {
     /// The services that a standby send has dealt with.
     pub prepared: Subjects,
+    /// The routes on new hosts that a move has tested before its pause.
+    pub tested_routes: Subjects,
     /// The balancers that a move must update. Each was tested, or is on hold.
     pub required_balancers: BTreeSet<NodeName>,
 }

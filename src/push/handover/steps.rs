@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::retained::reach;
 use crate::delivery::{Dispatch, FailedStep, failure};
+use crate::push::health::selection::Subjects;
 use crate::push::report::Problem;
 use crate::push::report::plan::ActionKind;
 use crate::push::rounds::batch::Batch;
@@ -88,6 +89,31 @@ impl Step for RequireBalancers {
             );
         }
         run.progress.handover.required_balancers.extend(nodes);
+        Ok(())
+    }
+}
+
+/// Orders the certificates of routes that have no server yet, and tests them.
+pub(in crate::push) struct TestRoutes(pub Subjects);
+
+impl Step for TestRoutes {
+    fn key(&self) -> StepKey {
+        StepKey::once(&self.0)
+    }
+
+    fn describe(&self) -> Description<'_> {
+        let actions = self
+            .0
+            .iter()
+            .map(|(node, name)| TEST_BALANCER.of(name, Some(node)));
+        Description::Actions(actions.collect())
+    }
+
+    fn execute(self: Box<Self>, run: &mut Run<'_>, _: &mut dyn Dispatch) -> StepResult {
+        let mut test = run.planner().health_test(&self.0);
+        test.orders_certificates = true;
+        run.health().final_test(&self.0, &test)?;
+        run.progress.handover.tested_routes.extend(self.0);
         Ok(())
     }
 }

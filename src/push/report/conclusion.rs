@@ -10,7 +10,7 @@ use crate::compose::tunnel::{Tunnels, clear_pairs_note};
 use crate::mesh::Mesh;
 use crate::push::accounts::open_accounts::open_accounts;
 use crate::push::cached_state::CachedState;
-use crate::push::handover::retained;
+use crate::push::handover::{addresses, retained};
 use crate::push::inputs::Inputs;
 use crate::push::progress::Progress;
 use crate::push::rollout::status::final_statuses;
@@ -76,6 +76,9 @@ pub(in crate::push) fn conclude(
     retained::notes(&world, &inputs.extensions)
         .into_iter()
         .for_each(|note| inputs.note(note));
+    for note in addresses::notes(&world, &inputs.extensions) {
+        inputs.note_once(note);
+    }
     progress
         .failed
         .retain(|node, _| !is_only_retained(&world, node));

@@ -11,6 +11,7 @@ use crate::compose::schedule::{RestartWave, Schedule, Wave};
 use crate::push::accounts::provider_files::awaited_files;
 use crate::push::planner::Planner;
 use crate::push::rounds::batch::Deferral;
+use crate::state::sent::Machine;
 use crate::types::{NodeName, ServiceName};
 
 impl Planner<'_> {
@@ -20,6 +21,7 @@ impl Planner<'_> {
         let mut schedule = Schedule {
             unprepared: self.unprepared_for_removals(),
             lost_balancers: self.inputs.lost_balancers(),
+            moves_data: !self.inputs.hooks.data.moves.is_empty(),
             closed_databases: self.closed_databases(),
             withheld_bindings: self.withheld_bindings(),
             tunnels: self.tunnel_schedule(),
@@ -28,7 +30,9 @@ impl Planner<'_> {
         if has_deployments {
             schedule.waves = self.version_waves(&schedule);
         }
-        if self.has_unbound_consumer() {
+        if self.has_unbound_consumer()
+            || self.state.fleet.values().any(Machine::has_earlier_address)
+        {
             let world = self.state.world(self.mesh).with_schedule(&schedule);
             schedule.awaited_files = awaited_files(self.composer, &world);
         }

@@ -9,9 +9,9 @@
 . "$BEDS/support/database/two-servers.sh"
 # shellcheck source=tests/beds/support/database/postgresql-data.sh
 . "$BEDS/support/database/postgresql-data.sh"
-# Only db1 has the locale sv_XX, and db2 sorts with ICU.
+# Only db1 has the locales sv_XX and en_NZ, and db2 sorts with ICU.
 mkdir "$B/locales"
-cp -r /usr/lib/locale/C.utf8 "$B/locales/sv_XX.utf8"
+for name in sv_XX en_NZ; do cp -r /usr/lib/locale/C.utf8 "$B/locales/$name.utf8"; done
 cp -r /usr/lib/locale/C.utf8 "$B/locales/"
 LOCPATH=$B/locales start_server db1
 start_server db2
@@ -115,6 +115,7 @@ has_no_leftovers db2
 admin db2 'ALTER SUBSCRIPTION feed ENABLE' shop
 grid 4 move db db1
 says 'subscription feed still writes to shop'
+silent 'shutting the writers'
 grid 0 assign db db2
 restore 0
 expect 0 admin db2 'SELECT count(*) FROM pg_subscription WHERE subenabled'
@@ -143,3 +144,20 @@ says 'text may sort differently'
 expect 'z|z' as staging/shop 'SELECT min(a), min(b) FROM words'
 has_no_leftovers db2
 seen "a missing locale was named, and --force chose the same language"
+
+recreate db1 "LOCALE 'C'"
+as shop "CREATE TABLE prices AS SELECT 1234.56::money AS price"
+admin db1 "ALTER DATABASE shop SET lc_monetary = 'sv_XX.utf8'"
+back_up 0
+restore 1 --env staging --force
+says 'sv_XX.utf8, in which shop has amounts of money'
+admin db1 "ALTER DATABASE shop SET lc_monetary = 'en_NZ.utf8'; ALTER DATABASE shop SET lc_time = 'sv_XX.utf8'"
+back_up 0
+restore 1 --env staging
+restore 0 --env staging --force
+expect 1234.56 as staging/shop 'SELECT price::numeric FROM prices'
+grid 4 move db db2
+says 'lacks a locale'
+silent 'shutting the writers'
+has_no_leftovers db2
+seen "--force restored dollars without their locale, but no unknown format; a move failed before its pause"

@@ -83,6 +83,19 @@ fn a_move_copies_the_later_files_to_a_clone() {
 }
 
 #[test]
+fn the_original_of_a_clone_is_reported_until_it_is_forgotten() {
+    let bench = cloned();
+    bench.edit("root = 'clone'", "root = 'clone'\naddress = '127.0.0.9'");
+    bench.grid(&["move", "--yes"]).exits(0);
+    assert_data(&bench, "clone", "second");
+    bench.grid(&["status"]).prints("--left-behind");
+    bench
+        .grid(&["forget", "m", "--left-behind", "--yes"])
+        .exits(0);
+    assert!(!bench.grid(&["status"]).all().contains("--left-behind"));
+}
+
+#[test]
 fn a_clone_is_used_with_a_warning_if_the_original_is_gone() {
     let bench = cloned();
     lose(&bench, &["m"]);

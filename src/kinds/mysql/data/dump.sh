@@ -66,15 +66,19 @@ SELECT CONCAT('function ', ROUTINE_NAME, $cause) FROM $(objects_of ROUTINE "$db"
 AND ROUTINE_TYPE = 'FUNCTION' AND $is_refused;"
 }
 
-on_dump() {
+# The arguments are options for awk.
+dump_with() {
 	# The lock shows `on_dumps` that the session is a dump, even between its statements.
 	relax_session '@held=GET_LOCK(CONCAT("grid dump ",CONNECTION_ID()),0)'
 	problems=$(check_objects) || return
 	[ -z "$problems" ] || printf '%s\n' "$problems" | while IFS= read -r line; do problem "$db: $line"; done
 	limits=$(sql "SELECT CONCAT(IF($is_super, 1073741824, @@max_allowed_packet), ' ',
 0 /*M!101100 OR @@secure_timestamp = 'NO' OR (@@secure_timestamp <> 'YES' AND $is_super) */)") || return
-	entries=$(catalog) && write_dump "$entries" -v max_value_bytes="${limits% *}" -v can_insert_history="${limits#* }"
+	entries=$(catalog) || return
+	write_dump "$entries" -v max_value_bytes="${limits% *}" -v can_insert_history="${limits#* }" "$@"
 }
+on_dump() { dump_with; }
+on_dump_schema() { dump_with -v omits_rows=1; }
 
 on_summarize() {
 	relax_session

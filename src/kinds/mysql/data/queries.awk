@@ -162,7 +162,7 @@ function select_table(t,    i, names) {
 	for (i = 1; i <= columns[t]; i++) names = names ", " literal(column_name[t, i])
 	select("table", literal(table_name[t]) names)
 	print "SHOW CREATE TABLE " table[t] ";"
-	if (stores_rows(t)) select_rows(t)
+	if (stores_rows(t) && !omits_rows) select_rows(t)
 }
 
 # SHOW CREATE prints a body in the character set of its client, but may print names and the comment in UTF-8.
@@ -188,7 +188,7 @@ function select_object(n,    is_package) {
 END {
 	print "SET character_set_results = binary;"
 	for (t = 1; t <= tables; t++) probe_columns(t)
-	if (tables) begin_snapshot()
+	if (tables && !omits_rows) begin_snapshot()
 	# A default may name a sequence.
 	for (t = 1; t <= tables; t++) if (is_sequence[t]) select_table(t)
 	for (t = 1; t <= tables; t++) if (!is_sequence[t] && stores_rows(t)) select_table(t)

@@ -101,3 +101,12 @@ on_rehearse() {
 	[ -z "$failures" ] || fail "$failures"
 	echo rehearsed
 }
+
+# A definition may name a table or a function of another database, which arrives only with the move.
+on_preflight() {
+	if ! output=$(on_rehearse 2>&1); then
+		[ "$output" ] || return 1
+		if printf '%s\n' "$output" | grep -Ev '^grid-note: |ERROR (1049|1146|1305|1356) ' >&2; then return 1; fi
+	fi
+	echo rehearsed
+}

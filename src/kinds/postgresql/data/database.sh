@@ -1,9 +1,12 @@
 # shellcheck shell=sh disable=SC2154,SC2034
 # Gives the new copy the properties in its description. Its sort order differs from the source's only with --force.
 
-# Sets $with_details, which defines psql's variables `details` and `same`.
 read_description() {
 	read -r details
+	use_details
+}
+# Sets $with_details, which defines psql's variables `details` and `same`.
+use_details() {
 	case $details in '' | *[!0-9a-f]*) fail "the description of $db is invalid" ;; esac
 	with_details="SELECT convert_from(decode('$details', 'hex'), 'UTF8') AS details, '$is_same' <> '' AS same \\gset
 	"
@@ -22,14 +25,6 @@ create_database() {
 	create_with_options "format('%s LOCALE_PROVIDER icu ICU_LOCALE %L', $encoding, $language)" 2>/dev/null ||
 		create_with_options "$encoding" 2>/dev/null ||
 		create_with_options "$encoding || ' LOCALE ''C'''"
-}
-
-# $1 is the server's error.
-accept_missing_locale() {
-	cause="this server lacks a locale of $db ($(printf '%s\n' "$1" | sed -n '1s/^ERROR: *//p'))"
-	[ "${is_forced-}" ] ||
-		fail "$cause; install it and restart PostgreSQL, or accept the nearest one with \`grid restore --force\`"
-	note "$cause, so the nearest one replaces it, and text may sort differently"
 }
 
 # $1 is an SQL expression. Without a provider, the database would inherit that of template0.
@@ -59,6 +54,7 @@ create_collations_as() {
 }
 
 # A list is stored with its quotes, and an empty one as "".
+# lc_monetary gives stored amounts their currency and scale, so the source's applies even if it was a server's default.
 set_properties() {
 	sql_in_new "$with_details
 		SELECT format(statement, :'new') FROM $description, jsonb_array_elements_text(d->'grants') statement
@@ -66,6 +62,8 @@ set_properties() {
 		SELECT format('COMMENT ON DATABASE %I IS %L', :'new', d->>'comment'),
 			format('ALTER DATABASE %I CONNECTION LIMIT %s', :'new', coalesce((d->>'connection_limit')::int, -1))
 		FROM $description \\gexec
+		SELECT format('ALTER DATABASE %I SET lc_monetary = %L', :'new', d->>'lc_monetary') FROM $description
+		WHERE d->>'lc_monetary' <> current_setting('lc_monetary') \\gexec
 		SELECT format('ALTER %s DATABASE %I SET %I = %s', 'ROLE ' || quote_ident(role) || ' IN', :'new', name, CASE
 			WHEN name !~ '^(search_path|temp_tablespaces)\$|_libraries\$' THEN quote_literal(value)
 			WHEN value IN ('', '\"\"') THEN quote_literal('')

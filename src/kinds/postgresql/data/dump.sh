@@ -10,7 +10,7 @@ on_describe() {
 }
 
 # The server's own pg_dump writes an archive that the programs of any such server can read.
-on_dump() {
+dump_with() {
 	versions=$(sql 'SELECT :VERSION_NUM / 10000, :SERVER_VERSION_NUM / 10000') || return
 	client_version=${versions% *} server_version=${versions#* }
 	if [ "$client_version" != "$server_version" ] && ! use_version "$server_version"; then
@@ -19,8 +19,16 @@ on_dump() {
 	fi
 	command=$(eval "sibling psql=pg_dump $client") || return
 	eval "PGAPPNAME=pg_dump $command" '-w --format=custom --compress=0 --lock-wait-timeout=300s' \
-		'-d "$(copy_name "$copy")"'
+		'-d "$(copy_name "$copy")" "$@"'
 }
+on_dump() { dump_with; }
+on_dump_schema() {
+	running=$(sql_in "$db" "$running_subscriptions LIMIT 1") || return
+	[ -z "$running" ] || problem "$running"
+	dump_with --schema-only
+}
+running_subscriptions="SELECT format('the subscription %I still writes to %s; disable it for the move', subname, :'db')
+	FROM $subscriptions AND subenabled"
 
 # A role's use is its kind of dependency, or `m` for a user mapping.
 describe_database="WITH named AS (
@@ -57,6 +65,9 @@ SELECT encode(convert_to(json_build_object(
 		SELECT json_build_array(collname, collcollate) FROM pg_collation o
 		WHERE collnamespace = 'pg_catalog'::regnamespace AND collprovider = 'c'
 			AND oid IN (SELECT refobjid FROM pg_depend WHERE refclassid = 'pg_collation'::regclass)),
+	'locales', ARRAY(
+		SELECT DISTINCT unnest(ARRAY[collcollate, collctype]) FROM pg_collation
+		WHERE collnamespace <> 'pg_catalog'::regnamespace AND collprovider = 'c'),
 	'extension_schemas', (SELECT string_agg(DISTINCT extnamespace::regnamespace::text, ', ') FROM pg_extension)
 )::text, 'UTF8'), 'hex')
 FROM pg_database d, to_jsonb(d) j WHERE datname = current_database()"
@@ -70,8 +81,7 @@ SELECT format('the extension pg_cron in %s installs only in the database that cr
 SELECT format('the subscription %I in %s is left out, since only a superuser can dump it', subname, :'db')
 FROM $subscriptions AND NOT current_setting('is_superuser')::bool;
 
-SELECT format('the subscription %I still writes to %s; disable it for the move', subname, :'db')
-FROM $subscriptions AND subenabled AND current_database() = :'old';
+$running_subscriptions AND current_database() = :'old';
 
 SELECT format('%s in %s is left out, since pg_dump skips the schema pg_catalog',
 	pg_describe_object(o.tableoid, o.oid, 0), :'db')

@@ -15,6 +15,7 @@ on_rehearse() {
 	drop_scratch || return
 	[ $load_status = 0 ] && echo rehearsed
 }
+on_preflight() { on_rehearse; }
 
 # Drops the copies of kind $1. A running load has an idle session, which is there to free its space.
 drop_abandoned() (
@@ -30,6 +31,7 @@ create_and_load() (
 	trap 'rm -f "$contents"' EXIT
 	trap 'exit 143' HUP INT TERM PIPE
 	read_description
+	replace_setting_locales || exit
 	read_contents && create_roles && choose_options && create_database && freeing_space_on_failure fill_database
 )
 

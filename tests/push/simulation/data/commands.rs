@@ -245,6 +245,16 @@ impl Controller {
         crate::ops::status::evaluate(&composer, mesh, &self.store.load().unwrap(), TODAY).problems
     }
 
+    /// The notes of `grid status`.
+    pub fn notes(&mut self) -> String {
+        let mesh = &self.loaded.mesh;
+        let composer = crate::compose::Composer::new(mesh, Arc::clone(&self.sources));
+        let state = self.store.load().unwrap();
+        crate::ops::status::evaluate(&composer, mesh, &state, TODAY)
+            .balancer_notes
+            .join("\n")
+    }
+
     fn with_data<T>(
         &mut self,
         service: &str,

@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use super::trace;
-use super::world::{Connection, FILES, Rows, World, files_of};
+use super::world::{Connection, FILES, Rows, World, files_of, server_of};
 use crate::data::DataError;
 use crate::data::action::{Action, Call, CopyRole, DataMachines, InputQueue, Request};
 use crate::delivery::exec::InputEvent;
@@ -20,6 +20,7 @@ use crate::delivery::{
 use crate::image::{Delivered, Delivery, ImageError, Images, Lookup, Resolution};
 use crate::kinds::Owner;
 use crate::login::{Login, LoginErrorKind, LoginResult};
+use crate::mesh::Node;
 use crate::state::images::{ImageRecord, marked};
 use crate::state::persist;
 use crate::types::sync::MutexExt as _;
@@ -36,13 +37,9 @@ impl Network {
     }
 
     /// Runs `action` if `node` can be reached.
-    fn on<T>(
-        &self,
-        node: &NodeName,
-        action: impl FnOnce(&mut World) -> T,
-    ) -> Result<T, ScriptError> {
+    fn on<T>(&self, node: &str, action: impl FnOnce(&mut World) -> T) -> Result<T, ScriptError> {
         let world = &mut *self.world();
-        let connection = world.connect(node.as_str());
+        let connection = world.connect(node);
         let answer = (connection != Connection::Down).then(|| action(world));
         answer
             .filter(|_| connection == Connection::Up)
@@ -58,7 +55,7 @@ impl Network {
 
 /// The refusal of a machine on which a new application fails to build.
 fn build(world: &mut World, request: &SendRequest) -> Option<Outcome> {
-    let node = request.target.node.name.as_str();
+    let node = request.target.node.host();
     let mut consumers = request
         .bundle
         .manifest
@@ -73,10 +70,7 @@ fn build(world: &mut World, request: &SendRequest) -> Option<Outcome> {
 
 /// The first service whose `build` would run, and find its account closed.
 fn locked_out_build(world: &mut World, request: &SendRequest) -> Option<ServiceName> {
-    let held = world
-        .machine(request.target.node.name.as_str())
-        .release
-        .clone();
+    let held = world.machine(request.target.node.host()).release.clone();
     for (name, service) in &request.bundle.manifest.services {
         let is_changed = held.as_ref().and_then(|held| held.services.get(name)) != Some(service);
         let Some(bound) = service
@@ -87,9 +81,8 @@ fn locked_out_build(world: &mut World, request: &SendRequest) -> Option<ServiceN
             continue;
         };
         world.seen.insert("a build logs in");
-        let mut grants = world
-            .machine(bound.nodes.first().unwrap().as_str())
-            .grants();
+        let server = server_of(&world.machines, name, service);
+        let mut grants = world.machine(&server).grants();
         if !grants.any(|grant| grant.consumer == *name && grant.generation == bound.generation) {
             return Some(name.clone());
         }
@@ -98,7 +91,7 @@ fn locked_out_build(world: &mut World, request: &SendRequest) -> Option<ServiceN
 }
 
 fn stand_by(world: &mut World, request: &SendRequest) -> Option<Outcome> {
-    let node = request.target.node.name.as_str();
+    let node = request.target.node.host();
     match locked_out_build(world, request) {
         Some(name) if world.builds_need_account && !world.machine(node).holds(name.as_str()) => {
             let mut failed = failure(FailedStep::Test, "authentication failed [grid:build]");
@@ -110,7 +103,7 @@ fn stand_by(world: &mut World, request: &SendRequest) -> Option<Outcome> {
 }
 
 fn receive(world: &mut World, request: &SendRequest) -> Outcome {
-    let (node, release) = (request.target.node.name.as_str(), &request.bundle.manifest);
+    let (node, release) = (request.target.node.host(), &request.bundle.manifest);
     assert!(
         world.dump_polls == 0 || release.migrations().is_empty(),
         "a migration runs during a dump"
@@ -187,13 +180,14 @@ impl Dispatch for Network {
     fn send(&mut self, requests: Vec<SendRequest>, on_event: OnEvent<'_>) {
         for request in requests {
             let node = &request.target.node.name;
-            let outcome = match self.on(node, |world| receive(world, &request)) {
-                Ok(outcome) => outcome,
-                Err(error) if error.has_started => {
-                    Outcome::Uncertain(failure(FailedStep::Receipt, error.cause))
-                }
-                Err(error) => Outcome::NotReached(failure(FailedStep::Connect, error.cause)),
-            };
+            let outcome =
+                match self.on(request.target.node.host(), |world| receive(world, &request)) {
+                    Ok(outcome) => outcome,
+                    Err(error) if error.has_started => {
+                        Outcome::Uncertain(failure(FailedStep::Receipt, error.cause))
+                    }
+                    Err(error) => Outcome::NotReached(failure(FailedStep::Connect, error.cause)),
+                };
             let provider: ServiceName = "db".parse().unwrap();
             if matches!(&outcome, Outcome::Applied(applied) if applied.applied.contains(&provider))
             {
@@ -212,8 +206,8 @@ impl Dispatch for Network {
     fn ask(&mut self, queries: Vec<QueryRequest>, on_event: OnEvent<'_>) {
         for query in queries {
             let node = &query.target.node.name;
-            let answer = self.on(node, |world| {
-                let machine = world.machine(node.as_str());
+            let answer = self.on(query.target.node.host(), |world| {
+                let machine = world.machine(query.target.node.host());
                 Answer::Holds(RemoteState {
                     token: machine.token,
                     manifest: machine.release.clone(),
@@ -240,10 +234,12 @@ impl Machines for Network {
     }
 
     fn run(&self, operation: Operation<'_>, targets: &[Target], _: &Secrets) -> Results<String> {
-        let answer = |world: &mut World, node: &NodeName| match operation {
-            Operation::MachineHealth(test) if test.machines[node].1.contains_key("app-web") => {
+        let answer = |world: &mut World, node: &Node| match operation {
+            Operation::MachineHealth(test)
+                if test.machines[&node.name].1.contains_key("app-web") =>
+            {
                 let is_issued = test.orders_certificates && !world.refuses_certificates;
-                let machine = world.machine(node.as_str());
+                let machine = world.machine(node.host());
                 machine.has_certificate |= is_issued;
                 match machine.has_certificate {
                     true => "end".to_owned(),
@@ -254,13 +250,18 @@ impl Machines for Network {
                 world.seen.insert("a move holds requests");
                 "idle".to_owned()
             }
-            Operation::Tunnel(action) => world.operate_tunnel(action, node),
+            Operation::Tunnel(action) => world.operate_tunnel(action, &node.name),
             Operation::Backend(..) => "up m0\nup m1\nup m2".to_owned(),
             _ => operation.assumed_output(),
         };
-        let nodes = targets.iter().map(|target| &target.node.name);
+        let nodes = targets.iter().map(|target| &*target.node);
         nodes
-            .map(|node| (node.clone(), self.on(node, |world| answer(world, node))))
+            .map(|node| {
+                (
+                    node.name.clone(),
+                    self.on(node.host(), |world| answer(world, node)),
+                )
+            })
             .collect()
     }
 
@@ -268,7 +269,7 @@ impl Machines for Network {
         let session = |(target, logins): (Target, Vec<Login>)| {
             let node = &target.node.name;
             let attempt = |_| {
-                let refusal = self.on(node, |world| {
+                let refusal = self.on(target.node.host(), |world| {
                     world.logins.push(node.to_string());
                     world.refusals.pop_front()
                 });
@@ -286,7 +287,7 @@ impl Machines for Network {
 
     fn stand_by(&self, requests: Vec<SendRequest>) -> BTreeMap<NodeName, Outcome> {
         let outcome = |request: &SendRequest| match self
-            .on(&request.target.node.name, |world| stand_by(world, request))
+            .on(request.target.node.host(), |world| stand_by(world, request))
         {
             Ok(refusal) => refusal.unwrap_or(Outcome::Applied(Applied::default())),
             Err(error) => Outcome::NotReached(failure(FailedStep::Connect, error.cause)),
@@ -319,7 +320,7 @@ impl Images for Network {
 
     /// Deliveries run in parallel, so they count no step: a history must be repeatable.
     fn deliver(&self, delivery: &Delivery<'_>) -> Delivered {
-        let (world, node) = (&mut *self.world(), delivery.target.node.name.as_str());
+        let (world, node) = (&mut *self.world(), delivery.target.node.host());
         let connection = world.connect(node);
         world.steps -= 1;
         if connection == Connection::Down {
@@ -358,13 +359,16 @@ impl DataMachines for Network {
             provider: &request.service.name,
         }
         .mark();
-        let answer = self.on(&call.place.node, |world| {
+        let answer = self.on(&call.place.address, |world| {
             let holder = call.place.holder(&request.service.name).as_str();
             let files = files_of(holder);
             pause(world, call, holder);
-            let machine = world.machine(call.place.node.as_str());
+            let machine = world.machine(call.place.address.as_str());
             if call.action == Action::StampMigration {
                 machine.stamp = call.tag.to_owned();
+            }
+            if call.action == Action::Stamp {
+                return Ok(vec![call.tag.to_owned()]);
             }
             if call.items.is_empty() {
                 let token = machine.token.map(|token| format!("token {token}"));
@@ -386,7 +390,7 @@ impl DataMachines for Network {
                 && call.copy == CopyRole::Live
                 && matches!(call.action, Action::Undo | Action::Finish)
             {
-                world.machine(call.place.node.as_str()).load_accounts();
+                world.machine(call.place.address.as_str()).load_accounts();
             }
             trace(format_args!(
                 "  {:?} of {} on {}: {answer:?}",
@@ -412,7 +416,7 @@ fn pause(world: &mut World, call: Call<'_>, service: &str) {
     if let Some(site) = &mut world.site {
         site.may_be_down |= call.action == Action::Shut;
     }
-    let machine = world.machine(call.place.node.as_str());
+    let machine = world.machine(call.place.address.as_str());
     match call.action {
         _ if call.place.server.is_some() => {}
         Action::Shut if machine.holds(service) => _ = machine.paused.insert(service.to_owned()),
@@ -430,7 +434,7 @@ fn act(
     mark: &str,
     dump: Option<Rows>,
 ) -> Result<String, &'static str> {
-    let (node, is_files) = (call.place.node.as_str(), call.place.server.is_none());
+    let (node, is_files) = (call.place.address.as_str(), call.place.server.is_none());
     let machine = world.machine(node);
     if call.action == Action::Reach {
         return Ok(if machine.token.is_none() { "bare" } else { "" }.to_owned());
@@ -463,6 +467,13 @@ fn act(
         Action::Describe => return selected.map(|_| "plain".to_owned()).ok_or("no such data"),
         Action::Dump | Action::Summarize => {
             return Ok(serde_json::to_string(selected.ok_or("no such data")?).unwrap());
+        }
+        Action::DumpSchema => return selected.map(|_| "[]".to_owned()).ok_or("no such data"),
+        Action::Preflight => {
+            return match world.lacks_extension {
+                true => Err("the extension is not available"),
+                false => Ok("rehearsed".to_owned()),
+            };
         }
         Action::List => {
             let lines = selected
@@ -509,7 +520,7 @@ fn act(
 }
 
 fn finish(world: &mut World, call: Call<'_>, dataset: &str) -> Result<(), &'static str> {
-    let node = call.place.node.as_str();
+    let node = call.place.address.as_str();
     let storage = world.machine(node).storage(dataset);
     match (&storage.incoming, &storage.live) {
         (None, None) if call.place.server.is_some() => return Err("the copy has disappeared"),

@@ -3,6 +3,7 @@
 //! The crate includes this module as a unit test, because the simulated machines implement its private traits.
 //! [`world`] has the machines' disks and the invariants, and never reads the store.
 
+mod addresses;
 mod commands;
 mod handovers;
 mod history;

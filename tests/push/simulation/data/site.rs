@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::world::{Machine, Rows, files_of};
+use super::world::{Machine, Rows, files_of, server_of};
 use crate::state::bundle::{Bundle, Content};
 
 type Machines = BTreeMap<String, Machine>;
@@ -33,7 +33,7 @@ fn works(machines: &Machines, node: &str, service: &str) -> bool {
             .get_key_value(service)
             .unwrap();
         let bound = &held.bindings["db"];
-        let server = &machines[bound.nodes.first().unwrap().as_str()];
+        let server = &machines[&server_of(machines, name, held)];
         assert_eq!(
             bound.wants.sql().unwrap().database_of(name),
             "app",
@@ -65,7 +65,7 @@ impl Site {
                 str::from_utf8(text)
                     .unwrap()
                     .lines()
-                    .map(|line| line[..2].to_owned()),
+                    .map(|line| line.split(' ').nth(1).unwrap().replace("127.0.0.1", node)),
             );
             match routes.iter_mut().find(|(other, _)| other == service) {
                 Some(known) => known.1 = servers,

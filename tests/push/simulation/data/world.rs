@@ -6,9 +6,10 @@ use std::sync::Arc;
 use super::site::Site;
 use super::trace;
 use crate::compose::rules::data::database_of;
+use crate::kinds::Endpoint;
 use crate::state::Release;
-use crate::state::manifest::Grant;
-use crate::types::{Digest, Token};
+use crate::state::manifest::{Grant, ServiceManifest};
+use crate::types::{Digest, ServiceName, Token};
 
 /// The dataset of the `persist` paths of `app`. The others are databases, named after their consumers.
 pub const FILES: &str = "files";
@@ -21,6 +22,22 @@ pub fn files_of(service: &str) -> String {
         "app" => FILES.to_owned(),
         _ => format!("{FILES}-of-{service}"),
     }
+}
+
+/// The address in the binding of `consumer`. Machines are known by their address, which is their name by default.
+pub fn server_of(
+    machines: &BTreeMap<String, Machine>,
+    consumer: &ServiceName,
+    held: &ServiceManifest,
+) -> String {
+    let is_bound = |host: &&String| {
+        let endpoint = Endpoint {
+            host: String::clone(host),
+            port: 5432,
+        };
+        held.is_told(consumer, &"db".parse().unwrap(), &endpoint)
+    };
+    machines.keys().find(is_bound).unwrap().clone()
 }
 
 pub type Rows = BTreeSet<u32>;
@@ -125,6 +142,8 @@ pub struct World {
     pub image: u8,
     pub fails_export: bool,
     pub refuses_certificates: bool,
+    /// Whether no schema loads on a new server.
+    pub lacks_extension: bool,
     /// The number of times that the server will still report a running dump.
     pub dump_polls: usize,
     /// The datasets that were lost with a machine or dropped by hand.
@@ -197,7 +216,7 @@ impl World {
             }
             for (name, service) in machine.release.iter().flat_map(|release| &release.services) {
                 if let Some(bound) = service.bindings.get("db") {
-                    let host = bound.nodes.first().unwrap().to_string();
+                    let host = server_of(&self.machines, name, service);
                     let name = bound.wants.sql().unwrap().database_of(name);
                     let is_open = self.machines[&host].open_copy(name).is_some();
                     writers.push((name.to_string(), is_open.then_some(host)));

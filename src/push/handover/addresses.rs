@@ -1,0 +1,151 @@
+//! The operator's part in a change of a machine's `address`. No push reaches the old host, and grid does not change DNS.
+
+use std::collections::BTreeSet;
+
+use crate::compose::World;
+use crate::compose::firewall::Rules;
+use crate::compose::replacements::domains::{marker, route_files};
+use crate::compose::rules::data::{awaited, is_data_server};
+use crate::compose::rules::serving::has_acknowledged;
+use crate::mesh::extensions::setup::Server;
+use crate::mesh::{Extensions, Node, Service};
+use crate::types::is_loopback;
+
+/// The domains of one route, whose records may point to a former address of `node`.
+struct DnsChange<'a> {
+    node: &'a Node,
+    old: &'a str,
+    domains: Vec<&'a str>,
+    balancers: Vec<&'a Node>,
+    route: &'a Service,
+    site: &'a Service,
+}
+
+impl DnsChange<'_> {
+    fn is_due(&self, world: &World<'_>) -> bool {
+        let serves = |node| {
+            has_acknowledged(world, &self.site.name, node)
+                && awaited(world, self.site, node).is_empty()
+        };
+        let has_route = |node: &&Node| has_acknowledged(world, &self.route.name, &node.name);
+        self.site.nodes.iter().any(serves) && self.balancers.iter().all(has_route)
+    }
+
+    fn note(&self, world: &World<'_>) -> String {
+        let (node, old, site) = (&self.node.name, self.old, &self.site.name);
+        let domains = self.domains.join(", ");
+        let new = Vec::from_iter(self.balancers.iter().map(|node| node.host())).join(" and ");
+        if self.is_due(world) {
+            return format!(
+                "warning: point the DNS record of {domains} to {new}: the balancer at {old} gets no updates, and cannot \
+                 reach moved data. To keep it serving until DNS has changed, declare {old} as another machine, add that \
+                 to `web.on`, and push it with `--take-over`"
+            );
+        }
+        format!(
+            "{}the DNS record of {domains} must change from {old} to {new} as soon as {site} is served there. To keep \
+             the old balancer serving until DNS has changed, leave {node} at {old}, and declare the new host as another \
+             machine",
+            condition(world, self.node)
+        )
+    }
+}
+
+/// Only a push finds out whether a new address leads to another host.
+fn condition(world: &World<'_>, node: &Node) -> String {
+    match world.machine(&node.name).location_before(node.host()) {
+        Some(_) => format!("if {} is another host, ", node.host()),
+        None => String::new(),
+    }
+}
+
+fn dns_changes<'a>(world: &World<'a>, extensions: &'a Extensions) -> Vec<DnsChange<'a>> {
+    let (mesh, mut changes) = (world.mesh, Vec::new());
+    for node in mesh.nodes.values() {
+        for (old, held_name, held) in world.machine(&node.name).former_instances(node) {
+            let is_declared = || mesh.nodes.values().any(|other| other.host() == old);
+            let Some(files) = route_files(held_name, held).filter(|_| !is_declared()) else {
+                continue;
+            };
+            changes.extend(mesh.services.values().filter_map(|route| {
+                let settings = extensions.service(&route.name).route.as_ref()?;
+                let mut domains = Vec::from_iter(settings.domains.iter().map(String::as_str));
+                domains.retain(|domain| {
+                    route.name == *held_name || files.contains(&marker(domain).as_str())
+                });
+                let balancers = route.nodes.iter().filter_map(|name| mesh.nodes.get(name));
+                (!domains.is_empty() && !route.nodes.is_empty()).then_some(DnsChange {
+                    node,
+                    old,
+                    domains,
+                    balancers: balancers.collect(),
+                    route,
+                    site: mesh.services.get(&settings.service)?,
+                })
+            }));
+        }
+    }
+    changes
+}
+
+/// The providers whose data no move carries to the new address of `node`.
+fn uncopied_data(world: &World<'_>, extensions: &Extensions, node: &Node) -> Vec<String> {
+    if !world.is_elsewhere(&node.name) {
+        return Vec::new();
+    }
+    let instances = world.machine(&node.name).former_instances(node);
+    let notes = instances.into_iter().filter_map(|(old, name, _)| {
+        let service = world.mesh.services.get(name)?;
+        let host = service.provides.as_ref()?.host.as_deref();
+        let is_local = host.is_none_or(|host| is_loopback(host) || host == node.host());
+        let is_carried = is_data_server(service) || !extensions.service(name).persist.is_empty();
+        (old != node.host() && is_local && !is_carried).then(|| {
+            let condition = condition(world, node);
+            format!("{condition}grid does not copy the data of {name} from {old}")
+        })
+    });
+    notes.collect()
+}
+
+/// Whether a firewall or a PostgreSQL server admits `client` by its address.
+fn is_admitted_by_address(world: &World<'_>, extensions: &Extensions, client: &Node) -> bool {
+    let lists_clients = |provider| {
+        let listener = extensions.service(provider).setup.listener.as_ref();
+        let endpoint = world.mesh.endpoint(provider);
+        listener.is_some_and(|one| one.server == Server::Postgresql && one.networks.is_empty())
+            && endpoint.is_some_and(|endpoint| !is_loopback(&endpoint.host))
+    };
+    let services = world.machine(&client.name).services();
+    let mut providers = services.flat_map(|(_, held)| held.bindings.keys());
+    let servers = world.mesh.nodes.keys();
+    let mut firewalls = servers.filter_map(|server| Rules::of(world, extensions, server));
+    providers.any(lists_clients) || firewalls.any(|rules| rules.admits(client.host()))
+}
+
+/// The consequences of new addresses, which precede the first send.
+pub(in crate::push) fn advance_notes(world: &World<'_>, extensions: &Extensions) -> Vec<String> {
+    let changes = dns_changes(world, extensions);
+    let pending = changes.iter().filter(|change| !change.is_due(world));
+    let nodes = world.mesh.nodes.values();
+    nodes
+        .flat_map(|node| uncopied_data(world, extensions, node))
+        .chain(pending.map(|change| change.note(world)))
+        .collect()
+}
+
+/// The next steps, until `grid forget --left-behind`.
+pub(crate) fn notes(world: &World<'_>, extensions: &Extensions) -> BTreeSet<String> {
+    let changes = dns_changes(world, extensions);
+    let mut notes = BTreeSet::from_iter(changes.iter().map(|change| change.note(world)));
+    for (name, node) in &world.mesh.nodes {
+        let earlier = Vec::from_iter(world.machine(name).earlier_addresses()).join(" and ");
+        if !earlier.is_empty() && is_admitted_by_address(world, extensions, node) {
+            notes.insert(format!(
+                "{name} is still admitted from {earlier}; once it connects only from {}, run \
+                 `grid forget {name} --left-behind` and push",
+                node.host()
+            ));
+        }
+    }
+    notes
+}
