@@ -177,6 +177,19 @@ fn awaited(name: &ServiceName, copy: &LiveCopy, place: &Place) -> DataProblem {
     };
     let (state, live) = match copy.place == *place {
         true => (DataState::Lost, ", which had the live copy".to_owned()),
+        // A loopback server has the same name on both hosts.
+        false
+            if copy.place.address != place.address
+                && copy.place.to_string() == place.to_string() =>
+        {
+            (
+                DataState::Elsewhere,
+                format!(
+                    "; the live copy is at its former address {}",
+                    copy.place.address
+                ),
+            )
+        }
         false => (
             DataState::Elsewhere,
             format!("; the live copy is on {}", copy.place),

@@ -21,7 +21,7 @@ writer() {
   local number=0
   until [ -e "$B/stop" ]; do
     site "$(readlink "$B/dns")" "/write/$((number += 1))" >>"$B/acknowledged" 2>>"$B/failed" || :
-    sleep 0.3
+    sleep 0.5
   done
 }
 has_more() { [ "$(wc -l <"$B/acknowledged")" -gt "$1" ]; }
@@ -79,11 +79,11 @@ writes_go_on
 edit "s/$(address old)/$(address new)/"
 fails_without_pause "No module named 'cgi'"
 sed -i '/^import cgi/d' "$MESH/shop/settings.py"
-started=$(sql new 'SELECT pg_postmaster_start_time()')
+started=$(at new pgrep -ox postgres)
 # PostgreSQL 17 has dropped this extension.
 fails_without_pause 'extension "adminpack" is not available'
 says "installed the locale en_US.UTF-8"
-expect "$started" sql new 'SELECT pg_postmaster_start_time()'
+expect "$started" at new pgrep -ox postgres
 [[ $(site new /read 2>&1) = *503* ]] || fail "the new balancer lacks its certificate before the pause"
 seen "a build and an extension failed on Debian 13 before the pause, and none of $(wc -l <"$B/acknowledged") requests did"
 

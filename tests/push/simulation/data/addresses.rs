@@ -119,7 +119,7 @@ fn a_move_to_a_new_address_continues_after_a_crash_or_an_outage() {
         let mut operator = readdressed(&layout);
         assert_moves(&mut operator);
         let steps = operator.controller.network.world().steps;
-        for step in (1..steps).step_by(if is_long { 1 } else { 23 }) {
+        for step in (1..steps).filter(|step| is_long || *step == steps * 2 / 3) {
             let outage = |node: &str| Fault::Outage {
                 node: node.to_owned(),
                 step,
