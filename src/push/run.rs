@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::accounts::load_reports::partial_loads;
 use super::fence::owner::fence_owner;
+use super::handover::addresses::advance_notes;
 use super::images::execution::outdated_machines;
 use super::inputs::Inputs;
 use super::planner::Planner;
@@ -73,6 +74,9 @@ impl Run<'_> {
         self.settle(couriers)?;
         if let Some(before) = before {
             self.refuse_aliases(&before)?;
+        }
+        for note in advance_notes(&self.state.world(self.inputs.mesh), &self.inputs.extensions) {
+            self.inputs.note_once(note);
         }
         self.drains().end_all()?;
         self.minter().mint_identities()?;

@@ -16,7 +16,6 @@ use crate::delivery::{
 use crate::mesh::Node;
 use crate::push::accounts::recovery::{RecordedLists, RecoveryNote, recover};
 use crate::push::data::snapshots::record_snapshot;
-use crate::push::handover::addresses::advance_notes;
 use crate::push::report::Problem;
 use crate::push::report::event::Event;
 use crate::push::run::Run;
@@ -94,11 +93,6 @@ impl Run<'_> {
         notes
             .iter()
             .for_each(|found| self.inputs.note(found.to_string()));
-        let world = self.state.world(self.inputs.mesh);
-        for note in advance_notes(&world, &self.inputs.extensions) {
-            self.inputs.note_once(note);
-        }
-        drop(world);
         store_error.map_or_else(|| Ok(self.state.record_all()?), |error| Err(error.into()))
     }
 
@@ -271,11 +265,10 @@ impl Run<'_> {
         }
         let matches_record = !is_uncertain && !is_foreign && remote.token.is_some();
         let disks = self.progress.data.disks.get(node).copied().flatten();
-        let machine = self.state.machine(node);
-        let former = former_with_same_token(machine, &remote, declared, disks);
-        settle(machine, remote, declared, origin);
+        let former = former_with_same_token(self.state.machine(node), &remote, declared, disks);
+        settle(self.state.machine(node), remote, declared, origin);
         if let Some(former) = former {
-            machine.add_former(former);
+            self.state.machine(node).add_former(former);
         }
         if !matches_record {
             (self.emit)(Event::SettledAs {

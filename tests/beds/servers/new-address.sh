@@ -91,6 +91,8 @@ sql old 'DROP EXTENSION adminpack'
 packages=$(at new cksum /var/lib/dpkg/status)
 record="point the DNS record of shop.example to $(address new)"
 grid 0 move
+sed '/shutting the writers/q' "$OUT" >"$B/before"
+grep -q 'DNS record' "$B/before" || fail "the move did not name the record before its pause"
 says "$record"
 seen "$(grep -o 'the move paused.*' "$OUT")"
 expect "$packages" at new cksum /var/lib/dpkg/status

@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use super::trace;
-use super::world::{Connection, FILES, Rows, World, files_of, server_of};
+use super::world::{Connection, FILES, Rows, World, files_of, host_at, server_of};
 use crate::data::DataError;
 use crate::data::action::{Action, Call, CopyRole, DataMachines, InputQueue, Request};
 use crate::delivery::exec::InputEvent;
@@ -55,7 +55,7 @@ impl Network {
 
 /// The refusal of a machine on which a new application fails to build.
 fn build(world: &mut World, request: &SendRequest) -> Option<Outcome> {
-    let node = request.target.node.host();
+    let node = host_at(request.target.node.host());
     let mut consumers = request
         .bundle
         .manifest
@@ -70,7 +70,10 @@ fn build(world: &mut World, request: &SendRequest) -> Option<Outcome> {
 
 /// The first service whose `build` would run, and find its account closed.
 fn locked_out_build(world: &mut World, request: &SendRequest) -> Option<ServiceName> {
-    let held = world.machine(request.target.node.host()).release.clone();
+    let held = world
+        .machine(host_at(request.target.node.host()))
+        .release
+        .clone();
     for (name, service) in &request.bundle.manifest.services {
         let is_changed = held.as_ref().and_then(|held| held.services.get(name)) != Some(service);
         let Some(bound) = service
@@ -91,7 +94,7 @@ fn locked_out_build(world: &mut World, request: &SendRequest) -> Option<ServiceN
 }
 
 fn stand_by(world: &mut World, request: &SendRequest) -> Option<Outcome> {
-    let node = request.target.node.host();
+    let node = host_at(request.target.node.host());
     match locked_out_build(world, request) {
         Some(name) if world.builds_need_account && !world.machine(node).holds(name.as_str()) => {
             let mut failed = failure(FailedStep::Test, "authentication failed [grid:build]");
@@ -103,7 +106,10 @@ fn stand_by(world: &mut World, request: &SendRequest) -> Option<Outcome> {
 }
 
 fn receive(world: &mut World, request: &SendRequest) -> Outcome {
-    let (node, release) = (request.target.node.host(), &request.bundle.manifest);
+    let (node, release) = (
+        host_at(request.target.node.host()),
+        &request.bundle.manifest,
+    );
     assert!(
         world.dump_polls == 0 || release.migrations().is_empty(),
         "a migration runs during a dump"
@@ -180,14 +186,15 @@ impl Dispatch for Network {
     fn send(&mut self, requests: Vec<SendRequest>, on_event: OnEvent<'_>) {
         for request in requests {
             let node = &request.target.node.name;
-            let outcome =
-                match self.on(request.target.node.host(), |world| receive(world, &request)) {
-                    Ok(outcome) => outcome,
-                    Err(error) if error.has_started => {
-                        Outcome::Uncertain(failure(FailedStep::Receipt, error.cause))
-                    }
-                    Err(error) => Outcome::NotReached(failure(FailedStep::Connect, error.cause)),
-                };
+            let outcome = match self.on(host_at(request.target.node.host()), |world| {
+                receive(world, &request)
+            }) {
+                Ok(outcome) => outcome,
+                Err(error) if error.has_started => {
+                    Outcome::Uncertain(failure(FailedStep::Receipt, error.cause))
+                }
+                Err(error) => Outcome::NotReached(failure(FailedStep::Connect, error.cause)),
+            };
             let provider: ServiceName = "db".parse().unwrap();
             if matches!(&outcome, Outcome::Applied(applied) if applied.applied.contains(&provider))
             {
@@ -206,8 +213,8 @@ impl Dispatch for Network {
     fn ask(&mut self, queries: Vec<QueryRequest>, on_event: OnEvent<'_>) {
         for query in queries {
             let node = &query.target.node.name;
-            let answer = self.on(query.target.node.host(), |world| {
-                let machine = world.machine(query.target.node.host());
+            let answer = self.on(host_at(query.target.node.host()), |world| {
+                let machine = world.machine(host_at(query.target.node.host()));
                 Answer::Holds(RemoteState {
                     token: machine.token,
                     manifest: machine.release.clone(),
@@ -239,7 +246,7 @@ impl Machines for Network {
                 if test.machines[&node.name].1.contains_key("app-web") =>
             {
                 let is_issued = test.orders_certificates && !world.refuses_certificates;
-                let machine = world.machine(node.host());
+                let machine = world.machine(host_at(node.host()));
                 machine.has_certificate |= is_issued;
                 match machine.has_certificate {
                     true => "end".to_owned(),
@@ -259,7 +266,7 @@ impl Machines for Network {
             .map(|node| {
                 (
                     node.name.clone(),
-                    self.on(node.host(), |world| answer(world, node)),
+                    self.on(host_at(node.host()), |world| answer(world, node)),
                 )
             })
             .collect()
@@ -269,7 +276,7 @@ impl Machines for Network {
         let session = |(target, logins): (Target, Vec<Login>)| {
             let node = &target.node.name;
             let attempt = |_| {
-                let refusal = self.on(target.node.host(), |world| {
+                let refusal = self.on(host_at(target.node.host()), |world| {
                     world.logins.push(node.to_string());
                     world.refusals.pop_front()
                 });
@@ -287,8 +294,9 @@ impl Machines for Network {
 
     fn stand_by(&self, requests: Vec<SendRequest>) -> BTreeMap<NodeName, Outcome> {
         let outcome = |request: &SendRequest| match self
-            .on(request.target.node.host(), |world| stand_by(world, request))
-        {
+            .on(host_at(request.target.node.host()), |world| {
+                stand_by(world, request)
+            }) {
             Ok(refusal) => refusal.unwrap_or(Outcome::Applied(Applied::default())),
             Err(error) => Outcome::NotReached(failure(FailedStep::Connect, error.cause)),
         };
@@ -320,7 +328,7 @@ impl Images for Network {
 
     /// Deliveries run in parallel, so they count no step: a history must be repeatable.
     fn deliver(&self, delivery: &Delivery<'_>) -> Delivered {
-        let (world, node) = (&mut *self.world(), delivery.target.node.host());
+        let (world, node) = (&mut *self.world(), host_at(delivery.target.node.host()));
         let connection = world.connect(node);
         world.steps -= 1;
         if connection == Connection::Down {
@@ -359,11 +367,11 @@ impl DataMachines for Network {
             provider: &request.service.name,
         }
         .mark();
-        let answer = self.on(&call.place.address, |world| {
+        let answer = self.on(host_at(&call.place.address), |world| {
             let holder = call.place.holder(&request.service.name).as_str();
             let files = files_of(holder);
             pause(world, call, holder);
-            let machine = world.machine(call.place.address.as_str());
+            let machine = world.machine(host_at(&call.place.address));
             if call.action == Action::StampMigration {
                 machine.stamp = call.tag.to_owned();
             }
@@ -390,7 +398,7 @@ impl DataMachines for Network {
                 && call.copy == CopyRole::Live
                 && matches!(call.action, Action::Undo | Action::Finish)
             {
-                world.machine(call.place.address.as_str()).load_accounts();
+                world.machine(host_at(&call.place.address)).load_accounts();
             }
             trace(format_args!(
                 "  {:?} of {} on {}: {answer:?}",
@@ -416,7 +424,7 @@ fn pause(world: &mut World, call: Call<'_>, service: &str) {
     if let Some(site) = &mut world.site {
         site.may_be_down |= call.action == Action::Shut;
     }
-    let machine = world.machine(call.place.address.as_str());
+    let machine = world.machine(host_at(&call.place.address));
     match call.action {
         _ if call.place.server.is_some() => {}
         Action::Shut if machine.holds(service) => _ = machine.paused.insert(service.to_owned()),
@@ -434,7 +442,7 @@ fn act(
     mark: &str,
     dump: Option<Rows>,
 ) -> Result<String, &'static str> {
-    let (node, is_files) = (call.place.address.as_str(), call.place.server.is_none());
+    let (node, is_files) = (host_at(&call.place.address), call.place.server.is_none());
     let machine = world.machine(node);
     if call.action == Action::Reach {
         return Ok(if machine.token.is_none() { "bare" } else { "" }.to_owned());
@@ -520,7 +528,7 @@ fn act(
 }
 
 fn finish(world: &mut World, call: Call<'_>, dataset: &str) -> Result<(), &'static str> {
-    let node = call.place.address.as_str();
+    let node = host_at(&call.place.address);
     let storage = world.machine(node).storage(dataset);
     match (&storage.incoming, &storage.live) {
         (None, None) if call.place.server.is_some() => return Err("the copy has disappeared"),

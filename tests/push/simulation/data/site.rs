@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::world::{Machine, Rows, files_of, server_of};
+use super::world::{Machine, Rows, files_of, host_at, server_of};
 use crate::state::bundle::{Bundle, Content};
 
 type Machines = BTreeMap<String, Machine>;
@@ -61,12 +61,10 @@ impl Site {
             else {
                 panic!("the store lacks the servers of {name}");
             };
-            let servers = Vec::from_iter(
-                str::from_utf8(text)
-                    .unwrap()
-                    .lines()
-                    .map(|line| line.split(' ').nth(1).unwrap().replace("127.0.0.1", node)),
-            );
+            let servers =
+                Vec::from_iter(str::from_utf8(text).unwrap().lines().map(|line| {
+                    host_at(line.split(' ').nth(1).unwrap()).replace("127.0.0.1", node)
+                }));
             match routes.iter_mut().find(|(other, _)| other == service) {
                 Some(known) => known.1 = servers,
                 None => routes.push((service.to_owned(), servers)),

@@ -26,7 +26,7 @@ pub struct Conditions {
 }
 
 /// The host mN has the address 10.0.0.1N.
-fn address(host: &str) -> String {
+pub fn address(host: &str) -> String {
     host.replace('m', "10.0.0.1")
 }
 

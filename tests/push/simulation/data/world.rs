@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use super::site::Site;
 use super::trace;
+use super::tunnels::address;
 use crate::compose::rules::data::database_of;
 use crate::kinds::Endpoint;
 use crate::state::Release;
@@ -24,18 +25,30 @@ pub fn files_of(service: &str) -> String {
     }
 }
 
-/// The address in the binding of `consumer`. Machines are known by their address, which is their name by default.
+/// A host answers at its name, and at its IP address.
+pub fn host_at(name_or_address: &str) -> &str {
+    let mut hosts = ["m0", "m1", "m2", "m3"].into_iter();
+    hosts
+        .find(|host| address(host) == name_or_address)
+        .unwrap_or(name_or_address)
+}
+
+/// The host in the binding of `consumer`.
 pub fn server_of(
     machines: &BTreeMap<String, Machine>,
     consumer: &ServiceName,
     held: &ServiceManifest,
 ) -> String {
     let is_bound = |host: &&String| {
-        let endpoint = Endpoint {
-            host: String::clone(host),
-            port: 5432,
-        };
-        held.is_told(consumer, &"db".parse().unwrap(), &endpoint)
+        [String::clone(host), address(host)]
+            .into_iter()
+            .any(|host| {
+                held.is_told(
+                    consumer,
+                    &"db".parse().unwrap(),
+                    &Endpoint { host, port: 5432 },
+                )
+            })
     };
     machines.keys().find(is_bound).unwrap().clone()
 }
