@@ -114,6 +114,7 @@ seen "a restart keeps the socket, and systemd restarts a killed process"
 refused "Unable to locate package hell." 'packages = ["hell."]' "$web" "$check"
 refused "invalid \`schedule\` of tick" "$web" "$check" 'run.tick = { command = ["true"], schedule = "25:61" }'
 refused "MemoryMaks" "$web" "$check" 'run.worker = { command = ["true"], systemd = { Service = { MemoryMaks = "1G" } } }'
+refused "the unit absent.service is missing" "$web" "$check" 'units = ["absent"]'
 refused "no compiler" "$web" "$check" 'build = ["sh", "-c", "echo no compiler; exit 1"]'
 declare_app "$web" "$check" 'run.extra = ["sleep", "infinity"]' 'run.worker = ["sh", "-c", "sleep 1; echo missing setting; exit 3"]'
 grid 4 push one
