@@ -106,6 +106,7 @@ pub(crate) fn propose(
         image::declare(&root, &survey, &builds, &mut draft);
     } else if let Some(recipe) = native {
         (recipe.declare)(&survey, site.domain, &mut draft);
+        image::report_unused_scripts(&root, &mut draft);
         match recipe.command {
             Some(command) => processes::declare(&survey, command, &mut draft),
             None => runs_code = false,

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use super::listed;
 use crate::init::draft::{Draft, label};
 use crate::init::formats::compose::Service;
+use crate::init::pattern::Search as _;
 use crate::init::project::Project;
 use crate::init::survey::Survey;
 
@@ -44,10 +45,18 @@ pub(crate) fn report(root: &Project, survey: &Survey, draft: &mut Draft) {
     for (service, reason) in &stack.skipped {
         report_skipped(root, service, reason, draft);
     }
+    for service in &compose.services {
+        if service.image.has_match(r"\b(?:nginx|caddy)\b")
+            && service.build.is_none()
+            && !service.mounts.is_empty()
+        {
+            draft.task(format!("grid's balancer replaces Compose's {}, without its rules: the application must serve its own files", service.name));
+        }
+    }
     for service in &stack.foreign {
         let volumes = data_mounts(root, service).map(|paths| format!(", with data in {paths}"));
         draft.task(format!(
-            "Compose also runs {}{}: declare it if production needs it",
+            "Compose also runs {}{}: declare it if it is a further service that production needs",
             service.name,
             volumes.unwrap_or_default()
         ));

@@ -113,6 +113,12 @@ pub(crate) fn choose(survey: &Survey, draft: &mut Draft) -> Option<Engine> {
         deployed(Role::DatabaseEngine),
         deployed(URL),
         deployed(Role::DatabaseFile),
+        servers(
+            &(&engines(with_role(Role::DatabaseEngine).flat_map(Variable::values)) & &neighbours),
+        ),
+        BTreeSet::from_iter(
+            (neighbours.is_empty() && composes_only_a_file(survey)).then_some(Engine::Sqlite),
+        ),
         engines(with_role(Role::DatabaseEngine).filter_map(|variable| variable.values().next())),
         servers(&(&drivers & &(&examples | &neighbours))),
         servers(&drivers),
@@ -131,6 +137,19 @@ pub(crate) fn choose(survey: &Survey, draft: &mut Draft) -> Option<Engine> {
         ));
     }
     Some(chosen)
+}
+
+/// Whether Compose gives the application a volume, and no address of a database.
+fn composes_only_a_file(survey: &Survey) -> bool {
+    let mut addresses = survey
+        .with_role(URL)
+        .chain(survey.with_role(Role::Database("host")));
+    survey.has_role(Role::DatabaseFile)
+        && survey.stack.web.as_ref().is_some_and(|web| {
+            !web.mounts.is_empty()
+                && web.environment_files.is_empty()
+                && !addresses.any(|(name, _)| web.environment.contains_key(name))
+        })
 }
 
 fn engines<'a>(names: impl Iterator<Item = &'a str>) -> BTreeSet<Engine> {

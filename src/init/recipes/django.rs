@@ -74,6 +74,12 @@ pub(super) fn declare_in_image(settings: &Settings, survey: &Survey, draft: &mut
 /// `place` selects the module.
 fn review_settings(settings: &Settings, place: &str, draft: &mut Draft) {
     let module = &settings.module;
+    if settings
+        .value("EMAIL_BACKEND")
+        .is_some_and(|backend| backend.has_match(r"\.(?:console|dummy|locmem|filebased)\."))
+    {
+        draft.task("EMAIL_BACKEND names a backend that sends no mail: confirm that production has another, if it needs mail");
+    }
     if !settings.rivals.is_empty() {
         draft.task(format!(
             "the project also has the settings {}: confirm {module} in {place}",
@@ -86,7 +92,7 @@ fn review_settings(settings: &Settings, place: &str, draft: &mut Draft) {
         .value("ALLOWED_HOSTS")
         .is_some_and(|hosts| hosts.has_match(r#"['"]\."#))
     {
-        draft.task("ALLOWED_HOSTS has a wildcard, and `web.domains` cannot: list each subdomain that the site needs in both");
+        draft.task("ALLOWED_HOSTS has a wildcard, and `web.domains` cannot: if the site uses subdomains, list each in both");
     }
 }
 
@@ -266,6 +272,11 @@ fn serve(settings: &Settings, survey: &Survey, draft: &mut Draft) {
         .filter(|line| line.contains("asgi"))
     {
         return python::serve(line, survey, draft);
+    }
+    if let Some(line) = &survey.hosting.web
+        && !line.has_match(r"^gunicorn [\w.:]+(?: --log-file[ =]-)?$")
+    {
+        draft.task(format!("`run.web` replaces the project's `{line}`: add any steps and options that mesh.toml lacks"));
     }
     let mapped = survey.hosting.served_directories.iter();
     let mapped = BTreeSet::from_iter(mapped.filter(|path| !path.has_match("static|media")));

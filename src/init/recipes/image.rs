@@ -7,7 +7,7 @@ mod port;
 mod source;
 mod startup;
 
-pub(crate) use self::source::candidates;
+pub(crate) use self::source::{candidates, report_unused_scripts};
 use self::startup::Startup;
 use super::{django, node, python, rails};
 use crate::init::draft::{Check, Draft};
@@ -25,7 +25,10 @@ pub(crate) fn declare(root: &Project, survey: &Survey, candidates: &[Build], dra
     };
     match &image.source {
         ImageSource::Build(build) => {
-            draft.found(format!("a {}", build.file));
+            draft.found(match build.file.contains('/') {
+                true => format!("a Dockerfile, {}", build.file),
+                false => format!("a {}", build.file),
+            });
             source::declare(root, build, draft);
             source::inspect_context(root, build, &image.dockerfile, draft);
         }

@@ -90,7 +90,15 @@ pub(crate) fn declare(survey: &Survey, draft: &mut Draft) {
         draft.found("a start script that runs a development server");
         return example::ask_for_server(draft);
     };
-    draft.assume(format!("`{line}` listens on $PORT"));
+    match survey
+        .search(".listen(", r"\.listen\(\s*(\d{2,5})\b")
+        .first()
+    {
+        Some(port) => draft.task(format!(
+            "the code listens on the fixed port {port}: make `{line}` listen on $PORT"
+        )),
+        None => draft.assume(format!("`{line}` listens on $PORT")),
+    }
     draft.web = Some(command(&line, survey));
     if survey.package.version("@sveltejs/kit").is_some()
         && survey

@@ -132,13 +132,12 @@ fn database(name: &str, value: &str) -> Option<Role> {
     if name == "DB" && value.has_match("^(?:postgres|mysql|mariadb|sqlite)") {
         return Some(Role::DatabaseEngine);
     }
-    if value.has_match(r"^[^:]*\.(?:db|sqlite3?)$") {
+    if value.has_match(r"^[^:]*\.(?:db|sqlite3?)$") && !name.has_match("ENGINE$|BACKEND$") {
         return Some(Role::DatabaseFile);
     }
     match name.capture(DATABASE_SUFFIX)? {
-        "CLIENT" | "CONNECTION" | "TYPE" | "ENGINE" | "DIALECT" | "DRIVER" | "ADAPTER" => {
-            Some(Role::DatabaseEngine)
-        }
+        "CLIENT" | "CONNECTION" | "TYPE" | "ENGINE" | "BACKEND" | "DIALECT" | "DRIVER"
+        | "ADAPTER" => Some(Role::DatabaseEngine),
         "FILE" | "FILENAME" | "PATH" | "STORAGE" | "LOCATION" => Some(Role::DatabaseFile),
         suffix => binding_entry(suffix).map(Role::Database),
     }

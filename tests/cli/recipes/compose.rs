@@ -210,3 +210,46 @@ fn declarations_agree_with_docker_compose_config() {
         assert_eq!(ours["persist"], json!(paths));
     }
 }
+
+#[test]
+fn the_database_is_the_one_that_compose_runs() {
+    let code = "os.getenv('DB_ENGINE', 'django.db.backends.sqlite3'), os.getenv('DB_HOST')";
+    init(
+        &[
+            IMAGE,
+            ("a.py", code),
+            (".env.example", "DB_ENGINE=django.db.backends.mysql"),
+            (
+                "compose.yml",
+                "services:\n  web: { build: . }\n  db: { image: mysql }",
+            ),
+        ],
+        &[
+            "env.DB_ENGINE = \"django.db.backends.mysql\"",
+            "mariadb-server",
+        ],
+    );
+    init(
+        &[
+            IMAGE,
+            NODE,
+            (
+                "a.js",
+                "use(process.env.DB_HOST, process.env.DB_FILE || '/d/a.db')",
+            ),
+            (
+                "compose.yml",
+                "services:\n  web: { build: ., volumes: ['d:/d'] }",
+            ),
+        ],
+        &["SQLite database at /d/a.db", "!services.db"],
+    );
+}
+
+#[test]
+fn a_proxy_with_files_is_named() {
+    with_services(
+        "web: { build: . }\n  edge: { image: caddy, volumes: ['m:/media'] }",
+        &["replaces Compose's edge"],
+    );
+}

@@ -94,3 +94,23 @@ fn the_directory_of_uploads_is_evaluated_or_asked_for() {
         };
     }
 }
+
+#[test]
+fn replaced_commands_and_a_mail_backend_for_development_are_named() {
+    init(
+        &[
+            MANAGE,
+            ("Procfile", "web: warm && gunicorn shop.wsgi"),
+            ("ops/site.Dockerfile", "FROM a\nCMD ./up.sh"),
+            (
+                SETTINGS.0,
+                "EMAIL_BACKEND = 'django.core.mail.backends.dummy.EmailBackend'",
+            ),
+        ],
+        &[
+            "replaces the project's `warm &&",
+            "starts with ./up.sh",
+            "to do  EMAIL_BACKEND",
+        ],
+    );
+}

@@ -141,3 +141,11 @@ fn rival_files_and_scheduled_jobs_are_tasks() {
         &["(app.py, main.py): confirm"],
     );
 }
+
+#[test]
+fn a_fixed_port_is_a_task() {
+    init(
+        &[NODE, ("a.js", "server.listen(8123)")],
+        &["to do  the code listens on the fixed port 8123"],
+    );
+}

@@ -155,3 +155,24 @@ pub(super) fn inspect_context(
         ));
     }
 }
+
+/// Names the start scripts of the images that the declaration does not use. They may prepare the application.
+pub(crate) fn report_unused_scripts(root: &Project, draft: &mut Draft) {
+    for file in root
+        .delivered("*Dockerfile */*Dockerfile")
+        .iter()
+        .filter(|file| !is_auxiliary(file))
+    {
+        let stage = Dockerfile::parse(&root.read(file))
+            .stage(None)
+            .unwrap_or_default();
+        for script in stage
+            .entrypoint
+            .iter()
+            .chain(&stage.command)
+            .filter(|word| word.has_match(r"\.sh$|entrypoint$"))
+        {
+            draft.task(format!("the project's image starts with {script}, which is not run: add any steps that mesh.toml lacks"));
+        }
+    }
+}
