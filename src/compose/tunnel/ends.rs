@@ -147,7 +147,28 @@ impl Ends {
                 ends.entry(world, &place.node, address);
             }
         }
+        for (node, address) in ends.unknown_servers(world) {
+            ends.entry(world, &node, address);
+        }
         ends
+    }
+
+    /// The routed addresses that have no record any more, each with a machine that still has a binding to it.
+    fn unknown_servers(&self, world: &World<'_>) -> Vec<(NodeName, Ipv4Addr)> {
+        let mut found = Vec::new();
+        for end in self.by_address.values() {
+            let peers = end.possible.iter().flat_map(|it| it.peers.keys());
+            for peer in peers.filter(|peer| !self.by_address.contains_key(*peer)) {
+                let host = Digest::of(peer.to_string().as_bytes());
+                let mut services = world.machine(&end.node).possible();
+                if services.any(|(_, held)| {
+                    !held.bindings.is_empty() && held.files.digests().contains(&host)
+                }) {
+                    found.push((end.node.clone(), *peer));
+                }
+            }
+        }
+        found
     }
 
     fn entry(&mut self, world: &World<'_>, node: &NodeName, address: Ipv4Addr) -> &mut End {

@@ -125,6 +125,14 @@ impl<'a> Tunnels<'a> {
         }
     }
 
+    /// The address in the last release of the machine that is declared at `address`.
+    pub(super) fn last_address(&self, address: Ipv4Addr) -> Ipv4Addr {
+        let last = self
+            .end(address)
+            .and_then(|end| self.ends.last_addresses.get(&end.node));
+        last.copied().unwrap_or(address)
+    }
+
     fn stage(&self, own: Ipv4Addr, peer: Ipv4Addr) -> Option<Stage> {
         let (own_end, peer_end) = (self.end(own)?, self.end(peer)?);
         if self.port.is_none() {
@@ -135,8 +143,11 @@ impl<'a> Tunnels<'a> {
             return had_pair.then_some(Stage::Route);
         }
         let pair = Pair::new(own, peer);
+        // A clone or a renumbered host already runs its services, so its pairs must stay closed to clear text.
+        let last_end = self.end(self.last_address(own))?;
         // Once the peer routes, every connection of the pair depends on the tunnel anyway.
-        let routes = own_end.may_route(peer)
+        let routes = last_end.may_route(peer)
+            || last_end.may_route(self.last_address(peer))
             || self.has_acknowledged((peer, own), Stage::Route)
             || (self.is_accepted(pair) && self.has_handshake(pair));
         Some(if routes { Stage::Route } else { Stage::Accept })

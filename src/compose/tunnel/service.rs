@@ -74,7 +74,7 @@ impl Tunnels<'_> {
                 what: "`encrypt.port`".to_owned(),
                 why: format!("the tunnels are in use on UDP port {old}"),
                 remedy: Some(format!(
-                    "keep port {old}, or push all machines with `encrypt = false` before you change it"
+                    "keep port {old}, or first push all machines with `encrypt = false`, and forget those that are gone"
                 )),
             },
         })

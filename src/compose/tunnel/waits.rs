@@ -35,8 +35,10 @@ pub(in crate::compose) fn awaited_tunnel(
             || gains_provider(world, service, node, peer)
             || gains_backend(world, extensions, service, node, peer)
     };
-    // The first send to a reinstalled machine restores the routes to absent peers too.
-    let lacks_tunnel = is_new_machine && !tunnels.is_installed(own);
+    // A reinstalled or renumbered machine is cut off from every peer that routes, also from absent ones.
+    let is_renumbered =
+        tunnels.last_address(own) != own && machine.holds_reported(&service.name).is_none();
+    let lacks_tunnel = (is_new_machine || is_renumbered) && !tunnels.is_installed(own);
     let mut peers = tunnels.members().filter(|(peer, _)| *peer != own);
     let waits = peers.any(|(address, name)| {
         let peer = world.mesh.nodes.get(name);

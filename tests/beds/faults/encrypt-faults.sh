@@ -35,8 +35,8 @@ trust() { echo "$2 $(at "$1" cut -d' ' -f1,2 /etc/ssh/ssh_host_ed25519_key.pub)"
 EXCHANGE='exec 3<>"/dev/tcp/$0/$1" && echo "$2" >&3 && read -r line <&3 && echo "$line"'
 echoes() { is marker inside "${1:-a}" timeout 3 bash -c "$EXCHANGE" "$B_ADDRESS" 7000 marker; }
 has_ssh() { [[ $(inside "$1" timeout 10 bash -c "$EXCHANGE" "$2" "$3" SSH-2.0-bed) == SSH-* ]]; }
-is_encrypted() { # WHEN
-  within 30 echoes
+is_encrypted() { # WHEN [CLIENT]
+  within 30 echoes "${2:-a}"
   test -s "$B/capture"
   ! grep -aq marker "$B/capture" || fail "clear text $1"
   seen "encrypted $1"
@@ -113,12 +113,6 @@ push 0
 cold_reboot a
 is_encrypted "across reboots"
 
-MACHINES+=(clone)
-bare clone a clone >"$B/clone.address"
-expect "" at clone wg show interfaces
-! echoes clone || fail "the clone reaches the peer"
-is_encrypted "beside a clone"
-
 allow_containers a
 program_layer "$B/shell" /usr/bin/bash
 tar -cC "$B/shell" . | at a sh -ec 'apt-get install -qq --no-install-recommends podman netavark iptables </dev/null
@@ -147,3 +141,18 @@ push 0
 ! is "$key" at b cat /etc/grid-tunnel/shop/key || fail "the rotation has kept the key"
 : >"$B/capture"
 is_encrypted "with a new address and new keys"
+
+MACHINES+=(clone)
+bare clone a clone >"$B/clone.address"
+expect "" at clone wg show interfaces
+! echoes clone || fail "the clone reaches the peer"
+is_encrypted "beside a clone"
+
+first=$(address clone)
+trust clone "$first"
+own_rule 'udp dport 4500 drop'
+push 4
+! echoes clone || fail "a clone that replaces its original connects without a handshake"
+at b nft delete table ip own
+push 0
+is_encrypted "from a clone that has replaced its original" clone
