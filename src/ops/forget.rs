@@ -2,9 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use crate::compose::tunnel::has_tunnel;
 use crate::data::inventory::deployed_kind;
 use crate::data::tracking::with_known_copies;
-use crate::mesh::{Loaded, Move};
+use crate::mesh::{Loaded, Mesh, Move};
 use crate::state::deployment::DeploymentUpdate;
 use crate::state::sent::Machine;
 use crate::store::{Change, State, Touch, Touched};
@@ -39,6 +40,19 @@ impl Scope {
             Self::LeftBehind => machine.former.clear(),
         }
         Change::Machine(node.clone(), machine)
+    }
+
+    /// The clean-up of a tunnel that no push will remove.
+    pub fn tunnel_note(&self, mesh: &Mesh, node: &NodeName, machine: &Machine) -> Option<String> {
+        let host = match self {
+            Self::Machine if machine.declared_there(mesh).is_none() => node.to_string(),
+            Self::LeftBehind => format!("a former host of {node}"),
+            Self::Machine | Self::Service(_) => return None,
+        };
+        has_tunnel(machine).then(|| format!(
+            "{host} may still have its tunnel and key; if that host has left the mesh, run `sh /etc/grid-tunnel/{}/tunnel remove` there",
+            mesh.name
+        ))
     }
 
     /// The machine's outcome in the journal.

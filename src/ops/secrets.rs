@@ -5,7 +5,8 @@ use crate::mesh::Loaded;
 use crate::mesh::extensions::tunnel::TUNNEL_SECRET;
 use crate::provision::secrets::{mint, mint_for_tunnels};
 use crate::store::{Change, State, SystemRandom};
-use crate::types::{NodeName, SecretName, nearest};
+use crate::types::text::short_list;
+use crate::types::{SecretName, nearest};
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum RotateError {
@@ -13,8 +14,8 @@ pub(crate) enum RotateError {
     NotGenerated(SecretName),
     #[error("secret {TUNNEL_SECRET} cannot be rotated while `encrypt` is on")]
     Encrypting,
-    #[error("secret {TUNNEL_SECRET} cannot be rotated while {0} may still have its tunnel")]
-    TunnelRemains(NodeName),
+    #[error("secret {TUNNEL_SECRET} cannot be rotated while {0} may still have a tunnel")]
+    TunnelRemains(String),
     /// Carries the closest declared name.
     #[error("unknown secret {0}{suggestion}", suggestion = .1.as_ref().map(|name| format!("; did you mean {name}?")).unwrap_or_default())]
     Unknown(SecretName, Option<String>),
@@ -32,8 +33,13 @@ pub(crate) fn rotate(
         if loaded.extensions().encryption.is_on() {
             return Err(RotateError::Encrypting);
         }
-        if let Some((node, _)) = state.fleet.iter().find(|(_, machine)| has_tunnel(machine)) {
-            return Err(RotateError::TunnelRemains(node.clone()));
+        let remaining = state
+            .fleet
+            .iter()
+            .filter(|(_, machine)| has_tunnel(machine));
+        let nodes = short_list(remaining.map(|(node, _)| node));
+        if !nodes.is_empty() {
+            return Err(RotateError::TunnelRemains(nodes));
         }
         return Ok(Change::Secret(
             secret.clone(),

@@ -12,6 +12,7 @@ use super::change::{name, report};
 use crate::cli::context::Context;
 use crate::cli::exit::CommandError;
 use crate::cli::output::phrases::{list, short_list};
+use crate::cli::ui::Line;
 use crate::cli::view::Changed;
 use crate::mesh::{Loaded, Mesh};
 use crate::ops::forget::{Scope, forgettable, unfinished_handover};
@@ -93,6 +94,11 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
     let record = crate::ops::forget::keep_data_record(&writing.loaded, &writing.state);
     context.commit(&mut writing, changes.chain(record).collect(), touched)?;
     let state = writing.store.load()?;
+    for (node, machine) in &known {
+        if let Some(note) = scope.tunnel_note(&writing.loaded.mesh, node, machine) {
+            context.ui.note(&Line::note(note));
+        }
+    }
     let changed = known.into_iter().map(|(node, machine)| match &scope {
         Scope::Machine => Changed::Forgotten {
             node,

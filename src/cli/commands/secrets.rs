@@ -32,7 +32,7 @@ fn with_hint(error: RotateError) -> CommandError {
             "set `encrypt = false`, run `grid push --all`, rotate the secret, and push with `encrypt = true` again",
         ),
         RotateError::TunnelRemains(_) => usage.hint(
-            "run `grid push --all`, and forget the machines and former addresses that are gone",
+            "end any hold, forget the machines and former addresses that are gone, and run `grid push --all`",
         ),
         RotateError::Unknown(..) => usage,
     }

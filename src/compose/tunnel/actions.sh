@@ -41,8 +41,7 @@ check() {
 	{ has_text "$state/tunnel" "$(cat "$0")" && has_text "$state/peers" "$peers" && [ -s "$state/key" ]; } ||
 		fail "the files in $state were changed"
 	has_units || fail "the units of grid-tunnel are changed or disabled, so the tunnel would not return after a reboot"
-	check_guard
-	[ "$is_leaving" ] || { check_interface && check_routes; }
+	if [ "$is_leaving" ]; then check_guard; else check_interface && check_guard && check_routes; fi
 }
 repair() {
 	if ! fault=$(check 2>&1); then

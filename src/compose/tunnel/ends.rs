@@ -31,6 +31,11 @@ impl Stage {
     }
 }
 
+/// Whether `file` in `commands/SERVICE/` describes a peer.
+pub(crate) fn is_peer_marker(service: &str, file: &str) -> bool {
+    service == TUNNEL_SERVICE && matches!(file.split_once('.'), Some(("accept" | "route", _)))
+}
+
 /// The tunnel service of one release.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Configuration {

@@ -1,4 +1,4 @@
-# shellcheck shell=sh disable=SC2154
+# shellcheck shell=sh disable=SC2015,SC2154
 # The WireGuard interface. It exists only while the machine owns $address, so a clone never uses the key.
 
 # Leaves room for the headers of a cloud's own tunnels.
@@ -36,10 +36,10 @@ supervise() {
 }
 # Repeats a command for about $1 seconds.
 within() {
-	tries=$(($1 * 5))
+	deadline=$(($(date +%s) + $1))
 	shift
 	until "$@"; do
-		[ $((tries -= 1)) -gt 0 ] || return 1
+		[ "$(date +%s)" -le $deadline ] || return 1
 		sleep 0.2
 	done
 }
@@ -52,18 +52,32 @@ check_interface() {
 		fail "the peers of $interface were changed"
 }
 
-# Sets $silent to those of the given addresses that have had no recent handshake.
+# Prints "ADDRESS RECEIVED_BYTES" for each peer that has had a recent handshake.
+list_sessions() {
+	wg show "$interface" dump |
+		awk -v oldest=$(($(date +%s) - max_handshake_age)) 'NR > 1 && $5 >= oldest { sub("/32", "", $4); print $4, $6 }'
+}
+# Sets $silent to those of the given addresses that have no session, or whose line is still in $unanswered.
 has_handshakes() {
-	recent=$(wg show "$interface" dump | awk -v oldest=$(($(date +%s) - max_handshake_age)) \
-		'NR > 1 && $5 >= oldest { sub("/32", "", $4); print $4 }')
-	silent=$(printf '%s\n' "$@" | grep -vxF "$recent")
+	silent=$(printf '%s\n' "$@" | grep -vxF "$(list_sessions | grep -vxF "$unanswered" | cut -d' ' -f1)")
 	[ -z "$silent" ]
 }
-# WireGuard repeats a handshake every 5 seconds, but pauses after 90. Turning the keepalive on ends that pause.
+# A session outlasts a closed UDP port by minutes, so routed peers must also answer a packet to the discard port.
+# If their firewall drops it, WireGuard itself answers after 10 seconds.
+provoke_answers() {
+	routed=$(printf '%s\n' "$@" | grep -xF "$(routed_peers)") && installed bash || return 0
+	unanswered=$(list_sessions | grep -wF "$routed")
+	# shellcheck disable=SC2016,SC2086
+	timeout 2 bash -c 'for peer; do : <>"/dev/tcp/$peer/9" & done; wait' grid $routed >/dev/null 2>&1
+}
 report_handshakes() {
+	unanswered=""
+	# WireGuard repeats a handshake every 5 seconds, but pauses after 90. Turning the keepalive on ends that pause.
 	has_handshakes "$@" || echo "$peers" | grep -wF "$silent" | while read -r _ _ key _; do
 		wg set "$interface" peer "$key" persistent-keepalive 0 peer "$key" persistent-keepalive $keepalive
 	done
-	within 12 has_handshakes "$@" || echo "$silent" | sed 's/^/silent /'
+	provoke_answers "$@"
+	# A session that the peer has lost is replaced after 15 seconds.
+	within 17 has_handshakes "$@" || echo "$silent" | sed 's/^/silent /'
 	echo end
 }

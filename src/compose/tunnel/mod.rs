@@ -9,6 +9,6 @@ mod service;
 mod waits;
 
 pub(super) use self::ends::Ends;
-pub(crate) use self::ends::has_tunnel;
+pub(crate) use self::ends::{has_tunnel, is_peer_marker};
 pub(crate) use self::pairs::{Pair, TunnelSchedule, Tunnels, clear_pairs_note};
 pub(super) use self::waits::awaited_tunnel;

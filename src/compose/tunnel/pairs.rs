@@ -83,7 +83,7 @@ impl<'a> Tunnels<'a> {
     }
 
     fn has_acknowledged(&self, (own, peer): (Ipv4Addr, Ipv4Addr), stage: Stage) -> bool {
-        let end = self.end(own).filter(|_| self.is_installed(own));
+        let end = self.end(own).filter(|end| end.is_acknowledged);
         end.is_some_and(|end| end.stages(peer).all(|found| found >= Some(stage)))
     }
 
@@ -93,7 +93,9 @@ impl<'a> Tunnels<'a> {
     }
 
     pub fn is_accepted(&self, pair: Pair) -> bool {
-        self.has_reached(pair, Stage::Accept)
+        self.is_installed(pair.0)
+            && self.is_installed(pair.1)
+            && self.has_reached(pair, Stage::Accept)
     }
 
     pub fn is_routed(&self, pair: Pair) -> bool {

@@ -1,10 +1,11 @@
 //! The waits of rule 11: a push starts no new traffic between two machines before their pair is encrypted.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use super::pairs::{Pair, Tunnels};
 use crate::compose::World;
-use crate::compose::rules::serving::{MARKER_PREFIX, has_acknowledged, marker};
+use crate::compose::rules::serving::{MARKER_PREFIX, lists, marker};
 use crate::mesh::extensions::tunnel::{TUNNEL_SERVICE, tunnel_address};
 use crate::mesh::{Extensions, Node, Service};
 use crate::types::{NodeName, ServiceName};
@@ -77,20 +78,24 @@ fn gains_backend(
     peer: &Node,
 ) -> bool {
     let (machine, name) = (world.machine(node), &balancer.name);
-    let mut backends = world
-        .services_on(&peer.name)
-        .map(|backend| &backend.name)
-        .filter(|backend| has_acknowledged(world, backend, &peer.name));
+    let serving = world.serving.get_or_init(|| Arc::new(lists(world))).iter();
+    let mut backends = serving
+        .filter(|(_, nodes)| nodes.contains(&peer.name))
+        .map(|(backend, _)| backend);
     if machine.holds(name).is_none() {
         let mut drains = backends.filter_map(|backend| extensions.service(backend).drain.as_ref());
         return drains.any(|drain| drain.via == *name);
     }
     // A wait would remove a balancer that another store has delivered.
-    let held = machine.holds_composed(name).into_iter();
-    let markers = BTreeSet::from_iter(held.flat_map(|held| held.command_names(name.as_str())));
+    let Some(held) = machine.holds_composed(name) else {
+        return false;
+    };
+    let markers = BTreeSet::from_iter(held.command_names(name.as_str()));
+    let route = extensions.service(name).route.as_ref();
     backends.any(|backend| {
         let prefix = format!("{MARKER_PREFIX}{backend}.");
-        markers.iter().any(|file| file.starts_with(&prefix))
-            && !markers.contains(marker(backend, &peer.name).as_str())
+        let reads_list = route.is_some_and(|route| route.service == *backend)
+            || markers.iter().any(|file| file.starts_with(&prefix));
+        reads_list && !markers.contains(marker(backend, &peer.name).as_str())
     })
 }

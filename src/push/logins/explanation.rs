@@ -133,6 +133,9 @@ impl Route<'_> {
                     endpoint.host
                 )
             }
+            LoginErrorKind::Blocked if self.uses_tunnel() => format!(
+                "the connection passes the tunnel of `encrypt`, which `grid push {node} {servers}` repairs and tests"
+            ),
             LoginErrorKind::Blocked => format!(
                 "give the machines their `address` in a private network, or admit {node} to port {} in the cloud's firewall",
                 endpoint.port
@@ -163,6 +166,15 @@ impl Route<'_> {
 
     fn host(&self, node: &NodeName) -> Option<&str> {
         Some(self.mesh.nodes.get(node)?.host())
+    }
+
+    fn uses_tunnel(&self) -> bool {
+        let mut others = self
+            .mesh
+            .nodes
+            .values()
+            .filter(|other| other.name != *self.node);
+        self.extensions.encryption.is_on() && others.any(|other| other.host() == self.endpoint.host)
     }
 
     /// A loopback `host` leads to the consumer's own machine.

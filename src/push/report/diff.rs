@@ -6,6 +6,7 @@ use std::fmt;
 use crate::compose::parts::{FilesByPath, Parts};
 use crate::compose::rules::serving::MARKER_PREFIX;
 use crate::compose::site::{AUTHORITIES, CERTIFICATE, KEY, PEERS};
+use crate::compose::tunnel::is_peer_marker;
 use crate::mesh::SITE_SERVICE;
 use crate::state::images;
 use crate::state::manifest::{Grants, Manifest, ServiceManifest, Step};
@@ -411,7 +412,8 @@ fn compare(
     if has_other_image {
         steps.retain(|step| step != images::CONTROL_FILE);
     }
-    if !steps.is_empty() {
+    let has_other_peers = steps.iter().any(|step| is_peer_marker(name.as_str(), step));
+    if !steps.is_empty() && !has_other_peers {
         found.push(Difference::Commands {
             service: name.clone(),
             steps,
@@ -424,6 +426,7 @@ fn compare(
         ("image", has_other_image),
         ("version", !marker.is_empty() && !is_reported),
         ("serving machines", has_other_servers),
+        ("peers", has_other_peers),
         ("wait", old.unwaited != new.unwaited && !is_reported),
         ("host", old.endpoint != new.endpoint && !is_reported),
         ("provides", old.provides != new.provides && !is_reported),

@@ -5,8 +5,8 @@ use std::net::Ipv4Addr;
 use std::sync::Arc;
 
 use crate::compose::tunnel::{Pair, Tunnels};
-use crate::delivery::traffic::TrafficControl;
 use crate::delivery::traffic::tunnel::{PeersByNode, TunnelAction};
+use crate::delivery::traffic::{Results, TrafficControl};
 use crate::delivery::{FailedStep, Failure, Target, failure};
 use crate::mesh::Mesh;
 use crate::mesh::extensions::tunnel::TUNNEL_SERVICE;
@@ -17,6 +17,8 @@ pub(crate) struct HandshakeTest {
     pub pairs: BTreeSet<Pair>,
     /// The machines that are asked.
     pub targets: Vec<Target>,
+    /// The machines that are asked only if a target misses them. They may be unreachable.
+    pub bystanders: Vec<Target>,
     peers: PeersByNode,
     members: BTreeMap<Ipv4Addr, NodeName>,
     port: u16,
@@ -24,7 +26,7 @@ pub(crate) struct HandshakeTest {
 
 #[derive(Default)]
 pub(crate) struct HandshakeResults {
-    /// The pairs whose ends have both seen a handshake.
+    /// The pairs for which every machine that was asked has seen a handshake.
     pub passed: BTreeSet<Pair>,
     pub failures: BTreeMap<NodeName, Failure>,
 }
@@ -63,18 +65,34 @@ impl HandshakeTest {
         Some(Self {
             port: tunnels.port.filter(|_| !pairs.is_empty())?,
             targets: targets.collect(),
+            bystanders: Vec::new(),
             members: members.collect(),
             pairs,
             peers,
         })
     }
 
+    fn ask(&self, control: &TrafficControl) -> Results<Vec<String>> {
+        let action = TunnelAction::Handshakes(&self.peers);
+        let mut answers = control.operate_tunnels(action, &self.targets);
+        let silent = BTreeSet::from_iter(answers.values().flatten().flatten().cloned());
+        let mut missed = self.bystanders.clone();
+        missed.retain(|target| silent.contains(target.node.host()));
+        if !missed.is_empty() {
+            answers.extend(control.operate_tunnels(action, &missed));
+        }
+        answers
+    }
+
     pub fn run(&self, control: &TrafficControl) -> HandshakeResults {
-        let answers = control.operate_tunnels(TunnelAction::Handshakes(&self.peers), &self.targets);
+        let answers = self.ask(control);
         let has_seen = |(own, peer): (Ipv4Addr, Ipv4Addr)| {
             let answer = self.members.get(&own).and_then(|node| answers.get(node));
-            matches!(answer, Some(Ok(silent)) if !silent.contains(&peer.to_string()))
+            answer.is_none_or(
+                |answer| matches!(answer, Ok(silent) if !silent.contains(&peer.to_string())),
+            )
         };
+        let is_bystander = |node: &NodeName| self.bystanders.iter().any(|it| it.node.name == *node);
         let mut results = HandshakeResults::default();
         let pairs = self.pairs.iter();
         results
@@ -90,6 +108,7 @@ impl HandshakeTest {
                     let peers = peers.filter(|peer| !matches!(answers.get(*peer), Some(Err(_))));
                     self.missing_handshakes(&Vec::from_iter(peers))
                 }
+                Err(error) if !error.has_started && is_bystander(node) => None,
                 Err(error) => {
                     let cause = format!("failed to test the handshakes: {}", error.cause);
                     Some(tunnel_failure(FailedStep::Check, cause))

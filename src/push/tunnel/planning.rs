@@ -91,9 +91,15 @@ impl Planner<'_> {
         })
     }
 
-    /// The test of the other pairs between named machines.
+    /// The test of the named machines' other pairs.
     pub fn last_handshakes(&self) -> Option<HandshakeTest> {
-        self.handshake_test(|_, _, nodes| nodes.iter().all(|node| self.options.names(node)))
+        let is_named = |node: &NodeName| self.options.names(node);
+        let mut test = self.handshake_test(|_, _, nodes| nodes.into_iter().any(is_named))?;
+        let others = test
+            .targets
+            .extract_if(.., |target| !is_named(&target.node.name));
+        test.bystanders = others.collect();
+        Some(test)
     }
 
     fn handshake_test(

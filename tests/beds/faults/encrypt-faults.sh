@@ -87,6 +87,14 @@ MESH=$B/other mesh=other encrypt=true push 4
 says "the mesh shop already encrypts"
 encrypt=true push 4
 says "in use on UDP port 4500"
+silent "in clear"
+own_rule 'udp dport 4500 drop'
+push 4 b
+says "no handshake with a on UDP port 4500"
+own_rule 'tcp dport 9 drop'
+push 0 a
+own_rule accept
+is_encrypted "across a UDP port that was closed while in use"
 
 while IFS='|' read -r -u 3 fault message; do
   at a sh -c "$fault"
@@ -156,3 +164,10 @@ push 4
 at b nft delete table ip own
 push 0
 is_encrypted "from a clone that has replaced its original" clone
+
+sed -i 's/, b = {.*} }$/ }/' "$MESH/mesh.toml"
+grid 0 forget b --yes
+says "sh /etc/grid-tunnel/shop/tunnel remove"
+at b sh /etc/grid-tunnel/shop/tunnel remove
+grid 0 push --all
+echoes clone || fail "a retired machine stays cut off"

@@ -92,7 +92,7 @@ fn no_machine_requires_a_tunnel_that_its_peer_lacks() {
     run_histories(
         tunnels::simulate,
         16,
-        &[],
+        &[24, 28, 106, 127, 140, 144],
         &["an answer is lost", "the controller crashes"],
     );
 }

@@ -77,6 +77,8 @@ impl World {
             TunnelAction::Preflight(_) if self.tunnels.unfit == Some(node.as_str()) => {
                 output += "refused unfit\n"
             }
+            // The script is missing.
+            TunnelAction::Handshakes(_) if self.release(node.as_str()).is_none() => return output,
             TunnelAction::Handshakes(peers) => {
                 for peer in &peers[node] {
                     if !self
@@ -228,6 +230,22 @@ fn a_closed_port_fails_each_push_and_blocks_only_its_own_pairs() {
         assert_eq!(encrypted_pairs(&controller), [true, false, false]);
         assert_eq!(holders(&controller, "app"), [false, true, false]);
         assert_ne!(controller.status(), []);
+    }
+}
+
+#[test]
+fn a_push_to_one_machine_fails_for_a_closed_port_but_not_for_a_dead_peer() {
+    let mut controller = deployed("true", 3);
+    controller.network.world().tunnels.blocked = Some("m2");
+    let outage = Fault::Outage {
+        node: "m2".to_owned(),
+        step: 0,
+    };
+    for (fault, verdict) in [(None, Incomplete), (Some(outage), Done)] {
+        controller.network.world().fault = fault;
+        let result = controller.push(&["m0"], DataOptions::default()).unwrap();
+        assert_eq!(result.verdict(), verdict);
+        assert_eq!(encrypted_pairs(&controller), [true; 3]);
     }
 }
 
