@@ -94,7 +94,9 @@ class Run:
 
 def start_server(machines: Machines, kind: str) -> None:
     machines.start(kind, SERVERS[kind])
-    if kind == "postgresql":
+    if kind == "rabbitmq":
+        machines.shell(kind, "rabbitmq-plugins enable rabbitmq_management")
+    else:
         machines.shell(kind, """
             cd /etc/postgresql/*/main
             echo "listen_addresses = '*'" >>postgresql.conf

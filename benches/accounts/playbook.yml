@@ -8,13 +8,15 @@
 
 - hosts: rabbitmq
   gather_facts: false
+  # Without the management API, the modules start several Erlang VMs for each account.
+  module_defaults:
+    community.rabbitmq.rabbitmq_vhost: &api { login_host: 127.0.0.1, login_port: "15672", login_user: guest, login_password: guest }
+    community.rabbitmq.rabbitmq_user: *api
   tasks:
     - community.rabbitmq.rabbitmq_vhost:
-        node: rabbit@rabbitmq
         name: "{{ item }}"
       loop: "{{ consumers | list if generation == 1 else [] }}"
     - community.rabbitmq.rabbitmq_user:
-        node: rabbit@rabbitmq
         user: "{{ item }}_{{ generation }}"
         password: "{{ passwords[item] }}"
         vhost: "{{ item }}"
@@ -88,11 +90,12 @@
 
 - hosts: "{{ kind if generation > 1 else '!all' }}"
   gather_facts: false
+  module_defaults:
+    community.rabbitmq.rabbitmq_user: *api
   vars:
     former: "{{ consumers | product([generation - 1]) | map('join', '_') }}"
   tasks:
     - community.rabbitmq.rabbitmq_user:
-        node: rabbit@rabbitmq
         user: "{{ item }}"
         state: absent
       loop: "{{ former if kind == 'rabbitmq' else [] }}"

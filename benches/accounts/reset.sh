@@ -6,7 +6,8 @@ rm -rf /var/lib/grid /run/grid.* /etc/peer.*
 case $(hostname) in
 rabbitmq)
   rabbitmqctl eval '[rabbit_vhost:delete(V, <<"bench">>) || V <- rabbit_vhost:list_names()],
-    [rabbit_auth_backend_internal:delete_user(U, <<"bench">>) || [{user, U} | _] <- rabbit_auth_backend_internal:list_users()].'
+    [rabbit_auth_backend_internal:delete_user(U, <<"bench">>)
+      || [{user, U} | _] <- rabbit_auth_backend_internal:list_users(), U =/= <<"guest">>].'
   rm -rf /var/lib/rabbitmq/mnesia/rabbit@template*
   ;;
 postgresql)
