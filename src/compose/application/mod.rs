@@ -192,8 +192,10 @@ impl Commands<'_> {
         let port = web.web.overlap?.port;
         let (unit, text) = self.units?.overlap(&self.early_context, port)?;
         let mut script = ShellScript::default();
+        let is_watched = self.units?.watches_overlap();
         script
             .set("prefix", "")
+            .set("is_watched", if is_watched { "1" } else { "" })
             .include(include_str!("unit_state.sh"));
         if let Some(container) = self.container {
             container.begin_overlap(&unit, &mut script);

@@ -160,10 +160,12 @@ impl Units<'_> {
             .replacen("grid", "grid-overlap", 1)
     }
 
-    /// The temporary instance, if its watch can replace that of all daemons.
-    fn watched_overlap(&self) -> Option<String> {
-        let web = self.context.application.web.as_ref()?;
-        let name = web.overlap.and(web.process.as_ref())?;
+    /// Whether the watch of the temporary instance can replace that of all daemons.
+    pub(super) fn watches_overlap(&self) -> bool {
+        let web = self.context.application.web.as_ref();
+        let Some(name) = web.and_then(|web| web.overlap.and(web.process.as_ref())) else {
+            return false;
+        };
         let mut daemons = self
             .processes()
             .filter(|(_, process)| process.schedule.is_none());
@@ -171,9 +173,10 @@ impl Units<'_> {
         let lists_ports = self
             .container
             .is_some_and(|container| !container.image.is_private());
-        // An upgrade must not change the `apply` of a provider.
-        let keeps_watch = lists_ports || self.service.provides.is_some();
-        (!keeps_watch && daemons.all(|(other, _)| other == name)).then(|| self.overlap_unit(name))
+        // An upgrade must not change the `apply` of a provider. A declared one may disturb the temporary instance.
+        let keeps_watch =
+            lists_ports || self.service.apply.is_some() || self.service.provides.is_some();
+        !keeps_watch && daemons.all(|(other, _)| other == name)
     }
 
     fn web_port(&self, name: &ProcessName) -> Option<u16> {
@@ -395,11 +398,11 @@ impl Units<'_> {
         )
         .join(" ");
         script.set("unchecked", &unchecked).line("restart_all");
-        match self.watched_overlap() {
-            Some(unit) => script
+        match self.watches_overlap() {
+            true => script
                 .include(include_str!("overlap_watch.sh"))
-                .line(format!("watch_overlap {unit}")),
-            None => script.line("watch_start"),
+                .line("watch_overlap"),
+            false => script.line("watch_start"),
         };
     }
 

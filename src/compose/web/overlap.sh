@@ -61,9 +61,16 @@ start_overlap() {
 	[ "$(property "$unit" NeedDaemonReload)" = no ] || systemctl daemon-reload || exit
 	systemctl start "$unit" || unit_failed "$unit" "failed to start"
 }
+# With $is_watched, this instance stands in for the watch of the main one, so any exit counts against the version.
+require_first_run() {
+	[ "$is_watched" ] || return 0
+	read_unit "$unit"
+	[ "$active_state $restarts" = "active 0" ] || unit_failed "$unit" "exited right after starting"
+}
 case $GRID_ACTION in
 start) start_overlap ;;
-switch) switch next ;;
+switch) switch next && require_first_run ;;
+watch) require_first_run ;;
 end) end_overlap ;;
 report) report_overdue_stop ;;
 check) check_units "$unit" ;;

@@ -34,6 +34,8 @@ start_overlap_if_applied() {
 	# `apply` counts its watch from here.
 	say "$overlap_started" >"$scratch/overlap.$svc" || :
 }
+# Whether the watch of $svc may count on its temporary instance.
+counts_overlap() { [ -z "$rolling_back" ] && [ "$overlaps" ] && [ -s "$scratch/overlap.$svc" ]; }
 switch_overlap() { [ ! -f "$root/overlap/$svc" ] || run_overlap switch "$(with_drain_time 90)" /; }
 # A repair goes ahead without a temporary instance that fails as well.
 overlap_repair() { ! can_overlap || { start_overlap && switch_overlap; } || clear_failure; }

@@ -33,7 +33,9 @@ run_steps() {
 apply_service() {
 	local other="$old" status=0 is_unused="" is_bridged="" GRID_OVERLAP_STARTED=""
 	export GRID_OVERLAP_STARTED
-	[ "$rolling_back" ] || [ -z "$overlaps" ] || { read_line "$scratch/overlap.$svc"; GRID_OVERLAP_STARTED=$first_line; }
+	# Another service's restart, such as a database's, may end the temporary instance of a good version.
+	[ -z "$apply_attempts" ] || ! counts_overlap || true >"$scratch/overlap.$svc"
+	! counts_overlap || read -r GRID_OVERLAP_STARTED <"$scratch/overlap.$svc"
 	[ "$1" = "$new" ] || other=$new
 	[ "$rolling_back" ] || apply_attempts="$apply_attempts $svc"
 	set_aside_container_data "$other" "$1" || return 1
@@ -101,7 +103,10 @@ passes_check() {
 	select_workdir "$1" active
 	retry_script "$releases/$1/commands/$svc/check" "$svc_check_timeout" "$workdir"
 }
-check_service() { passes_check "$1" || fail check "$svc" "$run_error" "$run_code"; }
+check_service() {
+	passes_check "$1" || fail check "$svc" "$run_error" "$run_code" || return
+	! counts_overlap || run_overlap watch 30 /
+}
 
 # Sets $list and $list_commands to the grant list in force with release $1, and the directory of its scripts.
 select_list() {

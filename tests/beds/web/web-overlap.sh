@@ -15,6 +15,7 @@ my $version = `cat version`;
 my $is_temporary = `cat /proc/self/cgroup` =~ /grid-overlap/;
 $SIG{TERM} = $is_temporary && $version =~ /hangs/ ? "IGNORE" : sub { exit 143 };
 alarm 1 if $version =~ /dies/;
+if ($version =~ /late/ && !$is_temporary) { sleep 3; system "systemctl kill --signal KILL 'grid-overlap.*'" }
 my $listener = IO::Socket::INET->new(LocalPort => $ENV{PORT}, Listen => 64, ReuseAddr => 1) or die $!;
 while (my $client = $listener->accept) {
   my $head = do { local $/ = "\r\n\r\n"; <$client> };
@@ -56,7 +57,10 @@ deploy 4 dies
 silent "was killed"
 serves second
 expect inactive temporary_state
-seen "a version that died after a second was rolled back"
+deploy 4 late
+says "$TEMPORARY exited right after starting"
+serves second
+seen "a version that died after a second was rolled back, and so was one whose temporary instance died during the check"
 
 leave_overdue_instance hangs
 grid 0 status --probe
@@ -74,6 +78,14 @@ deploy 0 hangs-briefly
 deploy 0 third
 says "within its TimeoutStopSec"
 seen "the next deploy reported that systemd had killed the instance"
+
+cat >>"$MESH/mesh.toml" <<END
+[services.ahead]
+node = "box"
+apply = ["systemctl", "kill", "--signal", "KILL", "$TEMPORARY"]
+END
+deploy 0 disturbed
+seen "a temporary instance that another service's restart ended did not count against the version"
 
 # This service is applied after the check of `app`. It returns once systemd has restarted the main instance twice.
 cat >>"$MESH/mesh.toml" <<END
