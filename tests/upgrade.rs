@@ -6,6 +6,7 @@ mod handovers;
 mod health;
 mod overview;
 mod recovery;
+mod restarts;
 mod runtimes;
 
 use std::collections::BTreeMap;

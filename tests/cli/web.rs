@@ -182,3 +182,25 @@ fn services_with_the_same_derived_port_conflict_only_on_one_machine() {
         0
     );
 }
+
+#[test]
+fn only_a_lone_web_process_is_watched_on_its_temporary_instance() {
+    let provider = "provides = { kind = 'custom', port = 1, template = 'list.j2', load = ['true'], check = ['true'] }";
+    for (keys, is_lone) in [
+        ("", true),
+        ("run.job = { command = ['true'], schedule = 'daily' }", true),
+        ("run.worker = ['worker']", false),
+        ("apply = ['true']", false),
+        // A changed script would restart the provider in an upgrade.
+        (provider, false),
+    ] {
+        let bench = crate::support::one_service(&format!(
+            "{RUN}\nweb = {{ {SITE}, overlap = true }}\n{keys}"
+        ));
+        bench.file("list.j2", "");
+        bench.grid(&["compose", "m", "--out", "release"]).exits(0);
+        let apply = bench.read("release/commands/app/apply");
+        assert_eq!(apply.contains("watch_overlap"), is_lone, "{keys}");
+        assert_eq!(apply.ends_with("\nwatch_start\n"), !is_lone, "{keys}");
+    }
+}

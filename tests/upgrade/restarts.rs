@@ -1,0 +1,29 @@
+//! The upgrade from ebcf245e restarts no provider, and another service at most once.
+//! The fixture has no machines, so the test reads the plan.
+
+use super::Fixture;
+
+fn planned_restarts(fixture: &Fixture) -> Vec<String> {
+    let plan = fixture.run(&["plan"]).stdout();
+    let pattern = regex::Regex::new(r"restart ([-\w]+)").unwrap();
+    let mut names = Vec::from_iter(
+        pattern
+            .captures_iter(&plan)
+            .map(|found| found[1].to_owned()),
+    );
+    names.sort();
+    names
+}
+
+#[test]
+fn database_servers_and_a_site_without_overlap_keep_running() {
+    require!("faketime");
+    let fixture = Fixture::unpack_at("ebcf245e-health", "/tmp/grid-upgrade-health");
+    // The route has an undelivered domain.
+    assert_eq!(planned_restarts(&fixture), ["app-web"]);
+
+    fixture
+        .bench
+        .edit("kind = \"redis\"", "kind = \"redis\", tls = true");
+    assert_eq!(planned_restarts(&fixture), ["app", "app-web", "cache"]);
+}
