@@ -74,7 +74,14 @@ fn places(world: &World<'_>, node: &NodeName, held: &ServiceManifest) -> Vec<Acc
         (Some(endpoint), _) => vec![endpoint.clone().into()],
         (None, None) => Vec::new(),
         (None, Some(_)) => {
-            let hosts = world.machine(node).addresses();
+            let machine = world.machine(node);
+            // A replaced host may be declared as a machine of its own.
+            let is_given_up = |host: &str| {
+                let mut nodes = world.mesh.nodes.values();
+                machine.location_before(host).is_some()
+                    && nodes.any(|other| other.name != *node && other.host() == host)
+            };
+            let hosts = machine.addresses().filter(|host| !is_given_up(host));
             let hosts: BTreeSet<&str> = hosts.chain([node.as_str()]).collect();
             let place = |host: &str| AccountServer {
                 host: host.to_owned(),
@@ -264,6 +271,23 @@ mod tests {
         // One of several leaves.
         let several = Sample::of(&["broker@m1+m2"]).hosted("broker", "db");
         assert_eq!(on_m0(&sent(several)), ["broker"]);
+    }
+
+    #[test]
+    fn replaced_host_closes_its_accounts_under_a_new_name() {
+        let mut sample = Sample::of(&["broker@m1", "billing@m1<broker"])
+            .sent("m0", vec![("broker", with("billing:1"))])
+            .sent(
+                "m1",
+                vec![
+                    ("broker", with("billing:1")),
+                    ("billing", bound("broker:1@m1")),
+                ],
+            );
+        let old = sample.fleet["m0"].sent.clone().unwrap();
+        let former = crate::state::sent::FormerLocation::of(old.at.clone(), None).with(old);
+        sample.fleet.get_mut("m1").unwrap().former.push(former);
+        assert!(on_m0(&sample).is_empty());
     }
 
     #[test]

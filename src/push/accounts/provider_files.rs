@@ -60,24 +60,27 @@ pub(in crate::push) fn awaited_files(
     awaited
 }
 
-/// Whether `node` has a new address, from which the next binding of `consumer` may make it connect.
+/// Whether `consumer` on `node` has yet to follow `provider` to a new address of its host.
 pub(in crate::push) fn switches_network(
     world: &World<'_>,
     consumer: &ServiceName,
     provider: &ServiceName,
     node: &NodeName,
 ) -> bool {
-    let machine = world.machine(node);
-    let held = machine
+    let declared = world.mesh.services.get(provider).into_iter();
+    let mut servers = declared.flat_map(|service| &service.nodes);
+    let has_new_address = servers.any(|server| world.machine(server).has_earlier_address());
+    let held = world
+        .machine(node)
         .holds(consumer)
-        .filter(|_| machine.has_earlier_address());
+        .filter(|_| has_new_address);
     held.is_some_and(|held| {
         let endpoint = world.mesh.endpoint(provider);
         endpoint.is_some_and(|endpoint| !held.is_told(consumer, provider, &endpoint))
     })
 }
 
-/// The machines on which `consumer` does not yet use `provider` from their declared address.
+/// The machines on which `consumer` does not yet use `provider` at its declared address.
 fn unbound_nodes<'a>(
     world: &World<'a>,
     consumer: &Service,

@@ -269,6 +269,7 @@ impl Run<'_> {
         settle(self.state.machine(node), remote, declared, origin);
         if let Some(former) = former {
             self.state.machine(node).add_former(former);
+            self.health().expect_test_at_new_address(node);
         }
         if !matches_record {
             (self.emit)(Event::SettledAs {

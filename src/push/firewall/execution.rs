@@ -21,6 +21,20 @@ impl HealthTests<'_, '_> {
         }
     }
 
+    /// A client may reach the new address of `node` from an address that the declaration lacks.
+    pub fn expect_test_at_new_address(&mut self, node: &NodeName) {
+        let clients = {
+            let world = self.state.world(self.inputs.mesh);
+            let rules = Rules::of(&world, &self.inputs.extensions, node);
+            BTreeSet::from_iter(rules.iter().flat_map(|rules| rules.probes().into_keys()))
+        };
+        if !clients.is_empty() {
+            self.state.edit_health(|records| {
+                _ = records.untested_firewalls.insert(node.clone(), clients)
+            });
+        }
+    }
+
     /// The clients of each firewall that `sends` change or repair.
     fn clients_to_test(&self, sends: &[Send]) -> BTreeMap<NodeName, BTreeSet<NodeName>> {
         let planner = Planner::new(self.inputs, self.state, self.progress);

@@ -84,7 +84,7 @@ impl Planner<'_> {
                 .any(|service| service.name == client.server);
             let is_shut_out =
                 self.has_failed_firewall(node) && self.is_untested(node, &client.node);
-            let is_switching = self.is_available(node) && may_switch_network(world, client, node);
+            let is_switching = self.is_reachable(node) && may_switch_network(world, client, node);
             (stays || self.is_reachable(node))
                 && (is_new(world, client) || is_switching)
                 && (!is_current || is_shut_out)
@@ -147,15 +147,12 @@ fn is_new(world: &World<'_>, client: &Client) -> bool {
     }
 }
 
-/// Whether the client's next release may make it connect from a new address, to a new one of `server`.
+/// Whether the client's next release may lead it to a new address of `server`, and so make it connect from another one.
 fn may_switch_network(world: &World<'_>, client: &Client, server: &NodeName) -> bool {
-    match world.mesh.consumption(&client.server, &client.service) {
-        Some(consumption) => {
+    let consumption = world.mesh.consumption(&client.server, &client.service);
+    world.machine(server).has_earlier_address()
+        && consumption.is_none_or(|consumption| {
             consumption.wait
                 && switches_network(world, &client.service, &client.server, &client.node)
-        }
-        None => [&client.node, server]
-            .iter()
-            .all(|node| world.machine(node).has_earlier_address()),
-    }
+        })
 }

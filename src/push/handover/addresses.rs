@@ -6,7 +6,7 @@ use crate::compose::World;
 use crate::compose::firewall::Rules;
 use crate::compose::replacements::domains::{marker, route_files};
 use crate::compose::rules::data::{awaited, is_data_server};
-use crate::compose::rules::serving::has_acknowledged;
+use crate::compose::rules::serving::{MARKER_PREFIX, has_acknowledged};
 use crate::mesh::extensions::setup::Server;
 use crate::mesh::{Extensions, Node, Service};
 use crate::types::is_loopback;
@@ -23,9 +23,12 @@ struct DnsChange<'a> {
 
 impl DnsChange<'_> {
     fn is_due(&self, world: &World<'_>) -> bool {
+        let records = world.deployments.data.services.values();
+        let mut copies = records.flat_map(|data| &data.copies);
+        let has_live_copy = copies.any(|copy| copy.place.address == self.old);
         let serves = |node| {
             has_acknowledged(world, &self.site.name, node)
-                && awaited(world, self.site, node).is_empty()
+                && (!has_live_copy || awaited(world, self.site, node).is_empty())
         };
         let has_route = |node: &&Node| has_acknowledged(world, &self.route.name, &node.name);
         self.site.nodes.iter().any(serves) && self.balancers.iter().all(has_route)
@@ -34,7 +37,11 @@ impl DnsChange<'_> {
     fn note(&self, world: &World<'_>) -> String {
         let (node, old, site) = (&self.node.name, self.old, &self.site.name);
         let domains = self.domains.join(", ");
-        let new = Vec::from_iter(self.balancers.iter().map(|node| node.host())).join(" and ");
+        let address = |node: &&Node| match world.machine(&node.name).has_earlier_address() {
+            true => format!("the public address of {}", node.name),
+            false => node.host().to_owned(),
+        };
+        let new = Vec::from_iter(self.balancers.iter().map(address)).join(" and ");
         if self.is_due(world) {
             return format!(
                 "warning: point the DNS record of {domains} to {new}: the balancer at {old} gets no updates, and cannot \
@@ -67,6 +74,10 @@ fn dns_changes<'a>(world: &World<'a>, extensions: &'a Extensions) -> Vec<DnsChan
             let Some(files) = route_files(held_name, held).filter(|_| !is_declared()) else {
                 continue;
             };
+            // An abandoned move leaves a route that has never served.
+            if !files.iter().any(|file| file.starts_with(MARKER_PREFIX)) {
+                continue;
+            }
             changes.extend(mesh.services.values().filter_map(|route| {
                 let settings = extensions.service(&route.name).route.as_ref()?;
                 let mut domains = Vec::from_iter(settings.domains.iter().map(String::as_str));

@@ -150,7 +150,7 @@ as shop "CREATE TABLE prices AS SELECT 1234.56::money AS price"
 admin db1 "ALTER DATABASE shop SET lc_monetary = 'sv_XX.utf8'"
 back_up 0
 restore 1 --env staging --force
-says 'sv_XX.utf8, in which shop has amounts of money'
+says 'sv_XX.utf8, in which staging_shop has amounts of money'
 admin db1 "ALTER DATABASE shop SET lc_monetary = 'en_NZ.utf8'; ALTER DATABASE shop SET lc_time = 'sv_XX.utf8'"
 back_up 0
 restore 1 --env staging

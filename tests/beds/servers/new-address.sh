@@ -106,6 +106,7 @@ says "$record"
 edit "s/^web = { /&on = [\"box\", \"old\"], /; \$a [nodes.old]\naddress = \"$(address old)\"\nuser = \"root\""
 grid 0 push old --take-over
 silent "$record"
+silent "accounts stay open"
 site old /write/0 >>"$B/acknowledged"
 seen "the move and the probe named the DNS record, and their alternative made the old balancer serve"
 

@@ -55,9 +55,9 @@ until [ -e "$B/stop" ]; do
   sleep 0.2
 done &
 admits_old_address() { at box sh -c 'nft list chain inet grid input; cat /etc/postgresql/*/main/pg_hba.conf' | grep -F "$(address web)" >/dev/null; }
-change() { # EDIT COMMAND...
+change() { # EDIT EXIT COMMAND...
   sed -i "$1" "$MESH/mesh.toml"
-  grid 0 "${@:2}"
+  grid "${@:2}"
   ! grep -E ' behind|clone|copying|not copy|DNS|remain' "$OUT" || fail "the output speaks of another host"
   expect 200 sort -u "$B/answers"
 }
@@ -68,13 +68,16 @@ forget() {
   silent "still admitted"
 }
 
-change "s/$(address web)/$(private "$(address web)")/" push --behind
+# The balancer would connect from an address that is not declared yet, so its route waits.
+change "s/$(address web)/$(private "$(address web)")/" 4 push --behind
+says "$(private "$(address box)")"
+silent "is down"
 says "web is still admitted from $(address web)"
-change "s/$(address box)/$(private "$(address box)")/" move
+change "s/$(address box)/$(private "$(address box)")/" 0 move
 admits_old_address
 forget
 ! admits_old_address || fail "the forgotten address is still admitted"
-change "s/$(private "$BM_NET")/$BM_NET/" push --all
+change "s/$(private "$BM_NET")/$BM_NET/" 0 push --all
 forget
 touch "$B/stop"
 wait
