@@ -18,6 +18,8 @@ pub(crate) struct FirewallTest {
     pub server: Target,
     pub clients: Vec<Target>,
     pub endpoints: Destinations,
+    /// Set if the server's address has changed, and not its rules. Earlier rules could then only open a port.
+    pub keeps_rules: bool,
 }
 
 #[derive(Debug, Default)]
@@ -55,7 +57,7 @@ impl TrafficControl {
         let Some(mut rejection) = fields(&output, "rejected").next().map(sanitize) else {
             return Ok(found);
         };
-        if self.test_clients(test).blocked.is_superset(&found.blocked) {
+        if test.keeps_rules || self.test_clients(test).blocked.is_superset(&found.blocked) {
             script(&["redo"])?;
         } else {
             rejection.push_str("; the port has its earlier rules again");

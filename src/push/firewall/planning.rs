@@ -127,6 +127,8 @@ impl Planner<'_> {
             server,
             clients,
             endpoints,
+            keeps_rules: world.machine(node).has_earlier_address()
+                && !self.progress.sent.contains(node),
         })
     }
 }

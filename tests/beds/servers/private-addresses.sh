@@ -72,6 +72,7 @@ forget() {
 change "s/$(address web)/$(private "$(address web)")/" 4 push --behind
 says "$(private "$(address box)")"
 silent "is down"
+silent "earlier rules again"
 says "web is still admitted from $(address web)"
 change "s/$(address box)/$(private "$(address box)")/" 0 move
 admits_old_address
