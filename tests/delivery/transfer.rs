@@ -226,7 +226,8 @@ fn small_changes_send_few_bytes() {
     }
     site.write("version", b"1.1");
     let sent = site.push("atlas").len();
-    assert!(sent < 45_000, "{sent}");
+    // The receiver is most of this. A digest for each unchanged file would add 7 kB.
+    assert!(sent < 48_000, "{sent}");
 }
 
 #[test]

@@ -73,11 +73,11 @@ fn a_refusing_provider_follows_a_saturated_one_and_a_failed_scrape_stays_neutral
         drop(server);
         expect(&sites, "b a?");
         assert!(weight(&sites[1], "a/llm") >= weight(&sites[1], "b/llm"));
-        let overlay = sites[1].json("overlay.json").unwrap();
-        assert_eq!(
-            overlay["rows"][0]["score"].as_f64(),
-            (mode == "gossip").then_some(0.5)
-        );
+        let neutral = (mode == "gossip").then_some(0.5);
+        let overlay = until("the overlay has the neutral score", || {
+            let overlay = sites[1].json("overlay.json")?;
+            (overlay["rows"][0]["score"].as_f64() == neutral).then_some(overlay)
+        });
         hold("overlay", &[overlay]);
 
         let (url, server) = exporter();
