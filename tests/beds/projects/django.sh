@@ -13,8 +13,8 @@
 . "$BEDS/support/projects.sh"
 
 PAGE=/admin/notes/note/1/change/ STYLESHEET=$MESH/notes/static/notes.css
-# A fifth more than the count in docs/internals/performance.md.
-MAX_STARTS=1030
+# A quarter more than the count in docs/internals/performance.md.
+MAX_STARTS=910
 python() { (cd "$MESH" && PYTHONPATH=$TOOLS/django python3 "$@" >/dev/null); }
 post() { submit "$1" "$1" csrfmiddlewaretoken "${@:2}"; }
 prepare_box() { :; }
