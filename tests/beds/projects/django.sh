@@ -13,8 +13,8 @@
 . "$BEDS/support/projects.sh"
 
 PAGE=/admin/notes/note/1/change/ STYLESHEET=$MESH/notes/static/notes.css
-# A quarter more than the count in docs/internals/performance.md.
-MAX_STARTS=910
+# A tenth more than the count in docs/internals/performance.md.
+MAX_STARTS=800
 python() { (cd "$MESH" && PYTHONPATH=$TOOLS/django python3 "$@" >/dev/null); }
 post() { submit "$1" "$1" csrfmiddlewaretoken "${@:2}"; }
 prepare_box() { :; }
