@@ -8,6 +8,7 @@ mod overview;
 mod recovery;
 mod restarts;
 mod runtimes;
+mod tunnels;
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
