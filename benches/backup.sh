@@ -39,12 +39,16 @@ app = { node = "box", consumes = ["db"] }
 db = { node = "box", packages = ["redis-server", "zstd"], provides = { kind = "redis", host = "127.0.0.1", data = true } }
 END
   grid 0 push --all
+  at box install /dev/stdin /usr/bin/admin-cli <<'END'
+#!/bin/sh
+REDISCLI_AUTH=$(cat /etc/grid-servers/redis-6379/password) exec redis-cli "$@"
+END
   fill='for n = 1, tonumber(ARGV[1]) do redis.call("SET", "job:" .. n, redis.sha1hex(n) .. redis.sha1hex(-n)) end'
-  is_idle() { [[ $(at box redis-cli INFO persistence) != *_in_progress:1* ]]; }
+  is_idle() { [[ $(at box admin-cli INFO persistence) != *_in_progress:1* ]]; }
   for keys in $((${2:-1000000} / 10)) "${2:-1000000}"; do
-    at box redis-cli -e EVAL "$fill" 0 "$keys" >/dev/null
+    at box admin-cli -e EVAL "$fill" 0 "$keys" >/dev/null
     within 300 is_idle
-    compare "$keys keys, redis-cli --rdb" "root@$(address box) redis-cli --rdb -"
+    compare "$keys keys, redis-cli --rdb" "root@$(address box) admin-cli --rdb -"
   done
 else
   BED_VARIANT=postgresql

@@ -5,7 +5,7 @@
 #[path = "released_api/9ff5d30.rs"]
 mod release_9ff5d30;
 
-// 30900c1, 30c51789 and ebcf245e have the same API.
+// 30900c1, 30c51789, ebcf245e and b2ef576b have the same API.
 #[rustfmt::skip]
 #[path = "released_api/7864271.rs"]
 mod release_7864271;

@@ -1,18 +1,22 @@
 //! Checks the handshakes of the login test. The first input byte selects the protocol and the second is the chunk size.
 //! The rest is the server's answer.
 
-#[allow(dead_code, reason = "the kinds of errors are only compared")]
-#[path = "../../src/login/mod.rs"]
+#[allow(unused, reason = "the kinds of errors are only compared")]
+#[path = "../../src/login/handshake/mod.rs"]
 mod handshakes;
 
-use std::collections::BTreeMap;
 use std::io::{self, Read, Write};
 
-use handshakes::{Login, Transport};
+use handshakes::{Encryption, Login, Protocol, Transport};
 
 /// The limit of one connection, repeated so that the check is independent of it.
 const MAX_ANSWER_BYTES: usize = 128 * 1024;
-const KINDS: [&str; 4] = ["postgresql", "mysql", "redis", "rabbitmq"];
+const KINDS: [(Protocol, Encryption); 4] = [
+    (Protocol::Postgresql, Encryption::Preferred),
+    (Protocol::Mysql, Encryption::Preferred),
+    (Protocol::Redis, Encryption::Disabled),
+    (Protocol::Amqp, Encryption::Disabled),
+];
 
 struct Recording<'a> {
     answer: &'a [u8],
@@ -53,16 +57,18 @@ impl Write for Recording<'_> {
 
 /// Returns the number of bytes that the login has read, or the kind of its error.
 pub fn log_in(kind: u8, answer: &[u8], chunk: usize) -> Result<usize, String> {
-    let entries = BTreeMap::from([
-        ("type", KINDS[usize::from(kind) % KINDS.len()]),
-        ("host", "db"),
-        ("port", "1"),
-        ("username", "shop"),
-        ("password", "secret"),
-        ("uri", "db://shop:secret@db:1/1"),
-    ]);
-    let mut login = Login::of_binding(&entries).unwrap();
-    login.tests_writes = true;
+    let (protocol, encryption) = KINDS[usize::from(kind) % KINDS.len()].clone();
+    let login = Login {
+        protocol,
+        host: "db".into(),
+        port: 1,
+        username: "shop".into(),
+        password: crate::types::Secret::new("secret".to_owned()),
+        database: "1".into(),
+        prefix: String::new(),
+        encryption,
+        tests_writes: true,
+    };
     let mut recording = Recording {
         answer,
         position: 0,

@@ -378,18 +378,19 @@ impl Composer {
                 provider: &service.name,
             };
             let kind = provides.provider.kind();
-            let runs = &provides.runs;
             let mut connection = connection::of_provider(world, node, service, provides);
             connection.endpoint = settings.admin_endpoint(connection.endpoint);
             connection.has_generated_rules =
                 super::application::enforces_tls(service, &settings.setup);
             let [load, check] = kind.scripts(owner, connection);
-            let mut load = runs.of(load).0;
-            if settings.setup.sets_admin_password() {
-                load = super::application::with_password_change(&load, service, provides);
-            }
-            files.command(Step::Load.name(), &load)?;
-            files.command(Step::Verify.name(), &runs.of(check).0)?;
+            files.command(
+                Step::Load.name(),
+                &settings.setup.load_script(service, load),
+            )?;
+            files.command(
+                Step::Verify.name(),
+                &settings.setup.admin_script(service, check),
+            )?;
         }
         serving::add_markers(files)?;
         files.data_rules(settings, service)?;

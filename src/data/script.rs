@@ -177,7 +177,10 @@ fn add_server_actions(
         && !settings.setup.server_units.is_empty();
     let loads_in_place = matches!(provides.provider.without_tls(), Provider::Mysql(_));
     script
-        .set("engine", &provides.runs.of(engine).0)
+        .set(
+            "engine",
+            &settings.setup.admin_script(request.service, engine),
+        )
         .set("items", &item_arguments(request).join(" "))
         .set("loads_in_place", flag(loads_in_place))
         .set("shuts_by_list", flag(provides.provider.holds_keys()))

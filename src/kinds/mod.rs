@@ -3,10 +3,12 @@
 //!
 //! The list of kinds is closed, because callers match on [`Provider`] and [`Wants`]. docs/architecture.md has the alternative.
 
+mod client_options;
 #[cfg(test)]
 mod contract_tests;
 mod custom;
 mod database;
+mod default_login;
 mod exec;
 mod kind;
 mod mysql;
@@ -19,6 +21,7 @@ mod report;
 mod tls;
 mod variables;
 
+pub(crate) use client_options::{ClientOptions, TlsDialect};
 pub use custom::{
     BINDING_NAMES, BindingType, Custom, CustomWants, EntryName, Extension, Inline, Variable,
     WantName, WantValue,
@@ -148,6 +151,15 @@ impl Provider {
 }
 
 impl Wants {
+    pub(crate) fn client_options(&self) -> ClientOptions<'_> {
+        match self {
+            Self::Postgresql(wants) | Self::Mysql(wants) => wants.client_options(),
+            Self::Redis(wants) => wants.client_options(),
+            Self::Rabbitmq(wants) => wants.client_options(),
+            Self::Custom(_) => ClientOptions::new(None, None, None),
+        }
+    }
+
     /// Whether the account may write data or publish messages.
     pub(crate) fn may_write(&self) -> bool {
         match self {

@@ -16,7 +16,9 @@ use super::database::url::{Query, Scheme, UrlForm};
 use super::database::{AdminLogin, DatabaseKind, flag};
 use super::name::{NameError, all, text};
 use super::variables::{self, Variables};
-use super::{Account, Binding, Connection, Entry, KindError, Owner, ProviderKind as _, Wants};
+use super::{
+    Account, Binding, ClientOptions, Connection, Entry, KindError, Owner, ProviderKind as _, Wants,
+};
 use crate::types::shell::ShellScript;
 use crate::types::{Command, Digest, MeshName, ServiceName};
 
@@ -97,6 +99,10 @@ pub struct Redis {
 impl Redis {
     pub(crate) fn holds_data(&self) -> bool {
         self.data
+    }
+
+    pub(super) fn has_own_client(&self) -> bool {
+        self.client.is_some()
     }
 
     /// A setting that `data` cannot be combined with.
@@ -181,6 +187,11 @@ impl RedisWants {
             (None, Keys::OutsideMesh) => Some(""),
             (None, Keys::None) => None,
         }
+    }
+
+    pub(super) fn client_options(&self) -> ClientOptions<'_> {
+        let dialect = self.0.client.map(|client| client.profile().tls_dialect());
+        ClientOptions::new(dialect, Some(&self.0.query), self.0.env.as_ref())
     }
 
     pub(super) fn may_write(&self) -> bool {

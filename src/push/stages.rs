@@ -78,6 +78,7 @@ const FINAL_TESTS: &[Stage] = &[
     |planner| boxed(planner.last_handshakes()),
     |planner| boxed(planner.final_test()),
     |planner| boxed(planner.login_test()),
+    |planner| boxed(planner.stranger_logins()),
     |planner| boxed(planner.address_test()),
     |planner| boxed(planner.site_visits()),
     |planner| boxed(planner.daemon_faults()),

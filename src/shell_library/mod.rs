@@ -18,6 +18,7 @@ pub(crate) const PORTS: &str = include_str!("ports.sh");
 pub(crate) const PRELUDE: &str = include_str!("prelude.sh");
 
 // The controller sends these with each use.
+pub(crate) const ADDRESSES: &str = include_str!("addresses.sh");
 pub(crate) const BASICS: &str = include_str!("basics.sh");
 pub(crate) const BOOT_PORTS: &str = include_str!("boot_ports.sh");
 pub(crate) const CACHES: &str = include_str!("caches.sh");

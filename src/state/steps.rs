@@ -25,7 +25,7 @@ pub(crate) enum Effect {
 pub(crate) struct DeployStep {
     pub name: &'static str,
     pub phase: Phase,
-    /// The key of `limits`. A step with [`Self::skipped_if`] has its timeout in the file [`Self::timeout_file`].
+    /// The key of `limits`. The timeouts of `setup` and `build` are in the file [`Self::timeout_file`].
     pub timeout_key: &'static str,
     pub effect: Effect,
     /// The condition under which the machine skips the step, of which the controller has no record.
@@ -50,6 +50,11 @@ const fn step(
 pub(crate) const SETUP: DeployStep = DeployStep {
     skipped_if: Some("the machine has run it before"),
     ..step("setup", Phase::Prepare, "setup", Effect::Check)
+};
+/// Closes the default login of a server that `setup` has installed.
+pub(crate) const SECURE: DeployStep = DeployStep {
+    skipped_if: Some("its server is installed already"),
+    ..step("secure", Phase::Prepare, "load", Effect::Check)
 };
 pub(crate) const RUNTIME: DeployStep = DeployStep {
     skipped_if: Some("the machine has it"),
@@ -79,6 +84,7 @@ pub(crate) const STOP: DeployStep = step("stop", Phase::Activate, "remove", Effe
 pub(crate) const STEPS: &[DeployStep] = &[
     REQUIRE,
     SETUP,
+    SECURE,
     RUNTIME,
     DEPENDENCIES,
     BUILD,

@@ -150,12 +150,20 @@ fn record_probes(couriers: &Couriers, loaded: &Loaded, state: &State, target: &T
         servers: Vec::new(),
         units: Vec::new(),
     };
-    Machines::run(
-        couriers,
+    let peers = [(node.clone(), [[192, 0, 2, 2].into()].into())].into();
+    for operation in [
         Operation::Visit(&visit),
-        std::slice::from_ref(target),
-        &Secrets::default(),
-    );
+        Operation::Tunnel(crate::delivery::traffic::tunnel::TunnelAction::OpenTrial(
+            &peers,
+        )),
+    ] {
+        Machines::run(
+            couriers,
+            operation,
+            std::slice::from_ref(target),
+            &Secrets::default(),
+        );
+    }
 }
 
 fn record_data_actions(

@@ -52,13 +52,11 @@ fn the_providers_and_the_firewall_rules_are_unchanged() {
     let diff = || fixture.grid(&["diff", "box"]).all();
     let changes = diff();
     assert!(!changes.contains("grid-firewall/rules"), "{changes}");
-    // PostgreSQL's `load` and `verify` have changed, which reloads its grant list without a restart.
+    // Their `load` and `verify` have changed, which reloads the grant lists without a restart.
     for path in [
         "services/db/",
         "commands/db/apply",
         "services/cache/",
-        "commands/cache/load",
-        "commands/cache/verify",
         "commands/cache/apply",
     ] {
         assert!(!changes.contains(path), "{changes}");

@@ -1,4 +1,4 @@
-//! The upgrade from ebcf245e restarts no provider, and another service at most once.
+//! The upgrade from ebcf245e or b2ef576b restarts no provider, and another service at most once.
 //! The fixture has no machines, so the test reads the plan.
 
 use super::Fixture;
@@ -13,6 +13,14 @@ fn planned_restarts(fixture: &Fixture) -> Vec<String> {
     );
     names.sort();
     names
+}
+
+#[test]
+fn a_broker_both_kinds_of_redis_and_a_worker_keep_running() {
+    require!("faketime");
+    let fixture = super::tunnels::unpack();
+    fixture.run(&["plan"]).prints("apply grid-tunnel");
+    assert_eq!(planned_restarts(&fixture), [""; 0]);
 }
 
 #[test]

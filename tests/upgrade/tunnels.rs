@@ -50,7 +50,13 @@ fn a_machine_keeps_its_key_its_peers_and_their_routes() {
     require!("faketime");
     let fixture = unpack();
     let out = fixture.bench.path("composed");
-    fixture.grid(&["compose", "web", "--show-secrets", "--out", out.to_str().unwrap()]);
+    fixture.grid(&[
+        "compose",
+        "web",
+        "--show-secrets",
+        "--out",
+        out.to_str().unwrap(),
+    ]);
     let read = |path: &str| fixture.bench.read(path).trim().to_owned();
     assert_eq!(
         read("composed/services/grid-tunnel/key"),
@@ -60,7 +66,9 @@ fn a_machine_keeps_its_key_its_peers_and_their_routes() {
     let script = read("composed/commands/grid-tunnel/tunnel");
     let (settings, _) = script.split_once("\nhas_text()").unwrap();
     let print = format!("{settings}\nprintf '%s\\n' \"$state\" \"$end\" \"$peers\"");
-    let output = std::process::Command::new("sh").args(["-c", &print]).output();
+    let output = std::process::Command::new("sh")
+        .args(["-c", &print])
+        .output();
     let (end, peers) = (read("expected/tunnel/end"), read("expected/tunnel/peers"));
     assert!(peers.starts_with("route "), "{peers}");
     assert_eq!(

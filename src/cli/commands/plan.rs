@@ -14,6 +14,7 @@ use crate::cli::view::plan::{PlanView, RELEASED_ACTIONS};
 use crate::cli::view::{AccessView, PushSummary};
 use crate::compose::Composer;
 use crate::mesh::Mesh;
+use crate::mesh::extensions::is_network_service;
 use crate::ops::push::{DryRun, Observer, PushRequest};
 use crate::ops::status::rollouts;
 use crate::ops::{site_service, sites};
@@ -278,6 +279,7 @@ fn steps(send: &PlannedSend, mesh: &Mesh, max_files: usize) -> Vec<String> {
         steps.extend(services.iter().map(|name| match verb {
             // The daemon's `apply` only starts it.
             "restart" if site_service::is_named(mesh, name.as_str()) => format!("apply {name}"),
+            "restart" if is_network_service(name) => format!("apply {name}"),
             _ => format!("{verb} {name}"),
         }));
     }

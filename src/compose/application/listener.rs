@@ -154,17 +154,3 @@ fn client_lines(world: &World<'_>, provider: &Service, server: &Node, client: &N
     let line = |address| format!("{address} {}\n", client.name);
     addresses.into_iter().map(line).collect()
 }
-
-/// Makes the `load` script of a Redis server change the admin password first, if its secret has changed.
-pub(in crate::compose) fn with_password_change(
-    load: &str,
-    service: &Service,
-    provides: &Provides,
-) -> String {
-    let mut script = ShellScript::default();
-    script.set("service", service.name.as_str());
-    include_for_redis(&mut script, provides, include_str!("redis_password.sh"));
-    script
-        .line(format!("printf %s \"${{list%.}}\" | (\n{load}\n)"))
-        .with_prelude()
-}

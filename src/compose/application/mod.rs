@@ -15,7 +15,7 @@ mod units;
 
 pub(super) use self::context::Context;
 pub(super) use self::http::HttpRequest;
-pub(super) use self::listener::{OpenServer, enforces_tls, with_password_change};
+pub(super) use self::listener::{OpenServer, enforces_tls};
 pub(super) use self::packaged::PackagedUnits;
 pub(super) use self::setup::{named_files, requirements_script, script as setup_script};
 pub(super) use self::units::Units;
@@ -58,6 +58,8 @@ pub(super) struct Commands<'a> {
     pub web: Option<&'a WebService<'a>>,
     pub request: Option<&'a HttpRequest<'a>>,
     pub server: Option<&'a OpenServer<'a>>,
+    /// Lets a declared `check` reach the service's own server.
+    pub machine_login: String,
 }
 
 impl Commands<'_> {
@@ -154,6 +156,9 @@ impl Commands<'_> {
         }
         if let Some(web) = self.web {
             web.check_pages(web.web.port, &units, &mut script);
+        }
+        if self.service.check.is_some() {
+            script.text(&self.machine_login);
         }
         end_in_context(self.context, script, self.service.check.as_ref())
     }

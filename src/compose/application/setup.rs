@@ -19,6 +19,9 @@ pub(in crate::compose) fn script(
 ) -> Option<String> {
     let mut script = ShellScript::default();
     if !setup.packages.is_empty() {
+        if !setup.commands.is_empty() {
+            script.text(&setup.machine_login(service));
+        }
         let provider = service
             .provides
             .as_ref()

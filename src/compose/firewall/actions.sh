@@ -45,11 +45,14 @@ apply_rules() {
 	has_text "$own.rules" "$wanted" || write_file "$own.previous" "$(cat "$own.rules" 2>/dev/null)"
 	set_rules "$wanted" && install_units && rm -f "$own.failure"
 }
+# nft prints the number until a package brings /etc/protocols.
+name_protocols() { sed -E 's/(l4proto( !=)?) 6 /\1 tcp /'; }
 check_rules() {
 	[ ! -f "$own.failure" ] || fail "$(cat "$own.failure")"
 	[ -f "$own.rules" ] || fail "$own.rules is missing"
 	chain=$(list_chain 2>/dev/null) || fail "the nftables table inet grid is missing, so its ports are open"
-	has_text "$runtime/loaded" "$chain" || fail "the nftables table inet grid was changed"
+	[ "$(name_protocols <"$runtime/loaded")" = "$(echo "$chain" | name_protocols)" ] ||
+		fail "the nftables table inet grid was changed"
 	missing=$(declared_rules | grep -vxFf "$own.rules" | head -n 1)
 	[ -z "$missing" ] || fail "$own.rules lacks the rule: $missing"
 	has_units || fail "the units of grid-firewall are missing or disabled, so the rules would not return"

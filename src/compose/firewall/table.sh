@@ -23,7 +23,7 @@ family() { case $1 in *:*) echo ip6 ;; *) echo ip ;; esac }
 # Prints the networks in grid's blocks of the pg_hba.conf $1. A malformed one must not keep the table from loading.
 hba_networks() {
 	[ -f "$1" ] || return 0
-	sed -n '/^# begin grid\./,/^# end grid\./s|^host all all \([0-9a-f:.]*/[0-9]*\) .*|\1|p' "$1" | sort -u |
+	sed -n '/^# begin grid\./,/^# end grid\./s|^host[sl]* all all \([0-9a-f:.]*/[0-9]*\) .*|\1|p' "$1" | sort -u |
 		while read -r network; do
 			rule="table inet grid { chain test { $(family "$network") saddr $network; }; }"
 			if nft --check "$rule" 2>/dev/null; then echo "$network"; fi

@@ -32,7 +32,7 @@ use crate::provision::secrets;
 use crate::state::images;
 use crate::state::manifest::default_mode;
 use crate::state::steps::OVERLAP;
-use crate::state::steps::{BUILD, RELEASE, REQUIRE, SETUP, STOP, UNITS_FILE, USER_FILE};
+use crate::state::steps::{BUILD, RELEASE, REQUIRE, SECURE, SETUP, STOP, UNITS_FILE, USER_FILE};
 use crate::state::steps::{DEPENDENCIES, DEPENDENCY_FILES, RUNTIME, RUNTIME_INSTALLER_FILE};
 use crate::types::{AbsolutePath, Digest, ServiceName};
 
@@ -133,6 +133,7 @@ impl Composer {
             units: units.as_ref(),
             request: request.as_ref(),
             server: server.as_ref(),
+            machine_login: setup.machine_login(service),
         };
         let build = match &application.build {
             Some(build) => Some(context.build(build, renderer.build_inputs(application)?)),
@@ -156,6 +157,7 @@ impl Composer {
                 SETUP.name,
                 setup_script(service, setup, user, &files.entries),
             ),
+            (SECURE.name, setup.secure_script(service)),
             (USER_FILE, user.map(|user| format!("{user}\n"))),
             (BUILD.name, build),
             ("exec", context.is_active().then(|| context.launcher())),

@@ -62,7 +62,8 @@ print_chain() {
 	# An ICMP error quotes its packet. A longer one than that for a SYN would reveal decrypted data.
 	echo 'icmp type { destination-unreachable, redirect, time-exceeded } @th,136,8 6 ip length > 88 drop'
 }
-list_filter() { nft list table ip "$interface"; }
+# The names of protocols would change with /etc/protocols, which a later package may bring.
+list_filter() { nft --numeric list table ip "$interface"; }
 load_filter() {
 	nft -f - <<-END || fail "failed to load the nftables table ip $interface"
 		table ip $interface

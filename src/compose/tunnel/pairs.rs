@@ -1,6 +1,6 @@
 //! Rule 11, tunnels: accept, test, then route.
 //!
-//! A machine routes to a peer once both have acknowledged each other and a handshake has been seen. It then keeps the
+//! A machine routes to a peer once both have acknowledged each other and their tunnel has carried TCP. It then keeps the
 //! route while `encrypt` is on. It accepts a peer for as long as that peer may route to it.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -31,7 +31,7 @@ impl Pair {
 /// The findings of a running push.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct TunnelSchedule {
-    /// The tested pairs, and whether each had a handshake.
+    /// The tested pairs, and whether each has passed.
     pub handshakes: BTreeMap<Pair, bool>,
     /// The machines from which the push expects no acknowledgement.
     pub absent: BTreeSet<NodeName>,

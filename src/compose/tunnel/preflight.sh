@@ -12,14 +12,6 @@ refuse_strict_filter() {
 		esac
 	done
 }
-# A handshake would succeed, and the firewall would then drop the decrypted packets.
-refuse_interface_rules() {
-	[ "$uplink" ] || return 0
-	rules=$({ iptables -S | grep -E '^-A (INPUT|ufw-user-input) '; nft list ruleset | sed -n '/hook input/,/^\t}/p'; } 2>/dev/null)
-	case $rules in *grid-wg*) return 0 ;; esac
-	! echo "$rules" | grep -vE 'udp|icmp|dport 22 ' | grep -qE -- "-i $uplink .*ACCEPT|iif(name)? \"$uplink\".* accept" ||
-		fail "the firewall admits connections by their interface $uplink: add the same rules for grid-wg+ (in nftables, \"grid-wg*\")"
-}
 # sudo removes SSH_CONNECTION, so it is read from the ancestors.
 session_port() {
 	process=$$
@@ -72,7 +64,6 @@ preflight() {
 	uplink=$(uplink_of "$address" 2>/dev/null)
 	refuse_replacement
 	refuse_strict_filter
-	refuse_interface_rules
 	refuse_undeclared_ssh_port
 }
 report_obstacle() {

@@ -9,6 +9,7 @@ prepare() {
 	each_new_service require_volumes &&
 		each_new_service prepare_directory &&
 		place &&
+		each_new_service secure_server &&
 		each_new_service refuse_database_loss &&
 		each_new_service link_prebuilt_directory &&
 		each_new_service own_unused_data &&
@@ -64,7 +65,9 @@ stage() {
 	drop_exempt_drift "$staging" "$staging"
 	select_changed_files
 	add_swaps || return 1
-	each_new_service close_accounts_early && check_claims && each_new_service set_up_service || return 1
+	each_new_service close_accounts_early && check_claims || return 1
+	# Any service's packages may bring the server.
+	each_new_service mark_missing_server && each_new_service set_up_service || return 1
 	[ "$request_has_owners" = 0 ] || set_owners || return 1
 	announce verify - 0
 	add_attribute_drift "$staging"
@@ -143,6 +146,19 @@ set_up_service() {
 	run_setup "$script" "$workdir" || return 1
 	{ make_private "$root/setup" && write_durably "$root/setup/$svc" "$hash"; } 2>&6 || read_error ||
 		write_failed "the record of setup"
+}
+# Only a server that this send installs is known to have no other clients. $1 is the release's directory.
+mark_missing_server() {
+	local GRID_ACTION=mark script="${1:-$staging}/commands/$svc/secure"
+	[ -f "$script" ] && [ "$changes${1-}" ] || return 0
+	export GRID_ACTION
+	run_step secure "$script" "$svc_load_timeout" /
+}
+secure_server() {
+	local GRID_ACTION=close
+	[ -f "$releases/$new/commands/$svc/secure" ] && { [ "$changes$applies_all" ] || [ "$new" = "$old" ]; } || return 0
+	export GRID_ACTION
+	run_incoming secure "$svc_load_timeout"
 }
 
 prepare_directory() {

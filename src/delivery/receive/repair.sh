@@ -8,7 +8,7 @@ repair_release() {
 	select_new "$current"
 	select_old "$current"
 	each_new_service replace_kept_list || return 1
-	each_new_service repair_setup && each_new_service require_units &&
+	each_new_service repair_setup && each_new_service secure_server && each_new_service require_units &&
 		free_balancer_ports && each_new_service connect_containers &&
 		each_new_service provide_runtime && each_new_service link_dependencies &&
 		each_new_service expire_build && each_new_service build_service &&
@@ -45,6 +45,7 @@ repair_setup() {
 	report_repair "$svc: a package or its user was missing"
 	drifted_services="$drifted_services $svc"
 	[ "$transfer" = all ] || receive_archive all || return 1
+	mark_missing_server "$releases/$current" || return 1
 	run_setup "$releases/$current/commands/$svc/setup" "$staging/services/$svc"
 }
 # Recreates the directory of $svc if it was deleted, and the links to its data.

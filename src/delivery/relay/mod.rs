@@ -13,6 +13,7 @@ use super::exec::{Input, InputEvent};
 use super::invocation::Invocation;
 use super::{Couriers, Secrets, Target, sanitize};
 use crate::login::{self, Login, LoginError, LoginErrorKind, LoginResult};
+use crate::shell_library;
 use crate::types::parallel;
 use crate::types::sync::MutexExt as _;
 
@@ -51,7 +52,8 @@ pub(super) fn log_in(couriers: &Couriers, target: &Target, logins: &[Login]) -> 
     }
     drop(requests);
     let timeout = logins.iter().map(|_| LOGIN_TIMEOUT).sum();
-    let mut invocation = Invocation::new(include_str!("relay.sh"), &arguments, timeout);
+    let script = [shell_library::ADDRESSES, include_str!("relay.sh")].concat();
+    let mut invocation = Invocation::new(&script, &arguments, timeout);
     invocation.input = Some(Box::new(RequestQueue(Some(queued))));
     std::thread::scope(|scope| {
         let clients = std::thread::Builder::new().spawn_scoped(scope, || run_logins(lanes, logins));

@@ -10,13 +10,14 @@ shift
 installed base64 || fail "the machine lacks base64"
 
 # Either way, the diagnostics have "connected" if the connection was opened.
+# A `cat` that splices a socket into a pipe, as that of uutils does, locks the pipe while it waits.
 if installed bash; then
 	connect() {
 		# shellcheck disable=SC2016 # bash expands these
 		timeout "$seconds" bash --norc -c 'exec 3<>"/dev/tcp/$0/$1" || exit
 			echo connected >&2
-			{ cat >&3; [ ! /proc/$$/fd/3 -ef /proc/self/fd/3 ] || kill -ALRM $$; } <&0 >/dev/null 2>&1 &
-			exec cat <&3' "$@"
+			{ dd bs=16384 >&3; [ ! /proc/$$/fd/3 -ef /proc/self/fd/3 ] || kill -ALRM $$; } <&0 >/dev/null 2>&1 &
+			exec dd bs=16384 <&3 2>/dev/null' "$@"
 	}
 elif installed nc; then
 	connect() {
@@ -53,10 +54,14 @@ print_authorities() {
 }
 
 serve() {
-	lane=$1
+	lane=$1 endpoint=""
 	while read -r request argument; do
 		case $request in
-		connect) decode | answer connect "${argument% *}" "${argument#* }" ;;
+		connect)
+			[ "$argument" = "$endpoint" ] || address=$(print_working_address "${argument% *}" "${argument#* }")
+			endpoint=$argument
+			decode | answer connect "$address" "${argument#* }"
+			;;
 		authorities) answer print_authorities "$argument" ;;
 		esac
 	done

@@ -7,10 +7,12 @@ use super::{Operation, TrafficControl, fields};
 use crate::delivery::Target;
 use crate::delivery::invocation::Invocation;
 use crate::delivery::protocol::message::sanitize;
+use crate::shell_library;
 use crate::types::NodeName;
 
 const TIMEOUT: Duration = Duration::from_secs(60);
-const CONNECT_SECONDS: u64 = 5;
+/// Covers all addresses of a name.
+const CONNECT_SECONDS: u64 = 30;
 
 /// The hosts and ports to which each machine connects.
 pub(crate) type Destinations = BTreeMap<NodeName, BTreeSet<(String, u16)>>;
@@ -35,7 +37,7 @@ pub(super) fn invocation(destinations: &Destinations, target: &Target) -> Option
     let arguments = Vec::from_iter(words.iter().map(String::as_str));
     let connecting = Duration::from_secs(endpoints.iter().map(|_| CONNECT_SECONDS).sum());
     Some(Invocation::new(
-        include_str!("connect.sh"),
+        &[shell_library::ADDRESSES, include_str!("connect.sh")].concat(),
         &arguments,
         TIMEOUT + connecting,
     ))

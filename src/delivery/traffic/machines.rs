@@ -225,7 +225,7 @@ impl Machines for Couriers {
             Operation::Reach => Some(Invocation::new(":", &[], LOGIN_TIMEOUT)),
             Operation::Firewall(arguments) => Some(super::firewall::invocation(arguments)),
             Operation::Connect(destinations) => connections::invocation(destinations, target),
-            Operation::Tunnel(action) => action.invocation(&target.node.name),
+            Operation::Tunnel(action) => action.invocation(target),
             Operation::RemoveNames(file) => {
                 Some(Invocation::new(REMOVE_NAMES, &[file], NAMES_TIMEOUT))
             }

@@ -1,16 +1,20 @@
 //! The operations on a machine's tunnel that are no part of a send.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::Ipv4Addr;
+use std::net::{Ipv4Addr, SocketAddrV4};
 use std::time::Duration;
 
 use super::{Operation, Results, ScriptError, TrafficControl, fields};
 use crate::delivery::Target;
 use crate::delivery::invocation::Invocation;
 use crate::mesh::extensions::tunnel::TUNNEL_SERVICE;
+use crate::shell_library;
 use crate::types::NodeName;
+use crate::types::shell::ShellScript;
 
 const TIMEOUT: Duration = Duration::from_secs(90);
+/// Each 64 blocked ports take 10 seconds.
+const TRIAL_TIMEOUT: Duration = Duration::from_secs(600);
 
 pub(crate) type PeersByNode = BTreeMap<NodeName, BTreeSet<Ipv4Addr>>;
 
@@ -22,13 +26,40 @@ pub(crate) enum TunnelAction<'a> {
     Repair,
     /// Reports the peers that have no handshake.
     Handshakes(&'a PeersByNode),
+    /// Routes test connections through the tunnel, and reports `PEER PORT` for the ports that the peers are using.
+    OpenTrial(&'a PeersByNode),
+    /// Reports `PEER PORT CAUSE` for each endpoint that answers worse through the tunnel than in clear text.
+    RunTrial(&'a BTreeMap<NodeName, BTreeSet<SocketAddrV4>>),
+    CloseTrial,
+}
+
+/// The script is no part of a release, because an earlier grid may have installed the tunnel.
+fn trial(target: &Target, function: &str, arguments: &BTreeSet<impl ToString>) -> Invocation {
+    let arguments = Vec::from_iter(arguments.iter().map(ToString::to_string)).join(" ");
+    let functions = ShellScript::default()
+        .include(shell_library::ADDRESSES)
+        .with_prelude();
+    let mut script = ShellScript::default();
+    script
+        .set("mesh", target.mesh.as_str())
+        .set("address", target.node.host())
+        .set("functions", &functions)
+        .include(include_str!("tunnel_trial.sh"))
+        .line(format!("{function} {arguments} && echo end"));
+    Invocation::of(&script, TRIAL_TIMEOUT)
 }
 
 impl TunnelAction<'_> {
-    pub(super) fn invocation(self, node: &NodeName) -> Option<Invocation> {
+    pub(super) fn invocation(self, target: &Target) -> Option<Invocation> {
+        let node = &target.node.name;
         let call = format!(r#"sh "$GRID_RELEASE/commands/{TUNNEL_SERVICE}/tunnel""#);
         let script = match self {
             Self::Preflight(scripts) => scripts.get(node)?.clone(),
+            Self::OpenTrial(peers) => return Some(trial(target, "open_trial", peers.get(node)?)),
+            Self::RunTrial(ports) => return Some(trial(target, "run_trial", ports.get(node)?)),
+            Self::CloseTrial => {
+                return Some(trial(target, "close_trial", &BTreeSet::<&str>::new()));
+            }
             Self::Repair => format!("{call} repair"),
             Self::Handshakes(peers) => {
                 let peers = Vec::from_iter(peers.get(node)?.iter().map(Ipv4Addr::to_string));
@@ -43,6 +74,7 @@ impl TunnelAction<'_> {
             Self::Preflight(_) => "refused",
             Self::Repair => "note",
             Self::Handshakes(_) => "silent",
+            Self::OpenTrial(_) | Self::RunTrial(_) | Self::CloseTrial => "found",
         }
     }
 }

@@ -4,7 +4,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::url::{UrlForm, ca_file, declared_ca_file};
-use crate::kinds::Connection;
+use crate::kinds::{Connection, TlsDialect};
 
 /// A client library of an SQL server.
 #[derive(
@@ -31,6 +31,22 @@ pub(crate) enum SqlClient {
     Pymysql,
     /// SQLAlchemy with its default driver.
     Sqlalchemy,
+}
+
+impl SqlClient {
+    pub(super) fn tls_dialect(self) -> TlsDialect {
+        match self {
+            Self::NodePostgres => TlsDialect::NodePostgres,
+            Self::NodeMysql2 => TlsDialect::NodeMysql,
+            Self::Activerecord
+            | Self::Asyncpg
+            | Self::Django
+            | Self::Libpq
+            | Self::Mysqlclient
+            | Self::Pymysql
+            | Self::Sqlalchemy => TlsDialect::Native,
+        }
+    }
 }
 
 /// The URL form for a PostgreSQL client, or the names of the valid clients.

@@ -10,7 +10,7 @@ use super::clients::SqlClient;
 use super::url::{Query, Scheme, UrlForm};
 use crate::kinds::name::{NameError, all, text};
 use crate::kinds::variables::{self, Variables};
-use crate::kinds::{Account, Binding, Connection, Entry, KindError};
+use crate::kinds::{Account, Binding, ClientOptions, Connection, Entry, KindError};
 use crate::types::ServiceName;
 
 text!(
@@ -126,6 +126,11 @@ impl SqlWants {
     /// Whether the client cannot verify that a certificate belongs to an IP address.
     pub(crate) fn needs_host_name(&self) -> bool {
         self.0.client == Some(SqlClient::NodeMysql2)
+    }
+
+    pub(crate) fn client_options(&self) -> ClientOptions<'_> {
+        let dialect = self.0.client.map(SqlClient::tls_dialect);
+        ClientOptions::new(dialect, Some(&self.0.query), self.0.env.as_ref())
     }
 
     /// The extensions, separated by commas.

@@ -5,6 +5,7 @@ use std::sync::{Arc, LazyLock};
 use serde::{Deserialize, Serialize};
 
 use super::names::{DEFAULT, Permission, Vhost, WantError};
+use crate::kinds::ClientOptions;
 use crate::kinds::variables::Variables;
 use crate::types::ServiceName;
 
@@ -63,6 +64,10 @@ impl Default for RabbitmqWants {
 }
 
 impl RabbitmqWants {
+    pub(crate) fn client_options(&self) -> ClientOptions<'_> {
+        ClientOptions::new(None, None, self.0.env.as_ref())
+    }
+
     /// The vhost of this consumer.
     #[must_use]
     pub fn vhost<'a>(&'a self, consumer: &'a ServiceName) -> &'a str {

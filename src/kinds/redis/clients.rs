@@ -4,7 +4,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::kinds::database::url::{UrlForm, declared_ca_file};
-use crate::kinds::{Connection, Entry};
+use crate::kinds::{Connection, Entry, TlsDialect};
 
 /// A library or framework that uses Redis.
 #[derive(
@@ -104,6 +104,13 @@ fn all_except(prefix: &str) -> Vec<String> {
 }
 
 impl Profile {
+    pub(super) fn tls_dialect(&self) -> TlsDialect {
+        match self.trust {
+            Trust::RedisPyQuery => TlsDialect::RedisPy,
+            Trust::Variable(_) => TlsDialect::SchemeOnly,
+        }
+    }
+
     /// Makes the client verify the server, through its URL or a variable.
     pub(super) fn verify(&self, form: UrlForm, env: &mut Vec<Entry>, to: &Connection) -> UrlForm {
         let ca_file = declared_ca_file(to);

@@ -188,10 +188,7 @@ fn draft<'a>(
         );
         (draft.service.files, draft.files) = files.into_iter().unzip();
     }
-    draft.extensions.setup.server_units = extensions::setup::server_units(&draft);
-    draft.extensions.setup.loopback_server = extensions::setup::loopback_server(&draft);
-    draft.extensions.setup.is_left_closed =
-        listen.is_none() && extensions::setup::is_left_closed(&draft);
+    extensions::setup::describe_server(&mut draft, listen.is_some());
     draft.extensions.setup.listener =
         extensions::setup::listener(&draft, listen.as_ref(), problems);
     draft

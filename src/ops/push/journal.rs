@@ -5,10 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use camino::Utf8Path;
 
 use crate::delivery::Failure;
+use crate::mesh::extensions::tunnel::TUNNEL_SERVICE;
 use crate::ops::git;
 use crate::push::{Event, FenceOwner, Problem, Report, retained_contents};
 use crate::store::{Change, Entry, Fence, JournalRecord, Store, StoreError, Touch, Touched};
 use crate::types::NodeName;
+
+const HELD_BACK_HINT: &str = "correct the server or the declaration";
 
 /// Collects each machine's outcome for the journal.
 #[derive(Debug, Default)]
@@ -49,9 +52,14 @@ impl PushLog {
                 };
                 if let Some(failure) = failure {
                     touched = touched.printed(&failure.output);
-                    // A failed verification does not block the next send.
-                    let blocks_send = !matches!(problem, Problem::Unwell(_));
-                    touched.hint = failure.hint.clone().filter(|_| blocks_send);
+                    touched.hint = match problem {
+                        _ if failure.is_of_new_binding() => {
+                            failure.hint.clone().or(Some(HELD_BACK_HINT.to_owned()))
+                        }
+                        // Of the failed tests, only that of a tunnel blocks the next send.
+                        Problem::Unwell(_) if !is_of_tunnel(failure) => None,
+                        _ => failure.hint.clone(),
+                    };
                 }
                 self.touch(node, touched);
             }
@@ -92,6 +100,11 @@ impl PushLog {
         }
         store.commit(&changes)
     }
+}
+
+fn is_of_tunnel(failure: &Failure) -> bool {
+    let service = failure.service.as_ref();
+    service.is_some_and(|name| name.as_str() == TUNNEL_SERVICE)
 }
 
 fn fence(problem: &Problem) -> Option<Fence> {

@@ -26,6 +26,8 @@ pub(crate) struct LastPush {
     pub declaration_changed: bool,
     pub hint: Option<String>,
     pub how: Touch,
+    /// Whether the test of a binding or a tunnel has withheld a change, and would do so again.
+    pub is_blocked: bool,
     pub has_output: bool,
 }
 
@@ -172,7 +174,10 @@ fn last(push: u64, touched: &Touched, same_declaration: bool) -> Option<LastPush
         touched.how,
         Touch::NotReached | Touch::Refused | Touch::RolledBack | Touch::Uncertain
     );
-    let cause = touched.why.clone().filter(|_| has_failed)?;
+    // A failed test has a hint only if it has withheld a change.
+    let is_blocked =
+        matches!(touched.how, Touch::Applied | Touch::Verified) && touched.hint.is_some();
+    let cause = touched.why.clone().filter(|_| has_failed || is_blocked)?;
     let hint_applies = same_declaration || touched.how == Touch::NotReached;
     Some(LastPush {
         push,
@@ -180,6 +185,7 @@ fn last(push: u64, touched: &Touched, same_declaration: bool) -> Option<LastPush
         declaration_changed: !same_declaration,
         hint: touched.hint.clone().filter(|_| hint_applies),
         how: touched.how,
+        is_blocked: is_blocked && same_declaration,
         has_output: !touched.output.is_empty(),
     })
 }

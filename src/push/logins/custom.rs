@@ -90,6 +90,7 @@ impl Step for TestAddresses {
             };
             let outcome = Outcome {
                 endpoint: Some(endpoint),
+                is_in_clear: false,
                 result: Err(error),
             };
             if let Some(found) = Explanation::of(inputs.mesh, &inputs.extensions, &id, &outcome) {

@@ -38,6 +38,7 @@ impl Explanation {
         let is_run_by_grid = !extensions.service(&id.consumer).application.run.is_empty();
         let (severity, verb) = match error.kind {
             LoginErrorKind::Untested => (Severity::Note, "has an untested login to"),
+            LoginErrorKind::Unverified => (Severity::Warning, "has an untested login to"),
             LoginErrorKind::ReadOnly => (Severity::Error, "cannot write to"),
             kind if !kind.is_of_connection() => (Severity::Error, "cannot log in to"),
             _ if is_run_by_grid => (Severity::Error, "cannot connect to"),
@@ -52,7 +53,14 @@ impl Explanation {
             node: &id.node,
             provider,
             endpoint,
+            is_in_clear: outcome.is_in_clear,
         });
+        let mut remedy = route.and_then(|route| route.remedy(error.kind));
+        if let Some(remedy) = remedy.as_mut().filter(|_| !error.kind.is_refusal()) {
+            remedy.push_str(
+                "; if the client itself connects, set `test_login = false` in its `consumes`",
+            );
+        }
         Some(Self {
             id: id.clone(),
             kind: error.kind,
@@ -63,7 +71,7 @@ impl Explanation {
                 place.unwrap_or_default(),
                 error.message
             ),
-            remedy: route.and_then(|route| route.remedy(error.kind)),
+            remedy,
         })
     }
 
@@ -105,6 +113,7 @@ struct Route<'a> {
     node: &'a NodeName,
     provider: &'a Service,
     endpoint: &'a Endpoint,
+    is_in_clear: bool,
 }
 
 impl Route<'_> {
@@ -140,6 +149,9 @@ impl Route<'_> {
                 "give the machines their `address` in a private network, or admit {node} to port {} in the cloud's firewall",
                 endpoint.port
             ),
+            LoginErrorKind::Address if self.is_in_clear && !is_opened => format!(
+                "the client uses no TLS, so set `tls = true` in `provides` of {name}, or admit that host without TLS in its pg_hba.conf"
+            ),
             LoginErrorKind::Address if is_opened => {
                 format!("add the network of that host to `listen.from` of {name}")
             }
@@ -147,7 +159,7 @@ impl Route<'_> {
             LoginErrorKind::Protocol => {
                 format!("make `port` and `tls` in `provides` of {name} match its server")
             }
-            LoginErrorKind::Tls => format!(
+            LoginErrorKind::Tls | LoginErrorKind::Unverified => format!(
                 "make the server of {name} offer TLS on port {}, with a certificate for {} from the `ca` in its `provides`",
                 endpoint.port, endpoint.host
             ),

@@ -232,16 +232,21 @@ impl Step for TryBindings {
             refusals
                 .extend(Explanation::of(mesh, extensions, &id, &outcome).map(|found| (id, found)));
         }
-        // A server that is out of connections says nothing about the binding.
+        // These say nothing about the binding.
         self.old.retain(|old| {
             let kind = refusals.get(&old.id).map(|refusal| refusal.kind);
             !matches!(
                 kind,
-                None | Some(LoginErrorKind::Busy | LoginErrorKind::Untested)
+                None | Some(
+                    LoginErrorKind::Busy | LoginErrorKind::Untested | LoginErrorKind::Unverified
+                )
             )
         });
         let mut working = run.log_in(&self.old)?;
-        working.retain(|_, outcome| outcome.result.is_ok());
+        working.retain(|_, outcome| match &outcome.result {
+            Ok(()) => true,
+            Err(error) => error.kind == LoginErrorKind::Unverified,
+        });
         for subject in self.new {
             let verdict = match refusals.remove(&subject.id) {
                 None => Verdict::Passed,

@@ -8,6 +8,7 @@ mod final_test;
 mod holds;
 mod moves;
 pub(super) mod probe;
+mod strangers;
 mod subject;
 
 use std::collections::{BTreeMap, BTreeSet};

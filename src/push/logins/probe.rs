@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::explanation::{Explanation, Severity};
+use super::strangers::StrangerLogins;
 use super::subject::{Subject, held_on, is_testable, log_in, stored_values};
 use crate::compose::World;
 use crate::delivery::traffic::Machines;
@@ -48,6 +49,17 @@ pub(crate) fn probe_logins(
             text: found.text(),
         })
     };
-    let outcomes = log_in(machines, world.mesh, &subjects, &stored);
-    outcomes.into_iter().filter_map(finding).collect()
+    let outcomes = log_in(machines, world.mesh, extensions, &subjects, &stored);
+    let strangers = StrangerLogins::on(world, extensions, nodes);
+    let open = strangers.run(machines, world.mesh).into_iter();
+    let open = open.map(|(id, text)| LoginFinding {
+        binding: id.clone(),
+        is_error: false,
+        text,
+    });
+    outcomes
+        .into_iter()
+        .filter_map(finding)
+        .chain(open)
+        .collect()
 }

@@ -12,7 +12,7 @@ use crate::compose::rules::data::uses_closed_database;
 use crate::delivery::Target;
 use crate::delivery::traffic::Machines;
 use crate::kinds::Endpoint;
-use crate::login::{Login, LoginErrorKind, LoginResult, Protocol};
+use crate::login::{Client, Encryption, Login, LoginErrorKind, LoginResult, Protocol};
 use crate::mesh::{CourierKind, Extensions, Mesh, Node};
 use crate::provision::Provisions;
 use crate::push::report::plan::{Action, ActionKind};
@@ -193,7 +193,7 @@ impl Subject {
         action
     }
 
-    fn login(&self, mesh: &Mesh, stored: &Contents) -> LoginResult<Login> {
+    fn login(&self, mesh: &Mesh, extensions: &Extensions, stored: &Contents) -> LoginResult<Login> {
         let untested = |cause: String| LoginErrorKind::Untested.with(cause);
         let mut values = BTreeMap::new();
         for (name, digest) in &self.entries {
@@ -203,7 +203,19 @@ impl Subject {
                 value.ok_or_else(|| untested(format!("the store lacks its entry `{name}`")))?;
             values.insert(name.as_str(), value);
         }
-        let mut login = Login::of_binding(&values)?;
+        let bound = self
+            .bound
+            .as_ref()
+            .ok_or_else(|| untested("it has no binding".to_owned()))?;
+        let variables = extensions.service(&self.id.consumer).application.env.iter();
+        let client = Client {
+            options: bound.wants.client_options(),
+            provider: self.id.provider.as_str(),
+            variables: variables
+                .map(|(name, value)| (name.as_str(), value.as_str()))
+                .collect(),
+        };
+        let mut login = Login::of_binding(&values, &client)?;
         login.tests_writes = self.tests_writes;
         match mesh.nodes.get(&self.id.node) {
             Some(node) if can_connect(node, &login.host) => Ok(login),
@@ -227,6 +239,8 @@ pub(super) fn stored_values(subjects: &[Subject]) -> BTreeSet<Digest> {
 #[derive(Debug, Clone)]
 pub(super) struct Outcome {
     pub endpoint: Option<Endpoint>,
+    /// Whether the client does not even try TLS.
+    pub is_in_clear: bool,
     pub result: LoginResult,
 }
 
@@ -235,14 +249,22 @@ pub(super) type Outcomes = BTreeMap<BindingId, Outcome>;
 pub(super) fn log_in(
     machines: &dyn Machines,
     mesh: &Mesh,
+    extensions: &Extensions,
     subjects: &[Subject],
     stored: &Contents,
 ) -> Outcomes {
-    let logins = Vec::from_iter(
-        subjects
-            .iter()
-            .map(|subject| (&subject.id, subject.login(mesh, stored))),
-    );
+    let logins = subjects
+        .iter()
+        .map(|subject| (&subject.id, subject.login(mesh, extensions, stored)));
+    attempt(machines, mesh, logins.collect())
+}
+
+/// Makes each login from the machine of its ID.
+pub(super) fn attempt(
+    machines: &dyn Machines,
+    mesh: &Mesh,
+    logins: Vec<(&BindingId, LoginResult<Login>)>,
+) -> Outcomes {
     let mut sessions = BTreeMap::<_, (Target, Vec<Login>)>::new();
     for (id, login) in &logins {
         if let (Ok(login), Some(node)) = (login, mesh.nodes.get(&id.node)) {
@@ -263,12 +285,22 @@ pub(super) fn log_in(
             host: login.host.clone(),
             port: login.port,
         });
+        let is_in_clear = login
+            .as_ref()
+            .is_ok_and(|login| login.encryption == Encryption::Disabled);
         let result = login.and_then(|_| {
             let result = results.get_mut(&id.node).and_then(Iterator::next);
             result
                 .unwrap_or_else(|| Err(LoginErrorKind::Untested.with("the machine gave no result")))
         });
-        (id.clone(), Outcome { endpoint, result })
+        (
+            id.clone(),
+            Outcome {
+                endpoint,
+                is_in_clear,
+                result,
+            },
+        )
     };
     logins.into_iter().map(outcome).collect()
 }
@@ -287,6 +319,7 @@ impl Run<'_> {
         Ok(log_in(
             &*self.inputs.remote.machines,
             self.inputs.mesh,
+            &self.inputs.extensions,
             subjects,
             &stored,
         ))

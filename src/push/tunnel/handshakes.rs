@@ -15,6 +15,8 @@ use crate::types::{NodeName, ServiceName};
 
 pub(crate) struct HandshakeTest {
     pub pairs: BTreeSet<Pair>,
+    /// Those among them that a push must also test with TCP.
+    pub unrouted: BTreeSet<Pair>,
     /// The machines that are asked.
     pub targets: Vec<Target>,
     /// The machines that are asked only if a target misses them. They may be unreachable.
@@ -25,8 +27,7 @@ pub(crate) struct HandshakeTest {
 }
 
 #[derive(Default)]
-pub(crate) struct HandshakeResults {
-    /// The pairs for which every machine that was asked has seen a handshake.
+pub(crate) struct PairResults {
     pub passed: BTreeSet<Pair>,
     pub failures: BTreeMap<NodeName, Failure>,
 }
@@ -65,6 +66,11 @@ impl HandshakeTest {
         Some(Self {
             port: tunnels.port.filter(|_| !pairs.is_empty())?,
             targets: targets.collect(),
+            unrouted: pairs
+                .iter()
+                .copied()
+                .filter(|pair| !tunnels.is_routed(*pair))
+                .collect(),
             bystanders: Vec::new(),
             members: members.collect(),
             pairs,
@@ -84,7 +90,7 @@ impl HandshakeTest {
         answers
     }
 
-    pub fn run(&self, control: &TrafficControl) -> HandshakeResults {
+    pub fn run(&self, control: &TrafficControl) -> PairResults {
         let answers = self.ask(control);
         let has_seen = |(own, peer): (Ipv4Addr, Ipv4Addr)| {
             let answer = self.members.get(&own).and_then(|node| answers.get(node));
@@ -93,7 +99,7 @@ impl HandshakeTest {
             )
         };
         let is_bystander = |node: &NodeName| self.bystanders.iter().any(|it| it.node.name == *node);
-        let mut results = HandshakeResults::default();
+        let mut results = PairResults::default();
         let pairs = self.pairs.iter();
         results
             .passed

@@ -1,5 +1,6 @@
 //! Tunnels: refuses unfit machines, repairs stopped tunnels, and tests each pair before it is routed.
 
+mod connections;
 pub(crate) mod handshakes;
 mod planning;
 mod steps;
@@ -16,7 +17,7 @@ pub(super) struct TunnelProgress {
     pub joining: BTreeSet<NodeName>,
     /// Whether a preflight has failed before the first round, which ends the push.
     pub is_refused: bool,
-    /// The tested pairs, and whether each had a handshake.
+    /// The tested pairs, and whether each has passed.
     pub handshakes: BTreeMap<Pair, bool>,
     /// The failed tests. They count only at the end, since their machines still need sends for other pairs.
     pub failures: Failures,

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::connections::ConnectionTest;
 use super::handshakes::{HandshakeTest, tunnel_failure};
 use crate::delivery::traffic::tunnel::TunnelAction;
 use crate::delivery::{Dispatch, FailedStep};
@@ -25,10 +26,14 @@ const TEST_HANDSHAKES: ActionKind = ActionKind {
     name: "test-handshakes",
     verb: "test the handshakes of",
 };
+const TEST_CONNECTIONS: ActionKind = ActionKind {
+    name: "test-tunnel",
+    verb: "test TCP through",
+};
 
-fn describe(kind: &ActionKind) -> Description<'static> {
-    let name = ServiceName::new(TUNNEL_SERVICE);
-    Description::Actions(name.iter().map(|name| kind.of(name, None)).collect())
+fn describe(kinds: &[ActionKind]) -> Description<'static> {
+    let action = |kind: &ActionKind| Some(kind.of(&ServiceName::new(TUNNEL_SERVICE).ok()?, None));
+    Description::Actions(kinds.iter().filter_map(action).collect())
 }
 
 /// The first finding of each machine. A machine that fails is left to its send, which repeats the work.
@@ -58,7 +63,7 @@ impl Step for Preflight {
     }
 
     fn describe(&self) -> Description<'_> {
-        describe(&PREFLIGHT)
+        describe(&[PREFLIGHT])
     }
 
     fn execute(self: Box<Self>, run: &mut Run<'_>, _: &mut dyn Dispatch) -> StepResult {
@@ -108,7 +113,7 @@ impl Step for RepairTunnels {
     }
 
     fn describe(&self) -> Description<'_> {
-        describe(&REPAIR)
+        describe(&[REPAIR])
     }
 
     fn execute(self: Box<Self>, run: &mut Run<'_>, _: &mut dyn Dispatch) -> StepResult {
@@ -127,12 +132,26 @@ impl Step for HandshakeTest {
     }
 
     fn describe(&self) -> Description<'_> {
-        describe(&TEST_HANDSHAKES)
+        match self.unrouted.is_empty() {
+            true => describe(&[TEST_HANDSHAKES]),
+            false => describe(&[TEST_HANDSHAKES, TEST_CONNECTIONS]),
+        }
     }
 
     fn execute(self: Box<Self>, run: &mut Run<'_>, _: &mut dyn Dispatch) -> StepResult {
         run.state.before_contact()?;
-        let results = self.run(&run.inputs.traffic_control(&run.state));
+        let control = run.inputs.traffic_control(&run.state);
+        let mut results = self.run(&control);
+        let due: BTreeSet<_> = results
+            .passed
+            .extract_if(.., |pair| self.unrouted.contains(pair))
+            .collect();
+        if !due.is_empty() {
+            let declaration = (run.inputs.mesh, &*run.inputs.extensions);
+            let connected = ConnectionTest::run(&control, declaration, &self.targets, due);
+            results.passed.extend(connected.passed);
+            results.failures.extend(connected.failures);
+        }
         let progress = &mut run.progress.tunnel;
         for pair in self.pairs {
             progress

@@ -10,7 +10,9 @@
 # shellcheck source=tests/beds/support/bare.sh
 . "$BEDS/support/bare.sh"
 machines one two
-grid 0 init "$B/fresh"
+tar -xzf "$REPOSITORY/tests/fixtures/upgrade/b2ef576b-tunnels.tar.gz" -C "$B" ./identity.txt ./backups
+mv "$B/backups" "$B/backups-of-b2ef576b"
+export GRID_IDENTITY=$B/identity.txt
 APP=/var/lib/grid/bed/current/services/app
 
 # The worker takes the queue `default`. The jobs in `later` wait for `all_jobs_run`.
@@ -104,6 +106,11 @@ main() {
   grid 0 restore --all "$B/backups" --yes
   all_jobs_run
   seen "a reinstalled server got no account until the recovery had restored its jobs"
+
+  grid 0 restore queue "$B"/backups-of-b2ef576b/*/queue.age --yes
+  expect $'first\nsecond' admin two -n 3 LRANGE bed:app:jobs 0 -1
+  expect queued admin two -n 3 HGET bed:app:job state
+  seen "the dump of b2ef576b was restored"
 }
 
 kills() {

@@ -21,6 +21,10 @@ is_held_back() { # CAUSE
   says "the new binding of shop"
   matches "$1"
   says "held back"
+  says 'set `test_login = false`'
+  grid 0 status
+  matches "borealis +behind +push [0-9]+: .*($1)"
+  says "fix the cause"
   returns 1 get shop first
 }
 # Gives the provider its own `client`, so that its loads work whatever the consumers are told.
@@ -34,6 +38,7 @@ refusals() {
   matches "shop is unhealthy: cannot log in to db at 127.0.0.1:$PORT: .*($LOGIN_FAILED|not allowed|sha256_password)"
   says '`grid push atlas` repairs its accounts'
   silent "$(entry shop password)"
+  silent test_login
   grid 4 push --behind
   grid 0 push atlas
   says "logged in to db as shop from borealis"

@@ -60,8 +60,6 @@ second="address = '$B_ADDRESS'" refuses "port = 2222"
 rm "$HOME/.ssh/config"
 at b sh -c 'apt-get -qq update && apt-get -qq install nftables iproute2' >"$OUT" 2>&1
 own_rule() { at b nft "table ip own; flush table ip own; table ip own { chain input { type filter hook input priority 0; $1; }; }"; }
-own_rule 'iifname eth0 accept'
-refuses "by their interface eth0"
 seen "unfit machines are refused before anything changes"
 
 own_rule 'udp dport 51820 drop'
@@ -72,6 +70,11 @@ within 5 grep -aq marker "$B/capture"
 grid 6 status --probe --exit-code
 says "still in clear: a <-> b"
 says "no handshake"
+own_rule 'iifname != { eth0, lo } drop'
+push 4
+says "but blocked in the tunnel"
+echoes || fail "a rule for interfaces has stopped the traffic"
+own_rule 'udp dport 51820 drop'
 encrypt='{ port = 4500 }'
 push 0 --behind
 : >"$B/capture"

@@ -98,6 +98,8 @@ fn push_hint(rows: &BTreeMap<NodeName, Row>, overall: &MeshStatus) -> Option<&'s
     let are_rolled_back = sendable
         .iter()
         .all(|state| *state == MachineState::RolledBack);
+    let mut last_pushes = rows.values().flat_map(|row| &row.status.last);
+    let is_blocked = last_pushes.any(|last| last.is_blocked);
     let is_waited_for = rows.values().any(|row| row.state == MachineState::Waits);
     Some(match &overall.running {
         // A second push would fail on the lock, and the running one may cover these machines.
@@ -107,7 +109,9 @@ fn push_hint(rows: &BTreeMap<NodeName, Row>, overall: &MeshStatus) -> Option<&'s
         Some(_) => {
             "`grid push --behind --wait` waits for the running command, then sends to every machine that is behind"
         }
-        None if are_rolled_back => "fix the cause, then retry with `grid push --behind`",
+        None if are_rolled_back || is_blocked => {
+            "fix the cause, then retry with `grid push --behind`"
+        }
         None if is_waited_for => {
             "`grid push --behind` sends to every machine that is behind, and then to those that wait"
         }
@@ -119,7 +123,13 @@ fn push_hint(rows: &BTreeMap<NodeName, Row>, overall: &MeshStatus) -> Option<&'s
 fn failure_hint(row: &Row) -> Option<&str> {
     let hint = match &row.probe {
         Some(ProbeView::Unreached(failure)) => failure.hint.as_ref(),
-        Some(_) => None,
+        Some(_) => row
+            .status
+            .last
+            .as_ref()
+            .filter(|last| last.is_blocked)?
+            .hint
+            .as_ref(),
         None => row.status.last.as_ref().and_then(|last| last.hint.as_ref()),
     };
     hint.map(String::as_str)

@@ -123,13 +123,14 @@ impl ServiceExtensions {
 
     /// The address at which the provider's scripts reach the server that consumers reach at `outer`.
     pub fn admin_endpoint(&self, outer: Endpoint) -> Endpoint {
-        match self.application.container_port() {
-            Some(port) if self.is_administered_inside => Endpoint {
-                host: "127.0.0.1".to_owned(),
-                port,
-            },
-            _ => outer,
-        }
+        let port = match self.application.container_port() {
+            Some(port) if self.is_administered_inside => port,
+            // A load may precede the `apply` that opens the server.
+            _ if self.setup.sets_admin_password() => outer.port,
+            _ => return outer,
+        };
+        let host = "127.0.0.1".to_owned();
+        Endpoint { host, port }
     }
 }
 

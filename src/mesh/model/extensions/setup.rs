@@ -1,5 +1,7 @@
 //! The keys that prepare a machine for a service: `packages`, `setup` and `listen`. They are not part of a version.
 
+use crate::kinds::Script;
+use crate::mesh::Service;
 use crate::types::Command;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -16,9 +18,50 @@ pub(crate) struct Setup {
     pub is_left_closed: bool,
     /// The provider's database server, if `packages` installs it and its `host` is a loopback address.
     pub loopback_server: Option<Server>,
+    /// Whether `packages` has the provider's server.
+    pub installs_server: bool,
+    /// Whether the service also leaves that server's configuration to grid, which then closes its default login.
+    pub secures_server: bool,
 }
 
 impl Setup {
+    pub fn secure_script(&self, service: &Service) -> Option<String> {
+        let provides = service.provides.as_ref();
+        let provides = provides.filter(|_| self.secures_server || self.sets_admin_password())?;
+        provides
+            .provider
+            .secure_script(service.name.as_str(), provides.port)
+    }
+
+    pub fn machine_login(&self, service: &Service) -> String {
+        service.provides.as_ref().map_or_else(String::new, |it| {
+            it.provider
+                .machine_login(it.port, &it.runs, self.installs_server)
+        })
+    }
+
+    /// Wraps a script of the provider's kind, so that it reaches the server as its administrator.
+    pub fn admin_script(&self, service: &Service, script: Script) -> String {
+        match &service.provides {
+            Some(provides) => self.machine_login(service) + &provides.runs.of(script).0,
+            None => script.0,
+        }
+    }
+
+    pub fn load_script(&self, service: &Service, script: Script) -> String {
+        let (load, is_owner) = (
+            self.admin_script(service, script),
+            self.sets_admin_password(),
+        );
+        match &service.provides {
+            Some(it) if is_owner || self.secures_server => {
+                it.provider
+                    .with_password_change(load, service.name.as_str(), it.port, is_owner)
+            }
+            _ => load,
+        }
+    }
+
     pub fn sets_admin_password(&self) -> bool {
         self.listener
             .as_ref()

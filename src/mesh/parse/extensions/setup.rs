@@ -36,10 +36,7 @@ pub(super) fn read(raw: &raw::Service, problems: &mut Vec<Problem>) -> Setup {
         packages: packages.into_iter().collect(),
         commands: commands("setup", raw.setup.as_ref(), problems),
         timeout_seconds: timeout.map(|limit| limit.0.as_secs()),
-        listener: None,
-        server_units: &[],
-        is_left_closed: false,
-        loopback_server: None,
+        ..Setup::default()
     }
 }
 
@@ -104,11 +101,27 @@ pub(super) fn validate_redis_data(draft: &Draft<'_>, problems: &mut Vec<Problem>
     }
 }
 
-pub(crate) fn is_left_closed(draft: &Draft<'_>) -> bool {
+/// Completes the facts about the provider's server, once `provides` and `files` are read.
+pub(crate) fn describe_server(draft: &mut Draft<'_>, has_listen: bool) {
+    let provides = draft.service.provides.as_ref();
+    let is_direct = provides.is_some_and(|provides| provides.runs.via.is_none());
+    draft.extensions.setup = Setup {
+        server_units: server_units(draft),
+        loopback_server: loopback_server(draft),
+        is_left_closed: !has_listen && is_left_closed(draft),
+        installs_server: installs_server(draft),
+        secures_server: is_direct
+            && listens_by_default(draft)
+            && draft.extensions.application.run.is_empty(),
+        ..draft.extensions.setup.clone()
+    };
+}
+
+fn is_left_closed(draft: &Draft<'_>) -> bool {
     local_server(draft).is_some() && has_packaged_server(draft) && !listens_by_default(draft)
 }
 
-pub(crate) fn loopback_server(draft: &Draft<'_>) -> Option<Server> {
+fn loopback_server(draft: &Draft<'_>) -> Option<Server> {
     let host = draft.service.provides.as_ref()?.host.as_deref()?;
     local_server(draft).filter(|_| is_loopback(host) && installs_server(draft))
 }
@@ -193,7 +206,7 @@ fn installs_server(draft: &Draft<'_>) -> bool {
     draft.extensions.setup.packages.iter().any(is_server)
 }
 
-pub(crate) fn server_units(draft: &Draft<'_>) -> &'static [&'static str] {
+fn server_units(draft: &Draft<'_>) -> &'static [&'static str] {
     let is_packaged = has_packaged_server(draft) && draft.extensions.application.run.is_empty();
     let provides = draft
         .service
@@ -208,7 +221,13 @@ pub(crate) fn server_units(draft: &Draft<'_>) -> &'static [&'static str] {
 /// Whether the server is packaged, and the service does not configure it by itself.
 fn listens_by_default(draft: &Draft<'_>) -> bool {
     let is_configuration = |path: &str| {
-        let ends = ["/pg_hba.conf", "/redis.conf", "/valkey.conf", ".cnf"];
+        let ends = [
+            "/pg_hba.conf",
+            "/redis.conf",
+            "/valkey.conf",
+            "/rabbitmq.conf",
+            ".cnf",
+        ];
         ends.iter().any(|end| path.ends_with(end))
     };
     let has_own_rules = draft.service.files.iter().any(

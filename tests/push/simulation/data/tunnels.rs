@@ -19,6 +19,8 @@ pub struct Conditions {
     pub is_on: bool,
     /// The machine whose UDP port is closed.
     blocked: Option<&'static str>,
+    /// The machine whose firewall drops the decrypted packets.
+    filtered: Option<&'static str>,
     /// The machine that fails its preflight.
     unfit: Option<&'static str>,
     /// The reinstalled machines that have had no send since. Their peers cannot know.
@@ -85,6 +87,14 @@ impl World {
                         .has_handshake(node.as_str(), &peer.to_string().replace("10.0.0.1", "m"))
                     {
                         output += &format!("silent {peer}\n");
+                    }
+                }
+            }
+            TunnelAction::RunTrial(endpoints) => {
+                let filtered = self.tunnels.filtered.map(address).unwrap_or_default();
+                for endpoint in &endpoints[node] {
+                    if [endpoint.ip().to_string(), address(node.as_str())].contains(&filtered) {
+                        output += &format!("found {} {} blocked\n", endpoint.ip(), endpoint.port());
                     }
                 }
             }
@@ -230,6 +240,23 @@ fn a_closed_port_fails_each_push_and_blocks_only_its_own_pairs() {
         assert_eq!(encrypted_pairs(&controller), [true, false, false]);
         assert_eq!(holders(&controller, "app"), [false, true, false]);
         assert_ne!(controller.status(), []);
+    }
+}
+
+#[test]
+fn a_tunnel_without_tcp_is_not_routed_and_a_routed_one_does_not_fall_back() {
+    let mut controller = deployed("false", 3);
+    for (filtered, verdict, pairs) in [
+        (Some("m2"), Incomplete, [true, false, false]),
+        (Some("m0"), Incomplete, [true, false, true]),
+        (None, Done, [true; 3]),
+    ] {
+        controller.network.world().tunnels.filtered = filtered;
+        assert_eq!(
+            push(&mut controller, &declaration("true", 3, &["m1"], None)),
+            verdict
+        );
+        assert_eq!(encrypted_pairs(&controller), pairs);
     }
 }
 

@@ -13,19 +13,29 @@ use super::{Login, LoginError, LoginErrorKind, LoginResult, Transport};
 const X509_V_ERR_IP_ADDRESS_MISMATCH: i32 = 64;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Encryption {
+pub(crate) enum Encryption {
     Disabled,
     /// Unverified, and only if the server offers TLS.
     Preferred,
     Unverified,
     Verified {
         authorities: Authorities,
-        checks_name: bool,
+        name_check: NameCheck,
+        /// Whether a setting that grid does not know may make the client accept other certificates.
+        is_in_doubt: bool,
     },
 }
 
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum NameCheck {
+    None,
+    /// libpq and MariaDB's library also accept an IP address in the place of a host name.
+    Lenient,
+    Strict,
+}
+
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Authorities {
+pub(crate) enum Authorities {
     Pem(String),
     /// A file on the consumer's machine.
     File(String),
@@ -35,6 +45,7 @@ pub(super) enum Authorities {
 pub(super) struct Client {
     session: Ssl,
     is_required: bool,
+    is_in_doubt: bool,
 }
 
 impl Client {
@@ -48,14 +59,15 @@ impl Client {
             Encryption::Preferred | Encryption::Unverified => session(login, &[]),
             Encryption::Verified {
                 authorities,
-                checks_name,
+                name_check,
+                ..
             } => {
                 let pem = match authorities {
                     Authorities::Pem(text) => text.clone().into_bytes(),
                     Authorities::File(path) => transport.read_authorities(Some(path))?,
                     Authorities::System => transport.read_authorities(None)?,
                 };
-                verifying_session(login, &pem, *checks_name)
+                verifying_session(login, &pem, *name_check)
             }
         };
         let untested =
@@ -63,6 +75,13 @@ impl Client {
         Ok(Some(Self {
             session: session.map_err(untested)?,
             is_required: *encryption != Encryption::Preferred,
+            is_in_doubt: matches!(
+                encryption,
+                Encryption::Verified {
+                    is_in_doubt: true,
+                    ..
+                }
+            ),
         }))
     }
 
@@ -88,7 +107,11 @@ impl Client {
             Ok(error) if error.kind != LoginErrorKind::Protocol => return Err(error),
             Ok(error) => format!("TLS failed: {}", error.message),
             Err(_) if verifies && verdict != X509VerifyResult::OK => {
-                format!("certificate verification failed: {verdict}")
+                let message = format!("certificate verification failed: {verdict}");
+                if self.is_in_doubt {
+                    return Err(LoginErrorKind::Unverified.with(message));
+                }
+                message
             }
             Err(error) => describe(&error),
         };
@@ -117,21 +140,20 @@ fn session(login: &Login, authorities: &[X509]) -> Result<Ssl, ErrorStack> {
     Ok(session)
 }
 
-fn verifying_session(login: &Login, pem: &[u8], checks_name: bool) -> Result<Ssl, ErrorStack> {
+fn verifying_session(login: &Login, pem: &[u8], name_check: NameCheck) -> Result<Ssl, ErrorStack> {
     let mut session = session(login, &X509::stack_from_pem(pem)?)?;
     match login.host.parse::<IpAddr>() {
-        _ if !checks_name => {}
+        _ if name_check == NameCheck::None => {}
         Ok(address) => session.param_mut().set_ip(address)?,
         Err(_) => session.param_mut().set_host(&login.host)?,
     }
-    let (host, is_sql) = (login.host.clone(), login.protocol.is_sql());
+    let host = login.host.clone();
     session.set_verify_callback(SslVerifyMode::PEER, move |is_valid, context| {
-        is_valid || (is_sql && has_address_as_name(context, &host))
+        is_valid || (name_check == NameCheck::Lenient && has_address_as_name(context, &host))
     });
     Ok(session)
 }
 
-/// libpq and MariaDB's library also accept an IP address in the place of a host name.
 fn has_address_as_name(context: &X509StoreContextRef, address: &str) -> bool {
     let is_mismatch = context.error().as_raw() == X509_V_ERR_IP_ADDRESS_MISMATCH;
     let Some(certificate) = context.current_cert().filter(|_| is_mismatch) else {

@@ -24,6 +24,8 @@ pub(crate) enum LoginErrorKind {
     /// The answer is missing or belongs to another protocol.
     Protocol,
     Tls,
+    /// The certificate is invalid, but the client may accept it. No password was sent.
+    Unverified,
     /// The server does not admit the machine's address.
     Address,
     /// The server lacks the account, its password or its database.
@@ -41,6 +43,14 @@ impl LoginErrorKind {
             kind: self,
             message: message.into(),
         }
+    }
+
+    /// Whether the server itself has refused, so that any client would fail too.
+    pub fn is_refusal(self) -> bool {
+        matches!(
+            self,
+            Self::Address | Self::Account | Self::Busy | Self::ReadOnly | Self::Other
+        )
     }
 
     /// Whether the machine reached no server.

@@ -87,6 +87,10 @@ impl Session<'_> {
         let password = login.password.expose().as_bytes();
         match self.receive()? {
             Message::AuthenticationOk => return Ok(()),
+            // Like libpq, which leaves no failed login in the server's log.
+            _ if password.is_empty() => {
+                return Err(LoginErrorKind::Account.with("the server asks for a password"));
+            }
             Message::AuthenticationSasl(_) => self.exchange_scram(password)?,
             Message::AuthenticationCleartextPassword => {
                 self.send(|buffer| frontend::password_message(password, buffer))?;

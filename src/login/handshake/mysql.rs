@@ -176,6 +176,7 @@ impl Session<'_> {
 
 fn scramble(plugin: &[u8], password: &[u8], nonce: &[u8]) -> LoginResult<Vec<u8>> {
     match plugin {
+        _ if password.is_empty() => Ok(Vec::new()),
         NATIVE_PLUGIN => {
             let hash = sha1(password);
             Ok(xor(&hash, &sha1(&[nonce, &sha1(&hash)].concat())))

@@ -1,0 +1,111 @@
+//! Tries the login that any local user has on a server from `packages`. A deployed server may have other clients, so
+//! only the operator decides to close it.
+
+use super::subject::attempt;
+use crate::compose::World;
+use crate::delivery::Dispatch;
+use crate::delivery::traffic::Machines;
+use crate::kinds::Provider;
+use crate::login::{Login, LoginErrorKind, Protocol};
+use crate::mesh::{Extensions, Mesh};
+use crate::push::planner::Planner;
+use crate::push::report::plan::ActionKind;
+use crate::push::run::Run;
+use crate::push::step::{Description, Step, StepKey, StepResult};
+use crate::state::health::BindingId;
+use crate::types::{NodeName, ServiceName};
+
+const TEST_ACCESS: ActionKind = ActionKind {
+    name: "test-access",
+    verb: "try a login without an account to",
+};
+
+struct Server {
+    /// The provider takes the place of the consumer too.
+    id: BindingId,
+    login: Login,
+    remedy: String,
+}
+
+pub(crate) struct StrangerLogins(Vec<Server>);
+
+impl StrangerLogins {
+    pub fn on<'a>(
+        world: &World<'_>,
+        extensions: &Extensions,
+        nodes: impl IntoIterator<Item = &'a NodeName>,
+    ) -> Self {
+        let server = |node: &NodeName, name: &ServiceName| {
+            let setup = &extensions.service(name).setup;
+            let provides = world.mesh.services.get(name)?.provides.as_ref();
+            let provides = provides.filter(|_| setup.installs_server)?;
+            let (provider, port) = (&provides.provider, provides.port);
+            let has_tls = matches!(provider, Provider::Tls(_));
+            Some(Server {
+                id: BindingId::new(node, name, name),
+                login: Login::of_stranger(Protocol::of_kind(provider.name())?, port, has_tls),
+                remedy: provider.closing_step(node, port, setup.secures_server)?,
+            })
+        };
+        let servers = nodes.into_iter().flat_map(|node| {
+            let services = world.machine(node).services();
+            services.filter_map(move |(name, _)| server(node, name))
+        });
+        Self(servers.collect())
+    }
+
+    /// A warning for each server that has admitted its login.
+    pub fn run(&self, machines: &dyn Machines, mesh: &Mesh) -> Vec<(&BindingId, String)> {
+        let logins = self.0.iter().map(|it| (&it.id, Ok(it.login.clone())));
+        let mut admitted = attempt(machines, mesh, logins.collect());
+        admitted.retain(|_, outcome| match &outcome.result {
+            Ok(()) => true,
+            Err(error) => error.kind == LoginErrorKind::ReadOnly,
+        });
+        let open = self.0.iter().filter(|it| admitted.contains_key(&it.id));
+        open.map(|Server { id, login, remedy }| {
+            let user = &login.username;
+            (
+                id,
+                format!("admits every local user as `{user}`; once no client needs that, {remedy}"),
+            )
+        })
+        .collect()
+    }
+}
+
+impl Planner<'_> {
+    pub fn stranger_logins(&self) -> Option<StrangerLogins> {
+        if !self.tests_health || self.gate.is_shut() {
+            return None;
+        }
+        let nodes = self.mesh.nodes.keys();
+        let named = nodes.filter(|node| self.options.names(node) && self.is_reachable(node));
+        Some(StrangerLogins::on(&self.world(), self.extensions, named))
+            .filter(|step| !step.0.is_empty())
+    }
+}
+
+impl Step for StrangerLogins {
+    fn key(&self) -> StepKey {
+        StepKey::once(())
+    }
+
+    fn describe(&self) -> Description<'_> {
+        let action = |Server { id, .. }: &Server| TEST_ACCESS.of(&id.provider, Some(&id.node));
+        Description::Actions(self.0.iter().map(action).collect())
+    }
+
+    fn execute(self: Box<Self>, run: &mut Run<'_>, _: &mut dyn Dispatch) -> StepResult {
+        let machines = &*run.inputs.remote.machines;
+        if machines.is_dry_run() {
+            return Ok(());
+        }
+        run.state.before_contact()?;
+        for (id, text) in self.run(machines, run.inputs.mesh) {
+            run.inputs
+                .note(format!("warning: {} on {} {text}", id.provider, id.node));
+        }
+        Ok(())
+    }
+}
