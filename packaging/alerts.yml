@@ -308,6 +308,15 @@ groups:
             The machine is unreachable, has drifted or has an unhealthy service. Run `grid status --probe
             {{ $labels.node }}`.
 
+      - alert: GridWarning
+        expr: grid_status_findings{severity="warning"} > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: The probe of {{ $labels.mesh }} has a warning of the kind {{ $labels.kind }}
+          description: >-
+            `grid status --probe {{ $labels.node }}` shows the warning and its remedy.
+
       - alert: GridRolloutHalted
         expr: grid_status_rollout_halted == 1
         labels:

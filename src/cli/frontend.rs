@@ -125,7 +125,7 @@ impl Frontend for Terminal<'_> {
 
     fn notify(&mut self, notice: Notice) {
         match notice {
-            Notice::Warning(text) => self.context.ui.note(&Line::note(text)),
+            Notice::Finding(finding) => self.context.ui.report(finding),
             Notice::Remark(text) => self.context.ui.chat(&Line::note(text)),
             Notice::PendingAccess(access) => recipients::note_pending(self.context, &access),
         }
@@ -136,7 +136,7 @@ impl Frontend for Terminal<'_> {
         presentation: Presentation<'_>,
         push: impl FnOnce(Observer<'_>) -> Result<PushResult, PushError>,
     ) -> Result<PushResult, CommandError> {
-        let print_note = self.context.ui.stderr_printer();
+        let report = self.context.ui.reporter();
         let in_progress = self.context.under_way.clone();
         let print_progress = self.context.ui.progress_printer();
         let run = |print: &mut dyn FnMut(&Event), print_progress: &dyn Fn(&DataEvent)| {
@@ -147,18 +147,14 @@ impl Frontend for Terminal<'_> {
                     advice.record(event);
                     print(event);
                 },
-                note: &|note| {
-                    print_note(&Line::note(&note));
-                    #[cfg(debug_assertions)]
-                    super::stop_after::on_note(&note);
-                },
+                note: &report,
                 progress: &|event| {
                     print_progress(&event);
                     in_progress.track_transfer(&event);
                 },
             });
             for note in advice.notes(presentation.loaded) {
-                print_note(&Line::note(note));
+                report(note.into());
             }
             result
         };
@@ -230,6 +226,7 @@ fn print_json(
             presentation.is_dry_run,
         ))),
         problems: problems_with_causes(&result),
+        findings: ui.borrow().findings(),
     };
     ui.borrow_mut().json(&last, true)?;
     output_error.into_inner().map_or(Ok(result), Err)

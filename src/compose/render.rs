@@ -673,11 +673,10 @@ impl Composer {
             service.provides.is_some() && service.nodes.iter().any(|other| other == node)
         });
         match (grants, &held.provides) {
-            // MySQL's stored empty list says that the provider leaves the machine.
             (Some(grants), Some(provider))
                 if stays
                     && held.grants.as_ref() != Some(grants)
-                    && matches!(provider.without_tls(), Provider::Mysql(_)) =>
+                    && provider.traits().has_removal_list =>
             {
                 self.list(world, provider, name, grants, files)?;
             }

@@ -15,7 +15,7 @@ use super::transfer::Ledger;
 use super::{DataError, Result, schema};
 use crate::mesh::Recipient;
 use crate::state::data::{Item, LiveCopy, Part, Place};
-use crate::types::NodeName;
+use crate::types::{NodeName, Severity};
 
 /// A dataset that is ready to be dumped.
 #[derive(Debug, Clone)]
@@ -83,9 +83,8 @@ impl DataControl<'_> {
         for copy in &inventory.records.copies {
             if inventory.datasets_of(copy).is_empty() {
                 let subject = copy.describe(&self.service.name);
-                (self.note)(format!(
-                    "{subject} is not backed up: no service uses it any more"
-                ));
+                let text = format!("{subject} is not backed up: no service uses it any more");
+                self.report(Severity::Note, text);
             }
         }
     }
@@ -105,7 +104,9 @@ impl DataControl<'_> {
             .iter()
             .filter(|copy| copy.place == *place)
         {
-            let keys = found.get(&copy.database).filter(|_| copy.is_keyspace());
+            let keys = found
+                .get(&copy.database)
+                .filter(|_| copy.traits().is_whole_server);
             if let Some(other) = keys.and_then(|found| self.other_owner(found)) {
                 survey.shared_with = Some(other.to_owned());
                 continue;

@@ -11,9 +11,9 @@ use super::action::{Action, Call};
 use super::control::DataControl;
 use super::transfer::Ledger;
 use super::{DataError, Result};
-use crate::state::data::{Consumer, Item, Part, Place};
+use crate::state::data::{Consumer, Part, Place};
 use crate::state::sent::Fleet;
-use crate::types::{ServiceName, is_loopback};
+use crate::types::{FindingKind, ServiceName, Severity, is_loopback};
 
 /// The instances whose binding leads to `provider` at `place`.
 pub(super) fn bound_to(fleet: &Fleet, provider: &ServiceName, place: &Place) -> Vec<Consumer> {
@@ -48,7 +48,7 @@ pub(super) fn bound_to(fleet: &Fleet, provider: &ServiceName, place: &Place) -> 
 }
 
 fn stops_consumers(part: &Part) -> bool {
-    part.items.iter().any(Item::is_keyspace)
+    part.items.iter().any(|item| item.traits().stops_consumers)
 }
 
 impl DataControl<'_> {
@@ -68,10 +68,10 @@ impl DataControl<'_> {
                 }
                 Err(error) => return Err(error),
             };
-            (self.note)(format!(
-                "warning: {} was not stopped on {}, so its running jobs may fail: {cause}",
-                consumer.service, consumer.place.node
-            ));
+            let (name, node) = (&consumer.service, &consumer.place.node);
+            let text =
+                format!("{name} was not stopped on {node}, so its running jobs may fail: {cause}");
+            (self.note)(FindingKind::Process.warning(text).of(name).on(node));
         }
         Ok(())
     }
@@ -82,7 +82,7 @@ impl DataControl<'_> {
         }
         for consumer in &part.consumers {
             if let Err(error) = self.control_consumer(Action::StartConsumer, consumer, tag) {
-                (self.note)(error.to_string());
+                self.report(Severity::Note, error);
                 ledger
                     .unfinished
                     .push((consumer.service.clone(), consumer.place.clone()));
@@ -99,7 +99,7 @@ impl DataControl<'_> {
             if has_processes
                 && let Err(error) = self.control_consumer(Action::ResetFailures, consumer, tag)
             {
-                (self.note)(format!("warning: {error}"));
+                self.report(Severity::Warning, error);
             }
         }
     }

@@ -16,7 +16,7 @@ use crate::delivery::{Gate, Secrets, sanitize};
 use crate::kinds::{LoadReport, Owner};
 use crate::mesh::{Mesh, Service};
 use crate::state::data::{Item, Place};
-use crate::types::StoreId;
+use crate::types::{Finding, FindingKind, Severity, StoreId};
 
 const MAX_CAUSE_LINES: usize = 4;
 const MAX_QUEUED_FRAMES: usize = 16;
@@ -41,7 +41,7 @@ pub(crate) struct DataControl<'a> {
     pub store: StoreId,
     /// See [`Request::is_forced`].
     pub is_forced: bool,
-    pub note: &'a dyn Fn(String),
+    pub note: &'a dyn Fn(Finding),
     pub progress: &'a dyn Fn(DataEvent),
 }
 
@@ -109,6 +109,11 @@ impl DataControl<'_> {
         }
     }
 
+    pub(super) fn report(&self, severity: Severity, message: impl std::fmt::Display) {
+        let found = FindingKind::Data.with(severity, message);
+        (self.note)(found.of(&self.service.name));
+    }
+
     /// Shows a script's notes, and turns any exit code but 0 into an error.
     fn interpret(&self, call: Call<'_>, exit: Result<ScriptExit>) -> Result<Defects> {
         let exit = exit.map_err(|cause| self.action_error(call, cause))?;
@@ -118,8 +123,9 @@ impl DataControl<'_> {
             if let Some(defect) = line.strip_prefix(DEFECT_PREFIX) {
                 defects.push(defect.to_owned());
             } else if let LoadReport::Note(text) = LoadReport::parse(&line) {
-                let (name, node) = (&self.service.name, &call.place.node);
-                (self.note)(format!("{name} on {node}: {}", text.trim_end()));
+                let found = FindingKind::Data.parse(Severity::Note, text.trim_end());
+                let found = found.of(&self.service.name).on(&call.place.node);
+                (self.note)(found.with_subject());
             } else {
                 errors.push(line);
             }

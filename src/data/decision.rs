@@ -3,7 +3,7 @@
 //! A place is used only if it has the live copy, a copy that the operator made, or no less than an empty live copy.
 //! Anything else needs `--accept-data`.
 
-use crate::state::data::{Finding, LiveCopy, Place, ServiceData};
+use crate::state::data::{CopyState, LiveCopy, Place, ServiceData};
 
 /// The state of a database, or of all persistent paths, at one place.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -25,7 +25,7 @@ impl Observation {
         };
         let is_flagged = matches!(
             copy.finding_at(&copy.place),
-            Finding::Empty | Finding::Outdated
+            CopyState::Empty | CopyState::Outdated
         );
         exists
             && !is_flagged
@@ -74,7 +74,7 @@ pub(crate) enum Decision {
     UseIfSourceIsEmpty,
     /// The data at the place replaces the live copy, on the operator's order.
     Accept,
-    Wait(Finding),
+    Wait(CopyState),
 }
 
 /// A place at which the declaration wants `copy`, with everything that is known about both.
@@ -92,31 +92,33 @@ impl Candidate<'_> {
     pub fn decide(&self) -> Decision {
         // A move replaces the data at its target, whatever that is.
         if self.intent == Intent::Move && self.copy.place != *self.place {
-            return Decision::Wait(Finding::Unknown);
+            return Decision::Wait(CopyState::Unknown);
         }
         match self.finding() {
-            Finding::Usable => Decision::Use,
+            CopyState::Usable => Decision::Use,
             _ if self.is_accepted() => Decision::Accept,
-            Finding::Empty if self.may_have_empty_source() => Decision::UseIfSourceIsEmpty,
+            CopyState::Empty if self.may_have_empty_source() => Decision::UseIfSourceIsEmpty,
             finding => Decision::Wait(finding),
         }
     }
 
-    fn finding(&self) -> Finding {
+    fn finding(&self) -> CopyState {
         let previous = self.copy.finding_at(self.place);
         match (self.inspection, previous) {
             (Inspection::Found(found), _) => self.compare(found),
             // A failed inspection must not stop consumers that already use this copy.
-            (Inspection::Failed, Finding::Usable) if self.usage != Usage::InUse => Finding::Unknown,
-            (Inspection::Assumed(Assumption::Available), Finding::Unknown) => Finding::Usable,
-            (Inspection::Assumed(Assumption::AsRecorded), Finding::Unknown) => {
+            (Inspection::Failed, CopyState::Usable) if self.usage != Usage::InUse => {
+                CopyState::Unknown
+            }
+            (Inspection::Assumed(Assumption::Available), CopyState::Unknown) => CopyState::Usable,
+            (Inspection::Assumed(Assumption::AsRecorded), CopyState::Unknown) => {
                 self.recorded_finding()
             }
             _ => previous,
         }
     }
 
-    fn compare(&self, found: &Observation) -> Finding {
+    fn compare(&self, found: &Observation) -> CopyState {
         let is_former = self.is_former();
         // A live copy whose number could not be written is still newer than its predecessors.
         let expected = match is_former {
@@ -124,26 +126,26 @@ impl Candidate<'_> {
             false => self.copy.number,
         };
         if found.number.is_some_and(|number| number < expected) {
-            return Finding::Outdated;
+            return CopyState::Outdated;
         }
         if self.has_vanished() {
-            return Finding::Empty;
+            return CopyState::Empty;
         }
 
         match (self.is_live_copy(found), found.has_content) {
-            (true, false) if self.copy.has_content => Finding::Empty,
-            (true, _) => Finding::Usable,
-            (false, false) => Finding::Empty,
-            (false, true) if is_former || !self.may_be_manual_copy() => Finding::Outdated,
+            (true, false) if self.copy.has_content => CopyState::Empty,
+            (true, _) => CopyState::Usable,
+            (false, false) => CopyState::Empty,
+            (false, true) if is_former || !self.may_be_manual_copy() => CopyState::Outdated,
             // The operator has copied the data.
-            (false, true) => Finding::Usable,
+            (false, true) => CopyState::Usable,
         }
     }
 
     /// Whether content without a number may be the operator's copy. A copy of Redis's files would have the number.
     fn may_be_manual_copy(&self) -> bool {
         let copy = self.copy;
-        match copy.is_keyspace() {
+        match copy.traits().may_be_empty {
             true => copy.number == 0 && copy.place.is_same_local_port(self.place),
             false => copy.place.former_name.is_none(),
         }
@@ -162,17 +164,17 @@ impl Candidate<'_> {
     }
 
     /// The finding of an inspection if the records are right.
-    fn recorded_finding(&self) -> Finding {
+    fn recorded_finding(&self) -> CopyState {
         let live = &self.copy.place;
         if live.is_same_disk(self.place)
             || live.is_same_server(self.place)
             || live.is_same_local_port(self.place)
         {
-            Finding::Usable
+            CopyState::Usable
         } else if self.is_former() {
-            Finding::Outdated
+            CopyState::Outdated
         } else {
-            Finding::Empty
+            CopyState::Empty
         }
     }
 
@@ -214,7 +216,7 @@ impl Candidate<'_> {
     fn may_have_empty_source(&self) -> bool {
         self.observation().is_some()
             && !self.copy.has_content
-            && !self.copy.is_keyspace()
+            && !self.copy.traits().may_be_empty
             && !self.copy.place.is_same_disk(self.place)
     }
 
@@ -255,8 +257,8 @@ impl Candidate<'_> {
             records.relocate(index, self.place, self.number(), None);
         }
         let finding = match decision {
-            Decision::Use | Decision::Accept => Finding::Usable,
-            Decision::UseIfSourceIsEmpty => Finding::Empty,
+            Decision::Use | Decision::Accept => CopyState::Usable,
+            Decision::UseIfSourceIsEmpty => CopyState::Empty,
             Decision::Wait(finding) => finding,
         };
         if let Some(copy) = records.copies.get_mut(index) {
@@ -270,13 +272,13 @@ impl Candidate<'_> {
 
     fn has_content_after(&self, decision: Decision) -> bool {
         // An application may delete all of its files or keys.
-        if self.copy.database.is_none() || self.copy.is_keyspace() {
+        if self.copy.database.is_none() || self.copy.traits().may_be_empty {
             return false;
         }
         if !self.becomes_live(decision) {
             // The contents of a lost database are unknown, so an empty one must not pass for it.
             let is_lost =
-                decision == Decision::Wait(Finding::Empty) && self.copy.place == *self.place;
+                decision == Decision::Wait(CopyState::Empty) && self.copy.place == *self.place;
             return self.copy.has_content || is_lost;
         }
         match self.observation() {

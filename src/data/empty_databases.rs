@@ -6,7 +6,7 @@ use super::inventory::Inventory;
 use crate::state::data::{LiveCopy, Place};
 use crate::state::manifest::Step;
 use crate::store::State;
-use crate::types::ServiceName;
+use crate::types::{ServiceName, Severity};
 
 impl DataControl<'_> {
     /// `found` is the result of inspecting `place`.
@@ -20,10 +20,10 @@ impl DataControl<'_> {
         let copies = inventory.records.copies.iter();
         for copy in copies.filter(|copy| copy.place == *place) {
             let observation = found.get(&copy.database);
-            if copy.is_keyspace() {
+            if copy.traits().may_be_empty {
                 if observation.is_some_and(|found| !found.is_of(copy)) {
-                    (self.note)(format!(
-                        "warning: {place} has lost the data of {provider}; `grid restore {provider} FILE` restores a backup"
+                    self.report(Severity::Warning, format!(
+                        "{place} has lost the data of {provider}; `grid restore {provider} FILE` restores a backup"
                     ));
                 }
                 continue;
@@ -35,7 +35,7 @@ impl DataControl<'_> {
             let consumers = datasets.iter().flat_map(|dataset| &dataset.consumers);
             for consumer in consumers {
                 if let Some(text) = empty_database_note(inventory.state, provider, copy, consumer) {
-                    (self.note)(text);
+                    self.report(Severity::Note, text);
                 }
             }
         }

@@ -7,12 +7,11 @@ use super::action::{Action, Call};
 use super::control::DataControl;
 use super::tracking::held_server;
 use crate::compose::rules::data::{is_data_server, server_on};
-use crate::kinds::{KEYSPACE, Wants};
 use crate::mesh::{Extensions, Mesh, Service};
 use crate::state::data::{Item, Place};
 use crate::state::manifest::Grant;
 use crate::state::sent::Fleet;
-use crate::types::ServiceName;
+use crate::types::{Finding, FindingKind, ServiceName};
 
 /// A Redis server or a broker whose data grid does not carry along.
 #[derive(Debug, Clone)]
@@ -25,7 +24,7 @@ pub(crate) struct LeftBehind {
 
 impl LeftBehind {
     fn noun(&self) -> &'static str {
-        match self.items.iter().any(Item::is_keyspace) {
+        match self.items.iter().any(|item| item.traits().is_whole_server) {
             true => "key",
             false => "message",
         }
@@ -37,19 +36,15 @@ impl LeftBehind {
         format!("{count} {}{plural}", self.noun())
     }
 
-    pub fn warning(&self, count: Result<u64>) -> String {
-        let Self { service, place, .. } = self;
-        match count {
-            Ok(0) => format!("{service} leaves no {} behind on {place}", self.noun()),
-            Ok(count) => format!(
-                "warning: {service} leaves {} behind on {place}",
-                self.amount(count)
-            ),
-            Err(error) => format!(
-                "warning: {service} leaves its {}s behind: {error}",
-                self.noun()
-            ),
-        }
+    pub fn warning(&self, count: Result<u64>) -> Finding {
+        let (Self { service, place, .. }, noun, kind) = (self, self.noun(), FindingKind::Data);
+        let leaves = |amount| format!("{service} leaves {amount} behind on {place}");
+        let found = match count {
+            Ok(0) => kind.note(leaves(format!("no {noun}"))),
+            Ok(count) => kind.warning(leaves(self.amount(count))),
+            Err(error) => kind.warning(format!("{service} leaves its {noun}s behind: {error}")),
+        };
+        found.of(service).on(&place.node)
     }
 }
 
@@ -116,11 +111,7 @@ pub(crate) fn declared_servers(mesh: &Mesh, service: &Service) -> Vec<Place> {
 }
 
 fn items<'a>(grants: impl Iterator<Item = &'a Grant>) -> Vec<Item> {
-    let names = grants.filter_map(|grant| match &grant.wants {
-        Wants::Redis(_) => Some(KEYSPACE),
-        Wants::Rabbitmq(wants) => Some(wants.vhost(&grant.consumer)),
-        _ => None,
-    });
+    let names = grants.filter_map(|grant| grant.wants.counted_part(&grant.consumer));
     let item = |name: &str| Item::Database {
         name: name.to_owned(),
         account: String::new(),

@@ -16,7 +16,7 @@ use super::{DataError, Result};
 use crate::delivery::sanitize;
 use crate::mesh::Service;
 use crate::state::data::{Consumer, Item, LiveCopy, Part, Place, ServiceData};
-use crate::types::ServiceName;
+use crate::types::{ServiceName, Severity};
 
 /// The relocations of the services that move together.
 pub(crate) type Moves = BTreeMap<ServiceName, Vec<Relocation>>;
@@ -98,8 +98,8 @@ pub(crate) fn record_move(
 /// Applications, and then the workers of Redis, stop before their databases close. They resume in the reverse order.
 pub(crate) fn pause_order(service: &Service) -> u8 {
     match &service.provides {
-        Some(provides) if provides.provider.is_sql() => 2,
-        Some(provides) if provides.provider.holds_keys() => 1,
+        Some(provides) if provides.provider.traits().has_schemas => 2,
+        Some(provides) if provides.provider.holds_data() => 1,
         _ => 0,
     }
 }
@@ -194,14 +194,18 @@ impl<'a> DataControl<'a> {
             if relocation.from.server.is_some() {
                 highest += 1;
                 if *self.renumber(ledger, &relocation, highest)? == relocation.to {
-                    (self.note)(format!(
-                        "{} and {} share their databases, so nothing is copied",
-                        relocation.from, relocation.to
-                    ));
+                    let Relocation { from, to, .. } = &relocation;
+                    let text =
+                        format!("{from} and {to} share their databases, so nothing is copied");
+                    self.report(Severity::Note, text);
                     continue;
                 }
             }
-            if relocation.items.iter().any(Item::is_keyspace) {
+            if relocation
+                .items
+                .iter()
+                .any(|item| item.traits().is_whole_server)
+            {
                 if self.leave_out_if_shared(ledger, &relocation, highest + 1)? {
                     continue;
                 }
@@ -246,9 +250,12 @@ impl<'a> DataControl<'a> {
                 continue;
             };
             let service = self.service.name.clone();
-            (self.note)(format!(
-                "warning: the move leaves {service} out, because {other} also uses the server on {place}"
-            ));
+            self.report(
+                Severity::Warning,
+                format!(
+                    "the move leaves {service} out, because {other} also uses the server on {place}"
+                ),
+            );
             let left = LeftBehind {
                 service,
                 place: from.clone(),
@@ -308,7 +315,7 @@ impl<'a> DataControl<'a> {
             let source = self.check_source(copy, &relocation.items)?;
             for found in std::iter::once(&source).chain(target.get(&copy.database)) {
                 if let Some((owner, name)) = self.other_owner(found).zip(copy.database.as_ref())
-                    && !copy.is_keyspace()
+                    && !copy.traits().is_whole_server
                 {
                     return Err(DataError::Refused(format!(
                         "cannot move {name}: it belongs to {owner}"

@@ -4,7 +4,7 @@ use super::schema::is_mismatched;
 use super::tracking::databases;
 use crate::compose::World;
 use crate::compose::rules::data::{missing, unmerged};
-use crate::state::data::{Finding, LiveCopy, Place, RestoredSchema, Transfer};
+use crate::state::data::{CopyState, LiveCopy, Place, RestoredSchema, Transfer};
 use crate::state::handovers::Succession;
 use crate::types::ServiceName;
 
@@ -171,9 +171,9 @@ fn unmigrated(
 fn awaited(name: &ServiceName, copy: &LiveCopy, place: &Place) -> DataProblem {
     let subject = copy.describe(name);
     let found = match copy.finding_at(place) {
-        Finding::Empty => "is empty",
-        Finding::Outdated => "is an outdated copy",
-        Finding::Unknown | Finding::Usable => "is not confirmed",
+        CopyState::Empty => "is empty",
+        CopyState::Outdated => "is an outdated copy",
+        CopyState::Unknown | CopyState::Usable => "is not confirmed",
     };
     let (state, live) = match copy.place == *place {
         true => (DataState::Lost, ", which had the live copy".to_owned()),
@@ -202,7 +202,7 @@ fn awaited(name: &ServiceName, copy: &LiveCopy, place: &Place) -> DataProblem {
             ..copy.place.clone()
         };
     DataProblem {
-        is_unconfirmed: is_same_machine && copy.finding_at(place) == Finding::Unknown,
+        is_unconfirmed: is_same_machine && copy.finding_at(place) == CopyState::Unknown,
         ..DataProblem::new(name, state, format!("{subject} {found} on {place}{live}"))
     }
 }

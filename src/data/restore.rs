@@ -11,7 +11,7 @@ use super::control::DataControl;
 use super::transfer::Ledger;
 use super::{DataError, Result};
 use crate::compose::rules::data::destination;
-use crate::kinds::KEYSPACE;
+use crate::kinds::DatabaseTraits;
 use crate::state::data::{LiveCopy, Part, ServiceData};
 
 impl DataControl<'_> {
@@ -32,7 +32,7 @@ impl DataControl<'_> {
                 .header
                 .entries
                 .get(*index)
-                .filter(|_| item.is_keyspace())
+                .filter(|_| item.traits().is_whole_server)
             {
                 self.preflight(place, std::slice::from_ref(item), &entry.description)?;
             }
@@ -59,7 +59,7 @@ impl DataControl<'_> {
                 if let Some(owner) = self.other_owner(&found) {
                     return Err(DataError::Refused(
                         match database.unwrap_or_default().as_str() {
-                            KEYSPACE => format!(
+                            name if DatabaseTraits::of(Some(name)).is_whole_server => format!(
                                 "{owner} also uses the server on {place}, and would lose its keys"
                             ),
                             database => {

@@ -91,13 +91,8 @@ fn choose_compression(
     target: &Target,
     request: Request<'_>,
 ) -> Result<Compression> {
-    let provider = request
-        .service
-        .provides
-        .as_ref()
-        .map(|provides| provides.provider.without_tls());
     let direction = match request.call.action {
-        _ if matches!(provider, Some(Provider::Postgresql(_))) => return Ok(Compression::None),
+        _ if request.service.traits().compresses_dumps => return Ok(Compression::None),
         Action::Dump => Compression::Output,
         Action::Load | Action::Merge | Action::Rehearse => Compression::Input,
         _ => return Ok(Compression::None),
@@ -172,18 +167,16 @@ fn add_server_actions(
             .data_script(owner(request), connection, &variables)
             .ok_or_else(no_databases)?,
     };
-    let installs_locales = matches!(provides.provider.without_tls(), Provider::Postgresql(_))
+    let traits = request.service.traits();
+    let engine = settings.setup.admin_script(request.service, engine);
+    let installs_locales = traits.uses_system_locales
         && provides.provider.is_on_its_machine()
         && !settings.setup.server_units.is_empty();
-    let loads_in_place = matches!(provides.provider.without_tls(), Provider::Mysql(_));
     script
-        .set(
-            "engine",
-            &settings.setup.admin_script(request.service, engine),
-        )
+        .set("engine", &engine)
         .set("items", &item_arguments(request).join(" "))
-        .set("loads_in_place", flag(loads_in_place))
-        .set("shuts_by_list", flag(provides.provider.holds_keys()))
+        .set("loads_in_place", flag(traits.loads_dumps_in_place))
+        .set("shuts_by_list", flag(traits.shuts_by_list))
         .set("installs_locales", flag(installs_locales))
         .include(include_str!("locales.sh"))
         .include(include_str!("server.sh"));

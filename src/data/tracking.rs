@@ -12,7 +12,7 @@ use crate::compose::rules::data::{
 use crate::compose::rules::grants;
 use crate::kinds::{Account, Owner};
 use crate::mesh::{Extensions, Mesh, Service};
-use crate::state::data::{DataRecords, Finding, Item, LiveCopy, Place, ServiceData};
+use crate::state::data::{CopyState, DataRecords, Item, LiveCopy, Place, ServiceData};
 use crate::state::manifest::{Grant, ServiceManifest};
 use crate::state::persist;
 use crate::state::sent::Sent;
@@ -282,7 +282,7 @@ fn flag_destination(
         copy.place = place.clone();
     }
     copy.is_redundant = false;
-    copy.destination = (!is_served || copy.place != place).then_some((place, Finding::Unknown));
+    copy.destination = (!is_served || copy.place != place).then_some((place, CopyState::Unknown));
 }
 
 /// The grants for each database of `provider`: those of its writers, or all if it has none.

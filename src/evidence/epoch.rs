@@ -66,19 +66,7 @@ impl FromStr for Epoch {
     }
 }
 
-impl TryFrom<String> for Epoch {
-    type Error = EpochError;
-    fn try_from(text: String) -> Result<Self, EpochError> {
-        text.parse()
-    }
-}
-
-impl From<Epoch> for String {
-    fn from(epoch: Epoch) -> String {
-        epoch.to_string()
-    }
-}
-
+crate::types::string_conversions!(Epoch, EpochError);
 crate::types::inline_schema!(Epoch, { "type": "string", "pattern": "^[0-9a-f]{32}$" });
 
 #[cfg(test)]

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::Site;
 use super::needs::database::Engine;
-use super::recipe::{Finding, Proposal};
+use super::recipe::{Proposal, RecipeOutput};
 use crate::mesh::corrections::{self, list, string};
 use crate::types::MeshName;
 
@@ -91,28 +91,28 @@ pub(crate) struct Draft {
     pub is_exclusive: bool,
     secrets: BTreeMap<String, Secret>,
     env: Vec<(String, String)>,
-    findings: Vec<Finding>,
+    findings: Vec<RecipeOutput>,
     tasks: BTreeSet<String>,
 }
 
 impl Draft {
     pub fn found(&mut self, text: impl Into<String>) {
-        self.findings.push(Finding::Fact(text.into()));
+        self.findings.push(RecipeOutput::Fact(text.into()));
     }
 
     pub fn assume(&mut self, text: impl Into<String>) {
-        self.findings.push(Finding::Assumption(text.into()));
+        self.findings.push(RecipeOutput::Assumption(text.into()));
     }
 
     pub fn task(&mut self, text: impl Into<String>) {
         let text = text.into();
         if self.tasks.insert(text.clone()) {
-            self.findings.push(Finding::Task(text));
+            self.findings.push(RecipeOutput::Task(text));
         }
     }
 
     pub fn add_file(&mut self, path: &'static str, content: impl Into<String>) {
-        self.findings.push(Finding::File {
+        self.findings.push(RecipeOutput::File {
             path,
             content: content.into(),
         });

@@ -19,7 +19,7 @@ pub(crate) const PLACEHOLDER: &str = "FILL-IN";
 
 /// A result of a recipe, besides its services.
 #[derive(Debug)]
-pub(crate) enum Finding {
+pub(crate) enum RecipeOutput {
     Fact(String),
     Assumption(String),
     /// Work that is left to the user.
@@ -33,7 +33,7 @@ pub(crate) enum Finding {
 #[derive(Debug)]
 pub(crate) struct Proposal {
     pub services: String,
-    pub findings: Vec<Finding>,
+    pub findings: Vec<RecipeOutput>,
 }
 
 /// A recipe that runs the project without an image.

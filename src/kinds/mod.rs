@@ -19,6 +19,7 @@ pub mod rabbitmq;
 mod redis;
 mod report;
 mod tls;
+mod traits;
 mod variables;
 
 pub(crate) use client_options::{ClientOptions, TlsDialect};
@@ -27,7 +28,7 @@ pub use custom::{
     WantName, WantValue,
 };
 pub use database::SqlWants;
-pub(crate) use database::{KEYSPACE, data_argument};
+pub(crate) use database::data_argument;
 pub use exec::{ExecOptions, UserName};
 pub use kind::{
     Account, Binding, Connection, Endpoint, Entry, GrantList, KindError, Owner, ProviderKind,
@@ -39,8 +40,9 @@ pub use postgresql::Postgresql;
 pub use rabbitmq::{Permission, Rabbitmq, RabbitmqWants, Vhost, WantError};
 pub use redis::{Redis, RedisWants};
 pub(crate) use report::{FailedAccounts, LoadReport};
+pub(crate) use tls::CaBundle;
 pub use tls::TlsProvider;
-pub(crate) use tls::{CaBundle, supports_tls};
+pub(crate) use traits::{DatabaseTraits, Traits, is_built_in};
 
 use serde::{Deserialize, Serialize};
 

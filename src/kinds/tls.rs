@@ -11,11 +11,6 @@ use super::kind::{
 };
 use crate::types::{ReleasePath, SecretName, ServiceName};
 
-/// Whether the kind accepts `tls` and `ca`.
-pub(crate) fn supports_tls(kind: &str) -> bool {
-    matches!(kind, "rabbitmq" | "postgresql" | "redis" | "mysql")
-}
-
 /// PEM text with one or more X.509 certificates and no other blocks.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct CaBundle(String);
@@ -88,7 +83,7 @@ impl TlsProvider {
 }
 
 impl Provider {
-    /// Enables TLS on a provider whose kind [`supports_tls`].
+    /// Enables TLS on a provider of a built-in kind.
     pub(crate) fn with_tls(self, ca: Option<CaBundle>) -> Self {
         let inner = Box::new(self);
         Self::Tls(TlsProvider { inner, ca })

@@ -23,7 +23,7 @@ use crate::state::deployment::DeploymentUpdate;
 use crate::state::images::marked;
 use crate::store::{Change, Identity, MeshStore, Store, StoreError};
 use crate::types::atomic_file::{StagedFile, sync_parent};
-use crate::types::{NodeName, ServiceName};
+use crate::types::{FindingKind, NodeName, ServiceName};
 
 pub(crate) const NO_DATA: &str = "no machine has its data yet";
 
@@ -137,7 +137,7 @@ impl Backup<'_> {
                     && let Some(place) = place_on(mesh, service, node)
                     && let Err(error) = access.control(service).review_containers(&place)
                 {
-                    (access.note)(format!("warning: {error}"));
+                    (access.note)(FindingKind::Backup.warning(error).of(name).on(node));
                 }
             }
         }

@@ -13,7 +13,7 @@ use crate::delivery::{Couriers, Gate, Secrets};
 use crate::mesh::{Loaded, Service};
 use crate::state::data::Place;
 use crate::store::State;
-use crate::types::{NodeName, ServiceName, StoreId};
+use crate::types::{Finding, NodeName, ServiceName, StoreId};
 
 pub(crate) fn has_data(loaded: &Loaded, service: &Service) -> bool {
     is_data_server(service)
@@ -91,7 +91,7 @@ pub(crate) struct DataAccess<'a> {
     pub secrets: Secrets,
     pub gate: Gate,
     pub store: StoreId,
-    pub note: Box<dyn Fn(String) + Sync>,
+    pub note: Box<dyn Fn(Finding) + Sync>,
     pub progress: Box<dyn Fn(DataEvent) + Sync>,
 }
 

@@ -6,6 +6,7 @@ pub(crate) mod backup;
 pub(crate) mod data;
 pub(crate) mod diff;
 pub(crate) mod exec;
+pub(crate) mod failure;
 pub(crate) mod forget;
 pub(crate) mod git;
 pub(crate) mod identities;

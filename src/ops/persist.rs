@@ -89,7 +89,7 @@ fn keys_left_by(
         .get(old_name)
         .or_else(|| mesh.services.values().find(is_successor))?;
     let name = &service.name;
-    let start = format!("warning: the keys and queued jobs of {name} stay behind");
+    let start = format!("the keys and queued jobs of {name} stay behind");
     let Some(Wants::Redis(new)) = service
         .consumes
         .get(provider)
@@ -121,16 +121,13 @@ pub(crate) fn data_left_by(loaded: &Loaded, fleet: &Fleet, name: &ServiceName) -
     let paths = &extensions.service(name).persist;
     let service = mesh.services.get(name)?;
     let provider = service.provides.as_ref().map(|provides| &provides.provider);
-    let subject = match provider.map(|provider| provider.name()) {
-        Some("postgresql" | "mysql") => format!("the databases of {name} stay"),
-        _ if !paths.is_empty() => format!(
+    let subject = match service.traits().contents {
+        _ if !paths.is_empty() && !service.traits().has_schemas => format!(
             "the persistent data of {name} ({}) stays",
             short_list(paths)
         ),
-        Some("redis") => format!("the keys of {name} stay"),
-        Some("rabbitmq") => format!("the queues and messages of {name} stay"),
-        Some(_) => format!("any data of {name} stays"),
-        None => return None,
+        Some(contents) => format!("the {contents} of {name} stay"),
+        None => provider.map(|_| format!("any data of {name} stays"))?,
     };
     let has_data = |node: &NodeName| {
         fleet.get(node).is_some_and(|machine| {

@@ -6,7 +6,7 @@ use crate::compose::rules::swim_keys::{KeyUsage, unobserved_sites};
 use crate::compose::site::has_current_secrets;
 use crate::mesh::Mesh;
 use crate::provision::swim_keys::SwimKeys;
-use crate::store::{State, Store, StoreError, SystemRandom};
+use crate::store::{State, SystemRandom};
 use crate::types::NodeName;
 
 #[derive(Debug, thiserror::Error)]
@@ -65,15 +65,4 @@ pub(crate) fn note(mesh: &Mesh, state: &State) -> Option<String> {
             short_list(blocking.iter().copied())
         )
     })
-}
-
-/// The [`note`] for the state in `store`, which is loaded only if the mesh has sites.
-pub(crate) fn stored_note(
-    mesh: &Mesh,
-    store: &mut dyn Store,
-) -> Result<Option<String>, StoreError> {
-    match mesh.signals {
-        Some(_) => Ok(note(mesh, &store.load()?)),
-        None => Ok(None),
-    }
 }

@@ -14,7 +14,7 @@ use crate::mesh::{Extensions, Mesh};
 use crate::state::manifest::Manifest;
 use crate::state::sent::Fleet;
 use crate::store::State;
-use crate::types::{NodeName, ServiceName};
+use crate::types::{Finding, NodeName, ServiceName};
 
 pub(super) struct Inputs<'a> {
     pub mesh: &'a Mesh,
@@ -26,7 +26,7 @@ pub(super) struct Inputs<'a> {
     pub gate: Gate,
     pub remote: Remote,
     pub hooks: Hooks<'a>,
-    shown_notes: RefCell<BTreeSet<String>>,
+    shown_notes: RefCell<BTreeSet<Finding>>,
     /// The retained balancers that did not answer at the start, and whether each has no other service.
     lost_balancers: RefCell<BTreeMap<NodeName, bool>>,
 }
@@ -68,15 +68,16 @@ impl<'a> Inputs<'a> {
         }
     }
 
-    pub fn note(&self, text: String) {
+    pub fn note(&self, finding: impl Into<Finding>) {
         if let Some(note) = self.hooks.note {
-            note(text);
+            note(finding.into());
         }
     }
 
-    pub fn note_once(&self, text: String) {
-        if self.shown_notes.borrow_mut().insert(text.clone()) {
-            self.note(text);
+    pub fn note_once(&self, finding: impl Into<Finding>) {
+        let finding = finding.into();
+        if self.shown_notes.borrow_mut().insert(finding.clone()) {
+            self.note(finding);
         }
     }
 

@@ -76,7 +76,7 @@ use crate::delivery::{Dispatch, Gate};
 use crate::mesh::Mesh;
 use crate::provision::certificate::CertificateError;
 use crate::store::{Store, StoreError};
-use crate::types::{Digest, NodeName, RandomSource, ServiceName};
+use crate::types::{Digest, Finding, NodeName, RandomSource, ServiceName};
 pub(crate) use data::DataOptions;
 pub(crate) use data::persist::undelivered;
 pub(crate) use handover::{addresses, retained};
@@ -217,7 +217,7 @@ pub fn push_with(
 #[derive(Default)]
 pub(crate) struct Hooks<'a> {
     /// Receives the findings of a take-over and of drains, and at the end the accounts left open.
-    pub note: Option<&'a dyn Fn(String)>,
+    pub note: Option<&'a dyn Fn(Finding)>,
     /// Receives the progress of moves.
     pub progress: Option<&'a dyn Fn(DataEvent)>,
     /// Asks whether the writers of a service that grid cannot stop are stopped. Default: they are.

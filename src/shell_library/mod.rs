@@ -16,6 +16,7 @@ pub(crate) const PACKAGES: &str = include_str!("packages.sh");
 pub(crate) const PAGE: &str = include_str!("page.sh");
 pub(crate) const PORTS: &str = include_str!("ports.sh");
 pub(crate) const PRELUDE: &str = include_str!("prelude.sh");
+pub(crate) const TEXT_FILES: &str = include_str!("text_files.sh");
 
 // The controller sends these with each use.
 pub(crate) const ADDRESSES: &str = include_str!("addresses.sh");

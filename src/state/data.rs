@@ -7,7 +7,7 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::handovers::Handovers;
-use crate::kinds::{Endpoint, KEYSPACE};
+use crate::kinds::{DatabaseTraits, Endpoint};
 use crate::types::{AbsolutePath, Digest, NodeName, ServiceName, is_loopback};
 
 /// The oldest are dropped first.
@@ -89,7 +89,7 @@ pub(crate) struct LiveCopy {
     /// Whether the copy was ever seen with content.
     pub has_content: bool,
     /// The place that the service is about to use, unless that is known to have this copy.
-    pub destination: Option<(Place, Finding)>,
+    pub destination: Option<(Place, CopyState)>,
     /// Whether `--accept-data` has allowed an empty copy here, on which the service has yet to start.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub may_be_absent: bool,
@@ -110,7 +110,7 @@ pub(crate) struct LiveCopy {
 /// The data at a place, compared with the live copy.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum Finding {
+pub(crate) enum CopyState {
     Unknown,
     Empty,
     Outdated,
@@ -166,8 +166,8 @@ pub(crate) enum Item {
 }
 
 impl Item {
-    pub fn is_keyspace(&self) -> bool {
-        self.database() == Some(KEYSPACE)
+    pub fn traits(&self) -> DatabaseTraits {
+        DatabaseTraits::of(self.database())
     }
 
     pub fn database(&self) -> Option<&str> {
@@ -246,9 +246,8 @@ impl LiveCopy {
         }
     }
 
-    /// Whether these are the keys of a Redis server. A queue is often empty, so only their number identifies them.
-    pub fn is_keyspace(&self) -> bool {
-        self.database.as_deref() == Some(KEYSPACE)
+    pub fn traits(&self) -> DatabaseTraits {
+        DatabaseTraits::of(self.database.as_deref())
     }
 
     /// A new number must exceed this one.
@@ -259,7 +258,7 @@ impl LiveCopy {
     /// The copy's name in messages.
     pub fn describe(&self, service: &ServiceName) -> String {
         match &self.database {
-            _ if self.is_keyspace() => format!("the data of {service}"),
+            _ if self.traits().may_be_empty => format!("the data of {service}"),
             Some(database) => format!("database {database} of {service}"),
             None => format!("the persistent data of {service}"),
         }
@@ -271,11 +270,11 @@ impl LiveCopy {
         items.iter().filter(is_own).cloned().collect()
     }
 
-    pub fn finding_at(&self, place: &Place) -> Finding {
+    pub fn finding_at(&self, place: &Place) -> CopyState {
         match &self.destination {
             Some((destination, finding)) if destination == place => *finding,
-            _ if self.place == *place => Finding::Usable,
-            _ => Finding::Unknown,
+            _ if self.place == *place => CopyState::Usable,
+            _ => CopyState::Unknown,
         }
     }
 }

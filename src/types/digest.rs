@@ -162,19 +162,7 @@ impl<'de> Deserialize<'de> for Digest {
     }
 }
 
-impl TryFrom<String> for Digest {
-    type Error = DigestError;
-    fn try_from(text: String) -> Result<Self, DigestError> {
-        text.parse()
-    }
-}
-
-impl From<Digest> for String {
-    fn from(digest: Digest) -> String {
-        digest.to_string()
-    }
-}
-
+crate::types::string_conversions!(Digest, DigestError);
 crate::types::inline_schema!(Digest, { "type": "string", "pattern": "^[0-9a-f]{64}$" });
 
 #[cfg(test)]

@@ -23,3 +23,22 @@ macro_rules! inline_schema {
     };
 }
 pub(crate) use inline_schema;
+
+/// Implements the conversions through which serde reads and writes a type with `FromStr` and `Display`.
+macro_rules! string_conversions {
+    ($name:ident, $error:ident) => {
+        impl TryFrom<String> for $name {
+            type Error = $error;
+            fn try_from(text: String) -> Result<Self, $error> {
+                text.parse()
+            }
+        }
+
+        impl From<$name> for String {
+            fn from(value: $name) -> String {
+                value.to_string()
+            }
+        }
+    };
+}
+pub(crate) use string_conversions;

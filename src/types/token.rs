@@ -100,19 +100,7 @@ impl FromStr for Token {
     }
 }
 
-impl TryFrom<String> for Token {
-    type Error = TokenError;
-    fn try_from(text: String) -> Result<Self, TokenError> {
-        text.parse()
-    }
-}
-
-impl From<Token> for String {
-    fn from(token: Token) -> String {
-        token.to_string()
-    }
-}
-
+crate::types::string_conversions!(Token, TokenError);
 crate::types::inline_schema!(Token, { "type": "string", "pattern": "^[0-9a-f]{16}-[0-9]+-[0-9]+-[0-9a-f]{16}$" });
 
 #[cfg(test)]

@@ -18,6 +18,7 @@ mod errors;
 mod exec;
 mod exec_input;
 mod failure_reports;
+pub mod findings;
 mod firewall;
 mod foreign_forms;
 mod generated_secrets;

@@ -41,8 +41,9 @@ fn provider_move_with_same_host_closes_no_account() {
     round 1  borealis  flushed  binding of billing to accounts changed  sent [TIME] s
     round 2  atlas     flushed  accounts removed                      sent [TIME] s, removed accounts
              accounts is still provided at the same host: its accounts stay open
+    warning: any data of accounts stays behind on atlas; grid does not copy it to cygnus
     done: 3 machines sent, 0 failed, 0 already current
-    ! note: any data of accounts stays behind on atlas; grid does not copy it to cygnus
+    ! warning: any data of accounts stays behind on atlas; grid does not copy it to cygnus
     ");
     bench.grid(&["status", "--exit-code"]).exits(0);
     bench.grid(&["push", "--all"]).exits(0);
@@ -281,8 +282,9 @@ fn removing_cluster_member_locks_out_no_consumer() {
     round 0  cygnus    flushed  settings of accounts changed: host      sent [TIME] s
     round 1  atlas     flushed  accounts removed                      sent [TIME] s, removed accounts
     round 2  cygnus    flushed  accounts left another machine, so its grant list needs reloading  sent [TIME] s, loaded accounts
+    warning: any data of accounts stays behind on atlas
     done: 3 machines sent, 0 failed, 0 already current
-    ! note: any data of accounts stays behind on atlas
+    ! warning: any data of accounts stays behind on atlas
     ");
     assert_eq!(admitted(&bench), 1);
     bench.grid(&["push", "--all"]).exits(0);

@@ -217,7 +217,7 @@ CLAUSES = [
     ("9: an undo leaves a former copy closed", TRANSFER, "former.shut_by.is_some()", NEVER),
     ("9: an accepted loss stays accepted", DECISION, "self.copy.may_be_absent", NEVER),
     ("9: nor does the source of a move", DATA, "former.shut_by.is_some()", NEVER),
-    ("9: an empty place is not used", DECISION, "(false, false) => Finding::Empty,", "(false, false) if MUT => Finding::Usable,\n            OLD"),
+    ("9: an empty place is not used", DECISION, "(false, false) => CopyState::Empty,", "(false, false) if MUT => CopyState::Usable,\n            OLD"),
     ("9: nor is a former copy", DECISION, "if is_former ||", "if (!MUT && is_former) ||"),
     ("9: only the flag accepts other data", DECISION, "self.intent == Intent::Accept", ALWAYS),
     ("9: an inspection precedes the load of a grant list", DATA_STEPS, "is_verification || send.changes(name)", NEVER),

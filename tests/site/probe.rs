@@ -83,6 +83,7 @@ fn an_unreached_peer_and_a_failing_scrape_fail_the_probe_but_not_a_push() {
         ];
         let table = bench.grid(PROBE).exits(6).all();
         assert_has(&table, &causes);
+        crate::cli::findings::assert_probe_finds(&bench, "fault", "site", causes[0]);
         assert!(!table.contains("repair"), "{table}");
         assert_eq!(json(&bench, "status", PROBE, 6)["signals_cross"], false);
         let pushed = bench.grid(&["push", "atlas"]).exits(0).all();

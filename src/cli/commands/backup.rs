@@ -13,7 +13,7 @@ use super::data::{
 use crate::cli::context::{Context, Reading};
 use crate::cli::exit::{CommandError, Exit};
 use crate::cli::output::phrases::{bytes, short_list};
-use crate::cli::ui::Line;
+use crate::cli::ui::{Line, Ui};
 use crate::cli::view::backup::{BackupView, Problems};
 use crate::compose::rules::data::is_data_server;
 use crate::data::DataError;
@@ -22,6 +22,7 @@ use crate::mesh::Service;
 use crate::ops::backup::{self, Backup, BackupReport, Destination, NO_DATA, SavedArchive};
 use crate::ops::data::{DataFailure, services_with_data};
 use crate::store::{Change, MeshStore, Store as _};
+use crate::types::FindingKind;
 
 /// Arguments of `grid backup`.
 #[derive(Debug, Args)]
@@ -77,22 +78,19 @@ pub(in crate::cli) fn run(context: &mut Context, arguments: &Arguments) -> crate
 
 fn back_up(context: &mut Context, arguments: &Arguments) -> crate::cli::Result {
     let reading = context.reading()?;
-    let (view, order) = match &arguments.all {
+    let (mut view, order) = match &arguments.all {
         Some(parent) => save_mesh(context, &reading, arguments, parent)?,
         None => (save_service(context, &reading, arguments)?, None),
     };
     if let Err(error) = record(context, &reading, &view.archives, order) {
-        context.ui.note(&Line::note(format!(
+        context.ui.report(FindingKind::Backup.note(format!(
             "`grid status` will not show this backup: {}",
             error.cause
         )));
     }
-    print(context, arguments, &view)?;
-    for part in &view.emptied {
-        context.ui.note(&Line::note(format!(
-            "warning: {part}; --keep leaves that backup, until you accept the loss with --accept-empty"
-        )));
-    }
+    report_gaps(&context.ui, arguments, &view);
+    view.findings = context.ui.findings();
+    print(context, &view)?;
     Ok(report_problems(context, &view.problems.0))
 }
 
@@ -267,27 +265,31 @@ fn record(
     Ok(backup::record(&mut store, archives, order)?)
 }
 
-fn print(
-    context: &mut Context,
-    arguments: &Arguments,
-    view: &BackupView,
-) -> Result<(), CommandError> {
-    if context.ui.json {
-        return context.ui.json(view, false);
-    }
+fn report_gaps(ui: &Ui, arguments: &Arguments, view: &BackupView) {
+    let kind = FindingKind::Backup;
     for archive in &view.archives {
         if archive.kind == FILES && !arguments.stop {
-            context.ui.note(&Line::note(format!(
+            ui.report(kind.note(format!(
                 "{} kept running, so files that it wrote meanwhile may not match; --stop stops it during a backup",
                 archive.service
             )));
         }
-        context.ui.chat(&Line::of(describe(archive)));
     }
     for data in &view.unsupported {
-        context
-            .ui
-            .note(&Line::note(format!("grid does not back up {data}")));
+        ui.report(kind.note(format!("grid does not back up {data}")));
+    }
+    for part in &view.emptied {
+        let remedy = "--keep leaves that backup, until you accept the loss with --accept-empty";
+        ui.report(kind.warning(part).with_remedy(remedy.to_owned()));
+    }
+}
+
+fn print(context: &mut Context, view: &BackupView) -> Result<(), CommandError> {
+    if context.ui.json {
+        return context.ui.json(view, false);
+    }
+    for archive in &view.archives {
+        context.ui.chat(&Line::of(describe(archive)));
     }
     for path in &view.removed {
         context

@@ -7,7 +7,7 @@ use camino::Utf8Path;
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandError, Exit};
 use crate::cli::output::phrases;
-use crate::cli::ui::{Line, causes};
+use crate::cli::ui::causes;
 use crate::cli::view::backup::Problems;
 use crate::data::problems::{DataProblem, DataState};
 use crate::delivery::{CourierSettings, Gate};
@@ -94,7 +94,6 @@ pub(super) fn access<'a>(
     let mut settings = CourierSettings::new(directory.to_owned());
     settings.passphrases = context.ui.passphrase_prompt(&gate);
     let sources = context.sources_of(directory, loaded, recipients);
-    let print = context.ui.stderr_printer();
     let (print_progress, in_progress) = (context.ui.progress_printer(), context.under_way.clone());
     DataAccess {
         progress: Box::new(move |event| {
@@ -107,11 +106,7 @@ pub(super) fn access<'a>(
         sources,
         gate,
         store: state.id,
-        note: Box::new(move |note| {
-            print(&Line::note(&note));
-            #[cfg(debug_assertions)]
-            crate::cli::stop_after::on_note(&note);
-        }),
+        note: Box::new(context.ui.reporter()),
     }
 }
 

@@ -134,7 +134,7 @@ fn set_drained(
         hear: &mut |_| {},
     };
     let hooks = Hooks {
-        note: Some(&|note| print_note(&Line::note(note))),
+        note: Some(&|note| print_note(&Line::finding(&note))),
         ..Hooks::default()
     };
     let failures = maintenance::set_drained(

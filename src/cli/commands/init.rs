@@ -15,7 +15,7 @@ use crate::cli::output::phrases::{count, first_of};
 use crate::cli::ui::Line;
 use crate::cli::who;
 use crate::init::inventory::{self, Converted};
-use crate::init::recipe::{self, Finding, Proposal, RECIPES};
+use crate::init::recipe::{self, Proposal, RECIPES, RecipeOutput};
 use crate::init::{Site, mesh_toml, starter};
 use crate::mesh::is_domain;
 use crate::store::{Identity, IdentityError, write_new};
@@ -125,11 +125,11 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
     let (mut assumptions, mut tasks) = (Vec::new(), Vec::new());
     for finding in proposal.iter().flat_map(|it| &it.findings) {
         match finding {
-            Finding::Fact(text) => lines.push(Line::of(format!("found  {text}"))),
-            Finding::Assumption(text) => assumptions.push(Line::of(format!("assume {text}"))),
-            Finding::Task(text) => tasks.push(Line::of(format!("to do  {text}"))),
+            RecipeOutput::Fact(text) => lines.push(Line::of(format!("found  {text}"))),
+            RecipeOutput::Assumption(text) => assumptions.push(Line::of(format!("assume {text}"))),
+            RecipeOutput::Task(text) => tasks.push(Line::of(format!("to do  {text}"))),
             // Before mesh.toml, whose presence keeps a repeated command from adding them.
-            Finding::File { path, content } => files.insert(0, (path, content.clone())),
+            RecipeOutput::File { path, content } => files.insert(0, (path, content.clone())),
         }
     }
     lines.extend(assumptions);

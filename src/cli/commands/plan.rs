@@ -74,7 +74,7 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
         ..PushRequest::new(targets)
     };
     let mut dry_run = DryRun::open(&mut Terminal::new(context), (directory, loaded), &request)?;
-    let (mut accounts, print_note) = (Vec::new(), context.ui.stderr_printer());
+    let mut accounts = Vec::new();
     let (Plan { rounds, actions }, result) = dry_run.plan(Observer {
         progress: &drop,
         event: &mut |event| {
@@ -88,7 +88,7 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
                 });
             }
         },
-        note: &|note| print_note(&Line::note(note)),
+        note: &context.ui.reporter(),
     })?;
     // The block consumes the dry run, which closes its store.
     let DryRun {
@@ -123,6 +123,7 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
         steps: actions,
         site_restarts,
         problems: result.problems.clone(),
+        findings: context.ui.findings(),
         verified: result.report.contacted.clone(),
         summary: PushSummary::of_result(&result, true),
     };

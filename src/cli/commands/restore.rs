@@ -23,6 +23,7 @@ use crate::delivery::Couriers;
 use crate::ops::data::DataFailure;
 use crate::ops::restore::{Restore, RestoredArchive, open_archive};
 use crate::store::{Change, Store as _};
+use crate::types::FindingKind;
 
 /// Arguments of `grid restore`.
 #[derive(Debug, Args)]
@@ -178,7 +179,7 @@ fn confirm_replacement(
     archive: &RestoredArchive,
 ) -> Result<(), CommandError> {
     for database in &archive.skipped {
-        context.ui.note(&Line::note(format!(
+        context.ui.report(FindingKind::Backup.note(format!(
             "{database} is not restored: {mesh} has none of its consumers"
         )));
     }
@@ -222,6 +223,7 @@ fn report(
     }
     if context.ui.json {
         let view = RestoreView {
+            findings: context.ui.findings(),
             archives: vec![summary],
             needs_push,
             problems: Problems(problems),

@@ -10,7 +10,7 @@ use anstyle::{AnsiColor, Style};
 
 use super::redact;
 use crate::cli::environment::qualify_commands;
-use crate::types::EnvironmentName;
+use crate::types::{EnvironmentName, Finding, Severity};
 
 /// Lines never wrap at fewer columns than this.
 const MIN_WIDTH: usize = 20;
@@ -90,11 +90,13 @@ impl Line {
     /// A line prefixed with `note:`.
     #[must_use]
     pub fn note(text: impl Display) -> Self {
-        let text = text.to_string();
-        // A warning has its own label, and stands out as a whole.
-        match text.starts_with("warning: ") {
-            true => Self::new().look(TextStyle::Warn, text),
-            false => Self::new().look(TextStyle::Warn, "note: ").plain(text),
+        Self::new().look(TextStyle::Warn, "note: ").plain(text)
+    }
+
+    pub(crate) fn finding(finding: &Finding) -> Self {
+        match finding.severity {
+            Severity::Note => Self::note(finding),
+            _ => Self::new().look(TextStyle::Warn, format!("warning: {finding}")),
         }
     }
 

@@ -15,7 +15,7 @@ use crate::cli::exit::{CommandError, Exit};
 use crate::mesh::{Loaded, Mesh};
 use crate::ops::lint;
 use crate::push::{Blocker, Problem, PushResult, Report, Verdict, Waiting};
-use crate::types::{NodeName, ServiceName};
+use crate::types::{NodeName, ServiceName, Severity};
 
 /// Least width of the status word before each machine name.
 const LABEL_WIDTH: usize = 12;
@@ -51,6 +51,10 @@ pub(crate) fn print(
         ui.note(&Line::note(note));
     }
     let mut lines = vec![headline(mesh, result, dry_run)];
+    // The output of a build may have scrolled them away.
+    let mut warnings = BTreeSet::from_iter(ui.findings());
+    warnings.retain(|finding| finding.severity != Severity::Note && !dry_run);
+    lines.splice(..0, warnings.iter().map(Line::finding));
     lines.extend(node_lines(mesh, report));
     lines.extend(super::rollouts::lines(&report.rollouts));
     if ui.json {

@@ -4,8 +4,8 @@
 
 use std::io::{self, IsTerminal as _, Write};
 use std::os::fd::AsFd;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex};
 
 use anstream::{AutoStream, ColorChoice};
 use serde::Serialize;
@@ -18,6 +18,8 @@ use crate::cli::exit::{CommandError, Exit};
 use crate::cli::passphrase::Terminal;
 use crate::data::event::DataEvent;
 use crate::delivery::{AskPassphrase, Gate};
+use crate::types::Finding;
+use crate::types::sync::MutexExt as _;
 
 /// When to use colour.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, clap::ValueEnum)]
@@ -96,6 +98,8 @@ pub struct Ui {
     bars: Arc<SharedBars>,
     choice: ColorChoice,
     has_printed_json: bool,
+    /// The command's findings so far, for its summary and its JSON.
+    findings: Arc<Mutex<Vec<Finding>>>,
     /// Set while [`Ui::ask`] waits, for the signal handler.
     pub(in crate::cli) is_asking: Arc<AtomicBool>,
     /// `--json`.
@@ -129,6 +133,7 @@ impl Ui {
             out: AutoStream::new(io::stdout(), choice),
             err: AutoStream::new(io::stderr(), choice),
             bars: Arc::default(),
+            findings: Arc::default(),
             choice,
             has_printed_json: false,
             json: false,
@@ -320,6 +325,25 @@ impl Ui {
             let text = line.styled(width_of(&io::stderr()));
             write_err(&mut err, &bars, text.as_bytes());
         }
+    }
+
+    /// Returns a callback that prints a finding to stderr, and keeps it.
+    pub(in crate::cli) fn reporter(&self) -> impl Fn(Finding) + Send + Sync + 'static {
+        let (findings, print) = (Arc::clone(&self.findings), self.stderr_printer());
+        move |finding| {
+            print(&Line::finding(&finding));
+            #[cfg(debug_assertions)]
+            crate::cli::stop_after::on_note(&finding.message);
+            findings.locked().push(finding);
+        }
+    }
+
+    pub(in crate::cli) fn report(&self, finding: Finding) {
+        self.reporter()(finding);
+    }
+
+    pub(in crate::cli) fn findings(&self) -> Vec<Finding> {
+        self.findings.locked().clone()
     }
 
     /// Returns a callback that prints the progress of a transfer to stderr, unless `--quiet` is set.

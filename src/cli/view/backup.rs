@@ -7,7 +7,7 @@ use crate::ops::backup::SavedArchive;
 use crate::ops::backup::retention::EmptiedPart;
 use crate::ops::data::DataFailure;
 use crate::ops::restore::RestoredArchive;
-use crate::types::ServiceName;
+use crate::types::{Finding, ServiceName};
 
 /// The result of `grid backup`.
 #[derive(Debug, Default, serde::Serialize, schemars::JsonSchema)]
@@ -29,6 +29,9 @@ pub(crate) struct BackupView {
     #[serde(flatten)]
     #[schemars(with = "ProblemsView")]
     pub problems: Problems,
+    /// The warnings and notes.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub findings: Vec<Finding>,
 }
 
 #[derive(Debug, Clone, Default, serde::Serialize)]
@@ -72,4 +75,7 @@ pub(crate) struct RestoreView {
     #[serde(flatten)]
     #[schemars(with = "ProblemsView")]
     pub problems: Problems,
+    /// The warnings and notes.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub findings: Vec<Finding>,
 }

@@ -39,8 +39,8 @@ impl GraphView {
     pub(crate) fn new(mesh: &Mesh, statuses: BTreeMap<NodeName, NodeStatus>) -> Self {
         let machines = statuses.into_iter().map(|(node, status)| GraphMachine {
             node,
-            state: MachineState::of(status.state),
-            unhealthy: status.is_unhealthy(),
+            state: status.state,
+            unhealthy: status.has_failed_checks(),
         });
         let services = mesh.services.values().map(|service| GraphService {
             service: service.name.clone(),

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::PushSummary;
 use crate::provision::ProvisionId;
 use crate::push::plan::{PlannedAction, PlannedRound};
-use crate::types::{MeshName, NodeName, ServiceName};
+use crate::types::{Finding, MeshName, NodeName, ServiceName};
 
 /// The schema of 0.1.3 allows no other value in `actions`.
 pub(crate) const RELEASED_ACTIONS: [&str; 8] = [
@@ -50,4 +50,7 @@ pub(crate) struct PlanView {
     /// The problems that would remain, which give the exit code.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub problems: Vec<crate::push::problems::OpenProblem>,
+    /// The warnings and notes.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub findings: Vec<Finding>,
 }

@@ -1,10 +1,7 @@
 //! Machine failures in `grid push --json`.
 
-use std::collections::BTreeSet;
-
-use crate::delivery::{FailedStep, Failure, split_cause};
+pub use crate::ops::failure::FailureView;
 use crate::push::{FenceOwner, Problem};
-use crate::types::ServiceName;
 
 /// Why a machine failed in a push.
 #[derive(Debug, Clone, serde::Serialize, schemars::JsonSchema)]
@@ -31,47 +28,6 @@ pub enum ProblemView {
     Fenced(FenceView),
 }
 
-/// Why a send failed.
-#[derive(Debug, Clone, serde::Serialize, schemars::JsonSchema)]
-pub struct FailureView {
-    /// The step that failed.
-    pub step: FailedStep,
-    /// The service.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub service: Option<ServiceName>,
-    /// The cause, one line.
-    #[serde(flatten, serialize_with = "Cause::serialize_split")]
-    #[schemars(with = "Cause")]
-    pub cause: String,
-    /// The last lines that the step printed.
-    pub output: Vec<String>,
-    /// The suggested next step.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub hint: Option<String>,
-    /// Providers that kept their new grant list during the rollback.
-    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
-    pub lists: BTreeSet<ServiceName>,
-}
-
-#[derive(serde::Serialize, schemars::JsonSchema)]
-struct Cause<'a> {
-    /// The cause, one line.
-    cause: &'a str,
-    /// The failed step, such as "build", if `step` is only the nearest one.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    detail: Option<&'a str>,
-}
-
-impl Cause<'_> {
-    fn serialize_split<S: serde::Serializer>(
-        cause: &str,
-        serializer: S,
-    ) -> Result<S::Ok, S::Error> {
-        let (cause, detail) = split_cause(cause);
-        serde::Serialize::serialize(&Cause { cause, detail }, serializer)
-    }
-}
-
 /// The state found on a fenced machine.
 #[derive(Debug, Clone, serde::Serialize, schemars::JsonSchema)]
 pub struct FenceView {
@@ -82,26 +38,6 @@ pub struct FenceView {
     pub whose: FenceOwner,
     /// The last lines of the machine's log.
     pub log: Vec<String>,
-}
-
-impl From<Failure> for FailureView {
-    fn from(failure: Failure) -> Self {
-        let Failure {
-            step,
-            service,
-            cause,
-            output,
-            hint,
-        } = failure;
-        Self {
-            step,
-            service,
-            cause,
-            output,
-            hint,
-            lists: BTreeSet::new(),
-        }
-    }
 }
 
 impl From<Problem> for ProblemView {

@@ -8,7 +8,7 @@ use super::waiting::WaitView;
 use crate::delivery::{Applied, Progress};
 use crate::provision::Need;
 use crate::push::{Event, Reason, SendReason};
-use crate::types::{MeshName, NodeName, ServiceName};
+use crate::types::{Finding, MeshName, NodeName, ServiceName};
 
 /// One event of a push. A dry run reports planned actions as `would-…` events.
 #[derive(Debug, serde::Serialize, schemars::JsonSchema)]
@@ -19,6 +19,9 @@ pub(crate) struct PushOutput {
     /// In the last event: the open problems, which give the exit code.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub problems: Vec<crate::push::problems::OpenProblem>,
+    /// The warnings and notes.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub findings: Vec<Finding>,
 }
 
 /// One event of a push. A dry run reports planned actions as `would-…` events.

@@ -4,19 +4,18 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::civil::Date;
 
-use super::problem::FailureView;
 use super::set_aside::MachineSetAside;
 use super::waiting::WaitingView;
 use crate::compose::rules::identities::IdentityStatus;
 use crate::compose::rules::services::Kept;
 use crate::delivery::inspect::RuntimeStatus;
 use crate::ops::processes::ProcessStatus;
-use crate::ops::status::NodeState;
-use crate::ops::status::probe::{CurrentLink, Finding};
+pub use crate::ops::status::MachineState;
+pub use crate::ops::status::verdict::{CurrentView, DriftView, ProbeView};
 use crate::provision::ProvisionId;
 use crate::push::{FenceOwner, Reason, RolloutStatus};
 use crate::store::{Holder, Touch};
-use crate::types::{Digest, MeshName, NodeName, ServiceName, Token};
+use crate::types::{Digest, Finding, MeshName, NodeName, ServiceName, Token};
 
 /// The status of a mesh according to its store and, with `--probe`, its machines.
 #[derive(Debug, serde::Serialize, schemars::JsonSchema)]
@@ -72,6 +71,9 @@ pub(crate) struct StatusOutput {
     /// The open problems that the store shows. Counted by `--exit-code`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub problems: Vec<crate::push::problems::OpenProblem>,
+    /// The warnings and notes.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub findings: Vec<Finding>,
 }
 
 /// The status of a mesh according to its store.
@@ -189,76 +191,6 @@ pub struct MachineView {
     pub left_behind: Vec<String>,
 }
 
-/// The result of probing a machine.
-#[derive(Debug, Clone, serde::Serialize, schemars::JsonSchema)]
-#[serde(rename_all = "kebab-case", tag = "answer")]
-pub enum ProbeView {
-    /// The machine's files match the store. For an uncertain machine: the store recognizes its last send.
-    Known,
-    /// A send is in progress on the machine, so its files were not checked.
-    Busy,
-    /// The machine received the expected release, which has since been modified.
-    Drifted(DriftView),
-    /// The machine was deployed from another store, or another copy of this store.
-    OtherToken {
-        /// The token.
-        held: String,
-        /// The origin of the token.
-        whose: FenceOwner,
-    },
-    /// The machine was deployed before but is now empty.
-    Empty,
-    /// The machine could not be queried.
-    Unreached(FailureView),
-}
-
-impl From<Finding> for ProbeView {
-    fn from(finding: Finding) -> Self {
-        match finding {
-            Finding::Known => Self::Known,
-            Finding::Busy => Self::Busy,
-            Finding::Empty => Self::Empty,
-            Finding::OtherToken { held, owner } => Self::OtherToken {
-                held: held.into(),
-                whose: owner,
-            },
-            Finding::Drifted {
-                current,
-                differing,
-                files,
-            } => Self::Drifted(DriftView {
-                current: current.map(|current| match current {
-                    CurrentLink::Missing => CurrentView::Gone,
-                    CurrentLink::Other(digest) => CurrentView::Other(digest),
-                    CurrentLink::Replaced(description) => CurrentView::Replaced(description),
-                }),
-                differing,
-                files,
-            }),
-        }
-    }
-}
-
-impl ProbeView {
-    /// Whether the probe found no problem.
-    #[must_use]
-    pub const fn is_well(&self) -> bool {
-        matches!(self, Self::Known | Self::Busy)
-    }
-
-    /// The status label that replaces `current` if the probe found a problem.
-    #[must_use]
-    pub const fn word(&self) -> Option<&'static str> {
-        match self {
-            Self::Known | Self::Busy => None,
-            Self::Drifted(_) => Some("drifted"),
-            Self::OtherToken { .. } => Some("fenced"),
-            Self::Empty => Some("emptied"),
-            Self::Unreached(_) => Some("not reached"),
-        }
-    }
-}
-
 /// The fencing state of a machine that refused a push.
 #[derive(Debug, Clone, serde::Serialize, schemars::JsonSchema)]
 pub struct FencedView {
@@ -293,91 +225,4 @@ pub struct LastPushView {
     /// Whether the journal has the output of the failed step. Text only.
     #[serde(skip)]
     pub has_output: bool,
-}
-
-/// Changes made on a machine outside grid.
-#[derive(Debug, Clone, serde::Serialize, schemars::JsonSchema)]
-pub struct DriftView {
-    /// The state of the `current` symlink. Omitted if it points to the expected release.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub current: Option<CurrentView>,
-    /// Number of modified or missing files.
-    pub differing: u64,
-    /// The first 20 such files: paths in the release or, for installed files, on the machine.
-    pub files: Vec<String>,
-}
-
-/// An unexpected state of a machine's `current` symlink.
-#[derive(Debug, Clone, serde::Serialize, schemars::JsonSchema)]
-#[serde(rename_all = "kebab-case", tag = "is", content = "what")]
-pub enum CurrentView {
-    /// The link or its target is missing.
-    Gone,
-    /// The link points to another release.
-    Other(Digest),
-    /// The link was replaced by something that a push refuses to overwrite.
-    Replaced(String),
-}
-
-/// The state of a machine.
-#[derive(
-    Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, schemars::JsonSchema,
-)]
-#[serde(rename_all = "kebab-case")]
-pub enum MachineState {
-    /// The machine was removed from the declaration.
-    Undeclared,
-    /// The machine is on hold.
-    OnHold,
-    /// The outcome of the last send is unknown.
-    Uncertain,
-    /// The desired release was rolled back and has not changed since.
-    RolledBack,
-    /// The machine has never been sent a release.
-    NeverSent,
-    /// The deployed release differs from the desired one.
-    Behind,
-    /// All remaining changes are waiting on other machines.
-    Waits,
-    /// The machine is up to date.
-    Current,
-}
-
-impl MachineState {
-    pub(crate) const fn of(state: NodeState) -> Self {
-        match state {
-            NodeState::Undeclared => Self::Undeclared,
-            NodeState::OnHold => Self::OnHold,
-            NodeState::Uncertain => Self::Uncertain,
-            NodeState::RolledBack => Self::RolledBack,
-            NodeState::NeverSent => Self::NeverSent,
-            NodeState::Behind => Self::Behind,
-            NodeState::Waits => Self::Waits,
-            NodeState::Current => Self::Current,
-        }
-    }
-
-    /// The label in text output.
-    #[must_use]
-    pub const fn word(self) -> &'static str {
-        match self {
-            Self::Undeclared => "undeclared",
-            Self::OnHold => "on hold",
-            Self::Uncertain => "uncertain",
-            Self::RolledBack => "rolled back",
-            Self::NeverSent => "never sent",
-            Self::Behind => "behind",
-            Self::Waits => "waits",
-            Self::Current => "current",
-        }
-    }
-
-    /// Whether this state alone makes `--exit-code` fail.
-    #[must_use]
-    pub const fn is_to_be_mended(self) -> bool {
-        matches!(
-            self,
-            Self::Uncertain | Self::RolledBack | Self::NeverSent | Self::Behind | Self::Waits
-        )
-    }
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::ShellScript;
 use crate::compose::World;
 use crate::kinds::{Owner, Provider};
-use crate::mesh::extensions::setup::{Server, Setup};
+use crate::mesh::extensions::setup::Setup;
 use crate::mesh::{Node, Provides, Service};
 use crate::shell_library;
 use crate::types::is_loopback;
@@ -14,7 +14,6 @@ use crate::types::is_loopback;
 const CLIENTS_FILE: &str = "grid-clients";
 
 pub(in crate::compose) struct OpenServer<'a> {
-    server: Server,
     host: &'a str,
     provides: &'a Provides,
     requires_tls: bool,
@@ -48,7 +47,6 @@ impl<'a> OpenServer<'a> {
             networks => networks.join("\n") + "\n",
         };
         (!is_loopback(host)).then(|| Self {
-            server: listener.server,
             host,
             provides,
             requires_tls: enforces_tls(service, setup) && !has_binding_without_tls(world, service),
@@ -59,7 +57,8 @@ impl<'a> OpenServer<'a> {
 
     /// The name and text of the file that the scripts read from the service's directory.
     pub fn file(&self) -> Option<(&'static str, &str)> {
-        (self.server == Server::Postgresql).then_some((CLIENTS_FILE, self.clients.as_str()))
+        let lists_clients = self.provides.provider.traits().admits_by_address;
+        lists_clients.then_some((CLIENTS_FILE, self.clients.as_str()))
     }
 
     /// A variable for the type of the rules would change the `apply` of every server.
@@ -75,16 +74,19 @@ impl<'a> OpenServer<'a> {
     /// Calls a function that the script of every server defines.
     pub(super) fn call(&self, function: &str, script: &mut ShellScript) {
         script.line("require_root \"configure the database server\"");
-        match self.server {
-            Server::Postgresql => script
+        match self.provides.provider.without_tls() {
+            Provider::Rabbitmq(_) | Provider::Custom(_) | Provider::Tls(_) => return,
+            Provider::Postgresql(_) => script
                 .set("host", self.host)
                 .set("port", &self.provides.port.to_string())
                 .set("mark", &self.mark)
                 .set("clients", CLIENTS_FILE)
                 .include(shell_library::BECOME)
                 .include(&self.postgresql_functions()),
-            Server::Mysql => script.include(include_str!("mysql.sh")),
-            Server::Redis => include_for_redis(script, self.provides, include_str!("redis.sh")),
+            Provider::Mysql(_) => script.include(include_str!("mysql.sh")),
+            Provider::Redis(_) => {
+                include_for_redis(script, self.provides, include_str!("redis.sh"))
+            }
         };
         script.line(format!("({function}) || exit"));
     }

@@ -2,7 +2,7 @@
 
 use super::{ShellScript, sequence};
 use crate::mesh::Service;
-use crate::mesh::extensions::setup::{Server, Setup};
+use crate::mesh::extensions::setup::Setup;
 use crate::shell_library;
 use crate::state::manifest::FileEntry;
 
@@ -22,14 +22,10 @@ pub(in crate::compose) fn script(
         if !setup.commands.is_empty() {
             script.text(&setup.machine_login(service));
         }
-        let provider = service
-            .provides
-            .as_ref()
-            .map(|provides| provides.provider.name());
-        if provider == Some("postgresql") {
+        if service.traits().uses_system_locales {
             script.line(DEFAULT_LOCALE);
         }
-        if setup.loopback_server == Some(Server::Mysql) {
+        if setup.loopback_server.is_some_and(|it| it.has_socket_unit) {
             // The package stays even if a later command fails.
             script
                 .include(include_str!("mariadb_socket.sh"))
@@ -91,7 +87,7 @@ pub(in crate::compose) fn requirements_script(setup: &Setup, user: Option<&str>)
     if let Some(user) = user {
         script.line(format!("require_user {user}"));
     }
-    if setup.loopback_server == Some(Server::Mysql) {
+    if setup.loopback_server.is_some_and(|it| it.has_socket_unit) {
         script
             .include(include_str!("mariadb_socket.sh"))
             .line("require_closed_server");

@@ -73,6 +73,8 @@ impl Rules<'_> {
         let firewall = ShellScript::default()
             .set("key", &format!("{}.{root}", self.world.mesh.name))
             .include(table)
+            .include(include_str!("unit_texts.sh"))
+            .include(shell_library::TEXT_FILES)
             .include(include_str!("units.sh"))
             .include(include_str!("clients.sh"))
             .include(include_str!("actions.sh"))

@@ -6,7 +6,7 @@ use super::grants;
 use crate::compose::World;
 use crate::kinds::Endpoint;
 use crate::mesh::{Mesh, Service};
-use crate::state::data::{Finding, LiveCopy, Place, ServiceData};
+use crate::state::data::{CopyState, LiveCopy, Place, ServiceData};
 use crate::state::manifest::{Grant, Grants};
 use crate::types::{NodeName, ServiceName};
 
@@ -144,7 +144,7 @@ pub(crate) fn missing<'a>(
     let copies = data.copies.iter().filter(|copy| select(copy));
     copies
         .filter_map(|copy| Some((copy, destination(world.mesh, service, data, copy)?)))
-        .filter(|(copy, place)| copy.finding_at(place) != Finding::Usable || is_filling(place))
+        .filter(|(copy, place)| copy.finding_at(place) != CopyState::Usable || is_filling(place))
         .collect()
 }
 
@@ -289,7 +289,7 @@ fn may_have_lost(world: &World<'_>, provider: &ServiceName, copy: &LiveCopy, her
     let is_confirmed = copy
         .destination
         .as_ref()
-        .is_none_or(|(place, finding)| place == here && *finding == Finding::Usable);
+        .is_none_or(|(place, finding)| place == here && *finding == CopyState::Usable);
     copy.place == *here && !is_confirmed && !is_served_on(world, provider, copy, &here.node)
 }
 
@@ -325,12 +325,12 @@ pub(super) fn grants_on(world: &World<'_>, provider: &ServiceName, node: &NodeNa
             return true;
         }
         match copy.finding_at(here) {
-            Finding::Usable => false,
+            CopyState::Usable => false,
             // Another server may be the live one, on which closing accounts would lock the consumers out.
-            Finding::Unknown => {
+            CopyState::Unknown => {
                 is_shut || (is_alone && is_local && !is_served_on(world, provider, copy, node))
             }
-            Finding::Empty | Finding::Outdated => is_shut || is_alone,
+            CopyState::Empty | CopyState::Outdated => is_shut || is_alone,
         }
     };
     let withheld = data.copies.iter().filter(is_withheld);

@@ -136,7 +136,7 @@ fn has_own_server(world: &World<'_>, node: &NodeName, name: &ServiceName) -> boo
     };
     let is_local = service.provides.as_ref().is_some_and(|provides| {
         provides.host.as_deref().is_some_and(is_loopback)
-            && (!provides.provider.is_sql() || provides.provider.is_on_its_machine())
+            && (!provides.provider.traits().has_schemas || provides.provider.is_on_its_machine())
     });
     let mut held = world
         .machine(node)

@@ -119,7 +119,9 @@ impl Tunnels<'_> {
             .set("uses_ssh", flag(node.courier != CourierKind::Local))
             .set("is_leaving", flag(self.port.is_none()))
             .set("peers", &Vec::from_iter(peers).join("\n"))
-            .include(include_str!("settings.sh"));
+            .include(include_str!("settings.sh"))
+            .include(shell_library::TEXT_FILES)
+            .include(include_str!("addresses.sh"));
         script
     }
 

@@ -2,7 +2,7 @@ use super::Decision::{Accept, Use, UseIfSourceIsEmpty, Wait};
 use super::Usage::{Absent, InUse, Installed};
 use super::*;
 use crate::kinds::Endpoint;
-use crate::state::data::Finding::{Empty, Outdated, Unknown, Usable};
+use crate::state::data::CopyState::{Empty, Outdated, Unknown, Usable};
 
 fn place(node: &str) -> Place {
     Place {

@@ -287,7 +287,7 @@ fn fits(entry: &Entry, dataset: &Dataset) -> bool {
         Item::Path(path) => {
             entry.name == *path || parent(entry, dataset).or(subpath(entry, dataset)).is_some()
         }
-        item if item.is_keyspace() => true,
+        item if item.traits().is_whole_server => true,
         Item::Database { .. } => {
             !entry.consumers.is_disjoint(&dataset.consumers)
                 && (dataset.has_writers || !entry.has_writers)

@@ -13,7 +13,7 @@ use crate::delivery::{FailedStep, Failure, Target, container_data, failure};
 use crate::mesh::extensions::drain::Drain;
 use crate::shell_library;
 use crate::types::shell::ShellScript;
-use crate::types::{NodeName, ServiceName};
+use crate::types::{Finding, FindingKind, NodeName, ServiceName, Severity};
 
 /// A service has up to three scripts, each tried twice.
 const RUNS_PER_SERVICE: u64 = 6;
@@ -22,16 +22,22 @@ const ORDER_SECONDS: u64 = 600;
 const CONTAINER_SECONDS: u64 = 300;
 
 /// The step of an unhealthy service is [`FailedStep::Check`]. Any other means that its health is unknown.
-pub(crate) type Findings = BTreeMap<(NodeName, ServiceName), Failure>;
+pub(crate) type HealthFailures = BTreeMap<(NodeName, ServiceName), Failure>;
 
-/// A result that does not make a machine unhealthy.
-pub(crate) enum Fact {
-    /// The expiry of a route's certificate.
-    Certificate(String),
-    /// An operator has taken all servers out of a balancer's backend.
-    NoTraffic(String),
-    /// A fault that visitors may meet.
-    Warning(String),
+#[derive(Default)]
+pub(crate) struct HealthReport {
+    pub failures: HealthFailures,
+    /// The expiry of each route's certificate.
+    pub certificates: BTreeMap<(NodeName, ServiceName), String>,
+    /// The only fault among these is a backend from which an operator has taken all servers.
+    pub findings: Vec<Finding>,
+}
+
+impl HealthReport {
+    fn add(&mut self, severity: Severity, (node, service): (&NodeName, &ServiceName), line: &str) {
+        let found = FindingKind::Health.parse(severity, &sanitize(line));
+        self.findings.push(found.on(node).of(service));
+    }
 }
 
 #[derive(Debug, Default)]
@@ -132,24 +138,19 @@ impl BackendTest {
 }
 
 impl TrafficControl {
-    pub fn test_health(&self, test: &HealthTest) -> Findings {
-        self.test_health_with(test, &mut |_, _, _| {})
+    pub fn test_health(&self, test: &HealthTest) -> HealthFailures {
+        self.health_report(test).failures
     }
 
-    /// Like [`Self::test_health`], and passes to `on_info` the other facts.
-    pub fn test_health_with(
-        &self,
-        test: &HealthTest,
-        on_info: &mut dyn FnMut(&NodeName, &ServiceName, Fact),
-    ) -> Findings {
-        let mut findings = Findings::new();
+    pub fn health_report(&self, test: &HealthTest) -> HealthReport {
+        let (mut report, mut findings) = (HealthReport::default(), HealthFailures::new());
         let targets = Vec::from_iter(test.machines.values().map(|(target, _)| target.clone()));
         let answers = self
             .machines
             .run(Operation::MachineHealth(test), &targets, &self.secrets);
         for (node, (target, services)) in &test.machines {
             if let Ok(output) = complete(&answers, node) {
-                self.report_facts(target, services, output, on_info);
+                self.report_facts(target, services, output, &mut report);
             }
             for service in services.keys() {
                 let found = match complete(&answers, node) {
@@ -161,16 +162,17 @@ impl TrafficControl {
         }
         for backend in &test.backends {
             // The machine's own cause says more than the balancer's.
-            let mut found = self.test_backend(backend, &test.retained, on_info);
+            let mut found = self.test_backend(backend, &test.retained, &mut report);
             found.append(&mut findings);
             findings = found;
         }
         for route @ (node, service) in &test.retained {
             if let Some(found) = findings.remove(route) {
-                on_info(node, service, Fact::Warning(found.cause));
+                report.add(Severity::Warning, (node, service), &found.cause);
             }
         }
-        findings
+        report.failures = findings;
+        report
     }
 
     fn report_facts(
@@ -178,7 +180,7 @@ impl TrafficControl {
         target: &Target,
         services: &BTreeMap<ServiceName, u64>,
         output: &str,
-        on_info: &mut dyn FnMut(&NodeName, &ServiceName, Fact),
+        report: &mut HealthReport,
     ) {
         let (node, host) = (&target.node.name, target.node.host());
         let has_address = uses_ssh(target) || target.node.address.is_some();
@@ -186,7 +188,8 @@ impl TrafficControl {
             let lines =
                 |keyword| fields(output, keyword).flat_map(|line| fields(line, service.as_str()));
             if let Some(expiry) = lines("info").next() {
-                on_info(node, service, Fact::Certificate(sanitize(expiry)));
+                let route = (node.clone(), service.clone());
+                report.certificates.insert(route, sanitize(expiry));
             }
             let mut warnings = Vec::from_iter(lines("warning").map(sanitize));
             if has_address {
@@ -194,7 +197,7 @@ impl TrafficControl {
                 warnings.extend(ports.warnings(host, |port| self.machines.connect(host, port)));
             }
             for warning in warnings {
-                on_info(node, service, Fact::Warning(warning));
+                report.add(Severity::Warning, (node, service), &warning);
             }
         }
     }
@@ -221,15 +224,16 @@ impl TrafficControl {
         &self,
         test: &BackendTest,
         retained: &BTreeSet<(NodeName, ServiceName)>,
-        on_info: &mut dyn FnMut(&NodeName, &ServiceName, Fact),
-    ) -> Findings {
+        report: &mut HealthReport,
+    ) -> HealthFailures {
         let (service, via) = (&test.service, &test.drain.via);
         let answers = self.machines.run(
             Operation::BackendHealth(test),
             &test.balancers,
             &self.secrets,
         );
-        let (mut findings, mut listed, mut is_complete) = (Findings::new(), BTreeSet::new(), true);
+        let (mut findings, mut listed, mut is_complete) =
+            (HealthFailures::new(), BTreeSet::new(), true);
         for balancer in test.balancers.iter().map(|balancer| &balancer.node.name) {
             let output = complete(&answers, balancer).unwrap_or_else(|unknown| {
                 is_complete = false;
@@ -238,18 +242,18 @@ impl TrafficControl {
             });
             listed.extend(fields(output, "listed"));
             fields(output, "warning")
-                .for_each(|text| on_info(balancer, via, Fact::Warning(sanitize(text))));
+                .for_each(|text| report.add(Severity::Warning, (balancer, via), text));
             // DNS may still point to a retained balancer. If that is current and cannot reach a server, the server is at fault.
             if !test.requires_listing && retained.contains(&(balancer.clone(), via.clone())) {
                 let causes =
                     fields(output, "down").filter_map(|line| Some(line.split_once(' ')?.1));
                 for cause in causes.chain(fields(output, "idle")) {
-                    on_info(balancer, via, Fact::Warning(sanitize(cause)));
+                    report.add(Severity::Warning, (balancer, via), cause);
                 }
                 continue;
             }
             fields(output, "idle")
-                .for_each(|text| on_info(balancer, via, Fact::NoTraffic(sanitize(text))));
+                .for_each(|text| report.add(Severity::Fault, (balancer, via), text));
             for node in test.members.iter().map(|member| &member.node.name) {
                 if let Some(cause) =
                     fields(output, "down").find_map(|line| fields(line, node.as_str()).next())

@@ -67,6 +67,15 @@ impl Wants {
         }
     }
 
+    /// The part of the server whose keys or messages are counted when the provider leaves them behind.
+    pub(crate) fn counted_part<'a>(&'a self, consumer: &'a ServiceName) -> Option<&'a str> {
+        match self {
+            Self::Redis(_) => Some(KEYSPACE),
+            Self::Rabbitmq(wants) => Some(wants.vhost(consumer)),
+            Self::Postgresql(_) | Self::Mysql(_) | Self::Custom(_) => None,
+        }
+    }
+
     pub(crate) fn sql(&self) -> Option<&SqlWants> {
         match self {
             Self::Postgresql(wants) | Self::Mysql(wants) => Some(wants),
@@ -76,10 +85,6 @@ impl Wants {
 }
 
 impl Provider {
-    pub(crate) fn is_sql(&self) -> bool {
-        matches!(self.without_tls(), Self::Postgresql(_) | Self::Mysql(_))
-    }
-
     /// Whether this is a Redis with `data = true`.
     pub(crate) fn holds_keys(&self) -> bool {
         matches!(self.without_tls(), Self::Redis(redis) if redis.holds_data())
@@ -87,7 +92,7 @@ impl Provider {
 
     /// Whether grid tracks, backs up and moves the server's data.
     pub(crate) fn holds_data(&self) -> bool {
-        self.is_sql() || self.holds_keys()
+        self.traits().has_schemas || self.holds_keys()
     }
 
     /// Whether the provider's machine reaches its server on the default socket.

@@ -227,6 +227,12 @@ pub struct Provides {
 }
 
 impl Service {
+    /// Those of a custom provider, if the service provides nothing.
+    pub(crate) fn traits(&self) -> crate::kinds::Traits {
+        let provides = self.provides.as_ref();
+        provides.map(|it| it.provider.traits()).unwrap_or_default()
+    }
+
     /// The endpoint for consumers, if this is a provider with an explicit `host`.
     #[must_use]
     pub fn declared_endpoint(&self) -> Option<Endpoint> {

@@ -23,7 +23,7 @@ pub(crate) fn apply(
     directory: &Utf8Path,
     problems: &mut Vec<Problem>,
 ) -> Provider {
-    if !kinds::supports_tls(provider.name()) {
+    if !kinds::is_built_in(provider.name()) {
         return provider; // the keys were reported as unknown
     }
     let before = problems.len();

@@ -264,7 +264,7 @@ fn provides(
         }
         return;
     };
-    let rest = table.without(match kinds::supports_tls(&kind.value) {
+    let rest = table.without(match kinds::is_built_in(&kind.value) {
         true => raw::PROVIDES_WITH_TLS,
         false => raw::PROVIDES,
     });

@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 
 use super::SavedArchive;
 use crate::data::{DataError, Result};
-use crate::kinds::KEYSPACE;
+use crate::kinds::DatabaseTraits;
 use crate::mesh::Loaded;
 use crate::types::atomic_file::{replace, sync_parent};
 use crate::types::{MeshName, NodeName, ServiceName};
@@ -131,8 +131,9 @@ impl BackupDirectory {
                 service: service.clone(),
                 name: entry.name.clone(),
                 node: entry.node.clone(),
-                content: match (entry.empty, accepts_empty || entry.name == KEYSPACE) {
+                content: match (entry.empty, accepts_empty) {
                     (false, _) => Content::Present,
+                    _ if DatabaseTraits::of(Some(&entry.name)).may_be_empty => Content::Accepted,
                     (true, false) => Content::Empty,
                     (true, true) => Content::Accepted,
                 },

@@ -3,7 +3,7 @@
 use camino::Utf8Path;
 
 use super::drain::configuration;
-use crate::kinds::Provider;
+use crate::kinds::is_built_in;
 use crate::mesh::{Loaded, Mesh, Service};
 use crate::ops::text::short_list;
 use crate::types::NodeName;
@@ -18,7 +18,7 @@ pub(super) fn without_username(directory: &Utf8Path, loaded: &Loaded) -> Vec<Str
             let entries = options
                 .get("env")
                 .and_then(serde_json::Value::as_object)
-                .filter(|_| options.get("kind").is_some_and(|kind| kind != "custom"));
+                .filter(|_| is_built_in(consumption.wants.name()));
             let has = |entry: &str| {
                 entries.is_some_and(|entries| entries.values().any(|value| value == entry))
             };
@@ -47,11 +47,7 @@ pub(super) fn closed_servers(directory: &Utf8Path, loaded: &Loaded) -> Vec<Strin
         .values()
         .filter(|service| extensions.service(&service.name).setup.is_left_closed);
     let notes = closed.filter_map(|service| {
-        let setting = match service.provides.as_ref()?.provider.name() {
-            "mysql" => "bind-address",
-            "postgresql" => "listen-addresses",
-            _ => return None,
-        };
+        let setting = service.traits().listen_setting?;
         let text = configuration(directory, service).replace('_', "-");
         let is_set = text.lines().any(|line| line.trim_start().starts_with(setting));
         let is_used = mesh.services.values().any(|other| other.consumes.contains_key(&service.name));
@@ -68,7 +64,7 @@ pub(super) fn beyond_loopback(mesh: &Mesh) -> Vec<String> {
     let note = |consumer: &Service, provider: &Service| {
         let endpoint = provider.declared_endpoint()?;
         // A custom provider may have a part on each machine.
-        let is_built_in = !matches!(provider.provides.as_ref()?.provider, Provider::Custom(_));
+        let is_built_in = is_built_in(provider.provides.as_ref()?.provider.name());
         let is_elsewhere = |node: &&NodeName| {
             let own = host(node).filter(|own| !is_loopback(own));
             own.is_some() && provider.nodes.iter().all(|other| host(other) != own)

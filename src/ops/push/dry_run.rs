@@ -9,17 +9,15 @@ use super::{
     Declaration, DryRunStore, Frontend, Notice, Observer, Preparation, Presentation, PushRequest,
     preview, refuse_renamed,
 };
-use crate::compose::firewall::open_brokers;
 use crate::compose::sources::Sources;
 use crate::delivery::{Dispatch, Gate};
-use crate::ops::lint::hazards;
-use crate::ops::persist::{data_left_behind, keys_left};
 use crate::ops::store::{Reading, superseded_by};
 use crate::push::plan::Plan;
 use crate::push::{
     DryRunDispatch, Hooks, Ports, PushError, PushOptions, PushResult, pending_images,
 };
 use crate::store::{MeshStore, SystemRandom};
+use crate::types::FindingKind;
 
 pub(crate) struct DryRun<'a> {
     pub reading: Reading,
@@ -47,15 +45,11 @@ impl<'a> DryRun<'a> {
         let sources = frontend.sources(directory, loaded, &reading.sealed_for);
         sources.preload(loaded, &state.fleet);
         let sources: Arc<dyn Sources> = sources;
-        let warnings = [
-            data_left_behind(loaded, &state.fleet),
-            keys_left(loaded, &state.fleet),
-            open_brokers(mesh, &loaded.extensions(), &state.fleet),
-            pending_images(&state.world(mesh), &loaded.extensions()),
-            hazards(directory, loaded, &sources),
-        ];
-        for warning in warnings.concat() {
-            frontend.notify(Notice::Warning(warning));
+        let mut findings = super::locked::warnings(directory, loaded, state, request, &sources);
+        let images = pending_images(&state.world(mesh), &loaded.extensions());
+        findings.extend(images.into_iter().map(Into::into));
+        for finding in findings {
+            frontend.notify(Notice::Finding(finding));
         }
         Ok(Self {
             options: request.options(mesh, frontend.sender(git), frontend.today())?,
@@ -129,7 +123,7 @@ impl<'a> DryRun<'a> {
             preview(mesh, &self.options, request.deploy_options(), ports, hooks)
         })?;
         for loss in take_over.iter().flat_map(|found| found.losses(mesh)) {
-            frontend.notify(Notice::Warning(loss));
+            frontend.notify(Notice::Finding(FindingKind::Data.warning(loss)));
         }
         Ok(result)
     }

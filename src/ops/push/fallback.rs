@@ -8,6 +8,7 @@ use crate::compose::sources::Sources;
 use crate::ops::store::Writing;
 use crate::push::{PushResult, last_delivery, roll_back_services};
 use crate::store::Store as _;
+use crate::types::FindingKind;
 
 /// Rolls those services back to their versions from before the push of `result`. Returns the push that starts them.
 pub(crate) fn prepare_fallback<F: Frontend>(
@@ -49,7 +50,7 @@ pub(crate) fn prepare_fallback<F: Frontend>(
                 )
             }
         };
-        frontend.notify(Notice::Warning(text));
+        frontend.notify(Notice::Finding(FindingKind::General.warning(text)));
     }
     Ok(request)
 }

@@ -15,7 +15,7 @@ use crate::ops::sources::FsSources;
 use crate::ops::store::{Reading, Writing};
 use crate::push::{Event, Problem, PushError, PushResult};
 use crate::store::{AccessChanges, Entry, LockError, MeshStore, StoreError};
-use crate::types::{NodeName, ServiceName};
+use crate::types::{Finding, NodeName, ServiceName};
 
 /// A declaration with its directory.
 pub(crate) type Declaration = (Utf8PathBuf, Loaded);
@@ -74,7 +74,7 @@ pub(crate) trait Frontend {
 }
 
 pub(crate) enum Notice {
-    Warning(String),
+    Finding(Finding),
     /// A message that needs no action.
     Remark(String),
     /// The changes of recipients that the next push makes.
@@ -91,6 +91,6 @@ pub(crate) struct Presentation<'a> {
 
 pub(crate) struct Observer<'a> {
     pub event: &'a mut dyn FnMut(&Event),
-    pub note: &'a dyn Fn(String),
+    pub note: &'a dyn Fn(Finding),
     pub progress: &'a dyn Fn(DataEvent),
 }

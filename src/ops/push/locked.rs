@@ -3,21 +3,23 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use camino::Utf8Path;
+
 use super::journal::PushLog;
 use super::journaling_store::JournalingStore;
 use super::refusal::refuse_superseded;
 use super::{Declaration, Frontend, Notice, Presentation, Purpose, PushRequest, refuse_renamed};
 use crate::compose::firewall::open_brokers;
 use crate::compose::sources::Sources;
-use crate::mesh::Mesh;
+use crate::mesh::{Loaded, Mesh};
 use crate::ops::lint::hazards;
 use crate::ops::persist::{data_left_behind, keys_left};
 use crate::ops::store::{Writing, record_checkout};
 use crate::ops::swim_keys;
 use crate::push::{Hooks, Named, Ports, PushResult, push_with_hooks};
 use crate::state::sent::Fleet;
-use crate::store::{Store, SystemRandom};
-use crate::types::NodeName;
+use crate::store::{State, Store, SystemRandom};
+use crate::types::{Finding, FindingKind, NodeName};
 
 /// A change to the store that precedes a push, under the same lock.
 pub(crate) type Preparation<'a, E> =
@@ -53,8 +55,8 @@ pub(crate) fn run_push<F: Frontend>(
     let sources = frontend.sources(directory, loaded, &writing.sealed_for);
     sources.preload_into(&mut writing.store, loaded, fleet)?;
     let sources: Arc<dyn Sources> = sources;
-    for warning in warnings(&writing, request, &sources) {
-        frontend.notify(Notice::Warning(warning));
+    for warning in warnings(directory, loaded, &writing.state, request, &sources) {
+        frontend.notify(Notice::Finding(warning));
     }
     prepare(&loaded.mesh, &mut writing.store, &sources)?;
     record_checkout(&mut writing)?;
@@ -86,7 +88,13 @@ pub(crate) fn run_push<F: Frontend>(
             progress: Some(observer.progress),
             ..request.hooks(observer.note, has_small_store)
         };
-        push_with_hooks(mesh, &options, request.deploy_options(), ports, hooks)
+        let result = push_with_hooks(mesh, &options, request.deploy_options(), ports, hooks)?;
+        if mesh.signals.is_some()
+            && let Some(note) = swim_keys::note(mesh, &writing.store.load()?)
+        {
+            (observer.note)(FindingKind::Site.note(note));
+        }
+        Ok(result)
     });
     for note in couriers.fallback_notes() {
         frontend.notify(Notice::Remark(note));
@@ -98,9 +106,6 @@ pub(crate) fn run_push<F: Frontend>(
     let journaled = log.commit(&mut writing.store, entry);
     let result = pushed?;
     journaled?;
-    if let Some(note) = swim_keys::stored_note(mesh, &mut writing.store)? {
-        frontend.notify(Notice::Warning(note));
-    }
     Ok((writing, result))
 }
 
@@ -121,21 +126,31 @@ fn check_declaration<F: Frontend>(
     Ok(())
 }
 
-fn warnings(writing: &Writing, request: &PushRequest, sources: &Arc<dyn Sources>) -> Vec<String> {
-    let mut warnings = hazards(&writing.folder, &writing.loaded, sources);
-    let loaded = &writing.loaded;
-    warnings.extend(keys_left(loaded, &writing.state.fleet));
-    warnings.extend(open_brokers(
-        &loaded.mesh,
-        &loaded.extensions(),
-        &writing.state.fleet,
-    ));
-    let records = writing.state.deployments.data.services.values();
+/// The findings that precede any change.
+pub(super) fn warnings(
+    directory: &Utf8Path,
+    loaded: &Loaded,
+    state: &State,
+    request: &PushRequest,
+    sources: &Arc<dyn Sources>,
+) -> Vec<Finding> {
+    let mut warnings = Vec::new();
+    let mut add = |kind: FindingKind, texts: Vec<String>| {
+        warnings.extend(texts.iter().map(|text| kind.warning(text)));
+    };
+    let (mesh, extensions, fleet) = (&loaded.mesh, loaded.extensions(), &state.fleet);
+    add(
+        FindingKind::Declaration,
+        hazards(directory, loaded, sources),
+    );
+    add(FindingKind::Data, keys_left(loaded, fleet));
+    add(FindingKind::Access, open_brokers(mesh, &extensions, fleet));
+    let records = state.deployments.data.services.values();
     let is_moving = records
         .flat_map(|data| &data.transfer)
         .any(|transfer| transfer.committed.is_some());
     if request.data.moves.is_empty() && !is_moving && request.purpose != Purpose::Fallback {
-        warnings.extend(data_left_behind(&writing.loaded, &writing.state.fleet));
+        add(FindingKind::Data, data_left_behind(loaded, fleet));
     }
     warnings
 }

@@ -9,7 +9,7 @@ use jiff::civil::Date;
 use crate::delivery::{CourierSettings, Gate};
 use crate::mesh::{Mesh, SelectError, Selector, select};
 use crate::push::{DataOptions, DeployOptions, Hooks, Named, PushOptions};
-use crate::types::NodeName;
+use crate::types::{Finding, NodeName};
 
 pub(crate) const DEFAULT_PARALLEL: u16 = 16;
 
@@ -132,7 +132,7 @@ impl PushRequest {
         }
     }
 
-    pub(super) fn hooks<'a>(&self, note: &'a dyn Fn(String), has_small_store: bool) -> Hooks<'a> {
+    pub(super) fn hooks<'a>(&self, note: &'a dyn Fn(Finding), has_small_store: bool) -> Hooks<'a> {
         Hooks {
             note: Some(note),
             data: self.data.clone(),

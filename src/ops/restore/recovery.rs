@@ -19,9 +19,9 @@ use crate::ops::backup::retention::EmptiedPart;
 use crate::ops::data::{DataAccess, DataFailure};
 use crate::ops::text::quoted;
 use crate::push::PushResult;
-use crate::state::data::Finding;
+use crate::state::data::CopyState;
 use crate::store::{Identity, Store};
-use crate::types::ServiceName;
+use crate::types::{Finding, FindingKind, ServiceName};
 
 #[derive(Debug, Default)]
 pub(crate) struct RecoveryReport {
@@ -55,7 +55,7 @@ impl RecoveryReport {
 pub(crate) struct Recovery {
     archives: BTreeMap<ServiceName, Archive>,
     /// One for each part that has become empty.
-    pub notes: Vec<String>,
+    pub notes: Vec<Finding>,
     is_forced: bool,
 }
 
@@ -158,16 +158,14 @@ fn choose_archive(
     }
 }
 
-fn describe_emptied(part: &EmptiedPart, chosen: &Path) -> String {
+fn describe_emptied(part: &EmptiedPart, chosen: &Path) -> Finding {
     let name = &part.service;
     if part.archive == chosen {
-        return format!("{part}, so that backup is used for {name}");
+        return FindingKind::Backup.note(format!("{part}, so that backup is used for {name}"));
     }
-    format!(
-        "warning: {part}; `grid restore {name} {} --only {}` brings that content back",
-        quoted(&part.archive.to_string_lossy()),
-        quoted(&part.name)
-    )
+    let (archive, only) = (quoted(&part.archive.to_string_lossy()), quoted(&part.name));
+    let remedy = format!("`grid restore {name} {archive} --only {only}` brings that content back");
+    FindingKind::Backup.warning(part).with_remedy(remedy)
 }
 
 /// The treatment of one database or path.
@@ -219,12 +217,15 @@ fn is_missing(restore: &Restore<'_>, replacement: &Replacement) -> Result<bool> 
     let awaited = missing(&world, &control.service.name, |copy| {
         copy.database.as_deref() == item.database()
     });
-    let is_refused = awaited
-        .iter()
-        .any(|(copy, _)| matches!(copy.finding_at(place), Finding::Empty | Finding::Outdated));
+    let is_refused = awaited.iter().any(|(copy, _)| {
+        matches!(
+            copy.finding_at(place),
+            CopyState::Empty | CopyState::Outdated
+        )
+    });
     // A queue that has survived may be empty, and must not get its finished jobs back.
     let has_survived = found
         .values()
-        .any(|found| found.has_content || (item.is_keyspace() && found.number.is_some()));
+        .any(|found| found.has_content || (item.traits().may_be_empty && found.number.is_some()));
     Ok(is_refused || !has_survived)
 }

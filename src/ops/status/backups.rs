@@ -10,7 +10,7 @@ use crate::mesh::{Loaded, Service};
 use crate::ops::data::{DataAccess, services_with_data};
 use crate::state::data::{Item, Place};
 use crate::store::{State, Store};
-use crate::types::{NodeName, ServiceName, parallel};
+use crate::types::{FindingKind, NodeName, ServiceName, parallel};
 
 const MAX_PARALLEL_QUERIES: usize = 8;
 
@@ -56,10 +56,10 @@ pub(crate) fn replaced_copies(
     {
         match Inventory::load(store, state, &access.control(service)) {
             Ok(inventory) => inventories.push((service, inventory)),
-            Err(cause) => (access.note)(format!(
-                "failed to list the data of {}: {cause}",
-                service.name
-            )),
+            Err(cause) => {
+                let text = format!("failed to list the data of {}: {cause}", service.name);
+                (access.note)(FindingKind::Data.note(text).of(&service.name));
+            }
         }
     }
     let mut queries = Vec::new();
@@ -79,7 +79,7 @@ pub(crate) fn replaced_copies(
             {
                 control.note_empty_databases(inventory, place, &found);
                 if let Err(DataError::Missing(cause)) = control.refuse_snapshot(inventory, place) {
-                    (access.note)(format!("warning: {cause}"));
+                    (access.note)(FindingKind::Data.warning(cause).of(&service.name));
                 }
             }
             query(access, service, place, &items)
@@ -96,7 +96,7 @@ fn query(
 ) -> Vec<ReplacedCopy> {
     let found = access.control(service).replaced_copies(place, items);
     let found = found
-        .map_err(|error| (access.note)(error.to_string()))
+        .map_err(|error| (access.note)(FindingKind::Data.note(error)))
         .unwrap_or_default();
     let copy = |(location, bytes)| ReplacedCopy {
         service: service.name.clone(),

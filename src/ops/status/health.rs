@@ -1,36 +1,39 @@
 //! The health of services, for `grid status --probe`.
 
-mod sites;
-mod tunnels;
-
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use crate::compose::tunnel::Tunnels;
 use crate::delivery::traffic::TrafficControl;
-use crate::delivery::traffic::health::Fact;
 use crate::delivery::{Couriers, Secrets};
 use crate::mesh::Loaded;
 use crate::ops::exec::targets;
 use crate::push::site_diagnosis::{SiteHealth, diagnose};
-use crate::push::{health_test, probe_logins, visits};
+use crate::push::{HandshakeTest, health_test, probe_logins, visits};
 use crate::store::{Contents, State};
-use crate::types::{Digest, NodeName, ServiceName};
+use crate::types::{Digest, Finding, FindingKind, NodeName, ServiceName, Severity};
 
 /// Long enough for the first health check after a reload of the balancer.
 const BALANCER_SECONDS: u64 = 5;
 
 #[derive(Debug, Clone, Default)]
 pub(crate) struct MachineHealth {
-    /// The cause for each unhealthy service.
-    pub unhealthy: BTreeMap<ServiceName, String>,
+    pub findings: Vec<Finding>,
     /// The expiry of each route's certificate.
     pub certificates: BTreeMap<ServiceName, String>,
-    /// The faults of each route that do not make it unhealthy.
-    pub warnings: BTreeMap<ServiceName, String>,
-    /// The conditions of the machine itself that may lead to a failure.
-    pub machine_warnings: Vec<String>,
     pub site: Option<SiteHealth>,
+}
+
+impl MachineHealth {
+    pub fn faults(&self) -> impl Iterator<Item = &Finding> {
+        let all = self.findings.iter();
+        all.filter(|finding| finding.severity == Severity::Fault)
+    }
+
+    pub fn warnings(&self) -> impl Iterator<Item = &Finding> {
+        let all = self.findings.iter();
+        all.filter(|finding| finding.severity != Severity::Fault)
+    }
 }
 
 pub(crate) fn probe(
@@ -42,90 +45,73 @@ pub(crate) fn probe(
     today: jiff::civil::Date,
     read_contents: impl FnOnce(&BTreeSet<Digest>) -> Contents,
 ) -> BTreeMap<NodeName, MachineHealth> {
-    let world = state.world(&loaded.mesh);
-    let held = |node| {
-        world
-            .machine(node)
-            .services()
-            .map(move |(name, _)| (node.clone(), name.clone()))
-    };
+    let (mesh, extensions) = (&loaded.mesh, &loaded.extensions());
+    let world = state.world(mesh);
+    let held = nodes.iter().flat_map(|node| {
+        let services = world.machine(node).services();
+        services.map(|(name, _)| (node.clone(), name.clone()))
+    });
     let is_reachable = |node: &NodeName| {
-        loaded
-            .mesh
-            .nodes
-            .get(node)
-            .is_some_and(|node| node.hold_in_force(today).is_none())
+        let node = mesh.nodes.get(node);
+        node.is_some_and(|node| node.hold_in_force(today).is_none())
     };
-    let mut test = health_test(
-        &world,
-        &loaded.extensions(),
-        &nodes.iter().flat_map(held).collect(),
-        is_reachable,
-    );
-    test.backends
-        .iter_mut()
-        .for_each(|backend| backend.drain.timeout_seconds = BALANCER_SECONDS);
+    let mut test = health_test(&world, extensions, &held.collect(), is_reachable);
+    for backend in &mut test.backends {
+        backend.drain.timeout_seconds = BALANCER_SECONDS;
+    }
     let control = TrafficControl {
         machines: Arc::new(couriers.clone()),
         secrets,
     };
-    let mut machines = BTreeMap::<NodeName, MachineHealth>::new();
-    let mut record = |node: &NodeName, service: &ServiceName, fact| {
-        let machine = machines.entry(node.clone()).or_default();
-        match fact {
-            Fact::Certificate(expiry) => _ = machine.certificates.insert(service.clone(), expiry),
-            Fact::Warning(text) => append(&mut machine.warnings, service, text),
-            Fact::NoTraffic(cause) => _ = machine.unhealthy.insert(service.clone(), cause),
-        }
-    };
-    let findings = control.test_health_with(&test, &mut record);
+    let report = control.health_report(&test);
+    let (mut findings, mut failures) = (report.findings, report.failures);
     let is_healthy =
-        |node: &NodeName, name: &ServiceName| !findings.contains_key(&(node.clone(), name.clone()));
-    for visit in visits(&loaded.extensions(), &test, is_healthy) {
+        |node: &NodeName, name: &ServiceName| !failures.contains_key(&(node.clone(), name.clone()));
+    for visit in visits(extensions, &test, is_healthy) {
         // The balancer may not be among the probed machines.
         if let Some((problem, server)) = control.visit(&visit).zip(visit.servers.first()) {
-            record(
-                &server.node.name,
-                &visit.route.service,
-                Fact::Warning(problem),
-            );
+            let found = FindingKind::Route.warning(problem);
+            findings.push(found.on(&server.node.name).of(&visit.route.service));
         }
     }
-    for ((node, service), failure) in findings {
-        machines
-            .entry(node)
-            .or_default()
-            .unhealthy
-            .insert(service, failure.cause);
-    }
-    if let Some(found) = Tunnels::of(&world, &loaded.extensions()) {
-        tunnels::probe(
-            &control,
-            &loaded.mesh,
-            &found,
-            nodes,
-            is_reachable,
-            &mut machines,
-        );
-    }
-    let targets = targets(&loaded.mesh, nodes);
-    super::machine::probe(couriers, &targets, &mut machines);
-    let daemons = diagnose(couriers, &loaded.mesh, state, &targets, today);
-    sites::record(&loaded.mesh, daemons, &mut machines);
-    for found in probe_logins(couriers, &world, &loaded.extensions(), nodes, read_contents) {
-        let machine = machines.entry(found.binding.node).or_default();
-        let consumer = found.binding.consumer;
-        match found.is_error {
-            true => append(&mut machine.unhealthy, &consumer, found.text),
-            false => machine
-                .machine_warnings
-                .push(format!("{consumer} {}", found.text)),
+    // The check of the tunnel's service covers its routes and its filter.
+    let is_due = |_, pair: [&NodeName; 2]| pair.into_iter().all(is_reachable);
+    if let Some(tunnels) = Tunnels::of(&world, extensions)
+        && let Some(mut test) = HandshakeTest::of(mesh, &tunnels, is_due)
+    {
+        test.targets.retain(|it| nodes.contains(&it.node.name));
+        for (node, failure) in test.run(&control).failures {
+            if let Some(service) = failure.service.clone() {
+                failures.entry((node, service)).or_insert(failure);
+            }
         }
+    }
+    for ((node, service), failure) in &failures {
+        let found = FindingKind::Health.parse(Severity::Fault, &failure.cause);
+        findings.push(found.on(node).of(service));
+    }
+    let targets = targets(mesh, nodes);
+    findings.extend(super::machine::probe(couriers, &targets));
+    let mut machines = BTreeMap::<NodeName, MachineHealth>::new();
+    if let Some((_, service)) = mesh.site_service() {
+        for (node, site) in diagnose(couriers, mesh, state, &targets, today) {
+            // A failed check has named the fault already.
+            let has_failed = failures.contains_key(&(node.clone(), service.clone()));
+            let mut new = site.findings.clone();
+            new.retain(|found| !has_failed || found.severity != Severity::Fault);
+            findings.extend(new.into_iter().map(|found| found.on(&node).of(&service)));
+            machines.entry(node).or_default().site = Some(site);
+        }
+    }
+    let logins = probe_logins(couriers, &world, extensions, nodes, read_contents);
+    for finding in findings.into_iter().chain(logins) {
+        if let Some(node) = finding.node.clone() {
+            machines.entry(node).or_default().findings.push(finding);
+        }
+    }
+    for ((node, route), expiry) in report.certificates {
+        let machine = machines.entry(node).or_default();
+        machine.certificates.insert(route, expiry);
     }
     machines
-}
-
-fn append(texts: &mut BTreeMap<ServiceName, String>, service: &ServiceName, text: String) {
-    let all = Vec::from_iter(texts.remove(service).into_iter().chain([text]));
-    texts.insert(service.clone(), all.join("; "));
 }

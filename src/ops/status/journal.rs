@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{NodeState, NodeStatus};
+use super::{MachineState, NodeStatus};
 use crate::mesh::Loaded;
 use crate::ops::push::forgotten_in;
 use crate::push::{FenceOwner, fence_owner};
@@ -46,7 +46,7 @@ pub(crate) fn annotate(
     if let Some(push) = running.and_then(|holder| running_push(&records, holder)) {
         for (node, status) in statuses.iter_mut() {
             status.sending =
-                status.state == NodeState::Uncertain && attempt_of(state, node) == Some(push);
+                status.state == MachineState::Uncertain && attempt_of(state, node) == Some(push);
         }
     }
     apply_records(loaded, state, &records, statuses, &mut unexplained);
@@ -77,7 +77,10 @@ fn attempt_of(state: &State, node: &NodeName) -> Option<u64> {
 /// A fenced node may have been forgotten long ago. Pushes to other nodes do not retry an uncertain or rolled-back
 /// node, so its last entry may be old too. A send in progress has no outcome to find.
 fn needs_older_entries(status: &NodeStatus, is_unexplained: bool) -> bool {
-    let has_failed = matches!(status.state, NodeState::Uncertain | NodeState::RolledBack);
+    let has_failed = matches!(
+        status.state,
+        MachineState::Uncertain | MachineState::RolledBack
+    );
     status.fenced.is_some() || has_failed && is_unexplained && !status.sending
 }
 
@@ -108,7 +111,7 @@ fn apply_records(
             if predates_attempt(state, push, node) {
                 continue;
             }
-            if status.state == NodeState::Uncertain {
+            if status.state == MachineState::Uncertain {
                 status.fenced = fenced(loaded, state, push, node, touched);
             }
             let same_declaration = record.entry.declaration == Some(loaded.digest);
@@ -196,7 +199,7 @@ mod tests {
 
     #[test]
     fn older_entries_are_read_only_for_fenced_or_unexplained_nodes() {
-        use NodeState::{Behind, NeverSent, RolledBack, Uncertain, Waits};
+        use MachineState::{Behind, NeverSent, RolledBack, Uncertain, Waits};
         for state in [Uncertain, RolledBack] {
             let mut status = NodeStatus::new(state);
             assert!(needs_older_entries(&status, true), "{state:?}");

@@ -1,17 +1,15 @@
 //! The health of the machines themselves, for `grid status --probe`.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::health::MachineHealth;
 use crate::delivery::invocation::Invocation;
 use crate::delivery::{Couriers, Secrets, Target, sanitize};
 use crate::shell_library;
 use crate::types::shell::ShellScript;
-use crate::types::{NodeName, ServiceName};
+use crate::types::{Finding, FindingKind, ServiceName, Severity};
 
 const TIMEOUT: Duration = Duration::from_secs(60);
-const MAX_WARNINGS: usize = 32;
+const MAX_FINDINGS: usize = 1024;
 
 fn invocation(target: &Target) -> Invocation {
     let mut script = ShellScript::default();
@@ -25,40 +23,32 @@ fn invocation(target: &Target) -> Invocation {
     Invocation::of(&script, TIMEOUT)
 }
 
-/// Adds the findings of machine.sh to `machines`. A service that has failed its check keeps that cause too.
-pub(super) fn probe(
-    couriers: &Couriers,
-    targets: &[Target],
-    machines: &mut BTreeMap<NodeName, MachineHealth>,
-) {
+pub(super) fn probe(couriers: &Couriers, targets: &[Target]) -> Vec<Finding> {
+    let mut findings = Vec::new();
     let answers = Invocation::run_all(couriers, targets, &Secrets::default(), |target| {
         target.node.is_observed().then(|| invocation(target))
     });
     for (node, answer) in answers {
-        let health = machines.entry(node).or_default();
         let cause = match answer {
             Ok(output) if output.lines().any(|line| line == "end") => {
-                output.lines().for_each(|line| record(health, line));
-                health.machine_warnings.truncate(MAX_WARNINGS);
+                let found = output.lines().filter_map(parse).take(MAX_FINDINGS);
+                findings.extend(found.map(|finding| finding.on(&node)));
                 continue;
             }
             Ok(_) => "the answer is incomplete".to_owned(),
             Err(error) => error.cause,
         };
         let warning = format!("failed to read the machine's health: {cause}");
-        health.machine_warnings.push(warning);
+        findings.push(FindingKind::Machine.warning(warning).on(&node));
     }
+    findings
 }
 
-fn record(health: &mut MachineHealth, line: &str) {
+fn parse(line: &str) -> Option<Finding> {
     if let Some(text) = line.strip_prefix("warning ") {
-        health.machine_warnings.push(sanitize(text));
-    } else if let Some(finding) = line.strip_prefix("unhealthy ")
-        && let Some((name, cause)) = finding.split_once(' ')
-        && let Ok(service) = ServiceName::new(name)
-    {
-        let earlier = health.unhealthy.remove(&service);
-        let causes = Vec::from_iter(earlier.into_iter().chain([sanitize(cause)]));
-        health.unhealthy.insert(service, causes.join("; "));
+        return Some(FindingKind::Machine.parse(Severity::Warning, &sanitize(text)));
     }
+    let (name, cause) = line.strip_prefix("unhealthy ")?.split_once(' ')?;
+    let found = FindingKind::Machine.parse(Severity::Fault, &sanitize(cause));
+    Some(found.of(&ServiceName::new(name).ok()?))
 }

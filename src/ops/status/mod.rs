@@ -6,21 +6,27 @@ mod journal;
 mod machine;
 pub(crate) mod overview;
 pub(crate) mod probe;
+mod report;
+pub(crate) mod verdict;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::civil::Date;
 
 pub(crate) use self::journal::{Fenced, LastPush, annotate};
+pub(crate) use self::report::{StatusReport, StatusRequest};
+use self::verdict::ProbeView;
 use crate::compose::rules::identities;
 use crate::compose::rules::identities::IdentityStatus;
 use crate::compose::rules::predecessors::is_only_retained;
 use crate::compose::rules::services::{Kept, Wait};
 use crate::compose::tunnel::Tunnels;
 use crate::compose::{Composer, World};
+use crate::delivery::inspect::{MachineSetAside, RuntimeStatus};
 use crate::mesh::Mesh;
+use crate::ops::processes::ProcessStatus;
 use crate::provision::{Need, ProvisionId};
-use crate::push::problems::{OpenProblem, ProblemKind, open_problems};
+use crate::push::problems::{ProblemKind, open_problems};
 use crate::push::{
     Blocker, Named, Reason, RolloutStatus, Survey, blockers, locked_out, owes, pending_lockouts,
     report, rollout_statuses, still_granted, survey,
@@ -29,23 +35,69 @@ use crate::state::health::FailedChecks;
 use crate::store::State;
 use crate::types::{NodeName, ServiceName};
 
-/// A node's overall state. The first variant that applies wins.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) enum NodeState {
+/// The state of a machine.
+#[derive(
+    Debug,
+    Clone,
+    Copy,
+    Default,
+    PartialEq,
+    Eq,
+    PartialOrd,
+    Ord,
+    serde::Serialize,
+    schemars::JsonSchema,
+)]
+#[serde(rename_all = "kebab-case")]
+pub enum MachineState {
+    /// The machine was removed from the declaration.
     Undeclared,
+    /// The machine is on hold.
     OnHold,
+    /// The outcome of the last send is unknown.
     Uncertain,
+    /// The desired release was rolled back and has not changed since.
     RolledBack,
+    /// The machine has never been sent a release.
     NeverSent,
+    /// The deployed release differs from the desired one.
     Behind,
+    /// All remaining changes are waiting on other machines.
     Waits,
+    /// The machine is up to date.
     #[default]
     Current,
 }
 
+impl MachineState {
+    /// The label in text output.
+    #[must_use]
+    pub const fn word(self) -> &'static str {
+        match self {
+            Self::Undeclared => "undeclared",
+            Self::OnHold => "on hold",
+            Self::Uncertain => "uncertain",
+            Self::RolledBack => "rolled back",
+            Self::NeverSent => "never sent",
+            Self::Behind => "behind",
+            Self::Waits => "waits",
+            Self::Current => "current",
+        }
+    }
+
+    /// Whether this state alone makes `--exit-code` fail.
+    #[must_use]
+    pub const fn is_to_be_mended(self) -> bool {
+        matches!(
+            self,
+            Self::Uncertain | Self::RolledBack | Self::NeverSent | Self::Behind | Self::Waits
+        )
+    }
+}
+
 #[derive(Default)]
 pub(crate) struct NodeStatus {
-    pub state: NodeState,
+    pub state: MachineState,
     pub reasons: Vec<Reason>,
     /// Waiting services, with the blockers of each provider they wait for.
     pub waits: BTreeMap<ServiceName, (Wait, BTreeMap<ServiceName, BTreeSet<Blocker>>)>,
@@ -76,10 +128,16 @@ pub(crate) struct NodeStatus {
     pub drained: BTreeMap<ServiceName, BTreeSet<NodeName>>,
     /// How to fix a node that cannot be composed, as a clause.
     pub remedy: Option<String>,
+    /// This field and the following ones are the results of a probe.
+    pub probe: Option<ProbeView>,
+    pub set_aside: Option<MachineSetAside>,
+    pub processes: Vec<ProcessStatus>,
+    pub runtimes: Vec<RuntimeStatus>,
+    pub health: health::MachineHealth,
 }
 
 impl NodeStatus {
-    fn new(state: NodeState) -> Self {
+    fn new(state: MachineState) -> Self {
         Self {
             state,
             ..Self::default()
@@ -87,29 +145,27 @@ impl NodeStatus {
     }
 
     /// Whether the node has the right release but failed its last verification.
-    pub fn is_unhealthy(&self) -> bool {
-        !self.failed_checks.is_no() && matches!(self.state, NodeState::Current | NodeState::Waits)
+    pub fn has_failed_checks(&self) -> bool {
+        !self.failed_checks.is_no()
+            && matches!(self.state, MachineState::Current | MachineState::Waits)
     }
 
     pub fn needs_push(&self) -> bool {
-        !matches!(
-            self.state,
-            NodeState::Undeclared | NodeState::OnHold | NodeState::Current
-        )
+        self.state.is_to_be_mended()
+    }
+
+    pub fn is_unhealthy(&self) -> bool {
+        self.health.faults().next().is_some()
+            || self.processes.iter().any(|it| !it.state.is_healthy())
+    }
+
+    pub fn needs_attention(&self) -> bool {
+        let has_failed_probe = self.probe.as_ref().is_some_and(|probe| !probe.is_well());
+        !self.is_only_retained && (self.has_problem || self.is_unhealthy() || has_failed_probe)
     }
 }
 
-pub(crate) struct Evaluation {
-    pub nodes: BTreeMap<NodeName, NodeStatus>,
-    pub rollouts: BTreeMap<ServiceName, RolloutStatus>,
-    pub problems: Vec<OpenProblem>,
-    /// The pairs that `encrypt` has yet to cover.
-    pub clear_pairs: Vec<[NodeName; 2]>,
-    /// The next steps for retained balancers and former addresses.
-    pub balancer_notes: Vec<String>,
-}
-
-impl Evaluation {
+impl StatusReport {
     /// Drops the rollouts and problems that concern only other machines. Problems with data concern all.
     pub fn select(&mut self, mesh: &Mesh, selected: &BTreeSet<NodeName>) {
         let runs_there = |name: &ServiceName| {
@@ -117,6 +173,7 @@ impl Evaluation {
                 .get(name)
                 .is_some_and(|service| !service.nodes.is_disjoint(selected))
         };
+        self.nodes.retain(|node, _| selected.contains(node));
         self.rollouts.retain(|name, _| runs_there(name));
         self.clear_pairs
             .retain(|pair| pair.iter().any(|node| selected.contains(node)));
@@ -130,12 +187,19 @@ impl Evaluation {
 }
 
 /// Evaluates all nodes together, because a consumer can be blocked by any other node.
-pub(crate) fn evaluate(composer: &Composer, mesh: &Mesh, state: &State, today: Date) -> Evaluation {
+pub(crate) fn evaluate(
+    composer: &Composer,
+    mesh: &Mesh,
+    state: &State,
+    today: Date,
+) -> StatusReport {
     let extensions = composer.extensions();
     let deployments = super::layout::tracked(mesh, &extensions, state);
     let world = state.world(mesh).with_deployments(&deployments);
-    let mut balancer_notes = crate::push::retained::notes(&world, &extensions);
-    balancer_notes.extend(crate::push::addresses::notes(&world, &extensions));
+    let mut notes = crate::push::pending_images(&world, &extensions);
+    notes.extend(crate::push::retained::notes(&world, &extensions));
+    let mut findings = Vec::from_iter(notes.into_iter().map(Into::into));
+    findings.extend(crate::push::addresses::notes(&world, &extensions));
     let mut survey = survey(composer, &world);
     for node in renewals_due(&world, today) {
         if let Some(summary) = survey.get_mut(&node) {
@@ -152,12 +216,13 @@ pub(crate) fn evaluate(composer: &Composer, mesh: &Mesh, state: &State, today: D
             status.has_problem = true;
         }
     }
-    Evaluation {
+    StatusReport {
         nodes,
         rollouts: report.rollouts,
         clear_pairs,
         problems,
-        balancer_notes,
+        findings,
+        ..StatusReport::default()
     }
 }
 
@@ -181,19 +246,19 @@ fn node_statuses(world: World<'_>, survey: Survey, today: Date) -> BTreeMap<Node
         let rolled_back = summary.is_rolled_back;
         let (waits, revoked) = (summary.waits, summary.revoked);
         let state = if on_hold {
-            NodeState::OnHold
+            MachineState::OnHold
         } else if summary.reasons.contains(&Reason::Uncertain) {
-            NodeState::Uncertain
+            MachineState::Uncertain
         } else if is_behind && rolled_back {
-            NodeState::RolledBack
+            MachineState::RolledBack
         } else if is_behind && never_sent {
-            NodeState::NeverSent
+            MachineState::NeverSent
         } else if is_behind {
-            NodeState::Behind
+            MachineState::Behind
         } else if !waits.is_empty() {
-            NodeState::Waits
+            MachineState::Waits
         } else {
-            NodeState::Current
+            MachineState::Current
         };
         let status = NodeStatus {
             reasons: summary.reasons,
@@ -232,7 +297,7 @@ fn node_statuses(world: World<'_>, survey: Survey, today: Date) -> BTreeMap<Node
                     .declarable()
                     .map(|name| (name.clone(), users(name)))
                     .collect(),
-                ..NodeStatus::new(NodeState::Undeclared)
+                ..NodeStatus::new(MachineState::Undeclared)
             };
             found.insert(node.clone(), status);
         }
@@ -278,7 +343,7 @@ fn add_blockers(world: &World<'_>, today: Date, found: &mut BTreeMap<NodeName, N
         .collect();
     let rolled_back: BTreeSet<NodeName> = found
         .iter()
-        .filter(|(_, status)| status.state == NodeState::RolledBack)
+        .filter(|(_, status)| status.state == MachineState::RolledBack)
         .map(|(node, _)| node.clone())
         .collect();
     for status in found.values_mut() {

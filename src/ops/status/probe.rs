@@ -1,73 +1,124 @@
-//! Classifies the result of probing a machine.
+//! `grid status --probe`: compares each machine's files with the last release sent, tests its services, and repairs nothing.
 
-use crate::delivery::ProbeResult;
-use crate::push::FenceOwner;
-use crate::state::sent::Machine;
-use crate::types::{Digest, Token};
+use std::collections::BTreeSet;
+use std::sync::Arc;
 
-/// How a machine compares with its record.
-pub(crate) enum Finding {
-    Known,
-    /// A send is in progress, so the files were not checked.
-    Busy,
-    Drifted {
-        /// `None` if `current` points to the expected release.
-        current: Option<CurrentLink>,
-        differing: u64,
-        files: Vec<String>,
-    },
-    OtherToken {
-        held: Token,
-        owner: FenceOwner,
-    },
-    Empty,
+use super::backups::replaced_copies;
+use super::verdict::{ProbeView, classify};
+use super::{MachineState, StatusReport, StatusRequest, health};
+use crate::delivery::inspect::{Inspection, MachineSetAside, ProbeDetails};
+use crate::delivery::{
+    Answer, Couriers, Failure, ProbeResult, QueryMode, QueryRequest, Secrets, Target,
+};
+use crate::mesh::Mesh;
+use crate::ops::data::DataAccess;
+use crate::ops::{exec, processes};
+use crate::push::fence_owner;
+use crate::state::Release;
+use crate::store::{State, Store as _};
+use crate::types::{FindingKind, NodeName};
+
+const UNREDACTED: &str = "the cause is not shown, because a secret to redact cannot be read";
+
+/// A machine, the release to compare its files with, and the further work.
+pub(crate) type Probe = (NodeName, Option<Arc<Release>>, Inspection);
+
+/// Inspects declared machines in parallel.
+pub(crate) fn inspect(
+    couriers: &Couriers,
+    mesh: &Mesh,
+    probes: impl IntoIterator<Item = Probe>,
+    on_result: &mut impl FnMut(&NodeName, Result<ProbeResult, Failure>, ProbeDetails),
+) {
+    let queries = probes.into_iter().filter_map(|(node, sent, inspection)| {
+        let query = QueryRequest {
+            manner: QueryMode::Look(sent),
+            target: Target {
+                mesh: mesh.name.clone(),
+                node: Arc::new(mesh.nodes.get(&node)?.clone()),
+            },
+            secrets: Secrets::default(),
+        };
+        Some((query, inspection))
+    });
+    let queries = queries.collect();
+    couriers.inspect(queries, &mut |node, answer, details| match answer {
+        Answer::Seen(result) => on_result(node, Ok(result), details),
+        Answer::Unknown(failure) => on_result(node, Err(failure), details),
+        // A probe never produces these answers.
+        Answer::KeptBack | Answer::Holds(_) => {}
+    });
 }
 
-/// An unexpected state of `current`.
-pub(crate) enum CurrentLink {
-    Missing,
-    Other(Digest),
-    /// Carries a description of the file that replaced the link.
-    Replaced(String),
+fn release<'a>(state: &'a State, node: &NodeName) -> Option<&'a Arc<Release>> {
+    Some(&state.fleet.get(node)?.sent.as_ref()?.manifest)
 }
 
-/// Compares a probe result with the machine's stored record.
-pub(crate) fn classify(
-    machine: &Machine,
-    result: ProbeResult,
-    owner_of: impl FnOnce(&Token) -> FenceOwner,
-) -> Finding {
-    let attempted = machine.attempt.as_ref().map(|attempt| attempt.token);
-    match result.token {
-        held if held == machine.token => {}
-        // The unresolved send finished or is in progress; only a push can resolve it.
-        held if held.is_some() && held == attempted => return Finding::Known,
-        // The node was moved back to a former location.
-        Some(held) if machine.took(&held) => return Finding::Known,
-        Some(held) => {
-            return Finding::OtherToken {
-                owner: owner_of(&held),
-                held,
-            };
+impl StatusReport {
+    pub(super) fn probe<E>(
+        &mut self,
+        request: &StatusRequest<'_, E>,
+        access: &DataAccess<'_>,
+    ) -> Result<(), E> {
+        let (couriers, loaded, state) = (&access.couriers, access.loaded, &request.reading.state);
+        let (mesh, today, open_store) = (&loaded.mesh, request.today, request.open_store);
+        let nodes = self.compare_files(couriers, mesh, state);
+        let (secrets, unreadable) = exec::secrets(mesh, state, &*access.sources);
+        // The probe names each binding whose values are missing.
+        let try_read = |digests: &_| open_store().ok()?.contents(digests).ok();
+        let read = |digests: &_| try_read(digests).unwrap_or_default();
+        let machines = health::probe(couriers, secrets, loaded, state, &nodes, today, read);
+        for (node, mut found) in machines {
+            for finding in found.findings.iter_mut().filter(|_| !unreadable.is_empty()) {
+                if matches!(finding.kind, FindingKind::Health | FindingKind::Route) {
+                    (finding.message, finding.remedy) = (UNREDACTED.to_owned(), None);
+                }
+            }
+            self.nodes.entry(node).and_modify(|it| it.health = found);
         }
-        None => return Finding::Empty,
+        let targets = exec::targets(mesh, &nodes).into_iter();
+        let held = targets.filter_map(|it| release(state, &it.node.name).map(|sent| (it, &**sent)));
+        for (node, found) in processes::probe(couriers, &mesh.name, &Vec::from_iter(held)) {
+            self.nodes.entry(node).and_modify(|it| it.processes = found);
+        }
+        if !nodes.is_empty() && !state.deployments.data.services.is_empty() {
+            self.replaced = replaced_copies(access, &mut open_store()?, state, &nodes);
+        }
+        let notes = couriers.fallback_notes().into_iter();
+        self.findings.extend(notes.map(Into::into));
+        Ok(())
     }
-    if result.busy {
-        return Finding::Busy;
-    }
-    let sent = machine.sent.as_ref().map(|sent| sent.manifest.digest());
-    let current = match (result.odd, result.current) {
-        (Some(description), _) => Some(CurrentLink::Replaced(description)),
-        (None, current) if current == sent || machine.attempt.is_some() => None,
-        (None, Some(other)) => Some(CurrentLink::Other(other)),
-        (None, None) => Some(CurrentLink::Missing),
-    };
-    if current.is_none() && result.differing == 0 {
-        return Finding::Known;
-    }
-    Finding::Drifted {
-        current,
-        differing: result.differing,
-        files: result.differs,
+
+    /// Returns the machines that have this store's release, and no send in progress.
+    fn compare_files(
+        &mut self,
+        couriers: &Couriers,
+        mesh: &Mesh,
+        state: &State,
+    ) -> BTreeSet<NodeName> {
+        let (mut probes, mut reached) = (Vec::new(), BTreeSet::new());
+        for (node, status) in &self.nodes {
+            if status.state != MachineState::OnHold {
+                let sent = release(state, node).cloned();
+                probes.push((node.clone(), sent, Inspection::Status));
+            }
+        }
+        inspect(couriers, mesh, probes, &mut |node, result, mut details| {
+            let machine = state.fleet.get(node).cloned().unwrap_or_default();
+            let owner = |it: &_| fence_owner(state, state.push.saturating_add(1), node, Some(it));
+            let found = match result {
+                Ok(result) => classify(&machine, result, owner),
+                Err(failure) => ProbeView::Unreached(failure.into()),
+            };
+            if matches!(found, ProbeView::Known | ProbeView::Drifted(_)) {
+                reached.insert(node.clone());
+            }
+            if let Some(status) = self.nodes.get_mut(node) {
+                status.probe = Some(found);
+                status.set_aside = MachineSetAside::take(&mut details);
+                status.runtimes = details.runtimes;
+            }
+        });
+        reached
     }
 }

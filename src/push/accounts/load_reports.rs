@@ -12,7 +12,7 @@ use crate::push::run::Run;
 use crate::state::data::ServiceData;
 use crate::state::manifest::{Grant, Grants, Step};
 use crate::store::State;
-use crate::types::{NodeName, ServiceName};
+use crate::types::{Finding, FindingKind, NodeName, ServiceName, Severity};
 
 /// Limits the notes and failures that are kept for one machine.
 const MAX_REPORTS: usize = 100;
@@ -53,6 +53,8 @@ pub(in crate::push) struct LoadReports {
     /// Every note so far, of which the first `shown` were passed on. Several rounds may repeat a note.
     notes: Vec<String>,
     shown: usize,
+    /// Those among them that the summary repeats.
+    pub warnings: Vec<Finding>,
     /// The partial loads of the last send, if its release is active.
     pub failure: Option<Failure>,
 }
@@ -84,6 +86,9 @@ impl LoadReports {
                 let note = format!("{service}: {text}");
                 if self.notes.len() < MAX_REPORTS && !self.notes.contains(&note) {
                     self.notes.push(note);
+                    let found = FindingKind::Data.parse(Severity::Note, text).of(service);
+                    self.warnings
+                        .extend((found.severity != Severity::Note).then_some(found));
                 }
             }
             (LoadReport::Failed(accounts, text), Some(load)) => {

@@ -10,6 +10,7 @@ use crate::mesh::Node;
 use crate::push::planner::Planner;
 use crate::state::data::{Item, Place, ServiceData};
 use crate::store::StoreError;
+use crate::types::FindingKind;
 
 impl Planner<'_> {
     /// The live copies whose machine is declared with another address or root, and the other machines with a new address.
@@ -94,10 +95,10 @@ impl DataSteps<'_, '_> {
         if let Err(error) =
             self.act(|control, _| record_clones(control, step, disks?, &items, &mut data))?
         {
-            inputs.note(format!(
-                "warning: if {} is a clone, it may lack the last writes to {name}: {error}",
-                step.new
-            ));
+            let new = &step.new;
+            let text =
+                format!("if {new} is a clone, it may lack the last writes to {name}: {error}");
+            inputs.note(FindingKind::Data.warning(text).of(name));
         }
         self.store(data)
     }

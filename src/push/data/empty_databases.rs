@@ -3,7 +3,7 @@
 use crate::data::empty_databases::empty_database_note;
 use crate::push::run::Run;
 use crate::state::data::Place;
-use crate::types::ServiceName;
+use crate::types::{FindingKind, ServiceName};
 
 impl Run<'_> {
     /// Must follow an inspection of `place`.
@@ -21,7 +21,7 @@ impl Run<'_> {
                     && !copy.has_content
                     && let Some(text) = empty_database_note(&self.state, provider, copy, consumer)
                 {
-                    self.inputs.note(format!("warning: {text}"));
+                    self.inputs.note(FindingKind::Data.warning(text).of(name));
                 }
             }
         }

@@ -9,7 +9,7 @@ use crate::data::decision::{Candidate, Decision, Inspection, Usage};
 use crate::data::tracking::databases;
 use crate::data::{Observations, tracking};
 use crate::push::rollout::migrations::repeat_migration;
-use crate::state::data::{Finding, FormerCopy, Item, LiveCopy, Place, ServiceData};
+use crate::state::data::{CopyState, FormerCopy, Item, LiveCopy, Place, ServiceData};
 use crate::state::manifest::Grant;
 use crate::store::StoreError;
 
@@ -125,15 +125,15 @@ impl DataSteps<'_, '_> {
         let Candidate { copy, place, .. } = *candidate;
         let decision = match candidate.decide() {
             Decision::UseIfSourceIsEmpty if self.is_empty(copy, items)? => Decision::Use,
-            Decision::UseIfSourceIsEmpty => Decision::Wait(Finding::Empty),
+            Decision::UseIfSourceIsEmpty => Decision::Wait(CopyState::Empty),
             Decision::Accept => self.accept(candidate, items)?,
             decision => decision,
         };
         match decision {
             Decision::Use | Decision::Accept => {
-                self.progress.rounds.has_released |= copy.finding_at(place) != Finding::Usable
+                self.progress.rounds.has_released |= copy.finding_at(place) != CopyState::Usable
             }
-            Decision::Wait(Finding::Empty)
+            Decision::Wait(CopyState::Empty)
                 if candidate.lacks_database() && candidate.usage == Usage::Installed =>
             {
                 self.create_for_operator(copy, place, items)?;
@@ -141,7 +141,7 @@ impl DataSteps<'_, '_> {
             _ => {}
         }
         if matches!(candidate.inspection, Inspection::Assumed(_))
-            && copy.finding_at(place) == Finding::Unknown
+            && copy.finding_at(place) == CopyState::Unknown
         {
             let subject = copy.describe(self.name);
             self.inputs.note_once(format!(
@@ -202,7 +202,7 @@ impl DataSteps<'_, '_> {
             && let Err(error) = self.act(|control, _| control.reopen(place, items, tag))?
         {
             self.inputs.note_once(error.to_string());
-            return Ok(Decision::Wait(Finding::Outdated));
+            return Ok(Decision::Wait(CopyState::Outdated));
         }
         if copy.database.is_some() && candidate.usage == Usage::InUse {
             self.set_up_again(copy, candidate.place)?;
@@ -210,7 +210,11 @@ impl DataSteps<'_, '_> {
         if copy.database.is_none() {
             repeat_migration(self.inputs, self.state, self.name)?;
         }
-        for grant in self.grants_of(copy).iter().filter(|_| !copy.is_keyspace()) {
+        for grant in self
+            .grants_of(copy)
+            .iter()
+            .filter(|_| copy.traits().has_schema)
+        {
             repeat_migration(self.inputs, self.state, &grant.consumer)?;
         }
         Ok(Decision::Accept)

@@ -6,6 +6,7 @@ use crate::data::left_behind::{self, LeftBehind, declared_servers};
 use crate::data::stamps::Disks;
 use crate::push::planner::Planner;
 use crate::store::StoreError;
+use crate::types::FindingKind;
 
 impl Planner<'_> {
     pub fn first_counts(&self) -> Vec<CountLeftBehind> {
@@ -95,10 +96,10 @@ impl DataSteps<'_, '_> {
                 && let Ok(count @ 1..) =
                     self.act(|control, _| control.count(&place, &left.items))?
             {
-                inputs.note_once(format!(
-                    "warning: {name} finds {} from earlier on {place}, so stale jobs may run",
-                    left.amount(count)
-                ));
+                let amount = left.amount(count);
+                let text =
+                    format!("{name} finds {amount} from earlier on {place}, so stale jobs may run");
+                inputs.note_once(FindingKind::Data.warning(text).of(name).on(&place.node));
             }
         }
         Ok(())

@@ -19,7 +19,7 @@ use crate::push::handover::steps::{RequireBalancers, TestRoutes};
 use crate::push::health::selection::Subjects;
 use crate::push::planner::Planner;
 use crate::push::step::{Step, Steps};
-use crate::state::data::{Finding, Place, ServiceData};
+use crate::state::data::{CopyState, Place, ServiceData};
 use crate::types::{NodeName, ServiceName};
 
 impl<'a> Planner<'a> {
@@ -193,7 +193,7 @@ impl<'a> Planner<'a> {
                 let (to, _) = copy
                     .destination
                     .as_ref()
-                    .filter(|(_, finding)| *finding != Finding::Usable)?;
+                    .filter(|(_, finding)| *finding != CopyState::Usable)?;
                 Some(copy.place.former_name.is_some() && copy.place.node == to.node)
             })
             .peekable();

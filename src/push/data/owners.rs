@@ -3,9 +3,9 @@
 use crate::compose::World;
 use crate::data::Observations;
 use crate::data::tracking::{databases, writes};
-use crate::kinds::{KEYSPACE, Owner};
+use crate::kinds::{DatabaseTraits, Owner};
 use crate::state::manifest::Grant;
-use crate::types::ServiceName;
+use crate::types::{Finding, FindingKind, ServiceName};
 
 pub(super) fn is_existing(grant: &Grant) -> bool {
     grant.wants.sql().is_some_and(|wants| wants.is_existing())
@@ -15,7 +15,7 @@ pub(super) fn ownership_notes(
     world: &World<'_>,
     provider: &ServiceName,
     found: &Observations,
-) -> Vec<String> {
+) -> Vec<Finding> {
     let own = Owner {
         mesh: &world.mesh.name,
         provider,
@@ -29,18 +29,18 @@ pub(super) fn ownership_notes(
     notes.collect()
 }
 
-fn note(own: Owner<'_>, database: &str, owner: &str, grants: &[Grant]) -> Option<String> {
+fn note(own: Owner<'_>, database: &str, owner: &str, grants: &[Grant]) -> Option<Finding> {
     let grant = grants.first().filter(|_| owner != own.mark())?;
-    if database == KEYSPACE {
-        return Some(format!(
-            "warning: {} shares its server with {owner}, so backups and moves leave it out; each application needs a `database` of its own there",
+    if DatabaseTraits::of(Some(database)).is_whole_server {
+        return Some(FindingKind::Backup.warning(format!(
+            "{} shares its server with {owner}, so backups and moves leave it out; each application needs a `database` of its own there",
             own.provider
-        ));
+        )));
     }
     let (consumer, mesh) = (&grant.consumer, own.mesh);
     let subject = format!("database {database} on {}", own.provider);
     let remedy = format!("give {consumer} its own with `database = \"{mesh}_{database}\"`");
-    Some(match (owner, grants.iter().any(is_existing)) {
+    let text = match (owner, grants.iter().any(is_existing)) {
         ("none", true) => return None,
         ("none", false) => {
             format!("no mesh created {subject}: set `existing = true` to use it, or {remedy}")
@@ -57,5 +57,6 @@ fn note(own: Owner<'_>, database: &str, owner: &str, grants: &[Grant]) -> Option
             )
         }
         (_, false) => format!("{subject} belongs to {owner}: {remedy}"),
-    })
+    };
+    Some(FindingKind::Access.note(text).of(consumer))
 }

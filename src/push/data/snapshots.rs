@@ -15,7 +15,7 @@ use crate::push::stored_state::StoredState;
 use crate::state::data::{LiveCopy, Place};
 use crate::state::sent::Fleet;
 use crate::store::{State, StoreError};
-use crate::types::{NodeName, ServiceName};
+use crate::types::{FindingKind, NodeName, ServiceName};
 
 /// Records the migrations that `node` may have lost by returning from the push `from` to the push `to`.
 pub(in crate::push) fn record_snapshot(
@@ -77,7 +77,7 @@ impl DataSteps<'_, '_> {
             return Ok(());
         }
         if let Err(error) = self.act(|control, _| control.stamp_migration(place, push))? {
-            self.inputs.note(format!("warning: {error}"));
+            self.inputs.note(FindingKind::Data.warning(error).of(name));
             return Ok(());
         }
         self.state.edit_data(|records| {

@@ -7,9 +7,8 @@ use crate::compose::firewall::Rules;
 use crate::compose::replacements::domains::{marker, route_files};
 use crate::compose::rules::data::{awaited, is_data_server};
 use crate::compose::rules::serving::{MARKER_PREFIX, has_acknowledged};
-use crate::mesh::extensions::setup::Server;
 use crate::mesh::{Extensions, Node, Service};
-use crate::types::is_loopback;
+use crate::types::{Finding, FindingKind, is_loopback};
 
 /// The domains of one route, whose records may point to a former address of `node`.
 struct DnsChange<'a> {
@@ -34,7 +33,7 @@ impl DnsChange<'_> {
         self.site.nodes.iter().any(serves) && self.balancers.iter().all(has_route)
     }
 
-    fn note(&self, world: &World<'_>) -> String {
+    fn note(&self, world: &World<'_>) -> Finding {
         let (node, old, site) = (&self.node.name, self.old, &self.site.name);
         let domains = self.domains.join(", ");
         let address = |node: &&Node| match world.machine(&node.name).has_earlier_address() {
@@ -43,18 +42,18 @@ impl DnsChange<'_> {
         };
         let new = Vec::from_iter(self.balancers.iter().map(address)).join(" and ");
         if self.is_due(world) {
-            return format!(
-                "warning: point the DNS record of {domains} to {new}: the balancer at {old} gets no updates, and cannot \
+            return FindingKind::Route.warning(format!(
+                "point the DNS record of {domains} to {new}: the balancer at {old} gets no updates, and cannot \
                  reach moved data. To keep it serving until DNS has changed, declare {old} as another machine, add that \
                  to `web.on`, and push it with `--take-over`"
-            );
+            ));
         }
-        format!(
+        FindingKind::Route.note(format!(
             "{}the DNS record of {domains} must change from {old} to {new} as soon as {site} is served there. To keep \
              the old balancer serving until DNS has changed, leave {node} at {old}, and declare the new host as another \
              machine",
             condition(world, self.node)
-        )
+        ))
     }
 }
 
@@ -123,7 +122,7 @@ fn is_admitted_by_address(world: &World<'_>, extensions: &Extensions, client: &N
     let lists_clients = |provider| {
         let listener = extensions.service(provider).setup.listener.as_ref();
         let endpoint = world.mesh.endpoint(provider);
-        listener.is_some_and(|one| one.server == Server::Postgresql && one.networks.is_empty())
+        listener.is_some_and(|one| one.server.admits_by_address && one.networks.is_empty())
             && endpoint.is_some_and(|endpoint| !is_loopback(&endpoint.host))
     };
     let services = world.machine(&client.name).services();
@@ -134,28 +133,29 @@ fn is_admitted_by_address(world: &World<'_>, extensions: &Extensions, client: &N
 }
 
 /// The consequences of new addresses, which precede the first send.
-pub(in crate::push) fn advance_notes(world: &World<'_>, extensions: &Extensions) -> Vec<String> {
+pub(in crate::push) fn advance_notes(world: &World<'_>, extensions: &Extensions) -> Vec<Finding> {
     let changes = dns_changes(world, extensions);
     let pending = changes.iter().filter(|change| !change.is_due(world));
     let nodes = world.mesh.nodes.values();
     nodes
         .flat_map(|node| uncopied_data(world, extensions, node))
+        .map(|text| FindingKind::Data.note(text))
         .chain(pending.map(|change| change.note(world)))
         .collect()
 }
 
 /// The next steps, until `grid forget --left-behind`.
-pub(crate) fn notes(world: &World<'_>, extensions: &Extensions) -> BTreeSet<String> {
+pub(crate) fn notes(world: &World<'_>, extensions: &Extensions) -> BTreeSet<Finding> {
     let changes = dns_changes(world, extensions);
     let mut notes = BTreeSet::from_iter(changes.iter().map(|change| change.note(world)));
     for (name, node) in &world.mesh.nodes {
         let earlier = Vec::from_iter(world.machine(name).earlier_addresses()).join(" and ");
         if !earlier.is_empty() && is_admitted_by_address(world, extensions, node) {
-            notes.insert(format!(
+            notes.insert(FindingKind::Access.note(format!(
                 "{name} is still admitted from {earlier}; once it connects only from {}, run \
                  `grid forget {name} --left-behind` and push",
                 node.host()
-            ));
+            )));
         }
     }
     notes

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use super::scope::Scope;
 use super::selection::{Subjects, is_retained};
 use super::steps::Watch;
-use crate::delivery::traffic::health::{Fact, Findings, HealthTest};
+use crate::delivery::traffic::health::{HealthFailures, HealthTest};
 use crate::delivery::{FailedStep, Failure, failure};
 use crate::push::inputs::Inputs;
 use crate::push::progress::Progress;
@@ -19,7 +19,7 @@ use crate::push::run::Run;
 use crate::push::stored_state::StoredState;
 use crate::state::deployment::{Halt, RestartHalt};
 use crate::store::StoreError;
-use crate::types::{NodeName, ServiceName};
+use crate::types::{NodeName, ServiceName, Severity};
 
 /// The pause between the tests of a soak. A process counts as unhealthy for twice as long after a crash.
 const SOAK_INTERVAL: Duration = Duration::from_secs(5);
@@ -104,7 +104,7 @@ impl HealthTests<'_, '_> {
         }
     }
 
-    fn halt_unhealthy(&mut self, watch: &Watch, findings: &Findings) {
+    fn halt_unhealthy(&mut self, watch: &Watch, findings: &HealthFailures) {
         let name = &watch.service;
         // A test that could not run says nothing about the version.
         let Some(((node, _), failure)) = findings
@@ -172,16 +172,13 @@ impl HealthTests<'_, '_> {
 
     pub fn final_test(&mut self, subjects: &Subjects, test: &HealthTest) -> Result<(), StoreError> {
         self.state.before_contact()?;
-        let mut findings = self.inputs.traffic_control(self.state).test_health_with(
-            test,
-            &mut |node, via, fact| match fact {
-                Fact::NoTraffic(cause) => self.inputs.note(format!("{via} on {node}: {cause}")),
-                Fact::Warning(text) => self
-                    .inputs
-                    .note_once(format!("warning: {via} on {node}: {text}")),
-                Fact::Certificate(_) => {}
-            },
-        );
+        let report = self.inputs.traffic_control(self.state).health_report(test);
+        for mut finding in report.findings {
+            // The operator has taken the servers out, which does not fail a push.
+            finding.severity = Severity::Warning;
+            self.inputs.note_once(finding.with_subject());
+        }
+        let mut findings = report.failures;
         for subject @ (node, name) in subjects
             .iter()
             .filter(|(node, _)| !self.inputs.is_on_hold(node))
@@ -216,7 +213,7 @@ impl HealthTests<'_, '_> {
         self.record_findings(findings)
     }
 
-    pub fn record_findings(&mut self, mut findings: Findings) -> Result<(), StoreError> {
+    pub fn record_findings(&mut self, mut findings: HealthFailures) -> Result<(), StoreError> {
         let push = self.state.push;
         for (node, name) in findings.keys() {
             self.state

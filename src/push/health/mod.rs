@@ -7,11 +7,11 @@ pub(super) mod selection;
 pub(super) mod steps;
 
 use self::selection::Subjects;
-use crate::delivery::traffic::health::Findings;
+use crate::delivery::traffic::health::HealthFailures;
 
 #[derive(Debug, Default)]
 pub(super) struct HealthProgress {
-    pub unhealthy: Findings,
+    pub unhealthy: HealthFailures,
     /// The services whose check has passed since the last batch began.
     pub checked: Subjects,
     /// The services with `web` that a send to the machine changes, or whose route it changes.

@@ -10,7 +10,7 @@ use crate::delivery::traffic::visit::Visit;
 use crate::push::plan::ActionKind;
 use crate::push::run::Run;
 use crate::push::step::{Description, Step, StepKey, StepResult};
-use crate::types::{NodeName, ServiceName};
+use crate::types::{FindingKind, NodeName, ServiceName};
 
 /// The test of a service's earlier waves.
 pub(in crate::push) struct Watch {
@@ -89,8 +89,8 @@ impl Step for VisitSites {
                     run.inputs.note(line);
                 }
                 let name = &visit.route.service;
-                run.inputs
-                    .note(format!("warning: {name} is deployed, but {problem}"));
+                let text = format!("{name} is deployed, but {problem}");
+                run.inputs.note(FindingKind::Route.warning(text).of(name));
             }
         }
         Ok(())

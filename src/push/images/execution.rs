@@ -16,7 +16,7 @@ use crate::push::report::{Failures, Problem};
 use crate::push::rounds::batch::Send;
 use crate::push::stored_state::StoredState;
 use crate::store::StoreError;
-use crate::types::{Digest, NodeName, Secret, SecretName, ServiceName, parallel};
+use crate::types::{Digest, FindingKind, NodeName, Secret, SecretName, ServiceName, parallel};
 
 const PARALLEL_TRANSFERS: usize = 8;
 
@@ -144,11 +144,11 @@ pub(in crate::push) fn locate(
 
 /// Only the declared image can be built again, and the service runs nowhere until it has one.
 fn end_rollback(inputs: &Inputs<'_>, state: &mut StoredState<'_>, name: &ServiceName, id: Digest) {
-    inputs.note(format!(
-        "warning: {name} returns to its declared version, because neither this computer nor a machine has the image {} \
+    inputs.note(FindingKind::General.warning(format!(
+        "{name} returns to its declared version, because neither this computer nor a machine has the image {} \
          of its rollback; to run the earlier code, revert it and push",
         id.short()
-    ));
+    )).of(name));
     state.edit_deployment(name, |deployment| {
         // A rollback ends once the declared version differs from this one.
         if let Some(rollback) = &mut deployment.rollback {

@@ -6,23 +6,12 @@ use crate::kinds::Endpoint;
 use crate::login::LoginErrorKind;
 use crate::mesh::{Extensions, Mesh, Service};
 use crate::state::health::BindingId;
-use crate::types::{NodeName, is_loopback};
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Severity {
-    Note,
-    Warning,
-    Error,
-}
+use crate::types::{Finding, FindingKind, NodeName, Severity, is_loopback};
 
 #[derive(Debug, Clone)]
 pub(super) struct Explanation {
-    id: BindingId,
     pub kind: LoginErrorKind,
-    pub severity: Severity,
-    /// Follows the consumer's name.
-    cause: String,
-    remedy: Option<String>,
+    pub finding: Finding,
 }
 
 impl Explanation {
@@ -39,9 +28,9 @@ impl Explanation {
         let (severity, verb) = match error.kind {
             LoginErrorKind::Untested => (Severity::Note, "has an untested login to"),
             LoginErrorKind::Unverified => (Severity::Warning, "has an untested login to"),
-            LoginErrorKind::ReadOnly => (Severity::Error, "cannot write to"),
-            kind if !kind.is_of_connection() => (Severity::Error, "cannot log in to"),
-            _ if is_run_by_grid => (Severity::Error, "cannot connect to"),
+            LoginErrorKind::ReadOnly => (Severity::Fault, "cannot write to"),
+            kind if !kind.is_of_connection() => (Severity::Fault, "cannot log in to"),
+            _ if is_run_by_grid => (Severity::Fault, "cannot connect to"),
             _ => (Severity::Warning, "cannot connect to"),
         };
         let endpoint = outcome.endpoint.as_ref();
@@ -61,47 +50,31 @@ impl Explanation {
                 "; if the client itself connects, set `test_login = false` in its `consumes`",
             );
         }
+        let (provider, place) = (&id.provider, place.unwrap_or_default());
+        let cause = format!("{verb} {provider}{place}: {}", error.message);
+        let finding = FindingKind::Login.with(severity, cause);
         Some(Self {
-            id: id.clone(),
             kind: error.kind,
-            severity,
-            cause: format!(
-                "{verb} {}{}: {}",
-                id.provider,
-                place.unwrap_or_default(),
-                error.message
-            ),
-            remedy,
+            finding: finding.on(&id.node).of(&id.consumer).with_remedy(remedy),
         })
     }
 
-    pub fn text(&self) -> String {
-        match &self.remedy {
-            Some(remedy) => format!("{}; {remedy}", self.cause),
-            None => self.cause.clone(),
-        }
+    pub fn is_fault(&self) -> bool {
+        self.finding.severity == Severity::Fault
     }
 
     /// For a finding that fails no machine.
-    pub fn note(&self) -> String {
-        let label = if self.severity == Severity::Note {
-            ""
-        } else {
-            "warning: "
-        };
-        format!(
-            "{label}{} on {} {}",
-            self.id.consumer,
-            self.id.node,
-            self.text()
-        )
+    pub fn note(&self) -> Finding {
+        let mut finding = self.finding.clone().with_subject();
+        finding.severity = finding.severity.max(Severity::Warning);
+        finding
     }
 
     pub fn failure(&self) -> Failure {
         Failure {
-            service: Some(self.id.consumer.clone()),
-            hint: self.remedy.clone(),
-            ..failure(FailedStep::Check, &self.cause)
+            service: self.finding.service.clone(),
+            hint: self.finding.remedy.clone(),
+            ..failure(FailedStep::Check, &self.finding.message)
         }
     }
 }

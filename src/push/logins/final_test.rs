@@ -3,11 +3,11 @@
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::explanation::{Explanation, Severity};
+use super::explanation::Explanation;
 use super::subject::{Subject, held_on, is_testable};
 use crate::compose::World;
 use crate::delivery::Dispatch;
-use crate::delivery::traffic::health::Findings;
+use crate::delivery::traffic::health::HealthFailures;
 use crate::login::LoginErrorKind;
 use crate::push::health::scope::Scope;
 use crate::push::planner::Planner;
@@ -124,7 +124,7 @@ impl Step for TestLogins {
         for (id, outcome) in run.log_in(&self.held)? {
             match Explanation::of(run.inputs.mesh, &run.inputs.extensions, &id, &outcome) {
                 None => _ = self.passed.insert(id),
-                Some(found) if found.severity == Severity::Error => _ = refused.insert(id, found),
+                Some(found) if found.is_fault() => _ = refused.insert(id, found),
                 Some(found) => {
                     run.inputs.note(found.note());
                     settled.insert(id);
@@ -216,7 +216,7 @@ fn record_refusals(
     run: &mut Run<'_>,
     refused: BTreeMap<BindingId, Explanation>,
 ) -> Result<(), StoreError> {
-    let mut findings = Findings::new();
+    let mut findings = HealthFailures::new();
     // A machine's report has only one failure.
     let mut reported = BTreeSet::from_iter(run.progress.failed.keys().cloned());
     reported.extend(

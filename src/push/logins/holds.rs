@@ -115,8 +115,10 @@ impl Planner<'_> {
         let Some(old) = change.old else {
             return false;
         };
+        // A rollback ends an outage, so it must not wait for a provider.
         let is_rolling_back = self.rolls_back(consumer, old, &send.bundle.manifest);
         let data = &world.deployments.data.services;
+        // After a restore, the running version may not fit the data.
         let is_restored = old.again != new.again
             || data
                 .values()
@@ -128,12 +130,15 @@ impl Planner<'_> {
                     .get(name)
                     .is_some_and(|now| now.nodes != before.nodes)
         });
+        // The old binding leads to a former copy, or the consumer stays stopped until this send.
         let is_moved = follows_data
             || uses_closed_database(world, consumer, node)
             || is_stopped_by_move(world, consumer, consumer, node);
+        // A consumer that is held back keeps all of its bindings, also one that a cut has closed.
         let is_urgent =
             has_closed_account(world, consumer, old) || is_rolling_back || is_restored || is_moved;
         is_testable(self.mesh, self.extensions, &change.id)
+            // With `wait = false`, the account need not exist yet.
             && !new.unwaited.contains(provider)
             && !is_urgent
     }

@@ -1,6 +1,6 @@
 //! Tests the connections of the services that a move stops, before its pause. The new server may lack their accounts.
 
-use super::explanation::{Explanation, Severity};
+use super::explanation::Explanation;
 use super::subject::{Subject, is_testable};
 use crate::compose::World;
 use crate::compose::rules::serving::has_acknowledged;
@@ -96,9 +96,7 @@ impl Step for TestConnections {
                     }
                     _ => true,
                 });
-            let is_blocking = found
-                .as_ref()
-                .is_some_and(|found| found.severity == Severity::Error);
+            let is_blocking = found.as_ref().is_some_and(Explanation::is_fault);
             match found {
                 Some(found) if is_blocking => {
                     let problem = Problem::Refused(found.failure().of_new_binding());

@@ -2,21 +2,14 @@
 
 use std::collections::BTreeSet;
 
-use super::explanation::{Explanation, Severity};
+use super::explanation::Explanation;
 use super::strangers::StrangerLogins;
 use super::subject::{Subject, held_on, is_testable, log_in, stored_values};
 use crate::compose::World;
 use crate::delivery::traffic::Machines;
 use crate::mesh::Extensions;
-use crate::state::health::BindingId;
 use crate::store::Contents;
-use crate::types::{Digest, NodeName};
-
-pub(crate) struct LoginFinding {
-    pub binding: BindingId,
-    pub is_error: bool,
-    pub text: String,
-}
+use crate::types::{Digest, Finding, NodeName};
 
 /// Logs in with every binding on `nodes`. `read` gets the values of outdated bindings from the store.
 pub(crate) fn probe_logins(
@@ -25,7 +18,7 @@ pub(crate) fn probe_logins(
     extensions: &Extensions,
     nodes: &BTreeSet<NodeName>,
     read: impl FnOnce(&BTreeSet<Digest>) -> Contents,
-) -> Vec<LoginFinding> {
+) -> Vec<Finding> {
     let held = nodes.iter().flat_map(|node| held_on(world, node));
     let testable = held.filter(|id| is_testable(world.mesh, extensions, id));
     let mut subjects = Vec::from_iter(testable.filter_map(|id| Subject::held(world, &id)));
@@ -41,25 +34,10 @@ pub(crate) fn probe_logins(
     } else {
         read(&wanted)
     };
-    let finding = |(binding, outcome)| {
-        let found = Explanation::of(world.mesh, extensions, &binding, &outcome)?;
-        Some(LoginFinding {
-            binding,
-            is_error: found.severity == Severity::Error,
-            text: found.text(),
-        })
-    };
-    let outcomes = log_in(machines, world.mesh, extensions, &subjects, &stored);
-    let strangers = StrangerLogins::on(world, extensions, nodes);
-    let open = strangers.run(machines, world.mesh).into_iter();
-    let open = open.map(|(id, text)| LoginFinding {
-        binding: id.clone(),
-        is_error: false,
-        text,
-    });
-    outcomes
-        .into_iter()
-        .filter_map(finding)
-        .chain(open)
-        .collect()
+    let mut findings = StrangerLogins::on(world, extensions, nodes).run(machines, world.mesh);
+    for (id, outcome) in log_in(machines, world.mesh, extensions, &subjects, &stored) {
+        let found = Explanation::of(world.mesh, extensions, &id, &outcome);
+        findings.extend(found.map(|found| found.finding));
+    }
+    findings
 }

@@ -13,7 +13,7 @@ use crate::push::report::plan::ActionKind;
 use crate::push::run::Run;
 use crate::push::step::{Description, Step, StepKey, StepResult};
 use crate::state::health::BindingId;
-use crate::types::{NodeName, ServiceName};
+use crate::types::{Finding, FindingKind, NodeName, ServiceName};
 
 const TEST_ACCESS: ActionKind = ActionKind {
     name: "test-access",
@@ -55,7 +55,7 @@ impl StrangerLogins {
     }
 
     /// A warning for each server that has admitted its login.
-    pub fn run(&self, machines: &dyn Machines, mesh: &Mesh) -> Vec<(&BindingId, String)> {
+    pub fn run(&self, machines: &dyn Machines, mesh: &Mesh) -> Vec<Finding> {
         let logins = self.0.iter().map(|it| (&it.id, Ok(it.login.clone())));
         let mut admitted = attempt(machines, mesh, logins.collect());
         admitted.retain(|_, outcome| match &outcome.result {
@@ -64,11 +64,11 @@ impl StrangerLogins {
         });
         let open = self.0.iter().filter(|it| admitted.contains_key(&it.id));
         open.map(|Server { id, login, remedy }| {
-            let user = &login.username;
-            (
-                id,
-                format!("admits every local user as `{user}`; once no client needs that, {remedy}"),
-            )
+            let text = format!("admits every local user as `{}`", login.username);
+            let found = FindingKind::Access.warning(text).on(&id.node);
+            found
+                .of(&id.provider)
+                .with_remedy(format!("once no client needs that, {remedy}"))
         })
         .collect()
     }
@@ -102,9 +102,8 @@ impl Step for StrangerLogins {
             return Ok(());
         }
         run.state.before_contact()?;
-        for (id, text) in self.run(machines, run.inputs.mesh) {
-            run.inputs
-                .note(format!("warning: {} on {} {text}", id.provider, id.node));
+        for finding in self.run(machines, run.inputs.mesh) {
+            run.inputs.note(finding.with_subject());
         }
         Ok(())
     }

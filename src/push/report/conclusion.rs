@@ -14,7 +14,7 @@ use crate::push::handover::{addresses, retained};
 use crate::push::inputs::Inputs;
 use crate::push::progress::Progress;
 use crate::push::rollout::status::final_statuses;
-use crate::types::{NodeName, ServiceName};
+use crate::types::{FindingKind, NodeName, ServiceName};
 
 #[derive(Debug, Clone)]
 pub(crate) struct PushResult {
@@ -62,12 +62,17 @@ pub(in crate::push) fn conclude(
     left: &BTreeSet<NodeName>,
 ) -> PushResult {
     let world = state.scheduled_world(inputs.mesh);
+    for (node, reports) in &progress.accounts.load_reports {
+        for warning in &reports.warnings {
+            inputs.note(warning.clone().on(node).with_subject());
+        }
+    }
     for accounts in state
         .fleet
         .keys()
         .flat_map(|node| open_accounts(&world, node))
     {
-        inputs.note(accounts.to_string());
+        inputs.note(FindingKind::Access.note(accounts));
     }
     if let Some(note) = clear_pairs_note(&Tunnels::clear_pairs(&world, &inputs.extensions)) {
         inputs.note(note);

@@ -91,7 +91,7 @@ pub(in crate::push) fn note_skipped_migrations(inputs: &Inputs<'_>, state: &Stat
             .flat_map(|service| service.consumes.keys());
         let is_inspected = providers
             .filter_map(|provider| inputs.mesh.services.get(provider)?.provides.as_ref())
-            .any(|provides| provides.provider.is_sql());
+            .any(|provides| provides.provider.traits().has_schemas);
         if !is_inspected
             && state
                 .fleet

@@ -15,7 +15,7 @@ use crate::mesh::{Mesh, Node, Signals};
 use crate::signals::faults::{Diagnostics, FaultKind};
 use crate::store::State;
 use crate::types::text::short_list;
-use crate::types::{NodeName, SignalMode};
+use crate::types::{Finding, FindingKind, NodeName, Severity, SignalMode};
 
 /// A working daemon writes its overlay at least every 5 s.
 const MAX_OVERLAY_AGE_SECONDS: i64 = 30;
@@ -40,49 +40,16 @@ pub(crate) struct SiteHealth {
     #[schemars(with = "Option<String>")]
     pub ingest: Option<Reason>,
     /// The faults and warnings.
-    pub findings: Vec<SiteFinding>,
+    pub findings: Vec<Finding>,
     /// False if no daemon has written a status.
     #[serde(skip)]
     pub(super) has_started: bool,
 }
 
-/// A problem of a site.
-#[derive(Debug, Clone, Serialize, schemars::JsonSchema)]
-pub(crate) struct SiteFinding {
-    /// Only a fault makes the site unhealthy.
-    pub severity: Severity,
-    /// The problem and its cause.
-    pub message: String,
-}
-
-/// The weight of a site's problem.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, schemars::JsonSchema)]
-#[serde(rename_all = "kebab-case")]
-pub(crate) enum Severity {
-    /// A lasting failure.
-    Fault,
-    /// A recent failure, a likely mistake, or a file that cannot be read.
-    Warning,
-    /// An unreached peer that is on hold, is not deployed yet, or may be starting.
-    Expected,
-}
-
 impl SiteHealth {
-    /// The messages of all faults, in one line.
-    pub fn fault_summary(&self) -> Option<String> {
-        let faults = self
-            .findings
-            .iter()
-            .filter(|finding| finding.severity == Severity::Fault);
-        let messages = Vec::from_iter(faults.map(|finding| finding.message.as_str()));
-        (!messages.is_empty()).then(|| messages.join("; "))
-    }
-
     fn add(&mut self, severity: Severity, message: &str) {
-        self.findings.push(SiteFinding {
-            severity,
-            message: sanitize(message),
-        });
+        let found = FindingKind::Site.with(severity, sanitize(message));
+        self.findings.push(found);
     }
 
     fn without_status(error: &StatusError) -> Self {

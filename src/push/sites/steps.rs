@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::diagnosis::{Severity, diagnose, has_daemon};
+use super::diagnosis::{diagnose, has_daemon};
 use crate::delivery::site_daemon::DaemonAction;
 use crate::delivery::traffic::Operation;
 use crate::delivery::{Dispatch, FailedStep, Secrets, Target, failure};
@@ -12,7 +12,7 @@ use crate::push::planner::Planner;
 use crate::push::run::Run;
 use crate::push::step::{Description, Step, StepKey, StepResult};
 use crate::types::text::short_list;
-use crate::types::{AbsolutePath, NodeName, ServiceName};
+use crate::types::{AbsolutePath, FindingKind, NodeName, ServiceName, Severity};
 
 const RESTART: ActionKind = ActionKind {
     name: "restart-site-daemons",
@@ -152,7 +152,8 @@ impl Step for ReadDaemons {
             }
         }
         for (message, nodes) in sites {
-            inputs.note(format!("warning: site on {}: {message}", short_list(nodes)));
+            let text = format!("site on {}: {message}", short_list(nodes));
+            inputs.note(FindingKind::Site.warning(text));
         }
         Ok(())
     }

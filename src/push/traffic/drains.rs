@@ -16,7 +16,7 @@ use crate::push::run::Run;
 use crate::push::stored_state::StoredState;
 use crate::state::drains::{OpenDrain, OpenDrains};
 use crate::store::StoreError;
-use crate::types::{NodeName, ServiceName};
+use crate::types::{FindingKind, NodeName, ServiceName};
 
 fn find(drains: &OpenDrains, node: &NodeName, service: &ServiceName) -> Option<OpenDrain> {
     drains.get(node)?.get(service).cloned()
@@ -280,7 +280,10 @@ impl Drains<'_, '_> {
                     if is_retained(self.inputs.mesh, &self.inputs.extensions, &balancer, via) =>
                 {
                     let cause = error.cause;
-                    self.inputs.note_once(format!("warning: failed to return {node} to the retained {via} on {balancer}: {cause}"));
+                    let text = format!(
+                        "failed to return {node} to the retained {via} on {balancer}: {cause}"
+                    );
+                    self.inputs.note_once(FindingKind::Route.warning(text));
                 }
                 Err(error) => {
                     let cause = error.cause;

@@ -16,7 +16,7 @@ use crate::push::planner::Planner;
 use crate::state::data::Place;
 use crate::state::manifest::ServiceManifest;
 use crate::store::StoreError;
-use crate::types::{NodeName, ServiceName};
+use crate::types::{Finding, FindingKind, NodeName, ServiceName};
 
 /// One running instance whose requests wait during a pause.
 pub(in crate::push) struct RequestHold {
@@ -107,7 +107,7 @@ impl Planner<'_> {
 impl RequestHold {
     /// Holds new requests, and waits for the open ones. Returns warnings: the operator may have stopped the site
     /// already, so a failure does not stop the move.
-    pub fn begin(&self, control: &TrafficControl) -> Vec<String> {
+    pub fn begin(&self, control: &TrafficControl) -> Vec<Finding> {
         let member = Member {
             service: &self.service,
             machine: &self.machine,
@@ -117,17 +117,12 @@ impl RequestHold {
         let mut busy = self.balancers.clone();
         busy.retain(|balancer| matches!(answers.get(&balancer.node.name), Some(Ok(false))));
         control.await_requests(member, &busy);
-        let failures = answers
-            .into_iter()
-            .filter_map(|(node, answer)| Some((node, answer.err()?.cause)));
-        failures
-            .map(|(node, cause)| {
-                format!(
-                    "warning: failed to hold the requests for {} on {node}: {cause}",
-                    self.service
-                )
-            })
-            .collect()
+        let failures = answers.into_iter().filter_map(|(node, answer)| {
+            let (name, cause) = (&self.service, answer.err()?.cause);
+            let text = format!("failed to hold the requests for {name} on {node}: {cause}");
+            Some(FindingKind::Route.warning(text).of(name).on(&node))
+        });
+        failures.collect()
     }
 }
 

@@ -46,6 +46,7 @@ refusals() {
   read_only on
   probe 6
   says "cannot write to db"
+  probe_finds login "cannot write to db"
   read_only off
   seen "a deleted account failed every push until its repair, and the probe found a read-only server"
 }
@@ -141,7 +142,7 @@ outages() {
   rmdir "$SERVER/dump.rdb"
   server_stop "$SERVER"
   grid 0 push borealis
-  says "warning: shop on borealis cannot connect to db at 127.0.0.1:$PORT: connection refused"
+  says "warning: shop on borealis: cannot connect to db at 127.0.0.1:$PORT: connection refused"
   start
   seen "a server without connections or a disk was an error, and a stopped one a warning for a foreign process"
 }
@@ -216,7 +217,7 @@ END
   disable_account bed.blog.1
   echo 'files = [{ path = "code", content = "2" }]' >>"$MESH/mesh.toml"
   grid 4 push atlas
-  says "blog on atlas cannot log in to db"
+  says "blog on atlas: cannot log in to db"
   grid 0 push atlas --resume
   seen "lost accounts returned before a migration on the server's own machine"
 }

@@ -137,6 +137,7 @@ deployed_server() {
   grid 0 push old
   says "admits every local user"
   expect OK as_nobody old 'redis-cli SET old:app:job queued'
+  probe_finds access "admits every local user"
   grid 0 status --probe --exit-code
   read -ra step <<<"$(sed -n 's/.*every local user.* run `grid \(exec [^`]*\)` and `grid push old`.*/\1/p' "$OUT")"
   grid 0 "${step[@]}"

@@ -149,7 +149,7 @@ consumes = ["db"]
 END
   edit_mesh "s/^address = .*/address = \"$(address ca)\"\nport = 2222/"
   grid 0 push --all
-  says "warning: app on box cannot connect to db at $(address ca):5432: timed out"
+  says "warning: app on box: cannot connect to db at $(address ca):5432: timed out"
   says 'set `host = "127.0.0.1"` in `provides` of db'
   grid 0 push --behind
   silent "cannot connect"
@@ -157,7 +157,7 @@ END
   printf '[services.worker]\nnode = "ca"\nconsumes = ["db"]\ncheck = ["false"]\nlimits.check = "1s"\n' >>"$MESH/mesh.toml"
   add_machine ca
   grid 4 push --all
-  says "warning: worker on ca cannot connect to db"
+  says "warning: worker on ca: cannot connect to db"
   says "in a private network, or admit ca to port 5432 in the cloud's firewall"
   at ca nft delete table inet cloud
   at ca systemd-run --quiet socat TCP-LISTEN:5432,fork,reuseaddr "TCP:$(address box):5432"

@@ -162,6 +162,16 @@ grid() {
 says() { grep -qF -- "$1" "$OUT" || fail "the output does not say: $1"; }
 matches() { grep -qE -- "$1" "$OUT" || fail "the output does not match: $1"; }
 silent() { ! grep -qF -- "$1" "$OUT" || fail "the output says: $1"; }
+probe_finds() { # KIND TEXT
+  local format
+  grid 0 status --probe --format prometheus
+  matches "^grid_status_findings.*kind=\"$1\""
+  for format in --format=plain --format=overview --json; do
+    grid 0 status --probe $format
+    [[ $(tr -s ' \n' ' ' <"$OUT") = *"$2"* ]] || fail "$format does not say: $2"
+  done
+  says "\"kind\": \"$1\""
+}
 probes_are_healthy() { grid 0 status --probe && ! grep -q unhealthy "$OUT"; }
 is() {
   local wanted=$1

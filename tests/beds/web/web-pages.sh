@@ -52,6 +52,7 @@ says "no such table: users"
 silent correct-horse
 grid 0 status --probe --exit-code
 says "warning: app: $problem"
+probe_finds route "$problem"
 seen "without the key, a broken home page is a warning with the journal"
 
 for status in 400 421; do

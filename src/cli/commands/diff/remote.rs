@@ -15,7 +15,7 @@ use crate::delivery::{FailedStep, Failure, ProbeResult, failure};
 use crate::ops::diff::remote::{KnownSecrets, edits, maskable_paths};
 use crate::ops::diff::{FileDiff, known_secrets};
 use crate::ops::exec;
-use crate::ops::status::probe::classify;
+use crate::ops::status::verdict::classify;
 use crate::push::fence_owner;
 use crate::types::NodeName;
 
@@ -116,7 +116,7 @@ fn notes(
     let finding = classify(&machine, result, |held| {
         fence_owner(state, next, node, Some(held))
     });
-    match ProbeView::from(finding) {
+    match finding {
         ProbeView::Known | ProbeView::Drifted(DriftView { current: None, .. }) => {}
         probe => notes.push(describe_probe(&probe, true)),
     }

@@ -28,6 +28,7 @@ use crate::ops::store::ownership;
 use crate::ops::text::quoted;
 use crate::push::Event;
 use crate::store::{Change, Export, MeshStore, State, Store as _, StoreError};
+use crate::types::FindingKind;
 
 pub(super) fn run(context: &mut Context, path: &Path, arguments: &Arguments) -> crate::cli::Result {
     let (_, loaded) = context.load()?;
@@ -41,13 +42,13 @@ pub(super) fn run(context: &mut Context, path: &Path, arguments: &Arguments) -> 
     let recovery = Recovery::open(&directory, &emptied, &context.identity()?, arguments.force)
         .map_err(CommandError::failed)?;
     let skipped = passed_over.iter().map(|path| {
-        format!(
-            "{} is newer, but incomplete, so it is not used",
-            path.display()
-        )
+        let path = path.display();
+        FindingKind::Backup.note(format!(
+            "{path} is newer, but incomplete, so it is not used"
+        ))
     });
     for note in skipped.chain(recovery.notes.iter().cloned()) {
-        context.ui.note(&Line::note(note));
+        context.ui.report(note);
     }
     let statement = format!(
         "this pushes to every machine of {}, and restores the missing data from {}",
@@ -170,7 +171,7 @@ fn conclude(
     }
     for name in &report.kept {
         let file = quoted(&directory.archive(name).to_string_lossy());
-        context.ui.note(&Line::note(format!(
+        context.ui.report(FindingKind::Backup.note(format!(
             "{name} keeps the live data that it has; `grid restore {name} {file}` replaces it"
         )));
     }
@@ -187,6 +188,7 @@ fn conclude(
             message: problem.message,
         }));
         let view = RestoreView {
+            findings: context.ui.findings(),
             directory: Some(directory.path.clone()),
             archives: report.archives,
             kept: report.kept,

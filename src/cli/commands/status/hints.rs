@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{MeshStatus, Row, left_behind, previous_location};
+use super::{NodeStatus, StatusReport, left_behind, previous_location};
 use crate::cli::commands::kept;
 use crate::cli::context::{Context, Reading, superseded_hint};
 use crate::cli::hints::fences::fences;
@@ -13,23 +13,13 @@ use crate::cli::view::{CurrentView, DriftView, MachineState, ProbeView};
 use crate::compose::rules::identities::needs_authority;
 use crate::compose::rules::services::revoked_accounts;
 use crate::mesh::{FileContent, FilePath, Mesh};
-use crate::ops::push::{previous_name, rename_warning};
+use crate::ops::push::previous_name;
 use crate::store::Touch;
-use crate::types::NodeName;
+use crate::types::{FindingKind, NodeName};
 
-pub(super) fn print(
-    context: &mut Context,
-    reading: &Reading,
-    rows: &BTreeMap<NodeName, Row>,
-    overall: &MeshStatus,
-) {
-    let mesh = &reading.loaded.mesh;
-    rollouts::hints(&overall.rollouts, |_| None).for_each(|hint| context.ui.hint(&hint));
-    let renamed = previous_name(mesh, &reading.state.fleet);
-    if let Some((old, nodes)) = &renamed {
-        let warning = rename_warning(mesh, old, nodes);
-        context.ui.note(&Line::note(warning));
-    }
+pub(super) fn print(context: &mut Context, reading: &Reading, report: &StatusReport) {
+    let (mesh, rows) = (&reading.loaded.mesh, &report.nodes);
+    rollouts::hints(&report.rollouts, |_| None).for_each(|hint| context.ui.hint(&hint));
     let authorities = reading.state.identities.authorities();
     if let Some(newest) = authorities.newest()
         // Cheap test first: the next one visits every machine.
@@ -39,32 +29,29 @@ pub(super) fn print(
         let expiry = phrases::authority_expiry(newest, context.today);
         context.ui.note(&Line::note(expiry));
     }
-    if let Some(warning) = crate::ops::swim_keys::note(mesh, &reading.state) {
-        context.ui.note(&Line::note(warning));
-    }
     if context.ui.quiet {
         return;
     }
-    if let Some(found) = &overall.superseded {
+    if let Some(found) = &report.superseded {
         // Hints based on an outdated declaration would mislead.
         context.ui.hint(superseded_hint(found));
         return;
     }
-    if let Some((old, _)) = &renamed {
+    if let Some((old, _)) = previous_name(mesh, &reading.state.fleet) {
         mesh_hints::renamed(old)
             .iter()
             .for_each(|hint| context.ui.hint(hint));
         return;
     }
-    for hint in hints(reading, rows, &overall.forgotten) {
+    for hint in hints(reading, rows, &report.forgotten) {
         context.ui.hint(&hint);
     }
-    if overall.running.is_none() && rows.values().any(|row| !row.status.drained.is_empty()) {
+    if report.running.is_none() && rows.values().any(|row| !row.drained.is_empty()) {
         context
             .ui
             .hint("the next push ends a drain, once the service passes its check");
     }
-    if let Some(hint) = push_hint(rows, overall) {
+    if let Some(hint) = push_hint(rows, report) {
         context.ui.hint(hint);
         // A fresh clone has no store, and machines deployed from another store would refuse its push.
         if !reading.has_store && reading.git.is_some() {
@@ -75,10 +62,10 @@ pub(super) fn print(
     }
 }
 
-fn push_hint(rows: &BTreeMap<NodeName, Row>, overall: &MeshStatus) -> Option<&'static str> {
+fn push_hint(rows: &BTreeMap<NodeName, NodeStatus>, report: &StatusReport) -> Option<&'static str> {
     // A halted rollout or restart has its own hint.
     let is_halted = |node: &NodeName| {
-        overall.rollouts.values().any(|rollout| {
+        report.rollouts.values().any(|rollout| {
             rollout.pending_restarts.contains(node)
                 || (rollout.halted.is_some() && rollout.remaining.contains(node))
         })
@@ -88,7 +75,7 @@ fn push_hint(rows: &BTreeMap<NodeName, Row>, overall: &MeshStatus) -> Option<&'s
         .iter()
         .filter(|(node, _)| !is_halted(node))
         .map(|(_, row)| row)
-        .filter(|row| row.status.fenced.is_none() && row.status.remedy.is_none())
+        .filter(|row| row.fenced.is_none() && row.remedy.is_none())
         .map(|row| row.state)
         .filter(|state| state.is_to_be_mended() && *state != MachineState::Waits)
         .collect();
@@ -98,10 +85,10 @@ fn push_hint(rows: &BTreeMap<NodeName, Row>, overall: &MeshStatus) -> Option<&'s
     let are_rolled_back = sendable
         .iter()
         .all(|state| *state == MachineState::RolledBack);
-    let mut last_pushes = rows.values().flat_map(|row| &row.status.last);
+    let mut last_pushes = rows.values().flat_map(|row| &row.last);
     let is_blocked = last_pushes.any(|last| last.is_blocked);
     let is_waited_for = rows.values().any(|row| row.state == MachineState::Waits);
-    Some(match &overall.running {
+    Some(match &report.running {
         // A second push would fail on the lock, and the running one may cover these machines.
         Some(holder) if holder.is_a_push() => {
             "a push is running: check again afterwards, or queue another with `grid push --behind --wait`"
@@ -120,17 +107,16 @@ fn push_hint(rows: &BTreeMap<NodeName, Row>, overall: &MeshStatus) -> Option<&'s
 }
 
 /// The hint for a failed machine: from the probe if there was one, otherwise from the last push.
-fn failure_hint(row: &Row) -> Option<&str> {
+fn failure_hint(row: &NodeStatus) -> Option<&str> {
     let hint = match &row.probe {
         Some(ProbeView::Unreached(failure)) => failure.hint.as_ref(),
         Some(_) => row
-            .status
             .last
             .as_ref()
             .filter(|last| last.is_blocked)?
             .hint
             .as_ref(),
-        None => row.status.last.as_ref().and_then(|last| last.hint.as_ref()),
+        None => row.last.as_ref().and_then(|last| last.hint.as_ref()),
     };
     hint.map(String::as_str)
 }
@@ -138,12 +124,12 @@ fn failure_hint(row: &Row) -> Option<&str> {
 /// Hints for problems that `grid push --behind` alone does not fix.
 fn hints(
     reading: &Reading,
-    rows: &BTreeMap<NodeName, Row>,
+    rows: &BTreeMap<NodeName, NodeStatus>,
     forgotten: &BTreeSet<NodeName>,
 ) -> Vec<String> {
     let mesh = &reading.loaded.mesh;
     let found = rows.iter().filter_map(|(node, row)| {
-        let fenced = row.status.fenced.as_ref()?;
+        let fenced = row.fenced.as_ref()?;
         Some((node, fenced.fence.held.as_ref(), &fenced.owner))
     });
     let waiting = rows
@@ -152,8 +138,8 @@ fn hints(
     let waiting = waiting.map(|(node, _)| node).collect();
     let mut hints = fences(mesh, found, &waiting, forgotten);
     for (node, row) in rows {
-        if !row.status.older.is_empty() {
-            hints.push(mesh_hints::retire_old_secrets(node, &row.status.older));
+        if !row.older.is_empty() {
+            hints.push(mesh_hints::retire_old_secrets(node, &row.older));
         }
     }
     if rows.is_empty() && mesh.nodes.is_empty() {
@@ -163,7 +149,7 @@ fn hints(
         .iter()
         // A hint about the machine's former location no longer applies.
         .filter(|(node, row)| {
-            let last = row.status.last.as_ref();
+            let last = row.last.as_ref();
             let is_old = row.probe.is_none() && last.is_some_and(|last| last.declaration_changed);
             !is_old || previous_location(reading, node).is_none()
         })
@@ -179,7 +165,7 @@ fn hints(
             Some(ProbeView::Empty) => hints.push(format!(
                 "`grid push {node}` resends the whole release"
             )),
-            Some(ProbeView::OtherToken { .. }) if row.status.fenced.is_some() => {}
+            Some(ProbeView::OtherToken { .. }) if row.fenced.is_some() => {}
             Some(ProbeView::OtherToken { .. }) => hints.push(format!(
                 "`grid push {node}` shows the sender of that release and how to proceed, without changing the machine"
             )),
@@ -198,30 +184,30 @@ fn hints(
             | None => {}
         }
         if row.state == MachineState::Undeclared {
-            let held: BTreeSet<_> = row.status.keeps.keys().cloned().collect();
+            let held: BTreeSet<_> = row.keeps.keys().cloned().collect();
             let machine = reading.state.fleet.get(node);
             let now = machine.and_then(|machine| machine.declared_there(mesh));
             let is_known = machine.is_some_and(|machine| machine.attempt.is_none());
             let held = Some(&held).filter(|held| is_known || !held.is_empty());
             hints.push(mesh_hints::undeclared(node, held, now));
         } else if let Some(location) =
-            previous_location(reading, node).filter(|_| row.status.fenced.is_none())
+            previous_location(reading, node).filter(|_| row.fenced.is_none())
         {
             hints.push(mesh_hints::moved(node, &location));
         }
         let left_behind = left_behind(reading, node);
-        if !left_behind.is_empty() && row.status.waits.is_empty() {
+        if !left_behind.is_empty() && row.waits.is_empty() {
             hints.push(mesh_hints::clear_left_behind(node, &left_behind));
         }
     }
     let declared = rows
         .iter()
         .filter(|(_, row)| row.state != MachineState::Undeclared);
-    let kept = declared.map(|(node, row)| (node, &row.status.keeps));
+    let kept = declared.map(|(node, row)| (node, &row.keeps));
     hints.extend(kept::hints(mesh, kept));
     let remedies: BTreeSet<&str> = rows
         .values()
-        .filter_map(|row| row.status.remedy.as_deref())
+        .filter_map(|row| row.remedy.as_deref())
         .collect();
     if !remedies.is_empty() {
         let remedies: Vec<&str> = remedies.into_iter().collect();
@@ -230,13 +216,13 @@ fn hints(
             remedies.join("; ")
         ));
     }
-    let unhealthy = rows.iter().filter(|(_, row)| row.status.is_unhealthy());
+    let unhealthy = rows.iter().filter(|(_, row)| row.has_failed_checks());
     let arguments: Vec<String> = unhealthy
         .clone()
         .map(|(node, _)| node.to_string())
         .collect();
     let pushes: BTreeSet<u64> = unhealthy
-        .flat_map(|(_, row)| row.status.failed_checks.pushes())
+        .flat_map(|(_, row)| row.failed_checks.pushes())
         .collect();
     if !arguments.is_empty() {
         let histories = pushes.iter().map(|push| format!("`grid history {push}`"));
@@ -247,7 +233,7 @@ fn hints(
             arguments.join(" ")
         ));
     }
-    let is_repairable = |row: &Row| match &row.probe {
+    let is_repairable = |row: &NodeStatus| match &row.probe {
         Some(ProbeView::Drifted(drift)) => !matches!(drift.current, Some(CurrentView::Replaced(_))),
         _ => false,
     };
@@ -277,7 +263,7 @@ fn hints(
     }
     hints.extend(rollback_hint(rows));
     hints.extend(uncertain_hints(rows));
-    let revoked: BTreeSet<_> = rows.values().flat_map(|row| &row.status.revoked).collect();
+    let revoked: BTreeSet<_> = rows.values().flat_map(|row| &row.revoked).collect();
     if !revoked.is_empty() {
         let world = reading.state.world(mesh);
         let accounts = revoked.into_iter();
@@ -288,15 +274,14 @@ fn hints(
     hints
 }
 
-/// For the unhealthy services on machines that no other hint sends a push to. A cause may have a command of its own.
-fn repair_hint(rows: &BTreeMap<NodeName, Row>) -> Option<String> {
-    let needs_repair = |row: &Row| {
-        let mut causes = row.health.unhealthy.iter();
+/// For the unhealthy services on machines that no other hint sends a push to. No push repairs a site's faults.
+fn repair_hint(rows: &BTreeMap<NodeName, NodeStatus>) -> Option<String> {
+    let needs_repair = |row: &NodeStatus| {
+        let mut causes = row.health.faults();
         row.state == MachineState::Current
             && matches!(row.probe, Some(ProbeView::Known))
-            && !row.status.is_unhealthy()
-            && causes
-                .any(|(name, cause)| !cause.contains("run `") && !row.health.is_site_fault(name))
+            && !row.has_failed_checks()
+            && causes.any(|fault| fault.remedy.is_none() && fault.kind != FindingKind::Site)
     };
     let nodes = rows.iter().filter(|(_, row)| needs_repair(row));
     let arguments = Vec::from_iter(nodes.map(|(node, _)| node.as_str())).join(" ");
@@ -306,7 +291,7 @@ fn repair_hint(rows: &BTreeMap<NodeName, Row>) -> Option<String> {
 }
 
 /// A repair does not last if the service itself rewrites the file.
-fn rewritten_template_hint(mesh: &Mesh, rows: &BTreeMap<NodeName, Row>) -> Option<String> {
+fn rewritten_template_hint(mesh: &Mesh, rows: &BTreeMap<NodeName, NodeStatus>) -> Option<String> {
     let mut drifted = rows.values().flat_map(|row| match &row.probe {
         Some(ProbeView::Drifted(drift)) => drift.files.as_slice(),
         _ => &[],
@@ -323,10 +308,10 @@ fn rewritten_template_hint(mesh: &Mesh, rows: &BTreeMap<NodeName, Row>) -> Optio
 }
 
 /// Points to the journaled output of uncertain machines, where the rollback may have failed too.
-fn uncertain_hints(rows: &BTreeMap<NodeName, Row>) -> Vec<String> {
+fn uncertain_hints(rows: &BTreeMap<NodeName, NodeStatus>) -> Vec<String> {
     let mut nodes: BTreeMap<u64, Vec<&NodeName>> = BTreeMap::new();
     for (node, row) in rows {
-        let last = row.status.last.as_ref();
+        let last = row.last.as_ref();
         if let Some(last) = last.filter(|last| last.how == Touch::Uncertain && last.has_output)
             && row.state == MachineState::Uncertain
         {
@@ -343,12 +328,13 @@ fn uncertain_hints(rows: &BTreeMap<NodeName, Row>) -> Vec<String> {
 }
 
 /// Points to the journal entries that explain rollbacks.
-fn rollback_hint(rows: &BTreeMap<NodeName, Row>) -> Option<String> {
-    let is_rolled_back = |(_, row): &(&NodeName, &Row)| row.state == MachineState::RolledBack;
+fn rollback_hint(rows: &BTreeMap<NodeName, NodeStatus>) -> Option<String> {
+    let is_rolled_back =
+        |(_, row): &(&NodeName, &NodeStatus)| row.state == MachineState::RolledBack;
     let rolled_back = rows.iter().filter(is_rolled_back);
     let pushes: BTreeSet<u64> = rolled_back
         .clone()
-        .filter_map(|(_, row)| row.status.last.as_ref())
+        .filter_map(|(_, row)| row.last.as_ref())
         .filter(|last| last.how == Touch::RolledBack)
         .map(|last| last.push)
         .collect();

@@ -3,13 +3,12 @@
 use jiff::Timestamp;
 
 use super::overview::{EARLIER, age, commit, origin, paragraphs, version};
-use super::{MeshStatus, Row, table};
+use super::{NodeStatus, StatusReport, table};
 use crate::cli::context::{Context, Reading};
 use crate::cli::output::fitted_table::{Cell, FittedTable, TableRow};
 use crate::cli::output::phrases::list;
 use crate::cli::output::rollouts;
 use crate::cli::ui::{Line, TextStyle};
-use crate::ops::status::backups::last_backups;
 use crate::ops::status::overview::{MachineAccount, Overview};
 use crate::types::NodeName;
 
@@ -18,13 +17,12 @@ const LABEL_WIDTH: usize = 10;
 pub(super) fn lines(
     context: &Context,
     reading: &Reading,
-    (node, row): (&NodeName, &Row),
-    overall: &MeshStatus,
-    overview: &Overview,
+    (node, row): (&NodeName, &NodeStatus),
+    report: &StatusReport,
 ) -> Vec<Line> {
-    let width = context.ui.layout_width();
-    let mut heading = table::heading(reading, overall);
-    heading.extend(rollouts::lines(&overall.rollouts));
+    let (width, overview) = (context.ui.layout_width(), &report.overview);
+    let mut heading = table::heading(reading, report);
+    heading.extend(rollouts::lines(&report.rollouts));
     let mut facts = vec![
         label("machine").look(TextStyle::Strong, node),
         label("state").look(table::style(row), table::state_word(row)),
@@ -70,7 +68,7 @@ pub(super) fn lines(
     }
     let mut lines = paragraphs(parts);
     // The line on backups would look like a row of the last table.
-    if !last_backups(&reading.loaded, &reading.state).is_empty() {
+    if !report.last_backups.is_empty() {
         lines.push(Line::new());
     }
     lines

@@ -6,12 +6,11 @@ use jiff::Timestamp;
 use jiff::civil::DateTime;
 use jiff::tz::Offset;
 
-use super::{MeshStatus, Row};
+use super::{NodeStatus, StatusReport};
 use crate::cli::context::Reading;
 use crate::cli::view::{MachineState, ProbeView};
 use crate::mesh::SITE_SERVICE;
-use crate::ops::status::backups::last_backups;
-use crate::types::NodeName;
+use crate::types::{Finding, NodeName};
 
 /// A name, without the common prefix, and its help.
 type Gauge = (&'static str, &'static str);
@@ -47,6 +46,7 @@ const BACKUP: Gauge = (
     "last_backup_timestamp_seconds",
     "The time of the last complete backup, or 0 without one.",
 );
+const FINDINGS: Gauge = ("findings", "The number of findings.");
 
 struct Page {
     /// The labels of every sample.
@@ -54,14 +54,8 @@ struct Page {
     samples: BTreeMap<Gauge, String>,
 }
 
-pub(super) fn text(
-    reading: &Reading,
-    rows: &BTreeMap<NodeName, Row>,
-    overall: &MeshStatus,
-    needs_attention: bool,
-    now: Timestamp,
-) -> String {
-    let loaded = &reading.loaded;
+pub(super) fn text(reading: &Reading, report: &StatusReport, now: Timestamp) -> String {
+    let (loaded, rows) = (&reading.loaded, &report.nodes);
     let environment = loaded.environment().map_or("", |name| name.as_str());
     let mut page = Page {
         common: format!(
@@ -71,23 +65,24 @@ pub(super) fn text(
         samples: BTreeMap::new(),
     };
     page.add(TIME, &[], now.as_second());
-    page.add(ATTENTION, &[], needs_attention);
+    page.add(ATTENTION, &[], report.needs_attention());
+    page.add_findings(report.all_findings());
     // The faults of a retained balancer do not count for the exit code either.
-    for (node, row) in rows.iter().filter(|(_, row)| !row.status.is_only_retained) {
+    for (node, row) in rows.iter().filter(|(_, row)| !row.is_only_retained) {
         let labels = [("node", node.as_str())];
-        page.add(BEHIND, &labels, row.status.needs_push());
+        page.add(BEHIND, &labels, row.needs_push());
         page.add(ON_HOLD, &labels, row.state == MachineState::OnHold);
         page.add_health(reading, node, row);
         page.add_certificates(node, row);
     }
-    for (service, rollout) in &overall.rollouts {
+    for (service, rollout) in &report.rollouts {
         page.add(
             HALTED,
             &[("service", service.as_str())],
             rollout.halted.is_some(),
         );
     }
-    for (service, time) in last_backups(loaded, &reading.state) {
+    for (service, time) in &report.last_backups {
         page.add(
             BACKUP,
             &[("service", service.as_str())],
@@ -117,8 +112,22 @@ impl Page {
         self.samples.entry(gauge).or_default().push_str(&sample);
     }
 
+    /// The labels have the values of the JSON keys.
+    fn add_findings(&mut self, findings: impl Iterator<Item = Finding>) {
+        let findings = Vec::from_iter(findings.filter_map(|it| serde_json::to_value(it).ok()));
+        let mut counts = BTreeMap::<_, i64>::new();
+        for finding in &findings {
+            let value = |key| finding.get(key).and_then(|it| it.as_str()).unwrap_or("");
+            let labels = ["severity", "kind", "node", "service"].map(|key| (key, value(key)));
+            *counts.entry(labels).or_default() += 1;
+        }
+        for (labels, count) in counts {
+            self.add(FINDINGS, &labels, count);
+        }
+    }
+
     /// Health that was not tested has no sample.
-    fn add_health(&mut self, reading: &Reading, node: &NodeName, row: &Row) {
+    fn add_health(&mut self, reading: &Reading, node: &NodeName, row: &NodeStatus) {
         let is_observed = reading
             .loaded
             .mesh
@@ -144,7 +153,10 @@ impl Page {
                 .processes
                 .iter()
                 .filter(|process| process.service == *name);
-            let is_healthy = !row.health.unhealthy.contains_key(name)
+            let is_healthy = row
+                .health
+                .faults()
+                .all(|it| it.service.as_ref() != Some(name))
                 && processes.all(|process| process.state.is_healthy());
             self.add(
                 SERVICE_HEALTHY,
@@ -154,7 +166,7 @@ impl Page {
         }
     }
 
-    fn add_certificates(&mut self, node: &NodeName, row: &Row) {
+    fn add_certificates(&mut self, node: &NodeName, row: &NodeStatus) {
         let routes = row.health.certificates.iter().filter_map(|(name, fact)| {
             // The wording is that of the route's script, in every release.
             let time = fact
@@ -163,7 +175,6 @@ impl Page {
             Some((name.as_str(), time.parse::<DateTime>().ok()?))
         });
         let site = row
-            .status
             .identity
             .iter()
             .map(|identity| (SITE_SERVICE, identity.expires.into()));

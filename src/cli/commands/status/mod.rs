@@ -2,40 +2,27 @@
 
 mod backups;
 mod hints;
+mod json;
 mod machine;
 mod metrics;
 mod overview;
 mod probe;
-mod processes;
 mod table;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use clap::Args;
-use jiff::civil::Date;
 
 use crate::cli::context::{Context, Reading, recipients};
 use crate::cli::exit::{CommandError, Exit};
-use crate::cli::output::phrases;
-use crate::cli::ui::{Line, Ui};
-use crate::cli::view::set_aside::MachineSetAside;
-use crate::cli::view::{
-    AuthorityView, FencedView, LastPushView, MachineState, MachineView, ProbeView, StatusOutput,
-    StatusView, WaitingView,
-};
+use crate::cli::ui::Ui;
 use crate::compose::Composer;
-use crate::delivery::inspect::RuntimeStatus;
+use crate::delivery::Gate;
 use crate::ops::background::drop_later;
-use crate::ops::processes::ProcessStatus;
-use crate::ops::status::backups::last_backups;
-use crate::ops::status::overview::{MachineAccounts, Overview, PushRecords};
-use crate::ops::status::{Evaluation, NodeStatus, annotate, evaluate};
-use crate::ops::store::{MAX_JOURNAL_ENTRIES, superseded_by};
-use crate::push::problems::{ProblemKind, data_problems};
-use crate::push::{RolloutStatus, Superseded};
-use crate::state::health::FailedChecks;
-use crate::store::Holder;
-use crate::types::{NodeName, ServiceName};
+use crate::ops::status::overview::PushRecords;
+use crate::ops::status::{NodeStatus, StatusReport, StatusRequest};
+use crate::push::problems::data_problems;
+use crate::types::NodeName;
 pub(super) use probe::describe_probe;
 
 /// Arguments of `grid status`.
@@ -95,57 +82,6 @@ impl Arguments {
     }
 }
 
-struct Row {
-    state: MachineState,
-    status: NodeStatus,
-    probe: Option<ProbeView>,
-    set_aside: Option<MachineSetAside>,
-    processes: Vec<ProcessStatus>,
-    runtimes: Vec<RuntimeStatus>,
-    health: crate::ops::status::health::MachineHealth,
-}
-
-struct MeshStatus {
-    /// The holder of the mesh lock.
-    running: Option<Holder>,
-    /// Fenced machines that were previously forgotten.
-    forgotten: BTreeSet<NodeName>,
-    superseded: Option<Superseded>,
-    rollouts: BTreeMap<ServiceName, RolloutStatus>,
-}
-
-impl Row {
-    fn new(status: NodeStatus) -> Self {
-        let state = MachineState::of(status.state);
-        Self {
-            state,
-            status,
-            probe: None,
-            set_aside: None,
-            processes: Vec::new(),
-            runtimes: Vec::new(),
-            health: Default::default(),
-        }
-    }
-
-    fn is_unhealthy(&self) -> bool {
-        !self.health.unhealthy.is_empty()
-            || self
-                .processes
-                .iter()
-                .any(|process| !process.state.is_healthy())
-    }
-
-    fn needs_attention(&self) -> bool {
-        if self.status.is_only_retained {
-            return false;
-        }
-        self.status.has_problem
-            || self.is_unhealthy()
-            || self.probe.as_ref().is_some_and(|probe| !probe.is_well())
-    }
-}
-
 pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::Result {
     let format = arguments.format(&context.ui)?;
     let (reading, records) = match format {
@@ -159,199 +95,71 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
         true => None,
         false => Some(select(context, &reading, &arguments.nodes)?),
     };
-    let (loaded, state, mesh) = (&reading.loaded, &reading.state, &reading.loaded.mesh);
-    let sources = context.sources_of(&reading.folder, &reading.loaded, &reading.sealed_for);
-    sources.preload(&reading.loaded, &reading.state.fleet);
-    let composer = Composer::new(mesh, sources);
-    let mut evaluation = evaluate(&composer, mesh, state, context.today);
-    if let Some(selected) = &selected {
-        evaluation.select(mesh, selected);
-    }
-    let Evaluation {
-        nodes: mut all,
-        clear_pairs,
-        rollouts,
-        problems,
-        balancer_notes,
-    } = evaluation;
-    let running = context.running(&reading.folder);
-    let mut forgotten = BTreeSet::new();
-    if reading.has_store && all.values().any(NodeStatus::needs_push) {
-        let store = &mut context.open_reading(&reading.folder, "read")?;
-        let holder = running.as_ref();
-        forgotten = annotate(store, MAX_JOURNAL_ENTRIES, loaded, state, holder, &mut all)?;
-    }
-    all.retain(|node, _| selected.as_ref().is_none_or(|nodes| nodes.contains(node)));
-    let mut overview = Overview::default();
-    if let Some(mut records) = records {
-        overview = Overview::of(&composer, mesh, state, &records, &all);
-        if arguments.names_one_machine() {
-            if overview.lacks_pushes() && records.has_older_entries() {
-                records.read_older_entries(&mut context.open_reading(&reading.folder, "read")?)?;
-                overview = Overview::of(&composer, mesh, state, &records, &all);
-            }
-            overview.accounts = all
-                .keys()
-                .next()
-                .map(|node| MachineAccounts::of(&state.fleet, node));
+    let (directory, loaded, state) = (&*reading.folder, &reading.loaded, &reading.state);
+    let sources = context.sources_of(directory, loaded, &reading.sealed_for);
+    sources.preload(loaded, &state.fleet);
+    let probe = arguments.probe.then(|| {
+        let (recipients, gate) = (&reading.sealed_for, Gate::default());
+        let mut access = super::data::access(context, (directory, loaded), recipients, state, gate);
+        access.couriers = context.probing_couriers(directory, loaded);
+        access
+    });
+    let mut report = StatusReport::build(StatusRequest {
+        reading: &reading,
+        composer: Composer::new(&loaded.mesh, sources),
+        today: context.today,
+        selected,
+        is_detailed: arguments.names_one_machine(),
+        records,
+        running: context.running(directory),
+        probe: probe.as_ref(),
+        open_store: &|| context.open_reading(directory, "read"),
+    })?;
+    drop(probe);
+    recipients::note_pending(context, &context.pending_access());
+    let is_behind = arguments.exit_code && report.needs_attention();
+    // The probe has printed its findings about data already.
+    let unprinted = report.findings.clone();
+    report.findings.extend(context.ui.findings());
+    match format {
+        Format::Json => json::print(context, &reading, report)?,
+        Format::Prometheus => {
+            let text = metrics::text(&reading, &report, context.started);
+            context.ui.own_bytes(text.as_bytes())?;
         }
-    }
-    let mut rows: BTreeMap<NodeName, Row> = all
-        .into_iter()
-        .map(|(node, status)| (node, Row::new(status)))
-        .collect();
-    if arguments.probe {
-        probe::probe(context, &reading, &mut rows);
-    }
-    let replaced = backups::probe(context, &reading, &rows)?;
-    let last_backups = last_backups(loaded, state);
-    let data = data_problems(&problems);
-    let needs_attention = !problems.is_empty() || rows.values().any(Row::needs_attention);
-    let access = context.pending_access();
-    recipients::note_pending(context, &access);
-    let superseded = match needs_attention {
-        true => superseded(context, &reading)?,
-        false => None,
-    };
-    if let Some(found) = &superseded {
-        context.ui.note(&Line::note(found.to_string()));
-    }
-    let overall = MeshStatus {
-        running,
-        forgotten,
-        superseded,
-        rollouts,
-    };
-    if format == Format::Json {
-        let set_aside = rows.iter_mut();
-        let set_aside = set_aside
-            .filter_map(|(node, row)| Some((node.clone(), row.set_aside.take()?)))
-            .collect();
-        let processes = rows.iter().filter(|(_, row)| !row.processes.is_empty());
-        let processes = processes
-            .map(|(node, row)| (node.clone(), row.processes.clone()))
-            .collect();
-        let runtimes = rows.iter().filter(|(_, row)| !row.runtimes.is_empty());
-        let runtimes = runtimes
-            .map(|(node, row)| (node.clone(), row.runtimes.clone()))
-            .collect();
-        let drained = rows
-            .iter()
-            .filter(|(_, row)| !row.status.drained.is_empty());
-        let drained = drained
-            .map(|(node, row)| (node.clone(), row.status.drained.clone()))
-            .collect();
-        let by_machine = |of: fn(&Row) -> &BTreeMap<ServiceName, String>| {
-            let rows = rows.iter().filter(|(_, row)| !of(row).is_empty());
-            rows.map(|(node, row)| (node.clone(), of(row).clone()))
-                .collect()
-        };
-        let (unhealthy, certificates) = (
-            by_machine(|row| &row.health.unhealthy),
-            by_machine(|row| &row.health.certificates),
-        );
-        let route_warnings = by_machine(|row| &row.health.warnings);
-        let warned = rows.iter();
-        let machine_warnings = warned
-            .filter(|(_, row)| !row.health.machine_warnings.is_empty())
-            .map(|(node, row)| (node.clone(), row.health.machine_warnings.clone()))
-            .collect();
-        let sites = rows
-            .iter()
-            .filter_map(|(node, row)| Some((node.clone(), row.health.site.clone()?)));
-        let sites = BTreeMap::from_iter(sites);
-        let mut view = view(&reading, context.today, rows);
-        if sites.values().any(|site| site.crosses == Some(false)) {
-            view.signals_cross = Some(false);
-        }
-        view.running = overall.running;
-        view.rollouts = overall.rollouts;
-        let output = StatusOutput {
-            status: view,
-            overview,
-            access: crate::cli::view::AccessView::of(&access),
-            set_aside,
-            processes,
-            runtimes,
-            unhealthy,
-            certificates,
-            route_warnings,
-            machine_warnings,
-            sites,
-            drained,
-            data,
-            last_backups,
-            clear_pairs,
-            replaced,
-            problems,
-        };
-        context.ui.json(&output, false)?;
-    } else if format == Format::Prometheus {
-        let text = metrics::text(&reading, &rows, &overall, needs_attention, context.started);
-        context.ui.own_bytes(text.as_bytes())?;
-    } else {
-        let only = rows
-            .first_key_value()
-            .filter(|_| arguments.names_one_machine());
-        let lines = match (format, only) {
-            (Format::Plain, _) => table::lines(context, &reading, &rows, &overall),
-            (_, Some(only)) => machine::lines(context, &reading, only, &overall, &overview),
-            (_, None) => overview::lines(context, &reading, &rows, &overall, &overview),
-        };
-        let width = match format {
-            Format::Plain => context.ui.width(),
-            _ => Some(context.ui.layout_width()),
-        };
-        context.ui.results_within(&lines, width)?;
-        backups::print(context, &last_backups, &replaced)?;
-        hints::print(context, &reading, &rows, &overall);
-        if let Some(note) = crate::compose::tunnel::clear_pairs_note(&clear_pairs) {
-            context.ui.note(&Line::note(note));
-        }
-        // The table shows the other kinds.
-        for problem in &problems {
-            match problem.kind {
-                ProblemKind::Data => context.ui.note(&Line::note(&problem.message)),
-                ProblemKind::Untested => context.ui.note(&Line::note(format!(
-                    "{}; `grid push --behind` tests it",
-                    problem.message
-                ))),
-                _ => {}
+        Format::Plain | Format::Overview => {
+            print_table(context, &reading, &report, format)?;
+            unprinted.into_iter().for_each(context.ui.reporter());
+            hints::print(context, &reading, &report);
+            if report.running.is_none() {
+                for hint in super::data::hints(&data_problems(&report.problems)) {
+                    context.ui.hint(&hint);
+                }
             }
         }
-        for note in crate::push::pending_images(&state.world(mesh), &reading.loaded.extensions()) {
-            context.ui.note(&Line::note(note));
-        }
-        if overall.running.is_none() {
-            super::data::hints(&data)
-                .iter()
-                .for_each(|hint| context.ui.hint(hint));
-        }
-    }
-    for note in balancer_notes {
-        context.ui.note(&Line::note(note));
     }
     drop_later((reading.loaded, reading.state.fleet));
-    Ok(if arguments.exit_code && needs_attention {
-        Exit::Behind
-    } else {
-        Exit::Done
-    })
+    Ok(if is_behind { Exit::Behind } else { Exit::Done })
 }
 
-/// The later push that superseded this declaration. Machines then only appear to be behind, and a push is refused.
-fn superseded(context: &Context, reading: &Reading) -> Result<Option<Superseded>, CommandError> {
-    if !reading.has_store {
-        return Ok(None);
-    }
-    let mut store = context.open_reading(&reading.folder, "read")?;
-    let git = reading.git.as_ref();
-    Ok(superseded_by(
-        &reading.folder,
-        &reading.loaded,
-        git,
-        &mut store,
-    )?)
+fn print_table(
+    context: &mut Context,
+    reading: &Reading,
+    report: &StatusReport,
+    format: Format,
+) -> Result<(), CommandError> {
+    let width = Some(context.ui.layout_width());
+    let (lines, width) = match report.nodes.first_key_value() {
+        _ if format == Format::Plain => {
+            (table::lines(context, reading, report), context.ui.width())
+        }
+        Some(only) if report.overview.accounts.is_some() => {
+            (machine::lines(context, reading, only, report), width)
+        }
+        _ => (overview::lines(context, reading, report), width),
+    };
+    context.ui.results_within(&lines, width)?;
+    backups::print(context, &report.last_backups, &report.replaced)
 }
 
 /// Resolves names and tags. Machines that are in the store but no longer declared can be named too.
@@ -388,92 +196,4 @@ fn left_behind(reading: &Reading, node: &NodeName) -> Vec<String> {
     machine.map_or_else(Vec::new, |machine| {
         machine.abandoned(&reading.loaded.mesh, node)
     })
-}
-
-fn view(reading: &Reading, today: Date, rows: BTreeMap<NodeName, Row>) -> StatusView {
-    let authorities = reading.state.identities.authorities();
-    let authority = authorities.newest().map(|newest| AuthorityView {
-        number: newest.number,
-        expires: newest.until,
-        due: authorities.are_due(today),
-    });
-    let machines = rows
-        .into_iter()
-        .map(|(node, row)| {
-            let machine = reading.state.fleet.get(&node);
-            let sent = machine.and_then(|machine| machine.sent.as_ref());
-            let declared = reading.loaded.mesh.nodes.get(&node);
-            let moved = previous_location(reading, &node);
-            let left_behind = left_behind(reading, &node);
-            let failed = match row.status.is_unhealthy() {
-                true => row.status.failed_checks,
-                false => FailedChecks::no(),
-            };
-            MachineView {
-                state: row.state,
-                holds: sent.map(|sent| sent.manifest.digest()),
-                reasons: row.status.reasons,
-                waits: row
-                    .status
-                    .waits
-                    .iter()
-                    .map(|(service, (wait, blocked))| {
-                        (service.clone(), WaitingView::new(wait, blocked))
-                    })
-                    .collect(),
-                revoked: row.status.revoked,
-                keeps: row.status.keeps,
-                outdated: row.status.outdated,
-                owes: row.status.owes,
-                hold: declared
-                    .filter(|_| row.state == MachineState::OnHold)
-                    .and_then(|declared| declared.hold.as_ref())
-                    .map(phrases::hold),
-                unobserved: declared.is_some_and(|declared| !declared.is_observed()),
-                fenced: row.status.fenced.map(|fenced| FencedView {
-                    push: fenced.push,
-                    held: fenced.fence.held,
-                    whose: fenced.owner,
-                    log: fenced.fence.log,
-                }),
-                sending: row.status.sending,
-                last_push: row.status.last.map(|last| LastPushView {
-                    push: last.push,
-                    cause: last.cause,
-                    declared_otherwise: last.declaration_changed,
-                    hint: last.hint,
-                    how: last.how,
-                    has_output: last.has_output,
-                }),
-                older: row.status.older,
-                unwell: failed.pushes().last().copied(),
-                unwell_services: failed.services,
-                shut_out: row.status.closed,
-                to_be_shut_out: row.status.closing,
-                probe: row.probe,
-                identity: row.status.identity,
-                reached_at: moved,
-                left_behind,
-                node,
-            }
-        })
-        .collect();
-    let mesh = &reading.loaded.mesh;
-    StatusView {
-        mesh: reading.loaded.mesh.name.clone(),
-        push: reading.state.push,
-        running: None,
-        rollouts: BTreeMap::new(),
-        to_be_taken_out: reading
-            .to_be_taken_out
-            .iter()
-            .map(|one| one.key.clone())
-            .collect(),
-        signals_cross: mesh.signals.as_ref().map(|signals| {
-            signals.mode == Some(crate::types::SignalMode::Poll)
-                || !reading.state.identities.authorities().swim.is_empty()
-        }),
-        authority: authority.filter(|_| mesh.signals.is_some()),
-        machines,
-    }
 }

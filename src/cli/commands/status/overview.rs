@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 
-use super::{MeshStatus, Row, table};
+use super::{NodeStatus, StatusReport, table};
 use crate::cli::commands::evidence::ago;
 use crate::cli::context::{Context, Reading};
 use crate::cli::output::fitted_table::{Cell, FittedTable, TableRow};
@@ -35,22 +35,17 @@ struct Group<'a> {
     /// Several only if none of them is described.
     pushes: BTreeSet<u64>,
     urgency: Urgency,
-    row: &'a Row,
+    row: &'a NodeStatus,
     release: Option<&'a ReleaseOverview>,
     details: Vec<String>,
 }
 
-pub(super) fn lines(
-    context: &Context,
-    reading: &Reading,
-    rows: &BTreeMap<NodeName, Row>,
-    overall: &MeshStatus,
-    overview: &Overview,
-) -> Vec<Line> {
+pub(super) fn lines(context: &Context, reading: &Reading, report: &StatusReport) -> Vec<Line> {
+    let (rows, overview) = (&report.nodes, &report.overview);
     let width = context.ui.layout_width();
-    let mut heading = table::heading(reading, overall);
-    heading.extend(rollouts::lines(&overall.rollouts));
-    let groups = groups(context, reading, rows, overall, overview);
+    let mut heading = table::heading(reading, report);
+    heading.extend(rollouts::lines(&report.rollouts));
+    let groups = groups(context, reading, rows, report, overview);
     let machines = |has_hosts| FittedTable {
         headers: &["node", "state", "services", "push", "sent", "commit", "by"],
         rows: Vec::from_iter(
@@ -87,8 +82,8 @@ pub(super) fn paragraphs(parts: impl IntoIterator<Item = Vec<Line>>) -> Vec<Line
 fn groups<'a>(
     context: &Context,
     reading: &Reading,
-    rows: &'a BTreeMap<NodeName, Row>,
-    overall: &MeshStatus,
+    rows: &'a BTreeMap<NodeName, NodeStatus>,
+    report: &StatusReport,
     overview: &'a Overview,
 ) -> Vec<Group<'a>> {
     let is_separate = context.ui.verbose || rows.len() <= MAX_SEPARATE_MACHINES;
@@ -96,7 +91,7 @@ fn groups<'a>(
     for (node, row) in rows {
         let mut details = table::details(reading, node, row, context.today, context.ui.verbose);
         let mut urgency = urgency(row);
-        for (service, rollout) in &overall.rollouts {
+        for (service, rollout) in &report.rollouts {
             if rollout
                 .halted
                 .as_ref()
@@ -136,11 +131,11 @@ fn groups<'a>(
     groups
 }
 
-fn urgency(row: &Row) -> Urgency {
-    let has_warnings = !row.health.machine_warnings.is_empty() || !row.health.warnings.is_empty();
+fn urgency(row: &NodeStatus) -> Urgency {
+    let has_warnings = !row.health.findings.is_empty();
     match table::style(row) {
         TextStyle::Bad => Urgency::Failed,
-        _ if row.status.last.is_some() => Urgency::Failed,
+        _ if row.last.is_some() => Urgency::Failed,
         _ if row.needs_attention() => Urgency::NeedsAttention,
         TextStyle::Good if !has_warnings => Urgency::Healthy,
         _ => Urgency::Notable,

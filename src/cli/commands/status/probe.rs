@@ -1,52 +1,52 @@
-//! `grid status --probe`: compares each machine's files with the last release sent, and repairs nothing.
+//! Describes the results of `grid status --probe`.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
-use super::Row;
-use crate::cli::context::{Context, Reading};
 use crate::cli::output::phrases;
 use crate::cli::output::phrases::count;
-use crate::cli::view::set_aside::MachineSetAside;
-use crate::cli::view::{CurrentView, DriftView, MachineState, ProbeView};
-use crate::delivery::inspect::Inspection;
-use crate::ops::status::probe::classify;
-use crate::push::{FenceOwner, fence_owner};
-use crate::types::NodeName;
+use crate::cli::view::{CurrentView, DriftView, ProbeView};
+use crate::ops::processes::ProcessStatus;
+use crate::push::FenceOwner;
+use crate::types::{Finding, ServiceName};
 
 const MAX_LISTED_FILES: usize = 3;
 
-/// Probes the machines that are not on hold.
-pub(super) fn probe(context: &mut Context, reading: &Reading, rows: &mut BTreeMap<NodeName, Row>) {
-    let expected = |node: &NodeName| {
-        let machine = reading.state.fleet.get(node)?;
-        Some(Arc::clone(&machine.sent.as_ref()?.manifest))
-    };
-    let probes: Vec<_> = rows
-        .iter()
-        .filter(|(_, row)| row.state != MachineState::OnHold)
-        .map(|(node, _)| (node.clone(), expected(node), Inspection::Status))
-        .collect();
-    let declaration = (reading.folder.as_path(), &reading.loaded);
-    let couriers = context.probe(declaration, probes, &mut |node, result, mut details| {
-        let found = match result {
-            Err(failure) => ProbeView::Unreached(failure.into()),
-            Ok(result) => {
-                let machine = reading.state.fleet.get(node).cloned().unwrap_or_default();
-                classify(&machine, result, |held| {
-                    let next = reading.state.push.saturating_add(1);
-                    fence_owner(&reading.state, next, node, Some(held))
-                })
-                .into()
-            }
-        };
-        if let Some(row) = rows.get_mut(node) {
-            row.probe = Some(found);
-            row.set_aside = MachineSetAside::take(&mut details);
-            row.runtimes = details.runtimes;
+/// The texts of each service's findings, in one line.
+pub(super) fn by_service<'a>(
+    findings: impl Iterator<Item = &'a Finding>,
+) -> BTreeMap<ServiceName, String> {
+    let mut texts = BTreeMap::<_, String>::new();
+    for (service, finding) in findings.filter_map(|it| Some((it.service.clone()?, it))) {
+        let text = texts.entry(service).and_modify(|text| text.push_str("; "));
+        text.or_default().push_str(&finding.to_string());
+    }
+    texts
+}
+
+pub(super) fn with_service(finding: &Finding) -> String {
+    match &finding.service {
+        Some(service) => format!("{service}: {finding}"),
+        None => finding.to_string(),
+    }
+}
+
+pub(super) fn describe_processes(statuses: &[ProcessStatus]) -> Option<String> {
+    let describe = |status: &ProcessStatus| {
+        let text = format!(
+            "{}.{} {}",
+            status.service,
+            status.process,
+            status.state.word()
+        );
+        let text = status.last_run.iter().fold(text, |text, run| {
+            format!("{text} (last run: {}, {})", run.result, run.ended)
+        });
+        match usize::try_from(status.restarts) {
+            Ok(restarts @ 1..) => format!("{text} ({})", count(restarts, "restart")),
+            _ => text,
         }
-    });
-    super::processes::probe(context, &couriers, reading, rows);
+    };
+    (!statuses.is_empty()).then(|| Vec::from_iter(statuses.iter().map(describe)).join(", "))
 }
 
 /// For an unobserved node, the probe inspects its local output directory.
@@ -102,6 +102,7 @@ mod tests {
     use super::*;
     use crate::compose::sample::{Sample, with};
     use crate::delivery::ProbeResult;
+    use crate::ops::status::verdict::classify;
     use crate::state::sent::Machine;
     use crate::types::{Digest, Era, StoreId, Token};
 
@@ -112,7 +113,7 @@ mod tests {
             .sent("m1", vec![("broker", with(""))])
             .attempted("m1", vec![]);
         let describe = |machine: &Machine, result: ProbeResult| {
-            let view = ProbeView::from(classify(machine, result, |_| FenceOwner::OtherStore));
+            let view = classify(machine, result, |_| FenceOwner::OtherStore);
             format!("{} | {}", view.is_well(), describe_probe(&view, true))
         };
         let machine = &sample.fleet["m0"];

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 
 use jiff::civil::Date;
 
-use super::probe::describe_probe;
-use super::{MeshStatus, Row, left_behind, previous_location};
+use super::probe::{by_service, describe_probe, describe_processes, with_service};
+use super::{NodeStatus, StatusReport, left_behind, previous_location};
 use crate::cli::context::{Context, Reading};
 use crate::cli::output::phrases::count;
 use crate::cli::output::{phrases, rollouts, set_aside};
@@ -22,7 +22,7 @@ use crate::types::NodeName;
 pub(super) fn details(
     reading: &Reading,
     node: &NodeName,
-    row: &Row,
+    row: &NodeStatus,
     today: Date,
     verbose: bool,
 ) -> Vec<String> {
@@ -34,47 +34,46 @@ pub(super) fn details(
     {
         details.push(phrases::hold(hold));
     }
-    if !row.status.keeps.is_empty() {
+    if !row.keeps.is_empty() {
         details.push(match row.state {
             MachineState::Undeclared => {
-                format!("may hold {}", phrases::short_list(row.status.keeps.keys()))
+                format!("may hold {}", phrases::short_list(row.keeps.keys()))
             }
-            _ => phrases::keeps(&row.status.keeps),
+            _ => phrases::keeps(&row.keeps),
         });
     }
-    if !row.status.owes.is_empty() {
-        details.push(phrases::outdated_grants(&row.status.owes));
+    if !row.owes.is_empty() {
+        details.push(phrases::outdated_grants(&row.owes));
     }
-    if !row.status.older.is_empty() {
-        details.push(phrases::old_secrets(&row.status.older));
+    if !row.older.is_empty() {
+        details.push(phrases::old_secrets(&row.older));
     }
-    if !row.status.closed.is_empty() {
-        details.push(phrases::locked_out(&row.status.closed));
+    if !row.closed.is_empty() {
+        details.push(phrases::locked_out(&row.closed));
     }
-    if !row.status.closing.is_empty() {
-        details.push(phrases::pending_lockout(&row.status.closing));
+    if !row.closing.is_empty() {
+        details.push(phrases::pending_lockout(&row.closing));
     }
-    if row.status.is_unhealthy() {
-        details.push(describe_failed_checks(&row.status.failed_checks));
+    if row.has_failed_checks() {
+        details.push(describe_failed_checks(&row.failed_checks));
     }
-    for (service, balancers) in &row.status.drained {
+    for (service, balancers) in &row.drained {
         let balancers = phrases::short_list(balancers);
         details.push(format!("{service} may be drained on {balancers}"));
     }
     // The failure comes before the pending changes.
-    let last = row.status.last.as_ref().filter(|last| {
+    let last = row.last.as_ref().filter(|last| {
         // A probe has newer information on reachability.
         row.probe.is_none() || last.how != Touch::NotReached
     });
     details.extend(last.map(describe_last_push));
     let reasons: Vec<Reason> = row
-        .status
         .reasons
         .iter()
         .filter(|reason| match (reason, row.state) {
             // The state column already shows these.
             (Reason::NeverSent, MachineState::NeverSent | MachineState::RolledBack) => false,
-            (Reason::Uncertain, _) if row.status.sending => false,
+            (Reason::Uncertain, _) if row.sending => false,
             (Reason::Uncertain, MachineState::Uncertain) => false,
             _ => true,
         })
@@ -83,16 +82,16 @@ pub(super) fn details(
     if !reasons.is_empty() {
         details.push(phrases::reasons(&reasons));
     }
-    for (service, (wait, blocked)) in &row.status.waits {
+    for (service, (wait, blocked)) in &row.waits {
         details.push(phrases::wait_blocked(mesh, service, wait, blocked));
     }
-    for (service, providers) in &row.status.outdated {
+    for (service, providers) in &row.outdated {
         details.push(phrases::outdated(service, providers));
     }
-    for service in &row.status.revoked {
+    for service in &row.revoked {
         details.push(format!("{service} is revoked"));
     }
-    if let Some(identity) = &row.status.identity {
+    if let Some(identity) = &row.identity {
         details.extend(phrases::expiry(identity, today, verbose));
         details.extend(identity.renewal.as_ref().map(phrases::renewal));
     }
@@ -100,30 +99,19 @@ pub(super) fn details(
     if !is_observed {
         details.push(crate::delivery::NOT_OBSERVED.to_owned());
     }
-    details.extend(row.status.fenced.as_ref().map(describe_fence));
-    let is_duplicate = |probe: &&ProbeView| {
-        row.status.fenced.is_some() && matches!(probe, ProbeView::OtherToken { .. })
-    };
+    details.extend(row.fenced.as_ref().map(describe_fence));
+    let is_duplicate =
+        |probe: &&ProbeView| row.fenced.is_some() && matches!(probe, ProbeView::OtherToken { .. });
     let probe = row.probe.as_ref().filter(|probe| !is_duplicate(probe));
     details.extend(probe.map(|probe| describe_probe(probe, is_observed)));
     details.extend(row.set_aside.as_ref().map(set_aside::summary));
-    details.extend(
-        row.health
-            .certificates
-            .iter()
-            .map(|(name, fact)| format!("{name}: {fact}")),
-    );
-    details.extend(
-        row.health
-            .unhealthy
-            .iter()
-            .map(|(name, cause)| format!("{name} is unhealthy: {cause}")),
-    );
-    let warnings = row.health.warnings.iter();
-    details.extend(warnings.map(|(name, text)| format!("warning: {name}: {text}")));
-    let warnings = row.health.machine_warnings.iter();
+    let certificates = row.health.certificates.iter();
+    details.extend(certificates.map(|(name, fact)| format!("{name}: {fact}")));
+    let faults = by_service(row.health.faults()).into_iter();
+    details.extend(faults.map(|(name, cause)| format!("{name} is unhealthy: {cause}")));
+    let warnings = row.health.warnings().map(with_service);
     details.extend(warnings.map(|text| format!("warning: {text}")));
-    details.extend(super::processes::describe(&row.processes));
+    details.extend(describe_processes(&row.processes));
     details.extend(row.runtimes.iter().map(|runtime| {
         let origin = if runtime.system { " (system)" } else { "" };
         format!(
@@ -178,11 +166,11 @@ fn describe_failed_checks(failed: &FailedChecks) -> String {
 }
 
 /// A more specific state from the journal or a probe, shown instead of the stored state.
-fn observed_state(row: &Row) -> Option<&'static str> {
-    if row.status.sending {
+fn observed_state(row: &NodeStatus) -> Option<&'static str> {
+    if row.sending {
         return Some("being sent");
     }
-    if row.state == MachineState::Uncertain && row.status.fenced.is_some() {
+    if row.state == MachineState::Uncertain && row.fenced.is_some() {
         return Some("fenced");
     }
     let probe = row.probe.as_ref()?;
@@ -190,33 +178,29 @@ fn observed_state(row: &Row) -> Option<&'static str> {
     (row.state == MachineState::Current).then(|| probe.word().or(unhealthy))?
 }
 
-pub(super) fn state_word(row: &Row) -> &'static str {
+pub(super) fn state_word(row: &NodeStatus) -> &'static str {
     observed_state(row).unwrap_or(row.state.word())
 }
 
-pub(super) fn style(row: &Row) -> TextStyle {
+pub(super) fn style(row: &NodeStatus) -> TextStyle {
     if row.is_unhealthy() || row.probe.as_ref().is_some_and(|probe| !probe.is_well()) {
         return TextStyle::Bad;
     }
     match row.state {
-        MachineState::Current if row.status.is_unhealthy() => TextStyle::Bad,
-        MachineState::Current if row.status.drained.is_empty() => TextStyle::Good,
-        MachineState::Uncertain if row.status.sending => TextStyle::Warn,
+        MachineState::Current if row.has_failed_checks() => TextStyle::Bad,
+        MachineState::Current if row.drained.is_empty() => TextStyle::Good,
+        MachineState::Uncertain if row.sending => TextStyle::Warn,
         MachineState::Uncertain | MachineState::RolledBack => TextStyle::Bad,
         _ => TextStyle::Warn,
     }
 }
 
 /// Scripts read these columns.
-pub(super) fn lines(
-    context: &Context,
-    reading: &Reading,
-    rows: &BTreeMap<NodeName, Row>,
-    overall: &MeshStatus,
-) -> Vec<Line> {
+pub(super) fn lines(context: &Context, reading: &Reading, report: &StatusReport) -> Vec<Line> {
+    let rows = &report.nodes;
     let mut cells = Vec::new();
     for (node, row) in rows {
-        let is_notable = row.needs_attention() || !row.health.machine_warnings.is_empty();
+        let is_notable = row.needs_attention() || !row.health.findings.is_empty();
         if context.ui.quiet && row.state == MachineState::Current && !is_notable {
             continue;
         }
@@ -227,14 +211,14 @@ pub(super) fn lines(
             Line::of(details.join("; ")),
         ]);
     }
-    let mut lines = heading(reading, overall);
+    let mut lines = heading(reading, report);
     lines.extend(context.ui.table(&["node", "state", "details"], cells));
     lines.push(totals(rows));
-    lines.extend(rollouts::lines(&overall.rollouts));
+    lines.extend(rollouts::lines(&report.rollouts));
     lines
 }
 
-pub(super) fn heading(reading: &Reading, overall: &MeshStatus) -> Vec<Line> {
+pub(super) fn heading(reading: &Reading, report: &StatusReport) -> Vec<Line> {
     let mesh = &reading.loaded.mesh;
     let mut heading = Line::new().look(TextStyle::Strong, &mesh.name);
     if let Some(git) = &reading.git {
@@ -245,7 +229,7 @@ pub(super) fn heading(reading: &Reading, overall: &MeshStatus) -> Vec<Line> {
         (true, push) => format!("last push {push}"),
     };
     let mut lines = vec![heading.plain(format!("  {last}"))];
-    if let Some(holder) = &overall.running {
+    if let Some(holder) = &report.running {
         let activity = match holder.is_a_push() {
             true => "a push is running".to_owned(),
             false => format!("`grid {}` is running", holder.what),
@@ -261,7 +245,7 @@ pub(super) fn heading(reading: &Reading, overall: &MeshStatus) -> Vec<Line> {
     lines
 }
 
-pub(super) fn totals(rows: &BTreeMap<NodeName, Row>) -> Line {
+pub(super) fn totals(rows: &BTreeMap<NodeName, NodeStatus>) -> Line {
     let mut counts: BTreeMap<(Reverse<Option<&str>>, MachineState), usize> = BTreeMap::new();
     for row in rows.values() {
         let n = counts

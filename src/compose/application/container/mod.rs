@@ -10,9 +10,10 @@ use std::net::SocketAddr;
 
 use super::ShellScript;
 use super::units::quote;
+use crate::kinds;
 use crate::mesh::extensions::ServiceExtensions;
 use crate::mesh::extensions::application::{Process, ProcessName, unit_prefix};
-use crate::mesh::extensions::image::{ASSETS_DIRECTORY, DEFAULT_COMMAND, Image, is_server_kind};
+use crate::mesh::extensions::image::{ASSETS_DIRECTORY, DEFAULT_COMMAND, Image};
 use crate::mesh::{Node, Service};
 use crate::shell_library;
 use crate::state::images::{CONTROL_FILE, repository};
@@ -188,7 +189,7 @@ impl Container<'_> {
         let is_here = host.is_none_or(|host| is_loopback(host) || host == self.node.host());
         let port = self.image.port().or(is_here.then_some(provides.port))?;
         let kind = provides.provider.name();
-        is_server_kind(kind).then_some((port, kind))
+        kinds::is_built_in(kind).then_some((port, kind))
     }
 
     pub(super) fn check(&self, script: &mut ShellScript) {

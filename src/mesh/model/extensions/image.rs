@@ -134,11 +134,6 @@ impl ServiceExtensions {
     }
 }
 
-/// Whether grid administers the servers of this provider kind with the client that their images include.
-pub(crate) fn is_server_kind(kind: &str) -> bool {
-    ["postgresql", "mysql", "redis", "rabbitmq"].contains(&kind)
-}
-
 /// An image in the controller's engine, or in a registry.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct ImageName {

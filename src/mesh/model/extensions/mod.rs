@@ -129,18 +129,13 @@ impl ServiceExtensions {
     /// The units that may run `service`: its processes, its `units` and its provider's server.
     pub fn units(&self, mesh: &crate::types::MeshName, service: &super::Service) -> Vec<String> {
         let prefix = application::unit_prefix(mesh, &service.name);
-        let kind = service
-            .provides
-            .as_ref()
-            .map_or("", |provides| provides.provider.name());
         let own = self
             .application
             .run
             .keys()
             .map(|process| format!("{prefix}{process}.service"));
-        let server = setup::server_units(kind)
-            .iter()
-            .map(|unit| format!("{unit}.service"));
+        let server = service.traits().units.iter();
+        let server = server.map(|unit| format!("{unit}.service"));
         let balancer = self.route.iter().flat_map(|_| {
             ["grid-balancer.service", "grid-balancer-renew.service"].map(str::to_owned)
         });

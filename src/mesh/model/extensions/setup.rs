@@ -1,6 +1,6 @@
 //! The keys that prepare a machine for a service: `packages`, `setup` and `listen`. They are not part of a version.
 
-use crate::kinds::Script;
+use crate::kinds::{Script, Traits};
 use crate::mesh::Service;
 use crate::types::Command;
 
@@ -17,7 +17,7 @@ pub(crate) struct Setup {
     /// Whether only a delivered configuration file, and not `listen`, keeps grid from opening the server.
     pub is_left_closed: bool,
     /// The provider's database server, if `packages` installs it and its `host` is a loopback address.
-    pub loopback_server: Option<Server>,
+    pub loopback_server: Option<Traits>,
     /// Whether `packages` has the provider's server.
     pub installs_server: bool,
     /// Whether the service also leaves that server's configuration to grid, which then closes its default login.
@@ -65,32 +65,14 @@ impl Setup {
     pub fn sets_admin_password(&self) -> bool {
         self.listener
             .as_ref()
-            .is_some_and(|listener| listener.server == Server::Redis)
+            .is_some_and(|listener| listener.server.needs_admin_password)
     }
 }
 
 /// A database server that grid opens to its consumers.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Listener {
-    pub server: Server,
+    pub server: Traits,
     /// In CIDR notation. If empty, the addresses of the consumers' machines are admitted.
     pub networks: Vec<String>,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Server {
-    Postgresql,
-    Mysql,
-    Redis,
-}
-
-/// The names that distributions give the unit of a provider kind's server.
-pub(crate) fn server_units(kind: &str) -> &'static [&'static str] {
-    match kind {
-        "postgresql" => &["postgresql"],
-        "mysql" => &["mariadb", "mysql", "mysqld"],
-        "redis" => &["redis-server", "valkey-server", "redis", "valkey"],
-        "rabbitmq" => &["rabbitmq-server"],
-        _ => &[],
-    }
 }

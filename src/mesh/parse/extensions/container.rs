@@ -6,10 +6,11 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
 use super::span_of;
+use crate::kinds;
 use crate::mesh::FilePath;
 use crate::mesh::diagnostics::span::{At, Problem};
 use crate::mesh::extensions::application::unit_prefix;
-use crate::mesh::extensions::image::{MAX_MOUNTS, PrivateNetwork, is_server_kind};
+use crate::mesh::extensions::image::{MAX_MOUNTS, PrivateNetwork};
 use crate::mesh::parse::raw::{self, application::NetworkMode};
 use crate::mesh::parse::service::{Draft, Drafts};
 use crate::types::is_loopback;
@@ -166,9 +167,10 @@ fn is_administered_inside(draft: &Draft<'_>) -> bool {
     };
     let has = |key: &str| declares(draft, "provides", key);
     // On the machine's network, the machine's own client reaches the server's port, but not its Unix socket.
-    let needs_socket =
-        provides.provider.is_sql() && !has("admin") && draft.extensions.setup.packages.is_empty();
-    is_server_kind(provides.provider.name())
+    let needs_socket = provides.provider.traits().has_schemas
+        && !has("admin")
+        && draft.extensions.setup.packages.is_empty();
+    kinds::is_built_in(provides.provider.name())
         && !["via", "client", "as", "rabbitmqctl"].into_iter().any(has)
         && (image.port().is_some() || needs_socket)
 }
@@ -247,7 +249,7 @@ pub(super) fn validate(draft: &Draft<'_>, problems: &mut Vec<Problem>) {
 
 fn is_open_redis(draft: &Draft<'_>) -> bool {
     draft.service.provides.as_ref().is_some_and(|provides| {
-        provides.provider.name() == "redis"
+        provides.provider.traits().needs_admin_password
             && !provides.host.as_deref().is_some_and(is_loopback)
             && !declares(draft, "provides", "admin")
     })

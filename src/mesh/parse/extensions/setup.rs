@@ -5,12 +5,11 @@ use std::net::IpAddr;
 
 use super::application::commands;
 use super::span_of;
-use crate::kinds::Provider;
+use crate::kinds::{Provider, Traits};
 use crate::mesh::SecretSource;
 use crate::mesh::diagnostics::span::{At, Problem};
-use crate::mesh::extensions::setup;
 use crate::mesh::model::FilePath;
-use crate::mesh::model::extensions::setup::{Listener, Server, Setup};
+use crate::mesh::model::extensions::setup::{Listener, Setup};
 use crate::mesh::parse::raw::{self, application::OrTable};
 use crate::mesh::parse::read_error::quoted;
 use crate::mesh::parse::service::Draft;
@@ -78,7 +77,7 @@ pub(crate) fn listener(
     if provides.host.as_deref().is_some_and(is_loopback) {
         return None;
     }
-    if server != Server::Postgresql && !networks.is_empty() {
+    if !server.admits_by_address && !networks.is_empty() {
         let message = "`listen.from` is supported only for postgresql";
         problems.push(Problem::bare(span_of(draft, "listen"), message));
     }
@@ -104,15 +103,16 @@ pub(super) fn validate_redis_data(draft: &Draft<'_>, problems: &mut Vec<Problem>
 /// Completes the facts about the provider's server, once `provides` and `files` are read.
 pub(crate) fn describe_server(draft: &mut Draft<'_>, has_listen: bool) {
     let provides = draft.service.provides.as_ref();
-    let is_direct = provides.is_some_and(|provides| provides.runs.via.is_none());
+    let is_direct = provides.is_some_and(|provides| provides.runs.via.is_none())
+        && has_packaged_server(draft)
+        && draft.extensions.application.run.is_empty();
+    let units = draft.service.traits().units;
     draft.extensions.setup = Setup {
-        server_units: server_units(draft),
+        server_units: if is_direct { units } else { &[] },
         loopback_server: loopback_server(draft),
         is_left_closed: !has_listen && is_left_closed(draft),
         installs_server: installs_server(draft),
-        secures_server: is_direct
-            && listens_by_default(draft)
-            && draft.extensions.application.run.is_empty(),
+        secures_server: is_direct && listens_by_default(draft),
         ..draft.extensions.setup.clone()
     };
 }
@@ -121,7 +121,7 @@ fn is_left_closed(draft: &Draft<'_>) -> bool {
     local_server(draft).is_some() && has_packaged_server(draft) && !listens_by_default(draft)
 }
 
-fn loopback_server(draft: &Draft<'_>) -> Option<Server> {
+fn loopback_server(draft: &Draft<'_>) -> Option<Traits> {
     let host = draft.service.provides.as_ref()?.host.as_deref()?;
     local_server(draft).filter(|_| is_loopback(host) && installs_server(draft))
 }
@@ -168,18 +168,13 @@ pub(crate) fn generate_admin_passwords(
 }
 
 /// The kind of the provider, if its server runs directly on the machine.
-fn local_server(draft: &Draft<'_>) -> Option<Server> {
+fn local_server(draft: &Draft<'_>) -> Option<Traits> {
     let provides = draft.service.provides.as_ref()?;
     let table = draft.table?.get("provides")?.table("").ok()?;
     if provides.runs.via.is_some() || table.get("client").is_some() {
         return None;
     }
-    match provides.provider.name() {
-        "postgresql" => Some(Server::Postgresql),
-        "mysql" => Some(Server::Mysql),
-        "redis" => Some(Server::Redis),
-        _ => None,
-    }
+    Some(provides.provider.traits()).filter(|traits| traits.starts_closed)
 }
 
 /// Whether `packages` installs a provider's server, which the service does not start by itself.
@@ -204,18 +199,6 @@ fn installs_server(draft: &Draft<'_>) -> bool {
         .contains(&name)
     };
     draft.extensions.setup.packages.iter().any(is_server)
-}
-
-fn server_units(draft: &Draft<'_>) -> &'static [&'static str] {
-    let is_packaged = has_packaged_server(draft) && draft.extensions.application.run.is_empty();
-    let provides = draft
-        .service
-        .provides
-        .as_ref()
-        .filter(|provides| is_packaged && provides.runs.via.is_none());
-    provides.map_or(&[], |provides| {
-        setup::server_units(provides.provider.name())
-    })
 }
 
 /// Whether the server is packaged, and the service does not configure it by itself.

@@ -74,7 +74,7 @@ fn settings(kind: &str) -> Option<Map<String, Value>> {
 /// The keys of a kind: its own, and the TLS keys if it supports TLS.
 fn kind_settings(kind: &str, own: Schema, generator: &mut SchemaGenerator) -> Map<String, Value> {
     let mut settings = resolved(own, generator);
-    if kinds::supports_tls(kind) {
+    if kinds::is_built_in(kind) {
         join(&mut settings, &ProvidesTls::json_schema(generator));
     }
     settings

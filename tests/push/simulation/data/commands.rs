@@ -251,7 +251,10 @@ impl Controller {
         let composer = crate::compose::Composer::new(mesh, Arc::clone(&self.sources));
         let state = self.store.load().unwrap();
         crate::ops::status::evaluate(&composer, mesh, &state, TODAY)
-            .balancer_notes
+            .findings
+            .iter()
+            .map(ToString::to_string)
+            .collect::<Vec<_>>()
             .join("\n")
     }
 

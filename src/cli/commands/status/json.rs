@@ -1,0 +1,148 @@
+//! `grid status --json`.
+
+use std::collections::BTreeMap;
+
+use jiff::civil::Date;
+
+use super::probe::{by_service, with_service};
+use super::{NodeStatus, StatusReport, left_behind, previous_location};
+use crate::cli::context::{Context, Reading};
+use crate::cli::exit::CommandError;
+use crate::cli::output::phrases;
+use crate::cli::view::{
+    AccessView, AuthorityView, FencedView, LastPushView, MachineState, MachineView, StatusOutput,
+    StatusView, WaitingView,
+};
+use crate::push::problems::data_problems;
+use crate::state::health::FailedChecks;
+use crate::types::{Finding, FindingKind, NodeName};
+
+/// Omits the machines whose value is empty.
+fn by_machine<T>(report: &StatusReport, value: impl Fn(&NodeStatus) -> T) -> BTreeMap<NodeName, T>
+where
+    for<'a> &'a T: IntoIterator,
+{
+    let all = report.nodes.iter().map(|(n, row)| (n.clone(), value(row)));
+    all.filter(|(_, it)| it.into_iter().count() > 0).collect()
+}
+
+pub(super) fn print(
+    context: &mut Context,
+    reading: &Reading,
+    mut report: StatusReport,
+) -> Result<(), CommandError> {
+    let (mut set_aside, mut sites) = (BTreeMap::new(), BTreeMap::new());
+    for (node, row) in &mut report.nodes {
+        set_aside.extend(row.set_aside.take().map(|it| (node.clone(), it)));
+        sites.extend(row.health.site.take().map(|it| (node.clone(), it)));
+    }
+    let is_of_route = |it: &&Finding| matches!(it.kind, FindingKind::Health | FindingKind::Route);
+    let mut output = StatusOutput {
+        access: AccessView::of(&context.pending_access()),
+        set_aside,
+        sites,
+        processes: by_machine(&report, |row| row.processes.clone()),
+        runtimes: by_machine(&report, |row| row.runtimes.clone()),
+        drained: by_machine(&report, |row| row.drained.clone()),
+        certificates: by_machine(&report, |row| row.health.certificates.clone()),
+        unhealthy: by_machine(&report, |row| by_service(row.health.faults())),
+        route_warnings: by_machine(&report, |row| {
+            by_service(row.health.warnings().filter(is_of_route))
+        }),
+        machine_warnings: by_machine(&report, |row| {
+            let others = row.health.warnings().filter(|it| !is_of_route(it));
+            others.map(with_service).collect()
+        }),
+        findings: report.all_findings().collect(),
+        data: data_problems(&report.problems),
+        status: view(reading, context.today, report.nodes),
+        overview: report.overview,
+        last_backups: report.last_backups,
+        clear_pairs: report.clear_pairs,
+        replaced: report.replaced,
+        problems: report.problems,
+    };
+    (output.status.running, output.status.rollouts) = (report.running, report.rollouts);
+    if output.sites.values().any(|it| it.crosses == Some(false)) {
+        output.status.signals_cross = Some(false);
+    }
+    context.ui.json(&output, false)
+}
+
+fn view(reading: &Reading, today: Date, rows: BTreeMap<NodeName, NodeStatus>) -> StatusView {
+    let authorities = reading.state.identities.authorities();
+    let authority = authorities.newest().map(|newest| AuthorityView {
+        number: newest.number,
+        expires: newest.until,
+        due: authorities.are_due(today),
+    });
+    let machine_view = |(node, row): (NodeName, NodeStatus)| {
+        let machine = reading.state.fleet.get(&node);
+        let sent = machine.and_then(|machine| machine.sent.as_ref());
+        let declared = reading.loaded.mesh.nodes.get(&node);
+        let waits = row.waits.iter();
+        let waits = waits.map(|(name, (wait, by))| (name.clone(), WaitingView::new(wait, by)));
+        let failed = match row.has_failed_checks() {
+            true => row.failed_checks,
+            false => FailedChecks::no(),
+        };
+        MachineView {
+            state: row.state,
+            holds: sent.map(|sent| sent.manifest.digest()),
+            reasons: row.reasons,
+            waits: waits.collect(),
+            revoked: row.revoked,
+            keeps: row.keeps,
+            outdated: row.outdated,
+            owes: row.owes,
+            hold: declared
+                .filter(|_| row.state == MachineState::OnHold)
+                .and_then(|declared| declared.hold.as_ref())
+                .map(phrases::hold),
+            unobserved: declared.is_some_and(|declared| !declared.is_observed()),
+            fenced: row.fenced.map(|fenced| FencedView {
+                push: fenced.push,
+                held: fenced.fence.held,
+                whose: fenced.owner,
+                log: fenced.fence.log,
+            }),
+            sending: row.sending,
+            last_push: row.last.map(|last| LastPushView {
+                push: last.push,
+                cause: last.cause,
+                declared_otherwise: last.declaration_changed,
+                hint: last.hint,
+                how: last.how,
+                has_output: last.has_output,
+            }),
+            older: row.older,
+            unwell: failed.pushes().last().copied(),
+            unwell_services: failed.services,
+            shut_out: row.closed,
+            to_be_shut_out: row.closing,
+            probe: row.probe,
+            identity: row.identity,
+            reached_at: previous_location(reading, &node),
+            left_behind: left_behind(reading, &node),
+            node,
+        }
+    };
+    let mesh = &reading.loaded.mesh;
+    StatusView {
+        mesh: reading.loaded.mesh.name.clone(),
+        push: reading.state.push,
+        running: None,
+        rollouts: BTreeMap::new(),
+        to_be_taken_out: reading
+            .to_be_taken_out
+            .iter()
+            .map(|one| one.key.clone())
+            .collect(),
+        signals_cross: mesh.signals.as_ref().map(|signals| {
+            signals.mode == Some(crate::types::SignalMode::Poll)
+                || !reading.state.identities.authorities().swim.is_empty()
+        }),
+        authority: authority.filter(|_| mesh.signals.is_some()),
+        machines: rows.into_iter().map(machine_view).collect(),
+    }
+}

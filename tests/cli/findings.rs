@@ -1,0 +1,116 @@
+//! Each finding appears in every format of its command. The beds' `probe_finds` covers the kinds that need a server.
+
+use serde_json::Value;
+
+use crate::support::schema::hold;
+use crate::support::{Bench, events};
+
+fn bench(keys: &str) -> Bench {
+    Bench::new(&format!(
+        "[mesh]\nname = 'shop'\n[nodes.box]\ncourier = 'local'\nroot = 'box'\n[services.app]\nnode = 'box'\n{keys}\n"
+    ))
+}
+
+#[track_caller]
+fn finding<'a>(document: &'a Value, kind: &str, text: &str) -> &'a Value {
+    let mut all = document["findings"].as_array().into_iter().flatten();
+    all.find(|it| it["kind"] == kind && it["message"].as_str().unwrap().contains(text))
+        .unwrap_or_else(|| panic!("no {kind} with {text} in {document:#}"))
+}
+
+fn json(bench: &Bench, arguments: &[&str]) -> Value {
+    let seen = bench.grid(&[arguments, &["--json"]].concat()).exits(0);
+    let document = serde_json::from_slice(seen.raw()).unwrap();
+    hold(arguments[0], std::slice::from_ref(&document));
+    document
+}
+
+/// Returns the JSON.
+pub fn assert_probe_finds(bench: &Bench, severity: &str, kind: &str, text: &str) -> Value {
+    let probe = |format| bench.grid(&["status", "--probe", "--format", format]).all();
+    for format in ["plain", "overview"] {
+        let output = Vec::from_iter(probe(format).split_whitespace()).join(" ");
+        assert!(output.contains(text), "{output}");
+    }
+    let (metrics, labels) = (
+        probe("prometheus"),
+        format!(",severity=\"{severity}\",kind=\"{kind}\","),
+    );
+    assert!(metrics.contains(&labels), "{metrics}");
+    let document = json(bench, &["status", "--probe"]);
+    assert_eq!(finding(&document, kind, text)["severity"], severity);
+    document
+}
+
+#[test]
+fn a_full_disk_a_failed_check_and_a_rename_reach_every_format_of_status() {
+    let mut bench = bench("check = ['sh', '-c', '! cat broken']");
+    bench.grid(&["push", "box"]).exits(0);
+    bench.add_program("df", "echo header; echo disk 1024000 0 9216 99% /srv");
+    let status = assert_probe_finds(&bench, "warning", "machine", "has only 9 of 1000 MiB");
+    let found = finding(&status, "machine", "MiB");
+    assert_eq!(found["node"], "box");
+    let released = format!(
+        "/srv has only 9 of 1000 MiB free; {}",
+        found["remedy"].as_str().unwrap()
+    );
+    assert_eq!(status["machine_warnings"]["box"][0], released);
+    bench.grid(&["status", "--probe", "--exit-code"]).exits(0);
+
+    // The wording of a check cannot lower its severity.
+    bench.file("box/current/services/app/broken", "warning: no queue");
+    let status = assert_probe_finds(&bench, "fault", "health", "no queue");
+    assert_eq!(status["unhealthy"]["box"]["app"], "no queue");
+
+    bench.edit("'shop'", "'market'");
+    assert_probe_finds(&bench, "note", "general", "shop");
+}
+
+#[test]
+fn the_warnings_of_a_push_reach_its_json_and_its_summary() {
+    let keys = "persist = ['uploads']\nbuild = ['seq', '300']\n\
+                apply = ['echo', 'grid-note: warning: the index is stale; run `reindex`']";
+    let (first, second) = (bench(keys), bench(keys));
+    finding(&json(&first, &["plan"]), "declaration", "uploads");
+    let events = events(&first.grid(&["push", "box", "--json"]).exits(0));
+    hold("push", &events);
+    let last = events.last().unwrap();
+    assert_eq!(
+        finding(last, "declaration", "uploads")["severity"],
+        "warning"
+    );
+    let found = finding(last, "data", "the index is stale");
+    assert_eq!(
+        [&found["node"], &found["service"], &found["remedy"]],
+        ["box", "app", "run `reindex`"]
+    );
+
+    let output = second.grid(&["push", "box"]).exits(0).stdout();
+    let summary = Vec::from_iter(output.lines().rev().take(3));
+    assert!(
+        summary[1].starts_with("warning: ") && summary[1].contains("uploads"),
+        "{output}"
+    );
+    assert_eq!(
+        summary[2],
+        "warning: app on box: the index is stale; run `reindex`"
+    );
+}
+
+#[test]
+fn a_backup_has_its_findings_in_both_formats() {
+    let bench = bench("persist = ['uploads/']");
+    bench.grid(&["push", "box"]).exits(0);
+    bench.file("box/current/services/app/uploads/photo", "x");
+    bench
+        .grid(&["backup", "app", "one.age"])
+        .exits(0)
+        .prints("app kept running");
+    finding(
+        &json(&bench, &["backup", "app", "two.age"]),
+        "backup",
+        "app kept running",
+    );
+    let restored = json(&bench, &["restore", "app", "one.age", "--yes"]);
+    finding(&restored, "data", "app on box: ");
+}
