@@ -74,12 +74,12 @@ impl Provider {
     ) -> String {
         let mut script = ShellScript::default();
         match self.include_redis_passwords(service, port, &mut script) {
-            Some(script) if self.kind().admin_secret().is_some() => script
+            Some(script) => script
                 .set("owns_password", if owns_password { "1" } else { "" })
                 .include(include_str!("redis/password_change.sh"))
                 .line(format!("printf %s \"${{list%.}}\" | (\n{load}\n)"))
                 .with_prelude(),
-            _ => load,
+            None => load,
         }
     }
 

@@ -105,6 +105,8 @@ impl Client<'_> {
             || python_option.eq_ignore_ascii_case("false")
         {
             NameCheck::None
+        } else if self.options.dialect == TlsDialect::RedisPy {
+            NameCheck::Python
         } else if protocol.is_sql() && !self.is_node() {
             NameCheck::Lenient
         } else {

@@ -143,6 +143,7 @@ mark_applied() {
 clean_up() {
 	end_overlaps applied
 	each_new_service own_late_data || { note "$failure_service: $failure_text" && clear_failure; }
+	leave_servers "$old" "$new_services"
 	delete_backups "$old_installs" "$new_installs"
 	each_new_service report_dropped_paths
 	[ ! -d "$releases/$current/view" ] || discard "$releases/$current/view"

@@ -147,6 +147,7 @@ die() {
 abandon() {
 	report_failure
 	each_new_service own_old_data
+	leave_servers "$new" "$old_services"
 	discard_new_release
 	[ "$closed_early" ] || finish refused
 	[ -z "$has_unknown_list" ] || finish uncertain

@@ -160,6 +160,18 @@ secure_server() {
 	export GRID_ACTION
 	run_incoming secure "$svc_load_timeout"
 }
+# Withdraws the admin passwords of the providers that release $1 has, and the service lines $2 lack.
+leave_servers() {
+	local GRID_ACTION=leave path svc
+	export GRID_ACTION
+	list_directory "$releases/$1/commands"
+	for path in $entries; do
+		svc=${path##*/}
+		[ -f "$path/secure" ] && ! has_service "$2" "$svc" || continue
+		announce secure "$svc" 60
+		run_script "$path/secure" 60 "$path" || note "the admin password of $svc may still log in: $run_error"
+	done
+}
 
 prepare_directory() {
 	prepare_data 2>&6 || read_error || fail_persist || return

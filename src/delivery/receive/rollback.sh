@@ -30,6 +30,7 @@ finish_rollback() {
 	[ -z "$unsynced" ] || sync_disks || stop_unsynced
 	report_kept_lists
 	rm -f "$root/undo"
+	leave_servers "$new" "$old_services"
 	delete_backups "$new_installs" "$old_installs"
 	discard_new_release
 }

@@ -6,7 +6,7 @@ if [ "$GRID_ACTION" = mark ]; then
 	installed rabbitmq-server || [ "$(listening_sockets 5672)" ] || { mkdir -p "$state" && sync /etc "$states"; }
 	exit
 fi
-[ -d "$state" ] && installed rabbitmq-server || exit 0
+[ "$GRID_ACTION" = close ] && [ -d "$state" ] && installed rabbitmq-server || exit 0
 
 # A node that starts empty, as it does under a new host name, creates the user again.
 if ! grep -qs '^default_pass' /etc/rabbitmq/rabbitmq.conf /etc/rabbitmq/conf.d/*.conf; then
@@ -19,7 +19,7 @@ fi
 cd / || exit
 rabbitmqctl --quiet authenticate_user guest guest >/dev/null 2>&1
 case $? in
-0) rabbitmqctl --quiet delete_user guest && rmdir "$state" ;;
+0) rabbitmqctl --quiet delete_user guest && rmdir "$state" && echo "grid-note: deleted the user guest" ;;
 65) rmdir "$state" ;;
 # The load reports a server that does not run, and the next send tries again.
 *) ;;

@@ -3,14 +3,6 @@
 list=$(cat && echo .) || exit
 password=${list%%"
 "*}
-replace_own_passwords() {
-	add_password "$password"
-	sed 1d "$known" | while IFS= read -r former; do
-		# The server may never have got it.
-		printf '<%s' "$former" | redis -x ACL SETUSER default >/dev/null 2>&1
-	done
-	save_passwords
-}
 replace_only_password() {
 	while IFS= read -r candidate; do
 		[ "$(redis PING 2>/dev/null </dev/null)" = PONG ] || continue
@@ -24,9 +16,13 @@ replace_only_password() {
 }
 change_password() {
 	if has_machine_password; then
-		remember "$password" && replace_own_passwords
+		remember "$password" && add_password "$password" && { sed 1d "$known" | drop_passwords || exit; }
 	else
 		[ "$owns_password" ] && remember "$password" && replace_only_password
 	fi && printf '%s\n' "$password" | write_private "$known"
 }
-[ "$(cat "$known" 2>/dev/null)" = "$password" ] || change_password
+if [ -z "$has_admin" ]; then
+	drop_own_passwords
+elif [ "$(cat "$known" 2>/dev/null)" != "$password" ]; then
+	change_password
+fi

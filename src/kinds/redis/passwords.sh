@@ -16,6 +16,21 @@ remember() { { printf '%s\n' "$1" && cat "$known" 2>/dev/null; } | awk '!seen[$0
 add_password() {
 	reply=$(printf '>%s' "$1" | redis -x ACL SETUSER default 2>&1) || fail "failed to set the password: $reply"
 }
+# Removes the passwords of the input, unless another provider on the machine has them too.
+drop_passwords() {
+	while IFS= read -r former; do
+		for other in "${known%/*/*/*}"/*/setup/.*.redis; do
+			[ "$other" = "$known" ] || ! printf '%s\n' "$former" | grep -qsxFf - "$other" || continue 2
+		done
+		# The server may never have got it.
+		printf '<%s' "$former" | redis -x ACL SETUSER default >/dev/null 2>&1
+	done
+	save_passwords
+}
+# For a provider that has left, or no longer has an admin.
+drop_own_passwords() {
+	if [ -f "$known" ] && has_machine_password; then drop_passwords <"$known" && rm "$known"; fi
+}
 save_passwords() {
 	reply=$(redis CONFIG REWRITE 2>&1) || fail "failed to save the server's configuration: $reply"
 	redis ACL SAVE >/dev/null 2>&1 || :

@@ -10,6 +10,7 @@ if [ "$GRID_ACTION" = mark ]; then
 	exit 0
 fi
 [ -d "$state" ] || exit 0
+[ "$GRID_ACTION" != leave ] || { drop_own_passwords; exit; }
 
 create_password() {
 	candidate=$(od -An -N32 -tx1 /dev/urandom | tr -d ' \n')
@@ -28,10 +29,12 @@ if [ "$(env -u REDISCLI_AUTH "$client" $options -p "$port" PING 2>&1)" = PONG ];
 	begin_change && add_password "$candidate"
 	# A session from before would keep its rights.
 	redis CLIENT KILL USER default >/dev/null
+	echo "grid-note: the default user now needs the password in $state/password"
 fi
 has_machine_password || exit 0
 # shellcheck disable=SC2030
-if [ "$has_admin" ] && IFS= read -r password <grants.txt && ! (candidate=$password && logs_in); then
-	begin_change && remember "$password" && add_password "$password"
+if [ "$has_admin" ] && IFS= read -r password <grants.txt; then
+	[ "$(cat "$known" 2>/dev/null)" = "$password" ] || remember "$password"
+	(candidate=$password && logs_in) || { begin_change && add_password "$password"; }
 fi
 [ ! -f "$state/unsaved" ] || { save_passwords && rm "$state/unsaved"; }

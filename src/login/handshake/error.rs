@@ -24,7 +24,7 @@ pub(crate) enum LoginErrorKind {
     /// The answer is missing or belongs to another protocol.
     Protocol,
     Tls,
-    /// The certificate is invalid, but the client may accept it. No password was sent.
+    /// The certificate is invalid, but the client may accept it.
     Unverified,
     /// The server does not admit the machine's address.
     Address,

@@ -49,6 +49,18 @@ pub(crate) fn log_in(login: &Login, transport: &mut dyn Transport) -> LoginResul
         {
             attempt(login, &Encryption::Disabled, transport)
         }
+        Err(error) if error.kind == LoginErrorKind::Tls => {
+            let mut relaxed = login.encryption.clone();
+            match &mut relaxed {
+                Encryption::Verified { name_check, .. } if *name_check == NameCheck::Python => {
+                    *name_check = NameCheck::Strict
+                }
+                _ => return first,
+            }
+            attempt(login, &relaxed, transport)?;
+            let cause = format!("Python 3.13 and later would refuse it: {}", error.message);
+            Err(LoginErrorKind::Unverified.with(cause))
+        }
         _ => first,
     }
 }

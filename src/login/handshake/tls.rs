@@ -5,6 +5,7 @@ use std::net::IpAddr;
 use openssl::error::ErrorStack;
 use openssl::nid::Nid;
 use openssl::ssl::{self, Ssl, SslContext, SslMethod, SslStream, SslVerifyMode};
+use openssl::x509::verify::X509VerifyFlags;
 use openssl::x509::{X509, X509StoreContextRef, X509VerifyResult};
 
 use super::channel::Stream;
@@ -32,6 +33,8 @@ pub(crate) enum NameCheck {
     /// libpq and MariaDB's library also accept an IP address in the place of a host name.
     Lenient,
     Strict,
+    /// Also the rules of RFC 5280, which Python applies from 3.13 on. The client may run on an earlier one.
+    Python,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -146,6 +149,11 @@ fn verifying_session(login: &Login, pem: &[u8], name_check: NameCheck) -> Result
         _ if name_check == NameCheck::None => {}
         Ok(address) => session.param_mut().set_ip(address)?,
         Err(_) => session.param_mut().set_host(&login.host)?,
+    }
+    if name_check == NameCheck::Python {
+        session
+            .param_mut()
+            .set_flags(X509VerifyFlags::X509_STRICT)?;
     }
     let host = login.host.clone();
     session.set_verify_callback(SslVerifyMode::PEER, move |is_valid, context| {

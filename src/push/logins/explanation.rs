@@ -2,7 +2,7 @@
 
 use super::subject::Outcome;
 use crate::delivery::{FailedStep, Failure, failure};
-use crate::kinds::Endpoint;
+use crate::kinds::{Endpoint, Provider};
 use crate::login::LoginErrorKind;
 use crate::mesh::{Extensions, Mesh, Service};
 use crate::state::health::BindingId;
@@ -93,6 +93,8 @@ impl Route<'_> {
     fn remedy(&self, kind: LoginErrorKind) -> Option<String> {
         let (node, name, endpoint) = (self.node, &self.provider.name, self.endpoint);
         let is_opened = self.extensions.service(name).setup.listener.is_some();
+        let provides = self.provider.provides.as_ref();
+        let has_tls = provides.is_some_and(|it| matches!(it.provider, Provider::Tls(_)));
         let servers = Vec::from_iter(self.provider.nodes.iter().map(NodeName::as_str)).join(" ");
         Some(match kind {
             LoginErrorKind::Unresolved => {
@@ -122,6 +124,9 @@ impl Route<'_> {
                 "give the machines their `address` in a private network, or admit {node} to port {} in the cloud's firewall",
                 endpoint.port
             ),
+            LoginErrorKind::Address if self.is_in_clear && has_tls => {
+                format!("{name} has `tls`, so remove the setting in `query` that turns it off")
+            }
             LoginErrorKind::Address if self.is_in_clear && !is_opened => format!(
                 "the client uses no TLS, so set `tls = true` in `provides` of {name}, or admit that host without TLS in its pg_hba.conf"
             ),

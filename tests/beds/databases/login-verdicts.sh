@@ -75,6 +75,8 @@ redis)
   agrees fails ioredis
   agrees warns ioredis '' 'NODE_TLS_REJECT_UNAUTHORIZED = 0'
   agrees passes redis-py 'query = { ssl_cert_reqs = "none", ssl_check_hostname = false }'
+  cp "$B/ca.pem" "$MESH/ca.pem"
+  agrees warns redis-py
   ;;
 esac
 seen "grid and the client agreed in $count cases"

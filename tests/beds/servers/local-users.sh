@@ -122,9 +122,13 @@ shared_server() {
   at box systemctl restart redis-server
   expect NOAUTH with_password "$former"
   grid 0 status --probe --exit-code
+  former=$(at box cat /var/lib/grid/staging/setup/.cache.redis)
+  edit 's/^node = .*/nodes = []/'
+  grid 0 push box
+  expect NOAUTH with_password "$former"
   MESH=$B/named grid 0 status --probe --exit-code
   is_refused box NOAUTH 'redis-cli -e FLUSHALL'
-  seen "another mesh shared the server, opened it to the network and changed its own password"
+  seen "another mesh shared the server, opened it to the network, changed its own password, and left without it"
 }
 
 deployed_server() {

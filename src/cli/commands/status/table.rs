@@ -141,7 +141,12 @@ fn describe_last_push(last: &LastPush) -> String {
         true => " (the declaration has changed since)",
         false => "",
     };
-    format!("push {}: {}{since}", last.push, clean(&last.cause))
+    let held_back = if last.is_blocked { "held back: " } else { "" };
+    format!(
+        "push {}: {held_back}{}{since}",
+        last.push,
+        clean(&last.cause)
+    )
 }
 
 fn describe_fence(Fenced { push, owner, fence }: &Fenced) -> String {

@@ -14,11 +14,12 @@ setting() { ask CONFIG GET "$1" | sed -n 2p | grep . || fail "failed to read the
 
 # The load records each password that grid sets. The source of a move may have one that is no longer declared.
 use_recorded_password() {
-	[ -r "$root/setup/.$service.redis" ] || return 0
 	while IFS= read -r REDISCLI_AUTH; do
 		export REDISCLI_AUTH
 		case $(redis PING 2>&1) in *NOAUTH*) ;; *) return 0 ;; esac
-	done <"$root/setup/.$service.redis"
+	done <<-END
+		$(cat "$root/setup/.$service.redis" "/etc/grid-servers/redis-$port/password" 2>/dev/null)
+	END
 }
 # Sets $info, once the server has loaded its files. The timeout of the action bounds the wait.
 connect() {
