@@ -89,6 +89,13 @@ impl<'a> World<'a> {
         for (node, name, held) in serving_at_former_locations(&self) {
             self.uses.add_bindings((node, name), held);
         }
+        for job in &deployments.health.job_bindings {
+            if super::rules::jobs::outlives_release(&self, job) {
+                let id = &job.id;
+                self.uses
+                    .add(&id.provider, (&id.node, &id.consumer), &job.bound, true);
+            }
+        }
         self
     }
 

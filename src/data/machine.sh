@@ -12,10 +12,15 @@ make_aside() {
 	mkdir -p "$aside"
 }
 
+print_processes() {
+	find "$root/current/installs/$service/etc/systemd/system" -name 'grid.*.service' 2>/dev/null | sed 's,.*/,,'
+}
 # Runs the release's script $1 as a push would. A daemon that it starts must not keep this script's streams or lock.
 run_step() (
 	[ -f "$commands/$1" ] || exit 0
-	cd -P "$live" && GRID_RELEASE=$PWD exec timeout -k 5 900 sh "$commands/$1" <"${2:-/dev/null}" >/dev/null 2>&1 8>&-
+	# shellcheck disable=SC2046
+	read_stop_time $(print_processes)
+	cd -P "$live" && GRID_RELEASE=$PWD exec timeout -k 5 $((900 + stop_time)) sh "$commands/$1" <"${2:-/dev/null}" >/dev/null 2>&1 8>&-
 )
 # A grant list that outlasted a rollback replaces that of the release.
 load_accounts() (
@@ -31,8 +36,21 @@ on_containers() {
 	sh -c "${container_script:?}" grid "$1" "$root" "$service" "$root/current" "" "$run_name" </dev/null >&2 8>&-
 }
 # The temporary instance of the last deploy may still be stopping, and writing.
-confirm_stop() { [ ! -f "$root/stopping/$service" ] || GRID_ACTION=end timeout -k 5 120 sh "$root/stopping/$service" </dev/null >&2 8>&-; }
-stop_service() { confirm_stop && on_containers set-aside && run_step stop || fail "failed to stop the processes of $service"; }
+confirm_stop() {
+	[ -f "$root/stopping/$service" ] || return 0
+	GRID_ACTION=end timeout -k 5 $((120 + stop_time)) sh "$root/stopping/$service" </dev/null >&2 8>&-
+}
+stop_service() {
+	IFS=. read -r stop_began _ </proc/uptime
+	# shellcheck disable=SC2046
+	set -- $(print_processes)
+	read_stop_time "$@"
+	running_jobs=$(print_running_jobs "$@")
+	confirm_stop && on_containers set-aside && run_step stop || fail "failed to stop the processes of $service"
+	for job in $running_jobs; do note "warning: the current run of $job was stopped"; done
+	[ $# = 0 ] || journalctl --sync 2>/dev/null
+	print_kills "$stop_began" "$@" >&2
+}
 
 write_stamp() {
 	[ -f "$root/token" ] || fail "$root has no release"

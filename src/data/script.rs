@@ -37,6 +37,7 @@ impl DataMachines for Couriers {
             .set("is_forced", flag(request.is_forced))
             .set("service", service.as_str())
             .set("store", &request.store.to_string())
+            .include(shell_library::STOPS)
             .include(include_str!("machine.sh"));
         let first_line = match &call.place.server {
             // Input that a script leaves unread would end its session.

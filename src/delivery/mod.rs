@@ -20,6 +20,7 @@ mod link;
 mod local;
 mod manifests;
 mod openssh;
+mod pauses;
 mod pool;
 mod protocol;
 mod receipt;

@@ -21,6 +21,7 @@ use super::link::{Courier, Link};
 use super::local::Local;
 use super::manifests;
 use super::openssh::OpenSsh;
+use super::pauses::Pauses;
 use super::pool::{Pool, Session};
 use super::protocol::prepared::{self, Exchange, Payload, PreparedSend};
 use super::protocol::{query, send};
@@ -29,10 +30,10 @@ use super::script::Launch;
 use super::settings::CourierSettings;
 use super::ssh::{Fallback, HandshakeLimiter, Permit, Ssh};
 use super::sudo::{SudoLink, SudoPasswords};
-use super::traffic::assets::{AssetReports, AssetScript};
+use super::traffic::assets::AssetScript;
 use crate::mesh::CourierKind;
 use crate::mesh::extensions::Extensions;
-use crate::types::{NodeName, ServiceName};
+use crate::types::NodeName;
 
 /// The initial retry delay, which doubles with each attempt.
 const INITIAL_BACKOFF: Duration = Duration::from_millis(300);
@@ -360,6 +361,7 @@ impl Worker {
 
     fn exchange(&self, target: &Target, lock_wait: Duration) -> Exchange {
         Exchange {
+            sites: Vec::new(),
             id: random_suffix(),
             lock_wait,
             sync_timeout: self.extensions.node(&target.node.name).sync_timeout,
@@ -388,17 +390,12 @@ impl Worker {
                 .as_ref()
                 .map(|hook| hook.asset_script(request))
                 .unwrap_or_default(),
+            sites: self
+                .send_hook
+                .iter()
+                .flat_map(|hook| hook.sites(request))
+                .collect(),
             ..self.exchange(&request.target, SEND_LOCK_TIMEOUT)
-        };
-        let on_prepared = |services: BTreeSet<ServiceName>, assets: AssetReports| {
-            if let Some(hook) = &self.send_hook {
-                hook.observe_assets(request, assets);
-            }
-            hook.map_or(Ok(()), |hook| hook.before_disturbing(request, &services))
-        };
-        let on_started = |service: &ServiceName| {
-            let hook = self.send_hook.as_ref();
-            hook.map_or(Ok(()), |hook| hook.confirm_reach(request, service))
         };
         let mut payload = match Payload::new(request) {
             Ok(payload) => payload,
@@ -418,21 +415,22 @@ impl Worker {
             permit,
             end,
             &mut |progress| match (&progress, &self.send_hook) {
-                (Progress::Step { step, .. }, hook) if step == "activated" => {
-                    hook.iter().for_each(|hook| hook.after_activation(request))
-                }
+                (Progress::Step { step, service }, hook) if step == "activated" => hook
+                    .iter()
+                    .for_each(|hook| hook.after_activation(request, service.as_ref())),
                 _ => on_progress(progress),
             },
             |link, on_progress| {
-                let outcome = send::send(
-                    link,
-                    request,
-                    &prepared,
-                    timeout,
-                    &on_prepared,
-                    &on_started,
-                    on_progress,
-                );
+                let outcome = thread::scope(|scope| {
+                    let pauses = Pauses {
+                        request,
+                        activation_hook: hook,
+                        send_hook: self.send_hook.as_deref(),
+                        scope,
+                        drain: None,
+                    };
+                    send::send(link, request, &prepared, timeout, pauses, on_progress)
+                });
                 match outcome {
                     Outcome::Refused(failure) if failure.step == FailedStep::Start => link
                         .transport_failure()

@@ -6,6 +6,7 @@ use super::Site;
 use super::needs::database::Engine;
 use super::recipe::{Proposal, RecipeOutput};
 use crate::mesh::corrections::{self, list, string};
+use crate::mesh::extensions::application::is_scheduler;
 use crate::types::MeshName;
 
 const MAX_INLINE_LIST: usize = 100;
@@ -304,10 +305,15 @@ impl Draft {
             commands("migrate", &self.migrate),
             commands("run.web", self.web.as_slice()),
         ];
-        let workers = self
-            .workers
-            .iter()
-            .map(|(name, command)| format!("run.{name} = {}", command.0));
+        let workers = self.workers.iter().map(|(name, command)| {
+            match is_scheduler(&command.0) || ["beat", "clock", "scheduler"].contains(&&**name) {
+                true => format!(
+                    "run.{name} = {{ command = {}, everywhere = false }}",
+                    command.0
+                ),
+                false => format!("run.{name} = {}", command.0),
+            }
+        });
         lines.into_iter().flatten().chain(workers).collect()
     }
 

@@ -22,6 +22,7 @@ mod open_ports;
 mod persist;
 mod private_source;
 mod queues;
+mod schedulers;
 mod schedules;
 mod scripts;
 mod shared_keys;
@@ -133,6 +134,7 @@ pub(crate) fn hazards(
         .chain(unset_port::run(loaded))
         .chain(persist::directories_without_slash(directory, loaded))
         .chain(schedules::run(loaded))
+        .chain(schedulers::run(loaded))
         .chain(foreign_commands::release_processes(loaded))
         .collect()
 }

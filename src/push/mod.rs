@@ -77,6 +77,7 @@ use crate::mesh::Mesh;
 use crate::provision::certificate::CertificateError;
 use crate::store::{Store, StoreError};
 use crate::types::{Digest, Finding, NodeName, RandomSource, ServiceName};
+pub(crate) use accounts::jobs::waits as job_waits;
 pub(crate) use data::DataOptions;
 pub(crate) use data::persist::undelivered;
 pub(crate) use handover::{addresses, retained};

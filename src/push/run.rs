@@ -98,6 +98,7 @@ impl Run<'_> {
     /// These failures come last, because a machine that has failed gets no further send.
     fn finish(mut self) -> Result<PushResult, PushError> {
         let (left, _) = self.planner().next_targets();
+        self.forget_obsolete_runs();
         let mut failures = partial_loads(&self.progress);
         failures.append(&mut self.progress.tunnel.failures);
         failures.extend(self.health().failures()?);

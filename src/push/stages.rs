@@ -15,6 +15,7 @@ const PREPARATIONS: &[Stage] = &[
     |planner| boxed(planner.first_counts()),
     |planner| planner.image_steps(),
     |planner| boxed(planner.retained_balancers()),
+    |planner| boxed(planner.cut_runs()),
 ];
 
 const STAGES: &[&[Stage]] = &[
@@ -53,6 +54,8 @@ const ROUNDS: &[Stage] = &[
     |planner| boxed(planner.forecast()),
     |planner| boxed(planner.first_round()),
     |planner| boxed(planner.flush()),
+    // All waves share one wait, after which a flush closes the old accounts.
+    |planner| boxed(planner.awaited_runs()),
 ];
 
 /// A move pauses its services, so it follows every send that can go without it. A flush then starts them.

@@ -18,6 +18,10 @@ pub(crate) const PORTS: &str = include_str!("ports.sh");
 pub(crate) const PRELUDE: &str = include_str!("prelude.sh");
 pub(crate) const TEXT_FILES: &str = include_str!("text_files.sh");
 
+// These enter only scripts whose change restarts nothing.
+pub(crate) const STOPS: &str = include_str!("stops.sh");
+pub(crate) const STREAMS: &str = include_str!("streams.sh");
+
 // The controller sends these with each use.
 pub(crate) const ADDRESSES: &str = include_str!("addresses.sh");
 pub(crate) const BASICS: &str = include_str!("basics.sh");

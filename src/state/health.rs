@@ -79,6 +79,15 @@ impl BindingId {
     }
 }
 
+/// A binding that a send replaces, and that a scheduled run may have started with. Its account counts as in use.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct JobBinding {
+    pub id: BindingId,
+    pub bound: super::manifest::Bound,
+    /// The process of each run, by systemd's ID for the run. Empty until the machine has been asked.
+    pub runs: BTreeMap<String, String>,
+}
+
 /// The tests that are due, and the pushes that failed one. It is stored, so it may only gain optional fields.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct HealthRecords {
@@ -91,6 +100,8 @@ pub(crate) struct HealthRecords {
     /// The bindings that have not logged in since their last change or failure.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub unproven_logins: BTreeSet<BindingId>,
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub job_bindings: BTreeSet<JobBinding>,
     /// For each unhealthy machine: the pushes that it has failed, by the digest of their targets, each with the
     /// machines that it left unfinished.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]

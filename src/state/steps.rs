@@ -107,6 +107,10 @@ pub(crate) const USER_FILE: &str = "user";
 pub(crate) const DEPENDENCY_FILES: [&str; 2] = ["dependencies.key", "dependencies.env"];
 /// The functions and mirrors of the step `runtime`, whose change must restart nothing.
 pub(crate) const RUNTIME_INSTALLER_FILE: &str = "runtime.installer";
+/// The script that tells whether a site can serve, while `apply` still waits for its workers.
+pub(crate) const READY_FILE: &str = "ready";
+/// The file that lets a service restart together with others.
+pub(crate) const INDEPENDENT_FILE: &str = "independent";
 /// The file that lists `units`.
 pub(crate) const UNITS_FILE: &str = "units";
 /// The file that makes a send prepare the service without starting it.
@@ -133,7 +137,7 @@ impl Effect {
     pub fn of(name: &str) -> Self {
         match name {
             USER_FILE => Self::Rebuild,
-            STANDBY_FILE | RUNTIME_INSTALLER_FILE => Self::None,
+            READY_FILE | INDEPENDENT_FILE | STANDBY_FILE | RUNTIME_INSTALLER_FILE => Self::None,
             _ if name == BALANCER_FILE
                 || DEPENDENCY_FILES.contains(&name)
                 || name.starts_with(WEB_MARKER) =>

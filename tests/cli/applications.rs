@@ -366,7 +366,6 @@ fn invalid_keys_are_reported_by_check() {
             process("schedule = \"daily\", socket = 80"),
             "cannot both be set",
         ),
-        (process("everywhere = true"), "requires `schedule`"),
         (
             process("systemd.Timer.Persistent = false"),
             "requires `schedule`",
@@ -480,4 +479,44 @@ fn the_login_runs_no_command_in_a_directory_of_the_user() {
     notes
         .prints("`apply` of app runs as the login")
         .prints("`remove` of app runs as the login");
+}
+
+#[test]
+fn check_warns_of_a_scheduler_on_several_machines() {
+    let bench = one_service("");
+    let check = |nodes: &str, process: &str| {
+        let machines = "nodes = { a.address = '10.0.0.1', b.address = '10.0.0.2' }";
+        bench.file("mesh.toml", &format!("mesh.name = 'm'\n{machines}\n[services.app]\nnodes = [{nodes}]\nrun.tick = {process}\n"));
+        bench.grid(&["check"])
+    };
+    for (nodes, process, is_expected) in [
+        (
+            "'a', 'b'",
+            "['venv/bin/celery', '-A', 'shop', 'beat']",
+            true,
+        ),
+        ("'a', 'b'", "['sh', '-c', 'exec celery worker -B']", true),
+        ("'a', 'b'", "['php', 'artisan', 'schedule:work']", true),
+        (
+            "'a', 'b'",
+            "['celery', 'worker', '--without-heartbeat']",
+            false,
+        ),
+        (
+            "'a', 'b'",
+            "{ command = ['celery', 'beat'], everywhere = false }",
+            false,
+        ),
+        ("'a'", "['celery', 'beat']", false),
+    ] {
+        let warnings = check(nodes, process).exits(0).stderr();
+        assert_eq!(
+            warnings.contains("`everywhere = false`"),
+            is_expected,
+            "{process}"
+        );
+    }
+    check("'a'", "{ command = ['serve'], everywhere = false }\nweb = { domains = ['a.example'], https = false }")
+        .exits(3)
+        .prints("serves `web` cannot have `everywhere = false`");
 }

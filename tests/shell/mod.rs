@@ -153,6 +153,7 @@ fn record_probes(couriers: &Couriers, loaded: &Loaded, state: &State, target: &T
     let peers = [(node.clone(), [[192, 0, 2, 2].into()].into())].into();
     for operation in [
         Operation::Visit(&visit),
+        Operation::ScheduledRuns,
         Operation::Tunnel(crate::delivery::traffic::tunnel::TunnelAction::OpenTrial(
             &peers,
         )),

@@ -134,8 +134,8 @@ impl Commands<'_> {
         if let Some(units) = self.units {
             units.check(&mut script);
         }
-        if let Some(container) = self.container {
-            container.check(&mut script);
+        if let Some((container, units)) = self.container.zip(self.units) {
+            container.check(units, &mut script);
         }
         if let Some(packaged) = self.packaged {
             packaged.call("check_units $units", &mut script);
@@ -160,6 +160,24 @@ impl Commands<'_> {
         if self.service.check.is_some() {
             script.text(&self.machine_login);
         }
+        end_in_context(self.context, script, self.service.check.as_ref())
+    }
+
+    /// The part of `check` that concerns visitors.
+    pub fn ready(&self) -> Option<String> {
+        let (web, unit) = (self.web?, self.units?.web_unit_beside_workers()?);
+        let mut script = ShellScript::default();
+        script
+            .set("prefix", "")
+            .set("since", "now")
+            .set("unit", &unit)
+            .include(include_str!("unit_state.sh"))
+            .include(include_str!("ready.sh"));
+        match self.request {
+            Some(request) => request.check("", true, &mut script),
+            None => web.require_listener(&mut script),
+        }
+        web.check_pages(web.web.port, "", &mut script);
         end_in_context(self.context, script, self.service.check.as_ref())
     }
 

@@ -46,6 +46,8 @@ pub(in crate::compose) struct Units<'a> {
     pub container: Option<&'a super::container::Container<'a>>,
     /// The units of the providers on the same machine.
     pub after: Vec<String>,
+    /// The daemons that only another machine runs.
+    pub elsewhere: std::collections::BTreeSet<ProcessName>,
     pub sockets: BTreeMap<&'a ProcessName, SocketAddress>,
 }
 
@@ -58,8 +60,9 @@ impl Units<'_> {
             .collect()
     }
 
-    fn processes(&self) -> impl Iterator<Item = (&ProcessName, &Process)> {
-        self.context.application.run.iter()
+    pub(super) fn processes(&self) -> impl Iterator<Item = (&ProcessName, &Process)> {
+        let all = self.context.application.run.iter();
+        all.filter(|(name, _)| !self.elsewhere.contains(*name))
     }
 
     fn prefix(&self) -> String {
@@ -177,6 +180,14 @@ impl Units<'_> {
         let keeps_watch =
             lists_ports || self.service.apply.is_some() || self.service.provides.is_some();
         !keeps_watch && daemons.all(|(other, _)| other == name)
+    }
+
+    /// The unit of the web process, if the service has other daemons, which may be slow to stop.
+    pub(super) fn web_unit_beside_workers(&self) -> Option<String> {
+        let web = self.context.application.web.as_ref()?.process.as_ref()?;
+        let mut others = self.processes().filter(|(name, _)| *name != web);
+        let has_workers = others.any(|(_, process)| process.schedule.is_none());
+        has_workers.then(|| self.unit(web, "service"))
     }
 
     fn web_port(&self, name: &ProcessName) -> Option<u16> {

@@ -13,6 +13,7 @@ use crate::compose::application::{
 use crate::compose::application::{PackagedUnits, requirements_script};
 use crate::compose::application::{dependencies, named_files, runtime};
 use crate::compose::files::{Files, locate};
+use crate::compose::rules::singletons;
 use crate::compose::serving::Serving;
 use crate::compose::sources::SourceError;
 use crate::compose::templates::Rendered;
@@ -31,9 +32,9 @@ use crate::mesh::{FileContent, FilePath, Node, Service};
 use crate::provision::secrets;
 use crate::state::images;
 use crate::state::manifest::default_mode;
-use crate::state::steps::OVERLAP;
 use crate::state::steps::{BUILD, RELEASE, REQUIRE, SECURE, SETUP, STOP, UNITS_FILE, USER_FILE};
 use crate::state::steps::{DEPENDENCIES, DEPENDENCY_FILES, RUNTIME, RUNTIME_INSTALLER_FILE};
+use crate::state::steps::{INDEPENDENT_FILE, OVERLAP, READY_FILE};
 use crate::types::{AbsolutePath, Digest, ServiceName};
 
 /// Renders the values of one service on one machine.
@@ -161,6 +162,11 @@ impl Composer {
             (USER_FILE, user.map(|user| format!("{user}\n"))),
             (BUILD.name, build),
             ("exec", context.is_active().then(|| context.launcher())),
+            (READY_FILE, commands.ready()),
+            (
+                INDEPENDENT_FILE,
+                settings.is_independent(service).then(String::new),
+            ),
             (STOP.name, commands.stop()),
             (OVERLAP.name, commands.overlap()),
             (REQUIRE.name, requirements_script(setup, user)),
@@ -472,6 +478,12 @@ impl Renderer<'_> {
             context,
             container,
             sockets,
+            elsewhere: singletons::elsewhere(
+                self.world,
+                self.service,
+                context.application,
+                &self.node.name,
+            ),
             after: self.local_provider_units(),
         };
         for (name, text) in units.files() {

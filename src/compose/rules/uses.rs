@@ -53,7 +53,7 @@ impl<'a> Uses<'a> {
         }
     }
 
-    fn add(
+    pub(in crate::compose) fn add(
         &mut self,
         provider: &'a ServiceName,
         binder: (&'a NodeName, &'a ServiceName),

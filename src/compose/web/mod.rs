@@ -175,6 +175,8 @@ impl WebService<'_> {
             .set("key", &self.hop())
             .set("unit", unit)
             .set("text", text)
+            .include(shell_library::STOPS)
+            .include(shell_library::STREAMS)
             .include(include_str!("overlap.sh"));
     }
 }

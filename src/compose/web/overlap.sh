@@ -15,6 +15,8 @@ switch() {
 		[ "$(date +%s)" -lt $end ] || break
 	done
 	echo "grid-note: requests were still open after $drain_seconds s; \`web.drain_timeout\` sets this limit"
+	if [ "$1" = main ]; then other=next; else other=main; fi
+	! closed=$(close_streams "$key" $other) || echo "grid-note: closed the remaining streams ($closed)"
 }
 # Either instance may be the second to start in its directory.
 explain_pid_file() {
@@ -24,20 +26,29 @@ explain_pid_file() {
 		"as in [\"sh\", \"-c\", \"exec bin/rails server --pid tmp/pids/\$PORT.pid\"]"
 }
 is_running() { ! has "inactive failed" "$(property "$unit" ActiveState)"; }
-is_overdue() { [ "$(date +%s)" -ge $((requested + stop_seconds)) ]; }
+# $stop_seconds bounds a unit without a limit of its own.
+is_overdue() {
+	read_stop_time "$unit"
+	[ "$stop_time" -lt $stop_seconds ] || stop_seconds=$stop_time
+	[ "$(date +%s)" -ge $((requested + stop_seconds)) ]
+}
+report_kill() {
+	IFS=. read -r now _ </proc/uptime
+	print_kills $((now - $(date +%s) + requested)) "$unit"
+}
 complete_stop() {
 	read -r requested <"$stop_mark"
 	while is_running; do
 		if is_overdue; then
-			echo "grid-note: $unit was killed, because it had not stopped after $stop_seconds s"
+			echo "grid-note: warning: $unit was killed, because it had not stopped after $stop_seconds s;" \
+				"give it a finite \`TimeoutStopSec\`"
 			systemctl kill --signal KILL "$unit"
 			systemctl stop "$unit"
 			return
 		fi
 		sleep 0.2
 	done
-	[ -z "$(journalctl --quiet --since "@$requested" "UNIT=$unit" UNIT_RESULT=timeout 2>/dev/null)" ] ||
-		echo "grid-note: $unit was killed, because it had not stopped within its TimeoutStopSec"
+	report_kill
 }
 report_overdue_stop() {
 	[ -s "$stop_mark" ] && read -r requested <"$stop_mark" && is_overdue && is_running || return 0
@@ -51,7 +62,9 @@ end_overlap() {
 		[ -z "${GRID_FAILED-}" ] || explain_pid_file
 		switch main || exit
 		[ "${GRID_DETACH-}" ] && systemctl stop --no-block "$unit" && date +%s >"$stop_mark" && return
+		requested=$(date +%s)
 		systemctl stop "$unit" || exit
+		report_kill
 	fi
 	rm -f "$stop_mark" "$file"
 }

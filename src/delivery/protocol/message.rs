@@ -114,6 +114,8 @@ pub(super) enum Message {
     Prepared(Vec<ServiceName>),
     /// The machine waits to hear whether the balancers reach the new version of this service.
     Started(ServiceName),
+    /// A site is about to restart, and waits for its drain.
+    Hold(ServiceName),
     /// A rollback to the current release failed.
     Broken,
     Step {
@@ -207,6 +209,7 @@ pub(super) fn message(line: &str) -> Option<Message> {
             let (name, line) = rest.split_once(' ')?;
             Message::Assets(service(name)?, sanitize(line))
         }
+        "hold" => Message::Hold(service(rest)?),
         "started" => Message::Started(service(rest)?),
         "broken" if rest.is_empty() => Message::Broken,
         "want" => Message::ArchiveKind(match rest {

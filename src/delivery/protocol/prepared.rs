@@ -48,6 +48,7 @@ pub(in crate::delivery) struct Exchange {
     pub pause: Duration,
     pub early_build: Option<EarlyAction>,
     pub assets: AssetScript,
+    pub sites: Vec<crate::types::ServiceName>,
     /// Whether a send may leave the files of unchanged services unverified.
     pub skips_unchanged: bool,
     /// Shared with the sends to other machines.
@@ -186,6 +187,7 @@ impl<'a> PreparedSend<'a> {
                 early,
                 declared_modes: texts(manifest.declared_modes()),
                 migrations: texts(migrations.map(|(name, limit)| format!("{name}:{limit}"))),
+                sites: texts(&exchange.sites),
                 tested: texts(&manifest.tested),
                 foreign: texts(&manifest.foreign),
                 rolled_back: texts(&manifest.rolled_back),

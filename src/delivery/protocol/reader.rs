@@ -26,7 +26,7 @@ pub const MAX_OUTPUT_LINES: usize = 20;
 /// The time limit for recovering from an interrupted send, regardless of the services' limits.
 const RECOVERY_TIMEOUT: Duration = Duration::from_secs(3600);
 /// Caps the duration that a step announces, in seconds. The reader waits for twice the announced time.
-const MAX_STEP_SECONDS: u64 = 3600;
+const MAX_STEP_SECONDS: u64 = 7 * 24 * 3600;
 
 /// The reason that no message was read.
 pub(super) enum ReadError {
@@ -131,6 +131,10 @@ impl<'a> MessageReader<'a> {
                     let seconds = seconds.min(MAX_STEP_SECONDS).saturating_mul(2);
                     self.step = Duration::from_secs(seconds);
                     self.has_committed |= step == "sync";
+                    // Only the machine knows the limits of its units.
+                    if step == crate::state::steps::STOP.name {
+                        self.end += self.step;
+                    }
                     self.output.remove(&service);
                     (self.on_progress)(Progress::Step { step, service });
                 }

@@ -63,6 +63,8 @@ pub(super) struct SendFields {
     pub migrations: Vec<String>,
     /// The services whose `test` runs a command of the user.
     pub tested: Vec<String>,
+    /// The services that the controller drains when the machine asks for that.
+    pub sites: Vec<String>,
     /// The services whose private files are set aside before they are replaced.
     pub foreign: Vec<String>,
     /// The services that return to an earlier version.
@@ -129,6 +131,7 @@ impl Request {
             ("early", send.early.to_owned()),
             ("declared_modes", send.declared_modes.join("\n")),
             ("migrations", send.migrations.join("\n")),
+            ("sites", send.sites.join(" ")),
             ("tested", send.tested.join(" ")),
             ("foreign", send.foreign.join(" ")),
             ("rolled_back", send.rolled_back.join(" ")),

@@ -35,15 +35,13 @@ struct Received {
     assets: AssetReports,
 }
 
-/// Performs a send over an open link. A machine that was asked to pause is activated only if `on_prepared` succeeds,
-/// and rolls back if `on_started` fails for one of its web services.
+/// Performs a send over an open link. An error from `pauses` makes the machine refuse it, or roll back.
 pub(in crate::delivery) fn send(
     link: &mut dyn Link,
     request: &SendRequest,
     prepared: &PreparedSend<'_>,
     timeout: Duration,
-    on_prepared: &dyn Fn(BTreeSet<ServiceName>, AssetReports) -> Result<(), String>,
-    on_started: &dyn Fn(&ServiceName) -> Result<(), String>,
+    mut pauses: crate::delivery::pauses::Pauses<'_, '_>,
     on_progress: &mut dyn FnMut(Progress),
 ) -> Outcome {
     let end = Instant::now() + prepared.steps + timeout.saturating_mul(4);
@@ -66,7 +64,8 @@ pub(in crate::delivery) fn send(
         .as_deref()
         .is_none_or(|base| base.digest() == request.bundle.digest);
     let mut wants = Vec::new();
-    let mut veto = None;
+    // The controller's causes, by the service that the machine names in its failure.
+    let mut vetoes = std::collections::BTreeMap::new();
     loop {
         let next = reader.next();
         may_act |= reader.unsent.as_ref().is_some_and(|rest| rest.is_empty());
@@ -137,14 +136,29 @@ pub(in crate::delivery) fn send(
                 .extend([&line, "\n"]),
             Message::Prepared(services) => {
                 let assets = std::mem::take(&mut received.assets);
-                veto = on_prepared(BTreeSet::from_iter(services), assets).err();
+                let veto = pauses
+                    .on_prepared(&BTreeSet::from_iter(services), assets)
+                    .err();
                 let word = veto.as_ref().map_or("activate\n", |_| "abort\n");
+                vetoes.extend(veto.map(|cause| (None, cause)));
                 // After a failed write, the next read reports how the script ended.
                 let _ = reader.link.write(word.as_bytes(), Instant::now() + timeout);
             }
+            Message::Hold(site) => {
+                let word = match pauses.on_hold(site) {
+                    None => "wait\n",
+                    Some(Ok(())) => "activate\n",
+                    Some(Err(cause)) => {
+                        vetoes.entry(None).or_insert(cause);
+                        "abort\n"
+                    }
+                };
+                let _ = reader.link.write(word.as_bytes(), Instant::now() + timeout);
+            }
             Message::Started(service) => {
-                veto = on_started(&service).err();
-                let word = veto.as_ref().map_or("keep\n", |_| "abort\n");
+                let result = pauses.on_started(&service);
+                let word = if result.is_ok() { "keep\n" } else { "abort\n" };
+                vetoes.extend(result.err().map(|cause| (Some(service), cause)));
                 let _ = reader.link.write(word.as_bytes(), Instant::now() + timeout);
             }
             Message::Repaired(line) => received.applied.mended.push(line),
@@ -160,7 +174,8 @@ pub(in crate::delivery) fn send(
                 service,
                 cause,
             } => {
-                let failure = reader.reported(&step, service, veto.take().unwrap_or(cause));
+                let cause = vetoes.remove(&service).unwrap_or(cause);
+                let failure = reader.reported(&step, service, cause);
                 received.failures.push(failure);
             }
             Message::Fenced(held) => received.fenced = Some(held),

@@ -24,11 +24,11 @@ activate() {
 	switch_to "$new" || return 1
 	#@ switched
 	remove_replaced_services &&
+		each_new_service stop_dropped_workers &&
 		install_new_files &&
 		enable_used_units &&
 		each_new_service load_changed_list &&
-		each_new_service update_service &&
-		each_new_service confirm_reach &&
+		update_services "$new" "$new_services" "$old_services" select_new_steps &&
 		remove_old_services &&
 		inherit_backups &&
 		settle_claims &&
@@ -63,8 +63,8 @@ load_changed_list() {
 	[ -z "$applies_all$recovering" ] && ! has "$changes" new && is_list_outdated || return 0
 	load_service "$new" && loaded_providers="$loaded_providers $svc"
 }
-update_service() {
-	local steps="" is_first_load=""
+select_new_steps() {
+	steps=""
 	if [ "$applies_all" ] || has "$changes" apply; then
 		steps="apply check load"
 	elif has "$drifted_services" "$svc"; then
@@ -75,10 +75,7 @@ update_service() {
 	elif has "$loaded_providers" "$svc" || has "$changes" check; then
 		steps=check
 	fi
-	! is_list_outdated || is_first_load=1
-	require_loaded_accounts && run_steps "$new" "$steps" || return 1
-	[ -z "$is_first_load" ] || loaded_providers="$loaded_providers $svc"
-	! has "$steps" apply || report "applied $svc"
+	require_loaded_accounts
 }
 
 # A service that arrives may be a renamed one, whose unit or port the old `remove` would take away.

@@ -126,7 +126,13 @@ install_file() {
 	heartbeat install
 	! is_directory "$file_path" || fail install "$file_service" "$file_path is a directory" obstructed || return
 	# Any reload of systemd would make a running timer catch up with its new schedule. The service's apply starts it.
-	case $file_path in /etc/systemd/system/grid.*.timer) [ ! -f "$file_path" ] || systemctl stop "${file_path##*/}" ;; esac
+	[ ! -f "$file_path" ] || case $file_path in
+	/etc/systemd/system/grid.*.timer)
+		[ "$rolling_back" ] || apply_attempts="$apply_attempts $file_service"
+		systemctl stop "${file_path##*/}"
+		;;
+	/etc/systemd/system/grid.*.service) services_with_new_units="$services_with_new_units $file_service" ;;
+	esac
 	name_temporary "$file_path"
 	error=$(copy_into_place "$1" 2>&1) && return
 	rm -f -- "$temporary"

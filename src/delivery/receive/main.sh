@@ -30,7 +30,7 @@ deploy_release() {
 	prepare || abandon
 	await_controller || abandon
 	each_new_service switch_overlap || abandon
-	commit || abandon
+	hold_first_site && commit || abandon
 
 	activate || roll_back_and_finish
 	announce activated - 0
@@ -115,6 +115,7 @@ finish() {
 	local status="$1"
 	stop_early_watcher
 	end_overlaps
+	report_kills
 	drop_early_copies
 	# A failed send may have installed packages and units too.
 	[ -z "$is_admitted" ] || { reconcile_web_servers; configure_needrestart; }

@@ -36,6 +36,7 @@ start_overlap_if_applied() {
 }
 # Whether the watch of $svc may count on its temporary instance.
 counts_overlap() { [ -z "$rolling_back" ] && [ "$overlaps" ] && [ -s "$scratch/overlap.$svc" ]; }
+watch_overlap() { ! counts_overlap || run_overlap watch 30 /; }
 switch_overlap() { [ ! -f "$root/overlap/$svc" ] || run_overlap switch "$(with_drain_time 90)" /; }
 # A repair goes ahead without a temporary instance that fails as well.
 overlap_repair() { ! can_overlap || { start_overlap && switch_overlap; } || clear_failure; }
@@ -53,7 +54,9 @@ end_overlaps() {
 		set_aside_overlap_data
 		GRID_DETACH=""
 		[ "${1-}" != applied ] || ! can_detach || GRID_DETACH=1
-		if run_overlap end "$(with_drain_time 120)" /; then
+		stop_time=0
+		[ "$GRID_DETACH" ] || allow_for_stop "$current"
+		if run_overlap end "$(with_drain_time $((120 + stop_time)))" /; then
 			if [ "$GRID_DETACH" ]; then make_private "$root/stopping" && mv -T "$path" "$root/stopping/$svc"; else rm -f "$path"; fi
 			continue
 		fi
@@ -69,7 +72,8 @@ confirm_stops() {
 	list_directory "$root/stopping"
 	for path in $entries; do
 		svc=${path##*/}
-		announce overlap "$svc" 120
-		run_script "$path" 120 / && rm -f "$path" || note "the temporary instance of $svc may still run: $run_error"
+		allow_for_stop "$current"
+		announce overlap "$svc" $((120 + stop_time))
+		run_script "$path" $((120 + stop_time)) / && rm -f "$path" || note "the temporary instance of $svc may still run: $run_error"
 	done
 }

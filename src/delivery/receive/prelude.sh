@@ -110,6 +110,7 @@
 #   first_line                  the first line of a file (read_line)
 #   reversed                    a list in reverse order (reverse)
 #   overlap_started             the uptime at the start of a temporary instance (start_overlap)
+#   stop_time, apply_timeout    the seconds for stopping a service (allow_for_stop), and for its `apply` (begin_apply)
 #   now                         the seconds since the machine started (read_clock)
 #
 # shellcheck shell=sh disable=SC2015,SC2030,SC2031,SC2086,SC2119,SC2120,SC2317,SC3013,SC3043

@@ -259,6 +259,7 @@ await_controller() {
 	[ "$request_pause" != 0 ] || return 0
 	discard_early_archive
 	disturbed=$(print_disturbed)
+	restarting=$disturbed
 	report_assets "$disturbed"
 	# Otherwise the files of a build would be written out while the machine is drained.
 	[ -z "$has_built" ] || sync_disks || :

@@ -42,7 +42,7 @@ recover() {
 	empty_trash
 	clear_failure
 	recovering="" applies_all="" load_attempts="" apply_attempts="" loaded_providers="" drifted_services="" removed_services="" kept_lists=""
-	new=- old=- swaps=""
+	new=- old=- swaps="" bridged_services=""
 }
 # Selects the current release as $new, and the one that it replaced as $old.
 select_current_and_previous() {

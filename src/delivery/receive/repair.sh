@@ -100,5 +100,7 @@ repair_service() {
 	fi
 	has "$steps" apply || { run_steps "$current" "$steps"; return; }
 	require_restartable || return 1
-	await_controller && overlap_repair && run_steps "$current" "$steps" && report "applied $svc"
+	await_controller && overlap_repair || return 1
+	local own_release="$current" own_lines="$new_services" has_failed="" restarting=""
+	run_alone "$steps" && [ -z "$has_failed" ]
 }

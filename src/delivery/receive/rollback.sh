@@ -19,7 +19,9 @@ roll_back() {
 	files_restored=1
 	restore_files || status=1 files_restored=""
 	[ -z "$damaged" ] || repair_damaged_links "$damaged" || status=1
-	restore_services || status=1
+	unload_units
+	restarting=$apply_attempts
+	update_services "$old" "$old_services" "$new_services" select_old_steps || status=1
 	each_new_service own_late_data || status=1
 	#@ back-applied
 	[ $status = 0 ] || return 1
@@ -130,17 +132,14 @@ repair_damaged_links() {
 		[ -z "$(print_modified "$staging" "$staging/sums" "$1")" ] && replace_drifted_files ||
 		fail verify - "the failed version modified ${1%%"$nl"*}, which it shared with the previous one"
 }
-restore_services() {
-	local line steps status=0
-	for line in $old_services; do
-		compare_service "$line" "$new_services"
-		steps=""
-		if was_attempted "$apply_attempts"; then
-			steps="apply check load"
-		elif was_attempted "$load_attempts" && ! has "$kept_lists" "$svc"; then
-			steps=load
-		fi
-		run_steps "$old" "$steps" || status=1
-	done
-	return $status
+select_old_steps() {
+	steps=""
+	if was_attempted "$apply_attempts"; then
+		steps="apply check load"
+	elif was_attempted "$load_attempts" && ! has "$kept_lists" "$svc"; then
+		steps=load
+	else
+		# The site was held, but its turn never came.
+		release_site
+	fi
 }

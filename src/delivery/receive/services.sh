@@ -30,42 +30,66 @@ run_steps() {
 	return $status
 }
 
+# Between begin_apply and end_apply: the services whose data is bridged, and those whose directory was unused.
+bridged_services="" unused_services=""
+
 apply_service() {
-	local other="$old" status=0 is_unused="" is_bridged="" GRID_OVERLAP_STARTED=""
+	local status=0 GRID_OVERLAP_STARTED
 	export GRID_OVERLAP_STARTED
+	begin_apply "$1" || return 1
+	! has_step a || run_step apply "$releases/$1/commands/$svc/apply" "$apply_timeout" "$workdir" || status=1
+	end_apply "$1" $status
+}
+# Sets $workdir, $apply_timeout and $GRID_OVERLAP_STARTED.
+begin_apply() {
+	local other="$old" is_bridged=""
+	GRID_OVERLAP_STARTED=""
 	# Another service's restart, such as a database's, may end the temporary instance of a good version.
 	[ -z "$apply_attempts" ] || ! counts_overlap || true >"$scratch/overlap.$svc"
 	! counts_overlap || read -r GRID_OVERLAP_STARTED <"$scratch/overlap.$svc"
 	[ "$1" = "$new" ] || other=$new
 	[ "$rolling_back" ] || apply_attempts="$apply_attempts $svc"
+	allow_for_stop "$other"
+	apply_timeout=$((svc_apply_timeout + stop_time))
 	set_aside_container_data "$other" "$1" || return 1
 	hand_over_data "$other" "$1" bridged && stop_processes "$other" "$1" || return 1
+	[ -z "$is_bridged" ] || bridged_services="$bridged_services $1/$svc"
 	# The files of a first apply belong to the deployment, unless the running version has written through "current".
 	if [ "$1" = "$new" ] && has "$fresh_services" "$svc" && locate_directory "$releases/$1"; then
-		has_new_files || is_unused=1
+		has_new_files || unused_services="$unused_services $1/$svc "
 	fi
+	has_step a || return 0
+	[ "$rolling_back" ] || reload_units_after_pause
+	mark_applying "$1"
+	select_workdir "$1" active
+	#@ apply
+	return 0
+}
+# $2 is the status of `apply`.
+end_apply() {
+	local other="$old" status="$2" is_bridged=""
+	[ "$1" = "$new" ] || other=$new
 	if has_step a; then
-		[ "$rolling_back" ] || reload_units_after_pause
-		mark_applying "$1"
-		select_workdir "$1" active
-		#@ apply
-		run_step apply "$releases/$1/commands/$svc/apply" "$svc_apply_timeout" "$workdir" || status=1
 		#@ applied
-		[ $status != 0 ] || release_units "$other" "$1" || status=1
+		[ "$status" != 0 ] || release_units "$other" "$1" || status=1
 		restore_directory_links "$1" || status=1
 	else
 		release_units "$other" "$1" || status=1
 	fi
-	[ -z "$is_bridged" ] || hand_over_data "$other" "$1" || status=1
+	! has "$bridged_services" "$1/$svc" || hand_over_data "$other" "$1" || status=1
 	forget_discarded_data
-	[ -z "$is_unused" ] || { locate_directory "$releases/$1" && record_deployed_state; }
-	return $status
+	if has "$unused_services" "$1/$svc" && locate_directory "$releases/$1"; then
+		unused_services="${unused_services%% "$1/$svc" *} ${unused_services#* "$1/$svc" }"
+		record_deployed_state
+	fi
+	return "$status"
 }
 # Stops the processes that release $1 generated, if release $2 has none to replace them.
 stop_processes() {
 	[ -f "$releases/$1/commands/$svc/stop" ] && [ ! -f "$releases/$2/commands/$svc/stop" ] || return 0
 	select_workdir "$2" active
-	run_step apply "$releases/$1/commands/$svc/stop" "$svc_remove_timeout" "$workdir"
+	warn_of_running_jobs "$1"
+	run_step apply "$releases/$1/commands/$svc/stop" $((svc_remove_timeout + stop_time)) "$workdir"
 }
 # Reloads the `units` that release $1 has and release $2 lacks, now that their files have left.
 release_units() {
@@ -92,20 +116,22 @@ reload_units_after_pause() {
 	say "exec sh \"\$GRID_SCRIPT\" >/dev/null 2>&1" >"$scratch/reload" &&
 		run_script "$scratch/reload" "$svc_apply_timeout" /
 }
-# Runs the check until it passes or times out.
-passes_check() {
-	has_step c || return 0
+# Announces the check, and sets $workdir. Fails if there is none to run.
+begin_check() {
+	has_step c || return 1
 	if is_listed shut-out "$1/$svc"; then
 		[ "${2-}" = quietly ] || report "note skipped the check of $svc: one of its accounts is closed"
-		return 0
+		return 1
 	fi
 	announce check "$svc" "$svc_check_timeout"
 	select_workdir "$1" active
-	retry_script "$releases/$1/commands/$svc/check" "$svc_check_timeout" "$workdir"
+	return 0
 }
+# Runs the check until it passes or times out.
+passes_check() { ! begin_check "$@" || retry_script "$releases/$1/commands/$svc/check" "$svc_check_timeout" "$workdir"; }
 check_service() {
 	passes_check "$1" || fail check "$svc" "$run_error" "$run_code" || return
-	! counts_overlap || run_overlap watch 30 /
+	watch_overlap
 }
 
 # Sets $list and $list_commands to the grant list in force with release $1, and the directory of its scripts.
@@ -171,11 +197,13 @@ close_accounts() {
 }
 # Runs the remove command, and uninstalls the files that the install lines $2 have and $3 lack.
 remove_service() {
+	allow_for_stop "$1"
+	warn_of_running_jobs "$1"
 	set_aside_container_data "$1" - || ignore_if_forgotten "setting aside its data" || return 1
 	if has_step r; then
 		select_workdir "$1"
 		#@ remove
-		run_step remove "$releases/$1/commands/$svc/remove" "$svc_remove_timeout" "$workdir" ||
+		run_step remove "$releases/$1/commands/$svc/remove" $((svc_remove_timeout + stop_time)) "$workdir" ||
 			ignore_if_forgotten "its remove command" || return 1
 		#@ removed
 	elif has_step a && [ ! -f "$releases/$1/commands/$svc/release" ]; then

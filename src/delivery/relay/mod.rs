@@ -5,6 +5,7 @@ mod lane;
 
 use std::collections::BTreeMap;
 use std::io::{self, Write};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, mpsc};
 use std::time::Duration;
 
@@ -21,8 +22,8 @@ use crate::types::sync::MutexExt as _;
 const CONNECTION_TIMEOUT: Duration = Duration::from_secs(15);
 /// Covers a login's repetitions, and the reading of CA certificates.
 const LOGIN_TIMEOUT: Duration = Duration::from_secs(90);
-/// The script's descriptors. More logins at a time could take a server's last connections.
-const LANES: [&str; 4] = ["4", "5", "6", "7"];
+/// The script's groups and descriptors. More logins at a time could take a server's last connections.
+const LANES: [&str; 10] = ["4", "5", "6", "7", "8", "b4", "b5", "b6", "b7", "b8"];
 /// Of all machines together, which may share a server.
 const MAX_CONNECTIONS: usize = 32;
 const BUSY_PAUSE: Duration = Duration::from_secs(1);
@@ -76,41 +77,62 @@ pub(super) fn log_in(couriers: &Couriers, target: &Target, logins: &[Login]) -> 
 /// Omits the logins that the end of the session has cut off.
 fn run_logins(lanes: Vec<Lane>, logins: &[Login]) -> BTreeMap<usize, LoginResult> {
     let queue = Mutex::new(logins.iter().enumerate());
-    let next = || queue.locked().next();
+    let is_crowded = AtomicBool::new(false);
+    let next = || {
+        queue
+            .locked()
+            .next()
+            .filter(|_| !is_crowded.load(Ordering::Relaxed))
+    };
     // Every further login would wait for the same timeout.
     let blocked = Mutex::new(BTreeMap::<_, LoginError>::new());
-    let work = |mut lane: Lane| {
-        let mut results = Vec::new();
-        while let Some((index, login)) = next() {
-            let endpoint = (&login.host, login.port);
-            let known = blocked.locked().get(&endpoint).cloned();
-            let result = known.map_or_else(|| run_login(login, &mut lane), Err);
-            if lane.is_cut_off {
-                break;
-            }
-            if let Err(error) = &result
-                && error.kind == LoginErrorKind::Blocked
-            {
-                blocked.locked().insert(endpoint, error.clone());
-            }
-            results.push((index, result));
+    let attempt = |login: &Login, lane: &mut Lane| {
+        let endpoint = (login.host.clone(), login.port);
+        let known = blocked.locked().get(&endpoint).cloned();
+        let result = known.map_or_else(|| run_login(login, lane), Err);
+        if let Err(error) = &result
+            && error.kind == LoginErrorKind::Blocked
+        {
+            blocked.locked().insert(endpoint, error.clone());
         }
-        results
+        (!lane.is_cut_off).then_some(result)
     };
-    let results = parallel::map(lanes, LANES.len(), work);
-    results.into_iter().flatten().collect()
+    let results = Mutex::new(BTreeMap::new());
+    let mut lanes = parallel::map(lanes, LANES.len(), |mut lane| {
+        while let Some((index, login)) = next()
+            && let Some(result) = attempt(login, &mut lane)
+        {
+            match is_busy(&result) {
+                true => is_crowded.store(true, Ordering::Relaxed),
+                false => drop(results.locked().insert(index, result)),
+            }
+        }
+        lane
+    });
+    // Once a server is out of connections, the remaining logins take one at a time.
+    let mut results = std::mem::take(&mut *results.locked());
+    let mut lane = lanes.pop().filter(|_| is_crowded.load(Ordering::Relaxed));
+    for (index, login) in logins.iter().enumerate() {
+        if let Some(lane) = lane.as_mut().filter(|_| !results.contains_key(&index)) {
+            let result = attempt(login, lane).filter(|result| !is_busy(result));
+            let result = result.or_else(|| {
+                std::thread::sleep(BUSY_PAUSE);
+                attempt(login, lane)
+            });
+            let Some(result) = result else { break };
+            results.insert(index, result);
+        }
+    }
+    results
+}
+
+fn is_busy(result: &LoginResult) -> bool {
+    matches!(result, Err(error) if error.kind == LoginErrorKind::Busy)
 }
 
 fn run_login(login: &Login, lane: &mut Lane) -> LoginResult {
-    let mut result = login::log_in(login, lane);
-    if result
-        .as_ref()
-        .is_err_and(|error| error.kind == LoginErrorKind::Busy)
-    {
-        lane.close();
-        std::thread::sleep(BUSY_PAUSE);
-        result = login::log_in(login, lane);
-    }
+    let result = login::log_in(login, lane);
+    lane.close();
     // A server may quote the request in its error.
     result.map_err(|error| {
         let message = Secrets::new([login.password.clone()]).redact(error.message);

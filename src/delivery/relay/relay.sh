@@ -1,6 +1,7 @@
 # shellcheck shell=sh
 # Relays the controller's TCP connections through this machine: SECONDS LANE...
-# A lane is a file descriptor from 4 to 9. It serves one request at a time, and a connection lasts SECONDS at most.
+# A lane is the name of a group, which may be empty, and a file descriptor from 4 to 8. It serves one request at a time,
+# and a connection lasts SECONDS at most.
 #
 # Every line starts with its lane. A request is "connect HOST PORT", then "data FORMAT" for printf, then "close";
 # or "authorities [PATH]". The answer is "data BASE64" for each chunk, then "end" with the diagnostics.
@@ -67,12 +68,20 @@ serve() {
 	done
 }
 # Connects each lane's descriptor to a server of its own, and then passes the requests on.
+# A shell has only ten descriptors, so number 9 leads to the next group.
 dispatch() {
-	if [ $# = 0 ]; then
-		while read -r lane line; do printf '%s\n' "$line" >&"$lane"; done
-	else
-		eval "shift; dispatch \"\$@\" $1>&1" | serve "$1" >&3
-	fi
+	case ${1-} in
+	"") while read -r lane line; do forward; done ;;
+	"$group"?) eval "shift; dispatch \"\$@\" ${1#"$group"}>&1" | serve "$1" >&3 ;;
+	*) dispatch 9>&1 | { group=${1%?} && dispatch "$@"; } ;;
+	esac
 }
+forward() {
+	case $lane in
+	"$group"?) printf '%s\n' "$line" >&"${lane#"$group"}" ;;
+	*) printf '%s %s\n' "$lane" "$line" >&9 ;;
+	esac
+}
+group=""
 set -f
 dispatch "$@" 3>&1

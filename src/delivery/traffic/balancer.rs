@@ -106,7 +106,10 @@ pub(super) fn haproxy(
     };
     let mut arguments = vec![action.word(), via, backend, node, address, &limit];
     arguments.extend(endpoint.iter().map(String::as_str));
-    let source = [HAPROXY, if *is_managed { MANAGED } else { "" }, "main"].concat();
+    let source = match is_managed {
+        true => [HAPROXY, crate::shell_library::STREAMS, MANAGED, "main"].concat(),
+        false => [HAPROXY, "main"].concat(),
+    };
     Some(Invocation::new(&source, &arguments, time_limit(drain)))
 }
 

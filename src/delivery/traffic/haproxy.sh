@@ -362,7 +362,10 @@ await_requests() {
 	1) echo "note 1 request was still open after $limit s" ;;
 	*) echo "note $open requests were still open after $limit s" ;;
 	esac
+	[ "$action" != wait ] || end_streams
 }
+# An operator's own balancer has its own rules for these.
+end_streams() { :; }
 return_servers() {
 	returned=""
 	correct_ports

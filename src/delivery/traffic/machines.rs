@@ -53,6 +53,7 @@ pub(crate) enum Operation<'a> {
     Firewall(&'a [&'a str]),
     Connect(&'a Destinations),
     Tunnel(TunnelAction<'a>),
+    ScheduledRuns,
 }
 
 impl Operation<'_> {
@@ -222,6 +223,7 @@ impl Machines for Couriers {
             Operation::SiteDaemon(action, state) => {
                 Some(action.invocation(state, &target.node.name))
             }
+            Operation::ScheduledRuns => Some(super::runs::invocation(target)),
             Operation::Reach => Some(Invocation::new(":", &[], LOGIN_TIMEOUT)),
             Operation::Firewall(arguments) => Some(super::firewall::invocation(arguments)),
             Operation::Connect(destinations) => connections::invocation(destinations, target),

@@ -40,6 +40,11 @@ has_old_workers() {
 	done
 	return 1
 }
+end_streams() {
+	for server in $own; do
+		! closed=$(close_streams "$backend" "$server") || echo "note closed the remaining streams ($closed); \`web.drain_timeout\` sets this limit"
+	done
+}
 # When the balancer fails open, a server that is down takes requests too.
 takes_requests() {
 	! select_servers is_active || return 0

@@ -200,6 +200,11 @@ pub(crate) fn evaluate(
     notes.extend(crate::push::retained::notes(&world, &extensions));
     let mut findings = Vec::from_iter(notes.into_iter().map(Into::into));
     findings.extend(crate::push::addresses::notes(&world, &extensions));
+    findings.extend(crate::push::job_waits(&world));
+    findings.extend(crate::compose::rules::singletons::stranded(
+        &world,
+        &extensions,
+    ));
     let mut survey = survey(composer, &world);
     for node in renewals_due(&world, today) {
         if let Some(summary) = survey.get_mut(&node) {

@@ -11,6 +11,7 @@ use crate::push::report::{Failures, Problem};
 use crate::push::run::Run;
 use crate::state::data::ServiceData;
 use crate::state::manifest::{Grant, Grants, Step};
+use crate::state::steps::{OVERLAP, STOP};
 use crate::store::State;
 use crate::types::{Finding, FindingKind, NodeName, ServiceName, Severity};
 
@@ -53,6 +54,8 @@ pub(in crate::push) struct LoadReports {
     /// Every note so far, of which the first `shown` were passed on. Several rounds may repeat a note.
     notes: Vec<String>,
     shown: usize,
+    /// Whether the last step stops processes.
+    is_stopping: bool,
     /// Those among them that the summary repeats.
     pub warnings: Vec<Finding>,
     /// The partial loads of the last send, if its release is active.
@@ -63,6 +66,7 @@ impl LoadReports {
     pub(in crate::push) fn observe(&mut self, progress: &Progress) {
         match progress {
             Progress::Step { step, service } => {
+                self.is_stopping = [STOP.name, OVERLAP.name].contains(&step.as_str());
                 self.loads
                     .values_mut()
                     .for_each(|load| load.is_running = false);
@@ -86,7 +90,11 @@ impl LoadReports {
                 let note = format!("{service}: {text}");
                 if self.notes.len() < MAX_REPORTS && !self.notes.contains(&note) {
                     self.notes.push(note);
-                    let found = FindingKind::Data.parse(Severity::Note, text).of(service);
+                    let kind = match self.is_stopping {
+                        true => FindingKind::Process,
+                        false => FindingKind::Data,
+                    };
+                    let found = kind.parse(Severity::Note, text).of(service);
                     self.warnings
                         .extend((found.severity != Severity::Note).then_some(found));
                 }

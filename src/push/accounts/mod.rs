@@ -2,6 +2,7 @@
 
 pub(super) mod held_credentials;
 mod identities;
+pub(super) mod jobs;
 pub(super) mod load_reports;
 mod mint;
 pub(super) mod open_accounts;
@@ -17,5 +18,7 @@ use crate::types::NodeName;
 #[derive(Debug, Default)]
 pub(super) struct AccountProgress {
     pub minted: usize,
+    /// The runs that have outlasted this push's wait.
+    pub awaited_jobs: std::collections::BTreeSet<crate::state::health::JobBinding>,
     pub load_reports: BTreeMap<NodeName, LoadReports>,
 }

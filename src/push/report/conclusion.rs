@@ -4,8 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::problems::{OpenProblem, ProblemKind, open_problems, verdict};
 use super::{Problem, Report, Verdict, Waiting, report};
+use crate::compose::World;
+use crate::compose::rules::jobs::outlives_release;
 use crate::compose::rules::predecessors::is_only_retained;
 use crate::compose::rules::services::Wait;
+use crate::compose::rules::singletons;
 use crate::compose::tunnel::{Tunnels, clear_pairs_note};
 use crate::mesh::Mesh;
 use crate::push::accounts::open_accounts::open_accounts;
@@ -14,6 +17,7 @@ use crate::push::handover::{addresses, retained};
 use crate::push::inputs::Inputs;
 use crate::push::progress::Progress;
 use crate::push::rollout::status::final_statuses;
+use crate::state::health::JobBinding;
 use crate::types::{FindingKind, NodeName, ServiceName};
 
 #[derive(Debug, Clone)]
@@ -77,6 +81,10 @@ pub(in crate::push) fn conclude(
     if let Some(note) = clear_pairs_note(&Tunnels::clear_pairs(&world, &inputs.extensions)) {
         inputs.note(note);
     }
+    let stranded = singletons::stranded(&world, &inputs.extensions);
+    for finding in crate::push::job_waits(&world).into_iter().chain(stranded) {
+        inputs.note(finding);
+    }
     let failed_after_move = report_pauses(inputs, &progress);
     retained::notes(&world, &inputs.extensions)
         .into_iter()
@@ -133,6 +141,7 @@ pub(in crate::push) fn conclude(
             add_data_wait(&mut report, inputs.mesh, name);
         }
     }
+    add_job_waits(&mut report, &world);
     PushResult {
         report,
         problems,
@@ -197,6 +206,19 @@ fn add_progress(report: &mut Report, progress: Progress) {
     report.kept_back = &(&progress.skipped - &progress.sent) - &failed;
     report.mended = &progress.verification.repaired - &progress.sent;
     report.sent = progress.sent;
+}
+
+/// The report has no field for runs, so their service counts as waiting for the provider's grant list.
+fn add_job_waits(report: &mut Report, world: &World<'_>) {
+    for job @ JobBinding { id, .. } in &world.deployments.health.job_bindings {
+        if outlives_release(world, job) && !report.on_hold.contains_key(&id.node) {
+            let services = report.waiting.entry(id.node.clone()).or_default();
+            services.entry(id.consumer.clone()).or_insert(Waiting {
+                wait: Wait::Grant(BTreeSet::from([id.provider.clone()])),
+                blocked: BTreeMap::new(),
+            });
+        }
+    }
 }
 
 /// The report has no field for data. If only outside clients use the data, the provider itself counts as waiting.

@@ -157,6 +157,17 @@ pub(crate) fn verdict(problems: &[OpenProblem]) -> Verdict {
 /// All problems of `world`, whose machines and rollouts `report` describes.
 pub(crate) fn open_problems(world: &World<'_>, report: &Report) -> Vec<OpenProblem> {
     let mut problems = reported(report);
+    for wait in crate::push::job_waits(world) {
+        let (node, service) = (wait.node.as_ref(), wait.service.as_ref());
+        if node.is_some_and(|node| !report.on_hold.contains_key(node)) {
+            problems.push(OpenProblem::new(
+                ProblemKind::Waits,
+                node,
+                service,
+                wait.message,
+            ));
+        }
+    }
     problems.extend(
         crate::data::problems::problems(world)
             .into_iter()

@@ -63,6 +63,11 @@ impl BatchHook {
         edit(logs.entry(node.clone()).or_default())
     }
 
+    fn drains(&self, request: &SendRequest) -> impl Iterator<Item = (&ServiceName, &DrainTask)> {
+        let tasks = self.tasks.get(&request.target.node.name).into_iter();
+        tasks.flat_map(|tasks| &tasks.drains)
+    }
+
     pub(super) fn take_log(&self, node: &NodeName) -> SendLog {
         self.log(node, std::mem::take)
     }
@@ -100,7 +105,7 @@ impl BatchHook {
             }
         }
         for (service, task) in &tasks.drains {
-            if log.disturbed.contains(service) {
+            if log.disturbed.contains(service) && !task.is_in_turn() {
                 let member = Member {
                     service,
                     machine: &request.target,
@@ -237,6 +242,32 @@ impl SendHook for BatchHook {
         self.log(&request.target.node.name, |log| log.assets = reports);
     }
 
+    fn sites(&self, request: &SendRequest) -> Vec<ServiceName> {
+        let sites = self.drains(request).filter(|(_, task)| task.is_in_turn());
+        sites.map(|(name, _)| name.clone()).collect()
+    }
+
+    fn hold(&self, request: &SendRequest, site: &ServiceName) -> Result<(), String> {
+        let Some((service, task)) = self.drains(request).find(|(name, _)| *name == site) else {
+            return Ok(());
+        };
+        let member = Member {
+            service,
+            machine: &request.target,
+            drain: &task.drain,
+        };
+        let mut own = SendLog::default();
+        let result = self.drain(member, task, &mut own);
+        self.log(&request.target.node.name, |log| {
+            // A second drain belongs to a rollback, which has another cause.
+            log.is_vetoed |= result.is_err() && !log.disabled.contains_key(site);
+            log.notes.append(&mut own.notes);
+            let disabled = log.disabled.entry(site.clone()).or_default();
+            disabled.extend(own.disabled.into_values().flatten());
+        });
+        result
+    }
+
     /// A balancer that does not answer says nothing about the version. The final test reports it.
     fn confirm_reach(&self, request: &SendRequest, service: &ServiceName) -> Result<(), String> {
         let node = &request.target.node.name;
@@ -301,14 +332,13 @@ impl SendHook for BatchHook {
     }
 
     /// A failure is left to the end of the batch, which tries again. So is the wait for the balancer's own health check.
-    fn after_activation(&self, request: &SendRequest) {
+    fn after_activation(&self, request: &SendRequest, site: Option<&ServiceName>) {
         let node = &request.target.node.name;
-        let drains = self
-            .tasks
-            .get(node)
-            .into_iter()
-            .flat_map(|tasks| &tasks.drains);
-        for (service, task) in drains.filter(|(_, task)| !task.is_leaving) {
+        let drains = self.drains(request).filter(|(name, task)| match site {
+            Some(site) => *name == site,
+            None => !task.is_leaving && !task.is_in_turn(),
+        });
+        for (service, task) in drains {
             let mut disabled =
                 self.log(node, |log| log.disabled.remove(service).unwrap_or_default());
             let mut balancers = task.balancers.clone();

@@ -35,6 +35,13 @@ pub(crate) struct DrainTask {
     pub obstacle: Option<String>,
 }
 
+impl DrainTask {
+    /// Whether the drain covers only the service's own restart. A managed balancer may hold requests meanwhile.
+    pub fn is_in_turn(&self) -> bool {
+        self.drain.is_managed() && !self.is_leaving && self.obstacle.is_none()
+    }
+}
+
 #[derive(Debug, Clone)]
 pub(crate) struct AssetTask {
     pub paths: Vec<ReleasePath>,

@@ -18,7 +18,7 @@
 sources=$BEDS/support/random_operations
 # Installed once for all machines.
 packages="ca-certificates dehydrated haproxy iproute2 nftables openssl pebble postgresql-client socat zstd"
-extras="catatonit iptables podman galera-4 gawk mariadb-client mariadb-server-core libllvm14 libxslt1.1 locales"
+extras="catatonit iptables podman galera-4 gawk mariadb-client mariadb-server-core libllvm19 libxslt1.1 locales"
 # A second layer, for the histories with `database SERVER MACHINE preinstalled`. In the others, grid installs the server.
 servers="postgresql mariadb-server"
 

@@ -8,7 +8,7 @@
 #   renews_when_due             fails unless `box` keeps that certificate now, and replaces it five days later
 #   released_balancer           prints the balancer's script of 30900c1
 
-install_on() { at "$1" sh -c "apt-get -qq update && DEBIAN_FRONTEND=noninteractive apt-get -qq install --no-install-recommends ${*:2}" >/dev/null 2>&1; }
+install_on() { at "$1" sh -c "apt-get -qq update && DEBIAN_FRONTEND=noninteractive apt-get -qq install --no-install-recommends ${*:2}" >"$B/apt.log" 2>&1 || fail "$(tail "$B/apt.log")"; }
 point() { at ca sh -c "sed -i '/ $1\$/d' /etc/hosts && echo '$(address "$2") $1' >>/etc/hosts"; }
 trust_authority() {
   at "$1" sh -c 'mkdir -p /usr/local/share/ca-certificates && cat >/usr/local/share/ca-certificates/acme.crt' <"$B/api.pem"

@@ -6,7 +6,7 @@
 #
 # BM_DIR holds the system and the packages, which beds share. The other variables keep parallel beds apart.
 # A new system is Debian 13, unless BM_SUITE names another release, and keeps its release.
-# BM_LAYER=DIR adds a saved disk to a new machine's system. BM_DISK_SIZE=SIZE keeps a new disk in memory.
+# BM_LAYER=DIR adds a saved disk to a new machine's system. BM_DISK_SIZE=SIZE makes a new disk an ext4 image in memory.
 #
 #   base [PACKAGE...]   install the system that all machines share; put PACKAGEs in the offline directory,
 #                       with the packages that they recommend, which apt installs on a real server
@@ -15,7 +15,9 @@
 #   up NAME [NUMBER]    start a machine and print its address, which ends in NUMBER; root accepts the key DIR/key
 #   at NAME COMMAND...  run a command on it, without SSH
 #   reboot NAME         shut it down and start it on the same disk
-#   snapshot NAME DIR   copy its disk while it runs, in the state that a power cut would leave
+#   cut NAME            cut its power, which loses the writes that are not synced; needs BM_DISK_SIZE
+#   boot NAME           start it after a cut
+#   snapshot NAME DIR   copy its disk while it runs, with all writes
 #   revert NAME DIR     kill it and start it on that snapshot, at the same address
 #   clone NAME NEW [NUMBER]   start NEW on a snapshot of NAME, with the same host key, and print its address
 #   save NAME DIR       stop it and copy its disk, without its identity, for BM_LAYER
@@ -28,6 +30,8 @@ disks=${BM_DISKS:-$dir/machines}
 # A machine keeps the system that it was made from, so that one bed can have several.
 [ ! -f "$disks/$name/system" ] || read -r dir <"$disks/$name/system"
 base=$dir/base repo=$dir/repo disk=$disks/$name netns=$prefix-$name
+files=$disk
+[ ! -f "$disk/image" ] || files=$disk/ext4
 
 fail() { echo "bare-machines: $*" >&2; exit 1; }
 cgroup=$(findmnt -nf -t cgroup2 -o TARGET)/$prefix-$name || fail "cgroup v2 is not mounted"
@@ -115,7 +119,7 @@ init() {
   local root=$disk/root device layer
   read -r layer <"$disk/layer"
   mount --make-rprivate /
-  mount -t overlay overlay -o "lowerdir=${layer:+$layer:}$base,upperdir=$disk/upper,workdir=$disk/work" "$root"
+  mount -t overlay overlay -o "lowerdir=${layer:+$layer:}$base,upperdir=$files/upper,workdir=$files/work" "$root"
   cd "$root"
   mkdir -p repo
   mount --bind -o ro "$repo" repo
@@ -170,10 +174,10 @@ stop() {
   [ -d "$cgroup" ] || return 0
   at systemctl poweroff 2>/dev/null || :
   within 30 empty || :
-  cut_power
+  kill_processes
 }
 
-cut_power() {
+kill_processes() {
   [ -d "$cgroup" ] || return 0
   echo 1 >"$cgroup/cgroup.kill"
   within 60 empty
@@ -189,10 +193,10 @@ up() { # [NUMBER [SNAPSHOT]]
   local number=${1:-11}
   [ -f "$dir/key" ] || fail "run base first"
   [ ! -d "$disk" ] || fail "$name exists"
-  [ -z "${BM_DISK_SIZE:-}" ] || mount --mkdir -t tmpfs -o "size=$BM_DISK_SIZE,mode=755" tmpfs "$disk"
-  mkdir -p "$disk"/{upper,work,root}
+  [ -z "${BM_DISK_SIZE:-}" ] || make_image
+  mkdir -p "$files"/{upper,work} "$disk/root"
   echo "$dir" >"$disk/system"
-  if [ "${2:-}" ]; then cp -a "$2"/{upper,layer} "$disk"; else echo "${BM_LAYER:-}" >"$disk/layer"; fi
+  if [ "${2:-}" ]; then cp -a "$2/upper" "$files" && cp "$2/layer" "$disk"; else echo "${BM_LAYER:-}" >"$disk/layer"; fi
   # Fixed hardware addresses keep ARP caches right when machines come and go.
   if [ ! -d "/sys/class/net/${prefix}0" ]; then
     ip link add "${prefix}0" address 02:00:00:00:00:01 up type bridge
@@ -200,18 +204,53 @@ up() { # [NUMBER [SNAPSHOT]]
   fi
   while [ -d "/sys/class/net/$prefix$number" ]; do number=$((number + 1)); done
   echo "$prefix$number" >"$disk/cable"
+  boot
+  [ "$files" = "$disk" ] || sync -f "$files"
+  echo "$net.$number"
+}
+
+make_image() {
+  files=$disk/ext4
+  mount --mkdir -t tmpfs -o mode=755 tmpfs "$disk"
+  mkfs.ext4 -q -m 0 -E lazy_journal_init "$disk/image" "$BM_DISK_SIZE" >/dev/null
+  mount_image
+}
+mount_image() { mount --mkdir -o loop,noinit_itable "$disk/image" "$files"; }
+
+boot() {
+  local number
+  read -r number <"$disk/cable"
+  number=${number#"$prefix"}
   ip netns add "$netns"
   ip link add "$prefix$number" master "${prefix}0" up type veth peer name eth0 address "02:00:00:00:00:$number" netns "$netns"
   printf '%s\n' 'link set lo up' 'link set eth0 up' "address add $net.$number/24 dev eth0" | ip -n "$netns" -batch -
   start
-  echo "$net.$number"
+}
+
+disconnect() {
+  ip link delete "$(cat "$disk/cable")" || :
+  ip netns delete "$netns" || :
+}
+
+cut() {
+  [ -f "$disk/image" ] || fail "$name was started without BM_DISK_SIZE"
+  echo 1 >"$cgroup/cgroup.freeze"
+  within 30 frozen
+  python3 "$(dirname "$0")/cut_disk.py" "$files" "$disk/image"
+  kill_processes
+  disconnect
+  umount -l "$files"
+  # Another mount namespace may still have the stopped file system, which a mount of the same file would get too.
+  cp --sparse=always "$disk/image" "$disk/image.new"
+  mv "$disk/image.new" "$disk/image"
+  mount_image
 }
 
 snapshot() { # DIR
   local code=0
   mkdir "$1"
   echo 1 >"$cgroup/cgroup.freeze"
-  within 30 frozen && cp -a "$disk"/{upper,layer} "$1" || code=$?
+  within 30 frozen && cp -a "$files/upper" "$disk/layer" "$1" || code=$?
   echo 0 >"$cgroup/cgroup.freeze"
   [ "$code" = 0 ] || fail "failed to take a snapshot of $name"
 }
@@ -234,26 +273,25 @@ clone() { # NEW [NUMBER]
 
 save() {
   stop
-  rm -rf "$1.new" "$disk"/upper/{etc/machine-id,etc/ssh/ssh_host_*,root/.ssh,var/lib/dbus,var/log/journal}
-  cp -a "$disk/upper" "$1.new"
+  rm -rf "$1.new" "$files"/upper/{etc/machine-id,etc/ssh/ssh_host_*,root/.ssh,var/lib/dbus,var/log/journal}
+  cp -a "$files/upper" "$1.new"
   mv -T "$1.new" "$1"
 }
 
 down() {
-  cut_power
-  ip link delete "$(cat "$disk/cable")" || :
-  ip netns delete "$netns" || :
+  kill_processes
+  disconnect
   ! mountpoint -q "$disk" || umount -l "$disk"
   rm -rf "$disk"
   if rmdir "$disks" 2>/dev/null; then ip link delete "${prefix}0"; fi
 }
 
 case $verb in
-  up | at | init | reboot | snapshot | revert | clone | save | down)
+  up | at | init | reboot | cut | boot | snapshot | revert | clone | save | down)
     [[ $name =~ ^[a-z0-9-]+$ ]] || fail "$verb needs a name"
     [ "$verb" = up ] || [ -d "$disk" ] || fail "no machine $name"
     "$verb" "${@:3}"
     ;;
   base | upgrades | wheels) "$verb" "${@:2}" ;;
-  *) fail "verbs: base, upgrades, wheels, up, at, reboot, snapshot, revert, clone, save, down" ;;
+  *) fail "verbs: base, upgrades, wheels, up, at, reboot, cut, boot, snapshot, revert, clone, save, down" ;;
 esac

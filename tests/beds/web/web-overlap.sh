@@ -31,7 +31,7 @@ box = { address = "$(address box)", user = "root" }
 node = "box"
 files = [{ path = "server.pl", source = "server.pl" }, { path = "version", source = "version" }]
 persist = ["uploads/"]
-run.web = { command = ["perl", "server.pl"], systemd.Service.TimeoutStopSec = "1h" }
+run.web = { command = ["perl", "server.pl"], systemd.Service.TimeoutStopSec = "infinity" }
 check = { http = "/" }
 limits.check = "10s"
 web = { domains = ["shop.example"], https = false, overlap = true }
@@ -73,10 +73,10 @@ grid 0 backup app "$B/app.age" --stop
 expect inactive temporary_state
 seen "the probe named an instance that did not stop; a push ended it, and so did a backup with --stop"
 
-sed -i 's/"1h"/"2s"/' "$MESH/mesh.toml"
+sed -i 's/"infinity"/"2s"/' "$MESH/mesh.toml"
 deploy 0 hangs-briefly
 deploy 0 third
-says "within its TimeoutStopSec"
+says "TimeoutStopSec\` gives it longer"
 seen "the next deploy reported that systemd had killed the instance"
 
 cat >>"$MESH/mesh.toml" <<END

@@ -149,3 +149,16 @@ fn a_fixed_port_is_a_task() {
         &["to do  the code listens on the fixed port 8123"],
     );
 }
+
+#[test]
+fn a_scheduler_is_declared_for_one_machine() {
+    let procfile = "web: gunicorn shop.wsgi\nperiodic: celery -A shop beat\nclock: python clock.py\nworker: celery -A shop worker";
+    init(
+        &[MANAGE, ("Procfile", procfile)],
+        &[
+            r#""beat"], everywhere = false }"#,
+            r#""clock.py"], everywhere = false }"#,
+            "run.worker = [",
+        ],
+    );
+}

@@ -5,6 +5,7 @@ mod data;
 mod directories;
 mod exhaustion;
 mod failures;
+mod groups;
 mod installing;
 mod permissions;
 mod providers;

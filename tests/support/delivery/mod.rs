@@ -385,6 +385,8 @@ impl Bed {
         };
         if let Some(stop) = self.stop {
             let source = receiver_source();
+            // The name of a service may follow the crash point.
+            let (stop, service) = stop.split_once(' ').unwrap_or((stop, "*"));
             let place = format!("#@ {stop}");
             assert!(
                 source.lines().any(|line| line.trim() == place),
@@ -394,7 +396,7 @@ impl Bed {
                 .lines()
                 .map(|line| {
                     if line.trim() == place {
-                        "kill -9 0\n".to_owned()
+                        format!("case ${{svc-}} in {service}) kill -9 0 ;; esac\n")
                     } else {
                         format!("{line}\n")
                     }

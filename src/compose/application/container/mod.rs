@@ -192,8 +192,8 @@ impl Container<'_> {
         kinds::is_built_in(kind).then_some((port, kind))
     }
 
-    pub(super) fn check(&self, script: &mut ShellScript) {
-        for daemon in self.settings.application.daemons() {
+    pub(super) fn check(&self, units: &super::Units<'_>, script: &mut ShellScript) {
+        for daemon in units.processes().filter(|(_, it)| it.schedule.is_none()) {
             for action in self.checks(&self.name(daemon.0), daemon) {
                 script.line(call(&action));
             }

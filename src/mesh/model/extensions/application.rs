@@ -61,8 +61,28 @@ pub(crate) struct Process {
     /// An inline template for a [`SocketAddress`].
     pub socket: Option<String>,
     pub schedule: Option<Schedule>,
+    /// Whether this is a daemon with `everywhere = false`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_single: bool,
     /// Additional lines of the unit files.
     pub directives: BTreeMap<UnitSection, Vec<String>>,
+}
+
+/// Whether `command` starts a known scheduler, each instance of which would enqueue every periodic task.
+pub(crate) fn is_scheduler(command: &str) -> bool {
+    let words = Vec::from_iter(command.split(|c: char| !c.is_alphanumeric() && !"-_.".contains(c)));
+    let has = |any: &[&str]| words.iter().any(|word| any.contains(word));
+    // RedBeat takes a lock.
+    (has(&["celery"]) && has(&["beat", "--beat", "-B"]) && !command.contains("redbeat"))
+        || has(&[
+            "celerybeat",
+            "clockwork",
+            "runapscheduler",
+            "supercronic",
+            "periodiq",
+        ])
+        || (has(&["taskiq"]) && has(&["scheduler"]))
+        || command.contains("schedule:work")
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

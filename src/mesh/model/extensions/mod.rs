@@ -165,6 +165,14 @@ impl ServiceExtensions {
         !self.application.run.is_empty() && self.application.units.is_empty()
     }
 
+    /// Whether the service may restart together with others. A declaration may rely on the order of any other.
+    pub fn is_independent(&self, service: &super::Service) -> bool {
+        self.can_be_stopped()
+            && self.follows.is_none()
+            && service.apply.is_none()
+            && service.provides.is_none()
+    }
+
     /// Whether the service has an `apply` script even without that key.
     pub fn generates_apply(&self) -> bool {
         !self.application.run.is_empty()

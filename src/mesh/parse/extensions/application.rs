@@ -219,6 +219,7 @@ fn process(
         &entry.value;
     check_commands("run", std::slice::from_ref(command), entry.span, problems);
     let mut process = Process {
+        is_single: false,
         command: command.clone(),
         socket: None,
         schedule: None,
@@ -244,11 +245,7 @@ fn process(
             is_everywhere: raw.everywhere.as_ref().is_some_and(|flag| flag.value),
         });
     } else if let Some(everywhere) = &raw.everywhere {
-        problems.push(Problem::new(
-            everywhere.span,
-            "`everywhere` requires `schedule`",
-            "a process without a schedule runs on every machine of its service",
-        ));
+        process.is_single = !everywhere.value;
     }
     if let (Some(timeout), None) = (&raw.timeout, &raw.schedule) {
         problems.push(Problem::bare(timeout.span, "`timeout` requires `schedule`"));

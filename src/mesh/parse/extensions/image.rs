@@ -102,6 +102,7 @@ pub(in crate::mesh::parse) fn read(
         application.run.insert(
             name,
             Process {
+                is_single: false,
                 command,
                 socket: None,
                 schedule: None,

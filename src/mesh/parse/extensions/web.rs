@@ -186,6 +186,12 @@ fn configure(
             "name it in `web.process`, or set `web.port`",
         );
     }
+    if selected.is_some_and(|(_, process)| process.is_single) {
+        return error(
+            "the process that serves `web` cannot have `everywhere = false`",
+            "remove the key, or place the service on one machine",
+        );
+    }
     let has_own_port = application.container_port().is_some();
     let uses_healthcheck =
         has_own_port && application.http_check.is_none() && draft.service.check.is_none();

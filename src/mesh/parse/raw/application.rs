@@ -287,7 +287,7 @@ pub(crate) struct Process {
     pub socket: Option<At<Scalar>>,
     /// Runs the command at these times instead of continuously, like "daily" or "Mon 03:00". See systemd.time(7).
     pub schedule: Option<At<String>>,
-    /// Whether a schedule runs on every machine of the service. Default: only on the first, by name.
+    /// Whether the process runs on every machine of the service, or on one. Default: true, but false with `schedule`.
     pub everywhere: Option<At<bool>>,
     /// The longest run of a scheduled command, like "30m". Default: no limit.
     pub timeout: Option<At<crate::mesh::parse::strings::JobLimit>>,

@@ -1,14 +1,15 @@
 # The deployed application: perl application.pl serve | migrate | build | work | job
 # It uses no module, so that its image needs only the interpreter and a database client.
 sub slurp { open my $file, "<", $_[0] or return ""; local $/; <$file> }
-sub spew { open my $file, ">", $_[0] or die "$_[0]: $!"; print $file $_[1]; close $file or die "$_[0]: $!" }
+# With O_SYNC, so that an acknowledged upload survives a power cut.
+sub spew { sysopen my $file, $_[0], 04011101 or die "$_[0]: $!"; print $file $_[1]; close $file or die "$_[0]: $!" }
 
 my ($identity, $version, $defect) = split " ", slurp "release";
 my %has = map { $_ => 1 } split /\+/, $ENV{FEATURES};
 my $is_image = -e "image";
 my $label = "$identity:$version:$ENV{FEATURES}";
 my $tables = join "", map "CREATE TABLE IF NOT EXISTS $_ (n int);", qw(orders payments migrations);
-my ($client, $requests, $results, $next_attempt);
+my ($client, $requests, $results, $next_attempt, $is_stopping);
 $SIG{PIPE} = "IGNORE";
 $SIG{ALRM} = sub { die "timeout" };
 $SIG{TERM} = sub { exit };
@@ -118,17 +119,24 @@ sub serve {
   setsockopt $listener, $socket_level, $reuse_address, 1;
   bind $listener, pack "S n x12", $inet, $ENV{PORT} // 8080 or die $!;
   listen $listener, 64 or die $!;
-  my (%connections, %heads);
-  while (1) {
+  my (%connections, %heads, %streams);
+  # As uvicorn does, the server waits for its streams.
+  $SIG{TERM} = sub { %streams ? $is_stopping = 1 : exit };
+  while (%streams || !$is_stopping) {
+    syswrite $streams{$_}, "data: tick\n\n" or delete $streams{$_} for keys %streams;
     my $ready = "";
     vec($ready, $_, 1) = 1 for fileno $listener, keys %connections;
-    next if select($ready, undef, undef, undef) < 1;
+    next if select($ready, undef, undef, %streams ? 0.5 : undef) < 1;
     for my $number (grep { vec $ready, $_, 1 } keys %connections) {
       if (sysread $connections{$number}, my $part, 65536) {
         next if ($heads{$number} .= $part) !~ /\r\n\r\n/;
-        answer $connections{$number}, $heads{$number};
+        if ($heads{$number} =~ m{^GET /events }) {
+          syswrite $streams{$number} = $connections{$number}, "HTTP/1.1 200 -\r\nconnection: close\r\n\r\n";
+        } else {
+          answer $connections{$number}, $heads{$number};
+        }
       }
-      close delete $connections{$number};
+      delete $connections{$number};
       delete $heads{$number};
     }
     next unless vec $ready, fileno $listener, 1;
@@ -137,12 +145,32 @@ sub serve {
   }
 }
 
+# A job ends with a new login, which it repeats for as long as a restart of the server may take.
+sub run_job {
+  my ($process, $seconds) = @_;
+  my $job = sprintf "$identity $process %d-%d", time, rand 1e9;
+  syswrite STDOUT, "job accepted $job\n";
+  sleep 1 for 1 .. $seconds;
+  for (1 .. 6) {
+    my $has_logged_in = eval { alarm 5; query ""; 1 };
+    alarm 0;
+    disconnect;
+    return syswrite STDOUT, "job finished $job\n" if $has_logged_in;
+    sleep 3;
+  }
+}
+
+sub work {
+  $SIG{TERM} = sub { $is_stopping = 1 };
+  run_job worker => 4 until $is_stopping;
+}
+
 my %commands = (
   serve => \&serve,
   migrate => sub { query "$tables INSERT INTO migrations VALUES ($version);" },
   build => sub { spew "built", $version },
-  work => sub { sleep },
-  job => sub { },
+  work => \&work,
+  job => sub { run_job job => 30 },
 );
 die "this release is defective" if $defect eq $ARGV[0];
 $commands{ $ARGV[0] }->();

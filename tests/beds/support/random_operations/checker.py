@@ -6,7 +6,10 @@ from dataclasses import dataclass, field
 from events import (
     Command,
     Discard,
+    Disruption,
     Event,
+    Job,
+    JobAudit,
     PortScan,
     Pruning,
     Read,
@@ -20,6 +23,9 @@ from events import (
 
 PUBLIC_PORTS = {22, 80, 443}
 PANIC = 101
+# The work of each process in application.pl, and the time after which any job has finished or given up.
+WORK_SECONDS = {"worker": 4, "job": 30}
+JOB_SECONDS = 75
 
 
 class Violation(Exception):
@@ -61,6 +67,14 @@ class Checker:
                 for write in self.writes((identity, "rows")):
                     if write.error and start < write.start < end:
                         yield f"a request to {identity} failed during a routine operation: {write.error}"
+                for kill in self.disruptions():
+                    if (kill.identity, kill.process) == (identity, "web") and kill.end > start:
+                        yield f"the web process of {identity} was killed during a routine operation"
+            case JobAudit(start, unfinished):
+                for job in unfinished:
+                    if job.start + JOB_SECONDS < start and not self.is_excused(job):
+                        age = start - job.start
+                        yield f"{job.identity}.{job.process} lost job {job.number} of {age:.0f} s ago, unreported"
             case Read():
                 yield from self.check_read(event)
             case Saved(store, start, numbers):
@@ -70,6 +84,14 @@ class Checker:
                 for store in sorted({write.store for write in self.events if isinstance(write, Write)}):
                     if lost := self.bounds(store, end).required & numbers:
                         yield f"the last backup with {len(lost)} acknowledged writes of {'/'.join(store)} was pruned"
+
+    def disruptions(self) -> list[Disruption]:
+        return [event for event in self.events if isinstance(event, Disruption)]
+
+    def is_excused(self, job: Job) -> bool:
+        end = job.start + WORK_SECONDS[job.process] + 5
+        overlapping = [each for each in self.disruptions() if each.start < end and job.start < each.end]
+        return any(each.identity in (None, job.identity) and each.process in (None, job.process) for each in overlapping)
 
     def check_read(self, read: Read) -> Iterator[str]:
         bounds = self.bounds(read.store, read.start)

@@ -31,7 +31,20 @@ class Clients:
         # Each store that is being written, with a domain of its application.
         self.targets: dict[Store, str] = {}
         self.writers: dict[Store, threading.Thread] = {}
+        self.streams: list[ssl.SSLSocket] = []
         self.stopped = threading.Event()
+
+    def open_streams(self, domains: list[str]) -> None:
+        """Replaces the event streams, which stay open until grid closes them."""
+        while self.streams:
+            self.streams.pop().close()
+        for domain in domains:
+            plain = socket.create_connection((address(self.hosts.records[domain]), 443), REQUEST_SECONDS)
+            stream = self.tls.wrap_socket(plain, server_hostname=f"{domain}.example")
+            self.streams.append(stream)
+            stream.sendall(f"GET /events HTTP/1.1\r\nhost: {domain}.example\r\n\r\n".encode())
+            if not stream.recv(4096).startswith(b"HTTP/1.1 200"):
+                raise Violation(f"{domain} opens no event stream")
 
     def request(self, method: str, domain: str, path: str, host: int | None = None) -> tuple[str, str | None]:
         """Returns the body, and the error if the status is not 200."""

@@ -9,7 +9,7 @@ import time
 from dataclasses import dataclass
 from pathlib import Path
 
-from hosts import limit_disk, run_on
+from hosts import bare, limit_disk, run_on
 from operations import DATABASE_CRASH, Action
 
 COMMAND_SECONDS = 900
@@ -55,9 +55,11 @@ class Fault:
     def start(self, process: "subprocess.Popen[str] | None") -> None:
         self.has_started = True
         if self.kind == "unreachable":
-            run_on(self.host, "systemctl stop ssh; pkill -KILL -x sshd || :")
+            run_on(self.host, "systemctl stop ssh; pkill -KILL ^sshd || :")
         elif self.kind == "full-disk":
             limit_disk(self.host, self.free_kib)
+        elif self.kind == "power-cut":
+            bare("cut", f"h{self.host}")
         elif self.kind == DATABASE_CRASH:
             run_on(self.host, "pkill -KILL -x 'postgres|mariadbd'")
         elif process and self.kind == "interrupt":
@@ -71,6 +73,8 @@ class Fault:
             run_on(self.host, "systemctl start ssh")
         elif self.kind == "full-disk":
             limit_disk(self.host, None)
+        elif self.kind == "power-cut":
+            bare("boot", f"h{self.host}")
 
 
 class Controller:
@@ -88,6 +92,9 @@ class Controller:
         code = self.watch(arguments, fault)
         result = Result(arguments, code, "".join(self.transcript[start:]), None)
         self.transcript.append(f"exit {code}\n")
+        if fault and fault.kind == "power-cut" and code == 0 and not (fault.has_started or fault.word):
+            fault.remaining_lines = 0
+            self.start_if_due(fault, None)
         if fault and fault.has_started:
             fault.remove()
             self.injected.append(fault.kind)

@@ -13,8 +13,9 @@ from archives import complete_backups, saved_writes
 from checker import Checker, Violation
 from clients import Clients, scan_ports
 from controller import Controller, Fault, Result
-from events import Command, Discard, Pruning, Restore, Routine, Saved, Store
+from events import Command, Discard, Disruption, Pruning, Restore, Routine, Saved, Store
 from hosts import Hosts, run_on
+from jobs import Jobs
 from model import Mesh, Service
 from operations import DATABASE_CRASH, Operation
 from project import Project
@@ -28,6 +29,7 @@ RECOVERY_SECONDS = 90
 ROUTINE_KINDS = {"release", "rollback", "rotate", "restart", "backup", "maintain", "add-machine", "add-domain"}
 # These stop the application on purpose, or make its data too old for it until the suggested migration.
 DISRUPTIVE_KINDS = {"restore", "restore-files", "reinstall", "damage", "revert", "lose-volume"}
+REPORTED_KILL = re.compile(r"(\w+)\.(web|worker|job)(?:\.service was (?:killed|stopped)| on \S+ loses its account)")
 DAMAGES = {
     "stop": "systemctl stop grid.bed.{name}.web",
     "disable": "systemctl --quiet disable grid.bed.{name}.web",
@@ -53,6 +55,7 @@ class Driver:
         self.checker = Checker()
         self.hosts = Hosts(project.bed)
         self.clients = Clients(self.hosts, self.checker)
+        self.jobs = Jobs(self.checker)
         self.controller = Controller(program, project.directory)
         self.before = self.mesh = Mesh()
         self.operation = Operation(())
@@ -72,7 +75,10 @@ class Driver:
         self.operation, self.before, self.mesh = operation, self.mesh, self.mesh.after(operation)
         self.patience = 0
         self.prepare()
-        start = time.monotonic()
+        self.jobs.start_runs(self.before)
+        start, faults = time.monotonic(), len(self.controller.injected)
+        self.jobs.audit(self.hosts.keys)
+        self.clients.open_streams([each.domains[0] for each in self.before.services if "stream" in each.keys])
         self.controller.fault = Fault(operation.fault, self.mesh.machines) if operation.fault else None
         self.dispatch()
         if self.controller.fault and self.controller.fault.word:
@@ -82,6 +88,7 @@ class Driver:
             self.move_dns()
         self.retire_hosts()
         self.observe()
+        self.audit_jobs(start, had_fault=len(self.controller.injected) > faults)
         if operation.kinds <= ROUTINE_KINDS and not self.cuts_account():
             for service in self.mesh.services:
                 if "check" in service.keys and not service.rolled_back:
@@ -180,7 +187,7 @@ class Driver:
             is_last = not following or len(tried) > MAX_SUGGESTIONS
             self.checker.record(Command(arguments, result.code, {0} if is_last else None))
             self.publish_domains()
-            self.patience = RECOVERY_SECONDS if result.fault == "full-disk" else 0
+            self.patience = RECOVERY_SECONDS if result.fault in ("full-disk", "power-cut") else 0
             if result.code == 0:
                 return results
             if result.fault == "interrupt":
@@ -385,6 +392,18 @@ class Driver:
             self.pursue(["push", "--release", machine])
 
     # --- observations
+
+    def audit_jobs(self, start: float, had_fault: bool) -> None:
+        end = time.monotonic()
+        identities = {name: each.identity for each in self.before.services + self.mesh.services for name in each.names}
+        if had_fault or self.operation.kinds & {"reboot", "reinstall", "damage", "revert", "lose-volume"}:
+            self.checker.record(Disruption(start, end))
+        # A cut takes the account from a running daemon on purpose.
+        if self.cuts_account():
+            self.checker.record(Disruption(start, end, identities[self.operation.subjects("rotate")[0]], "worker"))
+        for name, process in REPORTED_KILL.findall("".join(self.controller.transcript)):
+            self.checker.record(Disruption(start, end, identities[name], process))
+        self.jobs.audit(self.hosts.keys)
 
     def visit_earlier_sites(self, except_for: Collection[str] = ()) -> None:
         for domain in sorted(self.before.domains.keys() & self.mesh.domains.keys() - set(except_for)):

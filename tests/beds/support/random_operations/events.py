@@ -97,4 +97,30 @@ class Command:
     expected: set[int] | None
 
 
-Event = Write | Read | Restore | Discard | Saved | Pruning | Visit | PortScan | Routine | Command
+@dataclass(frozen=True)
+class Job:
+    """A task that a worker has accepted, or a scheduled run."""
+
+    identity: str
+    process: str
+    number: str
+    start: float
+
+
+@dataclass(frozen=True)
+class JobAudit:
+    start: float
+    unfinished: frozenset[Job]
+
+
+@dataclass(frozen=True)
+class Disruption:
+    """A period in which jobs may be lost: all after a fault, or those of a process whose kill grid has reported."""
+
+    start: float
+    end: float
+    identity: str | None = None
+    process: str | None = None
+
+
+Event = Write | Read | Restore | Discard | Saved | Pruning | Visit | PortScan | Routine | Command | JobAudit | Disruption

@@ -12,7 +12,7 @@ WEIGHTS = {
     "database": 0, "using": 0, "toggle": 4, "place": 4, "release": 3, "place-database": 2, "balancers": 2,
     "add-machine": 2, "remove-machine": 3, "move-domain": 3, "widen-persist": 3,
     "rollback": 4, "backup": 2, "restore-files": 3, "bad-release": 2, "refused-rollback": 0,
-    "readdress": 2, "snapshot": 2, "revert": 4, "lose-volume": 3, "interrupt": 4,
+    "readdress": 2, "snapshot": 2, "revert": 4, "lose-volume": 3, "interrupt": 4, "power-cut": 3,
 }
 DAMAGES = ("stop", "disable", "crashes", "file", "package", "balancer", "database")
 # Words in the progress of every restore, and of every move that has data to copy.
@@ -187,6 +187,8 @@ class Generator:
         match kind:
             case "unreachable":
                 return f"{kind} {self.random.choice([0, lines])} {machine}"
+            case "power-cut":
+                return f"{kind} {self.random.choice([lines, lines, 1 + lines // 2, 999])} {machine}"
             case "full-disk":
                 free_kib = self.random.choice([0, 64, 256, 4096])
                 return f"{kind} {self.random.choice([0, lines])} {machine} {free_kib}"

@@ -4,6 +4,7 @@ import os
 import shutil
 import subprocess
 import time
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -25,13 +26,14 @@ def run_on(host: int, script: str, text: str = "") -> str:
 
 
 def limit_disk(host: int, free_kib: int | None) -> None:
-    disk = Path(os.environ["BM_DISKS"], f"h{host}")
-    size = os.environ["BM_DISK_SIZE"] if free_kib is None else shutil.disk_usage(disk).used + free_kib * 1024
-    # The kernel refuses a size below the current use, which may have just grown.
-    if subprocess.run(["mount", "-o", f"remount,size={size}", disk], capture_output=True, timeout=60, check=False).returncode:
-        if free_kib is None or free_kib > 1 << 20:
-            raise RuntimeError(f"failed to resize {disk}")
-        limit_disk(host, free_kib * 2 + 64)
+    filler = Path(os.environ["BM_DISKS"], f"h{host}/ext4/filler")
+    if free_kib is None:
+        filler.unlink()
+        return
+    # The machine may have just taken the remaining space.
+    with filler.open("w") as file, suppress(OSError):
+        os.posix_fallocate(file.fileno(), 0, shutil.disk_usage(filler).free - free_kib * 1024)
+    assert shutil.disk_usage(filler).free < 100 << 20
 
 
 @dataclass
@@ -59,7 +61,7 @@ class Hosts:
         bare("up", f"h{host}", str(host), env=env)
         # The only trusted root, since OpenSSL parses all of them at each start.
         trust = "tee /etc/ssl/certs/ca-certificates.crt >/usr/local/share/ca-certificates/acme.crt"
-        script = f"{trust}; cat /etc/ssh/ssh_host_ed25519_key.pub"
+        script = f"{trust}; sync -f /; cat /etc/ssh/ssh_host_ed25519_key.pub"
         self.trust(host, run_on(host, script, (self.bed / "api.pem").read_text()))
 
     def clone(self, source: int, host: int) -> None:
@@ -80,6 +82,7 @@ class Hosts:
             run_on(host, f"systemctl enable --quiet --now {server}")
             if server == "mariadb":
                 run_on(host, "systemctl enable --quiet mariadb.socket")
+            run_on(host, "sync -f /")
 
     def reboot(self, host: int) -> None:
         bare("reboot", f"h{host}")

@@ -30,6 +30,8 @@ def run_history(name: str, history: list[Operation], driver: Driver) -> bool:
         start = time.monotonic()
         try:
             driver.perform(operation)
+            if number == len(history):
+                driver.jobs.await_accepted(driver.hosts.keys)
         except (Violation, subprocess.SubprocessError) as error:
             print(*driver.controller.transcript, sep="")
             print(f"FAILED: {name}, operation {number}: {error}")
@@ -38,7 +40,8 @@ def run_history(name: str, history: list[Operation], driver: Driver) -> bool:
         print(f"   {number}. {operation} ({time.monotonic() - start:.0f} s)", flush=True)
     writes = [event for event in driver.checker.events if isinstance(event, Write) and not event.error]
     faults = dict(Counter(driver.controller.injected))
-    print(f"   passed: {len(history)} operations, {len(writes)} acknowledged writes, faults {faults}", flush=True)
+    work = f"{len(writes)} acknowledged writes, {len(driver.jobs.finished)} of {len(driver.jobs.accepted)} jobs finished"
+    print(f"   passed: {len(history)} operations, {work}, faults {faults}", flush=True)
     return True
 
 

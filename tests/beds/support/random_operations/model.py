@@ -8,7 +8,7 @@ from operations import Action, InvalidOperation, Operation
 
 KEYS = (
     "assets", "build", "check", "dependencies", "image", "migrate", "overlap", "private", "rollout",
-    "schedule", "secret", "setup", "soak", "stop-first", "user", "worker",
+    "schedule", "secret", "setup", "soak", "stop-first", "stream", "user", "worker",
 )
 # The application writes to these directories. `storage/` in `persist` covers the last two.
 DIRECTORIES = ("uploads", "media", "storage/photos", "storage/videos")

@@ -20,7 +20,8 @@ COMMANDS = (
 )
 # The first argument is the number of lines that grid prints before the fault starts. Unlike a time, that number
 # selects the same step on a busy machine. A word in its place starts the fault at the first line with that word.
-FAULTS = ("kill", "terminate", "interrupt", "unreachable", "full-disk", "late-dns")
+# A power cut whose number is not reached comes just after the command.
+FAULTS = ("kill", "terminate", "interrupt", "unreachable", "full-disk", "late-dns", "power-cut")
 # A full disk stops a database server only by chance. A kept history uses this fault to repeat that.
 DATABASE_CRASH = "database-crash"
 

@@ -31,6 +31,7 @@ COMMON_KEYS: dict[str, Settings] = {
     "setup": {"setup": ["mkdir", "-p", "/srv/setup"]},
     "soak": {"rollout.waves": [1], "rollout.soak": "2s"},
     "stop-first": {"move": "stop-first"},
+    "stream": {"web.drain_timeout": "5s"},
     "worker": {"run.worker": command("work")},
 }
 FILE_KEYS: dict[str, Settings] = {

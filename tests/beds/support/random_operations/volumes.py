@@ -14,6 +14,7 @@ class Volume:
     def run(self, script: str) -> None:
         name = f"{self.service}/{self.path.replace('/', '%2F')}"
         run_on(self.host, f"entry=$(readlink -f /var/lib/grid/bed/data/{name}) volume=/srv/volumes/{name}; {script}")
+        run_on(self.host, "sync -f /")
 
     def create(self) -> None:
         """Moves the files to the volume while the service is stopped, unless they are there already."""

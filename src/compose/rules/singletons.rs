@@ -1,0 +1,119 @@
+//! Rule 12, singletons: a daemon with `everywhere = false` runs on one machine, and stays there while its service does.
+//!
+//! Another machine starts it only when no acknowledged release or attempt has its unit, also at a former address.
+
+use std::collections::BTreeSet;
+
+use crate::compose::World;
+use crate::mesh::extensions::application::{Application, ProcessName, unit_prefix};
+use crate::mesh::{Extensions, Service};
+use crate::state::manifest::ServiceManifest;
+use crate::types::{Finding, FindingKind, NodeName};
+
+struct Singleton<'a> {
+    world: &'a World<'a>,
+    service: &'a Service,
+    process: &'a ProcessName,
+    unit_file: String,
+}
+
+fn singletons<'a>(
+    world: &'a World<'a>,
+    service: &'a Service,
+    application: &'a Application,
+) -> impl Iterator<Item = Singleton<'a>> {
+    let single = application.run.iter().filter(|(_, it)| it.is_single);
+    single.map(move |(process, _)| Singleton {
+        world,
+        service,
+        process,
+        unit_file: format!(
+            "/{}{process}.service",
+            unit_prefix(&world.mesh.name, &service.name)
+        ),
+    })
+}
+
+impl Singleton<'_> {
+    fn is_in(&self, held: &ServiceManifest) -> bool {
+        let mut installed = held.files.iter().flat_map(|file| &file.install);
+        installed.any(|path| path.as_str().ends_with(&self.unit_file))
+    }
+
+    fn may_run_on(&self, node: &NodeName) -> bool {
+        let mut held = self.world.machine(node).possible();
+        held.any(|(name, held)| *name == self.service.name && self.is_in(held))
+    }
+
+    /// The machine that may still run the process at a former address.
+    fn former_holder(&self) -> Option<&NodeName> {
+        self.world.fleet.iter().find_map(|(node, machine)| {
+            let releases = machine.former.iter().flat_map(|former| &former.sent);
+            let mut held =
+                releases.filter_map(|sent| sent.manifest.services.get(&self.service.name));
+            held.any(|held| self.is_in(held)).then_some(node)
+        })
+    }
+
+    fn machine(&self) -> Option<&NodeName> {
+        let (world, service) = (self.world, self.service);
+        // Several have it after the setting is added. An assigned one is preferred.
+        let mut candidates = service
+            .nodes
+            .iter()
+            .chain(world.uses.holders(&service.name));
+        let rank = |node: &&NodeName| {
+            let is_held = world
+                .mesh
+                .nodes
+                .get(*node)
+                .is_none_or(|it| it.hold.is_some());
+            (is_held, world.machine(node).holds(&service.name).is_none())
+        };
+        candidates.find(|node| self.may_run_on(node)).or_else(|| {
+            let first = service.nodes.iter().min_by_key(rank);
+            first.filter(|_| self.former_holder().is_none())
+        })
+    }
+}
+
+/// The daemons of `service` that `node` does not run.
+pub(in crate::compose) fn elsewhere(
+    world: &World<'_>,
+    service: &Service,
+    application: &Application,
+    node: &NodeName,
+) -> BTreeSet<ProcessName> {
+    let others = singletons(world, service, application).filter(|it| it.machine() != Some(node));
+    others.map(|it| it.process.clone()).collect()
+}
+
+/// A warning for each daemon that waits for a host which no push reaches.
+pub(crate) fn stranded(world: &World<'_>, extensions: &Extensions) -> Vec<Finding> {
+    let services = world
+        .mesh
+        .services
+        .values()
+        .filter(|it| !it.nodes.is_empty());
+    let all =
+        services.flat_map(|it| singletons(world, it, &extensions.service(&it.name).application));
+    let warning = |it: Singleton<'_>| {
+        let (node, flag) = match it.machine() {
+            Some(node) if world.mesh.nodes.contains_key(node) => return None,
+            Some(node) => (node, ""),
+            None => (it.former_holder()?, " --left-behind"),
+        };
+        let (name, process) = (&it.service.name, it.process);
+        let text = format!(
+            "{name}.{process} runs on no declared machine, because the old host of {node} may still run it"
+        );
+        let remedy = format!("once it has stopped there, run `grid forget {node}{flag}` and push");
+        Some(
+            FindingKind::Process
+                .warning(text)
+                .of(name)
+                .with_remedy(remedy),
+        )
+    };
+    all.filter_map(warning).collect()
+}

@@ -1,0 +1,56 @@
+# Runs scripts in the background. Only the script runs there: all state changes stay in the receiver's own process.
+
+# A line "PID STEP SERVICE" for each job.
+jobs="" job_count=0 cores=""
+
+# start_job STEP FUNCTION SCRIPT TIMEOUT DIRECTORY: FUNCTION is run_script or retry_script.
+start_job() {
+	job_count=$((job_count + 1))
+	run_job "$@" </dev/null &
+	jobs="$jobs$! $1 $svc$nl"
+}
+run_job() {
+	local earlier
+	# The FIFO of an earlier job may still have a reader, which would take this job's output.
+	scratch=$scratch/job.$$.$1.$svc run_count=$((job_count * 10000)) run_code="" run_error=""
+	[ -d "$scratch" ] || { mkdir "$scratch" && mkfifo "$scratch/size" "$scratch/output.$((run_count + 1))"; } || exit
+	exec 5<>"$scratch/size"
+	# All jobs together must stay within the limit of a send's output.
+	if [ "$output_used" -lt 200000 ]; then output_used=676000; elif [ "$output_used" -lt 700000 ]; then output_used=700000; fi
+	earlier=$output_used
+	shift
+	! "$@" || run_code=passed
+	say "$((output_used - earlier)) ${run_code:-root-io} $run_error" >"$scratch/result"
+}
+# Calls on_job_end with the step of each job that has ended. $run_code is "passed" after a success.
+collect_jobs() {
+	local job all="$jobs" step result size svc svc_steps svc_apply_timeout svc_check_timeout svc_remove_timeout changes
+	jobs=""
+	for job in $all; do
+		if kill -0 "${job%% *}"; then jobs=$jobs$job$nl && continue; fi
+		step=${job#* } && step=${step% *} svc=${job##* }
+		result=$scratch/job.$$.$step.$svc/result size=0 run_code=root-io run_error="failed to run a job in $scratch"
+		[ ! -s "$result" ] || { IFS=" " read -r size run_code run_error <"$result" && true >"$result"; }
+		output_used=$((output_used + size))
+		on_job_end "$step"
+	done
+}
+# Collects the jobs until the test $1 passes, or none is left. The timeouts of their scripts bound the wait.
+await_jobs() {
+	while [ "$jobs" ] && ! "${1:-false}"; do
+		short_sleep 0.05
+		heartbeat apply
+		collect_jobs
+	done
+}
+
+# Whether one more service may start: each needs 128 MiB, and more than two for each core need an idle processor.
+has_room() {
+	local key available runnable
+	set -- $jobs
+	while IFS=" " read -r key available _ && [ "$key" != MemAvailable: ]; do :; done </proc/meminfo
+	[ $# -lt 24 ] && [ $# -lt $((${available:-0} / 131072)) ] || return 1
+	[ "$cores" ] || cores=$(nproc) || cores=1
+	IFS=" /" read -r _ _ _ runnable _ </proc/loadavg
+	[ $# -lt $((cores * 2)) ] || [ "$runnable" -le $((cores * 2)) ]
+}

@@ -1,0 +1,106 @@
+# The work on the units of `run` that the scripts of a release leave to the receiver. An edit of those would restart
+# every service.
+
+unit_directory=/etc/systemd/system stopped_units="" stops_began="" has_reloaded="" services_with_new_units=""
+
+# Sets $units to the service units that $svc has in release $1.
+list_processes() {
+	local path
+	units=""
+	[ -f "$releases/$1/commands/$svc/stop" ] || return 0
+	list_directory "$releases/$1/installs/$svc$unit_directory"
+	for path in $entries; do case ${path##*/} in grid.*.service) units=$units${path##*/}$nl ;; esac done
+}
+# Sets $stop_time to the time by which a step must be extended, if it stops the processes of release $1.
+allow_for_stop() {
+	local units
+	list_processes "$1"
+	stop_time=0
+	[ "$units" ] || return 0
+	read_stop_time $units
+	announce stop "$svc" "$stop_time"
+	stopped_units=$stopped_units$units stops_began=${stops_began:-$now}
+}
+report_kills() {
+	local line name
+	[ "$stopped_units" ] || return 0
+	[ -z "$removed_services" ] || journalctl --sync
+	for line in $(print_kills "$stops_began" $stopped_units); do
+		# The units are named grid.MESH.SERVICE.PROCESS.service.
+		name=${line#*.*.} && name=${name%%.*}
+		announce stop "$name" 20
+		say "out $name $line"
+	done
+}
+# Precedes a stop of all processes of release $1.
+warn_of_running_jobs() {
+	local units unit
+	list_processes "$1"
+	for unit in $(print_running_jobs $units); do say "out $svc grid-note: warning: $unit was stopped before its end"; done
+}
+
+# Sets $units to those that $svc loses, other than a web process. Fails if there is none.
+find_dropped_units() {
+	local all unit
+	list_processes "$old"
+	all=$units units=""
+	for unit in $all; do
+		[ -f "$releases/$new/installs/$svc$unit_directory/$unit" ] ||
+			grep -qsE "export (GRID_)?PORT=" "$unit_directory/$unit" || units=$units$unit$nl
+	done
+	[ "$units" ]
+}
+# systemd forgets the limits of a unit with its file. So a worker stops first, and a job keeps a copy for its last run.
+stop_dropped_workers() {
+	local units unit workers=""
+	has "$changes" apply && [ -d /run/systemd/system ] && find_dropped_units || return 0
+	for unit in $units; do
+		# The files of a container must be set aside before it stops.
+		if [ "$(print_running_jobs "$unit")" ] || has_image "$old" "$old"; then
+			cp "$unit_directory/$unit" /run/systemd/system/
+		elif [ ! -f "$unit_directory/${unit%.*}.socket" ] && ! grep -qsx Type=oneshot "$unit_directory/$unit"; then
+			workers=$workers$unit$nl
+		fi
+	done
+	[ "$workers" ] || return 0
+	apply_attempts="$apply_attempts $svc"
+	allow_for_stop "$old"
+	# `apply` reports a unit that does not stop.
+	timeout $((stop_time + 10)) systemctl stop $workers || :
+}
+
+has_new_units() { [ -f "$root/current/commands/$svc/stop" ] && has "$services_with_new_units" "$svc"; }
+# The listing in the stamps of `load_units`, in compose/application/systemd.sh.
+list_unit_files() { find $unit_directory -printf "%i %C@\n"; }
+delete_dangling_links() {
+	find $unit_directory -path "*.wants/grid.*" -xtype l -delete
+}
+# Prints "PREFIX DAEMONS SOCKETS TIMERS" from the `apply` script of each of the services "$@" in the current release.
+print_unit_lists() (
+	cd "$root/current/commands" && for name; do set -- "$@" "./$name/apply" && shift; done
+	awk -F "'" '/^(prefix|daemons|sockets|timers)=/ && !seen[FILENAME $1]++ { printf "%s%s", $2, /^timers/ ? "\n" : " " }' "$@"
+)
+# Reloads systemd once for the services "$@", and writes their stamps. After a failure, each reloads by itself.
+# This precedes `allow_for_stop`, because the limit in a new unit applies to the stop of the old process.
+load_units_once() {
+	local lists line files
+	[ $# != 0 ] && [ -d /run/systemd/system ] && lists=$(print_unit_lists "$@") && files=$(list_unit_files) || return 0
+	for line in $lists ""; do
+		[ "$line" ] || return 0
+		[ "$(cat "/run/${line%% *}loaded")" = "${line#* }$nl$files" ] || break
+	done
+	announce apply - 120
+	delete_dangling_links
+	has_reloaded=1
+	# shellcheck disable=SC2046 # unit names
+	timeout 60 systemctl enable --quiet --no-reload $(say "$lists" | cut -d" " -f2- | tr " " "\n") &&
+		files=$(list_unit_files) && timeout 60 systemctl daemon-reload || return 0
+	for line in $lists; do say "${line#* }$nl$files" >"/run/${line%% *}loaded" || :; done
+}
+# A rollback does not apply the services whose turn never came, but systemd has read their new units.
+unload_units() {
+	[ "$has_reloaded" ] || return 0
+	announce roll-back - 60
+	delete_dangling_links
+	timeout 60 systemctl daemon-reload
+}

@@ -1,0 +1,204 @@
+#!/usr/bin/env bash
+# bed: a push harms no scheduled run, worker or stream, and visitors wait only for their own web process
+# needs: root ip nsenter cgroup2 curl bare
+# slow
+# all: debian-12
+#
+# A process waits for as long as its file in /srv/gates exists, so the bed decides the order of events.
+# shellcheck disable=SC2016
+# shellcheck source=tests/beds/support/bed.sh
+. "$(dirname "$0")/../support/bed.sh"
+# shellcheck source=tests/beds/support/bare.sh
+. "$BEDS/support/bare.sh"
+
+close_gate() { at box touch "/srv/gates/$1"; }
+open_gate() { at box rm "/srv/gates/$1"; }
+unit() { at "${3:-box}" systemctl show --value --property "$2" "grid.bed.$1.service"; }
+visit() { get box "${1:-/}" -H 'Host: shop.example' "${@:2}"; }
+release() { echo "$1" >"$MESH/app/version"; }
+edit() { sed -i "$1" "$MESH/mesh.toml"; }
+begin_grid() {
+  : >"$OUT"
+  grid "$@" &
+  command=$!
+}
+start_job() {
+  close_gate job
+  at box rm -f /srv/job-url
+  at box systemctl start --no-block grid.bed.app.report
+  within 30 at box test -s /srv/job-url
+}
+job_logs_in() { at box sh -c 'redis-cli -u "$(cat /srv/job-url)" PING 2>/dev/null' | grep -qx PONG; }
+finish_job() {
+  open_gate job
+  within 30 is inactive unit app.report ActiveState
+}
+
+machines box
+at box mkdir /srv/gates
+grid 0 init "$B/fresh"
+cp -r "$BEDS/support/running_work" "$MESH/app"
+release first
+cat >"$MESH/mesh.toml" <<END
+mesh.name = "bed"
+defaults.user = "root"
+nodes.box.address = "$(address box)"
+[services.cache]
+node = "box"
+packages = ["redis-server"]
+provides.kind = "redis"
+[services.app]
+node = "box"
+packages = ["python3-uvicorn", "python3-websockets"]
+consumes = ["cache"]
+files = [{ path = ".", source = "app/" }]
+run.web = ["sh", "-c", "exec python3 -B -m uvicorn --lifespan off --port \$PORT server:application"]
+run.worker = { command = ["sh", "worker.sh"], systemd.Service.TimeoutStopSec = "1h" }
+run.report = { command = ["sh", "job.sh"], schedule = "2099-01-01" }
+check.http = "/"
+web = { domains = ["shop.example"], https = false, drain_timeout = "2s", overlap = false }
+END
+grid 0 push --all
+
+start_job
+grid 0 rotate cache/app
+grid 0 plan --behind
+says "wait for the scheduled runs of app"
+grid 4 push --behind
+says "the run of app.report on box still uses it"
+probe_finds process "the run of app.report on box still uses it"
+job_logs_in || fail "the account was closed under the run"
+release second
+begin_grid 0 push --behind
+within 120 grep -q "waiting up to a minute for report" "$OUT"
+finish_job
+wait "$command"
+! job_logs_in || fail "the old account is still open"
+seen "a run kept its account through a rotation and a deploy, and the account closed when the run had ended"
+
+start_job
+grid 0 rotate cache/app --cut
+grid 0 push --behind
+says "the run of app.report on box loses its account on cache"
+! job_logs_in || fail "a cut has left the account open"
+open_gate job
+within 30 is failed unit app.report ActiveState
+at box systemctl reset-failed
+seen "a cut did not wait, and named the run"
+
+close_gate worker
+release third
+edit 's/^check.http.*/&\nlimits.apply = "12s"/'
+begin_grid 0 push --behind
+within 120 is third visit
+sleep 12
+expect deactivating unit app.worker ActiveState
+open_gate worker
+wait "$command"
+silent "was killed"
+edit /^limits.apply/d
+seen "the new version answered while the worker was still stopping, and TimeoutStopSec extended limits.apply"
+
+# These names precede `app`.
+cp "$MESH/mesh.toml" "$B/alone.toml"
+for name in a{0..9}; do
+  cat >>"$MESH/mesh.toml" <<END
+[services.$name]
+node = "box"
+files = [{ path = "version", source = "app/version" }]
+run.main = ["sh", "-c", "grep -q bad version || exec sleep infinity"]
+check = ["test", "!", "-e", "/srv/gates/others"]
+END
+done
+grid 0 push --behind
+close_gate others
+release fourth
+begin_grid 0 push --behind
+within 120 is fourth visit
+kill -0 "$command"
+open_gate others
+wait "$command"
+seen "the site answered before ten other services had passed their checks"
+
+while [ ! -e "$B/stop" ]; do visit / --max-time 90 || echo failed; sleep 0.1; done >"$B/visits" 2>&1 &
+visitor=$!
+release bad
+grid 4 push --behind
+within 30 is fourth tail -n 1 "$B/visits"
+touch "$B/stop"
+wait "$visitor"
+expect $'fourth\nbad\nfourth' uniq "$B/visits"
+seen "a rollback after the end of the hold failed no request"
+
+deploy_with_streams() { # VERSION
+  local events socket
+  : >"$B/events"
+  : >"$B/socket"
+  visit /events --no-buffer --max-time 300 >"$B/events" 2>&1 &
+  events=$!
+  visit /socket --no-buffer --max-time 300 -H 'Connection: Upgrade' -H 'Upgrade: websocket' \
+    -H 'Sec-WebSocket-Version: 13' -H "Sec-WebSocket-Key: $(head -c 16 /dev/zero | base64)" >"$B/socket" 2>&1 &
+  socket=$!
+  within 30 grep -aq tick "$B/events"
+  within 30 grep -aq tick "$B/socket"
+  # The streams then belong to a worker that a reload has replaced.
+  [ -z "${2-}" ] || at box systemctl reload grid-balancer
+  release "$1"
+  grid 0 push --behind
+  says "closed the remaining streams (2)"
+  silent "was killed"
+  expect "" at box journalctl --quiet UNIT_RESULT=timeout
+  ! kill -0 "$events" 2>/dev/null && ! kill -0 "$socket" 2>/dev/null || fail "a stream is still open"
+  expect "$1" visit
+}
+cp "$B/alone.toml" "$MESH/mesh.toml"
+deploy_with_streams fifth reload
+edit 's/overlap = false/overlap = true/'
+grid 0 push --behind
+deploy_with_streams sixth
+seen "an event stream and a WebSocket were closed, so that uvicorn stopped by itself, with and without overlap"
+
+warns_of_kill() { # ARGUMENT...
+  grid 0 "$@"
+  matches 'warning: .*grid.bed.app.worker.service was killed.*run.worker.systemd.Service.TimeoutStopSec'
+}
+edit 's/"1h"/"1s"/; s/overlap = true/overlap = false/; s|^check.http.*|&\npersist = ["uploads/"]|'
+close_gate worker
+warns_of_kill push --behind
+warns_of_kill restart app
+warns_of_kill backup app "$B/app.age" --stop
+edit /^run.worker/d
+warns_of_kill push --behind
+seen "a push, a restart, a backup and the removal of the worker each warned of its kill"
+
+machines added
+cat >>"$MESH/mesh.toml" <<END
+[nodes.added]
+address = "$(address added)"
+[services.tasks]
+nodes = ["box"]
+files = [{ path = "worker.sh", source = "app/worker.sh" }]
+run.idle = ["sleep", "infinity"]
+run.beat = { command = ["sh", "worker.sh"], everywhere = false, systemd.Service.TimeoutStopSec = "1h" }
+END
+grid 0 push --all
+edit 's/^nodes = .*/nodes = ["added", "box"]/'
+grid 0 push --behind
+expect active unit tasks.beat ActiveState box
+expect inactive unit tasks.beat ActiveState added
+edit 's/^nodes = .*/nodes = ["added"]/'
+begin_grid 0 push --behind
+within 120 is deactivating unit tasks.beat ActiveState box
+sleep 3
+expect inactive unit tasks.beat ActiveState added
+open_gate worker
+wait "$command"
+expect inactive unit tasks.beat ActiveState box
+expect active unit tasks.beat ActiveState added
+seen "a daemon with everywhere = false stayed on its machine, and started elsewhere only after it had stopped"
+
+start_job
+grid 0 revoke cache/app
+grid 0 push --behind
+says "the run of app.report on box loses its account on cache"
+! job_logs_in || fail "a revocation has left the account open"
