@@ -7,18 +7,22 @@
 # Enters the parent directory of the relative path $2 below directory $1, and sets $name to the rest. With $3 "create",
 # missing directories are created; with "replace", entries in their way are also set aside.
 enter() {
-	local part expected entered=""
+	local part top entered=""
 	name=$2
 	cd -P -- "$1" || return 1
+	top=${PWD%/}
 	while [ "${name#*/}" != "$name" ]; do
 		part=${name%%/*} name=${name#*/}
-		expected=$PWD/$part
 		if ! is_directory "./$part"; then
+			confirm_location || return 1
 			[ "${3-}" != replace ] || ! exists "./$part" || displace "$part" "$entered$part" || return 1
 			[ "${3-}" ] && mkdir "./$part" || return 1
 			[ -O . ] || chown -h "$(stat -c %u:%g .)" "./$part"
 		fi
-		cd -P "./$part" && [ "$(readlink /proc/self/cwd)" = "$expected" ] || return 1
+		cd -P "./$part" || return 1
 		entered=$entered$part/
 	done
+	confirm_location
 }
+# Precedes every change.
+confirm_location() { [ -z "$entered" ] || [ "$(readlink /proc/self/cwd)/" = "$top/$entered" ]; }

@@ -203,7 +203,12 @@ run_incoming() {
 test_service() {
 	! is_paused || return 0
 	has_step t && { [ "$applies_all" ] || has "$changes" apply || has "$changes" check; } || return 0
-	run_incoming test "$svc_test_timeout"
+	# The test that `run` generates reads none of the service's files, so it needs no view of them.
+	if is_independent && ! runs_early_command && ! has_image "$new" "$new"; then
+		run_step test "$releases/$new/commands/$svc/test" "$svc_test_timeout" /
+	else
+		run_incoming test "$svc_test_timeout"
+	fi
 }
 migrate_service() {
 	local migration

@@ -9,6 +9,7 @@ is_written_database() {
 }
 # Whether the drifted path $3 of release directory $1 is a database of the running version. $2 has the declarations.
 is_live_database() {
+	case ${3#services/"$svc"/} in bindings/*/* | "$svc.env") return 1 ;; esac
 	is_live "$1/services/$svc" && is_sqlite "$1/$3" || return 1
 	(locate_directory "$1" && read_caches "$2" && is_written_database "${3#services/"$svc"/}" "$2/sums")
 }
