@@ -1,5 +1,7 @@
 #!/usr/bin/env python3
-"""Compares the p99 latency of the HAProxy configuration in docs/tasks/load-balancing.md with plain `leastconn`.
+"""Compares the p99 latency of the route that grid generates with plain `leastconn`.
+
+The route comes from a push to a bare machine, which needs root and `tests/setup`.
 
 Each trial has three sites on loopback addresses. A site has HAProxy, a daemon with default settings, and one backend per
 setup, which serves a fixed number of requests at once and queues the rest. All setups of a trial get the same requests at
@@ -14,6 +16,7 @@ import contextlib
 import math
 import os
 import random
+import re
 import subprocess
 import sys
 import tempfile
@@ -24,7 +27,8 @@ from functools import cache, partial
 from pathlib import Path
 from typing import cast
 
-REPOSITORY = Path(__file__).resolve().parent.parent
+from machines import Machines
+
 SITES = ("atlas", "borealis", "caelum")
 # "capacities" is `leastconn` with weights set by hand to the numbers of slots.
 SETUPS = ("leastconn", "grid", "capacities")
@@ -143,15 +147,36 @@ class Client:
         return True
 
 
-def documented_backend(hosts: dict[str, str], port: int, agent_host: str) -> Iterator[str]:
-    """The lines of the documented backend, with the servers of atlas repeated for each site."""
-    manual = (REPOSITORY / "docs/tasks/load-balancing.md").read_text()
-    for line in manual.split("```haproxy\n")[1].split("```")[0].splitlines()[1:]:
-        if "atlas" in line:
+@cache
+def generated_route(program: Path) -> tuple[list[str], str]:
+    """The lines of the backend, and the balancer's Lua actions."""
+    with Machines.temporary() as machines:
+        machines.start("atlas", "haproxy socat openssl")
+        machines.run(program, "init", "mesh")
+        machines.write("mesh/mesh.toml", f"""
+            mesh.name = 'bench'
+            nodes.atlas.address = '{machines.addresses["atlas"]}'
+            signals = {{ check = ['true'], routing.agent = '127.0.0.1:{AGENT_PORT}' }}
+            [services.llm]
+            node = 'atlas'
+            packages = ['socat']
+            run.web = ['sh', '-c', 'exec socat TCP-LISTEN:$PORT,fork "EXEC:echo HTTP/1.0 200"']
+            metrics = '/metrics'
+            web = {{ domains = ['llm.example'], https = false }}
+        """)  # fmt: skip
+        machines.run(program, "--mesh", "mesh", "push", "--all")
+        config, actions = (machines.shell("atlas", f"cat /var/lib/grid-balancer/{name}") for name in ("haproxy.cfg", "hold.lua"))
+    return config.split("\nbackend bench.llm\n")[1].splitlines(), actions
+
+
+def generated_backend(program: Path, hosts: dict[str, str], port: int, agent_host: str) -> Iterator[str]:
+    """Repeats the server for each site."""
+    for line in generated_route(program)[0]:
+        if line.startswith("server "):
             for site, host in hosts.items():
-                yield line.replace("atlas", site).replace("10.0.0.1:8000", f"{host}:{port}")
-        elif "borealis" not in line:
-            yield line.replace("127.0.0.1", agent_host).replace("9093", str(AGENT_PORT))
+                yield re.sub(r"127\.0\.0\.1:\d+", f"{host}:{port}", line.replace("atlas", site))
+        else:
+            yield line.replace("127.0.0.1", agent_host)
 
 
 @dataclass
@@ -167,14 +192,15 @@ class Trial:
     daemons: list[subprocess.Popen[bytes]] = field(default_factory=list)
     backends: dict[str, list[Backend]] = field(default_factory=dict)
 
-    def haproxy_config(self, host: str) -> str:
-        lines = ["global", " nbthread 1", " maxconn 2000", "defaults", " mode http", " default-server inter 30s"]
+    def haproxy_config(self, host: str, directory: Path) -> str:
+        lines = ["global", " nbthread 1", " maxconn 2000", f" lua-load {directory}/actions.lua"]
+        lines += ["defaults", " mode http", " default-server inter 30s"]
         lines += [f" timeout {kind} 1d" for kind in ("connect", "client", "server")]
         for index, setup in enumerate(self.scenario.setups):
-            lines += [f"listen {setup}", f" bind {host}:{FRONTEND_PORT + index}"]
+            lines += [f"frontend {setup}.in", f" bind {host}:{FRONTEND_PORT + index}", f" default_backend {setup}", f"backend {setup}"]
             port = BACKEND_PORT + index
             if setup == "grid":
-                lines += documented_backend(self.hosts, port, host)
+                lines += generated_backend(self.options.grid, self.hosts, port, host)
                 lines += [f" balance {self.options.balance}"] if self.options.balance else []
                 continue
             lines.append(" balance leastconn")
@@ -187,7 +213,8 @@ class Trial:
         host = self.hosts[site]
         peers = "".join(f"[[peers]]\nname = '{name}'\nhost = '{address}'\n" for name, address in self.hosts.items())
         return {
-            "haproxy.cfg": self.haproxy_config(host),
+            "haproxy.cfg": self.haproxy_config(host, directory),
+            "actions.lua": generated_route(self.options.grid)[1],
             "site.toml": f"format = 1\nnetwork = 'bench'\nsite = '{site}'\nstate = '{directory}/state'\n"
             f"metrics = '{host}:{METRICS_PORT}'\n[settings]\nlisten = '{host}'\nspecial_addresses = true\n"
             f"[[scrape]]\nprovider = 'llm'\nurl = 'http://{host}:{BACKEND_PORT + SETUPS.index('grid')}/metrics'\n",
@@ -282,12 +309,12 @@ def report(trials: list[Trial]) -> bool:
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("grid", type=Path, help="the grid binary")
+    parser.add_argument("grid", type=lambda path: Path(path).resolve(), help="the grid binary")
     parser.add_argument("--scenario", action="append", choices=[scenario.name for scenario in SCENARIOS])
     parser.add_argument("--seeds", type=int, nargs="+", default=[1, 2, 3])
     parser.add_argument("--warm-up", type=float, default=30, help="seconds of load before measuring")
     parser.add_argument("--seconds", type=float, default=300, help="seconds to measure")
-    parser.add_argument("--balance", help="replaces the documented algorithm")
+    parser.add_argument("--balance", help="replaces the generated algorithm")
     options = parser.parse_args()
     chosen = [scenario for scenario in SCENARIOS if not options.scenario or scenario.name in options.scenario]
     trials: list[Trial] = []

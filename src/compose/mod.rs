@@ -24,6 +24,7 @@ mod serving;
 pub mod site;
 mod site_files;
 pub mod sources;
+mod supervisor;
 pub(crate) mod swim;
 pub mod templates;
 pub(crate) mod tunnel;

@@ -105,7 +105,11 @@ pub(super) fn add_credentials(
             service: service.name.clone(),
             source,
         };
-        let secret = sources.secret(auth.secret()).map_err(failed)?;
+        let generated = crate::provision::secrets::current(world.mesh, &world.provisions.secrets)
+            .remove(auth.secret());
+        let secret = generated
+            .map_or_else(|| sources.secret(auth.secret()), Ok)
+            .map_err(failed)?;
         let bytes = secret.expose().as_bytes();
         if let Err(error) = authorization(auth.username(), bytes) {
             return Err(failed(SourceError {

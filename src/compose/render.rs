@@ -342,7 +342,10 @@ impl Composer {
             return Ok(None);
         };
         super::providers::add_credentials(world, node, signals, &*self.sources, &mut files)?;
-        let service = site::service(signals, node, &name);
+        let mut service = site::service(signals, node, &name);
+        if self.sources.extensions().manages_sites && node.is_observed() {
+            super::supervisor::add(&world.mesh.name, node, signals, &mut service, &mut files)?;
+        }
         let none = BTreeMap::new();
         let manifest = self.declared(world, node, &service, &none, None, &mut files)?;
         Ok(Some(DeliveredSite {

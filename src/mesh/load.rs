@@ -304,6 +304,7 @@ fn load_all(
         extensions: Arc::new(Extensions {
             ambiguous: BTreeSet::new(),
             trims_blocks: settings.trims_blocks,
+            manages_sites: signals::is_managed(&items),
             encryption: settings.encryption,
             services: drafts
                 .iter_mut()

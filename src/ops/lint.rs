@@ -64,7 +64,10 @@ pub(crate) fn run(
     sources: &Arc<dyn Sources>,
 ) -> Vec<String> {
     let mesh = &loaded.mesh;
-    let mut notes = signals::systemd_unit_warnings(mesh);
+    let mut notes = match loaded.extensions().manages_sites {
+        true => Vec::new(),
+        false => signals::systemd_unit_warnings(mesh),
+    };
     notes.extend(signals::missing_from_manifests(mesh));
     for (file, nodes) in missing_ssh_keys(directory, mesh) {
         // The push may run on another host that has the key.

@@ -11,7 +11,8 @@ use crate::compose::rules::swim_keys::KeyUsage;
 use crate::compose::site as composed;
 use crate::compose::site::DesiredSite;
 use crate::compose::{ComposeError, World};
-use crate::mesh::{Mesh, Node};
+use crate::mesh::extensions::supervisor::BINARY;
+use crate::mesh::{Mesh, Node, SITE_SERVICE};
 use crate::provision::Need;
 use crate::provision::certificate::CertificateError;
 use crate::push::plan::PlannedRound;
@@ -114,6 +115,19 @@ pub(crate) fn restarts(
         }
         if site.effect == SiteEffect::Restarts && !site.why.is_empty() {
             restarts.insert(site.node, site.why);
+        }
+    }
+    let is_managed = reading.loaded.extensions().manages_sites;
+    for send in rounds.iter().flat_map(|round| &round.sends) {
+        if is_managed
+            && send.files.contains_key(BINARY)
+            && send
+                .restarts
+                .iter()
+                .any(|name| name.as_str() == SITE_SERVICE)
+        {
+            let reasons = restarts.entry(send.node.clone()).or_default();
+            reasons.push("`binary` has changed".to_owned());
         }
     }
     Ok(restarts)

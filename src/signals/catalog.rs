@@ -14,6 +14,8 @@ pub(crate) const KV_CACHE_PRESSURE: &str = "grid_provider_kv_cache_pressure";
 pub(crate) const READY: &str = "grid_provider_ready";
 /// Served with the value 0 in place of a provider's readings while its scrapes fail, so that peers keep the provider.
 pub(super) const UP: &str = "grid_provider_up";
+/// The label of [`UP`] while the scrapes time out or get a server error. Earlier peers would refuse a new metric.
+pub(super) const UNAVAILABLE_LABEL: (&str, &str) = ("cause", "unavailable");
 /// Served with the value 1 beside [`UP`] while the provider refuses connections.
 pub(super) const REFUSED: &str = "grid_provider_connection_refused";
 /// Served with the value 1 while the provider must get no new sessions.
@@ -61,7 +63,8 @@ const EPP_RELAYED: &[&str] = &[
     "llm_d_router_epp_per_endpoint_queue_size",
 ];
 
-const SGLANG_QUEUE: &str = "sglang:num_queue_reqs";
+/// The prefix depends on the version.
+const SGLANG_QUEUE: [&str; 2] = ["sglang:num_queue_reqs", "sglang_num_queue_reqs"];
 
 /// SGLang repeats a scheduler's queue for each of these ranks, and reports its total beside the share of each priority.
 /// Data-parallel ranks have separate queues.
@@ -69,7 +72,8 @@ const SGLANG_REPEATS: &[&str] = &["tp_rank", "pp_rank", "moe_ep_rank", "priority
 
 const SERVER_QUEUE: &[&str] = &[
     "vllm:num_requests_waiting",
-    SGLANG_QUEUE,
+    SGLANG_QUEUE[0],
+    SGLANG_QUEUE[1],
     "tgi_queue_size",
     "llamacpp:requests_deferred",
     "rabbitmq_queue_messages_ready",
@@ -83,6 +87,7 @@ const KV_CACHE: &[&str] = &[
     "vllm:kv_cache_usage_perc",
     "vllm:gpu_cache_usage_perc",
     "sglang:token_usage",
+    "sglang_token_usage",
     "llamacpp:kv_cache_usage_ratio",
 ];
 
@@ -139,7 +144,7 @@ pub(super) fn total<'a>(
 
 /// Combines the series of the metric `name` into one queue depth.
 pub(super) fn queue_depth<'a>(name: &str, rows: impl Iterator<Item = &'a Row>) -> f64 {
-    if name == SGLANG_QUEUE {
+    if SGLANG_QUEUE.contains(&name) {
         let mut schedulers: BTreeMap<Vec<_>, f64> = BTreeMap::new();
         for row in rows {
             let key = row

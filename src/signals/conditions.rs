@@ -4,12 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use super::catalog::{DRAINING, REFUSED, UP};
+use super::catalog::{DRAINING, REFUSED, UNAVAILABLE_LABEL, UP};
 use super::row::Row;
 use crate::types::{NodeName, ProviderName};
 
 /// The state of a provider, as its own site reports it.
-// The fields and their order are part of a gossip message.
 #[derive(
     Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema,
 )]
@@ -20,6 +19,9 @@ pub(crate) struct ProviderFlags {
     pub refused: bool,
     /// The provider must get no new sessions.
     pub draining: bool,
+    /// The scrapes time out, or get a server error.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub unavailable: bool,
 }
 
 /// The providers of one site that have a flag set.
@@ -30,6 +32,9 @@ pub(crate) fn flags_in(rows: &[Row]) -> SiteFlags {
     let mut flags = SiteFlags::new();
     for row in rows {
         let set: fn(&mut ProviderFlags) = match (row.name.as_str(), row.value > 0.0) {
+            (UP, false) if row.labels.iter().any(|label| label == UNAVAILABLE_LABEL) => {
+                |flags| (flags.scrape_failed, flags.unavailable) = (true, true)
+            }
             (UP, false) => |flags| flags.scrape_failed = true,
             (REFUSED, true) => |flags| flags.refused = true,
             (DRAINING, true) => |flags| flags.draining = true,

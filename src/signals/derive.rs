@@ -74,10 +74,16 @@ impl Deriver<'_> {
     }
 
     /// The rows of a provider that cannot be scraped. They yield no signal, so the provider is neutral.
-    pub fn unknown(&self, is_refused: bool, now: EpochMs) -> Vec<Row> {
+    pub fn unknown(&self, flags: super::conditions::ProviderFlags, now: EpochMs) -> Vec<Row> {
         let mut rows = Vec::new();
         self.insert(&mut rows, catalog::UP, 0.0, now);
-        if is_refused {
+        let (name, value) = catalog::UNAVAILABLE_LABEL;
+        if let (true, Some(row), Ok(name)) =
+            (flags.unavailable, rows.first_mut(), LabelName::new(name))
+        {
+            row.labels = Labels::new(vec![(name, value.into())]).unwrap_or_default();
+        }
+        if flags.refused {
             self.insert(&mut rows, catalog::REFUSED, 1.0, now);
         }
         rows

@@ -122,6 +122,8 @@ pub(crate) struct RankedProvider {
     #[serde(skip)]
     pub tier: Tier,
     #[serde(skip)]
+    is_unavailable: bool,
+    #[serde(skip)]
     score: f64,
     /// The fill of the queue or the KV cache, whichever is higher. Unlike the score, it distinguishes overfull queues.
     #[serde(skip)]
@@ -135,6 +137,7 @@ impl RankedProvider {
             (Availability::NotReady, _) => Group::NotReady,
             _ if self.draining => Group::Draining,
             (_, Some(ConnectionRefused | SiteDeparted | SiteFailed)) => Group::Unreachable,
+            _ if self.is_unavailable => Group::Unreachable,
             (Availability::Saturated, _) => Group::Saturated,
             (Availability::Unknown, _) => Group::Unknown,
             (Availability::Available, _) => Group::Available,
@@ -162,6 +165,7 @@ impl RankedProvider {
         if self.state != Availability::Unknown {
             return;
         }
+        self.is_unavailable = flags.unavailable;
         if self.site == file.overlay.site {
             self.scrape_error = conditions.scrape_errors.get(&self.provider).cloned();
         }
@@ -291,6 +295,7 @@ fn assess(
         reason: None,
         scrape_error: None,
         draining: false,
+        is_unavailable: false,
         weight: if state == Availability::NotReady {
             0
         } else {

@@ -1,7 +1,6 @@
 //! Scrapes the site's providers (every 5 s by default), each with its own timeout.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::io::ErrorKind;
 use std::sync::Arc;
 
 use tokio::sync::Semaphore;
@@ -149,8 +148,7 @@ impl Scraper {
         let at = now();
         let is_unreachable = matches!(error, ScrapeError::Connect(_));
         if history.readiness.failed(is_unreachable, at.steady) {
-            let is_refused = matches!(&error, ScrapeError::Connect(cause) if cause.kind() == ErrorKind::ConnectionRefused);
-            self.publish(&deriver, deriver.unknown(is_refused, at.wall), at);
+            self.publish(&deriver, deriver.unknown(error.flags(), at.wall), at);
         }
     }
 

@@ -82,7 +82,7 @@ fn a_refusing_provider_follows_a_saturated_one_and_a_failed_scrape_stays_neutral
 
         let (url, server) = exporter();
         server
-            .send("HTTP/1.1 503 Unavailable\r\nContent-Length: 0\r\n\r\n")
+            .send("HTTP/1.1 404 Not Found\r\nContent-Length: 0\r\n\r\n")
             .unwrap();
         sites[0].scrapes[0].1 = url;
         sites[0].write();

@@ -72,3 +72,46 @@ fn pushing_example_delivers_peers_and_broker_scrape() {
     bench.grid(&["signals", "diff", "--exit-code"]).exits(0);
     bench.grid(&["status", "--exit-code"]).exits(0);
 }
+
+#[test]
+fn mistakes_in_the_models_example_are_named() {
+    let example = include_str!("../../examples/models/mesh.toml")
+        .replace("env = \"LLAMA_API_KEY\"", "generate = 24");
+    let bench = Bench::new(&example);
+    for file in ["grid", "model.gguf", "llama/bin/llama-server"] {
+        bench.file(file, "content");
+    }
+    bench.grid(&["plan", "--all"]).exits(0);
+    let image =
+        |keys| format!("[services.other]\nimage = {{ name = 'server', {keys} }}\n[secrets]");
+    for (old, new, error) in [
+        (
+            "binary = \"grid\"",
+            "",
+            "add `binary = \"grid\"`, and run `install -D",
+        ),
+        ("\"grid\"", "\"bin/grid\"", "/bin/grid"),
+        (
+            "managed = true",
+            "managed = true\napply = ['true']",
+            "your own supervisor",
+        ),
+        (
+            "managed = true",
+            "managed = true\nport = 9093",
+            "the port of `agent`",
+        ),
+        ("\nweb = ", "\n# ", "may be a path only with `web`"),
+        ("\"/metrics\"", "\"/my metrics\"", "write a path like"),
+        ("[secrets]", &image("devices = ['all']"), "invalid device"),
+        (
+            "[secrets]",
+            &image("devices = ['/dev/nvidia*']"),
+            "invalid device",
+        ),
+        ("[secrets]", &image("shm_size = '8'"), "invalid size"),
+    ] {
+        bench.file("mesh.toml", &example.replace(old, new));
+        bench.grid(&["check"]).exits(3).prints(error);
+    }
+}

@@ -85,6 +85,10 @@ sglang:num_queue_reqs{dp_rank="1",tp_rank="2",pp_rank="0",moe_ep_rank="0",priori
 sglang:token_usage{dp_rank="0",tp_rank="0"} 0.75
 "#;
     check(page, &json!([7.0, 0.75, null]));
+    check(
+        &page.replace("sglang:", "sglang_"),
+        &json!([7.0, 0.75, null]),
+    );
 }
 
 #[test]

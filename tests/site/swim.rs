@@ -269,3 +269,38 @@ fn an_outage_shorter_than_the_suspicion_time_removes_no_member() {
         assert!(!site.log().contains("SWIM member left or failed"));
     }
 }
+
+#[test]
+fn a_loading_or_silent_provider_ranks_behind_a_saturated_one() {
+    use serde_json::json;
+    for mode in ["gossip", "poll"] {
+        let (mut atlas, mut borealis, remote) = pair(mode);
+        let local = Provider::new("tgi_queue_size 99\n");
+        atlas.scrapes.push(("pool", local.url.clone()));
+        borealis
+            .settings
+            .push(("scrape_timeout_ms", "200".to_owned()));
+        atlas.start();
+        borealis.start();
+        let expect = |field, values| super::routing::expect_candidates(&atlas, field, &values);
+        for fault in ["status 503", "silent", "status 500"] {
+            // A wrong path says nothing about the provider.
+            remote.shows("status 404");
+            expect("site", json!(["borealis", "atlas"]));
+            remote.shows(fault);
+            expect("site", json!(["atlas", "borealis"]));
+            expect(
+                "admission_state",
+                json!(["new_and_existing", "new_and_existing"]),
+            );
+            let flags = until("the overlay has the flag", || {
+                let flags = atlas.json("overlay.json")?["flags"]["borealis"]["pool"].take();
+                (flags["unavailable"] == true).then_some(flags)
+            });
+            assert_eq!(
+                (&flags["scrape_failed"], &flags["refused"]),
+                (&json!(true), &json!(false))
+            );
+        }
+    }
+}

@@ -19,6 +19,7 @@ pub(super) use self::listener::{OpenServer, enforces_tls};
 pub(super) use self::packaged::PackagedUnits;
 pub(super) use self::setup::{named_files, requirements_script, script as setup_script};
 pub(super) use self::units::Units;
+pub(super) use self::units::quote as quote_in_unit;
 use super::web::WebService;
 use crate::mesh::Service;
 use crate::mesh::extensions::application::HttpCheck;

@@ -468,7 +468,7 @@ fn directives(process: &Process, section: UnitSection) -> String {
 }
 
 /// Quotes one word of a unit file, as in systemd.syntax(7), and escapes specifiers.
-pub(super) fn quote(word: &str) -> String {
+pub(in crate::compose) fn quote(word: &str) -> String {
     let mut quoted = String::from('"');
     for byte in word.bytes() {
         match byte {

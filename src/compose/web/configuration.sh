@@ -68,7 +68,9 @@ print_backend() {
 	sed "s|@FILES@|$state|" "$route/backend"
 	echo "force-persist if { var(txn.fallback) -m found }"
 	echo "use-server %[var(txn.fallback)] if { var(txn.fallback) -m found }"
-	while read -r name host port options; do echo "server $name $host:$port $options"; done <"$route/resolved"
+	[ -z "$breaks_ties" ] ||
+		printf '%s\n' "http-request lua.break-tie" "use-server %[var(txn.idle)] if { var(txn.idle) -m found }"
+	while read -r name host port options; do printf '%s\n' "server $name $host:$port $options"; done <"$route/resolved"
 }
 # A client is silent for as long as its server is, or while its request is held.
 print_client_timeouts() { printf '%s\n' $((silence_seconds + 5)) $((${drain_seconds:-10} + 55)); }
@@ -150,10 +152,11 @@ print_identity() {
 		describe_program
 	} | sha256sum | cut -c-16
 }
+print_actions() { print_hold_action && print_tie_action; }
 # Sets $identity.
 write_configuration() {
 	replace_file "$state/refused.http" printf 'HTTP/1.1 425 Too Early\r\ncontent-length: 0\r\n\r\n' &&
-		replace_file "$state/hold.lua" print_hold_action &&
+		replace_file "$state/hold.lua" print_actions &&
 		replace_file "$state/crt-list" each_route print_certificates &&
 		text=$(print_configuration) &&
 		identity=$(print_identity "$text") &&

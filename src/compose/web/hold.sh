@@ -1,5 +1,5 @@
 # shellcheck shell=sh disable=SC2154
-# The action for a request whose backend has no healthy server. A health check alone never takes a site down.
+# The action for a request whose backend has no healthy server. Health checks and agents never take a site down.
 #
 # While grid has drained the last server, the request waits for as long as the mark holding.KEY says. Otherwise it goes
 # to a server that accepts connections and is not drained, or waits 5 s for a crashed process to return.
@@ -18,10 +18,15 @@ print_hold_action() {
 		end
 
 		local function find_fallbacks(backend)
-			local is_in_service, names = {}, {}
+			local is_in_service, healthy, names = {}, {}, {}
 			for _, row in ipairs(ask("show servers state " .. backend, " ")) do
-				if row[7] == "0" and row[8] ~= "0" then is_in_service[row[4]] = true end
+				local name, health, admin, weight, agent = row[4], row[6], row[7], row[8], row[15]
+				if admin == "0" and (weight ~= "0" or agent ~= "0") then
+					is_in_service[name] = true
+					if health == "2" then table.insert(healthy, name) end
+				end
 			end
+			if healthy[1] then return healthy end
 			for _, row in ipairs(ask("show stat " .. backend .. " 4 -1", ",")) do
 				local name, check, status = row[2], row[37] or "", row[38]
 				-- A hop answers 425 for a process that refuses connections.

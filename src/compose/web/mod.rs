@@ -39,6 +39,7 @@ fn balancer() -> (String, String) {
         include_str!("routes.sh"),
         include_str!("configuration.sh"),
         include_str!("hold.sh"),
+        include_str!("ties.sh"),
         include_str!("certificates.sh"),
         include_str!("orders.sh"),
         include_str!("process.sh"),

@@ -3,6 +3,8 @@
 //! A server's port and health check follow from the release that its machine has acknowledged, because a balancer is
 //! updated before and during a rollout.
 
+use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
+
 use super::{BEFORE_HOPS, CommandFiles, balancer, call, check_marker};
 use crate::compose::World;
 use crate::mesh::Node;
@@ -10,8 +12,8 @@ use crate::mesh::extensions::application::{HttpCheck, is_template};
 use crate::mesh::extensions::web::{Route, Tls, route_key};
 use crate::state::manifest::Step;
 use crate::state::steps::{CERTIFICATE, OVERLAP};
-use crate::types::NodeName;
 use crate::types::shell::ShellScript;
+use crate::types::{Digest, NodeName};
 
 const SERVER_OPTIONS: &str = "check inter 2s fastinter 500ms downinter 500ms rise 1 fall 2";
 
@@ -25,6 +27,7 @@ pub(in crate::compose) fn route_files(
 ) -> CommandFiles {
     let (name, key) = (&route.service, route_key(&world.mesh.name, &route.service));
     let (mut servers, mut check, mut has_hop) = (String::new(), check, Vec::new());
+    let agent = agent(world, route);
     for machine in serving
         .iter()
         .filter_map(|machine| world.mesh.nodes.get(machine))
@@ -41,15 +44,26 @@ pub(in crate::compose) fn route_files(
         } else {
             machine.host()
         };
-        servers += &format!("{} {host} {port} {SERVER_OPTIONS}\n", machine.name);
+        servers += &format!("{} {host} {port} {SERVER_OPTIONS}", machine.name);
+        if agent.is_some() {
+            // The script of an earlier release prints this with `echo`, which would expand \n.
+            servers += &format!(" agent-send {}/{name}\\x0a", machine.name);
+        }
+        servers.push('\n');
         check = check.filter(|check| held.command(name, &check_marker(check)).is_some());
         has_hop.push(held.command(name, OVERLAP.name).is_some());
     }
+    let weighting = agent
+        .map(|agent| weighting(agent, &servers))
+        .unwrap_or_default();
     let mut files = vec![
         balancer(),
-        ("route".to_owned(), settings(route)),
+        ("route".to_owned(), settings(route, agent.is_some())),
         ("servers".to_owned(), servers),
-        ("backend".to_owned(), backend(route, check, &has_hop)),
+        (
+            "backend".to_owned(),
+            weighting + &backend(route, check, &has_hop),
+        ),
     ];
     let steps = [
         (Step::Test.name(), "test"),
@@ -62,8 +76,30 @@ pub(in crate::compose) fn route_files(
     files
 }
 
+/// The agent on the balancer's machine, if the route follows the signals of its service.
+fn agent(world: &World<'_>, route: &Route) -> Option<SocketAddr> {
+    world.mesh.services.get(&route.service)?.metrics.as_ref()?;
+    let mut agent = world.mesh.signals.as_ref()?.routing.as_ref()?.agent?;
+    if agent.ip().is_unspecified() {
+        agent.set_ip(match agent {
+            SocketAddr::V4(_) => Ipv4Addr::LOCALHOST.into(),
+            SocketAddr::V6(_) => Ipv6Addr::LOCALHOST.into(),
+        });
+    }
+    (!route.has_directive("balance")).then_some(agent)
+}
+
+/// `add server` cannot give a server its agent, so a comment with the servers makes each change of them a reload.
+fn weighting(agent: SocketAddr, servers: &str) -> String {
+    let (address, port) = (agent.ip(), agent.port());
+    let servers = Digest::of(servers.as_bytes()).short();
+    format!(
+        "balance leastconn\ndefault-server weight 100 agent-check agent-addr {address} agent-port {port}\n# servers {servers}\n"
+    )
+}
+
 /// The script of an earlier release ignores the variables that it does not know.
-fn settings(route: &Route) -> String {
+fn settings(route: &Route, has_agent: bool) -> String {
     let mut settings = ShellScript::default();
     settings
         .set("domains", &route.domains.join(" "))
@@ -77,6 +113,9 @@ fn settings(route: &Route) -> String {
         Tls::None => settings.set("tls", "none"),
     };
 
+    if has_agent && !route.has_directive("stick") {
+        settings.set("breaks_ties", "1");
+    }
     for (name, seconds) in [
         ("silence_seconds", route.silence_seconds),
         ("drain_seconds", route.drain_seconds),

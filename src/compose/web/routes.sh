@@ -9,7 +9,7 @@
 #
 # $state/claims has a line DOMAIN KEY for each claim, the oldest first. $state/owners has the claims that answer.
 read_route() {
-	key=${1##*/} domains="" bind="" tls=none proxies="" acme="" email="" silence_seconds=60 drain_seconds=""
+	key=${1##*/} domains="" bind="" tls=none proxies="" acme="" email="" silence_seconds=60 drain_seconds="" breaks_ties=""
 	# shellcheck disable=SC1091
 	. "$1/route"
 }
@@ -95,7 +95,7 @@ resolve_servers() {
 		esac
 		ip=${ip%% *}
 		[ "$ip" ] || fail "the balancer failed to resolve $host, the address of $name"
-		echo "$name $ip $port $options"
+		printf '%s\n' "$name $ip $port $options"
 	done <"$source/servers"
 }
 route_files="servers backend account.pem declared.pem"

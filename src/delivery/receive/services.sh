@@ -204,12 +204,17 @@ remove_service() {
 		select_workdir "$1"
 		#@ remove
 		run_step remove "$releases/$1/commands/$svc/remove" $((svc_remove_timeout + stop_time)) "$workdir" ||
-			ignore_if_forgotten "its remove command" || return 1
+			ignore_if_forgotten "its remove command" || ignore_if_site_never_ran || return 1
 		#@ removed
 	elif has_step a && [ ! -f "$releases/$1/commands/$svc/release" ]; then
 		note "$svc has no remove command: its processes may still be running"
 	fi
 	uninstall_files "$2" "$3" "S$tab$svc$tab" && { release_units "$1" - || ignore_if_forgotten "reloading its units"; }
+}
+# Without a supervisor, a new site's `remove` fails as its `apply` did.
+ignore_if_site_never_ran() {
+	[ "$rolling_back" ] && [ "$failure_service" = site ] && [ "$svc" = site ] && [ -f "$workdir/peers.toml" ] &&
+		! (set +f && grep -qs "services/site/site[.]toml" /proc/[0-9]*/cmdline) && clear_failure
 }
 # Ignores the failure of step $1 for a forgotten service.
 ignore_if_forgotten() {

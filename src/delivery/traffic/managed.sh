@@ -34,6 +34,8 @@ read_config() {
 }
 find_backends() { backends=$declared; }
 correct_ports() { :; }
+# The site daemon's agent sends only weights, so a drain can leave it on.
+has_agent() { [ $((srv_agent & 4)) != 0 ] && ! grep -qs agent-send "${tool%/*}/routes/$declared/servers"; }
 has_old_workers() {
 	for server in $own; do
 		case $(sh $tool requests "$backend" "$server") in "" | 0) ;; *) return 0 ;; esac
@@ -74,7 +76,9 @@ await_return() { :; }
 report_fallback() {
 	! select_servers is_active && grep -q txn.fallback /var/lib/grid-balancer/haproxy.cfg || return 0
 	select_servers is_unforced || return 0
-	echo "warning every server fails its health check, so the balancer fails open to those that accept connections"
+	cause="fails its health check"
+	! select_servers is_healthy || cause="is down or has the weight 0"
+	echo "warning every server $cause, so the balancer fails open to those that accept connections"
 }
 
 # --- whether the balancer reaches a new version as well as the previous one

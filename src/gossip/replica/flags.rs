@@ -3,19 +3,50 @@
 //! That message may be lost, and an older daemon relays a record without it. So a record keeps the flags of its
 //! predecessor until newer ones arrive or they expire. A mesh without flags sends no such message.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 
 use super::{Key, RECORD_HEADER_BYTES, Record, Replica, key};
 use crate::gossip::message::{Instance, SiteId};
-use crate::signals::conditions::SiteFlags;
+use crate::signals::conditions::{ProviderFlags, SiteFlags};
 use crate::signals::reading::TTL_MS;
+use crate::types::ProviderName;
+
+/// The fields and their order are part of a message. A refusal without a failed scrape stands for an unavailable
+/// provider, which earlier daemons therefore rank correctly too.
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
+struct WireFlags {
+    scrape_failed: bool,
+    refused: bool,
+    draining: bool,
+}
+
+impl WireFlags {
+    fn encode(flags: ProviderFlags) -> Self {
+        Self {
+            scrape_failed: flags.scrape_failed && !flags.unavailable,
+            refused: flags.refused || flags.unavailable,
+            draining: flags.draining,
+        }
+    }
+
+    fn decode(self) -> ProviderFlags {
+        ProviderFlags {
+            scrape_failed: self.scrape_failed || self.refused,
+            refused: self.refused && self.scrape_failed,
+            draining: self.draining,
+            unavailable: self.refused && !self.scrape_failed,
+        }
+    }
+}
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(in crate::gossip) struct FlagRecord {
     pub origin: Instance,
     revision: u64,
     part: u8,
-    providers: SiteFlags,
+    providers: BTreeMap<ProviderName, WireFlags>,
 }
 
 impl FlagRecord {
@@ -27,7 +58,7 @@ impl FlagRecord {
             revision: record.revision,
             part: record.part,
             providers: names
-                .filter_map(|name| Some((name.clone(), *flags.get(name)?)))
+                .filter_map(|name| Some((name.clone(), WireFlags::encode(*flags.get(name)?))))
                 .collect(),
         }
     }
@@ -76,7 +107,8 @@ impl Replica {
             .map(|entry| key(site, entry.record.part));
         let stored = parts.filter_map(|key| self.valid_flags(key, now));
         stored
-            .flat_map(|flags| flags.record.providers.clone())
+            .flat_map(|flags| &flags.record.providers)
+            .map(|(name, flags)| (name.clone(), flags.decode()))
             .collect()
     }
 

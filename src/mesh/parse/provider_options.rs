@@ -44,7 +44,7 @@ pub(super) fn read(
     let span = |key| span_of(table, &["signals", key]);
     let url = table.get("metrics");
     let url = url.and_then(|url| url.value.get_ref().as_str());
-    let is_plain = url.is_some_and(|url| url.starts_with("http://"));
+    let is_plain = url.is_some_and(|url| url.starts_with("http://") || url.starts_with('/'));
     for key in ["ca", "server_name"] {
         if is_plain && nested(table, &["signals", key]).is_some() {
             let message = format!("`{key}` requires an https:// URL in `metrics`");

@@ -13,6 +13,7 @@ use super::raw::application::OrTable;
 use super::raw::schema::{kind_with, required_keys};
 use super::read_error::{listed, missing_key, nearest_of_many, quoted};
 use super::reader::{read, read_table_with};
+use super::strings::MetricsSource;
 use super::strings::{Limit, Machines as Named, MachinesRef};
 use super::{extensions, provider_tls, raw, service_signals};
 use crate::kinds;
@@ -35,6 +36,8 @@ pub(crate) struct Draft<'a> {
     pub extensions: ServiceExtensions,
     /// Expanded once all services are read.
     pub web: Option<At<raw::web::Web>>,
+    /// The value of `metrics` if that is a path, which the expansion of `web` completes.
+    pub metrics_path: Option<String>,
     /// `None` if the value is not a table, which has been reported.
     pub table: Option<Table<'a>>,
     /// The span of the service name.
@@ -74,6 +77,7 @@ impl<'a> Draft<'a> {
             span,
             policy: None,
             web: None,
+            metrics_path: None,
             extensions: ServiceExtensions::default(),
             named: Vec::new(),
             provides: None,
@@ -158,7 +162,16 @@ fn draft<'a>(
             _ => None,
         };
         service.remove = raw.remove;
-        service.metrics = raw.metrics.map(|metrics| metrics.0);
+        match raw.metrics.map(|metrics| metrics.0) {
+            Some(MetricsSource::Url(url)) => service.metrics = Some(url),
+            Some(MetricsSource::Path(_)) if draft.web.is_none() => problems.push(Problem::new(
+                table.get("metrics").map_or(draft.span, Input::span),
+                "`metrics` may be a path only with `web`",
+                "write the whole URL, like \"http://127.0.0.1:8000/metrics\"",
+            )),
+            Some(MetricsSource::Path(path)) => draft.metrics_path = Some(path),
+            None => {}
+        }
         service.signals = raw
             .signals
             .map(|signals| service_signals::read(signals, table, directory, problems));

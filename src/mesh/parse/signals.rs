@@ -2,6 +2,7 @@
 
 use std::fs::File;
 use std::io::Read as _;
+use std::net::Ipv4Addr;
 
 use camino::Utf8Path;
 
@@ -13,10 +14,12 @@ use super::reader::read as read_into;
 use super::service::limits;
 use super::strings::LocalPath;
 use crate::mesh::diagnostics::span::{At, Problem, Span};
+use crate::mesh::extensions::supervisor::{BINARY, start_command};
 use crate::mesh::model::{
     FileContent, FileDeclaration, FileMode, FilePath, Location, MAX_SEEDS, Resources, SITE_SERVICE,
     Signals,
 };
+use crate::types::shell::quote;
 use crate::types::{
     AbsolutePath, ApiGeneration, Command, METRICS_PORT, MeshName, PeerTrust, SIGNALS_PORT, Seed,
 };
@@ -24,10 +27,8 @@ use crate::types::{
 /// Maximum size of the CA file in bytes, matching the largest content that the store keeps.
 const MAX_CA_BYTES: u64 = 64 * 1024;
 
-/// The install path of the daemon's binary, if grid delivers it.
-const BINARY: &str = "/usr/local/bin/grid";
-/// The daemon's default health check.
-const CHECK: [&str; 5] = ["grid", "site", "check", "--config", "{release}/site.toml"];
+/// The arguments of the daemon's default health check.
+const CHECK: [&str; 4] = ["site", "check", "--config", "{release}/site.toml"];
 
 /// `None` if `[signals]` is absent or invalid. Errors are added to `problems`.
 pub(crate) fn read(
@@ -48,7 +49,10 @@ pub(crate) fn read(
         .table("`signals`")
         .map_err(|problem| problems.push(problem));
     let table = table.ok()?;
-    let raw = read_into::<raw::Signals>(table, problems)?;
+    let mut raw = read_into::<raw::Signals>(table, problems)?;
+    if raw.managed {
+        manage(&mut raw, table, context, problems);
+    }
     let settings = raw.settings.unwrap_or_default();
     for error in settings.undeclarable() {
         let span = span_of(table, "settings", error.keys());
@@ -68,7 +72,17 @@ pub(crate) fn read(
             AbsolutePath::new(&format!("/var/lib/grid-site/{mesh}")).ok()?
         }
     };
-    let default_check = || Command::new(CHECK.map(str::to_owned).to_vec()).ok();
+    let program = if raw.managed { BINARY } else { "grid" };
+    let default_check = || {
+        Command::new(
+            [program]
+                .into_iter()
+                .chain(CHECK)
+                .map(str::to_owned)
+                .collect(),
+        )
+        .ok()
+    };
     let declared_trust = raw.trust.map(|trust| trust.0);
     if declared_trust.unwrap_or_default() == PeerTrust::Pin {
         sites_have_pins(machines, problems);
@@ -115,6 +129,64 @@ pub(crate) fn read(
             .unwrap_or_default(),
         resources: resources(raw.resources),
     })
+}
+
+pub(crate) fn is_managed(items: &Items<'_>) -> bool {
+    let input = items
+        .signals
+        .and_then(|input| input.table("`signals`").ok()?.get("managed"));
+    input.and_then(|input| input.value.get_ref().as_bool()) == Some(true)
+}
+
+/// Checks the keys beside `managed = true`, and fills in those that it implies.
+fn manage(
+    raw: &mut raw::Signals,
+    table: Table<'_>,
+    context: PathContext<'_>,
+    problems: &mut Vec<Problem>,
+) {
+    for key in ["apply", "remove", "owner"] {
+        problems.extend(table.get(key).map(|input| {
+            Problem::new(
+                input.key,
+                format!("`{key}` belongs to your own supervisor, which `managed` replaces"),
+                "remove one of the two keys",
+            )
+        }));
+    }
+    let path = context
+        .directory
+        .join(raw.binary.as_ref().map_or("grid", |path| &path.value.0));
+    let program = std::env::current_exe().unwrap_or_else(|_| BINARY.into());
+    let copy = format!(
+        "run `install -D {} {}`",
+        quote(&program.to_string_lossy()),
+        quote(path.as_str())
+    );
+    match &raw.binary {
+        None => problems.push(Problem::new(
+            table.get("managed").map_or(table.key, |input| input.key),
+            "`managed` requires `binary`, so that all operators deliver the same program",
+            format!("add `binary = \"grid\"`, and {copy}"),
+        )),
+        Some(binary) if !path.exists() => {
+            problems.push(
+                Problem::new(binary.span, "the file in `binary` does not exist", copy)
+                    .recoverable(),
+            );
+        }
+        Some(_) => {}
+    }
+    raw.apply = context.mesh.and_then(start_command);
+    let metrics_port = raw
+        .metrics_port
+        .as_ref()
+        .map_or(METRICS_PORT, |port| port.value.0);
+    let agent = (Ipv4Addr::LOCALHOST, metrics_port.saturating_add(1));
+    raw.routing
+        .get_or_insert_default()
+        .agent
+        .get_or_insert(agent.into());
 }
 
 /// Validates the state directory.

@@ -154,13 +154,27 @@ text!(
     { "type": "string", "pattern": "^([0-9A-Fa-f]{2}:?){31}[0-9A-Fa-f]{2}$" }
 );
 text!(
-    /// A provider's metrics URL.
-    Metrics(ScrapeUrl),
+    /// A provider's metrics URL, or a path on the port of its `web`.
+    Metrics(MetricsSource),
     "a URL in quotes, like \"http://127.0.0.1:15692/metrics\"",
     deserialize_str,
-    ScrapeUrl::new,
-    { "type": "string", "pattern": "^https?://" }
+    metrics,
+    { "type": "string", "pattern": "^(https?:/)?/" }
 );
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum MetricsSource {
+    Url(ScrapeUrl),
+    Path(String),
+}
+
+fn metrics(text: &str) -> Result<MetricsSource, impl std::fmt::Display> {
+    match text.starts_with('/') {
+        true => Ok(MetricsSource::Path(text.to_owned())),
+        false => ScrapeUrl::new(text).map(MetricsSource::Url),
+    }
+}
+
 text!(
     /// The exact name of a metric.
     Metric(MetricName),

@@ -1,5 +1,6 @@
 //! Fetches a provider's metrics. Redirects are not followed, so credentials reach only the declared host.
 
+use std::io::ErrorKind;
 use std::sync::Arc;
 
 use http_body_util::Empty;
@@ -10,6 +11,7 @@ use tokio_rustls::TlsConnector;
 
 use super::connect::{PROVIDERS, connect_any};
 use super::http::{FetchError, TEXT_FORMAT, exchange, request_builder};
+use crate::signals::conditions::ProviderFlags;
 use crate::signals::exposition::ExpositionError;
 use crate::site::provider_config::ScrapeTarget;
 use crate::types::Settings;
@@ -32,6 +34,24 @@ pub enum ScrapeError {
 }
 
 impl ScrapeError {
+    pub(crate) fn flags(&self) -> ProviderFlags {
+        let mut flags = ProviderFlags {
+            scrape_failed: true,
+            ..ProviderFlags::default()
+        };
+        match self {
+            Self::Connect(cause) if cause.kind() == ErrorKind::ConnectionRefused => {
+                flags.refused = true
+            }
+            Self::Connect(cause) => flags.unavailable = cause.kind() == ErrorKind::TimedOut,
+            Self::Timeout(_) => flags.unavailable = true,
+            Self::Status(status) => flags.unavailable = status.is_server_error(),
+            // These are mistakes in the settings, which say nothing about the provider.
+            Self::Tls(_) | Self::Fetch(_) | Self::Exposition(_) => {}
+        }
+        flags
+    }
+
     pub fn outcome(&self) -> &'static str {
         match self {
             Self::Timeout(_) => "timeout",

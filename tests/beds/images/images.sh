@@ -149,8 +149,22 @@ release() { echo "$1" >"$MESH/app/app/version"; }
 release v1
 grid 0 status
 says "app needs a build"
-grid 0 push --all
+sed -i 's|port = 80|&, devices = ["/dev/plain", "vendor.example/card=all"], shm_size = "200m"|' "$MESH/mesh.toml"
+# Debian's Docker has CDI turned off.
+[ "$engine" = podman ] || sed -i 's|vendor.example/card=all|/dev/plain:/dev/card|' "$MESH/mesh.toml"
+grid 4 push --all
+says "the machine has no device /dev/plain"
 first=$(sent)
+for name in box builder; do
+  at $name sh -ec 'echo "c /dev/plain 0666 - - - 1:5" >/etc/tmpfiles.d/plain.conf; systemd-tmpfiles --create plain.conf
+    mkdir -p /etc/cdi; cat >/etc/cdi/card.json' <<'END'
+{"cdiVersion": "0.5.0", "kind": "vendor.example/card",
+ "devices": [{"name": "all", "containerEdits": {"deviceNodes": [{"path": "/dev/card", "hostPath": "/dev/plain"}]}}]}
+END
+done
+grid 0 push --resume
+expect "1:5 1:5 200" inside app 'stat -c %t:%T /dev/plain /dev/card; echo $(($(stat -fc "%b * %S" /dev/shm) >> 20))'
+seen "the container had a device by its path and one by its CDI name, and its shared memory"
 load &
 expect "4321 one two ignored" inside app 'id -u; echo "$LINES"; test -s $SERVICE_BINDING_ROOT/accounts/password &&
   cat $SERVICE_BINDING_ROOT/accounts/password >/dev/null && ! test -e /app/debug.log && echo ignored'

@@ -163,9 +163,14 @@ impl Provider {
                 let mut head = [0; 4096];
                 let _ = stream.read(&mut head);
                 let body = shown.lock().unwrap().clone();
+                // A body such as "status 503" or "silent" selects a fault.
+                let status = body.strip_prefix("status ").unwrap_or("200");
+                if body == "silent" {
+                    let _ = stream.read(&mut head);
+                }
                 let _ = write!(
                     stream,
-                    "HTTP/1.1 200 OK\r\nContent-Type: text/plain\r\nContent-Length: {}\r\nConnection: close\r\n\r\n{body}",
+                    "HTTP/1.1 {status} -\r\nContent-Type: text/plain\r\nContent-Length: {}\r\nConnection: close\r\n\r\n{body}",
                     body.len()
                 );
             }

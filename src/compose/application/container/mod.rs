@@ -91,7 +91,12 @@ impl Container<'_> {
         let init = self.image.init.map(|init| init.to_string());
         let entrypoint = self.image.entrypoint.as_ref();
         let program = entrypoint.and_then(|words| Command::new(words.clone()).ok());
-        self.library()
+        let mut script = self.library();
+        if !self.image.options.is_empty() {
+            let options = self.image.options.join(" ");
+            script.line(format!("GRID_LIMITS=\"${{GRID_LIMITS-}} {options}\""));
+        }
+        script
             .set("overrides_entrypoint", entrypoint.map_or("", |_| "1"))
             .set(
                 "entrypoint",
@@ -143,6 +148,23 @@ impl Container<'_> {
         }
         if !self.has_declared_check() && web.is_some_and(|web| web.overlap.is_some()) {
             script.line(call("require-healthcheck"));
+        }
+        // The engine would report a missing device only after the old version has stopped.
+        for device in self
+            .image
+            .options
+            .iter()
+            .filter_map(|option| option.strip_prefix("--device="))
+        {
+            script.line(match device.split_once('=') {
+                Some((kind, _)) => format!(
+                    "grep -rqsF {kind} /etc/cdi /run/cdi || fail 'no specification in /etc/cdi or /run/cdi has {kind}'"
+                ),
+                None => {
+                    let path = device.split(':').next().unwrap_or(device);
+                    format!("[ -e {path} ] || fail 'the machine has no device {path}'")
+                }
+            });
         }
         script.line(call("prepare"));
     }

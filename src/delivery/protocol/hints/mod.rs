@@ -78,6 +78,15 @@ fn command_hint(
     if let Some(hint) = not_run::remedy(service, status, output) {
         return Some(hint);
     }
+    if service.as_str() == SITE_SERVICE && output.iter().any(|line| lacks_supervisor(line)) {
+        return Some("to let grid install and run the daemon, set `managed = true` in [signals], without `apply` and `remove`".to_owned());
+    }
+    if step.timeout_key == "check" && output.last().is_some_and(|line| is_still_starting(line)) {
+        return Some(format!(
+            "if {service} needs longer to start, raise `limits.check` in {}",
+            table_of(service)
+        ));
+    }
     if let Some(hint) = output.iter().find_map(|line| output_hint(line)) {
         return Some(hint.to_owned());
     }
@@ -107,6 +116,23 @@ fn command_hint(
         ));
     }
     None
+}
+
+fn lacks_supervisor(line: &str) -> bool {
+    [
+        "grid-site.service does not exist",
+        "grid-site.service not found",
+        "no site daemon has run here",
+    ]
+    .iter()
+    .any(|text| line.contains(text))
+}
+
+/// Whether a check found the processes running, but not ready.
+fn is_still_starting(line: &str) -> bool {
+    line.ends_with("answered with status 503")
+        || line.starts_with("no HTTP response from ")
+        || line.starts_with("nothing listens on port ")
 }
 
 /// The hint for a line that a service's command printed.

@@ -49,8 +49,7 @@ pub(super) fn remedy(
     let lacks_grid = missing.is_some_and(|name| name.rsplit('/').next() == Some("grid"));
     if status == Some(127) && lacks_grid && service.as_str() == SITE_SERVICE {
         return Some(
-            "127: `grid` was not found: install it on the machine, set `binary` in `[signals]` to a file beside mesh.toml, \
-             or override `check` and `apply` in `[signals]`"
+            "127: `grid` was not found: install it on the machine, or set `managed = true` and `binary` in `[signals]`"
                 .to_owned(),
         );
     }
@@ -264,7 +263,7 @@ mod tests {
             other.starts_with("127: `systemctl` was not found"),
             "{other}"
         );
-        insta::assert_snapshot!(hint("site", 127, "sh: 1: exec: grid: not found").unwrap(), @"127: `grid` was not found: install it on the machine, set `binary` in `[signals]` to a file beside mesh.toml, or override `check` and `apply` in `[signals]`");
+        insta::assert_snapshot!(hint("site", 127, "sh: 1: exec: grid: not found").unwrap(), @"127: `grid` was not found: install it on the machine, or set `managed = true` and `binary` in `[signals]`");
     }
 
     #[test]

@@ -42,6 +42,9 @@ pub(crate) struct Image {
     /// Replaces the image's `ENTRYPOINT`. It is a command, or empty.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub entrypoint: Option<Vec<String>>,
+    /// The engine's options for `devices` and `shm_size`. None has a character that a shell interprets.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub options: Vec<String>,
 }
 
 /// A network that only the containers of one service share. Part of a version.
@@ -64,6 +67,7 @@ impl Image {
             network: None,
             init: None,
             entrypoint: None,
+            options: Vec::new(),
         }
     }
 

@@ -10,6 +10,7 @@ pub(crate) mod persist;
 mod redis;
 pub(crate) mod runtime;
 pub(crate) mod setup;
+pub(crate) mod supervisor;
 pub(crate) mod tunnel;
 pub(crate) mod web;
 
@@ -37,6 +38,8 @@ pub struct Extensions {
     pub(crate) nodes: BTreeMap<NodeName, NodeExtensions>,
     /// Whether template files get Ansible's whitespace handling.
     pub(crate) trims_blocks: bool,
+    /// Whether `[signals]` has `managed = true`.
+    pub(crate) manages_sites: bool,
     pub(crate) encryption: tunnel::Encryption,
     /// The services whose settings depend on an environment that is not known. They cannot be composed.
     pub(crate) ambiguous: BTreeSet<ServiceName>,

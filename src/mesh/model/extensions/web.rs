@@ -62,6 +62,12 @@ pub(crate) struct Route {
 }
 
 impl Route {
+    pub fn has_directive(&self, keyword: &str) -> bool {
+        self.directives
+            .iter()
+            .any(|line| line.split_whitespace().next() == Some(keyword))
+    }
+
     /// The scheme by which visitors arrive. Another proxy is taken to serve HTTPS.
     pub fn scheme(&self) -> &'static str {
         match self.tls == Tls::None && self.proxies.is_empty() {

@@ -85,6 +85,7 @@ pub(in crate::mesh::parse) fn read(
     application.image = Some(Image {
         network,
         init: table.init,
+        options: super::devices::engine_options(table, problems),
         entrypoint: table.entrypoint.clone(),
         ..Image::new(found.as_ref().map_or(Digest::of(b""), |(key, _)| *key))
     });

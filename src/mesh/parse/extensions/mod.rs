@@ -6,6 +6,7 @@ mod become_password;
 mod caches;
 pub(crate) mod container;
 mod dependencies;
+mod devices;
 mod drain;
 pub(crate) mod firewall;
 mod follows;

@@ -12,7 +12,7 @@ use crate::mesh::extensions::web::{
 use crate::mesh::parse::raw::web::{ProcessChoice, Web};
 use crate::mesh::parse::read_error::quoted;
 use crate::mesh::parse::service::{Draft, Drafts};
-use crate::types::{Digest, MeshName, SecretName, ServiceName};
+use crate::types::{Digest, MeshName, ScrapeUrl, SecretName, ServiceName};
 
 const LETS_ENCRYPT: &str = "https://acme-v02.api.letsencrypt.org/directory";
 /// Each service takes three ports from here on, all below the kernel's ephemeral range.
@@ -202,6 +202,16 @@ fn configure(
         );
     }
     let port = fixed.unwrap_or(derived);
+    if let Some(path) = &draft.metrics_path {
+        let url = ScrapeUrl::new(&format!("http://127.0.0.1:{port}{path}"));
+        let invalid = |cause| {
+            (
+                format!("`metrics`: {cause}"),
+                "write a path like \"/metrics\"",
+            )
+        };
+        draft.service.metrics = Some(url.map_err(invalid)?);
+    }
     let check = application
         .http_check
         .as_mut()

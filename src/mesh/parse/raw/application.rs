@@ -224,6 +224,12 @@ pub(crate) struct Image {
     pub init: Option<bool>,
     /// Replaces the image's `ENTRYPOINT`. With `[]`, commands run directly, and `["{image}"]` starts the unchanged image.
     pub entrypoint: Option<Vec<String>>,
+    /// Up to 64 devices, as paths like "/dev/dri" or as CDI names like "nvidia.com/gpu=all".
+    #[serde(default)]
+    #[schemars(with = "Option<Vec<String>>")]
+    pub devices: Vec<At<String>>,
+    /// The size of /dev/shm, like "512m" or "8g". Default: the engine's, which is 64 MB.
+    pub shm_size: Option<At<String>>,
 }
 
 /// The network of a service's containers.

@@ -444,7 +444,8 @@ pub(crate) struct Service {
     pub check: Option<OrTable<Command, HttpCheck>>,
     /// Runs when the service is removed from a machine.
     pub remove: Option<Command>,
-    /// The metrics URL that the machine's site daemon scrapes, like "http://127.0.0.1:15692/metrics".
+    /// The metrics URL that the machine's site daemon scrapes, like "http://127.0.0.1:15692/metrics". With `web`, it
+    /// may be a path on the service's port.
     pub metrics: Option<Metrics>,
     /// Scoring, metric mappings, and settings for scraping and routing.
     pub signals: Option<ServiceSignals>,

@@ -36,6 +36,9 @@ pub(crate) struct Signals {
     /// A grid binary, relative to the declaration, to install as `/usr/local/bin/grid`. If omitted, grid must already
     /// be installed on the machines.
     pub binary: Option<At<LocalPath>>,
+    /// Whether grid installs and runs the daemon with systemd, and turns its agent on. Requires `binary`.
+    #[serde(default)]
+    pub managed: bool,
     /// The command that starts the daemon, like `["systemctl", "enable", "--now", "grid-site"]`. The daemon reloads
     /// later changes itself, or exits with status 75 so that its supervisor restarts it.
     pub apply: Option<Command>,
