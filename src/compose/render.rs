@@ -260,6 +260,7 @@ impl Composer {
         if let Some(tunnels) = super::tunnel::Tunnels::of(world, &self.extensions()) {
             masks.extend(tunnels.add_service(declared, &mut services, contents.as_deref_mut())?);
         }
+        extend_generated_limits(&mut services, &self.extensions(), node);
         let has_contents = contents.is_some();
         let masks = has_contents.then_some(masks);
         let site = self.site(world, declared, contents)?;
@@ -832,6 +833,31 @@ fn former_roots(world: &World<'_>, node: &NodeName) -> BTreeSet<AbsolutePath> {
 // Paths released in 0.1.0.
 #[doc(hidden)]
 pub use self::MAX_STORED_BYTES as STORED_AT_MOST;
+
+/// Generated services have no `limits`, so a slow machine's `sync_timeout` applies to their steps.
+fn extend_generated_limits(
+    services: &mut BTreeMap<ServiceName, ServiceManifest>,
+    extensions: &crate::mesh::Extensions,
+    node: &NodeName,
+) {
+    use crate::mesh::extensions::{NodeExtensions, is_network_service};
+    let timeout = extensions.node(node).sync_timeout;
+    if timeout <= NodeExtensions::default().sync_timeout {
+        return;
+    }
+    for (name, ServiceManifest { limits, .. }) in services {
+        if is_network_service(name) || extensions.service(name).route.is_some() {
+            for limit in [
+                &mut limits.test,
+                &mut limits.apply,
+                &mut limits.check,
+                &mut limits.remove,
+            ] {
+                *limit = timeout.as_secs().max(*limit);
+            }
+        }
+    }
+}
 
 #[cfg(test)]
 mod tests {

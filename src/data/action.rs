@@ -48,7 +48,7 @@ pub(crate) enum Action {
     /// Makes health tests ignore the failures of those processes so far.
     ResetFailures,
     /// Warns of the files that containers have written outside their volumes.
-    ReviewContainers,
+    ReviewFiles,
     /// Keeps writers out.
     Shut,
     /// Prints the properties that a dump lacks.
@@ -92,7 +92,7 @@ impl Action {
             Self::StopConsumer => "stop-consumer",
             Self::StartConsumer => "start-consumer",
             Self::ResetFailures => "reset-failures",
-            Self::ReviewContainers => "review-containers",
+            Self::ReviewFiles => "review-files",
             Self::Shut => "shut",
             Self::Describe => "describe",
             Self::Dump => "dump",
@@ -122,13 +122,26 @@ impl Action {
             Self::StopConsumer => "stop a consumer of",
             Self::StartConsumer => "start a consumer of",
             Self::ResetFailures => "reset the failure count of a consumer of",
-            Self::ReviewContainers => "search the containers for",
+            Self::ReviewFiles => "search the containers for",
             Self::Undo => "reopen",
             Self::Finish => "switch to",
             Self::StampMigration => "record the migration of",
             Self::ForgetVolumes => "forget the volumes of",
             other => other.name(),
         }
+    }
+
+    /// Whether a later command, or a boot, relies on the action's writes.
+    pub(super) fn is_durable(self) -> bool {
+        matches!(
+            self,
+            Self::StampMigration
+                | Self::StartConsumer
+                | Self::Undo
+                | Self::Finish
+                | Self::Retire
+                | Self::ForgetVolumes
+        )
     }
 
     pub(super) fn timeout(self) -> Duration {
@@ -143,7 +156,7 @@ impl Action {
             | Self::Mark
             | Self::Count
             | Self::ResetFailures
-            | Self::ReviewContainers
+            | Self::ReviewFiles
             | Self::Create => INSPECTION_TIMEOUT,
             Self::DumpSchema | Self::Preflight => SCHEMA_TIMEOUT,
             _ => TRANSFER_TIMEOUT,

@@ -279,8 +279,8 @@ impl DataControl<'_> {
     }
 
     /// Warns of the files that the containers at `place` have written outside their volumes.
-    pub fn review_containers(&self, place: &Place) -> Result<()> {
-        self.ask(Call::new(Action::ReviewContainers, place, &[]))
+    pub fn review_files(&self, place: &Place) -> Result<()> {
+        self.ask(Call::new(Action::ReviewFiles, place, &[]))
             .map(drop)
     }
 

@@ -9,7 +9,8 @@ note() { printf 'grid-note: %s\n' "$1" >&2; }
 make_aside() {
 	mkdir -p "$root" || return
 	[ -d "$root/set-aside" ] || mkdir -m 700 "$root/set-aside" || return
-	mkdir -p "$aside"
+	# An empty record of origins: replaced data never returns by itself.
+	mkdir -p "$aside" "$root/set-aside/.written" && true >>"$root/set-aside/.written/$service.$tag"
 }
 
 print_processes() {

@@ -24,5 +24,5 @@ case $action in
 stop-consumer) stop_consumer ;;
 start-consumer) start_consumer ;;
 reset-failures) reset_failures ;;
-review-containers) on_containers review ;;
+review-files) print_unsaved_warning "$service" | sed 's/^/grid-note: warning: /' >&2 && on_containers review ;;
 esac

@@ -53,11 +53,15 @@ impl DataMachines for Couriers {
                 Action::StopConsumer
                     | Action::StartConsumer
                     | Action::ResetFailures
-                    | Action::ReviewContainers
+                    | Action::ReviewFiles
             ) =>
             {
                 container_data::define_in(&mut script)
                     .set("prefix", &unit_prefix(&request.mesh.name, service))
+                    .include(shell_library::BASICS)
+                    .include(shell_library::CACHES)
+                    .include(shell_library::SERVICE_DIRECTORY)
+                    .include(shell_library::UNSAVED_FILES)
                     .include(include_str!("processes.sh"));
                 Vec::new()
             }
@@ -74,7 +78,9 @@ impl DataMachines for Couriers {
         let failed = DataError::stream("pass the dump on");
         let input = Box::new(QueuedInput::new(first_line, input));
         let mut output = compression.output(output).map_err(failed)?;
-        let mut invocation = compression.invocation(&script, call.action.timeout());
+        let mut invocation = compression
+            .invocation(&script, call.action.timeout())
+            .durable_if(call.action.is_durable());
         invocation.input = Some(compression.input(input).map_err(failed)?);
         let exit = invocation
             .run(self, &target, Some(output.writer()))

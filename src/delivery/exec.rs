@@ -70,6 +70,7 @@ impl Couriers {
                     input,
                     terminal: None,
                     is_internal: false,
+                    is_durable: false,
                     raw: None,
                 };
                 emit(ExecEvent::Finished(job.run(&worker, &emit)));
@@ -97,6 +98,7 @@ impl Couriers {
             terminal: None,
             raw: Some(output),
             is_internal: false,
+            is_durable: false,
         };
         let lines = RefCell::new(Vec::new());
         let code = job.run(&self.worker(), &|event| {
@@ -123,6 +125,7 @@ impl Couriers {
             input: Some(input),
             terminal: Some(terminal),
             is_internal: false,
+            is_durable: false,
             raw: None,
         };
         // Lines arrive only if the terminal could not be created.
@@ -153,6 +156,8 @@ pub(super) struct Job<'a, 't> {
     pub terminal: Option<Terminal<'t>>,
     /// Only grid's own scripts share sessions. Another command may leave a process that writes to the session.
     pub is_internal: bool,
+    /// Whether the machine syncs its disks after a success.
+    pub is_durable: bool,
     /// Takes standard output as it is. The events then have the end of standard error.
     pub raw: Option<&'t mut dyn io::Write>,
 }
@@ -191,6 +196,8 @@ impl Job<'_, '_> {
                 "service",
                 request.service.as_ref().map_or("", ServiceName::as_str),
             )
+            .set("is_durable", if self.is_durable { "1" } else { "" })
+            .include(crate::shell_library::DISKS)
             .include(include_str!("exec.sh"));
         script
             .line(format!("{function} {words}"))

@@ -1,5 +1,5 @@
-# Runs the command of `grid exec`. exec.rs sets $mark, $limit, $root and $service, and ends the script with a call to one
-# of the run functions.
+# Runs the command of `grid exec`. exec.rs sets $mark, $limit, $root, $service and $is_durable, and ends the script with a
+# call to one of the run functions.
 #
 # shellcheck shell=sh disable=SC2154
 PATH=${PATH:-/usr/bin:/bin}:/usr/local/bin:/usr/local/sbin:/usr/sbin:/sbin
@@ -41,6 +41,15 @@ start() {
 # Signals the process group, because GNU timeout 9.1 can exit without forwarding an early signal.
 # BusyBox's timeout creates no group.
 stop() { kill -TERM "-$command" || kill "$command"; }
+# Reports the command's status $1. A durable command has succeeded only once its writes are on disk.
+report_end() {
+	if [ "$is_durable" ] && [ "$1" = 0 ] && [ -d "$root" ] && command -v sync >/dev/null; then
+		# shellcheck disable=SC2046 # plain paths
+		timeout -s KILL "$limit" sync -f "$root" $(print_other_disks "$root") </dev/null 2>&1 ||
+			{ ! sync -f /proc 2>/dev/null && timeout -s KILL "$limit" sync; } || { echo "sync failed" && set -- 1; }
+	fi
+	printf '%s end %d\n' "$mark" "$1"
+}
 run() {
 	start "$@" </dev/null 2>&1 &
 	command=$!
@@ -52,7 +61,7 @@ run() {
 	code=$?
 	kill "$watcher"
 	wait "$watcher" 2>/dev/null
-	printf '%s end %d\n' "$mark" "$code"
+	report_end "$code"
 }
 # Decodes the frames of exec/input.rs, which follow the command's process ID. A first line lets the command start.
 forward() {
@@ -81,14 +90,14 @@ run_with_input() {
 	require_dd
 	forward 2>/dev/null | {
 		start_on_request "$@" 2>&1
-		printf '%s end %d\n' "$mark" "$?"
+		report_end "$?"
 	}
 }
 # The end of standard error follows the output.
 run_raw() {
 	require_dd
 	forward 2>/dev/null | {
-		errors=$({ start_on_request "$@" 2>&1 >&3 3>&-; printf '%s end %d' "$mark" "$?"; } | tail -c 16384 | tail -n 200)
+		errors=$({ start_on_request "$@" 2>&1 >&3 3>&-; report_end "$?"; } | tail -c 16384 | tail -n 200)
 		printf '%s errors\n%s\n' "$mark" "$errors"
 	} 3>&1
 }

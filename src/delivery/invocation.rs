@@ -83,6 +83,7 @@ pub(crate) struct Invocation {
     timeout: Duration,
     pub input: Option<Box<dyn Input>>,
     pub max_output_bytes: usize,
+    is_durable: bool,
 }
 
 impl Invocation {
@@ -93,6 +94,7 @@ impl Invocation {
             timeout,
             input: None,
             max_output_bytes: MAX_OUTPUT_BYTES,
+            is_durable: false,
         }
     }
 
@@ -101,6 +103,11 @@ impl Invocation {
             arguments: arguments.iter().map(|word| (*word).to_owned()).collect(),
             ..Self::of(ShellScript::default().include(source), timeout)
         }
+    }
+
+    /// A script that leaves changes succeeds only once those are on disk.
+    pub fn durable_if(self, is_durable: bool) -> Self {
+        Self { is_durable, ..self }
     }
 
     pub fn set_input(&mut self, text: Arc<String>) {
@@ -138,6 +145,7 @@ impl Invocation {
             input: self.input,
             terminal: None,
             is_internal: true,
+            is_durable: self.is_durable,
             raw: stream.map(|stream| stream as _),
         };
         let text = RefCell::new(String::new());

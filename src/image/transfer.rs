@@ -146,9 +146,11 @@ impl Transfer<'_> {
             .set("repository", &self.repository())
             .set("id", &delivery.id.to_string())
             .set("store", &delivery.store.to_string())
+            .include(shell_library::DISKS)
             .include(shell_library::PACKAGES)
             .include(include_str!("transfer.sh"));
-        let mut invocation = Invocation::of(&script, timeout);
+        let mut invocation =
+            Invocation::of(&script, timeout).durable_if(matches!(name, "inspect" | "load"));
         invocation.input = Some(Box::new(FileInput(input, delivery.gate.clone())));
         let exit = invocation.run(self.couriers, target, Some(output))?;
         exit.into_text(&Secrets::default()).map(drop)

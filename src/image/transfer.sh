@@ -73,7 +73,8 @@ read_back() (
 		trap '"$engine" rm --volumes "$container" >/dev/null' EXIT
 		ids=$(resolve_user "$user") || exit
 	fi
-	mkdir -p "$records" && echo "$ids" >"$records/$id" && sync -f "$records"
+	# shellcheck disable=SC2046 # plain paths
+	mkdir -p "$records" && sync -f "$root" $(print_other_disks "$root") && echo "$ids" >"$records/$id"
 )
 is_present() {
 	has_tag "$tag" || return
@@ -86,19 +87,33 @@ print_inventory() {
 	for image in $("$engine" images --quiet | sort -u | head -n 200); do set -- "$@" "$image"; done
 	[ $# = 0 ] || "$engine" image inspect --format 'layers{{range .RootFS.Layers}} {{.}}{{end}}' "$@" || :
 }
+# After a power cut during a load, the engine may list an image, and offer its layers, although their files are empty.
+drop_unsynced_loads() {
+	for mark in "$root/images"/.loading.*; do
+		{ read -r boot loaded <"$mark"; } 2>/dev/null && [ "$boot" != "$(print_boot)" ] || continue
+		"$engine" rmi "$loaded" >/dev/null 2>&1
+		[ "$engine" != podman ] || podman system check --repair >/dev/null 2>&1
+		rm "$mark"
+	done
+}
 load_image() {
+	mark=$root/images/.loading.$service.$id
 	rm -f "$records/$id"
+	mkdir -p "$records" && echo "$(print_boot) $tag" >"$mark" && sync "$mark" "${mark%/*}" || return
 	output=$(${decompress:?} | "$engine" load --quiet) || return
 	case $output in *"Error unpacking"*) printf '%s\n' "$output" >&2 && return 1 ;; esac
-	read_back
+	read_back && rm "$mark"
 }
 
 case $action in
 inspect)
+	repair_unsynced_packages >&2
 	has_engine || choose_engine
 	require_init
 	require_answer
+	drop_unsynced_loads
 	if is_present; then
+		rm -f "$root/images/.loading.$service.$id"
 		echo present
 	else
 		prune

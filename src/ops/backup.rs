@@ -94,7 +94,7 @@ impl Backup<'_> {
         nodes: Option<&BTreeSet<NodeName>>,
         destination: Destination<'_>,
     ) -> Result<()> {
-        self.review_containers(|name, node| {
+        self.review_files(|name, node| {
             *name == service.name && nodes.is_none_or(|nodes| nodes.contains(node))
         })?;
         let Survey {
@@ -118,8 +118,8 @@ impl Backup<'_> {
         Ok(())
     }
 
-    /// Warns of the files that the selected containers have written outside their volumes, since no archive has them.
-    fn review_containers(
+    /// Warns of the files that the selected services have written outside `persist`, since no archive has them.
+    fn review_files(
         &mut self,
         is_selected: impl Fn(&ServiceName, &NodeName) -> bool,
     ) -> Result<()> {
@@ -131,13 +131,21 @@ impl Backup<'_> {
                 .services()
                 .filter(|(name, _)| is_selected(name, node))
             {
-                if marked(name, held).is_some()
+                if held.command(name, "apply").is_some()
+                    && access.loaded.extensions().service(name).route.is_none()
+                    && mesh
+                        .nodes
+                        .get(node)
+                        .is_some_and(|node| node.hold.is_none() || marked(name, held).is_some())
                     && !access.gate.is_shut()
                     && let Some(service) = mesh.services.get(name)
                     && let Some(place) = place_on(mesh, service, node)
-                    && let Err(error) = access.control(service).review_containers(&place)
+                    && let Err(error) = access.control(service).review_files(&place)
                 {
-                    (access.note)(FindingKind::Backup.warning(error).of(name).on(node));
+                    (access.note)(FindingKind::Backup.warning(&error).of(name).on(node));
+                    if matches!(error, DataError::Connection(_)) {
+                        break;
+                    }
                 }
             }
         }

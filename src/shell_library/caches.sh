@@ -17,7 +17,7 @@ read_caches() {
 }
 # Sets $cache_test to an expression of find that matches $caches, with one word on each line.
 build_cache_test() {
-	local pattern test alternatives=-false
+	local pattern test alternatives="-path$nl-"
 	for pattern in $caches; do
 		case $pattern in /*) test=-path pattern=.$pattern ;; *) test=-name ;; esac
 		case $pattern in */) test=-type${nl}d$nl$test pattern=${pattern%/} ;; esac

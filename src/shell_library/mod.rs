@@ -12,7 +12,10 @@ pub(crate) const BECOME: &str = include_str!("become.sh");
 pub(crate) const CONTAINER_IMAGE: &str = include_str!("container_image.sh");
 pub(crate) const CONTAINER_KEEP: &str = include_str!("container_keep.sh");
 pub(crate) const CONTAINER_VOLUMES: &str = include_str!("container_volumes.sh");
-pub(crate) const PACKAGES: &str = include_str!("packages.sh");
+pub(crate) const PACKAGES: &str = concat!(
+    include_str!("packages.sh"),
+    include_str!("package_records.sh")
+);
 pub(crate) const PAGE: &str = include_str!("page.sh");
 pub(crate) const PORTS: &str = include_str!("ports.sh");
 pub(crate) const PRELUDE: &str = include_str!("prelude.sh");
@@ -27,8 +30,10 @@ pub(crate) const ADDRESSES: &str = include_str!("addresses.sh");
 pub(crate) const BASICS: &str = include_str!("basics.sh");
 pub(crate) const BOOT_PORTS: &str = include_str!("boot_ports.sh");
 pub(crate) const CACHES: &str = include_str!("caches.sh");
+pub(crate) const DISKS: &str = include_str!("disks.sh");
 pub(crate) const ENTER: &str = include_str!("enter.sh");
 pub(crate) const SERVICE_DIRECTORY: &str = include_str!("service_directory.sh");
 pub(crate) const SQLITE: &str = include_str!("sqlite.sh");
 pub(crate) const SYSTEM: &str = include_str!("system.sh");
+pub(crate) const UNSAVED_FILES: &str = include_str!("unsaved_files.sh");
 pub(crate) const VOLUME_RECORD: &str = include_str!("volume_record.sh");

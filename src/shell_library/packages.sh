@@ -1,12 +1,12 @@
 # shellcheck shell=sh disable=SC2086
 # Installs the missing packages among the arguments. An upgrade could restart a server, so the others are left alone.
 #
-# Needs: PRELUDE
+# Needs: PRELUDE, package_records.sh
 # Provides: install_packages; has_package, once $manager is set
 install_packages() {
 	for manager in apt-get dnf apk ""; do installed "$manager" && break; done
 	[ "$manager" ] || fail "\`packages\` needs apt-get, dnf or apk, and this machine has none of them"
-	[ "$manager" != apt-get ] || resume_dpkg
+	[ "$manager" != apt-get ] || { repair_unsynced_packages; resume_dpkg; settle_installations; }
 	missing=""
 	for package; do has_package "$package" || missing="$missing $package"; done
 	[ "$missing" ] || return 0
@@ -74,6 +74,8 @@ apt_install() (
 	substituted=$(apt-cache show --no-all-versions -o APT::Cmd::Pattern-Only=true "$@" 2>/dev/null | print_substituted)
 	first="" rest=""
 	for package; do printf '%s\n' "$substituted" | grep -qxF "$package" || first="$first $package"; done
+	record_installation $first || exit
+	trap settle_installations EXIT
 	run_apt_install $first || exit
 	for package; do has_package "$package" || rest="$rest $package"; done
 	[ -z "$rest" ] || run_apt_install $rest

@@ -61,9 +61,18 @@ fn the_providers_keep_their_apply_and_setup() {
     let diff = || fixture.grid(&["diff", "data"]).all();
     let changes = diff();
     for provider in ["db", "cache"] {
-        for path in ["services/@/", "commands/@/apply", "commands/@/setup"] {
+        for path in ["services/@/", "commands/@/apply"] {
             assert!(!changes.contains(&path.replace('@', provider)), "{changes}");
         }
+        // The machine does not run `setup` again if only grid's functions, before this call, have changed.
+        let setup = changes
+            .split("diff data ")
+            .find(|file| file.starts_with(&format!("commands/{provider}/setup")));
+        let (_, declared) = setup.unwrap().split_once("\n install_packages ").unwrap();
+        assert!(
+            !declared.contains("\n+") && !declared.contains("\n-"),
+            "{declared}"
+        );
     }
     fixture
         .bench

@@ -50,8 +50,8 @@ pub(in crate::cli) struct Arguments {
     /// With --all: after a complete backup, delete those that are older than the newest N complete ones
     #[arg(long, value_name = "N", conflicts_with = "service", value_parser = clap::value_parser!(u16).range(1..))]
     keep: Option<u16>,
-    /// With --all: accept that the parts which are empty now have lost their content, so that --keep may delete the last
-    /// backup that has it
+    /// With --all: accept that the parts which are empty or omitted now have lost their content, so that --keep may
+    /// delete the last backup that has it
     #[arg(long, conflicts_with = "service")]
     accept_empty: bool,
     /// Restore each new archive into a scratch place, check it and remove it
@@ -172,6 +172,8 @@ fn save_mesh(
     let pruned = directory.earlier(loaded).and_then(|earlier| {
         let current_name = |name: &_| handovers.current_name(&loaded.mesh, name).clone();
         view.emptied = directory.emptied_parts(&earlier, current_name);
+        view.emptied
+            .extend(directory.omitted_parts(&earlier, current_name));
         arguments.keep.map_or(Ok(()), |keep| {
             directory.prune(&earlier, keep.into(), &view.emptied, &mut view.removed)
         })

@@ -12,6 +12,12 @@ are_all_installed() {
 }
 require_packages() {
 	for manager in apt-get dnf apk ""; do installed "$manager" && break; done
+	for unsynced_record in $(print_unsynced_records); do
+		for package; do
+			! sed -n 2p "$unsynced_record" | tr ' ' '\n' | grep -qxF "$package" ||
+				missing "the machine went down before the package $package was on disk"
+		done
+	done
 	if [ "$manager" = apt-get ] && are_all_installed "$@"; then return; fi
 	for package; do has_package "$package" || missing "the package $package is not installed"; done
 }

@@ -86,6 +86,8 @@ request_certificate() {
 	mkdir -p "$work/challenges" && cp "$route/account.pem" "$account" || exit
 	printf "%s='%s'\n" BASEDIR "$work" WELLKNOWN "$work/challenges" CA "$acme" CONTACT_EMAIL "$email" \
 		KEY_ALGO prime256v1 >"$work/config"
+	# A power cut may have left dehydrated's files empty.
+	find "$work" -type f -empty -delete
 	[ -s "${account}_id.json" ] || dehydrate --register --accept-terms || return
 	dehydrate --cron --alias site --domain "$names"
 }
@@ -122,6 +124,8 @@ order_if() (
 	[ "$tls" = acme ] && select_names && any_name "$1" || exit 0
 	exec 8>"$run.renew.lock" && flock -w 210 8 || fail "timed out waiting for another certificate order"
 	deadline=$(($(date +%s) + 200))
+	# The timer orders too, so this cannot be left to the controller.
+	trap 'sync -f "$base" || exit' EXIT
 	select_names
 	while any_name "$1"; do
 		if request_certificate; then install_order; exit; fi

@@ -36,7 +36,7 @@ write_unit() { # NAME LINE...
 	for line; do text=$text$line$nl; done
 	read_file "$file"
 	[ "$content" != "$text" ] || return 0
-	(umask 022 && printf %s "$text" >"$file") || exit
+	(umask 022 && replace_file "$file" printf %s "$text") || exit
 	is_unit_changed=1
 }
 install_script() { replace_file "$base/balancer" cat "$0" || exit; }

@@ -102,12 +102,17 @@ check() {
 	[ "$databases" ] || [ -z "$(name_written)" ] || has_room_for "$(print_plain_files)" 5 ||
 		fail "a restart would delete the files of $container in $(name_written): $(describe_shortage); $remedy"
 }
+# The record from which a new `persist` entry takes files back (receive/take_back.sh).
+origins=$root/set-aside/.written/$service.$run_name
+record_origins() {
+	{ print_plain_files && printf '%s\n' "$added" | cut -c2-; } | select_lines -d | sed "s,^,${aside##*/}/./," >>"$origins"
+}
 # Creates $aside. A send that rolls back stops two containers of the same name.
 create_aside() {
 	local first="$root/set-aside/$service/$run_name/${container##*.}" number=1
 	aside=$first
 	while [ -e "$aside" ]; do aside=$first.$((number += 1)); done
-	make_private "$root/set-aside" && mkdir -p "$aside"
+	make_private "$root/set-aside" && mkdir -p "$aside" "${origins%/*}" && true >>"$origins"
 }
 # $2 is a further option of cp.
 copy_aside() { printf %s "$1" | on_files cp -pP ${2-} --parents -t "$aside" -- && sync -f "$aside"; }
@@ -125,6 +130,7 @@ prepare_plain_copy() {
 report_loss() { say "grid-note: warning: files of $container in $names are lost: $1" && false; }
 copy_plain_files() {
 	if output=$(copy_aside "$(print_plain_files)" "${1-}" 2>&1); then
+		record_origins
 		say "grid-note: set aside the files of $container from $names in $aside"
 	else
 		report_loss "${output%%"$nl"*}; the others are in $aside"

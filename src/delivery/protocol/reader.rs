@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use zeroize::Zeroizing;
 
 use super::encoder::WRITE_BYTES;
-use super::hints::{failure_hint, login_hint, removal_hint};
+use super::hints::{failure_hint, generated_service_hint, login_hint, removal_hint};
 use super::message::{ErrorCode, Message, sanitize};
 use super::parser::Parser;
 use super::tar::Tar;
@@ -18,7 +18,9 @@ use crate::delivery::link::{Link, upload_framed};
 use crate::delivery::receipt::{FailedStep, Failure, failure};
 use crate::delivery::redact::Secrets;
 use crate::delivery::script::{READS, READY, framed_receiver};
+use crate::mesh::extensions::is_network_service;
 use crate::state::manifest::Manifest;
+use crate::state::steps::CERTIFICATE;
 use crate::types::ServiceName;
 
 /// The maximum number of trailing output lines in a failure.
@@ -226,8 +228,14 @@ impl<'a> MessageReader<'a> {
         let provider = service
             .as_ref()
             .and_then(|service| self.wanted?.services.get(service)?.provides.as_ref());
+        let is_generated = service.as_ref().is_some_and(|name| {
+            let held = self.wanted.and_then(|wanted| wanted.services.get(name));
+            is_network_service(name)
+                || held.is_some_and(|held| held.command(name, CERTIFICATE.name).is_some())
+        });
         let hint = match removed {
             Some(service) => Some(removal_hint(service)),
+            None if is_generated => generated_service_hint(step_name, &codes, &cause, &output),
             None => failure_hint(
                 provider,
                 step_name,

@@ -145,4 +145,5 @@ clean_up() {
 	each_new_service report_dropped_paths
 	[ ! -d "$releases/$current/view" ] || discard "$releases/$current/view"
 	prune_releases
+	each_new_service take_back_files
 }

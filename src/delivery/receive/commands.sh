@@ -132,5 +132,6 @@ retry_script() {
 # run_step STEP SCRIPT TIMEOUT DIRECTORY [INPUT]: announces and runs a step, and records its failure.
 run_step() {
 	announce "$1" "$svc" "$3"
+	mark_system_unsynced
 	run_script "$2" "$3" "$4" "${5-}" || fail "$1" "$svc" "$run_error" "$run_code"
 }

@@ -1,7 +1,7 @@
 # Durable writes, deferred deletion, and room for a rollback.
 
 # The directories outside the root with unsynced changes, and the paths to delete at the end.
-unsynced="" trash="" late_trash="" late_count=0 has_built_trash="" gnu_timeout="" token_stored=""
+unsynced="" trash="" late_trash="" late_count=0 has_built_trash="" gnu_timeout="" token_stored="" other_disks=-
 
 # Removes the temporary file of a failed write, and fails.
 remove_temporary() {
@@ -29,6 +29,12 @@ run_sync() {
 	fi >/dev/null 2>&1
 }
 mark_unsynced() { has_line "$unsynced" "$1" || unsynced=$unsynced$1$nl; }
+# Precedes a script that may write anywhere.
+mark_system_unsynced() {
+	local directory
+	[ "$other_disks" != - ] || other_disks=$(print_other_disks "$root")
+	for directory in $other_disks; do mark_unsynced "$directory"; done
+}
 # Syncs the file systems of the root and of $unsynced. Sets $sync_error on failure.
 sync_disks() {
 	local directory status=0

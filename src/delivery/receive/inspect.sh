@@ -78,6 +78,7 @@ remove_set_aside() {
 		error=$(rm -rf -- "$root/set-aside/$path" 2>&1) || { fail verify - "failed to delete $root/set-aside/$path: $error" || continue; }
 		send_detail "$description"
 		rmdir -- "$root/set-aside/${path%/*}"
+		rm -f "$origins/${path%/*}.${path#*/}"
 		drop_unreported "$root/set-aside/$path"
 	done
 	[ -z "$failure_step" ] || refuse

@@ -6,6 +6,7 @@ jobs="" job_count=0 cores=""
 # start_job STEP FUNCTION SCRIPT TIMEOUT DIRECTORY: FUNCTION is run_script or retry_script.
 start_job() {
 	job_count=$((job_count + 1))
+	mark_system_unsynced
 	run_job "$@" </dev/null &
 	jobs="$jobs$! $1 $svc$nl"
 }

@@ -6,7 +6,7 @@ set_aside_warning_kib=102400
 open_set_aside() {
 	local path="$root/set-aside/$svc/$run_name/$1"
 	aside=$root/set-aside/$svc/$run_name
-	make_private "$root/set-aside" && mkdir -p "${path%/*}"
+	make_private "$root/set-aside" && mkdir -p "${path%/*}" "$origins" && true >>"$origins/$svc.$run_name"
 }
 # Only a successful send shows notes, so they wait in a file.
 announce_set_aside() {
@@ -16,7 +16,12 @@ report_set_aside() {
 	local line size
 	[ -d "$root/set-aside" ] || return 0
 	if [ -s "$root/set-aside/.unreported" ]; then
-		for line in $(head -n 100 "$root/set-aside/.unreported"); do note "$line" || return 0; done
+		for line in $(head -n 100 "$root/set-aside/.unreported"); do
+			case $line in
+			"warning "*) line=${line#* } && warn "${line%% *}" "${line#* }" ;;
+			*) note "$line" ;;
+			esac || return 0
+		done
 		true >"$root/set-aside/.unreported"
 	fi
 	announce tidy - 60
@@ -174,6 +179,7 @@ set_aside_written() {
 			return 1
 		}
 		announce_set_aside "$named" "$remedy"
+		record_origins "$files" "$1"
 	fi
 	# The next pass has no checksums, and must not name a file again.
 	mv -T "$record.next" "$record.time" && record_files

@@ -268,7 +268,7 @@ save_state() {
 	[ "$updated" != "$saved" ] || return 0
 	# The directory may belong to HAProxy's user, so no existing name is followed.
 	(umask 022 && set -C && rm -f "$state_file.grid" && printf '%s\n' "$updated" >"$state_file.grid" &&
-		exec mv -T "$state_file.grid" "$state_file") || fail "failed to write $state_file"
+		sync "$state_file.grid" && exec mv -T "$state_file.grid" "$state_file") || fail "failed to write $state_file"
 }
 
 # Gives each server that grid saved for a reload its configured port, which the saved line has overridden.
@@ -292,6 +292,11 @@ correct_ports() {
 has_mark() {
 	while read -r line; do [ "$line" != "$2" ] || return 0; done <"$marks/$1"
 	return 1
+}
+# A boot reads the mark, and an empty one has a meaning. So the mark appears whole, and is on disk before the drain.
+write_mark() { # SERVER TEXT
+	draft=$all_marks/.$backend.$1
+	mkdir -p "$marks" && printf %s "$2" >"$draft" && sync "$draft" && mv "$draft" "$marks/$1" && sync "$marks" "$all_marks"
 }
 drain_server() {
 	# An agent that answers "ready" would end the drain.
@@ -328,7 +333,7 @@ drain_servers() {
 	}
 	for server in $own; do
 		! server_is "$server" is_forced || continue
-		{ mkdir -p "$marks" && true >>"$marks/$server"; } || exit
+		[ -f "$marks/$server" ] || write_mark "$server" "" || exit
 		drain_server "$server"
 	done
 	save_state

@@ -207,7 +207,16 @@ impl Machines for Couriers {
         targets: &[Target],
         secrets: &Secrets,
     ) -> Results<String> {
-        Invocation::run_all(self, targets, secrets, |target| match operation {
+        // A drain syncs only its own mark, because visitors may be waiting.
+        let is_durable = match operation {
+            Operation::Member(action, _) => matches!(
+                action,
+                BalancerAction::Enable | BalancerAction::Withdraw | BalancerAction::Hold
+            ),
+            Operation::Assets(action, _) => matches!(action, AssetAction::Add(_)),
+            _ => false,
+        };
+        let invocation = |target: &Target| match operation {
             Operation::Member(action, member) => member.invocation(action),
             Operation::Backend(action, drain) => haproxy(drain, action, "", ""),
             Operation::Assets(action, directories) => Some(directories.invocation(action)),
@@ -231,6 +240,9 @@ impl Machines for Couriers {
             Operation::RemoveNames(file) => {
                 Some(Invocation::new(REMOVE_NAMES, &[file], NAMES_TIMEOUT))
             }
+        };
+        Invocation::run_all(self, targets, secrets, |target| {
+            Some(invocation(target)?.durable_if(is_durable))
         })
     }
 

@@ -56,7 +56,9 @@ hold_requests() {
 	[ "$action" = disable ] && mkdir -p "$marks" || return 1
 	(umask 022 && echo "$$ $(($(last_drain_seconds) + 50))" >"$holding") || return
 	[ -z "$is_pause" ] || { watch_pause; return; }
-	for server in $own; do echo last >>"$marks/$server"; done
+	for server in $own; do
+		write_mark "$server" "$(cat "$marks/$server" 2>/dev/null; echo last)$nl" || { rm -f "$holding" && return 1; }
+	done
 	systemd-run --quiet --collect sh $tool watch "$backend"
 }
 # Ends the hold once the server has left the route, or after a day. The server stays drained.

@@ -40,6 +40,9 @@ pub(crate) struct Index {
     /// Absent up to grid 0.1.3, whose parts count as having content.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) parts: Option<Vec<Part>>,
+    /// Whether the operator has accepted that this backup lacks parts of earlier ones.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) accepts_omissions: bool,
 }
 
 /// Sorts backups: their order, and then their time.
@@ -110,6 +113,7 @@ impl BackupDirectory {
             services: BTreeSet::new(),
             complete: false,
             parts: Some(Vec::new()),
+            accepts_omissions: false,
         };
         let path = unused_path(parent, &index).with_added_extension(INCOMPLETE);
         fs::create_dir(&path).map_err(DataError::file("create", &path))?;
@@ -142,6 +146,7 @@ impl BackupDirectory {
             self.index.services.insert(service.clone());
         }
         self.index.complete = is_complete;
+        self.index.accepts_omissions = accepts_empty && is_complete;
         self.write_index()?;
         if is_complete {
             let path = self.path.with_extension("");

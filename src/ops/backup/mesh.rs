@@ -22,7 +22,7 @@ impl Backup<'_> {
         let before = self.store.load()?;
         let mut directory =
             BackupDirectory::create(parent, loaded, before.deployments.data.backup_order)?;
-        self.review_containers(|_, _| true)?;
+        self.review_files(|_, _| true)?;
         for name in services_with_data(loaded, &before) {
             if let Err(cause) = self.save_readable_data(name, &directory.archive(name)) {
                 self.add_failure(name, cause);

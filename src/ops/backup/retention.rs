@@ -8,7 +8,7 @@ use super::directory::{BackupDirectory, Content, Part, Position};
 use crate::data::{DataError, Result};
 use crate::types::{NodeName, ServiceName};
 
-/// A part that is empty, although an earlier backup has content in it.
+/// A part that is empty or omitted, although an earlier backup has content in it.
 #[derive(Debug, Clone, serde::Serialize, schemars::JsonSchema)]
 pub(crate) struct EmptiedPart {
     /// The provider, or the service with `persist`.
@@ -19,6 +19,9 @@ pub(crate) struct EmptiedPart {
     pub node: NodeName,
     /// The newest backup with content in this part, which `--keep` does not delete.
     pub last_content: PathBuf,
+    /// Whether the new backup lacks the part altogether.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub omitted: bool,
     #[serde(skip)]
     pub archive: PathBuf,
     #[serde(skip)]
@@ -34,15 +37,20 @@ impl fmt::Display for EmptiedPart {
             ..
         } = self;
         let earlier = self.last_content.display();
+        let state = if self.omitted {
+            "not backed up"
+        } else {
+            "empty"
+        };
         write!(
             f,
-            "{name} of {service} on {node} is empty, unlike in {earlier}"
+            "{name} of {service} on {node} is {state}, unlike in {earlier}"
         )
     }
 }
 
 impl BackupDirectory {
-    fn parts(&self) -> impl Iterator<Item = &Part> {
+    fn parts(&self) -> impl Iterator<Item = &Part> + Clone {
         self.index.parts.iter().flatten()
     }
 
@@ -68,17 +76,56 @@ impl BackupDirectory {
             });
             let (backup, service, content) =
                 states.find(|(.., content)| *content != Content::Empty)?;
-            (content == Content::Present).then(|| EmptiedPart {
-                service: part.service.clone(),
-                name: part.name.clone(),
-                node: part.node.clone(),
-                last_content: backup.path.clone(),
-                archive: backup.archive(service),
-                position: backup.index.position(),
-            })
+            (content == Content::Present).then(|| backup.last_with(part, service, false))
         };
         let empty = self.parts().filter(|part| part.content == Content::Empty);
         empty.filter_map(emptied).collect()
+    }
+
+    /// The parts that have left the backups, for whatever reason. An incomplete backup reports its own gaps.
+    pub fn omitted_parts(
+        &self,
+        earlier: &[Self],
+        current_name: impl Fn(&ServiceName) -> ServiceName,
+    ) -> Vec<EmptiedPart> {
+        let (mut settled, mut omitted) = (Vec::from_iter(self.parts()), Vec::new());
+        let successors = [self].into_iter().chain(earlier);
+        for (backup, _) in earlier
+            .iter()
+            .zip(successors)
+            .take_while(|(_, next)| self.is_complete() && !next.index.accepts_omissions)
+        {
+            let parts = backup.parts().filter(|part| {
+                part.content != Content::Empty && backup.archive(&part.service).is_file()
+            });
+            for part in parts
+                .clone()
+                .filter(|part| part.content == Content::Present)
+            {
+                let is_same = |other: &&Part| {
+                    current_name(&other.service) == current_name(&part.service)
+                        && overlap(&other.name, &part.name)
+                };
+                if !settled.iter().any(is_same) {
+                    omitted.push(backup.last_with(part, &part.service, true));
+                }
+            }
+            settled.extend(parts);
+        }
+        omitted
+    }
+
+    /// `service` is the name in this backup.
+    fn last_with(&self, part: &Part, service: &ServiceName, omitted: bool) -> EmptiedPart {
+        EmptiedPart {
+            service: part.service.clone(),
+            name: part.name.clone(),
+            node: part.node.clone(),
+            last_content: self.path.clone(),
+            omitted,
+            archive: self.archive(service),
+            position: self.index.position(),
+        }
     }
 
     /// The content of `part` in `backup`, with the name that its service had there.

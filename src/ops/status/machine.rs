@@ -19,6 +19,8 @@ fn invocation(target: &Target) -> Invocation {
         .include(shell_library::BASICS)
         .include(shell_library::SERVICE_DIRECTORY)
         .include(shell_library::SYSTEM)
+        .include(shell_library::CACHES)
+        .include(shell_library::UNSAVED_FILES)
         .include(include_str!("machine.sh"));
     Invocation::of(&script, TIMEOUT)
 }
@@ -48,7 +50,12 @@ fn parse(line: &str) -> Option<Finding> {
     if let Some(text) = line.strip_prefix("warning ") {
         return Some(FindingKind::Machine.parse(Severity::Warning, &sanitize(text)));
     }
-    let (name, cause) = line.strip_prefix("unhealthy ")?.split_once(' ')?;
-    let found = FindingKind::Machine.parse(Severity::Fault, &sanitize(cause));
+    let (keyword, rest) = line.split_once(' ')?;
+    let (name, text) = rest.split_once(' ')?;
+    let found = match keyword {
+        "unhealthy" => FindingKind::Machine.parse(Severity::Fault, &sanitize(text)),
+        "unsaved" => FindingKind::Data.parse(Severity::Warning, &sanitize(text)),
+        _ => return None,
+    };
     Some(found.of(&ServiceName::new(name).ok()?))
 }

@@ -111,6 +111,13 @@ main() {
   expect $'first\nsecond' admin two -n 3 LRANGE bed:app:jobs 0 -1
   expect queued admin two -n 3 HGET bed:app:job state
   seen "the dump of b2ef576b was restored"
+
+  edit 's/, data = true//'
+  grid 0 push --behind
+  grid 0 backup --all "$B/backups" --keep 1
+  says "(keys) of queue on two is not backed up"
+  ls "$B"/backups/*/queue.age >/dev/null
+  seen "without data = true, the last backup with the keys stayed"
 }
 
 kills() {
@@ -241,21 +248,28 @@ new_address() {
 
 valkey() {
   at two sh -c 'apt-get -qq update && apt-get -qq install redis-server && systemctl stop redis-server' >/dev/null 2>&1
+  at two rm -f /var/lib/redis/dump.rdb
   tar -C "$TOOLS" -c valkey-9/{bin,lib} | at two tar -xC /usr/lib
   at two sh -ec 'ln -sf /usr/lib/valkey-9/bin/valkey-server /usr/bin/redis-server
     ln -sf /usr/lib/valkey-9/bin/valkey-cli /usr/bin/redis-cli
     sed -i s/Type=notify/Type=exec/ /lib/systemd/system/redis-server.service
     systemctl daemon-reload && systemctl start redis-server'
+  edit '0,/^node = "one"/s//node = "two"/'
   grid 0 push --all
   enqueue later 0 5
-  grid 0 move queue two
+  admin two HSETEX session EX 9999 FIELDS 1 user maria >/dev/null
   grid 0 backup queue "$B/queue.age" --verify
+  admin two DEL session >/dev/null
   grid 0 restore queue "$B/queue.age" --yes
+  [ "$(admin two HTTL session FIELDS 1 user)" -gt 9000 ] || fail "the field has lost its expiry"
   grid 4 move queue one
   says "cannot read dumps of the format VALKEY"
   silent "shutting the writers"
+  seen "a hash field with an expiry was restored on Valkey 9, and its move to Redis was refused before any pause"
+  admin two DEL session >/dev/null
+  grid 0 move queue one
   all_jobs_run
-  seen "the jobs moved to Valkey 9, and the way back was refused before any pause"
+  seen "without that field, the jobs moved to Redis"
 }
 
 case ${BED_VARIANT-} in address) new_address ;; *) "${BED_VARIANT:-main}" ;; esac

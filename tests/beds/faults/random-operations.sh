@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # bed: random edits, commands and faults lose no acknowledged write, and exit 0 means that every site works
-# needs: root ip nsenter cgroup2 age curl openssl python3 bare
+# needs: root ip nsenter cgroup2 age curl openssl python3 mkfs.ext4 /dev/loop-control bare
 # slow
 # all: long regressions
 #

@@ -219,3 +219,9 @@ at builder "$engine" system prune --all --force >/dev/null
 GRID_ENGINE=missing grid 0 push builder
 expect v1 get builder / -H "Host: $(address box)"
 seen "came back after a reboot, and a new machine got the image from the first"
+
+sed -i 's|^nodes = .*|nodes = ["box"]|; s|^persist = \[|&"/uploads/", |' "$MESH/mesh.toml"
+release v3
+grid 0 push --behind --accept-data app
+expect "" comm -23 <(sort "$B/uploads") <(at box ls /var/lib/grid/bed/data/app/uploads | sort)
+seen "a new volume took back the uploads that earlier deploys had set aside"

@@ -33,7 +33,9 @@ fn deploy(bench: &Bench, from: &str, to: &str) -> String {
 }
 
 fn set_aside(bench: &Bench, text: &str) -> Vec<String> {
-    files_with(&bench.path("machine/set-aside"), text)
+    let mut files = files_with(&bench.path("machine/set-aside"), text);
+    files.retain(|path| !path.contains("/.written/"));
+    files
 }
 
 #[test]

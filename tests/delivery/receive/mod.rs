@@ -15,6 +15,7 @@ mod sending;
 mod starting;
 mod steps;
 mod trees;
+mod unsaved_files;
 
 use std::path::Path;
 

@@ -239,3 +239,27 @@ fn setup_sees_no_file_of_the_services_user() {
     fs::write(directory.join("setup.sh"), "false").unwrap();
     bed.applied(&app("3"));
 }
+
+#[test]
+fn timeout_of_a_generated_service_names_a_key_that_extends_it() {
+    for generated in [
+        service("grid-tunnel"),
+        service("shop-web").command("certificate", "true"),
+    ] {
+        let (failure, _) =
+            Bed::new(Shell::Dash).rolled_back(&[generated.command("apply", "sleep 9").limit(1)]);
+        let text = format!("{failure:?}");
+        assert!(
+            text.contains("`sync_timeout`") && !text.contains("[services."),
+            "{text}"
+        );
+    }
+    let bench = crate::support::Bench::new(
+        "mesh = { name = 'm', encrypt = true }\n\
+         nodes = { a = { address = '10.0.0.1', sync_timeout = '15m' }, b.address = '10.0.0.2' }",
+    );
+    bench.grid(&["compose", "a", "--out", "release"]).exits(0);
+    let manifest: serde_json::Value =
+        serde_json::from_str(&bench.read("release/manifest.json")).unwrap();
+    assert_eq!(manifest["services"]["grid-tunnel"]["limits"]["apply"], 900);
+}

@@ -8,7 +8,7 @@ use super::reader::step_of;
 use crate::delivery::receipt::FailedStep;
 use crate::kinds::Provider;
 use crate::mesh::SITE_SERVICE;
-use crate::state::steps::{DeployStep, Effect};
+use crate::state::steps::{DeployStep, Effect, SETUP};
 use crate::types::ServiceName;
 
 /// Errors of the operating system as tools print them. A shell script has no other access to `errno`.
@@ -45,6 +45,23 @@ pub(super) fn failure_hint(
         }
         _ => machine_hint(step, codes, cause).map(str::to_owned),
     }
+}
+
+/// The hint for a route, the firewall or the tunnel, which have no table in the declaration.
+pub(super) fn generated_service_hint(
+    name: &str,
+    codes: &[ErrorCode],
+    cause: &str,
+    output: &[String],
+) -> Option<String> {
+    let hint = match output.iter().find_map(|line| output_hint(line)) {
+        _ if !step_of(name).runs_what_is_declared() => machine_hint(step_of(name), codes, cause),
+        None if codes.contains(&ErrorCode::Timeout) && name != SETUP.name => Some(
+            "if the machine is slow, give it a longer `sync_timeout`, which also applies to grid's own services",
+        ),
+        hint => hint,
+    };
+    hint.map(str::to_owned)
 }
 
 /// The hint for a failed command of a service.

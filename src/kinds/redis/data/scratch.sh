@@ -3,7 +3,7 @@
 
 # Sets $unit, $uid, $gid and $directory.
 locate_server() {
-	[ "$(id -u)" = 0 ] || fail "only root can load the keys: set \`become = \"sudo\"\` for this machine"
+	[ "$(id -u)" = 0 ] || fail "only root can use the server's files: set \`become = \"sudo\"\` for this machine"
 	pid=$(field process_id)
 	unit=$(sed -n 's,.*/\([^/]*\.service\)$,\1,p' "/proc/$pid/cgroup" 2>/dev/null | head -n 1)
 	[ "$unit" ] && [ "$(systemctl show --value --property MainPID "$unit")" = "$pid" ] &&
@@ -66,9 +66,11 @@ require_room() {
 	needed=$((bytes / 1048576 + 16))
 	free=$(awk '$1 == "MemAvailable:" || $1 == "SwapFree:" { sum += $2 } END { print int(sum / 1024) }' /proc/meminfo)
 	[ "$free" -ge $needed ] || fail "a second copy of the keys needs $needed MiB of memory, but $free MiB are available"
-	needed=$((needed * 2))
+	require_disk $((needed * 2))
+}
+require_disk() {
 	free=$(df -Pk "$directory" | awk 'NR == 2 { print int($4 / 1024) }')
-	[ "$free" -ge $needed ] || fail "a second copy of the keys needs $needed MiB, but $directory has $free MiB free"
+	[ "$free" -ge "$1" ] || fail "a second copy of the keys needs $1 MiB, but $directory has $free MiB free"
 }
 # The server verifies the dump's checksum.
 load_input() {

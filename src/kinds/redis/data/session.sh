@@ -64,16 +64,40 @@ on_inspect() {
 on_mark() { connect && write_marker "$number"; }
 on_count() { connect && echo "count $(count_keys)"; }
 
+# Valkey 9.1 sends its client an older format, which cannot hold the expiry of a hash field.
+needs_native_dump() { field 'db[0-9][0-9]*' | grep -q 'keys_with_volatile_items=[1-9]'; }
+print_native_header() {
+	# The payload ends with two bytes for its format and eight for a checksum, and the client adds a line break.
+	redis FUNCTION DUMP | tail -c 11 | od -An -tu1 -N2 | awk '$2 == 0 { printf "VALKEY%03d", $1 }'
+}
+await_children() {
+	while connect && [ "$(field rdb_bgsave_in_progress)$(field aof_rewrite_in_progress)" != 00 ]; do sleep 0.2; done
+}
+print_native_dump() {
+	locate_server
+	# A save that fails would make the server refuse writes.
+	bytes=$(field used_memory) && require_disk $((bytes / 1048576 + 16))
+	until await_children && reply=$(redis BGSAVE 2>&1); do
+		case $reply in *"in progress"* | *"child process"*) ;; *) fail "BGSAVE failed: $reply" ;; esac
+	done
+	await_children
+	[ "$(field rdb_last_bgsave_status)" = ok ] || fail "the server failed to save its keys in $directory"
+	as_server cat "$directory/$(setting dbfilename)"
+}
+
 # Prints the header of a dump, the bytes in memory and the highest database in use.
 on_describe() {
 	connect && require_single_server
-	# The payload ends with two bytes for its format and eight for a checksum, and the client adds a line break.
-	format=$(redis FUNCTION DUMP | tail -c 11 | od -An -tu1 -N2 | awk '$2 == 0 { print $1 }')
-	[ "$format" ] || fail "failed to read the format of the server's dumps"
-	if [ "$format" -lt 80 ]; then printf REDIS%04d "$format"; else printf VALKEY%03d "$format"; fi
-	echo " $(field used_memory) $(list_databases | awk '{ last = $1 } END { print last + 0 }')"
+	if needs_native_dump; then
+		header=$(print_native_header)
+	else
+		header=$(redis --functions-rdb - 2>/dev/null | { head -c 9 && cat >/dev/null; })
+	fi
+	[ "$header" ] || fail "failed to read the format of the server's dumps"
+	echo "$header $(field used_memory) $(list_databases | awk '{ last = $1 } END { print last + 0 }')"
 }
 on_dump() {
 	connect
+	! needs_native_dump || { print_native_dump; return; }
 	{ messages=$(redis --rdb - 2>&1 >&3); } 3>&1 || fail "$(printf '%s\n' "$messages" | tail -n 1)"
 }

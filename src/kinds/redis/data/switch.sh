@@ -16,6 +16,8 @@ on_preflight() {
 	read_description && require_replaceable && require_room
 	[ "$(field maxmemory)" = 0 ] || [ "$(field maxmemory)" -gt "$bytes" ] ||
 		fail "the keys need $bytes bytes, but the server's maxmemory is $(field maxmemory)"
+	# An earlier release may have described an older format as Valkey's. The load tests the dump itself.
+	[ -z "$is_forced" ] || header=REDIS0009
 	open_scratch grid-preflight
 	printf '%s\377\0\0\0\0\0\0\0\0' "$header" | save_input dump.rdb || exit
 	start_scratch || fail "the server cannot read dumps of the format $header: $cause"

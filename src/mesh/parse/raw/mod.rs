@@ -186,8 +186,8 @@ pub(crate) struct Node {
     pub courier: Option<CourierKind>,
     /// The output directory for `courier = "manifests"`, relative to the declaration.
     pub folder: Option<At<LocalPath>>,
-    /// The timeout for flushing written files to the machine's disks, up to one hour.
-    /// Default: "20s".
+    /// The timeout for flushing written files to the machine's disks, up to one hour. A longer one also applies to the
+    /// steps of routes, the firewall and the tunnel. Default: "20s".
     pub sync_timeout: Option<Limit>,
     /// The base URL from which the machine downloads the interpreters of `runtime`, or a table with one for each.
     /// Default: the servers of their publishers.

@@ -1,0 +1,192 @@
+//! The warnings of files outside `persist`, and their return.
+
+use std::fs;
+
+use crate::support::{Bench, Seen, one_service};
+
+const LIVE: &str = "m/current/services/app";
+
+fn deployed() -> Bench {
+    let bench = one_service(
+        "files = [{ path = '.', source = 'app/' }]\napply = ['true']\ncaches = ['thumbnails/']\npersist = ['kept/']",
+    );
+    bench.file("app/files/delete.me", "delivered");
+    bench.file("app/public/index.html", "page");
+    release(&bench, "1");
+    bench
+}
+
+fn release(bench: &Bench, version: &str) -> Seen {
+    bench.file("app/version", version);
+    bench.grid(&["push", "m"]).exits(0)
+}
+
+fn write(bench: &Bench, path: &str, content: &str) {
+    // File times have the resolution of a clock tick.
+    std::thread::sleep(std::time::Duration::from_millis(20));
+    bench.file(&format!("{LIVE}/{path}"), content);
+}
+
+fn read(bench: &Bench, path: &str) -> Option<String> {
+    fs::read_to_string(bench.path(&format!("{LIVE}/{path}"))).ok()
+}
+
+fn persist(bench: &Bench, entries: &str) -> Seen {
+    bench.edit("persist = [", &format!("persist = [{entries}, "));
+    bench.grid(&["push", "m"]).exits(0)
+}
+
+#[test]
+fn probe_backup_and_push_warn_of_uploads_but_not_of_logs() {
+    let bench = deployed();
+    let outputs = |version| {
+        let probe = bench.grid(&["status", "--probe", "--exit-code"]);
+        let backup = bench.grid(&["backup", "--all", "backups"]);
+        [probe, backup, release(&bench, version)].map(|seen| seen.exits(0).all())
+    };
+    for path in [
+        "log/production.log",
+        "error.log.1",
+        "lib/__pycache__/a.pyc",
+        "thumbnails/a",
+        "kept/a",
+    ] {
+        write(&bench, path, "harmless");
+    }
+    for output in outputs("2") {
+        assert!(!output.contains("warning"), "{output}");
+    }
+    write(&bench, "files/2026/12/a.pdf", "upload");
+    write(&bench, "public/avatars/a.png", "upload");
+    for output in outputs("3") {
+        let warning = output
+            .lines()
+            .find(|line| line.contains("warning"))
+            .unwrap_or_default();
+        assert!(
+            warning.contains("\"files/\"") && warning.contains("\"public/avatars/\""),
+            "{output}"
+        );
+    }
+}
+
+#[test]
+fn new_entry_takes_files_back_once_and_overwrites_none() {
+    let bench = deployed();
+    for version in ["2", "3"] {
+        for path in [
+            &format!("files/2026/-it's {version}"),
+            "files/twice",
+            "files/live",
+            "state.json",
+            "filestore/a",
+        ] {
+            write(&bench, path, version);
+        }
+        release(&bench, version);
+    }
+    write(&bench, "files/live", "newest");
+    persist(&bench, "'files/', 'state.json'").prints("took back");
+    for (path, content) in [
+        ("files/2026/-it's 2", Some("2")),
+        ("files/2026/-it's 3", Some("3")),
+        ("files/twice", Some("3")),
+        ("files/live", Some("newest")),
+        ("state.json", Some("3")),
+        ("filestore/a", None),
+    ] {
+        assert_eq!(read(&bench, path).as_deref(), content, "{path}");
+    }
+    fs::remove_file(bench.path(&format!("{LIVE}/files/twice"))).unwrap();
+    bench.edit("'files/', ", "");
+    release(&bench, "4");
+    persist(&bench, "'files/'");
+    assert_eq!(read(&bench, "files/twice"), None);
+    assert_eq!(read(&bench, "files/live").unwrap(), "newest");
+}
+
+#[test]
+fn databases_delivered_files_and_replaced_data_never_return() {
+    let bench = deployed();
+    bench.grid(&["backup", "app", "empty.age"]).exits(0);
+    write(&bench, "kept/replaced", "data");
+    bench
+        .grid(&["restore", "app", "empty.age", "--yes"])
+        .exits(0);
+    bench.edit("'kept/'", "");
+    release(&bench, "2");
+    bench.file("app/files/secret", "delivered");
+    release(&bench, "3");
+    write(&bench, "files/secret", "edited");
+    write(
+        &bench,
+        "files/index.db",
+        &format!("{:<4096}", "SQLite format 3\0"),
+    );
+    write(&bench, "files/index.db-wal", "rows");
+    write(&bench, "files/upload", "upload");
+    bench.grid(&["rollback", "app", "--yes"]).exits(0);
+    fs::remove_file(bench.path("app/files/secret")).unwrap();
+    release(&bench, "4");
+    assert!(
+        !persist(&bench, "'files/', 'kept/'")
+            .all()
+            .contains("cp -an")
+    );
+    assert!(read(&bench, "files/upload").is_some());
+    for path in [
+        "kept/replaced",
+        "files/secret",
+        "files/index.db",
+        "files/index.db-wal",
+    ] {
+        assert_eq!(read(&bench, path), None, "{path}");
+    }
+}
+
+#[test]
+fn files_of_unknown_origin_get_a_command() {
+    let bench = deployed();
+    bench.file("m/set-aside/app/20260101-000000-1/files/earlier", "upload");
+    bench.edit("persist = [", "persist = ['files/', ");
+    let output = bench.command(&["push", "m"]).output().unwrap();
+    let output = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+    assert_eq!(read(&bench, "files/earlier"), None);
+    let command = output
+        .split('`')
+        .find(|text| text.starts_with("cp "))
+        .expect(&output);
+    assert!(
+        bench
+            .around("sh")
+            .args(["-c", command])
+            .status()
+            .unwrap()
+            .success()
+    );
+    assert_eq!(read(&bench, "files/earlier").unwrap(), "upload");
+}
+
+#[test]
+fn last_backup_of_a_path_that_left_persist_stays_until_that_is_accepted() {
+    let bench = deployed();
+    let back_up = |flags: &[&str]| {
+        let output = bench
+            .grid(&[&["backup", "--all", "backups", "--keep", "1"], flags].concat())
+            .exits(0)
+            .all();
+        (
+            fs::read_dir(bench.path("backups")).unwrap().count(),
+            output.contains("kept/ of app on m is not backed up"),
+        )
+    };
+    write(&bench, "kept/a", "data");
+    assert_eq!([back_up(&[]), back_up(&[])], [(1, false); 2]);
+    bench.edit("'kept/'", "'other/'");
+    release(&bench, "2");
+    assert_eq!([back_up(&[]), back_up(&[])], [(2, true); 2]);
+    assert_eq!(
+        [back_up(&["--accept-empty"]), back_up(&[])],
+        [(1, false); 2]
+    );
+}
