@@ -94,7 +94,10 @@ impl Frontend for Terminal<'_> {
 
     fn couriers(&self, mut settings: CourierSettings, loaded: &Loaded) -> Couriers {
         settings.passphrases = self.context.ui.passphrase_prompt(&settings.gate);
-        self.context.couriers(settings, loaded)
+        let prompt = super::commands::trust::prompt(self.context, &settings);
+        self.context
+            .couriers(settings, loaded)
+            .with_host_key_prompt(prompt)
     }
 
     fn sources(

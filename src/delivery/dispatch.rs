@@ -60,6 +60,14 @@ impl Couriers {
         self
     }
 
+    pub(crate) fn with_host_key_prompt(
+        mut self,
+        prompt: Option<super::host_key_prompt::HostKeyPrompt>,
+    ) -> Self {
+        self.0.host_key_prompt = prompt.map(Arc::new);
+        self
+    }
+
     /// The machines that have fallen back to the system's `ssh` so far, one line per reason.
     #[must_use]
     pub fn fallback_notes(&self) -> Vec<String> {

@@ -14,6 +14,7 @@ mod early_sessions;
 mod error;
 pub(crate) mod exec;
 mod gate;
+pub(crate) mod host_key_prompt;
 pub(crate) mod inspect;
 pub(crate) mod invocation;
 mod link;

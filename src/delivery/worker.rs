@@ -16,11 +16,13 @@ use super::compression::FrameCache;
 use super::courier::{Progress, QueryMode, QueryRequest, SendRequest, Target};
 use super::early_builds::{EarlyAction, EarlyBuilds};
 use super::early_sessions::EarlySessions;
+use super::error::DeliveryError;
+use super::host_key_prompt::HostKeyPrompt;
 use super::inspect::{Inspection, ProbeDetails};
 use super::link::{Courier, Link};
 use super::local::Local;
 use super::manifests;
-use super::openssh::OpenSsh;
+use super::openssh::{OpenSsh, UNKNOWN_HOST};
 use super::pauses::Pauses;
 use super::pool::{Pool, Session};
 use super::protocol::prepared::{self, Exchange, Payload, PreparedSend};
@@ -81,6 +83,7 @@ pub(super) struct Worker {
     pub(super) pool: Arc<Pool>,
     handshakes: Arc<HandshakeLimiter>,
     pub times: SendTimes,
+    pub host_key_prompt: Option<Arc<HostKeyPrompt>>,
     pub sudo_passwords: Option<Arc<SudoPasswords>>,
     /// The machines on which a send verifies the files of unchanged services too. `None` means all.
     pub fully_verified: Option<Arc<BTreeSet<NodeName>>>,
@@ -111,6 +114,7 @@ impl Worker {
             handshakes: Arc::default(),
             times: SendTimes::default(),
             sudo_passwords: None,
+            host_key_prompt: None,
             fully_verified: None,
             frames: None,
         }
@@ -246,6 +250,15 @@ impl Worker {
             keep(link, &result, true);
             return Ok(result);
         }
+        let mut prompt = self
+            .host_key_prompt
+            .as_ref()
+            .filter(|_| !self.is_early_session);
+        let mut gets_trusted = || {
+            prompt
+                .take()
+                .is_some_and(|it| it.trusts(target, &self.settings))
+        };
         let mut attempt = 1;
         loop {
             let now = Instant::now();
@@ -267,11 +280,21 @@ impl Worker {
                             .map(|mut link| exchange(&mut link, on_progress)),
                     };
                     permit = link.permit.take();
+                    let is_unknown = |failure: Failure| {
+                        failure.step == FailedStep::HostKey && failure.cause.contains(UNKNOWN_HOST)
+                    };
+                    if self.host_key_prompt.is_some()
+                        && link.transport_failure().is_some_and(is_unknown)
+                        && gets_trusted()
+                    {
+                        continue;
+                    }
                     match link.connect_failure() {
                         Some(why) => (result, why),
                         None => return result.inspect(|result| keep(link, result, false)),
                     }
                 }
+                Err(DeliveryError::HostUnknown { .. }) if gets_trusted() => continue,
                 Err(error) if error.is_transient() => {
                     let why = error.to_string();
                     (Err(error.into()), why)

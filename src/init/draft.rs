@@ -7,6 +7,7 @@ use super::needs::database::Engine;
 use super::recipe::{Proposal, RecipeOutput};
 use crate::mesh::corrections::{self, list, string};
 use crate::mesh::extensions::application::is_scheduler;
+use crate::mesh::extensions::persist::suggests_uploads;
 use crate::types::MeshName;
 
 const MAX_INLINE_LIST: usize = 100;
@@ -94,6 +95,7 @@ pub(crate) struct Draft {
     env: Vec<(String, String)>,
     findings: Vec<RecipeOutput>,
     tasks: BTreeSet<String>,
+    comments: Vec<String>,
 }
 
 impl Draft {
@@ -101,7 +103,16 @@ impl Draft {
         self.findings.push(RecipeOutput::Fact(text.into()));
     }
 
+    /// A wrong assumption of this kind shows in the first push, so it is only a comment in the declaration.
     pub fn assume(&mut self, text: impl Into<String>) {
+        self.comments.push(format!(
+            "# Assumed: {}",
+            text.into().replace(char::is_control, " ")
+        ));
+    }
+
+    /// A wrong assumption of this kind costs data or exposes something, so it is printed.
+    pub fn assume_with_risk(&mut self, text: impl Into<String>) {
         self.findings.push(RecipeOutput::Assumption(text.into()));
     }
 
@@ -154,11 +165,12 @@ impl Draft {
     }
 
     pub fn finish(mut self, mesh: &MeshName, site: Site<'_>) -> Proposal {
-        self.assume(format!(
+        self.assume_with_risk(format!(
             "ops@{} is your contact for Let's Encrypt, whose terms a push accepts",
             site.domain
         ));
         let application = [
+            self.comments.clone(),
             vec!["[services.app]\nnode = \"box\"".to_owned()],
             self.consumes(mesh),
             self.installation(),
@@ -328,11 +340,13 @@ impl Draft {
         if self.starts_slowly {
             lines.push(r#"limits.check = "2m"  # the start is slow on a small machine"#.to_owned());
         }
-        let overlap = if self.is_exclusive || matches!(self.check, Check::Connection) {
-            ""
-        } else {
-            ", overlap = true"
-        };
+        let has_only_uploads = self.persist.iter().all(|path| suggests_uploads(path));
+        let overlap =
+            if self.is_exclusive || !has_only_uploads || matches!(self.check, Check::Connection) {
+                ""
+            } else {
+                ", overlap = true"
+            };
         lines.push(format!(
             r#"web = {{ domains = ["{domain}"], email = "ops@{domain}", pages = ["/"]{overlap} }}"#
         ));

@@ -136,8 +136,9 @@ impl Project {
             .collect()
     }
 
-    /// The matches of space-separated patterns, in the order of the patterns.
-    pub fn find(&self, patterns: &str) -> Vec<String> {
+    /// The matches of space-separated patterns, in the order of the patterns. Those that git ignores are no evidence of
+    /// production: they only give the sources of secrets, the names of variables, and warnings of leaks or lost files.
+    pub fn on_disk(&self, patterns: &str) -> Vec<String> {
         patterns
             .split_whitespace()
             .flat_map(|pattern| self.glob(pattern))
@@ -145,19 +146,31 @@ impl Project {
     }
 
     pub fn first(&self, patterns: &str) -> Option<String> {
-        self.find(patterns).into_iter().next()
+        self.delivered(patterns).into_iter().next()
     }
 
     /// The matches that a push delivers.
     pub fn delivered(&self, patterns: &str) -> Vec<String> {
-        self.find(patterns)
+        self.on_disk(patterns)
             .into_iter()
             .filter(|path| self.has(path))
             .collect()
     }
 
-    /// The text with Unix line ends. A missing file is empty. So is an unreadable one, which is recorded as a failure.
+    /// The text with Unix line ends. A missing file is empty. So is an unreadable or ignored one, which is recorded.
     pub fn read(&self, path: &str) -> String {
+        if self.is_file(path) && !join("", path).is_some_and(|path| self.has(&path)) {
+            let text = format!(
+                "git ignores {}, so it is neither read nor deployed",
+                self.path_from_top(path)
+            );
+            self.failures.borrow_mut().insert(text);
+            return String::new();
+        }
+        self.read_on_disk(path)
+    }
+
+    pub fn read_on_disk(&self, path: &str) -> String {
         let file = self.root.join(path);
         if !file.is_file() {
             return String::new();

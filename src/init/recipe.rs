@@ -91,7 +91,9 @@ pub(crate) fn propose(
     let is_allowed = |name| chosen.is_none_or(|chosen| chosen == name);
     let native = NATIVE
         .iter()
-        .find(|recipe| is_allowed(recipe.name) && (recipe.recognises)(&survey));
+        .filter(|recipe| is_allowed(recipe.name))
+        // Any project can be a static site, since the user can fill in its build.
+        .find(|recipe| chosen == Some("static") || (recipe.recognises)(&survey));
     let builds = image::candidates(&root, &survey.compose);
     let image = match builds.first() {
         _ if !is_allowed("dockerfile") => None,
@@ -106,6 +108,13 @@ pub(crate) fn propose(
         image::declare(&root, &survey, &builds, &mut draft);
     } else if let Some(recipe) = native {
         (recipe.declare)(&survey, site.domain, &mut draft);
+        if chosen.is_none()
+            && recipe.name == "python"
+            && survey.hosting.web.is_none()
+            && node::server(&survey).is_some()
+        {
+            draft.task("package.json starts a server too: if that is the application, delete mesh.toml and add `--recipe node`");
+        }
         image::report_unused_scripts(&root, &mut draft);
         match recipe.command {
             Some(command) => processes::declare(&survey, command, &mut draft),

@@ -137,7 +137,7 @@ impl Survey {
             .keys()
             .chain(self.requirements.libraries.keys());
         let mut libraries = BTreeSet::from_iter(known.chain(&self.gemfile.gems).cloned());
-        for file in self.project.find(OTHER_MANIFESTS) {
+        for file in self.project.delivered(OTHER_MANIFESTS) {
             let text = self.project.code(&file).to_lowercase();
             let direct = text.lines().filter(|line| !line.contains("// "));
             let drivers = direct.flat_map(|line| {

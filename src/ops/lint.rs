@@ -138,6 +138,7 @@ pub(crate) fn hazards(
         .chain(persist::directories_without_slash(directory, loaded))
         .chain(schedules::run(loaded))
         .chain(schedulers::run(loaded))
+        .chain(missing_file::placeholders(loaded))
         .chain(foreign_commands::release_processes(loaded))
         .collect()
 }

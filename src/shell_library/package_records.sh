@@ -1,4 +1,4 @@
-# shellcheck shell=sh disable=SC2015,SC2046,SC2086
+# shellcheck shell=sh disable=SC2015,SC2034,SC2046,SC2086
 # dpkg syncs its own files, but not those that packages' scripts write. So each installation has a record until it is
 # synced, and a record from an earlier boot means that those files may be empty.
 #

@@ -2,6 +2,7 @@
 
 mod compose;
 mod django;
+mod evidence;
 mod images;
 mod libraries;
 mod limits;
@@ -62,7 +63,13 @@ fn init(files: &[File], expected: &[&str]) -> Bench {
     for (path, content) in files {
         assert_eq!(bench.read(path), *content);
     }
-    bench.grid(&["check"]).exits(0);
+    // `check` may repeat the user's tasks, but must not doubt a choice of `init`.
+    for note in bench.grid(&["check"]).exits(0).stderr().lines() {
+        assert!(
+            note.contains("FILL-IN") || note.contains("is not set, and a push needs it"),
+            "{note}"
+        );
+    }
     bench
 }
 

@@ -553,6 +553,70 @@ fn openssh_courier_delivers_and_separates_ssh_from_remote_failures() {
 }
 
 #[test]
+fn push_at_a_terminal_offers_an_unknown_key_but_never_a_changed_one() {
+    require!("root", "sshd", "python3");
+    for courier in ["ssh", "openssh"] {
+        let sshd = Sshd::start();
+        let bench = crate::support::Bench::new(&format!(
+            "mesh.name = 'try'\n[nodes.atlas]\naddress = '127.0.0.1'\nport = {}\nuser = 'root'\ncourier = '{courier}'\n\
+             identity = {:?}\nroot = {:?}\n[services.db]\nnode = 'atlas'\n\
+             provides = {{ kind = 'custom', port = 1, template = 'list', load = ['true'], check = ['true'] }}\n\
+             [services.app]\nnode = 'atlas'\nconsumes = ['db']\nmigrate = ['true']\n",
+            sshd.port,
+            sshd.home().join(".ssh/id_ed25519"),
+            sshd.dir.path().join("machine"),
+        ));
+        bench.file("list", "");
+        let push = |answer: &str, variable: &str, flag: &str| {
+            let mut terminal = bench.around("python3");
+            terminal
+                .env(variable, "1")
+                .arg(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/terminal.py"))
+                .args([
+                    "[y/N]",
+                    answer,
+                    "--",
+                    env!("CARGO_BIN_EXE_grid"),
+                    "push",
+                    "--all",
+                    flag,
+                ]);
+            let seen = bench.seen(terminal.output().unwrap(), &[]);
+            (seen.code(), seen.all().matches("Trust this key?").count())
+        };
+        let piped = bench.grid(&["push", "--all"]).exits(4).all();
+        assert_eq!(piped.matches("not reached").count(), 1, "{piped}");
+        assert!(
+            !piped.contains("waits") && !piped.contains("rollout"),
+            "{piped}"
+        );
+        for (variable, flag) in [("CI", "-v"), ("OTHER", "--yes"), ("OTHER", "--json")] {
+            assert_eq!(push("y\n", variable, flag), (4, 0));
+        }
+        assert_eq!(push("n\n", "OTHER", "-v"), (4, 1));
+        assert!(!bench.path("known_hosts").exists());
+        assert_eq!(push("y\n", "OTHER", "-v"), (0, 1));
+        assert_eq!(push("y\n", "OTHER", "-v"), (0, 0));
+        for kind in ["ed25519", "ecdsa"] {
+            bench
+                .around("ssh-keygen")
+                .args(["-qN", "", "-t", kind, "-f", kind])
+                .status()
+                .unwrap();
+            bench.file(
+                "known_hosts",
+                &format!(
+                    "[127.0.0.1]:{} {}",
+                    sshd.port,
+                    bench.read(&format!("{kind}.pub"))
+                ),
+            );
+            assert_eq!(push("y\n", "OTHER", "-v"), (4, 0), "{courier} {kind}");
+        }
+    }
+}
+
+#[test]
 fn trust_records_only_key_with_given_fingerprint() {
     require!("root", "sshd");
     let sshd = Sshd::start();

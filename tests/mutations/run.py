@@ -25,7 +25,7 @@ pub fn mutant(number: u32) -> bool {
 def sources():
     """The package with every clause behind its number: text by path."""
     texts = {}
-    for name in ("src", "tests", "Cargo.toml", "Cargo.lock", "man", "completions", "schemas", "examples", "benches", "fuzz/checks"):
+    for name in ("src", "tests", "Cargo.toml", "Cargo.lock", "man", "completions", "schemas", "examples", "benches", "packaging", "fuzz/checks"):
         source = ROOT / name
         for file in [source] if source.is_file() else source.rglob("*"):
             if file.is_file(): texts[file.relative_to(ROOT)] = file.read_bytes()

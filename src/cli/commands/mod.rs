@@ -35,7 +35,7 @@ mod site;
 mod status;
 mod store;
 mod trial;
-mod trust;
+pub(in crate::cli) mod trust;
 mod unlock;
 
 use clap::Subcommand;

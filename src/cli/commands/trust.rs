@@ -10,11 +10,16 @@ use clap::Args;
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandError, Exit};
 use crate::cli::output::phrases;
+use crate::cli::ui::Line;
 use crate::cli::view::{ChangeView, Changed};
+use crate::delivery::host_key_prompt::HostKeyPrompt;
 use crate::delivery::{CourierSettings, HostKey, Target, fingerprint_command, host_keys};
 use crate::mesh::{CourierKind, SelectError};
 use crate::ops::known_hosts;
 use crate::types::NodeName;
+
+/// The push holds the store's lock meanwhile.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Arguments of `grid trust`.
 #[derive(Debug, Args)]
@@ -93,6 +98,40 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
         comes: std::collections::BTreeMap::new(),
     };
     super::change::finish(context, view)
+}
+
+/// The question of a push about an unknown host. `None` unless an operator is there to compare the fingerprint.
+pub(in crate::cli) fn prompt(
+    context: &Context,
+    settings: &CourierSettings,
+) -> Option<HostKeyPrompt> {
+    let ui = &context.ui;
+    if !ui.interactive || ui.json || context.yes || std::env::var_os("CI").is_some() {
+        return None;
+    }
+    let (ask, print) = (
+        ui.prompt_within(ANSWER_TIMEOUT, settings.gate.clone()),
+        ui.stderr_printer(),
+    );
+    let path = settings.declaration_dir.join("known_hosts");
+    Some(HostKeyPrompt::new(Box::new(move |node, key| {
+        let HostKey {
+            name,
+            kind,
+            fingerprint,
+            ..
+        } = key;
+        print(&Line::of(format!(
+            "{node} ({name}) is a new host, with the {kind} key {fingerprint}"
+        )));
+        print(&Line::of(format!(
+            "{} prints the fingerprint on its console",
+            fingerprint_command(Some(kind))
+        )));
+        let report =
+            |error: &io::Error| print(&Line::of(format!("failed to write {path}: {error}")));
+        ask("Trust this key?") && known_hosts::trust(&path, key).inspect_err(report).is_ok()
+    })))
 }
 
 /// A hint for finding the fingerprint, naming the machine if it is known.

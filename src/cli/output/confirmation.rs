@@ -9,7 +9,7 @@ use rustix::termios::{QueueSelector, tcflush};
 
 use crate::delivery::Gate;
 
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(1800);
+pub(super) const ANSWER_TIMEOUT: Duration = Duration::from_secs(1800);
 const GATE_INTERVAL: Timespec = Timespec {
     tv_sec: 0,
     tv_nsec: 100_000_000,
@@ -20,12 +20,12 @@ pub(super) fn is_yes(answer: &str) -> bool {
 }
 
 /// The timeout and a closed `gate` count as a no.
-pub(super) fn ask(prompt: &str, gate: &Gate) -> io::Result<bool> {
+pub(super) fn ask(prompt: &str, timeout: Duration, gate: &Gate) -> io::Result<bool> {
     let (input, start) = (io::stdin(), Instant::now());
     // A key that was pressed during a long build is no answer.
     tcflush(&input, QueueSelector::IFlush)?;
     write!(io::stderr(), "{prompt} ")?;
-    while !gate.is_shut() && start.elapsed() < ANSWER_TIMEOUT {
+    while !gate.is_shut() && start.elapsed() < timeout {
         match poll(
             &mut [PollFd::new(&input, PollFlags::IN)],
             Some(&GATE_INTERVAL),

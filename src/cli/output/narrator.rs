@@ -50,6 +50,8 @@ pub(crate) struct Narrator<'a> {
 struct ActiveSend {
     summons: SendReason,
     why: String,
+    /// The length of `why` without its waits, which a failure makes irrelevant.
+    reasons_length: usize,
     first: bool,
     /// Command output seen during the current step.
     seen: BTreeSet<String>,
@@ -175,6 +177,7 @@ impl<'a> Narrator<'a> {
                     is_slow: false,
                     summons: *summons,
                     why: why.join("; "),
+                    reasons_length: why.first().map_or(0, String::len),
                     first: reasons.contains(&Reason::NeverSent) || reasons.contains(&Reason::Moved),
                     seen: BTreeSet::new(),
                 };
@@ -203,6 +206,7 @@ impl<'a> Narrator<'a> {
                 applied,
             } => {
                 self.bars.end(node);
+                self.ui.recent_failures.clear();
                 let outcome = self.sent((self.send_time)(node), applied);
                 self.print_outcome(node, (*round, None), TextStyle::Plain, &outcome);
                 self.details(&applied.mended);
@@ -283,6 +287,12 @@ impl<'a> Narrator<'a> {
     fn failed(&mut self, node: &NodeName, round: usize, problem: &Problem) {
         self.bars.end(node);
         let outcome = phrases::problem(problem);
+        self.ui
+            .recent_failures
+            .push((node.clone(), outcome.clone()));
+        if let Some(active) = self.active.get_mut(node) {
+            active.why.truncate(active.reasons_length);
+        }
         let was_queried = self.querying.remove(node);
         let contact = !was_queried && !matches!(problem, Problem::Uncomposable(_));
         let label = contact.then_some(match phrases::failure_of(problem) {

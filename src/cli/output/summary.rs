@@ -55,8 +55,27 @@ pub(crate) fn print(
     let mut warnings = BTreeSet::from_iter(ui.findings());
     warnings.retain(|finding| finding.severity != Severity::Note && !dry_run);
     lines.splice(..0, warnings.iter().map(Line::finding));
-    lines.extend(node_lines(mesh, report));
-    lines.extend(super::rollouts::lines(&report.rollouts));
+    lines.extend(node_lines(
+        mesh,
+        report,
+        &std::mem::take(&mut ui.recent_failures),
+    ));
+    let mut rollouts = report.rollouts.clone();
+    for status in rollouts
+        .values_mut()
+        .filter(|status| status.halted.is_none())
+    {
+        if status.updated.is_empty()
+            && status
+                .remaining
+                .iter()
+                .all(|node| report.failed.contains_key(node))
+        {
+            status.remaining.clear();
+        }
+    }
+    lines.extend(super::rollouts::lines(&rollouts));
+    lines.extend(result.addresses.iter().filter(|_| !dry_run).map(Line::of));
     if ui.json {
         lines.iter().for_each(|line| ui.note(line));
         if report.failed.values().any(has_output) {
@@ -233,11 +252,15 @@ fn kept_back(report: &Report) -> &'static str {
 }
 
 /// A line for every machine that is not current.
-fn node_lines(mesh: &Mesh, report: &Report) -> Vec<Line> {
+fn node_lines(mesh: &Mesh, report: &Report, printed: &[(NodeName, String)]) -> Vec<Line> {
     let mut lines: Vec<(&str, TextStyle, &NodeName, String)> = Vec::new();
     let mut line = |label, look, node, text| lines.push((label, look, node, text));
     for (node, problem) in &report.failed {
-        line("failed", TextStyle::Bad, node, phrases::problem(problem));
+        let mut text = phrases::problem(problem);
+        if printed.contains(&(node.clone(), text.clone())) {
+            text = "see above".to_owned();
+        }
+        line("failed", TextStyle::Bad, node, text);
     }
     for node in rolled_back_before(report) {
         let text = "an earlier push rolled this release back, and it has not changed since";
@@ -245,8 +268,20 @@ fn node_lines(mesh: &Mesh, report: &Report) -> Vec<Line> {
     }
     for (node, waiting) in &report.waiting {
         for (service, waiting) in waiting {
-            let text =
-                phrases::wait_blocked(mesh, service, &waiting.wait, &blocked(report, waiting));
+            let blocked = blocked(report, waiting);
+            let has_failed = |node| report.failed.contains_key(node);
+            let follows_failure = |blocker: &Blocker| match blocker {
+                Blocker::Failed(other) | Blocker::Waits(other) => report.failed.contains_key(other),
+                _ => false,
+            };
+            // A machine that has not failed itself is named only by its waits.
+            if has_failed(node)
+                && !blocked.is_empty()
+                && blocked.values().flatten().all(follows_failure)
+            {
+                continue;
+            }
+            let text = phrases::wait_blocked(mesh, service, &waiting.wait, &blocked);
             line("waits", TextStyle::Warn, node, text);
         }
     }

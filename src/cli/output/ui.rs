@@ -110,6 +110,8 @@ pub struct Ui {
     pub quiet: bool,
     /// Whether prompts are possible: stdin and stderr are both terminals.
     pub interactive: bool,
+    /// The failures that were printed since the last successful send, which a summary need not repeat.
+    pub(super) recent_failures: Vec<(crate::types::NodeName, String)>,
     /// The environment that suggested commands must name.
     pub(in crate::cli) environment: Option<crate::types::EnvironmentName>,
 }
@@ -141,6 +143,7 @@ impl Ui {
             quiet: false,
             is_asking: Arc::default(),
             environment: None,
+            recent_failures: Vec::new(),
             interactive: io::stdin().is_terminal() && io::stderr().is_terminal(),
         }
     }
@@ -388,12 +391,20 @@ impl Ui {
 
     /// Returns a callback that asks a yes/no question between progress bars, until `gate` closes.
     pub(in crate::cli) fn confirmation_prompt(&self, gate: Gate) -> impl Fn(&str) -> bool + use<> {
+        self.prompt_within(confirmation::ANSWER_TIMEOUT, gate)
+    }
+
+    pub(in crate::cli) fn prompt_within(
+        &self,
+        timeout: std::time::Duration,
+        gate: Gate,
+    ) -> impl Fn(&str) -> bool + use<> {
         let bars = Arc::clone(&self.bars);
         move |question| {
             let text = Line::of(question)
                 .plain(" [y/N]")
                 .styled(width_of(&io::stderr()));
-            with_bars_suspended(&bars, || confirmation::ask(text.trim_end(), &gate))
+            with_bars_suspended(&bars, || confirmation::ask(text.trim_end(), timeout, &gate))
                 .unwrap_or(false)
         }
     }

@@ -29,7 +29,7 @@ is_running() { ! has "inactive failed" "$(property "$unit" ActiveState)"; }
 # $stop_seconds bounds a unit without a limit of its own.
 is_overdue() {
 	read_stop_time "$unit"
-	[ "$stop_time" -lt $stop_seconds ] || stop_seconds=$stop_time
+	[ "$stop_time" -lt "$stop_seconds" ] || stop_seconds=$stop_time
 	[ "$(date +%s)" -ge $((requested + stop_seconds)) ]
 }
 report_kill() {

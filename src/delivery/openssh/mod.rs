@@ -132,6 +132,9 @@ impl OpenSsh {
     }
 }
 
+/// From the message for a host without any known key. A changed key has another.
+pub(super) const UNKNOWN_HOST: &str = "host key is known for";
+
 impl Courier for OpenSsh {
     fn start(
         &self,
@@ -235,7 +238,7 @@ impl Link for OpenSshLink {
                     hint = Some("load the key with `ssh-add` first");
                 }
             }
-            (FailedStep::HostKey, _) if log.contains("host key is known for") => {
+            (FailedStep::HostKey, _) if log.contains(UNKNOWN_HOST) => {
                 hint = Some(
                     "read the host key's fingerprint on the machine's console, then run `grid trust NODE SHA256:…`",
                 );

@@ -22,13 +22,33 @@ run_setup() {
 	local earlier path status=0
 	list_listener_units
 	earlier=$entries has_set_up=1
+	hold_back_nginx "${1%/commands/*}"
 	run_slow_step setup "$1" "$2" || status=1
 	list_listener_units
 	for path in $entries; do
 		has_line "$earlier" "$path" && continue
 		make_private "$root/setup" && make_private "$root/setup/.units" && true >"$root/setup/.units/${path##*/}"
 	done
+	retire_nginx
 	return $status
+}
+
+# The package starts its unit on port 80, although a static site runs an nginx of its own. $1 is the release's directory.
+nginx_condition=/etc/systemd/system/nginx.service.d/grid-installation.conf
+hold_back_nginx() {
+	[ ! -f /lib/systemd/system/nginx.service ] && grep -rqs "sbin/nginx " "$1/installs/$svc$unit_directory" &&
+		! is_unit_used_in nginx.service "$1" || return 0
+	mkdir -p "${nginx_condition%/*}" && write_durably $nginx_condition "[Unit]${nl}ConditionPathExists=!/"
+}
+retire_nginx() {
+	# An interrupted installation may still start the unit when it is resumed.
+	[ -f $nginx_condition ] && ! dpkg --audit | grep -q "^ nginx" || return 0
+	if [ -f /lib/systemd/system/nginx.service ]; then
+		control_unit disable nginx.service && make_private "$root/setup" && make_private "$root/setup/.units" &&
+			say disabled >"$root/setup/.units/nginx.service" || return 0
+	fi
+	rm $nginx_condition && control_unit daemon-reload
+	rmdir "${nginx_condition%/*}"
 }
 
 # Whether a service of release directory $2 lists the unit $1 in `units`, has files for it, or controls it in `apply`.

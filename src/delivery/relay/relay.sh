@@ -69,6 +69,7 @@ serve() {
 }
 # Connects each lane's descriptor to a server of its own, and then passes the requests on.
 # A shell has only ten descriptors, so number 9 leads to the next group.
+# shellcheck disable=SC2030 # each group has its own subshell
 dispatch() {
 	case ${1-} in
 	"") while read -r lane line; do forward; done ;;
@@ -76,6 +77,7 @@ dispatch() {
 	*) dispatch 9>&1 | { group=${1%?} && dispatch "$@"; } ;;
 	esac
 }
+# shellcheck disable=SC2031
 forward() {
 	case $lane in
 	"$group"?) printf '%s\n' "$line" >&"${lane#"$group"}" ;;

@@ -52,6 +52,21 @@ pub fn host_keys(
     settings: &CourierSettings,
     wanted: &str,
 ) -> Result<Vec<HostKey>, Failure> {
+    scan(target, settings, &|key| key.fingerprint == wanted)
+}
+
+pub(in crate::delivery) fn preferred_host_key(
+    target: &Target,
+    settings: &CourierSettings,
+) -> Option<HostKey> {
+    scan(target, settings, &|_| true).ok()?.pop()
+}
+
+fn scan(
+    target: &Target,
+    settings: &CourierSettings,
+    wanted: &dyn Fn(&HostKey) -> bool,
+) -> Result<Vec<HostKey>, Failure> {
     match scan_with_libssh2(target, settings, wanted) {
         Err(error) if error.missing_feature().is_some() => scan_with_ssh(target, settings, wanted),
         result => Ok(result?),
@@ -61,7 +76,7 @@ pub fn host_keys(
 fn scan_with_ssh(
     target: &Target,
     settings: &CourierSettings,
-    wanted: &str,
+    wanted: &dyn Fn(&HostKey) -> bool,
 ) -> Result<Vec<HostKey>, Failure> {
     let ssh = OpenSsh {
         settings: settings.clone(),
@@ -72,7 +87,7 @@ fn scan_with_ssh(
             Ok(line) => seen.extend(parse_line(&line)),
             Err(failure) => refused = refused.or(Some(failure)),
         }
-        if seen.iter().any(|key| key.fingerprint == wanted) {
+        if seen.iter().any(wanted) {
             break;
         }
     }
@@ -96,7 +111,7 @@ fn parse_line(line: &str) -> Option<HostKey> {
 fn scan_with_libssh2(
     target: &Target,
     settings: &CourierSettings,
-    wanted: &str,
+    wanted: &dyn Fn(&HostKey) -> bool,
 ) -> Result<Vec<HostKey>, DeliveryError> {
     let config = ConfigFiles::read(settings.home.as_deref())?;
     let route = config::route(target, &config, settings)?;
@@ -126,7 +141,7 @@ fn scan_with_libssh2(
             fingerprint: fingerprint(key),
             key: STANDARD.encode(key),
         };
-        let is_wanted = key.fingerprint == wanted;
+        let is_wanted = wanted(&key);
         if !seen.contains(&key) {
             seen.push(key);
         }

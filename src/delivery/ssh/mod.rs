@@ -35,6 +35,7 @@ use self::connection::{Connection, SessionError, Socket};
 pub(super) use self::fallback::Fallback;
 pub(super) use self::handshakes::{FirstHop, HandshakeLimiter, Permit};
 use self::host_key::KnownHosts;
+pub(super) use self::keyscan::preferred_host_key;
 pub use self::keyscan::{HostKey, host_keys};
 pub use self::match_blocks::match_blocks;
 use self::passphrase::Passphrases;

@@ -132,7 +132,7 @@ impl Settings {
 fn named_modules(project: &Project) -> Vec<String> {
     let mut paths = Vec::new();
     for file in project
-        .find("*/wsgi.py wsgi.py */asgi.py manage.py")
+        .delivered("*/wsgi.py wsgi.py */asgi.py manage.py")
         .iter()
         .filter(|file| !is_auxiliary(file))
     {

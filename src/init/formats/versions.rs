@@ -52,7 +52,7 @@ pub(crate) fn pins(project: &Project, tool: &str) -> Vec<Pin> {
             .map(str::to_owned);
         Some(Pin { file, version })
     };
-    let files = project.find(&format!(
+    let files = project.delivered(&format!(
         "{own_files} .tool-versions mise.toml .mise.toml Pipfile"
     ));
     files.into_iter().filter_map(pin).collect()

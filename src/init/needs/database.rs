@@ -86,7 +86,7 @@ pub(crate) fn declare(survey: &Survey, draft: &mut Draft) {
             declare_server(Engine::Postgresql, survey, draft);
         }
         None if survey.has_role(Role::DatabaseFile) || !sqlite_literals(survey).is_empty() => declare_sqlite(survey, draft),
-        None => draft.assume("the application needs no database, since no file names a driver or an address"),
+        None => draft.assume_with_risk("the application needs no database, since no file names a driver or an address"),
     }
 }
 
@@ -159,13 +159,13 @@ fn engines<'a>(names: impl Iterator<Item = &'a str>) -> BTreeSet<Engine> {
 /// Passes the binding under the project's own names.
 pub(crate) fn declare_server(engine: Engine, survey: &Survey, draft: &mut Draft) {
     draft.database = Some(engine);
-    draft.assume(format!(
+    draft.assume_with_risk(format!(
         "production uses a new {} database, without your local data",
         engine.name()
     ));
     let urls = Vec::from_iter(survey.with_role(URL).map(|(name, _)| name));
     if urls.len() > 1 {
-        draft.assume(format!("{} name the same database", listed(urls)));
+        draft.assume_with_risk(format!("{} name the same database", listed(urls)));
     }
     for (name, variable) in &survey.variables {
         let is_for_other_engine = Engine::of(name).is_some_and(|named| named != engine);

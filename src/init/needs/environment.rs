@@ -57,7 +57,7 @@ pub(crate) fn declare(survey: &Survey, domain: &str, draft: &mut Draft) {
             }
             Source::Unset => {
                 draft.optional_variables.push(name.clone());
-                if doubt.is_none() && may_be_needed(name, variable) {
+                if doubt.is_none() && (variable.is_required || may_be_needed(name, variable)) {
                     open.push(name);
                 }
             }
@@ -180,7 +180,7 @@ fn report_constant_keys(survey: &Survey, draft: &mut Draft) {
 
 /// The recipes exclude only the usual names. The application may read any other file itself.
 fn report_environment_files(survey: &Survey, draft: &mut Draft) {
-    let mut files = survey.project.find("?*.env");
+    let mut files = survey.project.on_disk("?*.env");
     files.retain(|file| !file.starts_with('.') && !file.has_match("example|sample|template"));
     if !files.is_empty() {
         draft.task(format!(
@@ -238,7 +238,7 @@ fn source(name: &str, variable: &Variable, survey: &Survey, domain: &str) -> Sou
         Role::Other if is_confidential(name) => confidential_source(variable),
         Role::Other => plain_source(name, variable, survey),
         // These belong to a server that is not declared.
-        _ if variable.is_required && variable.image.is_none() => Source::Owner,
+        _ if variable.is_demanded && variable.image.is_none() => Source::Owner,
         _ => Source::Unset,
     }
 }
@@ -261,7 +261,7 @@ fn mode_source(name: &str, variable: &Variable, survey: &Survey) -> Source {
         .or(in_code.first().copied())
     {
         Some(value) => Source::Text(value.to_owned()),
-        None if variable.is_required => Source::Owner,
+        None if variable.is_demanded => Source::Owner,
         None => Source::Unset,
     }
 }
@@ -269,7 +269,7 @@ fn mode_source(name: &str, variable: &Variable, survey: &Survey) -> Source {
 /// A key that is in the code or the image is public, so it must be replaced.
 fn confidential_source(variable: &Variable) -> Source {
     let is_key = |value: &str| !value.has_match("(?i)^(?:true|false|none|0|1)$");
-    match variable.is_required
+    match variable.is_demanded
         || variable
             .built_in()
             .or(variable.deployed())
@@ -315,7 +315,7 @@ fn plain_source(name: &str, variable: &Variable, survey: &Survey) -> Source {
         .filter(|_| lacks_value)
     {
         Source::Example(value.clone())
-    } else if variable.is_required {
+    } else if variable.is_demanded {
         Source::Owner
     } else {
         Source::Unset

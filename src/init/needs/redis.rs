@@ -57,7 +57,7 @@ pub(crate) fn declare(survey: &Survey, draft: &mut Draft) {
         .find(|library| survey.uses(library));
     draft.redis = Some(client.map_or(("prefix", ""), |client| ("client", client)));
     draft.has_job_queue = JOB_LIBRARIES.iter().any(|library| survey.uses(library));
-    draft.assume(
+    draft.assume_with_risk(
         "no other project uses the machine's Redis, since they would share keys and queues",
     );
     if !survey.has_role(Role::Redis("uri")) && !survey.has_role(Role::Redis("username")) {

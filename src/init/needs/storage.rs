@@ -66,7 +66,7 @@ pub(crate) fn declare(survey: &Survey, draft: &mut Draft) {
     }
     let usual = survey
         .project
-        .find("uploads storage public/uploads static/uploads");
+        .on_disk("uploads storage public/uploads static/uploads");
     for path in usual.iter().filter(|path| can_keep(path, survey)) {
         keep(path, survey, draft);
     }
@@ -146,10 +146,11 @@ fn summarize(survey: &Survey, draft: &mut Draft) {
         .chain(stack.skipped.iter().map(|(service, _)| service));
     let has_mounts = services.any(|service| !service.mounts.is_empty());
     match paths.is_empty() {
-        true if has_mounts => draft
-            .assume("Compose's mounts have no data of the application, so no directory is kept"),
-        true => draft.assume("the application stores no files, so no directory is kept"),
-        false => draft.assume(format!(
+        true if has_mounts => draft.assume_with_risk(
+            "Compose's mounts have no data of the application, so no directory is kept",
+        ),
+        true => draft.assume_with_risk("the application stores no files, so no directory is kept"),
+        false => draft.assume_with_risk(format!(
             "the application stores files only in {}",
             listed(&paths)
         )),

@@ -171,9 +171,11 @@ fn install(settings: &Settings, survey: &Survey, draft: &mut Draft) {
 }
 
 fn keep_files(settings: &Settings, survey: &Survey, draft: &mut Draft) {
-    draft.assume("uploads are public at MEDIA_URL, unless the settings have only MEDIA_ROOT");
+    draft.assume_with_risk(
+        "uploads are public at MEDIA_URL, unless the settings have only MEDIA_ROOT",
+    );
     match settings.directory("MEDIA_ROOT") {
- Some(own) if own != "media" => draft.assume(format!("uploads can go to media/ instead of {own}/, as grid_settings.py sets")),
+ Some(own) if own != "media" => draft.assume_with_risk(format!("uploads can go to media/ instead of {own}/, as grid_settings.py sets")),
  None if settings.value("MEDIA_ROOT").is_some() => draft.task("MEDIA_ROOT cannot be evaluated: confirm that uploads can go to media/, as grid_settings.py sets"),
  _ => {}
 }

@@ -2,6 +2,7 @@
 
 pub(super) mod django;
 pub(super) mod example;
+mod generators;
 pub(super) mod image;
 pub(super) mod node;
 pub(super) mod python;

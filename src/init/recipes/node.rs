@@ -21,7 +21,10 @@ const MIGRATION_SCRIPTS: [&str; 7] = [
     "migration:run",
 ];
 const MANAGER_CALL: &str = r"\b(pnpm|yarn)[ :]";
-const DEVELOPMENT_SERVER: &str = r"react-scripts start|n[gx] serve|nodemon|dev-server|^vite|^astro preview|^\w+ dev(?:elop)?(?: |$)";
+const DEVELOPMENT_SERVER: &str = r"react-scripts start|n[gx] serve|nodemon|dev-server|^vite|^astro preview|^\w+ dev(?:elop)?(?: |$)|\b(?:docusaurus|gatsby|hugo) (?:start|serve)|eleventy.* --(?:serve|watch)";
+/// Tools that both build an application and run it in production, or that only run other commands.
+const SERVER_TOOLS: &str = r"(?x) ^(?:node|bun|deno|tsx|ts-node|babel-node|next|nuxt|nuxi|nest|blitz|strapi|keystone|medusa|vinxi
+    |directus|npm|pnpm|yarn|turbo|nx|lerna|concurrently|npm-run-all|run-[sp]|dotenvx?|env-cmd|sh|bash|make)$";
 /// Without a flag, this command refuses to lose data.
 const PRISMA_PUSH: &str = "npx prisma db push";
 /// Frameworks whose build is a server, with its command.
@@ -43,26 +46,58 @@ pub(crate) fn recognises(survey: &Survey) -> bool {
 }
 
 /// The command line of the server for production.
-pub(super) fn server(survey: &Survey) -> Option<String> {
+pub(crate) fn server(survey: &Survey) -> Option<String> {
     let package = &survey.package;
     let script = START_SCRIPTS.iter().find_map(|name| {
         let line = package.scripts.get(*name)?;
         match line.capture(r"^nodemon ([\w./-]+\.[cm]?js)$") {
             Some(file) => Some(format!("node {file}")),
-            None => (!line.has_match(DEVELOPMENT_SERVER)).then(|| format!("npm run {name}")),
+            None => is_for_production(line, survey).then(|| format!("npm run {name}")),
         }
     });
     let built = BUILT_SERVERS
         .iter()
         .find(|(library, _)| package.version(library).is_some())
-        .map(|(_, line)| *line);
+        .map(|(_, line)| *line)
+        .filter(|_| !super::generators::is_prerendered(survey));
     let implied = built.or(survey.project.has("server.js").then_some("node server.js"));
     survey
         .hosting
         .web
         .clone()
+        .filter(|line| resolve(line, survey) == line || is_for_production(line, survey))
         .or(script)
         .or(implied.map(str::to_owned))
+}
+
+/// Follows the scripts that only call another one.
+fn resolve<'a>(mut line: &'a str, survey: &'a Survey) -> &'a str {
+    for _ in 0..8 {
+        let name = line.capture(r"\A(?:npm|pnpm|yarn) (?:run )?([\w:-]+)(?: --[^&;|]*)?\z");
+        line = name
+            .and_then(|name| survey.package.scripts.get(name))
+            .map_or(line, String::as_str);
+    }
+    line
+}
+
+fn is_for_production(line: &str, survey: &Survey) -> bool {
+    let line = resolve(line, survey);
+    let is_exported = line.contains("next start") && super::generators::is_prerendered(survey);
+    !line.has_match(DEVELOPMENT_SERVER) && !is_exported && build_tool_in(line, survey).is_none()
+}
+
+/// The unknown tool with which `line` ends, if the build calls it too. Its server is usually a preview of the build.
+pub(super) fn build_tool_in<'a>(line: &'a str, survey: &'a Survey) -> Option<&'a str> {
+    const TOOL: &str = r"(?:^|[&;|]) *(?:(?:\w+=\S*|npx|cross-env|env|-\S+) +)*([\w@./-]+)";
+    let tool = resolve(line, survey).captures(TOOL).pop()?;
+    (!tool.has_match(SERVER_TOOLS)
+        && survey
+            .package
+            .expand("npm run build")
+            .captures(TOOL)
+            .contains(&tool))
+    .then_some(tool)
 }
 
 pub(crate) fn declare(survey: &Survey, draft: &mut Draft) {

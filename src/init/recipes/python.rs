@@ -107,7 +107,7 @@ fn missing_driver(survey: &Survey, draft: &mut Draft) -> Option<&'static str> {
     let engine = draft.database?;
     let files = survey
         .project
-        .find("*requirements*.txt requirements/*.txt pyproject.toml Pipfile");
+        .delivered("*requirements*.txt requirements/*.txt pyproject.toml Pipfile");
     let text = Vec::from_iter(files.iter().map(|file| survey.project.code(file)))
         .join("\n")
         .to_lowercase();

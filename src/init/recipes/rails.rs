@@ -102,14 +102,17 @@ pub(super) fn configure(survey: &Survey, draft: &mut Draft) {
     draft.set("RAILS_LOG_TO_STDOUT", "true");
     draft.set("RAILS_SERVE_STATIC_FILES", "true");
     draft.set_secret("SECRET_KEY_BASE", "key", Secret::Generated);
-    if let Some(file) = project.first("config/credentials/production.key config/master.key") {
+    if let Some(file) = project
+        .on_disk("config/credentials/production.key config/master.key")
+        .first()
+    {
         draft.found(format!(
             "the key of its credentials in {file}, which each push reads"
         ));
         draft.set_secret(
             "RAILS_MASTER_KEY",
             "master-key",
-            Secret::File(project.path_from_top(&file)),
+            Secret::File(project.path_from_top(file)),
         );
     } else if project.has("config/credentials.yml.enc") {
         draft.task(
@@ -159,9 +162,16 @@ fn declare_database(survey: &Survey, draft: &mut Draft) {
     let named = adapter
         .and_then(Engine::of)
         .filter(|engine| drivers.is_empty() || drivers.contains(engine));
-    let Some(engine) = named.or(drivers.into_iter().min()) else {
-        return draft.assume("the application needs no database, since it has no adapter");
+    let Some(engine) = named.or(drivers.iter().copied().min()) else {
+        return draft
+            .assume_with_risk("the application needs no database, since it has no adapter");
     };
+    if named.is_none() && drivers.iter().any(|other| *other != engine) {
+        draft.task(format!(
+            "the Gemfile has drivers for several databases: confirm that production uses {}",
+            engine.name()
+        ));
+    }
     let others = production.captures("^  (cache|queue|cable):");
     for name in &others {
         let variable = format!("{}_DATABASE_URL", name.to_uppercase());

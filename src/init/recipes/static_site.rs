@@ -2,76 +2,43 @@
 
 use std::collections::BTreeSet;
 
+use super::generators::{self, Generator, HUGO};
 use super::node;
 use crate::init::draft::{Check, Command, Draft};
 use crate::init::needs::listed;
 use crate::init::pattern::Search as _;
 use crate::init::project::join;
+use crate::init::recipe::PLACEHOLDER;
 use crate::init::survey::Survey;
 
 const CONFIGURATION: &str = "grid_nginx.conf";
 /// nginx reads no variables. Each instance has a /tmp of its own.
-const SERVER: &str = "sed s/@PORT@/$PORT/ grid_nginx.conf >/tmp/nginx.conf && exec /usr/sbin/nginx -e stderr -p . -c /tmp/nginx.conf";
+const SERVER: &str =
+    "grid_nginx.conf >/tmp/nginx.conf && exec /usr/sbin/nginx -e stderr -p . -c /tmp/nginx.conf";
 /// With one of these, index.html is a template, and publishing the directory would disclose code.
 const PROGRAM_FILES: &str = "*.py *.rb *.go *.csproj Gemfile Cargo.toml go.mod mix.exs pom.xml requirements.txt pyproject.toml _config.yml";
 
-struct Generator {
-    library: &'static str,
-    configuration: &'static str,
-    output: &'static str,
-    /// The directory for files with a hash in their name, and the setting that moves it.
-    assets: (&'static str, &'static str),
-}
-
-static GENERATORS: [Generator; 3] = [
-    Generator {
-        library: "astro",
-        configuration: "astro.config.*",
-        output: "dist",
-        assets: ("_astro", "assets"),
-    },
-    Generator {
-        library: "react-scripts",
-        configuration: "",
-        output: "build",
-        assets: ("static", ""),
-    },
-    Generator {
-        library: "vite",
-        configuration: "vite.config.*",
-        output: "dist",
-        assets: ("assets", "assetsDir"),
-    },
-];
+/// Stands for the variable `SITE_DIRECTORY` in the configuration.
+const DECLARED_ROOT: &str = "@SITE_DIRECTORY@";
 
 #[derive(Default)]
 struct Layout {
     root: String,
     /// Below the root. Every file in it has a hash in its name.
     immutable: Option<String>,
-    is_single_page: bool,
+    /// The page for unknown paths, in a single-page application.
+    fallback: Option<String>,
 }
 
 pub(crate) fn recognises(survey: &Survey) -> bool {
     node::server(survey).is_none()
-        && (generator(survey).is_some() || finished_directory(survey).is_some())
+        && (!generators::find(survey).is_empty()
+            || finished_directory(survey).is_some()
+            || unknown_tool(survey).is_some())
 }
 
-fn generator(survey: &Survey) -> Option<&'static Generator> {
-    let (package, project) = (&survey.package, &survey.project);
-    let generator = GENERATORS
-        .iter()
-        .find(|it| package.version(it.library).is_some())?;
-    // Without a page, Vite builds a library or the scripts of another server.
-    let has_page =
-        generator.library != "vite" || !project.delivered("index.html */index.html").is_empty();
-    let has_server = project
-        .first("composer.json go.mod mix.exs manage.py")
-        .is_some()
-        || Options::read(generator, survey)
-            .code
-            .has_match(r#"\boutput:\s*['"](?:server|hybrid)"#);
-    (package.scripts.contains_key("build") && has_page && !has_server).then_some(generator)
+fn unknown_tool(survey: &Survey) -> Option<&str> {
+    node::build_tool_in("npm start", survey).filter(|_| node::recognises(survey))
 }
 
 /// The directory of a site that needs no build.
@@ -87,16 +54,32 @@ fn finished_directory(survey: &Survey) -> Option<&'static str> {
 }
 
 pub(crate) fn declare(survey: &Survey, domain: &str, draft: &mut Draft) {
-    let layout = match generator(survey) {
-        Some(generator) => build(generator, survey, domain, draft),
-        None => deliver(survey, draft),
+    let found = generators::find(survey);
+    let layout = match (found.first(), finished_directory(survey)) {
+        (Some(generator), _) => build(generator, survey, domain, draft),
+        (None, Some(directory)) => deliver(directory, draft),
+        (None, None) => ask_for_build(survey, draft),
     };
-    if layout.is_single_page {
-        draft.assume("the site is a single-page application, so an unknown path gets index.html");
+    if found.len() > 1 {
+        let names = listed(found.iter().map(|generator| generator.name));
+        draft.task(format!("the project has several generators ({names}): confirm `build`, and `root` in {CONFIGURATION}"));
     }
+    if let Some(page) = &layout.fallback {
+        draft.assume(format!(
+            "the site is a single-page application, so an unknown path gets {page}"
+        ));
+    }
+    let substitutions = match layout.root.as_str() {
+        DECLARED_ROOT => "-e s/@PORT@/$PORT/ -e s,@SITE_DIRECTORY@,$SITE_DIRECTORY,",
+        _ => "s/@PORT@/$PORT/",
+    };
     draft.packages.push("nginx");
     draft.add_file(CONFIGURATION, configuration(&layout));
-    draft.web = Some(Command::new(["sh", "-c", SERVER]));
+    draft.web = Some(Command::new([
+        "sh",
+        "-c",
+        &format!("sed {substitutions} {SERVER}"),
+    ]));
     draft.check = Check::Path("/".to_owned());
     let project = &survey.project;
     let mut rules = project.delivered("netlify.toml vercel.json");
@@ -125,10 +108,9 @@ pub(crate) fn declare(survey: &Survey, domain: &str, draft: &mut Draft) {
 }
 
 /// The site gets a directory of its own, since the service's directory also has its variables.
-fn deliver(survey: &Survey, draft: &mut Draft) -> Layout {
-    let directory = finished_directory(survey).unwrap_or_default();
+fn deliver(directory: &str, draft: &mut Draft) -> Layout {
     draft.found(format!("a static site with {directory}index.html"));
-    draft.assume(format!(
+    draft.assume_with_risk(format!(
         "every file in ./{directory} is public, unless it is hidden or git ignores it"
     ));
     let source = if directory.is_empty() { "." } else { directory };
@@ -144,19 +126,87 @@ fn deliver(survey: &Survey, draft: &mut Draft) -> Layout {
     }
 }
 
+fn ask_for_build(survey: &Survey, draft: &mut Draft) -> Layout {
+    if survey.package.scripts.contains_key("build") {
+        node::build_frontend(survey, draft);
+        report_variables(survey, draft);
+    } else {
+        draft.build.push(Command::new([PLACEHOLDER]));
+        draft.task(format!("replace {PLACEHOLDER} in `build` with the command that builds the site, and add its `packages`"));
+    }
+    draft.set("SITE_DIRECTORY", PLACEHOLDER);
+    draft.task(format!("replace {PLACEHOLDER} in `env.SITE_DIRECTORY` with the subdirectory that the build writes, all of which becomes public"));
+    if let Some(tool) = unknown_tool(survey) {
+        draft.task(format!(
+            "the scripts `start` and `build` both call {tool}, which suggests a static site: if `start` is a server for production, delete mesh.toml and add `--recipe node`"
+        ));
+    }
+    Layout {
+        root: DECLARED_ROOT.to_owned(),
+        ..Layout::default()
+    }
+}
+
+fn build_with_hugo(generator: &Generator, survey: &Survey, domain: &str, draft: &mut Draft) {
+    let project = &survey.project;
+    draft.packages.push(HUGO);
+    draft.assume("the Hugo of the machine's Debian release builds the site");
+    draft.set("HUGO_BASEURL", &format!("https://{domain}/"));
+    draft.set("HUGO_PUBLISHDIR", generator.output.0);
+    // The machine gets no repository.
+    draft.set("HUGO_ENABLEGITINFO", "false");
+    if project.has("go.mod") {
+        draft.packages.extend(["golang-go", "git"]);
+    }
+    if survey.package.scripts.contains_key("build") {
+        node::build_frontend(survey, draft);
+    } else if project.has("package.json") {
+        node::install_frontend(survey, draft);
+    }
+    if !survey.package.expand("npm run build").contains(HUGO) {
+        draft.build.push(Command::line(generator.command));
+    }
+}
+
 fn build(generator: &Generator, survey: &Survey, domain: &str, draft: &mut Draft) -> Layout {
-    draft.found(format!("a static site that {} builds", generator.library));
-    node::build_frontend(survey, draft);
+    draft.found(format!("a static site that {} builds", generator.name));
+    if generator.name == HUGO {
+        build_with_hugo(generator, survey, domain, draft);
+    } else if survey.package.scripts.contains_key("build") {
+        node::build_frontend(survey, draft);
+    } else {
+        node::install_frontend(survey, draft);
+        draft.build.push(Command::line(generator.command));
+    }
+    for path in survey
+        .project
+        .read(".gitmodules")
+        .captures(r"^\s*path *= *(.+)")
+    {
+        if !survey.project.has(path) {
+            draft.task(format!(
+                "the submodule {path} is empty: run `git submodule update --init`"
+            ));
+        }
+    }
     let options = Options::read(generator, survey);
-    let source = options.directory("root", "", "", draft);
-    let root = options.directory("outDir", &source, generator.output, draft);
-    let assets = options.directory(generator.assets.1, "", generator.assets.0, draft);
+    let source = match generator.name {
+        "vite" | "astro" => options.directory("root", "", "", draft),
+        _ => String::new(),
+    };
+    let root = options.directory(generator.output.1, &source, generator.output.0, draft);
+    let assets = generator
+        .assets
+        .map(|(default, key)| options.directory(key, "", default, draft));
     draft.excluded.push(format!("/{root}/"));
-    draft.assets.push(format!("{root}/{assets}/"));
-    for (key, own) in [
-        ("base", String::new()),
-        ("site", format!("https://{domain}")),
-    ] {
+    draft
+        .assets
+        .extend(assets.iter().map(|assets| format!("{root}/{assets}/")));
+    for (key, own) in generator
+        .address
+        .into_iter()
+        .zip([String::new(), format!("https://{domain}")])
+    {
         let is_own =
             |value: &str| literal(value).is_some_and(|text| text.trim_matches(['.', '/']) == own);
         if !options.values(key).into_iter().all(is_own) {
@@ -166,20 +216,29 @@ fn build(generator: &Generator, survey: &Survey, domain: &str, draft: &mut Draft
             ));
         }
     }
-    if options.code.has_match(r"\b(?:adapter|proxy):") {
+    if options.code.has_match(r"\b(?:adapter|proxy):") && !generators::is_prerendered(survey) {
         draft.task(format!("{} has an adapter or a proxy, but nginx serves only the files in {root}/: confirm that the site needs no server", options.file));
     }
     report_variables(survey, draft);
-    let has_unhashed = join(&source, &format!("public/{assets}"))
-        .is_some_and(|path| survey.project.has(&path))
-        || options.code.contains("FileNames");
-    let has_pages = generator.library == "astro"
-        || options.code.captures(r"\.html\b").len() > 1
-        || options.code.has_match(r"\bmpa\b");
+    let is_hashed = |assets: &String| {
+        let mut copied = ["public", "static"]
+            .into_iter()
+            .filter_map(|directory| join(&source, &format!("{directory}/{assets}")));
+        !copied.any(|path| survey.project.has(&path)) && !options.code.contains("FileNames")
+    };
+    let has_pages =
+        options.code.captures(r"\.html\b").len() > 1 || options.code.has_match(r"\bmpa\b");
+    let fallback = match generator.name {
+        "vite" | "react-scripts" => (!has_pages).then_some("index.html"),
+        _ => options
+            .code
+            .capture(r#"\bfallback:\s*['"]([\w-]+\.html)"#)
+            .filter(|page| *page != "404.html"),
+    };
     Layout {
         root,
-        immutable: (!has_unhashed).then_some(assets),
-        is_single_page: !has_pages,
+        immutable: assets.filter(is_hashed),
+        fallback: fallback.map(str::to_owned),
     }
 }
 
@@ -188,7 +247,9 @@ fn report_variables(survey: &Survey, draft: &mut Draft) {
         BTreeSet::from_iter(survey.search("import.meta.env", r"import\.meta\.env\.(\w+)"));
     names.extend(survey.variables.keys().map(String::as_str));
     names.retain(|name| {
-        !name.has_match("^(?:BASE_URL|PUBLIC_URL|DEV|PROD|MODE|SSR|SITE|NODE_ENV|CI|PORT)$")
+        !name.has_match(
+            "^(?:BASE_URL|PUBLIC_URL|DEV|PROD|MODE|SSR|SITE|NODE_ENV|CI|PORT|ELEVENTY_RUN_MODE)$",
+        )
     });
     if !names.is_empty() {
         draft.task(format!(
@@ -207,11 +268,10 @@ fn configuration(layout: &Layout) -> String {
         .replace("<< assets >>\n", &assets.unwrap_or_default())
         .replace(
             "<< fallback >>",
-            if layout.is_single_page {
-                "/index.html =404"
-            } else {
-                "=404"
-            },
+            &layout
+                .fallback
+                .as_ref()
+                .map_or("=404".to_owned(), |page| format!("/{page} =404")),
         )
 }
 
@@ -242,7 +302,7 @@ impl Options {
     fn values(&self, key: &str) -> Vec<&str> {
         let flags = self
             .script
-            .captures(r"(?:(?:vite|astro) build[^&;\n]* |^|env )--((?:outDir|base|site)[ =]\S+)");
+            .captures(r"(?:(?:(?:vite|astro|docusaurus) build|eleventy|hugo)[^&;\n]* |^|env )--((?:outDir|out-dir|output|destination|base|site)[ =]\S+)");
         let flag = flags.into_iter().find_map(|flag| {
             flag.strip_prefix(key)
                 .filter(|rest| rest.starts_with([' ', '=']))

@@ -25,7 +25,7 @@ pub(super) fn declare(survey: &Survey, additions: &[&str], draft: &mut Draft) {
     let header = "# The libraries that production needs besides the project's own.";
     draft.add_file(ADDITIONS, [&[header], additions, &[""]].concat().join("\n"));
     draft.exclude(&["venv/", ".venv/", "__pycache__/", "*.sqlite3*"]);
-    let environments = survey.project.find("*/pyvenv.cfg");
+    let environments = survey.project.on_disk("*/pyvenv.cfg");
     draft.excluded.extend(
         environments
             .iter()

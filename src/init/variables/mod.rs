@@ -21,6 +21,8 @@ pub(crate) struct Variable {
     pub role: Role,
     /// The application fails to start without a value.
     pub is_required: bool,
+    /// Whether the files for another host say so, and not just a scan of the code.
+    pub is_demanded: bool,
     /// Whether the project's own code reads the variable.
     pub is_read: bool,
     /// Whether `.env`, which is not delivered, gives it a value.
@@ -90,7 +92,7 @@ pub(super) fn collect(root: &Project, survey: &Survey) -> BTreeMap<String, Varia
         .followed()
         .flat_map(|service| &service.environment_files);
     for file in files.filter_map(|file| join("", file)) {
-        for (name, value) in dotenv::parse(&root.read(&file)) {
+        for (name, value) in dotenv::parse(&root.read_on_disk(&file)) {
             all.entry(name).is_in_env_file |= !value.is_empty();
         }
     }
@@ -166,23 +168,24 @@ impl Variables {
     }
 
     fn add_environment_files(&mut self, project: &Project) {
-        let mut examples = project.find(ENVIRONMENT_FILES);
+        let mut examples = project.on_disk(ENVIRONMENT_FILES);
         examples.retain(|file| file.has_match(EXAMPLE_FILE) && !file.contains("test"));
         // Among alternatives, prefer the one that grid can provide.
         examples.sort_by_cached_key(|file| {
             (
                 !file.contains("prod"),
-                project.code(file).contains("mongodb://"),
+                project.has(file) && project.code(file).contains("mongodb://"),
             )
         });
         for file in examples {
-            for (name, value) in dotenv::parse(&project.read(&file)) {
+            for (name, value) in dotenv::parse(&project.read_on_disk(&file)) {
+                let value = if project.has(&file) { value } else { "" };
                 self.entry(name).example.get_or_insert(value.to_owned());
             }
         }
         // These files may have real passwords, so only their names are used.
-        for file in project.find(".env .env.production") {
-            for (name, value) in dotenv::parse(&project.read(&file)) {
+        for file in project.on_disk(".env .env.production") {
+            for (name, value) in dotenv::parse(&project.read_on_disk(&file)) {
                 self.entry(name).is_set_locally |= !value.is_empty();
             }
         }
@@ -192,6 +195,7 @@ impl Variables {
         for setting in &survey.hosting.settings {
             let variable = self.entry(&setting.name);
             variable.is_required |= setting.is_required;
+            variable.is_demanded |= setting.is_required;
             variable.is_unresolved = setting.is_unresolved;
             let is_reference = setting.is_unresolved && setting.value.starts_with('$');
             if setting.is_generated {

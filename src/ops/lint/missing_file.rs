@@ -42,7 +42,45 @@ pub(super) fn run(service: &Service) -> Vec<String> {
     notes
 }
 
-/// The processes that still have the placeholder of `grid init`, or whose script is not delivered.
+/// The keys that still have the placeholder of `grid init`.
+pub(super) fn placeholders(loaded: &Loaded) -> Vec<String> {
+    let is_open =
+        |command: &crate::types::Command| command.words().iter().any(|word| word == PLACEHOLDER);
+    let mut notes = Vec::new();
+    for (owner, settings) in &loaded.extensions().services {
+        let application = &settings.application;
+        let mut note = |key: &str, part| {
+            notes.push(format!(
+                "`{key}` of {owner} is not filled in: replace {PLACEHOLDER} with its {part}"
+            ))
+        };
+        if application
+            .build
+            .iter()
+            .flat_map(|build| &build.commands)
+            .any(is_open)
+        {
+            note("build", "command");
+        }
+        for (name, _) in application
+            .run
+            .iter()
+            .filter(|(_, process)| is_open(&process.command))
+        {
+            note(&format!("run.{name}"), "command");
+        }
+        for (name, _) in application
+            .env
+            .iter()
+            .filter(|(_, value)| *value == PLACEHOLDER)
+        {
+            note(&format!("env.{name}"), "value");
+        }
+    }
+    notes
+}
+
+/// The processes whose script is not delivered.
 pub(super) fn processes(loaded: &Loaded) -> Vec<String> {
     let (extensions, mut notes) = (loaded.extensions(), Vec::new());
     for (owner, service) in &loaded.mesh.services {
@@ -55,9 +93,7 @@ pub(super) fn processes(loaded: &Loaded) -> Vec<String> {
             let words = process.command.words();
             // Node completes a name without an extension.
             let script = relative_script(words).filter(|path| path.contains('.') && !creates_files);
-            if words.iter().any(|word| word == PLACEHOLDER) {
-                notes.push(format!("`run.{name}` of {owner} is not filled in: replace {PLACEHOLDER} with its command"));
-            } else if let Some(path) = script.filter(|path| !is_in_release(service, path)) {
+            if let Some(path) = script.filter(|path| !is_in_release(service, path)) {
                 notes.push(format!(
                     "`run.{name}` of {owner} runs {path}, which is not among its `files`"
                 ));

@@ -2,6 +2,7 @@
 
 use camino::Utf8Path;
 
+use crate::mesh::extensions::persist::suggests_uploads;
 use crate::mesh::{FilePath, Loaded, corrections};
 use crate::ops::text::short_list;
 
@@ -25,11 +26,19 @@ pub(super) fn unshared_data(loaded: &Loaded) -> Vec<String> {
         .collect()
 }
 
-/// Warns about services whose two overlapping instances share a persistent directory.
+/// Warns about services whose two overlapping instances share a persistent directory that may have a database.
 pub(super) fn shared_by_overlap(loaded: &Loaded) -> Vec<String> {
     let extensions = loaded.extensions();
     let services = extensions.services.iter().filter(|(_, settings)| {
-        !settings.persist.is_empty()
+        let names_sqlite = settings
+            .application
+            .env
+            .values()
+            .any(|value| value.contains("sqlite"));
+        settings
+            .persist
+            .iter()
+            .any(|entry| names_sqlite || !suggests_uploads(entry.path.as_str()))
             && settings
                 .application
                 .web

@@ -26,9 +26,12 @@ pub(super) fn run(directory: &Utf8Path, loaded: &Loaded, is_thorough: bool) -> V
             let mut others = base.services.values().filter_map(|service| service.consumes.get(provider));
             base.endpoint(provider) == loaded.mesh.endpoint(provider) && (prefix.is_empty() || others.any(|other| overlaps(&other.wants)))
         });
+        // A server that the mesh installs for one machine is its own, as far as the declaration can tell.
+        let host = loaded.mesh.services.get(provider).and_then(|it| it.provides.as_ref()?.host.as_deref());
+        let is_own = host.is_some_and(crate::types::is_loopback) && !loaded.extensions().service(provider).setup.packages.is_empty();
         match sharer {
             Some(base) => Some(format!("{consumer} can reach the keys of {} on {provider}, which both use: give it a `prefix` of its own", base.name)),
-            None => (is_thorough && wants.shared(&loaded.mesh.name).is_none() && prefix.is_empty())
+            None => (is_thorough && !is_own && wants.shared(&loaded.mesh.name).is_none() && prefix.is_empty())
                 .then(|| format!("`prefix = \"\"` gives {consumer} every key on {provider}, including those of other meshes")),
         }
     });

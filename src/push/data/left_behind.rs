@@ -48,7 +48,7 @@ impl DataSteps<'_, '_> {
         if self.inputs.remote.data.assumption().is_none() {
             let count = self.act(|control, _| control.count(&left.place, &left.items))?;
             known = count.as_ref().ok().copied();
-            self.inputs.note(left.warning(count));
+            self.inputs.note_once(left.warning(count));
             self.note_stale_data(left)?;
         }
         self.progress.data.left_behind.push((left.clone(), known));
@@ -77,7 +77,7 @@ impl DataSteps<'_, '_> {
             .find(|(other, _)| other.place == left.place)
             .and_then(|(_, count)| *count);
         self.inputs
-            .note(left.warning(count.or_else(|error| first.ok_or(error))));
+            .note_once(left.warning(count.or_else(|error| first.ok_or(error))));
         Ok(())
     }
 

@@ -193,6 +193,30 @@ impl HealthTests<'_, '_> {
                 .fleet
                 .get(node)
                 .and_then(|machine| machine.unwell.services.get(name));
+            let is_new = failed_in.is_some()
+                || self
+                    .state
+                    .deployments
+                    .health
+                    .untested_routes
+                    .contains(subject);
+            if is_new
+                && is_tested
+                && !findings.contains_key(subject)
+                && self.inputs.extensions.service(name).route.is_some()
+            {
+                let expiry = self
+                    .progress
+                    .health
+                    .proven_routes
+                    .entry(name.clone())
+                    .or_default();
+                *expiry = expiry
+                    .iter()
+                    .chain(report.certificates.get(subject))
+                    .min()
+                    .cloned();
+            }
             match failed_in
                 .copied()
                 .filter(|_| is_tested && !findings.contains_key(subject))

@@ -16,4 +16,6 @@ pub(super) struct HealthProgress {
     pub checked: Subjects,
     /// The services with `web` that a send to the machine changes, or whose route it changes.
     pub changed_sites: Subjects,
+    /// The new and changed routes that have passed their test, with the earliest expiry of their certificates.
+    pub proven_routes: std::collections::BTreeMap<crate::types::ServiceName, Option<String>>,
 }

@@ -31,6 +31,8 @@ pub(crate) struct PushResult {
     pub failed_after_move: BTreeSet<ServiceName>,
     /// Whether the operator has declined a move.
     pub is_declined: bool,
+    /// A line for each route that the push has created or changed, and that works.
+    pub addresses: Vec<String>,
 }
 
 impl PushResult {
@@ -86,6 +88,7 @@ pub(in crate::push) fn conclude(
         inputs.note(finding);
     }
     let failed_after_move = report_pauses(inputs, &progress);
+    let proven_routes = std::mem::take(&mut progress.health.proven_routes);
     retained::notes(&world, &inputs.extensions)
         .into_iter()
         .for_each(|note| inputs.note(note));
@@ -142,13 +145,39 @@ pub(in crate::push) fn conclude(
         }
     }
     add_job_waits(&mut report, &world);
+    let address = |(name, expiry)| describe_address(inputs, &report, &name, expiry);
     PushResult {
+        addresses: proven_routes.into_iter().filter_map(address).collect(),
         report,
         problems,
         has_found_empty_machine,
         failed_after_move,
         is_declined,
     }
+}
+
+/// `None` if a machine of the route `name`, or of its service, has failed.
+fn describe_address(
+    inputs: &Inputs<'_>,
+    report: &Report,
+    name: &ServiceName,
+    expiry: Option<String>,
+) -> Option<String> {
+    let route = inputs.extensions.service(name).route.as_ref()?;
+    let services = [name, &route.service]
+        .into_iter()
+        .filter_map(|name| inputs.mesh.services.get(name));
+    let has_failed = services
+        .flat_map(|service| &service.nodes)
+        .any(|node| report.failed.contains_key(node));
+    let urls = Vec::from_iter(
+        route
+            .domains
+            .iter()
+            .map(|domain| format!("{}://{domain}", route.scheme())),
+    );
+    let expiry = expiry.map(|text| format!(" ({text})")).unwrap_or_default();
+    (!has_failed).then(|| format!("{} is at {}{expiry}", route.service, urls.join(" ")))
 }
 
 /// Gives the length of each pause, or says that it goes on. Returns the services whose own failure is the cause.

@@ -148,7 +148,7 @@ deploy_with_streams() { # VERSION
   says "closed the remaining streams (2)"
   silent "was killed"
   expect "" at box journalctl --quiet UNIT_RESULT=timeout
-  ! kill -0 "$events" 2>/dev/null && ! kill -0 "$socket" 2>/dev/null || fail "a stream is still open"
+  if [ -d "/proc/$events" ] || [ -d "/proc/$socket" ]; then fail "a stream is still open"; fi
   expect "$1" visit
 }
 cp "$B/alone.toml" "$MESH/mesh.toml"

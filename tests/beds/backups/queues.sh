@@ -53,7 +53,7 @@ run.worker = ["rq", "worker"]
 END
 worker=one last=0
 edit() { sed -i "$1" "$MESH/mesh.toml"; }
-admin() { at "$1" sh -c 'REDISCLI_AUTH=$(cat /var/lib/grid/bed/setup/.queue.redis) exec redis-cli -e "$@"' sh "${@:2}"; }
+admin() { at "$1" sh -c 'REDISCLI_AUTH=$(cat /etc/grid-servers/redis-6379/password) exec redis-cli -e "$@"' sh "${@:2}"; }
 enqueue() { # QUEUE SECONDS COUNT
   seq $((last + 1)) $((last + $3)) | at $worker env -C $APP xargs python3 jobs.py "$1" "$2" >>"$B/queued"
   last=$((last + $3))

@@ -80,6 +80,7 @@ run.web = ["perl", "server.pl"]
 web = { domains = ["shop.example"], email = "ops@shop.example", acme = "$ACME" }
 END
 grid 0 push --all
+matches '^app is at https://shop.example \(certificate expires 2'
 serial=$(served_serial)
 cycle_power
 within 30 is serving visit

@@ -10,13 +10,30 @@
 
 new_project() { MESH=$B/$1 && mkdir "$MESH" && cd "$MESH"; }
 initialise() {
-  grid 0 init "$MESH" --host "$(address box)" --domain "${MESH##*/}.example"
+  grid 0 init "$MESH" --host "$(address box)" --domain "${MESH##*/}.example" "$@"
   sed -i 's/email = "[^"]*"/https = false/' mesh.toml
 }
 page() { get box "$1" --header "Host: ${MESH##*/}.example" --no-fail "${@:2}"; }
 answer() { page "$1" --output /dev/null --write-out "$2"; } # PATH FORMAT
 
 machines box
+new_project custom
+echo 'mkdir result && cp page.txt result/index.html' >make.sh
+initialise --recipe static
+sed -i 's/\["FILL-IN"\]/["sh", "make.sh"]/; s/"FILL-IN"/"result"/' mesh.toml
+grid 4 push --all
+silent " is at "
+expect "" at box pgrep nginx
+expect disabled at box systemctl is-enabled nginx
+expect "" at box journalctl --quiet --unit nginx --grep ^Start
+echo built >page.txt
+grid 0 push --all
+expect "app is at http://custom.example" tail -n 1 "$OUT"
+expect built page /
+grid 0 push --all
+silent " is at "
+seen "a failed first build left no nginx on port 80, and the next push served its output directory"
+
 new_project plain
 mkdir docs
 echo one >index.html && echo docs >docs/index.html && echo about >about.html && echo lost >404.html && echo A=b >.env

@@ -68,3 +68,111 @@ fn the_code_of_a_server_is_not_published() {
         init(&[PAGE, (file, "")], &["!nginx"]);
     }
 }
+
+fn package(library: &str, build: &str, start: &str) -> String {
+    let scripts = serde_json::json!({ "build": build, "start": "npm run dev", "dev": start });
+    serde_json::json!({ "scripts": scripts, "dependencies": { library: "3" } }).to_string()
+}
+
+#[test]
+fn generators_are_built_and_their_development_servers_never_run() {
+    let adapter = "import adapter from '@sveltejs/adapter-static'\nexport default { kit: { adapter: adapter({ pages: 'www' }) } }";
+    for (library, build, start, file, root) in [
+        (
+            "@docusaurus/core",
+            "docusaurus build",
+            "docusaurus start",
+            ("Procfile", "web: npm start"),
+            "build",
+        ),
+        (
+            "@11ty/eleventy",
+            "npx @11ty/eleventy",
+            "npx @11ty/eleventy --serve",
+            PAGE,
+            "_site",
+        ),
+        (
+            "@11ty/eleventy",
+            "eleventy",
+            "eleventy --watch",
+            (".eleventy.js", "{ dir: { output: 'out' } }"),
+            "out",
+        ),
+        (
+            "@sveltejs/kit",
+            "vite build",
+            "vite dev",
+            ("svelte.config.js", adapter),
+            "www",
+        ),
+        (
+            "next",
+            "next build",
+            "next start",
+            ("next.config.js", "{ output: 'export' }"),
+            "out",
+        ),
+        (
+            "postcss",
+            "hugo --destination docs",
+            "hugo server",
+            ("hugo.toml", ""),
+            "docs",
+        ),
+    ] {
+        let bench = init(
+            &[("package.json", &package(library, build, start)), file],
+            &["!to do", "!\"start\""],
+        );
+        assert!(
+            bench
+                .read("grid_nginx.conf")
+                .contains(&format!("root {root};")),
+            "{library}"
+        );
+    }
+    init(
+        &[
+            ("config.toml", "baseURL = '/'"),
+            ("content/a.md", ""),
+            (".gitmodules", "path = themes/plain"),
+        ],
+        &[
+            "[\"hugo\", \"nginx\"]",
+            "HUGO_BASEURL = \"https://shop.example/\"",
+            "to do  the submodule themes/plain",
+        ],
+    );
+}
+
+#[test]
+fn an_unknown_generator_is_left_to_the_user() {
+    let unknown = package(
+        "pagesmith",
+        "rm -rf out && pagesmith make",
+        "cross-env A=b pagesmith preview",
+    );
+    init(
+        &[("package.json", &unknown)],
+        &["SITE_DIRECTORY = \"FILL-IN\"", "both call pagesmith"],
+    );
+    for (build, start) in [
+        ("next build", "next start"),
+        ("tsc", "tsc && node out"),
+        ("node build.js", "node app.js"),
+    ] {
+        init(
+            &[("package.json", &package("next", build, start))],
+            &["!nginx", "!FILL-IN"],
+        );
+    }
+    let bench = super::project(&[("mkdocs.yml", "")]);
+    bench
+        .grid(&[&super::INIT[..], &["--recipe", "static"]].concat())
+        .exits(0);
+    bench
+        .grid(&["check"])
+        .prints("`build` of app is not filled in")
+        .prints("`env.SITE_DIRECTORY` of app");
+}

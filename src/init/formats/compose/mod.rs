@@ -96,7 +96,7 @@ impl Compose {
             service
         });
         let files = Vec::from_iter(files.into_iter().flatten());
-        let mut unread_files = project.find("compose[.-]*y*ml docker-compose[.-]*y*ml");
+        let mut unread_files = project.delivered("compose[.-]*y*ml docker-compose[.-]*y*ml");
         unread_files.retain(|file| !files.contains(file));
         Self {
             services: services.collect(),

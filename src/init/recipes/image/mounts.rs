@@ -14,7 +14,7 @@ pub(super) fn declare(root: &Project, survey: &Survey, draft: &mut Draft) {
     for mount in survey.stack.followed().flat_map(|service| &service.mounts) {
         let Mount { source, target, .. } = mount;
         if mount.is_tmpfs {
-            draft.assume(format!(
+            draft.assume_with_risk(format!(
                 "{target} has no lasting data, since it is a tmpfs in Compose"
             ));
         } else if is_file(root, mount) {

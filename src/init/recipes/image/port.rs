@@ -68,6 +68,9 @@ pub(super) fn declare(stage: &Stage, startup: &str, survey: &Survey, draft: &mut
         true => draft.assume(format!(
             "the container listens on port {port}, since it exposes none"
         )),
+        false if exposed.iter().any(|other| *other != port) && !named.contains(&port) => {
+            draft.task(format!("the image exposes several ports: confirm that {port} in `image.port` is the one for visitors"));
+        }
         false => draft.assume(format!("the container's port {port} serves HTTP")),
     }
     // Rails's proxy listens on the exposed port, and passes another one to its server.

@@ -45,7 +45,7 @@ pub(crate) fn candidates(root: &Project, compose: &Compose) -> Vec<Build> {
         let is_for_production = !is_auxiliary(&build.file)
             && !build.file.has_match(r"[.-](?:dev|development|local|test)$");
         is_for_production
-            && root.exists(&build.file)
+            && root.has(&build.file)
             && directories.insert(parent(&build.file).to_owned())
     });
     builds.sort_by_key(|build| {
@@ -125,7 +125,7 @@ pub(super) fn inspect_context(
         .into_iter()
         .find(|path| root.exists(path.as_str()))
         .unwrap_or(usual);
-    let ignored = match DockerIgnore::parse(&root.read(name.as_str())) {
+    let ignored = match DockerIgnore::parse(&root.read_on_disk(name.as_str())) {
         Ok(ignored) => ignored,
         Err(cause) => return root.fail(name.as_str(), cause),
     };
@@ -136,7 +136,7 @@ pub(super) fn inspect_context(
             .iter()
             .filter_map(|path| join("", path.trim_start_matches('/'))),
     );
-    let mut private = context.find(".env .env.local .env.production .env.*.local */.env");
+    let mut private = context.on_disk(".env .env.local .env.production .env.*.local */.env");
     private.retain(|path| !ignored.skips(path, false));
     if !private.is_empty() {
         draft.task(format!(

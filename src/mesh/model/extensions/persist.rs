@@ -19,3 +19,24 @@ impl fmt::Display for PersistentPath {
         write!(f, "{}{slash}", self.path.as_str())
     }
 }
+
+/// Whether the name of a directory is usual for uploads, which two instances can share.
+pub(crate) fn suggests_uploads(path: &str) -> bool {
+    let name = path
+        .trim_end_matches('/')
+        .rsplit('/')
+        .next()
+        .unwrap_or(path);
+    [
+        "upload",
+        "media",
+        "files",
+        "attachment",
+        "image",
+        "photo",
+        "avatar",
+        "storage",
+    ]
+    .iter()
+    .any(|word| name.contains(word))
+}

@@ -3,6 +3,7 @@
 
 # Runs a client with nothing but the environment file of a consumer, by default the one of its name.
 use() { # CLIENT [CONSUMER]
+  # shellcheck disable=SC2153
   local programs=$BEDS/support/database/clients tools=$TOOLS/database-clients command
   # shellcheck disable=SC2016
   case $1 in
