@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::Site;
 use super::needs::database::Engine;
+use super::pattern::Search as _;
 use super::recipe::{Proposal, RecipeOutput};
 use crate::mesh::corrections::{self, list, string};
 use crate::mesh::extensions::application::is_scheduler;
@@ -318,12 +319,17 @@ impl Draft {
             commands("run.web", self.web.as_slice()),
         ];
         let workers = self.workers.iter().map(|(name, command)| {
-            match is_scheduler(&command.0) || ["beat", "clock", "scheduler"].contains(&&**name) {
-                true => format!(
-                    "run.{name} = {{ command = {}, everywhere = false }}",
-                    command.0
-                ),
-                false => format!("run.{name} = {}", command.0),
+            let (command, mut settings) = (&command.0, String::new());
+            if is_scheduler(command) || ["beat", "clock", "scheduler"].contains(&&**name) {
+                settings.push_str(", everywhere = false");
+            }
+            // On SIGTERM, huey drops its running tasks.
+            if command.has_match("huey_consumer|run_huey") && !command.contains("TERM") {
+                settings.push_str(", systemd.Service.KillSignal = \"SIGINT\"");
+            }
+            match settings.is_empty() {
+                true => format!("run.{name} = {command}"),
+                false => format!("run.{name} = {{ command = {command}{settings} }}"),
             }
         });
         lines.into_iter().flatten().chain(workers).collect()

@@ -1,8 +1,8 @@
-# shellcheck shell=sh disable=SC2015,SC2030,SC2031,SC2034,SC2086,SC2154,SC3043
+# shellcheck shell=sh disable=SC2015,SC2030,SC2031,SC2034,SC2086,SC2154,SC3013,SC3043
 # Warns of the files that a service has written in its directory, outside `persist` and `caches`.
 #
 # Needs: BASICS, CACHES, SERVICE_DIRECTORY, $root
-# Provides: summarize_unsaved, print_unsaved_warning
+# Provides: summarize_unsaved, print_stray_data, print_unsaved_warning
 
 # Prints the entries of `persist` that would keep the files in the input. Logs and bytecode need none.
 summarize_unsaved() {
@@ -39,12 +39,30 @@ print_unsaved_files() {
 		awk -v home="./services/$svc" 'FILENAME != "-" { delivered[substr($0, 67)]; next }
 			/^\.\// && !((home substr($0, 2)) in delivered) { print substr($0, 3) }' "$root/current/sums" -
 }
+# Prints the paths of the selected directory that lead to files in data/, although the release directories "$@" do not
+# persist them. The link stays after an entry is removed, or after the push that added it fails.
+print_stray_data() {
+	local entry path kept persistent
+	list_directory "$root/data/$svc"
+	[ "$entries" ] || return 0
+	persistent=$(for kept; do cut -sf3 "$kept/commands/$svc/persist"; done)
+	for entry in $entries; do
+		case $nl$persistent$nl in *"$nl${entry##*/}$nl"*) continue ;; esac
+		path=$(say "${entry##*/}" | sed 's,%2F,/,g; s,%25,%,g')
+		for kept in $persistent; do
+			case $path/ in "$kept"/*) continue 2 ;; esac
+			case $kept in "$path"/*) continue 2 ;; esac
+		done
+		[ "$directory/$path" -ef "$entry" ] && [ "$(find -H "$entry" -type f | head -n 1)" ] || continue
+		if [ -d "$entry" ]; then say "$path/"; else say "$path"; fi
+	done
+}
 print_unsaved_warning() ( # SERVICE
 	IFS=$nl svc=$1 releases=$root/releases
 	set -f
 	exec 2>/dev/null
 	locate_directory "$root/current" && [ -f "$record.time" ] && [ ! -f "$directory/.container" ] || exit 0
-	unsaved=$(print_unsaved_files | summarize_unsaved)
+	unsaved=$({ print_stray_data "$root/current"; print_unsaved_files; } | summarize_unsaved)
 	[ -z "$unsaved" ] ||
 		say "the next version of $svc starts without the files in $unsaved, and backups omit them; add each to \`persist\` or \`caches\`"
 )

@@ -32,7 +32,7 @@ fn failed_consumer_check_suggests_pushing_provider_to_repair_account() {
              billing | atlas refused try.billing.1
              repair stopped; the release is unchanged
     incomplete: 0 machines sent, 1 failed, 2 already current
-    failed      borealis  failed at check of billing: still failing after 1 s; command exited with 1
+    failed      borealis  see above
     ! exit 4: a machine failed or is waiting for another
     ! next: this push did not verify the accounts of billing: `grid push atlas` verifies and repairs them
     ! next: fix `check` of billing or the error it reported on borealis, then run `grid push borealis`
@@ -186,9 +186,12 @@ fn changing_provider_kind_explains_how_to_migrate_consumers() {
     try  push 2  maria@lap3
     round 0  atlas     cannot be composed: accounts changed kind from custom to rabbitmq but still has the account of billing: accounts cannot migrate between kinds
     round 0  borealis  cannot be composed: accounts changed kind from custom to rabbitmq but still has the account of billing: accounts cannot migrate between kinds
+    warning: billing on borealis cannot reach accounts on another machine at 127.0.0.1: remove `host` from `provides` of accounts
     incomplete: 0 machines sent, 2 failed, 1 already current
-    failed      atlas     cannot be composed: accounts changed kind from custom to rabbitmq but still has the account of billing: accounts cannot migrate between kinds
-    failed      borealis  cannot be composed: accounts changed kind from custom to rabbitmq but still has the account of billing: accounts cannot migrate between kinds
+    failed      atlas     see above
+    failed      borealis  see above
+    ! warning: billing on borealis cannot reach accounts on another machine at 127.0.0.1: remove `host` from `provides` of accounts
+    ! note: billing on borealis: has an untested login to accounts: its binding has no `type`
     ! exit 4: a machine failed or is waiting for another
     ! next: restore `kind = "custom"` for accounts, declare the rabbitmq provider under a new name, and remove accounts after a push has switched billing to the new one, then run `grid push --behind`
     [exit 4]
@@ -240,7 +243,7 @@ fn unused_account_is_closed_before_provider_kind_changes() {
     try  push 3  maria@lap3
     round 0  atlas     cannot be composed: accounts changed kind from custom to rabbitmq but still has the account of billing: that account would never be closed
     incomplete: 0 machines sent, 1 failed, 2 already current
-    failed      atlas  cannot be composed: accounts changed kind from custom to rabbitmq but still has the account of billing: that account would never be closed
+    failed      atlas  see above
     ! note: accounts/billing (generation 1) may still be open on atlas
     ! exit 4: a machine failed or is waiting for another
     ! next: restore `kind = "custom"` for accounts until a push has closed the account of billing, or, if the custom provider no longer exists, run `grid forget atlas --service accounts`, then run `grid push --behind`
@@ -527,7 +530,7 @@ fn step_timeout_hint_names_limit_and_not_accounts() {
     round 0  borealis  named    command of billing changed: apply; settings of billing changed: time limits  failed at apply of billing: timed out after 1 s
              rolled back to the previous release
     incomplete: 0 machines sent, 1 failed, 2 already current
-    failed      borealis  failed at apply of billing: timed out after 1 s
+    failed      borealis  see above
     ! exit 4: a machine failed or is waiting for another
     ! next: borealis: to allow more time, set `limits = { apply = "…" }` in [services.billing]; `apply` must exit, so start a daemon in the background, for example with `["sh", "-c", "… &"]`
     ! next: fix the error on borealis, then run `grid push --behind`
@@ -537,7 +540,7 @@ fn step_timeout_hint_names_limit_and_not_accounts() {
     round 0  borealis  named    command of billing changed: test; settings of billing changed: time limits  failed at test of billing: timed out after 1 s
              the machine is unchanged
     incomplete: 0 machines sent, 1 failed, 2 already current
-    failed      borealis  failed at test of billing: timed out after 1 s
+    failed      borealis  see above
     ! exit 4: a machine failed or is waiting for another
     ! next: borealis: to allow more time, set `limits = { test = "…" }` in [services.billing]
     ! next: fix the error on borealis, then run `grid push --behind`

@@ -56,7 +56,7 @@ fn push_shows_lint_notes_only_for_failed_service() {
              notice | [DIR]/mesh/machines/cygnus/grid/current/services/notice/look.sh: 1: Syntax error: word unexpected (expecting "in")
              rolled back to the previous release
     incomplete: 0 machines sent, 1 failed, 2 already current
-    failed      cygnus  failed at apply of notice: command exited with 2
+    failed      cygnus  see above
     ! note: look.sh has Windows line endings (CRLF), which break shell scripts: convert them with `sed -i 's/\r$//' look.sh`
     ! note: look.sh contains {release}, which is only substituted in declared commands: use `$GRID_RELEASE` in scripts
     ! exit 4: a machine failed or is waiting for another

@@ -242,7 +242,7 @@ fn a_missing_unit_on_first_push_gets_the_unit_hint_and_no_removal_hint() {
              report | Unit file report.service does not exist.
              state unknown; the next push queries the machine first
     incomplete: 0 machines sent, 1 failed, 2 already current
-    failed      cygnus  uncertain after apply of report: command exited with 5; and the rollback failed: report: command exited with 1
+    failed      cygnus  see above
     ! exit 4: a machine failed or is waiting for another
     ! next: cygnus: systemd unit not found: install it, or add it to the service's `files` under /etc/systemd/system and run `systemctl daemon-reload` first in `apply`
     ! next: fix the error on cygnus, then run `grid push --behind`

@@ -118,7 +118,7 @@ fn failed_push_reports_failure_rollback_and_waiting_services() {
              rolled back to the previous release
     contact  borealis  named    verified, nothing to repair
     incomplete: 0 machines sent, 1 failed, 1 already current, 1 waits
-    failed      atlas     failed at load of accounts: command exited with 1
+    failed      atlas     see above
     waits       borealis  billing waits for accounts on atlas: atlas failed
     ! exit 4: a machine failed or is waiting for another
     ! next: fix `load` of accounts (it receives the grant list on stdin) or the error it reported on atlas, then run `grid push --behind`
@@ -199,7 +199,7 @@ fn failed_apply_rolls_back_and_shows_prefixed_output() {
              notice | no such printer
              rolled back to the previous release
     incomplete: 0 machines sent, 1 failed, 2 already current
-    failed      cygnus  failed at apply of notice: command exited with 3
+    failed      cygnus  see above
     ! exit 4: a machine failed or is waiting for another
     ! next: fix `apply` of notice or the error it reported on cygnus, then run `grid push --behind`
     [exit 4]
@@ -225,9 +225,9 @@ fn machine_deployed_by_another_store_is_fenced_until_take_over() {
              machine log | [WHEN] maria@lap3 grid 0.1.6 push --all: [SHORT] applied
              the machine is unchanged
     fenced: 0 machines sent, 3 failed, 0 already current
-    failed      atlas     fenced: the machine has a release from another store
-    failed      borealis  fenced: the machine has a release from another store
-    failed      cygnus    fenced: the machine has a release from another store
+    failed      atlas     see above
+    failed      borealis  see above
+    failed      cygnus    see above
     ! exit 8: a machine does not have the release that this store last sent
     ! next: atlas, borealis, cygnus have a release from push 1 of store [STORE]: push from that store (set $GRID_STORE; a fresh clone has no store), or run `grid push atlas borealis cygnus --take-over` to replace the release and fence that store. If this mesh's `.grid` was lost, restore its backup or run `grid push --all --take-over`. If another project has the name try too, take over nothing, and give this mesh another `name`
     [exit 8]
@@ -493,7 +493,7 @@ fn failed_verification_reports_attempted_repair() {
     contact  cygnus    named    failed at check of notice: still failing after 1 s; command exited with 1
              repair stopped; the release is unchanged
     incomplete: 0 machines sent, 1 failed, 2 already current
-    failed      cygnus  failed at check of notice: still failing after 1 s; command exited with 1
+    failed      cygnus  see above
     ! exit 4: a machine failed or is waiting for another
     ! next: cygnus: `check` of [services.notice] printed nothing: make it print the cause of the failure
     ! next: fix the error on cygnus, then run `grid push cygnus`

@@ -64,11 +64,14 @@ fn init(files: &[File], expected: &[&str]) -> Bench {
         assert_eq!(bench.read(path), *content);
     }
     // `check` may repeat the user's tasks, but must not doubt a choice of `init`.
+    let tasks = [
+        "FILL-IN",
+        "is not set, and a push needs it",
+        "has no machine yet",
+        "which is not expanded",
+    ];
     for note in bench.grid(&["check"]).exits(0).stderr().lines() {
-        assert!(
-            note.contains("FILL-IN") || note.contains("is not set, and a push needs it"),
-            "{note}"
-        );
+        assert!(tasks.iter().any(|task| note.contains(task)), "{note}");
     }
     bench
 }

@@ -121,8 +121,10 @@ fn a_domain_and_the_generated_name_have_one_owner() {
 
 #[test]
 fn overlap_with_a_persistent_directory_gets_a_warning() {
-    let lines = format!("{RUN}\npersist = [\"uploads/\"]\nweb = {{ {SITE}, overlap = true }}");
-    declare(&lines).grid(&["check"]).exits(0).prints("uploads");
+    let lines = format!("{RUN}\npersist = [\"state/\"]\nweb = {{ {SITE}, overlap = true }}");
+    declare(&lines).grid(&["check"]).exits(0).prints("state");
+    let uploads = declare(&lines.replace("state/", "uploads/"));
+    assert!(!uploads.grid(&["check"]).exits(0).all().contains("uploads"));
 }
 
 #[test]

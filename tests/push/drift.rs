@@ -268,7 +268,7 @@ fn directory_in_place_of_current_is_reported_and_not_deleted() {
     contact  atlas  named    failed at switching: [MACHINE]/root/current is not a symbolic link
              repair stopped; the release is unchanged
     incomplete: 0 machines sent, 1 failed, 0 already current
-    failed      atlas  failed at switching: [MACHINE]/root/current is not a symbolic link
+    failed      atlas  see above
     ! exit 4: a machine failed or is waiting for another
     ! next: atlas: move it away on the machine, then run `grid push atlas` to reactivate the release
     ! next: fix the error on atlas, then run `grid push atlas`
@@ -309,7 +309,7 @@ fn installed_path_switches_between_file_and_directory() {
     round 0  atlas  named    2 files of notice changed             failed at installing of notice: [MACHINE]/etc/notice is a directory
              rolled back to the previous release
     incomplete: 0 machines sent, 1 failed, 0 already current
-    failed      atlas  failed at installing of notice: [MACHINE]/etc/notice is a directory
+    failed      atlas  see above
     ! exit 4: a machine failed or is waiting for another
     ! next: atlas: an unmanaged file or directory is in the way: move it away on the machine, or give the file another path
     ! next: fix the error on atlas, then run `grid push --behind`

@@ -86,9 +86,9 @@ fn fence_shows_last_log_lines_and_log_location() {
              earlier entries are in [DIR]/mesh/machines/borealis/grid/log on borealis
              the machine is unchanged
     fenced: 0 machines sent, 3 failed, 0 already current
-    failed      atlas     fenced: the machine has a release from another store
-    failed      borealis  fenced: the machine has a release from another store
-    failed      cygnus    fenced: the machine has a release from another store
+    failed      atlas     see above
+    failed      borealis  see above
+    failed      cygnus    see above
     ! exit 8: a machine does not have the release that this store last sent
     ! next: atlas, borealis have a release from push 1 of store [STORE]: push from that store (set $GRID_STORE; a fresh clone has no store), or run `grid push atlas borealis --take-over` to replace the release and fence that store. If this mesh's `.grid` was lost, restore its backup or run `grid push --all --take-over`. If another project has the name try too, take over nothing, and give this mesh another `name`
     ! next: cygnus has a release from push 5 of store [STORE]: push from that store (set $GRID_STORE; a fresh clone has no store), or run `grid push cygnus --take-over` to replace the release and fence that store. If this mesh's `.grid` was lost, restore its backup or run `grid push --all --take-over`. If another project has the name try too, take over nothing, and give this mesh another `name`
@@ -122,7 +122,7 @@ fn second_store_copy_to_rotate_is_fenced_and_closes_no_account() {
              machine log | [WHEN] maria@lap3 grid 0.1.6 push --behind: [SHORT] applied
              the machine is unchanged
     fenced: 0 machines sent, 1 failed, 2 already current
-    failed      atlas  fenced: the machine has a release from a later push (2) by another copy of this store
+    failed      atlas  see above
     ! exit 8: a machine does not have the release that this store last sent
     ! next: atlas has a release from push 2, which this copy of the store has no record of: push from the newest copy. Or run `grid push atlas --take-over`, which fences the other copy and replaces the secrets that it minted
     [exit 8]

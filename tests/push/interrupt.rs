@@ -330,7 +330,7 @@ fn max_failures_stops_sends_except_to_awaited_providers() {
     $ grid push --all --parallel 1 --max-failures 2
     try  push 1  maria@lap3
     minted   accounts/billing, generation 1
-    round 0  atlas      named    never sent; billing waits for accounts on omega  failed at test of fails-on-atlas: command exited with 1
+    round 0  atlas      named    never sent                                       failed at test of fails-on-atlas: command exited with 1
              the machine is unchanged
     round 0  borealis   named    never sent                                       failed at test of fails-on-borealis: command exited with 1
              the machine is unchanged

@@ -251,7 +251,7 @@ fn corrected_root_typo_needs_no_take_over() {
     round 0  borealis  flushed  not yet deployed at its new location  failed at starting the remote script: /proc/grid cannot be used: mkdir: cannot create directory ‘/proc/grid’: No such file or directory
              the machine is unchanged
     incomplete: 0 machines sent, 1 failed, 2 already current, 1 moved
-    failed      borealis  failed at starting the remote script: /proc/grid cannot be used: mkdir: cannot create directory ‘/proc/grid’: No such file or directory
+    failed      borealis  see above
     moved       borealis  a release may remain at its previous location, borealis:[DIR]/mesh/machines/borealis/grid
     ! exit 4: a machine failed or is waiting for another
     ! next: borealis: the file system is read-only: remount it writable, or set another `root` for the machine

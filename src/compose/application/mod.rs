@@ -170,7 +170,7 @@ impl Commands<'_> {
         let mut script = ShellScript::default();
         script
             .set("prefix", "")
-            .set("since", "now")
+            .set("since", "-1min")
             .set("unit", &unit)
             .include(include_str!("unit_state.sh"))
             .include(include_str!("ready.sh"));

@@ -88,7 +88,7 @@ pub(in crate::compose) fn elsewhere(
     others.map(|it| it.process.clone()).collect()
 }
 
-/// A warning for each daemon that waits for a host which no push reaches.
+/// A warning for each daemon of a deployed service that no declared machine runs.
 pub(crate) fn stranded(world: &World<'_>, extensions: &Extensions) -> Vec<Finding> {
     let services = world
         .mesh
@@ -98,12 +98,16 @@ pub(crate) fn stranded(world: &World<'_>, extensions: &Extensions) -> Vec<Findin
     let all =
         services.flat_map(|it| singletons(world, it, &extensions.service(&it.name).application));
     let warning = |it: Singleton<'_>| {
+        let (name, process) = (&it.service.name, it.process);
         let (node, flag) = match it.machine() {
-            Some(node) if world.mesh.nodes.contains_key(node) => return None,
+            Some(node) if world.mesh.nodes.contains_key(node) => {
+                let is_missing = !it.may_run_on(node) && world.machine(node).holds(name).is_some();
+                let text = format!("{name}.{process} runs on no machine until {node} is current");
+                return is_missing.then(|| FindingKind::Process.warning(text).of(name));
+            }
             Some(node) => (node, ""),
             None => (it.former_holder()?, " --left-behind"),
         };
-        let (name, process) = (&it.service.name, it.process);
         let text = format!(
             "{name}.{process} runs on no declared machine, because the old host of {node} may still run it"
         );

@@ -143,6 +143,7 @@ clean_up() {
 	leave_servers "$old" "$new_services"
 	delete_backups "$old_installs" "$new_installs"
 	each_new_service report_dropped_paths
+	each_new_service report_stray_data
 	[ ! -d "$releases/$current/view" ] || discard "$releases/$current/view"
 	prune_releases
 	each_new_service take_back_files

@@ -1,6 +1,6 @@
 # Runs the scripts of service $svc with a timeout, and forwards their output within a budget.
 
-output_used=0 retry_budget="" run_count=0
+output_used=0 retry_budget="" run_count=0 is_cancellable=""
 
 # Forwards output until $end_marker or end of file: the first and last lines, within $1 bytes. If the budget is too
 # small, the last lines go to the file "held" instead. Then reports the size on descriptor 5 and keeps draining, so
@@ -81,11 +81,11 @@ run_script() {
 	started=$now
 	(
 		trap - HUP PIPE
-		[ -z "$early_watcher" ] || record_early_command
+		[ -z "$is_cancellable" ] || record_command
 		cd "$3" && GRID_RELEASE=$3 GRID_TIMEOUT=$2 && export GRID_RELEASE GRID_TIMEOUT && exec timeout -k 5 "$2" sh "$1"
 	) <"${4:-/dev/null}" >&4 2>&1 4>&- 5>&- 6>&-
 	status=$?
-	[ -z "$early_watcher" ] || true >"$scratch/command"
+	[ -z "$is_cancellable" ] || true >"$scratch/command"
 	printf "\n%s\n" "$end_marker" >&4
 	read -r size <&5 || read -r size <&5 || size=0
 	exec 4>&-
@@ -101,6 +101,11 @@ run_script() {
 	case $status in 124 | 137 | 143) [ $((now - started)) -lt "$2" ] || run_error="timed out after $2 s" run_code=timeout ;; esac
 	[ "$retry_budget" ] || show_withheld_output
 	return 1
+}
+# Saves the ID of this subshell, which is about to become the command.
+record_command() {
+	local pid
+	IFS=" " read -r pid _ </proc/self/stat && say "$pid" >"$scratch/command"
 }
 show_withheld_output() {
 	[ -f "$scratch/withheld" ] || return 0

@@ -13,7 +13,7 @@ early_build() {
 	is_at_rest && ! exists "$releases/$request_digest" || die start - "the machine is not ready for an early build"
 	true >"$scratch/early-build"
 	watch_early_build &
-	early_watcher=$!
+	early_watcher=$! is_cancellable=1
 	prepare || abandon
 }
 is_at_rest() {
@@ -22,11 +22,6 @@ is_at_rest() {
 		[ ! -f "$root/undo" ] && [ -z "$entries" ]
 }
 
-# Runs in the subshell that becomes the step's command.
-record_early_command() {
-	local pid
-	IFS=" " read -r pid _ </proc/self/stat && say "$pid" >"$scratch/command"
-}
 watch_early_build() {
 	while sleep 1 >/dev/null && kill -0 $$; do
 		# The write fails once the controller has disconnected.

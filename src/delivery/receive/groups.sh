@@ -114,7 +114,14 @@ on_job_end() {
 	case $1 in
 	ready)
 		[ -s "$scratch/applying.$svc" ] || return 0
-		if [ "$run_code" = passed ]; then release_site; else watch_web_process; fi
+		if [ "$run_code" = passed ]; then
+			release_site
+		elif [ "$run_code" = exit-211 ] && [ -z "$rolling_back" ]; then
+			cancel_job apply
+			fail apply "$svc" "the web process exited" exit-1
+		else
+			watch_web_process
+		fi
 		;;
 	apply)
 		[ ! -f "$scratch/applying.$svc" ] || true >"$scratch/applying.$svc"

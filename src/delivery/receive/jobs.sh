@@ -11,7 +11,7 @@ start_job() {
 	jobs="$jobs$! $1 $svc$nl"
 }
 run_job() {
-	local earlier
+	local earlier is_cancellable=1
 	# The FIFO of an earlier job may still have a reader, which would take this job's output.
 	scratch=$scratch/job.$$.$1.$svc run_count=$((job_count * 10000)) run_code="" run_error=""
 	[ -d "$scratch" ] || { mkdir "$scratch" && mkfifo "$scratch/size" "$scratch/output.$((run_count + 1))"; } || exit
@@ -22,6 +22,11 @@ run_job() {
 	shift
 	! "$@" || run_code=passed
 	say "$((output_used - earlier)) ${run_code:-root-io} $run_error" >"$scratch/result"
+}
+# Ends the script of step $1 of $svc. systemd goes on with the stops that it has begun.
+cancel_job() {
+	read_line "$scratch/job.$$.$1.$svc/command"
+	[ -z "$first_line" ] || kill "$first_line"
 }
 # Calls on_job_end with the step of each job that has ended. $run_code is "passed" after a success.
 collect_jobs() {

@@ -395,4 +395,11 @@ report_dropped_paths() {
 	still_persistent=$(each_persistent "$releases/$new" print_persistent)
 	each_persistent "$releases/$old" note_if_no_longer_persistent
 }
+report_stray_data() {
+	local path
+	[ -d "$root/data/$svc" ] && has "$fresh_services" "$svc" && locate_directory "$releases/$old" || return 0
+	for path in $(print_stray_data "$releases/$old" "$releases/$new"); do
+		warn "$svc" "the new version lacks the files in $path, which stay in $root/data/$svc; add it to \`persist\`, which takes them back"
+	done
+}
 fail_persist() { fail persist "$svc" "failed to link the persistent paths: ${error:-unknown error}" root-io; }

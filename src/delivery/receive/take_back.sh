@@ -76,7 +76,7 @@ take_back_run() {
 	[ "$parent" ] || return 0
 	mv -T "$scratch/origins" "$listed"
 	count=$(wc -l <"$scratch/returned")
-	note "$path of $svc took back $((count)) of its files from $run"
+	[ "$count" -eq 0 ] || note "$path of $svc took back $((count)) of its files from $run"
 }
 # Neither ln nor cp replaces a name here, or follows a link that the service's user has put in its place.
 return_files() (

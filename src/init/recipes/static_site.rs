@@ -248,7 +248,7 @@ fn report_variables(survey: &Survey, draft: &mut Draft) {
     names.extend(survey.variables.keys().map(String::as_str));
     names.retain(|name| {
         !name.has_match(
-            "^(?:BASE_URL|PUBLIC_URL|DEV|PROD|MODE|SSR|SITE|NODE_ENV|CI|PORT|ELEVENTY_RUN_MODE)$",
+            "^(?:BASE_URL|PUBLIC_URL|DEV|PROD|MODE|SSR|SITE|NODE_ENV|CI|PORT|ORIGIN|ELEVENTY_RUN_MODE)$",
         )
     });
     if !names.is_empty() {

@@ -33,22 +33,29 @@ const LIST_RUNS: ActionKind = ActionKind {
     verb: "list the scheduled runs of",
 };
 
-/// The bindings of `held`, if it has a timer.
-fn job_bindings(node: &NodeName, name: &ServiceName, held: &ServiceManifest) -> Vec<JobBinding> {
+fn has_timer(held: &ServiceManifest) -> bool {
     let mut installed = held
         .files
         .iter()
         .flat_map(|file| &file.install)
         .map(|path| path.as_str());
-    let has_timer = !held.bindings.is_empty()
-        && installed.any(|path| path.contains("/grid.") && path.ends_with(".timer"));
-    let bindings = held.bindings.iter().filter(|_| has_timer);
+    installed.any(|path| path.contains("/grid.") && path.ends_with(".timer"))
+}
+
+/// The bindings of `held`, if it has a timer.
+fn job_bindings(node: &NodeName, name: &ServiceName, held: &ServiceManifest) -> Vec<JobBinding> {
+    let bindings = held.bindings.iter().filter(|_| has_timer(held));
     let records = bindings.map(|(provider, bound)| JobBinding {
         id: BindingId::new(node, name, provider),
         bound: bound.clone(),
         runs: BTreeMap::new(),
     });
     records.collect()
+}
+
+/// Whether `held` makes the record `job` redundant. A run outlives a timer that moves or is removed.
+fn implies(held: &ServiceManifest, JobBinding { id, bound, .. }: &JobBinding) -> bool {
+    keeps_account(held, id, bound) && has_timer(held)
 }
 
 /// The reason that the old account of `job` is still open.
@@ -86,9 +93,9 @@ impl Run<'_> {
         for send in sends {
             for (name, old) in send.base.iter().flat_map(|base| &base.services) {
                 if let Some(new) = send.bundle.manifest.services.get(name) {
-                    let bindings = job_bindings(send.node(), name, old).into_iter();
-                    replaced
-                        .extend(bindings.filter(|job| !keeps_account(new, &job.id, &job.bound)));
+                    let mut bindings = job_bindings(send.node(), name, old);
+                    bindings.retain(|job| !implies(new, job));
+                    replaced.extend(bindings);
                 }
             }
         }
@@ -101,7 +108,12 @@ impl Run<'_> {
         let mut kept = self.state.deployments.health.job_bindings.clone();
         if !kept.is_empty() {
             let world = self.state.world(self.inputs.mesh);
-            kept.retain(|job| outlives_release(&world, job) || world.is_uncertain(&job.id.node));
+            kept.retain(|job| {
+                let held = world.machine(&job.id.node).holds(&job.id.consumer);
+                let may_be_used = is_open(&world, &job.id, &job.bound)
+                    && held.is_some_and(|held| !implies(held, job));
+                may_be_used || world.is_uncertain(&job.id.node)
+            });
             self.state
                 .edit_health(|records| records.job_bindings = kept);
         }

@@ -64,13 +64,12 @@ for name in s07 s20; do
 done
 seen "a bad shared change disturbed one service, and the failure of any one returned all to the old release"
 
+at box sh -c 'REDISCLI_AUTH=$(cat /etc/grid-servers/redis-6379/password) redis-cli CONFIG SET maxclients 2' >/dev/null
 grid 0 rotate --cut cache/s{01..20}
 deploy 0 second
 expect 2 grep -c ^start <(head -n 2 "$B/events")
 seen "after a cut, no service waited for the first"
 
-at box sh -c 'REDISCLI_AUTH=$(cat /etc/grid-servers/redis-6379/password) redis-cli CONFIG SET maxclients 2' >/dev/null
-grid 0 push box --verbose
 expect 20 grep -c "logged in to cache" "$OUT"
 bare reboot box
 within 60 is 20 at box pgrep -cfx "second infinity"

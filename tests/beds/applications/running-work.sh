@@ -99,6 +99,20 @@ silent "was killed"
 edit /^limits.apply/d
 seen "the new version answered while the worker was still stopping, and TimeoutStopSec extended limits.apply"
 
+close_gate worker
+edit 's/server:application/server:missing/'
+begin_grid 4 push --behind
+within 120 is deactivating unit app.worker ActiveState
+expect third visit / --max-time 90
+expect deactivating unit app.worker ActiveState
+open_gate worker
+wait "$command"
+says "grid.bed.app.web.service exited"
+says "rolled back"
+expect active unit app.worker ActiveState
+edit 's/server:missing/server:application/'
+seen "a web process that crashed was rolled back while the worker was still stopping"
+
 # These names precede `app`.
 cp "$MESH/mesh.toml" "$B/alone.toml"
 for name in a{0..9}; do
@@ -186,16 +200,33 @@ edit 's/^nodes = .*/nodes = ["added", "box"]/'
 grid 0 push --behind
 expect active unit tasks.beat ActiveState box
 expect inactive unit tasks.beat ActiveState added
-edit 's/^nodes = .*/nodes = ["added"]/'
-begin_grid 0 push --behind
+edit 's/^nodes = .*/nodes = ["added"]/; /^run.beat/s/worker.sh/missing.sh/'
+begin_grid 4 push --behind
 within 120 is deactivating unit tasks.beat ActiveState box
 sleep 3
-expect inactive unit tasks.beat ActiveState added
+expect "" at added journalctl --quiet --unit grid.bed.tasks.beat
 open_gate worker
 wait "$command"
+says "tasks.beat runs on no machine"
+edit s/missing.sh/worker.sh/
+grid 0 push --behind
+silent "runs on no machine"
 expect inactive unit tasks.beat ActiveState box
 expect active unit tasks.beat ActiveState added
 seen "a daemon with everywhere = false stayed on its machine, and started elsewhere only after it had stopped"
+
+start_job
+edit 's/^run.report/# &/'
+grid 0 push --behind
+grid 0 rotate cache/app
+begin_grid 0 push --behind
+within 120 grep -q "waiting up to a minute for report" "$OUT"
+job_logs_in || fail "the account was closed under a run without a timer"
+finish_job
+wait "$command"
+edit 's/^# run.report/run.report/'
+grid 0 push --behind
+seen "a run that had outlived its timer kept its account too"
 
 start_job
 grid 0 revoke cache/app

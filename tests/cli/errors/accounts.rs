@@ -53,7 +53,7 @@ fn missing_list_template_gets_hint_to_restore_it() {
     try  push 3  maria@lap3
     round 0  atlas     cannot be composed: failed to render the grant list of accounts, which is still deployed: accounts.list.j2: No such file or directory; restore its template until accounts has been removed
     incomplete: 0 machines sent, 1 failed, 1 already current, 1 on hold: borealis (in the rack)
-    failed      atlas  cannot be composed: failed to render the grant list of accounts, which is still deployed: accounts.list.j2: No such file or directory; restore its template until accounts has been removed
+    failed      atlas  see above
     stays       atlas  keeps accounts, which billing uses
     ! note: accounts/report (generation 1) may still be open on atlas
     ! exit 4: a machine failed or is waiting for another

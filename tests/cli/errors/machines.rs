@@ -82,7 +82,7 @@ fn renamed_machine_is_distinguished_from_foreign_store() {
              machine log | [WHEN] maria@lap3 grid 0.1.6 push --all: [SHORT] applied
              the machine is unchanged
     fenced: 0 machines sent, 1 failed, 2 already current, 1 undeclared
-    failed      dorado  fenced: the machine has a release that this store sent to cygnus
+    failed      dorado  see above
     undeclared  cygnus  no longer in mesh.toml, last reached at cygnus:[DIR]/mesh/machines/cygnus/grid; may still run notice
     ! exit 8: a machine does not have the release that this store last sent
     ! next: dorado was previously named cygnus: run `grid forget cygnus`, then `grid push dorado --take-over`; or rename it back to cygnus
@@ -98,7 +98,7 @@ fn renamed_machine_is_distinguished_from_foreign_store() {
              machine log | [WHEN] maria@lap3 grid 0.1.6 push --all: [SHORT] applied
              the machine is unchanged
     fenced: 0 machines sent, 1 failed, 2 already current
-    failed      dorado  fenced: the machine has a release from an earlier push (1) by this store or a copy of it
+    failed      dorado  see above
     ! exit 8: a machine does not have the release that this store last sent
     ! next: dorado has an earlier push than this store expects: check that this is the newest and only copy of the store in use, then run `grid push dorado --take-over`
     [exit 8]
@@ -133,7 +133,7 @@ fn fence_distinguishes_store_copy_from_restored_machine() {
              machine log | [WHEN] maria@lap3 grid 0.1.6 push cygnus: [SHORT] applied
              the machine is unchanged
     fenced: 0 machines sent, 1 failed, 2 already current
-    failed      cygnus  fenced: the machine has a release from a later push (2) by another copy of this store
+    failed      cygnus  see above
     ! exit 8: a machine does not have the release that this store last sent
     ! next: cygnus has a release from push 2, which this copy of the store has no record of: push from the newest copy. Or run `grid push cygnus --take-over`, which fences the other copy and replaces the secrets that it minted
     [exit 8]
@@ -143,7 +143,7 @@ fn fence_distinguishes_store_copy_from_restored_machine() {
              machine log | [WHEN] maria@lap3 grid 0.1.6 push --all: [SHORT] applied
              the machine is unchanged
     fenced: 0 machines sent, 1 failed, 2 already current
-    failed      cygnus  fenced: the machine has a release from an earlier push (1) by this store or a copy of it
+    failed      cygnus  see above
     ! exit 8: a machine does not have the release that this store last sent
     ! next: cygnus has an earlier push than this store expects: check that this is the newest and only copy of the store in use, then run `grid push cygnus --take-over`
     [exit 8]

@@ -41,7 +41,7 @@ fn empty_secret_variable_is_rejected() {
     try  push 2  maria@lap3
     round 0  cygnus    cannot be composed: notice: notice.j2:1: secret tok: $TOK is empty
     incomplete: 0 machines sent, 1 failed, 2 already current
-    failed      cygnus  cannot be composed: notice: notice.j2:1: secret tok: $TOK is empty
+    failed      cygnus  see above
     ! exit 4: a machine failed or is waiting for another
     ! next: set $TOK (secrets cannot be empty; write an empty value directly in the template), then run `grid push --behind`
     [exit 4]

@@ -31,7 +31,7 @@ fn outside_includes_are_rejected_and_check_parses_templates() {
     try  push 2  maria@lap3
     round 0  cygnus    cannot be composed: notice: notice.j2:1: invalid operation: ../outside.txt: templates can only include files below the declaration's directory
     incomplete: 0 machines sent, 1 failed, 2 already current
-    failed      cygnus  cannot be composed: notice: notice.j2:1: invalid operation: ../outside.txt: templates can only include files below the declaration's directory
+    failed      cygnus  see above
     ! exit 4: a machine failed or is waiting for another
     ! next: fix notice.j2 (line 1), then run `grid push --behind`
     [exit 4]
@@ -72,7 +72,7 @@ fn render_error_hint_names_template_and_line() {
     try  dry run of push 2  maria@lap3
     round 0  cygnus    cannot be composed: notice: notice.j2:2: undefined value: `nod` is not defined; available: mesh, node, vars, service, bindings, secrets; did you mean `node`?
     dry run: 0 machines to send, 1 failed, 2 already current
-    failed      cygnus  cannot be composed: notice: notice.j2:2: undefined value: `nod` is not defined; available: mesh, node, vars, service, bindings, secrets; did you mean `node`?
+    failed      cygnus  see above
     ! nothing was minted, sent or written, and no machine was contacted
     ! next: fix notice.j2 (line 2)
     [exit 4]
@@ -80,7 +80,7 @@ fn render_error_hint_names_template_and_line() {
     try  push 2  maria@lap3
     round 0  cygnus    cannot be composed: notice: notice.j2:2: undefined value: `nod` is not defined; available: mesh, node, vars, service, bindings, secrets; did you mean `node`?
     incomplete: 0 machines sent, 1 failed, 2 already current
-    failed      cygnus  cannot be composed: notice: notice.j2:2: undefined value: `nod` is not defined; available: mesh, node, vars, service, bindings, secrets; did you mean `node`?
+    failed      cygnus  see above
     ! exit 4: a machine failed or is waiting for another
     ! next: fix notice.j2 (line 2), then run `grid push --behind`
     [exit 4]
@@ -507,7 +507,7 @@ fn undefined_value_error_names_value_and_setting() {
     try  push 2  maria@lap3
     round 0  cygnus    cannot be composed: notice: notice.j2:1: undefined value: `node` has no `adress`; available: name, address, tags; did you mean `address`?
     incomplete: 0 machines sent, 1 failed, 2 already current
-    failed      cygnus  cannot be composed: notice: notice.j2:1: undefined value: `node` has no `adress`; available: name, address, tags; did you mean `address`?
+    failed      cygnus  see above
     ! exit 4: a machine failed or is waiting for another
     ! next: fix notice.j2 (line 1), then run `grid push --behind`
     [exit 4]

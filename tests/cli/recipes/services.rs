@@ -151,6 +151,19 @@ fn a_fixed_port_is_a_task() {
 }
 
 #[test]
+fn huey_gets_the_signal_that_lets_its_tasks_finish() {
+    let procfile = "web: gunicorn shop.wsgi\nmain: python manage.py run_huey\nextra: huey_consumer a.huey -n\nown: huey_consumer a.huey -n -g TERM";
+    init(
+        &[MANAGE, ("Procfile", procfile)],
+        &[
+            r#""run_huey"], everywhere = false, systemd.Service.KillSignal = "SIGINT" }"#,
+            r#" -n"], systemd.Service.KillSignal = "SIGINT" }"#,
+            "run.own = [",
+        ],
+    );
+}
+
+#[test]
 fn a_scheduler_is_declared_for_one_machine() {
     let procfile = "web: gunicorn shop.wsgi\nperiodic: celery -A shop beat\nclock: python clock.py\nworker: celery -A shop worker";
     init(

@@ -12,7 +12,7 @@ fn addresses_come_from_bindings_and_each_signing_key_is_generated() {
             &[
                 NODE,
                 (name, example),
-                (".gitignore", ".env*"),
+                (".gitignore", ".env*\n!.env.example"),
                 ("src/a/b/auth.ts", code),
             ],
             &[
@@ -32,7 +32,7 @@ fn addresses_come_from_bindings_and_each_signing_key_is_generated() {
 }
 
 #[test]
-fn a_value_that_the_start_needs_is_a_secret_of_the_owner() {
+fn a_value_that_only_a_scan_requires_is_listed() {
     for file in [
         (
             "a.ts",
@@ -47,10 +47,6 @@ fn a_value_that_the_start_needs_is_a_secret_of_the_owner() {
             "z.object({ PAY_SECRET_KEY: z.string(), THEME: z.string().optional() }).parse(process.env)",
         ),
         (
-            "a.js",
-            "use(process.env.PAY_SECRET_KEY ?? 'public', process.env['THEME'] ?? 'dark')",
-        ),
-        (
             "a.py",
             "A = env(\n  'PAY_SECRET_KEY',\n)\nif A:\n    B = os.environ['THEME']",
         ),
@@ -61,6 +57,25 @@ fn a_value_that_the_start_needs_is_a_secret_of_the_owner() {
         (
             "config/a.rb",
             "ENV.fetch('PAY_SECRET_KEY')\nENV.fetch('THEME') { 'dark' }",
+        ),
+    ] {
+        init(
+            &[NODE, file],
+            &[
+                "!env = \"PAY_SECRET_KEY\"",
+                "production needs: PAY_SECRET_KEY",
+                "THEME",
+            ],
+        );
+    }
+}
+
+#[test]
+fn a_declared_requirement_or_a_public_key_is_a_secret_of_the_owner() {
+    for file in [
+        (
+            "a.js",
+            "use(process.env.PAY_SECRET_KEY ?? 'public', process.env['THEME'] ?? 'dark')",
         ),
         (
             "app.json",
@@ -120,7 +135,7 @@ fn comments_are_not_code() {
             ("shop/settings.py", settings),
             ("Dockerfile", "FROM python"),
         ],
-        &["Dockerfile is not used", "env.COLOUR"],
+        &["Dockerfile is not used", "production needs: COLOUR"],
     );
     let code = "// multer({ dest: \"public/\" })\n/* process.env.OLD */ get('https://é/*', /\\//, process.env.NEW)";
     init(&[NODE, ("app.js", code)], &["!persist", "!OLD", "#   NEW"]);
@@ -152,7 +167,7 @@ fn an_example_number_reaches_production_only_as_a_quantity() {
             "gunicorn app:app",
             "!4711",
             "!424242",
-            "[secrets.door]",
+            "production needs: ADMIN_PIN, DOOR",
             "[secrets.admin-pw]",
             "env.PAGE_SIZE = \"50\"",
             "keep prod.env off the machine",
@@ -165,7 +180,7 @@ fn a_bare_scheme_is_not_the_address_of_the_database() {
     let code = "app = Flask(__name__)\nos.getenv('POSTGRES_PREFIX', 'postgresql://'), os.environ['POSTGRES_USER']";
     init(
         &[FLASK, ("app.py", code)],
-        &["env.POSTGRES_USER", "!env.POSTGRES_PREFIX"],
+        &["production needs: POSTGRES_USER", "!env.POSTGRES_PREFIX"],
     );
 }
 

@@ -71,6 +71,24 @@ fn probe_backup_and_push_warn_of_uploads_but_not_of_logs() {
 }
 
 #[test]
+fn files_behind_the_link_of_an_undone_entry_get_the_warnings() {
+    let bench = deployed();
+    let declaration = bench.read("mesh.toml");
+    bench.edit("persist = [", "persist = ['public/media/', ");
+    bench.edit("['true']", "['false']");
+    bench.grid(&["push", "m"]).exits(4);
+    bench.file("mesh.toml", &declaration);
+    bench.grid(&["push", "m"]).exits(0);
+    let probe = || bench.grid(&["status", "--probe"]);
+    assert!(!probe().all().contains("public/media/"));
+    write(&bench, "public/media/a", "upload");
+    probe().prints("\"public/media/\"");
+    release(&bench, "2").prints("lacks the files in public/media/");
+    persist(&bench, "'public/media/'");
+    assert_eq!(read(&bench, "public/media/a").as_deref(), Some("upload"));
+}
+
+#[test]
 fn new_entry_takes_files_back_once_and_overwrites_none() {
     let bench = deployed();
     for version in ["2", "3"] {

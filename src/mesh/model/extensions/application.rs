@@ -81,6 +81,8 @@ pub(crate) fn is_scheduler(command: &str) -> bool {
             "supercronic",
             "periodiq",
         ])
+        || (has(&["huey_consumer", "huey_consumer.py", "run_huey"])
+            && !has(&["-n", "--no-periodic"]))
         || (has(&["taskiq"]) && has(&["scheduler"]))
         || command.contains("schedule:work")
 }
