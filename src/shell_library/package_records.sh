@@ -53,7 +53,7 @@ refuse_repair() { # RECORD REASON
 		"to install them again, save their data, and run \`apt-get purge \$(sed -n 2p $1)\`; if they work, run \`rm $1\`" \
 		"the installation of $requested was not repaired, because $2"
 }
-# Only a purge makes the scripts write their files again. Files in /etc from any other time are put back.
+# Only a purge makes the scripts write their files again. Files in /etc from any other time are restored.
 purge_doubtful() { # RECORD
 	ended=$(print_end_of_installation "$1")
 	scripts=$(for package in $doubtful; do dpkg-query --control-show $package postrm; dpkg-query --listfiles $package; done 2>/dev/null)

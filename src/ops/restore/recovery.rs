@@ -47,7 +47,9 @@ impl RecoveryReport {
         let mut states = pushed.problems.iter().filter_map(|problem| problem.state);
         let lacks_data = states.any(|state| state != DataState::Unmigrated);
         let has_failure = !self.problems.is_empty() || !pushed.report.failed.is_empty();
-        pushed.report.interrupted || (lacks_data && has_failure)
+        // The store does not know of a loss on a machine that has not answered.
+        let may_lack_data = !self.problems.is_empty() && !pushed.report.failed.is_empty();
+        pushed.report.interrupted || (lacks_data && has_failure) || may_lack_data
     }
 }
 
