@@ -1,7 +1,9 @@
 //! Stops the consumers of a Redis server during a transfer. A worker that only lost its account could neither finish
 //! the jobs that it has taken, nor return them to the queue.
 //!
-//! The consumers of other servers keep running. Their processes may exit while they are shut out, so their count of
+//! A move of a database also stops the consumers with background work, which it restarts anyway.
+//!
+//! Other consumers keep running. Their processes may exit while they are shut out, so their count of
 //! failures starts again afterwards.
 
 use jiff::Timestamp;
@@ -47,17 +49,17 @@ pub(super) fn bound_to(fleet: &Fleet, provider: &ServiceName, place: &Place) -> 
     consumers
 }
 
-fn stops_consumers(part: &Part) -> bool {
+fn stops_all_consumers(part: &Part) -> bool {
     part.items.iter().any(|item| item.traits().stops_consumers)
 }
 
 impl DataControl<'_> {
     /// A dead machine must not block a restore. Its consumers still lose their accounts.
     pub(super) fn stop_consumers(&self, part: &Part, tag: &str) -> Result<()> {
-        if !stops_consumers(part) {
-            return Ok(());
-        }
-        for consumer in &part.consumers {
+        let must_stop = |consumer: &&Consumer| {
+            stops_all_consumers(part) || (!part.is_target && self.has_background_work(consumer))
+        };
+        for consumer in part.consumers.iter().filter(must_stop) {
             let cause = match self.control_consumer(Action::StopConsumer, consumer, tag) {
                 Ok(true) => continue,
                 Ok(false) => "grid runs no commands there now".to_owned(),
@@ -76,11 +78,27 @@ impl DataControl<'_> {
         Ok(())
     }
 
+    fn has_background_work(&self, consumer: &Consumer) -> bool {
+        let extensions = self.sources.extensions();
+        let application = &extensions.service(&consumer.service).application;
+        let web = application
+            .web
+            .as_ref()
+            .and_then(|web| web.process.as_ref());
+        application.run.keys().any(|name| Some(name) != web)
+    }
+
     pub(super) fn start_consumers(&self, ledger: &mut Ledger<'_>, part: &Part, tag: &str) {
-        if !stops_consumers(part) {
-            return self.reset_failures(part, tag);
+        if !stops_all_consumers(part) {
+            self.reset_failures(part, tag);
         }
-        for consumer in &part.consumers {
+        // An edit may have removed the worker since the stop. The machine ignores a consumer that was not stopped.
+        let extensions = self.sources.extensions();
+        let may_be_stopped = |consumer: &&Consumer| {
+            let processes = &extensions.service(&consumer.service).application.run;
+            stops_all_consumers(part) || (!part.is_target && !processes.is_empty())
+        };
+        for consumer in part.consumers.iter().filter(may_be_stopped) {
             if let Err(error) = self.control_consumer(Action::StartConsumer, consumer, tag) {
                 self.report(Severity::Note, error);
                 ledger

@@ -34,13 +34,14 @@ class Result:
 
 
 class Fault:
-    """Starts at a word or after a number of lines, in any of several commands, and ends with that command."""
+    """Starts at a word, after a number of lines or at the last server's drain, in any of several commands, and ends with that command."""
 
     def __init__(self, action: Action, machines: dict[str, int]) -> None:
         self.kind = action.kind
         trigger = action.arguments[0]
-        self.word = "" if trigger.isdigit() else trigger
-        self.remaining_lines = 1 if self.word else int(trigger)
+        self.awaits_drain = trigger == "last-drain"
+        self.word = "" if trigger.isdigit() or self.awaits_drain else trigger
+        self.remaining_lines = int(trigger) if trigger.isdigit() else 1
         self.host = machines[action.arguments[1]] if len(action.arguments) > 1 else 0
         self.free_kib = int(action.arguments[2]) if len(action.arguments) > 2 else 0
         self.has_started = False
@@ -54,6 +55,10 @@ class Fault:
 
     def start(self, process: "subprocess.Popen[str] | None") -> None:
         self.has_started = True
+        if self.awaits_drain:
+            run_on(self.host, "timeout 60 sh -c 'until grep -rqsx last /var/lib/grid-balancer/drained; do sleep 0.1; done'")
+            # The drain follows its mark. The sync commits the journal, so a mark that is not synced comes back empty.
+            run_on(self.host, "sleep 3 && echo >/commit && sync /commit")
         if self.kind == "unreachable":
             run_on(self.host, "systemctl stop ssh; pkill -KILL ^sshd || :")
         elif self.kind == "full-disk":
