@@ -14,7 +14,9 @@ use super::control::DataControl;
 use super::transfer::Ledger;
 use super::{DataError, Result};
 use crate::state::data::{Consumer, Part, Place};
+use crate::state::manifest::ServiceManifest;
 use crate::state::sent::Fleet;
+use crate::state::steps::UNITS_FILE;
 use crate::types::{FindingKind, ServiceName, Severity, is_loopback};
 
 /// The instances whose binding leads to `provider` at `place`.
@@ -34,7 +36,8 @@ pub(super) fn bound_to(fleet: &Fleet, provider: &ServiceName, place: &Place) -> 
             };
             let services = sent.manifest.services.iter();
             let bound = services.filter(|(name, held)| held.is_told(name, provider, server));
-            consumers.extend(bound.map(|(name, _)| Consumer {
+            consumers.extend(bound.map(|(name, held)| Consumer {
+                has_background_work: has_background_work(name, held),
                 service: name.clone(),
                 place: Place {
                     node: node.clone(),
@@ -49,6 +52,25 @@ pub(super) fn bound_to(fleet: &Fleet, provider: &ServiceName, place: &Place) -> 
     consumers
 }
 
+fn has_background_work(name: &ServiceName, held: &ServiceManifest) -> bool {
+    let installed = held.files.iter().flat_map(|file| &file.install);
+    let processes = installed
+        .map(|path| path.as_str())
+        .filter(|path| path.contains("/grid.") && path.ends_with(".service"));
+    // With `units`, a packaged daemon may serve the site.
+    let has_units = held
+        .command_names(name.as_str())
+        .any(|file| file == UNITS_FILE);
+    let has_web_process = held.web_port(name).is_some() && !has_units;
+    processes.count() > usize::from(has_web_process)
+}
+
+fn stopped_consumers(part: &Part) -> impl Iterator<Item = &Consumer> {
+    part.consumers.iter().filter(move |consumer| {
+        stops_all_consumers(part) || (!part.is_target && consumer.has_background_work)
+    })
+}
+
 fn stops_all_consumers(part: &Part) -> bool {
     part.items.iter().any(|item| item.traits().stops_consumers)
 }
@@ -56,10 +78,7 @@ fn stops_all_consumers(part: &Part) -> bool {
 impl DataControl<'_> {
     /// A dead machine must not block a restore. Its consumers still lose their accounts.
     pub(super) fn stop_consumers(&self, part: &Part, tag: &str) -> Result<()> {
-        let must_stop = |consumer: &&Consumer| {
-            stops_all_consumers(part) || (!part.is_target && self.has_background_work(consumer))
-        };
-        for consumer in part.consumers.iter().filter(must_stop) {
+        for consumer in stopped_consumers(part) {
             let cause = match self.control_consumer(Action::StopConsumer, consumer, tag) {
                 Ok(true) => continue,
                 Ok(false) => "grid runs no commands there now".to_owned(),
@@ -78,27 +97,11 @@ impl DataControl<'_> {
         Ok(())
     }
 
-    fn has_background_work(&self, consumer: &Consumer) -> bool {
-        let extensions = self.sources.extensions();
-        let application = &extensions.service(&consumer.service).application;
-        let web = application
-            .web
-            .as_ref()
-            .and_then(|web| web.process.as_ref());
-        application.run.keys().any(|name| Some(name) != web)
-    }
-
     pub(super) fn start_consumers(&self, ledger: &mut Ledger<'_>, part: &Part, tag: &str) {
         if !stops_all_consumers(part) {
             self.reset_failures(part, tag);
         }
-        // An edit may have removed the worker since the stop. The machine ignores a consumer that was not stopped.
-        let extensions = self.sources.extensions();
-        let may_be_stopped = |consumer: &&Consumer| {
-            let processes = &extensions.service(&consumer.service).application.run;
-            stops_all_consumers(part) || (!part.is_target && !processes.is_empty())
-        };
-        for consumer in part.consumers.iter().filter(may_be_stopped) {
+        for consumer in stopped_consumers(part) {
             if let Err(error) = self.control_consumer(Action::StartConsumer, consumer, tag) {
                 self.report(Severity::Note, error);
                 ledger

@@ -154,6 +154,9 @@ pub(crate) struct Part {
 pub(crate) struct Consumer {
     pub service: ServiceName,
     pub place: Place,
+    /// Whether the running release has a worker or a schedule.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_background_work: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
