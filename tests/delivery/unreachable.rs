@@ -241,7 +241,7 @@ fn each_connection_failure_has_specific_message_and_others_are_sent() {
         ),
     ];
     for (machine, cause, hint) in expected {
-        let failed = line(&told, &format!("failed {machine} "));
+        let failed = failure_of(&told, machine);
         assert!(failed.contains(cause), "{failed}");
         let next = to_do_on(&told, machine);
         assert!(next.contains(hint), "{machine}: {next}");
@@ -307,7 +307,7 @@ fn push_works_with_fish_login_and_noisy_startup_file() {
     field.known(&format!("[127.0.0.2]:%p {}\n", field.host_key()));
     let pushed = field.bench.grid(&["push", "--all"]).exits(4);
     let told = field.told(&pushed);
-    let failed = line(&told, "failed flood ");
+    let failed = failure_of(&told, "flood");
     assert!(
         failed.contains("before the remote script started"),
         "{failed}"
@@ -380,7 +380,7 @@ fn reinstalled_machine_gets_full_resend_after_new_key_is_trusted() {
     let fingerprint = field.fingerprint();
     let refused = field.bench.grid(&["push", "atlas"]).exits(4);
     let told = field.told(&refused);
-    assert!(line(&told, "failed atlas ").contains("has changed: ssh-ed25519 [FINGERPRINT]"));
+    assert!(failure_of(&told, "atlas").contains("has changed: ssh-ed25519 [FINGERPRINT]"));
     assert!(line(&told, "! next: atlas: ").contains("only if the fingerprint matches"));
     // As it says: the key is trusted, and takes the place of the old one.
     field.bench.grid(&["trust", "atlas", &fingerprint]).exits(0);
@@ -391,6 +391,19 @@ fn reinstalled_machine_gets_full_resend_after_new_key_is_trusted() {
         .bench
         .grid(&["status", "--probe", "--exit-code"])
         .exits(0);
+}
+
+/// The summary's line for `machine`, or the line to which it refers.
+fn failure_of<'a>(output: &'a str, machine: &str) -> &'a str {
+    let summary = line(output, &format!("failed {machine} "));
+    if !summary.ends_with("see above") {
+        return summary;
+    }
+    let mut sends = output
+        .lines()
+        .filter(|line| line.starts_with("round ") || line.starts_with("contact "));
+    let own = sends.rfind(|line| line.split_whitespace().take(3).any(|word| word == machine));
+    own.unwrap_or_else(|| panic!("{output}"))
 }
 
 /// An agent of the test's own; it ends with the test.
@@ -449,10 +462,7 @@ fn too_many_agent_keys_are_reported_and_declared_key_is_offered_first() {
         field.told(&seen.exits(code))
     };
     let told = push(4);
-    assert!(
-        line(&told, "failed atlas ").contains(" agent keys"),
-        "{told}"
-    );
+    assert!(failure_of(&told, "atlas").contains(" agent keys"), "{told}");
     assert!(to_do_on(&told, "atlas").contains("MaxAuthTries"), "{told}");
     // The key itself is only in the agent: beside its name lies what tells which it is.
     let public = format!("{}.pub", field.key().display());

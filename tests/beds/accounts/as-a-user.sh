@@ -53,7 +53,7 @@ write() { # MORE: further keys of provides
 }
 write ''
 grid 4 push borealis
-matches 'failed +atlas +failed at load of db'
+matches ' atlas .*failed at load of db'
 says 'Peer authentication failed'
 seen "as root: PostgreSQL refuses, exit 4, and the load's own words are shown"
 write ', as = "postgres"'

@@ -18,7 +18,7 @@ on box bash -c ". '$BEDS/support/rabbitmq.sh'; rabbitmq_start '$B/broker' $(brok
   consumer billing broker '"box"'
 } >"$MESH/mesh.toml"
 grid 4 push box
-matches 'failed +atlas +failed at load of broker'
+matches ' atlas .*failed at load of broker'
 lacks box services/billing
 seen "atlas cannot reach the broker: exit 4, the load is named, and billing waits"
 sed -i "s|provides = { kind = \"rabbitmq\"|& , via = [\"ip\", \"netns\", \"exec\", \"$(namespace box)\"]|" "$MESH/mesh.toml"

@@ -20,7 +20,7 @@ secrets() { "$GRID" --mesh "$MESH" provisions --show-secrets --json 2>/dev/null 
 
 part atlas borealis
 grid 4 push borealis
-matches 'failed +borealis +failed at check of billing'
+matches ' borealis .*failed at check of billing'
 holds atlas services/broker
 lacks borealis services/billing
 minted=$(secrets)
@@ -40,7 +40,7 @@ grid 0 rotate broker/billing
 part atlas borealis
 grid 4 push --behind
 # Its old account cannot be tried either, so nobody says that it is well.
-matches 'failed +borealis +uncertain after check of billing'
+matches ' borealis .*uncertain after check of billing'
 [ "$(cat "$(binding borealis billing broker)/password")" = "$old" ] || fail "billing has lost its account"
 [ "$(wc -l <"$B/broker.accounts")" = 2 ] || fail "the provider has not both accounts: $(cat "$B/broker.accounts")"
 seen "apart in a rotation: billing is put back to its old account, which the provider still has"

@@ -27,14 +27,14 @@ unplug borealis
 wait "$pid" || code=$?
 [ "$code" = 4 ] || fail "exit $code, not 4"
 [ $((SECONDS - started)) -lt 60 ] || fail "it took $((SECONDS - started)) s"
-matches 'failed +borealis +uncertain (after|while) .*no response to keepalives'
+matches ' borealis .*uncertain (after|while) .*no response to keepalives'
 holds castor services/other
 holds atlas services/broker
 seen "in mid apply: exit 4 after $((SECONDS - started)) s, borealis is named, atlas and castor are sent"
 grid 6 status --exit-code
 matches 'borealis +uncertain'
 grid 4 push --behind
-matches 'failed +borealis +state query failed: .*(no route|no response|timed out)'
+matches ' borealis .*state query failed: .*(no route|no response|timed out)'
 seen "still unplugged: exit 4, it could not be asked"
 touch "$B/go"
 plug borealis
