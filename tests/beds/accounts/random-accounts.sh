@@ -1,14 +1,13 @@
 #!/usr/bin/env bash
 # bed: after random edits, failures and kills, exit 0 means that exactly the open accounts log in, with their access
 # needs: root python3 postgresql redis-server
-# all: long
 #
 # SEEDS="N..." and OPERATIONS=N select the histories. Seed 4 undoes an edit whose push failed after opening an account.
 . "$(dirname "$0")/../support/bed.sh"
 # shellcheck source=tests/beds/support/database-servers.sh
 . "$BEDS/support/database-servers.sh"
 
-if [ "${BED_VARIANT:-}" = long ]; then seeds=({1..20}) operations=30; else seeds=(4) operations=10; fi
+if [ "${GRID_TEST_TIER:-}" = all ]; then seeds=({1..20}) operations=30; else seeds=(4) operations=10; fi
 [ -z "${SEEDS:-}" ] || read -ra seeds <<<"$SEEDS"
 grid 0 init "$B/fresh"
 postgresql_start "$B/db" $((PORT_BASE + 1)) -c fsync=off

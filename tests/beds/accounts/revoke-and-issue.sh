@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# bed: revoke closes the account and its connection, keeps the vhost; issue gives a new one
+# bed: revoke closes an account and its connection, issue gives a new one, and a push repairs one that was deleted by hand
 # needs: root sshd python3 rabbitmq amqp-client
 # tier: all
 # all: rabbitmq-4
@@ -30,3 +30,17 @@ grid 0 push --behind
 [ "$(cat "$(binding borealis billing broker)/username")" = bed.billing.2 ] || fail "not a new generation"
 amqp login "$(binding borealis billing broker)" >/dev/null || fail "the new account is refused"
 seen "issued: generation 2 logs in"
+
+account=$(cat "$(binding borealis billing broker)/username")
+"$B/broker/rabbitmqctl" -q delete_user "$account" >/dev/null
+! amqp login "$(binding borealis billing broker)" >"$OUT" 2>&1 || fail "the deleted account logs in"
+grid 6 status --probe --exit-code
+says "broker is unhealthy"
+grid 4 push borealis
+says "\`grid push atlas\` verifies and repairs them"
+seen "$account was deleted by hand: exit 4, and atlas is named"
+grid 0 push atlas
+says "broker: its accounts differed from its grant list"
+amqp login "$(binding borealis billing broker)" >/dev/null || fail "billing cannot log in"
+grid 0 push borealis
+seen "one push of atlas, and billing logs in with the account that it had"

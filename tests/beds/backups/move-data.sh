@@ -21,7 +21,8 @@ case ${BED_VARIANT:-postgresql} in
 postgresql)
   server='packages = ["postgresql"]
 provides = { kind = "postgresql" }' client=postgresql-client
-  session='[ -z "$1" ] || exec psql -XqtA -v ON_ERROR_STOP=1 "postgresql://legacy:legacy@$1/app"; exec psql -XqtA -v ON_ERROR_STOP=1 "$(cat uri)"'
+  # A refused writer reconnects all the time, and Debian's wrapper takes longer to start than psql.
+  session='uri=postgresql://legacy:legacy@$1/app; [ "$1" ] || uri=$(cat uri); exec /usr/lib/postgresql/*/bin/psql -XqtA -v ON_ERROR_STOP=1 "$uri"'
   write='INSERT INTO writes VALUES (&) RETURNING id;' list='SELECT id FROM writes;'
   add_legacy() { at one su postgres -c "cd / && psql -q app -c \"CREATE USER legacy PASSWORD 'legacy'; GRANT CONNECT ON DATABASE app TO legacy; GRANT ALL ON writes TO legacy\""; }
   ;;

@@ -237,16 +237,16 @@ END
   grid 0 rollback app
   says "in /uploads/ are lost"
   at box umount $aside
-  expect 2 add 2
+  { add latest && at box find $aside -path '*/web/uploads/*' -type f -printf '%f\n'; } | sort -u >"$B/uploads"
   edit_mesh "s/v3/v5/; \$a $line"
   grid 0 push --all
   silent "a crash or reboot"
-  expect 2 in_app 'ls /uploads'
+  expect "$(xargs <"$B/uploads")" in_app 'ls /uploads'
   in_app 'echo note >/app/note' >/dev/null
   grid 0 backup app "$B/uploads.age" --stop
   says 'add "/app/note" to `caches`'
   expect note at box sh -c "cat $aside/app/*/web/app/note"
-  seen "lack of room stopped a new version but no rollback, and the printed line ended the warning"
+  seen "lack of room stopped a new version but no rollback, and the printed line brought the uploads back"
 }
 
 machines box
