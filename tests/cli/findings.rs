@@ -98,6 +98,14 @@ fn the_warnings_of_a_push_reach_its_json_and_its_summary() {
 }
 
 #[test]
+fn the_summary_ends_with_the_latest_warning_of_a_service() {
+    let bench = bench(r"apply = ['printf', 'grid-note: warning: %s jobs wait\n', '9', '3']");
+    let output = bench.grid(&["push", "box"]).exits(0).stdout();
+    let last = output.lines().rev().nth(1).unwrap();
+    assert_eq!(last, "warning: app on box: 3 jobs wait", "{output}");
+}
+
+#[test]
 fn a_backup_has_its_findings_in_both_formats() {
     let bench = bench("persist = ['uploads/']");
     bench.grid(&["push", "box"]).exits(0);
