@@ -145,6 +145,8 @@ expect 8002 fetch www.example
 seen "failing names are reported, back off and keep their certificates, while the others get and renew theirs"
 
 # The authority gets a nonce that it has not issued, in the middle of the order.
+# dehydrated 0.7.2 would repeat that request, whereas Debian 12's leaves it to the balancer.
+at box sed -i s/error:badNonce/error:never/ /usr/bin/dehydrated
 at box rm -f /tmp/nonces
 override curl <<'END'
 #!/bin/sh
