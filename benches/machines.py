@@ -107,7 +107,9 @@ class Machines:
         return path
 
     def start(self, name: str, packages: str) -> None:
-        address = self.addresses[name] = self.run("env", f"BM_LAYER={self.layer(packages)}", BARE_SCRIPT, "up", name).strip()
+        # The SSH configuration has each address, so a machine must not get that of a removed one.
+        number = str(11 + len(self.addresses))
+        address = self.addresses[name] = self.run("env", f"BM_LAYER={self.layer(packages)}", BARE_SCRIPT, "up", name, number).strip()
         link = self.links[name] = Link(22, address)
         self.append(".ssh/config", f"Host {name} {address}\nHostName 127.0.0.1\nPort {link.port}\n")
         self.append(".ssh/known_hosts", f"[127.0.0.1]:{link.port} {self.shell(name, 'cat /etc/ssh/ssh_host_ed25519_key.pub')}\n")
