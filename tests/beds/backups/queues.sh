@@ -82,7 +82,7 @@ reinstall() {
 }
 
 # The worker deletes its own keys as it stops, so the two counts differ. The summary repeats both.
-counts_keys_twice() { expect 4 grep -Ec 'queue leaves [0-9]+ keys? behind on one' "$OUT"; }
+counts_keys_twice() { expect 4 grep -Ec "queue leaves [0-9]+ $1 behind on one" "$OUT"; }
 
 main() {
   grid 0 push --all
@@ -158,7 +158,7 @@ faults() {
   admin one SET stale 1 >/dev/null
   grid 0 assign queue two
   grid 0 push --all
-  counts_keys_twice
+  counts_keys_twice 'keys?'
   enqueue later 0 3
   local pid
   pid=$(at two pidof redis-server)
@@ -219,7 +219,7 @@ shared() {
   edit 's/node = "one"/node = "two"/'
   grid 0 move
   says "the move leaves queue out"
-  counts_keys_twice
+  counts_keys_twice keys
   worker=two
   all_jobs_run
   seen "two projects deployed, and neither copied nor replaced the server while they shared it"
