@@ -59,6 +59,8 @@ declare_site() { # FURTHER KEYS OF `web`
   cat >"$MESH/mesh.toml" <<END
 [mesh]
 name = "shop"
+[defaults]
+firewall = false
 [nodes]
 edge = { address = "$(address edge)", user = "root" }
 box = { address = "$(address box)", user = "root" }
