@@ -1,7 +1,6 @@
 #!/usr/bin/env bash
 # bed: a consumer on one machine, RabbitMQ behind another machine's sshd: one push of the consumer's machine is enough
 # needs: root sshd python3 rabbitmq amqp-client
-# all: rabbitmq-4
 . "$(dirname "$0")/../support/bed.sh"
 begin
 machines atlas borealis

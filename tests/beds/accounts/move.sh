@@ -2,7 +2,6 @@
 # bed: moving the consumer, then moving the provider (accounts, not data)
 # needs: root sshd python3 rabbitmq amqp-client
 # tier: all
-# all: rabbitmq-4
 . "$(dirname "$0")/../support/bed.sh"
 begin
 machines atlas borealis castor

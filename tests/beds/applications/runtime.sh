@@ -157,6 +157,8 @@ if is_debian_12; then
   says "is required"
 fi
 seen "Django 6 and Next 16 serve"
+# The rest does not involve the system's interpreters.
+! is_debian_12 || exit 0
 
 visitors=()
 for domain in shop.example front.example; do

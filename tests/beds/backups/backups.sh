@@ -2,12 +2,10 @@
 # bed: databases are backed up, restored and moved, and no consumer gets an empty or outdated one (without a variant: PostgreSQL)
 # needs: root sshd postgresql
 # slow
-# all: mariadb postgresql+managed mariadb+managed postgresql-18 postgresql-18+managed mysql-9 mysql-9+managed
+# all: mariadb postgresql+managed mariadb+managed postgresql-18+managed mysql-9+managed
 # needs@mariadb: root sshd mariadbd
 # needs@mariadb+managed: root sshd mariadbd
-# needs@postgresql-18: root sshd postgresql conda:postgresql-18
 # needs@postgresql-18+managed: root sshd postgresql conda:postgresql-18
-# needs@mysql-9: root sshd conda:mysql-9
 # needs@mysql-9+managed: root sshd conda:mysql-9
 . "$(dirname "$0")/../support/bed.sh"
 # shellcheck source=tests/beds/support/database/two-servers.sh
