@@ -3,6 +3,8 @@
 
 # Chromium creates SQLite databases in .pki/.
 container_caches=".npm/$nl.pki/$nl/*/tmp/cache/$nl/*/.next/cache/"
+# At each start, podman adds the entries for a numeric user and group that the image lacks.
+container_caches="$container_caches$nl/etc/passwd$nl/etc/group"
 
 # Runs a function with the settings that the library's functions on lists need.
 with_lines() (

@@ -249,6 +249,19 @@ END
   seen "lack of room stopped a new version but no rollback, and the printed line brought the uploads back"
 }
 
+numeric_user() {
+  application numeric 8086 :memory: </dev/null
+  oci_layout "$MESH/oci" '{"Env": ["PATH=/bin"], "User": "4321:4322", "Cmd": ["sleep", "1d"]}' "$MESH/base"
+  edit_mesh 's/, port = .*/ }/'
+  grid 0 push --all
+  [ "$engine" != podman ] || expect 2 in_app 'cat /etc/passwd /etc/group | grep -c :4322:'
+  edit_mesh s/v1/v2/
+  grid 0 push --all
+  silent "set aside"
+  silent "a crash or reboot"
+  seen "the engine's entries for a numeric user did not count as data"
+}
+
 machines box
 install_engine box
-scenarios ignored_database beside_code emergencies other_files uploads
+scenarios ignored_database beside_code emergencies other_files uploads numeric_user
