@@ -9,11 +9,11 @@
 # needs@postgresql-18: root sshd postgresql conda:postgresql-18 python3
 # needs@mysql-9: root sshd conda:mysql-9 python3
 #
-# SEED=N is the first case, and CASES=N their count. The database caseN has the seed N. `all` draws new cases each time.
+# SEED=N is the first case, and CASES=N their count. The database caseN has the seed N.
 . "$(dirname "$0")/../support/bed.sh"
 # shellcheck source=tests/beds/support/database/two-servers.sh
 . "$BEDS/support/database/two-servers.sh"
-if [ "${GRID_TEST_TIER:-}" = all ]; then seed=$RANDOM cases=25; else seed=1 cases=3; fi
+if [ "${GRID_TEST_TIER:-}" = all ]; then cases=100; else cases=3; fi
 options=()
 [ "$KIND" = mysql ] || options=(-c autovacuum=off)
 for name in db1 db2; do
@@ -23,4 +23,4 @@ done
 sed '/^\[services.shop\]/,$d; s/^name = "bed"/name = "@MESH@"/; s,/machines/,&@MESH@-,' "$MESH/mesh.toml" \
   >"$B/provider.toml"
 python3 -B "$BEDS/support/round_trips/driver.py" --grid "$GRID" --bed "$B" --kind "$KIND" --port "$PORT" \
-  --seed "${SEED:-$seed}" --cases "${CASES:-$cases}"
+  --seed "${SEED:-1}" --cases "${CASES:-$cases}"
