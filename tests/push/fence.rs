@@ -244,7 +244,7 @@ fn two_names_for_one_machine_are_distinguished_from_left_behind_files() {
     exit 8: a machine does not have the release that this store last sent
     next: the `root` of borealis contains a release of atlas: give borealis a `root` of its own
 
-    note: any data of accounts stays behind on atlas (at atlas:[DIR]/mesh/machines/atlas/grid); grid does not copy it to atlas
+    warning: any data of accounts stays behind on atlas (at atlas:[DIR]/mesh/machines/atlas/grid); grid does not copy it to atlas
     exit 8: a machine does not have the release that this store last sent
     next: the `root` of borealis contains a release of atlas: give borealis a `root` of its own
     next: atlas:[DIR]/mesh/machines/atlas/grid may have the only copy of files that services wrote: copy any that you need, then run `grid forget atlas --left-behind` to clear this warning

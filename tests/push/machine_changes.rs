@@ -63,10 +63,11 @@ fn unassigned_provider_in_use_is_reported_as_kept_with_hint() {
     ! next: accounts stays on atlas while billing uses it: to move it, run `grid assign accounts NODE`; to remove it, run `grid unassign billing` or delete accounts from `consumes`
     $ grid push --behind
     try  push 3  maria@lap3
+    warning: any data of accounts stays behind on atlas
     incomplete: 0 machines sent, 0 failed, 2 already current, 1 waits
     waits       borealis  billing waits for accounts, which is unassigned
     stays       atlas     keeps accounts, which billing uses
-    ! note: any data of accounts stays behind on atlas
+    ! warning: any data of accounts stays behind on atlas
     ! exit 4: a machine failed or is waiting for another
     ! next: run `grid assign accounts NODE`, then `grid push --behind`
     [exit 4]

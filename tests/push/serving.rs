@@ -97,7 +97,9 @@ fn a_new_proxy_waits_for_a_serving_machine_even_on_its_own() {
     bench.file("servers.j2", "{{ mesh.services.app.serving[0] }}");
     bench.grid(&["check"]).exits(0);
     bench.file("broken-web1", "");
-    push(&bench).exits(4).prints("proxy waits for app on web1");
+    push(&bench).exits(4);
+    let status = bench.grid(&["status", "web1"]).exits(0);
+    status.prints("proxy waits for app on web1");
     std::fs::remove_file(bench.path("broken-web1")).unwrap();
     push(&bench).exits(0);
     assert_eq!(log(&bench), "check web1, list web1");

@@ -116,7 +116,11 @@ fn a_list_is_added_rotated_revoked_and_emptied(bed: &Bed<'_>) {
     let cast = Cast::of(bed);
     let output = bed.check(&[cast.first()]);
     assert_eq!(output.status.code(), Some(1));
-    let missing = format!("user {} is missing", user(bed, cast.first()));
+    let missing = format!(
+        "grid-note: warning: the broker is empty: it has none of this provider's users, vhosts or messages\n\
+        user {} is missing",
+        user(bed, cast.first())
+    );
     assert!(said(&output).starts_with(&missing), "{}", said(&output));
     bed.loads(
         &[cast.first(), cast.other()],
