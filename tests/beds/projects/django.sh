@@ -14,7 +14,7 @@
 
 PAGE=/admin/notes/note/1/change/ STYLESHEET=$MESH/notes/static/notes.css
 # A tenth more than the count in docs/internals/performance.md.
-MAX_STARTS=790
+MAX_STARTS=800
 python() { (cd "$MESH" && PYTHONPATH=$TOOLS/django python3 "$@" >/dev/null); }
 post() { submit "$1" "$1" csrfmiddlewaretoken "${@:2}"; }
 prepare_box() { :; }

@@ -53,17 +53,13 @@ deploy_and_recover() {
   recover
 }
 # The machine has its own process IDs, so their difference counts its starts of processes and threads.
-# The count omits `sleep`, because a busy host makes each wait poll more often.
 deploy_style() { # SELECTOR
-  local first last wrap sleeps
+  local first last wrap
   echo "$1 { color: blue }" >>"$STYLESHEET"
-  at box install -m 666 /dev/null /run/sleeps
-  printf '#!/bin/sh\necho 2>/dev/null >>/run/sleeps\nexec /bin/sleep "$@"\n' | at box install /dev/stdin /usr/local/bin/sleep
   first=$(at box sh -c 'echo $$')
   grid 0 push --behind
   last=$(at box sh -c 'echo $$') wrap=$(at box cat /proc/sys/kernel/pid_max)
-  sleeps=$(at box stat -c %s /run/sleeps)
-  starts=$(((last - first - 1 + wrap) % wrap - sleeps))
+  starts=$(((last - first - 1 + wrap) % wrap))
 }
 limit_starts() {
   [ "${MAX_STARTS-}" ] || return 0
