@@ -111,11 +111,18 @@ fn add_files(
     data: &mut ServiceData,
 ) {
     // A machine that starts because the source was empty has a copy of its own: the source may still gain files.
+    // So does one that started before it became the destination, or its own files would pass for the operator's copy.
     let expected = data
         .copies
         .iter()
         .filter(|copy| !copy.is_redundant)
-        .filter_map(|copy| destination(mesh, service, data, copy));
+        .filter_map(|copy| {
+            destination(mesh, service, data, copy).filter(|place| {
+                place.node == copy.place.node
+                    || copy.finding_at(place) == CopyState::Usable
+                    || data.former_at(None, place).is_some()
+            })
+        });
     let recorded = data
         .copies
         .iter()

@@ -68,6 +68,7 @@ move_as_asked() { # EXIT MACHINE
 machines box next
 copy_example
 printf '\n[nodes.next]\naddress = "%s"\nuser = "root"\nfirewall = true\n' "$(address next)" >>"$MESH/mesh.toml"
+edit 's,^build = \[,&["sh"\, "-c"\, "pwd >>/var/tmp/builds"]\,,'
 grid 0 push box
 touch "$B/acknowledged" "$B/failed"
 write_uploads &
@@ -85,7 +86,9 @@ nothing_failed
 seen "a new version, and a rotation of the cached password"
 
 edit 's/services\.site/services.shop/; s/^persist = /renamed_from = ["site"]\n&/'
+at box rm /var/tmp/builds
 move_as_asked 0 box
+expect shop at box sed 's,.*/,,' /var/tmp/builds
 nothing_is_lost
 excuse_pause
 nothing_failed

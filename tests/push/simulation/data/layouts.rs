@@ -10,7 +10,7 @@ use super::site::Site;
 use super::world::Fault;
 use crate::push::{DataOptions, Verdict};
 
-pub const RARE_HISTORIES: &[u64] = &[1006, 1301];
+pub const RARE_HISTORIES: &[u64] = &[130, 1006, 1116, 1301];
 pub const EXPECTED_EVENTS: [&str; 7] = [
     "a balancer is released",
     "a build fails",

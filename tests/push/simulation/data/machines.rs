@@ -22,6 +22,7 @@ use crate::kinds::Owner;
 use crate::login::{Login, LoginErrorKind, LoginResult};
 use crate::mesh::Node;
 use crate::state::images::{ImageRecord, marked};
+use crate::state::manifest::ServiceManifest;
 use crate::state::persist;
 use crate::types::sync::MutexExt as _;
 use crate::types::{Digest, NodeName, ServiceName};
@@ -68,6 +69,15 @@ fn build(world: &mut World, request: &SendRequest) -> Option<Outcome> {
     fails.then(|| Outcome::Refused(failure(FailedStep::Test, "the build failed")))
 }
 
+/// Installed files are outside the service's directory, so their removal builds nothing. The bed `php-moves` checks that.
+fn uninstalled(service: &ServiceManifest) -> ServiceManifest {
+    let files = service.files.iter().filter(|file| file.install.is_none());
+    ServiceManifest {
+        files: files.cloned().collect(),
+        ..service.clone()
+    }
+}
+
 /// The first service whose `build` would run, and find its account closed.
 fn locked_out_build(world: &mut World, request: &SendRequest) -> Option<ServiceName> {
     let held = world
@@ -75,7 +85,8 @@ fn locked_out_build(world: &mut World, request: &SendRequest) -> Option<ServiceN
         .release
         .clone();
     for (name, service) in &request.bundle.manifest.services {
-        let is_changed = held.as_ref().and_then(|held| held.services.get(name)) != Some(service);
+        let old = held.as_ref().and_then(|held| held.services.get(name));
+        let is_changed = old.is_none_or(|old| old != service && uninstalled(old) != *service);
         let Some(bound) = service
             .bindings
             .get("db")
