@@ -1,7 +1,7 @@
 //! A temporary sshd and user accounts. Needs root.
 
 use std::fs;
-use std::net::TcpListener;
+use std::net::{TcpListener, TcpStream};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -91,12 +91,13 @@ impl Drop for Sshd {
     }
 }
 
+/// The port stays in `TIME_WAIT` for a minute, so no other test draws it. A server binds it with `SO_REUSEADDR`.
 pub fn free_port() -> u16 {
-    TcpListener::bind("127.0.0.1:0")
-        .unwrap()
-        .local_addr()
-        .unwrap()
-        .port()
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = listener.local_addr().unwrap();
+    let _client = TcpStream::connect(address).unwrap();
+    drop(listener.accept().unwrap());
+    address.port()
 }
 
 impl Sshd {
