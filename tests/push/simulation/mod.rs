@@ -9,6 +9,7 @@ mod coverage;
 mod deaths;
 pub mod declared;
 mod eye;
+mod failed_sends;
 mod floor;
 mod history;
 mod invariants;
@@ -20,6 +21,7 @@ mod reports;
 mod restarts;
 mod rollouts;
 mod waiting;
+mod waves;
 
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};

@@ -51,7 +51,7 @@ pub fn plan(whom: Whom) -> PushPlan {
 }
 
 /// Pushes; what it sent, by round, and how it ended. Every invariant is looked at.
-fn push(history: &mut History, plan: &PushPlan) -> (BTreeMap<usize, Vec<String>>, Report) {
+pub fn push(history: &mut History, plan: &PushPlan) -> (BTreeMap<usize, Vec<String>>, Report) {
     let Ended::Reported(report) = history.push(plan) else {
         panic!("the controller died");
     };
@@ -63,7 +63,7 @@ fn push(history: &mut History, plan: &PushPlan) -> (BTreeMap<usize, Vec<String>>
     (rounds, *report)
 }
 
-fn sent(rounds: &[(usize, &[&str])]) -> BTreeMap<usize, Vec<String>> {
+pub fn sent(rounds: &[(usize, &[&str])]) -> BTreeMap<usize, Vec<String>> {
     rounds
         .iter()
         .map(|(round, nodes)| (*round, nodes.iter().map(|&n| n.to_owned()).collect()))
@@ -71,7 +71,7 @@ fn sent(rounds: &[(usize, &[&str])]) -> BTreeMap<usize, Vec<String>> {
 }
 
 /// All machines pushed and current.
-fn current(machines: usize, services: &[(&[usize], &[usize])]) -> History {
+pub fn current(machines: usize, services: &[(&[usize], &[usize])]) -> History {
     let mut history = history(machines, services);
     let (_, report) = push(&mut history, &plan(Whom::All));
     assert_eq!(report.verdict(), Verdict::Done);
@@ -79,7 +79,7 @@ fn current(machines: usize, services: &[(&[usize], &[usize])]) -> History {
 }
 
 /// The version of a service that runs on a machine is the declared one.
-fn is_up_to_date(history: &History, s: usize, m: usize) -> bool {
+pub fn is_up_to_date(history: &History, s: usize, m: usize) -> bool {
     let text = format!("s{s} {}", history.declared.services[s].version);
     let digest = grid::types::Digest::of(text.as_bytes());
     history.floor.machines[&machine(m)]
@@ -602,7 +602,7 @@ fn waiting_service_still_gets_current_grant_list() {
     assert!(is_up_to_date(&history, 2, 2));
 }
 
-fn rolling_back(at: usize) -> PushPlan {
+pub fn rolling_back(at: usize) -> PushPlan {
     PushPlan {
         faults: vec![Fault {
             at,

@@ -2,7 +2,7 @@
 
 use super::commands::Controller;
 use super::history::Declaration;
-use super::world::Fault;
+use super::world::{FILES, Fault};
 use crate::push::Verdict::{self, Done, Incomplete};
 use crate::push::problems::ProblemKind;
 use crate::push::{DataOptions, Problem};
@@ -165,4 +165,45 @@ fn the_snapshot_of_a_database_machine_is_noticed_although_its_token_is_current()
     assert_eq!(controller.push(&[], data).unwrap().verdict(), Done);
     assert_eq!(push(&mut controller, &["m0"]), Done);
     assert_ne!(controller.network.world().machine("m0").stamp, "");
+}
+
+fn with_files(app: usize) -> String {
+    Declaration {
+        app,
+        has_files: true,
+        ..Declaration::default()
+    }
+    .text()
+}
+
+fn accept_files(controller: &mut Controller) -> Verdict {
+    controller.network.world().accepted.insert(FILES.to_owned());
+    let data = DataOptions {
+        accepted: ["app".parse().unwrap()].into(),
+        ..DataOptions::default()
+    };
+    controller.push(&[], data).unwrap().verdict()
+}
+
+#[test]
+fn an_accepted_loss_of_files_outlasts_a_failed_build() {
+    let mut controller = Controller::new(&with_files(1));
+    assert_eq!(push(&mut controller, &[]), Done);
+    controller.network.world().reinstall("m1");
+    assert_eq!(push(&mut controller, &["m1"]), Incomplete);
+    controller.network.world().broken_builder = Some("m1".to_owned());
+    assert_eq!(accept_files(&mut controller), Incomplete);
+    controller.network.world().broken_builder = None;
+    assert_eq!(push(&mut controller, &["m1"]), Done);
+}
+
+#[test]
+fn files_that_were_given_up_do_not_pass_for_a_manual_copy() {
+    let mut controller = Controller::new(&with_files(1));
+    assert_eq!(push(&mut controller, &[]), Done);
+    controller.declare(&with_files(2));
+    assert_eq!(accept_files(&mut controller), Done);
+    controller.declare(&with_files(1));
+    assert_eq!(push(&mut controller, &[]), Incomplete);
+    assert!(controller.network.world().machine("m2").holds("app"));
 }
