@@ -288,7 +288,8 @@ fn a_failed_migration_keeps_the_old_version_everywhere() {
     let applied = bench.read("applied");
     build(&bench, 2);
     bench.file("no-migration", "");
-    assert_prints(push(&bench), 4, "migrate of app");
+    let failed = push(&bench).prints("the database may be partly migrated");
+    assert_prints(failed, 4, "migrate of app");
     assert_eq!(
         (builds(&bench).as_str(), bench.read("applied")),
         ("1111", applied)
@@ -299,6 +300,34 @@ fn a_failed_migration_keeps_the_old_version_everywhere() {
         ["web1", "web2 web3 web4"]
     );
     assert_eq!(bench.read("migrated"), "1 web1\n2 web1\n");
+}
+
+/// The send that migrates also closes the account of a neighbour.
+#[test]
+fn a_rollback_after_an_early_close_counts_only_a_migration_that_ran() {
+    let policy = "test = ['sh', '-c', '! test -e DIR/no-test']
+[services.other]\nnode = 'web1'\nconsumes = ['db']\n";
+    let bench = declared(MIGRATE);
+    let policy = policy.replace("DIR", bench.mesh.to_str().unwrap());
+    bench.file("mesh.toml", &(bench.read("mesh.toml") + &policy));
+    bench.edit("node = \"data\"", "node = \"web1\"");
+    bench.edit(", \"web2\", \"web3\", \"web4\"]", "]");
+    push(&bench).exits(0);
+    for (number, fault) in [(2, "no-migration"), (3, "no-test"), (4, "broken-4-web1")] {
+        let earlier = bench.read("migrated");
+        bench.file("build", &number.to_string());
+        bench.file(fault, "");
+        bench.grid(&["rotate", "db/other", "--cut"]).exits(0);
+        let failed = push(&bench).exits(4).prints("stays loaded").all();
+        assert_eq!(
+            failed.contains("may be partly migrated"),
+            number == 2,
+            "{failed}"
+        );
+        std::fs::remove_file(bench.path(fault)).unwrap();
+        bench.grid(&["push", "--resume"]).exits(0);
+        assert_eq!(bench.read("migrated"), format!("{earlier}{number} web1\n"));
+    }
 }
 
 #[test]

@@ -219,6 +219,7 @@ migrate_service() {
 		[ -z "$is_slow" ] || say "step migrate $svc 20" || fail switch - "the controller has disconnected" || return
 		is_slow=1
 		own_data "$new" && run_incoming migrate "${migration#*:}" || return 1
+		announce migrated "$svc" 20
 		note "ran the migration of $svc" || :
 	done
 }

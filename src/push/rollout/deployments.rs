@@ -248,13 +248,11 @@ impl Rollouts<'_, '_> {
         for (name, migrates) in waves {
             let halts = (self.inputs.composer.has_rollout(&name) || migrates) && is_at_fault(&name);
             is_halted |= halts;
-            self.state.edit_deployment(&name, |deployment| {
-                // A machine activates a release, and so can roll it back, only after its migrations.
-                deployment.is_migrated |= matches!(problem, Problem::RolledBack { .. });
-                if halts {
+            if halts {
+                self.state.edit_deployment(&name, |deployment| {
                     deployment.halt.get_or_insert_with(|| halt.clone());
-                }
-            });
+                });
+            }
         }
         for (name, service) in sent.services.iter().filter(|(name, _)| is_at_fault(name)) {
             if self

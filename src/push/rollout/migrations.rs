@@ -1,6 +1,7 @@
-//! Runs a migration again, for a database that is not the one on which it ran.
+//! Records the migrations that have run, and repeats one for a database that is not the one on which it ran.
 
 use crate::compose::rules::waves::reachable;
+use crate::delivery::{Progress, SendRequest};
 use crate::push::inputs::Inputs;
 use crate::push::rounds::batch::Send;
 use crate::push::stored_state::StoredState;
@@ -66,9 +67,30 @@ pub(in crate::push) fn repeat_migration(
     state.record_all()
 }
 
-/// Ends a repeated migration, and the mismatch that a restore has recorded.
+/// Records a success that the machine reports. The outcome of a failed send does not tell: a send that has closed an
+/// account ends as rolled back even if it fails before or in its migration.
+pub(in crate::push) fn observe_migration(
+    state: &mut StoredState<'_>,
+    request: &SendRequest,
+    progress: &Progress,
+) {
+    if let Progress::Step {
+        step,
+        service: Some(name),
+    } = progress
+        && step == "migrated"
+        && request.bundle.manifest.migrations().contains_key(name)
+    {
+        record_migration(state, name);
+    }
+}
+
+/// Also ends a repeated migration, and the mismatch that a restore has recorded.
 pub(in crate::push) fn record_migration(state: &mut StoredState<'_>, name: &ServiceName) {
-    state.edit_deployment(name, |deployment| deployment.migrates_on = None);
+    state.edit_deployment(name, |deployment| {
+        deployment.is_migrated = true;
+        deployment.migrates_on = None;
+    });
     state.edit_data(|records| {
         for data in records.services.values_mut() {
             data.restored_schemas.remove(name);

@@ -25,9 +25,6 @@ impl Run<'_> {
         if matches!(outcome, Outcome::Applied(_) | Outcome::RolledBack { .. }) {
             let bundle = &request.bundle;
             self.reload_elsewhere(node, &bundle.manifest, &bundle.goes_on);
-            for name in bundle.manifest.migrations().keys() {
-                record_migration(&mut self.state, name);
-            }
         }
         if let Some(base) = &request.base
             && base
@@ -47,6 +44,9 @@ impl Run<'_> {
         }
         if let Outcome::Applied(applied) = &outcome {
             self.record_applied(request, applied);
+            for name in request.bundle.manifest.migrations().keys() {
+                record_migration(&mut self.state, name);
+            }
         }
         let external_consumer_notes =
             external_consumer_notes(self.inputs.mesh, &self.state, node, &request.bundle);

@@ -15,6 +15,7 @@ use crate::push::images::execution::deliver_images;
 use crate::push::report::Failures;
 use crate::push::report::event::{Event, SendReason};
 use crate::push::rollout::early_builds::execution::PendingBuilds;
+use crate::push::rollout::migrations::observe_migration;
 use crate::push::run::Run;
 use crate::push::stored_state::StoredState;
 use crate::push::traffic::{BatchHook, batch_hook};
@@ -173,6 +174,9 @@ impl Run<'_> {
                     .entry(node.clone())
                     .or_default();
                 reports.observe(&progress);
+                if let Some(request) = by_node.get(node) {
+                    observe_migration(&mut self.state, request, &progress);
+                }
                 (self.emit)(Event::Progress {
                     node: node.clone(),
                     progress,

@@ -456,6 +456,10 @@ impl Courier<'_> {
             }
             _ => None,
         });
+        // A send that has closed an account ends as rolled back, although it fails before its activation.
+        let fails_migration = !manifest.migrations().is_empty()
+            && fault.is_some_and(|it| it.kind == FaultKind::RolledBack && it.step % 3 != 0);
+        let stop = if fails_migration { Some(0) } else { stop };
         for step in steps.iter().take(stop.unwrap_or(steps.len())) {
             self.floor.say(|| format!("      {node} {}", short(step)));
             self.floor.step(node, step, false);
@@ -463,6 +467,7 @@ impl Courier<'_> {
         // The step that fails: a service may have taken its files, a provider did not take its list.
         if let Some(step) = stop.and_then(|at| steps.get(at))
             && matches!(step, Step::Run(..))
+            && !fails_migration
         {
             self.floor.step(node, step, false);
         }
@@ -495,8 +500,12 @@ impl Courier<'_> {
                         .coverage
                         .saw("send rolled back, newer list stays");
                 }
+                let step = match fails_migration {
+                    true => FailedStep::Migrate,
+                    false => FailedStep::Check,
+                };
                 Outcome::RolledBack {
-                    failure: failure(FailedStep::Check, "it is not well"),
+                    failure: failure(step, "it is not well"),
                     lists: newer,
                 }
             }

@@ -7,7 +7,9 @@ use std::sync::Arc;
 
 use camino::Utf8Path;
 use grid::compose::sources::{SourceError, SourceFile, Sources};
-use grid::delivery::{DeliveryEvent, Dispatch, Outcome, QueryRequest, SendRequest};
+use grid::delivery::{
+    DeliveryEvent, Dispatch, FailedStep, Outcome, Progress, QueryRequest, SendRequest,
+};
 use grid::mesh::{DeployPolicies, DeployPolicy, Extensions, FileContent, Mesh, WaveSize};
 use grid::push::{DeployOptions, Report, RollbackError, Verdict, retained_contents, roll_back};
 use grid::state::manifest::ServiceManifest;
@@ -442,22 +444,33 @@ impl Dispatch for Observer<'_, '_> {
             for name in release.migrations().keys() {
                 let version = version_of(name, &release.services[name]);
                 if self.model.migrated.insert(version) {
-                    first_migrations.push((release.node.clone(), version));
+                    first_migrations.push((release.node.clone(), name.clone(), version));
                 }
             }
         }
         let mut seen = Vec::new();
         self.courier.send(requests, &mut |node, event| {
             if let DeliveryEvent::Settled(outcome) = &event {
-                for (_, version) in first_migrations.iter().filter(|(on, _)| on == node) {
-                    if matches!(
-                        outcome,
-                        Outcome::Refused(_) | Outcome::NotReached(_) | Outcome::Fenced { .. }
-                    ) {
-                        self.model.migrated.remove(version);
-                        seen.push("migration failed");
-                    } else {
-                        seen.push("migrated");
+                for (_, name, version) in first_migrations.iter().filter(|(on, ..)| on == node) {
+                    match outcome {
+                        Outcome::Refused(_) | Outcome::NotReached(_) | Outcome::Fenced { .. } => {
+                            self.model.migrated.remove(version);
+                            seen.push("migration failed");
+                        }
+                        Outcome::RolledBack { failure, .. }
+                            if failure.step == FailedStep::Migrate =>
+                        {
+                            self.model.migrated.remove(version);
+                            seen.push("rolled back before the migration");
+                        }
+                        Outcome::RolledBack { .. } => {
+                            let (step, service) = ("migrated".to_owned(), Some(name.clone()));
+                            hear(
+                                node,
+                                DeliveryEvent::Progress(Progress::Step { step, service }),
+                            );
+                        }
+                        _ => seen.push("migrated"),
                     }
                 }
                 if !matches!(outcome, Outcome::Applied(_) | Outcome::Fenced { .. }) {

@@ -94,6 +94,8 @@ pub(crate) fn found_release(whose: &FenceOwner, push: Option<u64>) -> String {
     }
 }
 
+const PARTLY_MIGRATED: &str = "the database may be partly migrated; the release is unchanged";
+
 /// Describes the machine's state after a failure. `first` means that it had no previous release.
 pub(crate) fn aftermath(problem: &Problem, first: bool) -> Option<String> {
     Some(match problem {
@@ -106,14 +108,17 @@ pub(crate) fn aftermath(problem: &Problem, first: bool) -> Option<String> {
         Problem::Unwell(why) if why.is_of_new_binding() => {
             "held back: the service keeps its old binding, which logs in".to_owned()
         }
+        Problem::Refused(why) if why.step == FailedStep::Migrate => PARTLY_MIGRATED.to_owned(),
         Problem::Refused(_) | Problem::Fenced { .. } => "the machine is unchanged".to_owned(),
         Problem::Unwell(why) if why.is_partial_load() => {
             "the release is active; the next push loads the grant list again".to_owned()
         }
         Problem::Unwell(why) if why.is_of_health_test() => return None,
         Problem::Unwell(_) => "repair stopped; the release is unchanged".to_owned(),
-        Problem::RolledBack { lists, .. } => {
-            let rollback = if first {
+        Problem::RolledBack { lists, failure } => {
+            let rollback = if failure.step == FailedStep::Migrate {
+                PARTLY_MIGRATED
+            } else if first {
                 "rolled back: first release removed"
             } else {
                 "rolled back to the previous release"
