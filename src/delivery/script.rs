@@ -61,6 +61,7 @@ const RECEIVER: &[&str] = &[
     include_str!("receive/directories.sh"),
     include_str!("receive/swap.sh"),
     include_str!("receive/persist.sh"),
+    include_str!("receive/written_files.sh"),
     include_str!("receive/set_aside.sh"),
     include_str!("receive/containers.sh"),
     include_str!("receive/sqlite.sh"),

@@ -3,7 +3,7 @@
 #
 # Needs: a newline as IFS and `set -f`, for list_directory, in_chunks and print_toml_items
 # Provides: $nl, $tab, say, has, has_line, exists, is_directory, is_file, make_private, read_line, list_directory,
-#   in_chunks, select_lines, print_toml_items
+#   in_chunks, select_lines, print_difference, print_toml_items
 nl="
 "
 tab="	"
@@ -43,6 +43,8 @@ in_chunks() {
 }
 # Prints the lines that occur once (-u) or several times (-d) in standard input.
 select_lines() { LC_ALL=C sort | LC_ALL=C uniq "$1"; }
+# Prints the distinct lines $1 that are not among the lines $2.
+print_difference() { printf "%s\n" "$1" "$2" "$2" "" "" | select_lines -u; }
 # Prints the lines $1 as the items of a TOML array.
 print_toml_items() {
 	local item separator=""

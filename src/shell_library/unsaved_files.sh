@@ -10,7 +10,7 @@ summarize_unsaved() {
 	while IFS= read -r path && [ $count -lt 5 ]; do
 		case /$path in
 		/ | *.log | *.log[.-]* | */log/* | */logs/* | */nohup.out | *.pyo | *.class | *.elc | /tmp/* | */.next/cache/*) continue ;;
-		*-wal | *-shm | *-journal) continue ;;
+		*-wal | *-shm | *-journal) [ ! -f "$directory/${path%-*}" ] || continue ;;
 		esac
 		for entry in $found; do case $path in "${entry%/}"/*) continue 2 ;; esac done
 		select_entry "$path"
@@ -30,12 +30,13 @@ select_entry() {
 }
 # Prints the files of the selected directory that are newer than its deployment, and are not delivered.
 print_unsaved_files() {
-	local path cache_test caches
+	local path cache_test caches since="$record.time"
+	[ ! "$record.started" -nt "$since" ] || since=$record.started
 	read_caches "$root/current"
 	# shellcheck disable=SC2013 # IFS is a newline
 	for path in $(cut -sf3 "$root/current/commands/$svc/persist"); do caches=$caches$nl/$path; done
 	build_cache_test
-	cd "$directory" && timeout 20 find . ! -path . $cache_test -prune -o -type f -newer "$record.time" -print |
+	cd "$directory" && timeout 20 find . ! -path . $cache_test -prune -o -type f -newer "$since" -print |
 		awk -v home="./services/$svc" 'FILENAME != "-" { delivered[substr($0, 67)]; next }
 			/^\.\// && !((home substr($0, 2)) in delivered) { print substr($0, 3) }' "$root/current/sums" -
 }

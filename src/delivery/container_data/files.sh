@@ -17,8 +17,6 @@ print_first() {
 	awk -v limit="$1" 'NR <= limit { printf "%s%s", (NR > 1 ? ", " : ""), $0 }
 		END { if (NR > limit) printf " and %d more", NR - limit }'
 }
-# Prints the lines $1 that are not among the lines $2.
-print_difference() { printf '%s\n' "$1" "$2" "$2" | select_lines -u | sed '/^$/d'; }
 
 # Sets $added to the absolute paths that the image lacks, $written to the files outside volumes and caches, and
 # $databases to the SQLite databases among them.
@@ -78,7 +76,7 @@ print_plain_files() {
 list_written_directories() {
 	{
 		say "$added" | sed 's/^/A/'
-		print_plain_files | grep -Ev -- '-(wal|shm|journal)$' | sed 's,^,F/,'
+		print_plain_files | while IFS= read -r path; do is_journal "$files/$path" || say "F/$path"; done
 	} | awk '
 		function parent(path) { sub("/[^/]*$", "", path); return path }
 		!/^F/ { known[$0]; next }

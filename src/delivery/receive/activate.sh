@@ -16,7 +16,7 @@ commit() {
 }
 mark_used() {
 	locate_directory "$releases/$new" || return 0
-	! has "$fresh_services" "$svc" || true >"$record.time"
+	! has "$fresh_services" "$svc" || has_line "$exposed_services" "$svc" || true >"$record.time"
 	[ ! -s "$record.state" ] || true >"$record.state"
 }
 

@@ -2,7 +2,8 @@
 # releases link to it. Files named .service.NAME.* in the home describe it:
 #
 #   state       "new" until it is first activated; "previous" once replaced; "twin" if an earlier grid left it in use
-#   time, files the time and the names that tell later writes from the deployed state (set_aside.sh)
+#   time, files the time and the names that tell later writes from the deployed state (written_files.sh)
+#   started     the end of the first `apply`, if requests could reach the service from its start
 #   sums        its checksums, while they are in no release
 #   built       not empty once `build` succeeded
 #   dependencies  the name of the directory in dependencies/ to which it links

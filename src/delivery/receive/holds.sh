@@ -60,5 +60,6 @@ release_site() {
 	confirm_reach || return 1
 	for site in $held_sites; do [ "$site" = "$svc" ] || others=$others$site$nl; done
 	held_sites=$others
+	end_deployment
 	announce activated "$svc" 20
 }

@@ -37,7 +37,11 @@ start_overlap_if_applied() {
 # Whether the watch of $svc may count on its temporary instance.
 counts_overlap() { [ -z "$rolling_back" ] && [ "$overlaps" ] && [ -s "$scratch/overlap.$svc" ]; }
 watch_overlap() { ! counts_overlap || run_overlap watch 30 /; }
-switch_overlap() { [ ! -f "$root/overlap/$svc" ] || run_overlap switch "$(with_drain_time 90)" /; }
+switch_overlap() {
+	[ -f "$root/overlap/$svc" ] || return 0
+	expose_overlap
+	run_overlap switch "$(with_drain_time 90)" /
+}
 # A repair goes ahead without a temporary instance that fails as well.
 overlap_repair() { ! can_overlap || { start_overlap && switch_overlap; } || clear_failure; }
 # Whether the temporary instance may outlast a send that has succeeded. The clean-up deletes a view or a container.

@@ -48,7 +48,7 @@ delete_directory() {
 		[ -z "$pinned" ] || { (cd "$directory" && delete_unpinned ""); true >"$record.time"; return 0; }
 	fi
 	discard "$directory"
-	for suffix in state time next files sums built rewritten dependencies runtime system applying standby; do
+	for suffix in state time started next files sums built rewritten dependencies runtime system applying standby; do
 		[ ! -f "$record.$suffix" ] || discard "$record.$suffix"
 	done
 }

@@ -30,8 +30,8 @@ run_steps() {
 	return $status
 }
 
-# Between begin_apply and end_apply: the services whose data is bridged, and those whose directory was unused.
-bridged_services="" unused_services=""
+# Between begin_apply and end_apply: the services whose data is bridged.
+bridged_services=""
 
 apply_service() {
 	local status=0 GRID_OVERLAP_STARTED
@@ -54,10 +54,7 @@ begin_apply() {
 	set_aside_container_data "$other" "$1" || return 1
 	hand_over_data "$other" "$1" bridged && stop_processes "$other" "$1" || return 1
 	[ -z "$is_bridged" ] || bridged_services="$bridged_services $1/$svc"
-	# The files of a first apply belong to the deployment, unless the running version has written through "current".
-	if [ "$1" = "$new" ] && has "$fresh_services" "$svc" && locate_directory "$releases/$1"; then
-		has_new_files || unused_services="$unused_services $1/$svc "
-	fi
+	[ "$1" != "$new" ] || begin_deployment
 	has_step a || return 0
 	[ "$rolling_back" ] || reload_units_after_pause
 	mark_applying "$1"
@@ -78,10 +75,7 @@ end_apply() {
 	fi
 	! has "$bridged_services" "$1/$svc" || hand_over_data "$other" "$1" || status=1
 	forget_discarded_data
-	if has "$unused_services" "$1/$svc" && locate_directory "$releases/$1"; then
-		unused_services="${unused_services%% "$1/$svc" *} ${unused_services#* "$1/$svc" }"
-		record_deployed_state
-	fi
+	[ "$1" != "$new" ] || end_first_apply
 	return "$status"
 }
 # Stops the processes that release $1 generated, if release $2 has none to replace them.

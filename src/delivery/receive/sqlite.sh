@@ -20,7 +20,9 @@ print_written_databases() {
 	! is_untouched || return 0
 	listing=$(print_listing /dev/null)
 	has_line "$listing" "*" || return 0
-	candidates=$(for path in $(print_written "$listing" ""); do say "${path%-wal}"; done | LC_ALL=C sort -u)
+	candidates=$(for path in $(print_written "$listing" ""); do
+		is_from_start "$path" || say "${path%-wal}"
+	done | LC_ALL=C sort -u)
 	read_caches "$releases/$new" "$releases/$old"
 	for path in $(in_chunks print_paged_files "$candidates"); do
 		! is_written_database "$path" "$releases/$old/sums" || say "$path"

@@ -148,8 +148,8 @@ find_drift() {
 print_sums() { sha256sum "$@" || :; }
 # Prints those of the files $3, relative to directory $1, that have no matching line in the sums file $2.
 print_modified() {
-	local path files=""
-	for path in $3; do ! is_file "$1/$path" || files=$files./$path$nl; done
+	local path files
+	files=$(for path in $3; do ! is_file "$1/$path" || say "./$path"; done)
 	[ -z "$files" ] || {
 		(cd "$1" && in_chunks print_sums "$files")
 		cat "$2" "$2"

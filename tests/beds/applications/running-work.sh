@@ -17,6 +17,7 @@ unit() { at "${3:-box}" systemctl show --value --property "$2" "grid.bed.$1.serv
 visit() { get box "${1:-/}" -H 'Host: shop.example' "${@:2}"; }
 release() { echo "$1" >"$MESH/app/version"; }
 edit() { sed -i "$1" "$MESH/mesh.toml"; }
+read_set_aside() { at box find /var/lib/grid -path "*/set-aside/app/*/$1" -exec cat {} +; }
 begin_grid() {
   : >"$OUT"
   grid "$@" &
@@ -91,6 +92,7 @@ release third
 edit 's/^check.http.*/&\nlimits.apply = "12s"/'
 begin_grid 0 push --behind
 within 120 is third visit
+expect third visit "/?upload-third"
 sleep 12
 expect deactivating unit app.worker ActiveState
 open_gate worker
@@ -132,6 +134,8 @@ within 120 is fourth visit
 kill -0 "$command"
 open_gate others
 wait "$command"
+expect third read_set_aside upload-third
+seen "an upload from the time of the old worker's stop was set aside"
 seen "the site answered before ten other services had passed their checks"
 
 while [ ! -e "$B/stop" ]; do visit / --max-time 90 || echo failed; sleep 0.1; done >"$B/visits" 2>&1 &

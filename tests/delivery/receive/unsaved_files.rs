@@ -1,8 +1,12 @@
 //! The warnings of files outside `persist`, and their return.
 
 use std::fs;
+use std::os::unix::fs::PermissionsExt;
 
+use crate::support::delivery::{Bed, Shell, service};
 use crate::support::{Bench, Seen, one_service};
+
+crate::under_every_shell!(process_without_a_balancer_keeps_its_earliest_writes);
 
 const LIVE: &str = "m/current/services/app";
 
@@ -163,6 +167,68 @@ fn databases_delivered_files_and_replaced_data_never_return() {
 }
 
 #[test]
+fn new_entry_keeps_private_modes_and_names_the_files_that_it_leaves() {
+    let bench = deployed();
+    bench.edit(
+        "['true']",
+        "['sh', '-c', 'test -e db.json || echo empty >db.json']",
+    );
+    release(&bench, "2");
+    let returning = ["notes/travel-journal", "notes/travel", "notes/a/b/sea-wal"];
+    let taken = Vec::from_iter((0..9).map(|number| format!("notes/{number}")));
+    for path in taken
+        .iter()
+        .map(String::as_str)
+        .chain(returning)
+        .chain(["db.json"])
+    {
+        write(&bench, path, "earlier");
+    }
+    let modes = [("notes", 0o700), ("notes/a", 0o750), ("notes/a/b", 0o700)];
+    for (path, mode) in modes {
+        let directory = bench.path(&format!("{LIVE}/{path}"));
+        fs::set_permissions(directory, fs::Permissions::from_mode(mode)).unwrap();
+    }
+    release(&bench, "3");
+    taken.iter().for_each(|path| write(&bench, path, "later"));
+    persist(&bench, "'notes/', 'db.json'")
+        .prints("took back 3 ")
+        .prints("the 9 files that")
+        .prints("warning: app on m: db.json takes back no existing name");
+    for path in returning {
+        assert_eq!(read(&bench, path).as_deref(), Some("earlier"), "{path}");
+    }
+    for (path, mode) in modes {
+        let found = fs::metadata(bench.path(&format!("{LIVE}/{path}"))).unwrap();
+        assert_eq!(found.permissions().mode() & 0o777, mode, "{path}");
+    }
+    let left = bench.read("m/set-aside/.left.app.notes");
+    let contents = left
+        .lines()
+        .map(|path| bench.read(&format!("m/set-aside/app/{path}")));
+    assert_eq!(Vec::from_iter(contents), ["earlier"; 9]);
+}
+
+#[test]
+fn more_files_than_one_command_takes_are_set_aside_and_return() {
+    let bench = deployed();
+    let paths = Vec::from_iter((0..450).map(|number| format!("files/{}/{number}", number % 230)));
+    let page = "x".repeat(512);
+    write(&bench, "files/first", "");
+    for path in &paths {
+        bench.file(&format!("{LIVE}/{path}"), &page);
+    }
+    release(&bench, "2").prints("and 448 more files");
+    let output = persist(&bench, "'files/'").prints("took back 451 ").all();
+    assert!(!output.contains("warning"), "{output}");
+    assert!(
+        paths
+            .iter()
+            .all(|path| read(&bench, path) == Some(page.clone()))
+    );
+}
+
+#[test]
 fn files_of_unknown_origin_get_a_command() {
     let bench = deployed();
     bench.file("m/set-aside/app/20260101-000000-1/files/earlier", "upload");
@@ -207,4 +273,27 @@ fn last_backup_of_a_path_that_left_persist_stays_until_that_is_accepted() {
         [back_up(&["--accept-empty"]), back_up(&[])],
         [(1, false); 2]
     );
+}
+
+/// The script `stop` marks a service with `run`. A database from its start must not block the next version.
+fn process_without_a_balancer_keeps_its_earliest_writes(shell: Shell) {
+    let mut bed = Bed::new(shell);
+    let start = "printf %-512s 'SQLite format 3' >index.db
+        mkdir -m 700 -p files/private; cp version files/private/$(cat version)";
+    let version = |number: &str| {
+        let app = service("app").file("version", number);
+        app.command("stop", "true").command("apply", start)
+    };
+    bed.applied(&[version("1")]);
+    let notes = bed.applied(&[version("2")]).notes.concat();
+    assert!(
+        notes.contains("set aside files/private/1 of app"),
+        "{notes}"
+    );
+    let persist = "owner\t-\ndirectory\tfiles\tfiles\n";
+    bed.applied(&[version("3")]);
+    bed.applied(&[version("3").command("persist", persist)]);
+    let directory = bed.current().join("services/app/files/private");
+    assert_eq!(fs::read_dir(&directory).unwrap().count(), 3);
+    assert_eq!(bed.mode(&directory), 0o700);
 }

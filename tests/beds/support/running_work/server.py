@@ -1,21 +1,35 @@
-"""Answers with its version. Its event stream and its WebSocket last until the client leaves."""
+"""Answers with its version, and stores an upload for each query string.
+
+Its streams last until the client leaves, and its download until the gate opens.
+"""
 
 import asyncio
 from pathlib import Path
 
 VERSION = Path("version").read_bytes()
+HEADERS = {"/events": [(b"content-type", b"text/event-stream")], "/download": [(b"content-length", b"15")]}
+
+Path("from-start").write_text("the same in each version")
 
 
 async def application(scope, receive, send):
     await receive()
+    if scope["query_string"]:
+        Path(scope["query_string"].decode()).write_bytes(VERSION)
     if scope["type"] == "websocket":
         await send({"type": "websocket.accept"})
         tick = {"type": "websocket.send", "text": "tick"}
     else:
-        await send({"type": "http.response.start", "status": 200})
+        await send({"type": "http.response.start", "status": 200, "headers": HEADERS.get(scope["path"], [])})
         tick = {"type": "http.response.body", "body": b"data: tick\n\n", "more_body": True}
     if scope["path"] == "/":
         await send({"type": "http.response.body", "body": VERSION})
+        return
+    if scope["path"] == "/download":
+        await send(tick)
+        while Path("/srv/gates/download").exists():
+            await asyncio.sleep(0.1)
+        await send({"type": "http.response.body", "body": b"end"})
         return
     departure = asyncio.ensure_future(receive())
     while not departure.done():
