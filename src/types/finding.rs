@@ -2,9 +2,13 @@
 
 use std::fmt::{self, Display};
 
-use serde::Serialize;
+use serde::de::value::{Error, StrDeserializer};
+use serde::{Deserialize, Serialize};
 
 use super::{NodeName, ServiceName};
+
+/// Precedes the remedy in a script's line. Sanitized text has no tab, and shows this as an ordinary semicolon.
+pub(crate) const REMEDY_SEPARATOR: &str = ";\t";
 
 /// The weight of a finding.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, schemars::JsonSchema)]
@@ -21,7 +25,7 @@ pub(crate) enum Severity {
 }
 
 /// Users select by these names, so they are stable. docs/reference/status.md lists them.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum FindingKind {
     Access,
@@ -78,18 +82,36 @@ impl FindingKind {
         self.with(Severity::Note, message)
     }
 
-    /// Classifies the line `[warning: ]MESSAGE[; REMEDY]` of a script. The prefix raises a note to a warning, and a
-    /// remedy quotes a command or a setting.
+    /// Classifies the line `[warning[(KIND)]: ]MESSAGE[;<tab>REMEDY]` of a script. The prefix raises a note to a warning.
     pub fn parse(self, severity: Severity, line: &str) -> Finding {
-        let (severity, text) = match line.strip_prefix("warning: ") {
-            Some(text) => (severity.min(Severity::Warning), text),
-            None => (severity, line),
+        let warning = stated_kind(line).or(line.strip_prefix("warning: ").map(|text| (self, text)));
+        let (severity, (kind, text)) = match warning {
+            Some(stated) => (severity.min(Severity::Warning), stated),
+            None => (severity, (self, line)),
         };
-        match text.split_once("; ").filter(|(_, rest)| rest.contains('`')) {
-            Some((message, remedy)) => self.with(severity, message).with_remedy(remedy.to_owned()),
-            None => self.with(severity, text),
+        match text.rsplit_once(REMEDY_SEPARATOR) {
+            Some((message, remedy)) => kind.with(severity, message).with_remedy(remedy.to_owned()),
+            None => kind.with(severity, text),
         }
     }
+
+    /// Also accepts the notes of users and of released scripts. Those state no kind, and their remedy follows a
+    /// semicolon and quotes a command or a setting.
+    pub fn parse_note(self, severity: Severity, line: &str) -> Finding {
+        let is_stated = stated_kind(line).is_some() || line.contains(REMEDY_SEPARATOR);
+        match line.split_once("; ") {
+            Some((message, remedy)) if !is_stated && remedy.contains('`') => {
+                self.parse(severity, message).with_remedy(remedy.to_owned())
+            }
+            _ => self.parse(severity, line),
+        }
+    }
+}
+
+fn stated_kind(line: &str) -> Option<(FindingKind, &str)> {
+    let (name, text) = line.strip_prefix("warning(")?.split_once("): ")?;
+    let kind = FindingKind::deserialize(StrDeserializer::<Error>::new(name));
+    Some((kind.ok()?, text))
 }
 
 impl Finding {

@@ -45,7 +45,7 @@ pub use address::is_special;
 pub use command::{Command, CommandError, interpreter_of};
 pub use digest::{Digest, DigestError, Hasher};
 pub(crate) use etcd_url::EtcdUrl;
-pub(crate) use finding::{Finding, FindingKind, Severity};
+pub(crate) use finding::{Finding, FindingKind, REMEDY_SEPARATOR, Severity};
 pub use gateway::{EndpointTls, GATEWAY_PORT, GatewayEndpoint};
 pub use generation::{Era, Generation};
 pub(crate) use host::is_loopback;

@@ -62,9 +62,15 @@ print_hop_frontend() {
 	printf '%s\n' "http-request del-header x-grid-backend" "http-request set-var(txn.backend) str($key)"
 	print_dispatch
 }
+# Tells an expired drain of event streams, and of responses that have lost their length to compression.
+print_response_marks() {
+	echo "http-response set-nice 1 if { res.hdr(content-type) -i -m beg text/event-stream }"
+	echo "http-response set-nice 2 if { res.comp } { res.hdr(content-length) -m found }"
+}
 print_backend() {
 	[ -z "$bind" ] || print_hop_frontend
 	echo "backend $key"
+	print_response_marks
 	sed "s|@FILES@|$state|" "$route/backend"
 	echo "force-persist if { var(txn.fallback) -m found }"
 	echo "use-server %[var(txn.fallback)] if { var(txn.fallback) -m found }"

@@ -16,7 +16,7 @@ switch() {
 	done
 	echo "grid-note: requests were still open after $drain_seconds s; \`web.drain_timeout\` sets this limit"
 	if [ "$1" = main ]; then other=next; else other=main; fi
-	! closed=$(close_streams "$key" $other) || echo "grid-note: closed the remaining streams ($closed)"
+	end_expired_drain grid-note: "$key" $other
 }
 # Either instance may be the second to start in its directory.
 explain_pid_file() {
@@ -60,12 +60,14 @@ end_overlap() {
 		complete_stop || exit
 	else
 		[ -z "${GRID_FAILED-}" ] || explain_pid_file
+		report_cut_responses grid-note: "$key" main
 		switch main || exit
 		[ "${GRID_DETACH-}" ] && systemctl stop --no-block "$unit" && date +%s >"$stop_mark" && return
 		requested=$(date +%s)
 		systemctl stop "$unit" || exit
 		report_kill
 	fi
+	report_cut_responses grid-note: "$key" next
 	rm -f "$stop_mark" "$file"
 }
 start_overlap() {

@@ -3,7 +3,8 @@
 //! The machine is untrusted: unknown keywords and invalid values are rejected, and text is sanitized for terminals.
 
 use super::redact::Secrets;
-use crate::types::{Digest, ServiceName};
+use crate::kinds::LoadReport;
+use crate::types::{Digest, REMEDY_SEPARATOR, ServiceName};
 
 const MAX_TEXT_CHARS: usize = 500;
 
@@ -228,14 +229,17 @@ pub(super) fn message(line: &str) -> Option<Message> {
         }
         "out" => {
             let (name, line) = rest.split_once(' ')?;
+            // A terminal shows only the text after a progress bar's last carriage return.
+            let line = line
+                .rsplit('\r')
+                .find(|part| !part.is_empty())
+                .unwrap_or("");
             Message::Out {
                 service: service(name)?,
-                // A terminal shows only the text after a progress bar's last carriage return.
-                line: sanitize(
-                    line.rsplit('\r')
-                        .find(|part| !part.is_empty())
-                        .unwrap_or(""),
-                ),
+                line: match LoadReport::parse(line) {
+                    LoadReport::Note(_) => sanitize_finding(line),
+                    _ => sanitize(line),
+                },
             }
         }
         "mended" => Message::Repaired(sanitize(rest)),
@@ -302,4 +306,12 @@ pub(crate) fn sanitize(text: &str) -> String {
             c => c,
         })
         .collect()
+}
+
+/// Like [`sanitize`], but keeps the separator of a remedy.
+pub(crate) fn sanitize_finding(line: &str) -> String {
+    match line.rsplit_once(REMEDY_SEPARATOR) {
+        Some((message, remedy)) => [sanitize(message), sanitize(remedy)].join(REMEDY_SEPARATOR),
+        None => sanitize(line),
+    }
 }

@@ -3,12 +3,12 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use super::{Operation, Results, TrafficControl, fields, notes};
+use super::{Operation, Results, TrafficControl, fields, findings, notes};
 use crate::delivery::Target;
 use crate::delivery::invocation::Invocation;
 use crate::delivery::protocol::message::sanitize;
 use crate::mesh::extensions::drain::{Drain, DrainMethod};
-use crate::types::{Command, ServiceName};
+use crate::types::{Command, Finding, ServiceName};
 
 const HAPROXY: &str = include_str!("haproxy.sh");
 const MANAGED: &str = include_str!("managed.sh");
@@ -192,7 +192,11 @@ impl TrafficControl {
     }
 
     /// Waits for the machine's open requests, up to the timeout. Returns the notes of the machines that watched.
-    pub fn await_requests(&self, member: Member<'_>, balancers: &[Target]) -> Results<Vec<String>> {
+    pub fn await_requests(
+        &self,
+        member: Member<'_>,
+        balancers: &[Target],
+    ) -> Results<Vec<Finding>> {
         let watchers = match member.drain.method {
             DrainMethod::Haproxy { .. } => balancers,
             DrainMethod::Commands { .. } => std::slice::from_ref(member.machine),
@@ -200,7 +204,7 @@ impl TrafficControl {
         self.run(
             watchers,
             Operation::Member(BalancerAction::Wait, member),
-            notes,
+            findings,
         )
     }
 
@@ -219,12 +223,12 @@ impl TrafficControl {
     }
 
     /// Returns the machine to the balancers from which grid took it out.
-    pub fn enable(&self, member: Member<'_>, balancers: &[Target]) -> Results<Vec<String>> {
+    pub fn enable(&self, member: Member<'_>, balancers: &[Target]) -> Results<Vec<Finding>> {
         let is_haproxy = matches!(member.drain.method, DrainMethod::Haproxy { .. });
         self.run(
             balancers,
             Operation::Member(BalancerAction::Enable, member),
-            |output| notes(if is_haproxy { output } else { "" }),
+            |output| findings(if is_haproxy { output } else { "" }),
         )
     }
 

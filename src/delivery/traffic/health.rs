@@ -35,7 +35,7 @@ pub(crate) struct HealthReport {
 
 impl HealthReport {
     fn add(&mut self, severity: Severity, (node, service): (&NodeName, &ServiceName), line: &str) {
-        let found = FindingKind::Health.parse(severity, &sanitize(line));
+        let found = FindingKind::Health.parse_note(severity, &sanitize(line));
         self.findings.push(found.on(node).of(service));
     }
 }

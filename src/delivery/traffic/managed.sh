@@ -28,6 +28,7 @@ read_config() {
 	has_line "$(ask "show backend")" "$declared" || exit 0
 	case $action in
 	disable) record_baseline ;;
+	enable) report_cut_responses note "$declared" "$node" ;;
 	wait) [ ! -f "$holding" ] || set_limit "$(last_drain_seconds)" ;;
 	reach) compare_with_baseline; exit ;;
 	esac
@@ -43,9 +44,9 @@ has_old_workers() {
 	return 1
 }
 end_streams() {
-	for server in $own; do
-		! closed=$(close_streams "$backend" "$server") || echo "note closed the remaining streams ($closed); \`web.drain_timeout\` sets this limit"
-	done
+	is_held=""
+	[ ! -f "$holding" ] || is_held=1
+	for server in $own; do end_expired_drain note "$backend" "$server" $is_held; done
 }
 # When the balancer fails open, a server that is down takes requests too.
 takes_requests() {

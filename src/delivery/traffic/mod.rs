@@ -18,8 +18,9 @@ pub(crate) use self::assets::{AssetArchive, AssetDirectories};
 pub(crate) use self::balancer::Member;
 pub(crate) use self::machines::{Machines, Operation, PlainDispatch};
 pub(crate) use super::invocation::{Results, ScriptError};
-use super::protocol::message::sanitize;
+use super::protocol::message::{sanitize, sanitize_finding};
 use super::{Secrets, Target};
+use crate::types::{Finding, FindingKind, Severity};
 
 /// Runs operations and interprets their output.
 #[derive(Debug, Clone)]
@@ -39,6 +40,11 @@ fn fields<'a>(output: &'a str, keyword: &'a str) -> impl Iterator<Item = &'a str
 
 fn notes(output: &str) -> Vec<String> {
     fields(output, "note").take(8).map(sanitize).collect()
+}
+
+fn findings(output: &str) -> Vec<Finding> {
+    let parse = |line| FindingKind::Route.parse(Severity::Note, &sanitize_finding(line));
+    fields(output, "note").take(8).map(parse).collect()
 }
 
 impl TrafficControl {

@@ -83,18 +83,24 @@ impl LoadReports {
         }
     }
 
+    fn classify(&self, note: &str) -> Finding {
+        match self.is_stopping {
+            true => FindingKind::Process.parse_note(Severity::Note, note),
+            false => FindingKind::Data.parse_note(Severity::Note, note),
+        }
+    }
+
     fn observe_line(&mut self, service: &ServiceName, line: &str) {
         let load = self.loads.get_mut(service).filter(|load| load.is_running);
         match (LoadReport::parse(line), load) {
             (LoadReport::Note(text), _) => {
-                let note = format!("{service}: {text}");
+                let found = self.classify(text).of(service);
+                let note = match found.severity {
+                    Severity::Note => format!("{service}: {found}"),
+                    _ => format!("{service}: warning: {found}"),
+                };
                 if self.notes.len() < MAX_REPORTS && !self.notes.contains(&note) {
                     self.notes.push(note);
-                    let kind = match self.is_stopping {
-                        true => FindingKind::Process,
-                        false => FindingKind::Data,
-                    };
-                    let found = kind.parse(Severity::Note, text).of(service);
                     self.warnings
                         .extend((found.severity != Severity::Note).then_some(found));
                 }

@@ -97,8 +97,10 @@ impl Drains<'_, '_> {
             let (Some(tasks), mut log) = (hook.tasks.get(node), hook.take_log(node)) else {
                 continue;
             };
-            let notes = log.notes.iter().map(|note| format!("{node}: {note}"));
-            notes.for_each(|note| self.inputs.note(note));
+            let notes = log.notes.iter().map(|note| FindingKind::Route.note(note));
+            for found in notes.chain(log.warnings.iter().cloned()) {
+                self.inputs.note(found.on(node).with_subject());
+            }
             for drain in tasks.reloads.iter().filter(|drain| !drain.is_managed()) {
                 if log.disturbed.contains(&drain.via) {
                     hook.control.after_reload(drain, &request.target);
@@ -272,9 +274,9 @@ impl Drains<'_, '_> {
         for (balancer, answer) in control.enable(member, &balancers) {
             match answer {
                 Ok(notes) => {
-                    notes
-                        .iter()
-                        .for_each(|note| self.inputs.note(format!("{via} on {balancer}: {note}")));
+                    for note in notes {
+                        self.inputs.note(note.of(via).on(&balancer).with_subject());
+                    }
                 }
                 Err(error)
                     if is_retained(self.inputs.mesh, &self.inputs.extensions, &balancer, via) =>

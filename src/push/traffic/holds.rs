@@ -16,7 +16,7 @@ use crate::push::planner::Planner;
 use crate::state::data::Place;
 use crate::state::manifest::ServiceManifest;
 use crate::store::StoreError;
-use crate::types::{Finding, FindingKind, NodeName, ServiceName};
+use crate::types::{Finding, FindingKind, NodeName, ServiceName, Severity};
 
 /// One running instance whose requests wait during a pause.
 pub(in crate::push) struct RequestHold {
@@ -116,13 +116,22 @@ impl RequestHold {
         let answers = control.hold(member, &self.balancers);
         let mut busy = self.balancers.clone();
         busy.retain(|balancer| matches!(answers.get(&balancer.node.name), Some(Ok(false))));
-        control.await_requests(member, &busy);
+        let waits = control.await_requests(member, &busy).into_values();
+        let cuts = waits
+            .flatten()
+            .flatten()
+            .filter(|it| it.severity != Severity::Note);
+        let cuts = cuts.map(|it| {
+            it.of(&self.service)
+                .on(&self.machine.node.name)
+                .with_subject()
+        });
         let failures = answers.into_iter().filter_map(|(node, answer)| {
             let (name, cause) = (&self.service, answer.err()?.cause);
             let text = format!("failed to hold the requests for {name} on {node}: {cause}");
             Some(FindingKind::Route.warning(text).of(name).on(&node))
         });
-        failures.collect()
+        failures.chain(cuts).collect()
     }
 }
 

@@ -10,7 +10,7 @@ use crate::delivery::traffic::assets::{AssetDirectories, AssetReports, AssetScri
 use crate::delivery::traffic::{Member, TrafficControl};
 use crate::delivery::{ActivationHook, Outcome, SendHook, SendRequest, Target};
 use crate::mesh::extensions::drain::DrainMethod;
-use crate::types::{NodeName, ServiceName};
+use crate::types::{Finding, NodeName, ServiceName, Severity};
 
 /// The time allowed for all copies of one service's assets.
 const ASSETS_TIME: Duration = Duration::from_secs(3600);
@@ -28,6 +28,7 @@ pub(super) struct SendLog {
     pub outcome: Option<Outcome>,
     /// The notes that the outcome does not carry.
     pub notes: Vec<String>,
+    pub warnings: Vec<Finding>,
 }
 
 #[derive(Debug)]
@@ -179,8 +180,14 @@ impl BatchHook {
                 }
                 answer => answer?,
             };
-            let timed_out = |note| format!("the drain of {service} timed out on {watcher}: {note}");
-            log.notes.extend(notes.into_iter().map(timed_out));
+            for note in notes {
+                match note.severity {
+                    Severity::Note => log.notes.push(format!(
+                        "the drain of {service} timed out on {watcher}: {note}"
+                    )),
+                    _ => log.warnings.push(note.of(service)),
+                }
+            }
         }
         Ok(())
     }
@@ -262,6 +269,7 @@ impl SendHook for BatchHook {
             // A second drain belongs to a rollback, which has another cause.
             log.is_vetoed |= result.is_err() && !log.disabled.contains_key(site);
             log.notes.append(&mut own.notes);
+            log.warnings.append(&mut own.warnings);
             let disabled = log.disabled.entry(site.clone()).or_default();
             disabled.extend(own.disabled.into_values().flatten());
         });
@@ -356,9 +364,16 @@ impl SendHook for BatchHook {
                 },
                 &balancers,
             );
-            disabled.retain(
-                |balancer| !matches!(answers.get(balancer), Some(Ok(notes)) if notes.is_empty()),
-            );
+            for (balancer, answer) in answers {
+                let Ok(mut notes) = answer else { continue };
+                let warnings = notes.extract_if(.., |it| it.severity != Severity::Note);
+                self.log(node, |log| {
+                    log.warnings.extend(warnings.map(|it| it.of(service)))
+                });
+                if notes.is_empty() {
+                    disabled.remove(&balancer);
+                }
+            }
             self.log(node, |log| log.disabled.insert(service.clone(), disabled));
         }
     }

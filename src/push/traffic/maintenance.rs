@@ -109,9 +109,13 @@ impl Drains<'_, '_> {
             balancers.retain(|balancer| open.balancers.contains(&balancer.node.name));
             for (watcher, answer) in control.await_requests(member, &balancers) {
                 match answer {
-                    Ok(notes) => notes
-                        .iter()
-                        .for_each(|note| self.inputs.note(format!("{node}: {note} on {watcher}"))),
+                    Ok(notes) => {
+                        for mut note in notes {
+                            note.message += &format!(" on {watcher}");
+                            self.inputs
+                                .note(note.on(node).with_subject().of(member.service));
+                        }
+                    }
                     Err(error) => failures.push(format!(
                         "failed to wait for the requests of {service} on {watcher}: {}",
                         error.cause

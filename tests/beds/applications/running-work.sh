@@ -148,8 +148,16 @@ wait "$visitor"
 expect $'fourth\nbad\nfourth' uniq "$B/visits"
 seen "a rollback after the end of the hold failed no request"
 
+begin_download() {
+  close_gate download
+  : >"$B/download"
+  visit /download --no-buffer --max-time 300 >"$B/download" 2>&1 &
+  download=$!
+  within 30 grep -q tick "$B/download"
+}
 deploy_with_streams() { # VERSION
-  local events socket
+  local events socket download
+  begin_download
   : >"$B/events"
   : >"$B/socket"
   visit /events --no-buffer --max-time 300 >"$B/events" 2>&1 &
@@ -162,8 +170,15 @@ deploy_with_streams() { # VERSION
   # The streams then belong to a worker that a reload has replaced.
   [ -z "${2-}" ] || at box systemctl reload grid-balancer
   release "$1"
-  grid 0 push --behind
+  begin_grid 0 push --behind
+  within 120 is deactivating unit app.web ActiveState
+  # The temporary instance answers meanwhile.
+  [ "${2-}" ] || expect "$1" visit "/?upload-$1"
+  open_gate download
+  wait "$download" || fail "the download was cut: $(cat "$B/download")"
+  wait "$command"
   says "closed the remaining streams (2)"
+  silent "ended before a response"
   silent "was killed"
   expect "" at box journalctl --quiet UNIT_RESULT=timeout
   if [ -d "/proc/$events" ] || [ -d "/proc/$socket" ]; then fail "a stream is still open"; fi
@@ -171,10 +186,21 @@ deploy_with_streams() { # VERSION
 }
 cp "$B/alone.toml" "$MESH/mesh.toml"
 deploy_with_streams fifth reload
+visit /chunked --no-buffer --max-time 300 >"$B/chunked" 2>&1 &
+within 30 grep -qs tick "$B/chunked"
+begin_download
+release killed
+begin_grid 0 push --behind
+within 120 is deactivating unit app.web ActiveState
+at box systemctl kill --kill-whom main --signal KILL grid.bed.app.web
+wait "$command"
+says "warning: app on box: cut the responses of unknown length (1)"
+says "warning: app on box: the process ended before a response"
+seen "a chunked response that kept visitors waiting, and a download whose process was killed, were warnings"
 edit 's/overlap = false/overlap = true/'
 grid 0 push --behind
 deploy_with_streams sixth
-seen "an event stream and a WebSocket were closed, so that uvicorn stopped by itself, with and without overlap"
+seen "an event stream and a WebSocket were closed, and uvicorn finished a download, with and without overlap"
 
 warns_of_kill() { # ARGUMENT...
   grid 0 "$@"
@@ -182,7 +208,9 @@ warns_of_kill() { # ARGUMENT...
 }
 edit 's/"1h"/"1s"/; s/overlap = true/overlap = false/; s|^check.http.*|&\npersist = ["uploads/"]|'
 close_gate worker
+release seventh
 warns_of_kill push --behind
+expect sixth read_set_aside upload-sixth
 warns_of_kill restart app
 warns_of_kill backup app "$B/app.age" --stop
 edit /^run.worker/d

@@ -131,7 +131,7 @@ sub serve {
       if (sysread $connections{$number}, my $part, 65536) {
         next if ($heads{$number} .= $part) !~ /\r\n\r\n/;
         if ($heads{$number} =~ m{^GET /events }) {
-          syswrite $streams{$number} = $connections{$number}, "HTTP/1.1 200 -\r\nconnection: close\r\n\r\n";
+          syswrite $streams{$number} = $connections{$number}, "HTTP/1.1 200 -\r\ncontent-type: text/event-stream\r\nconnection: close\r\n\r\n";
         } else {
           answer $connections{$number}, $heads{$number};
         }
