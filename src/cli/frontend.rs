@@ -23,7 +23,7 @@ use crate::ops::store::{Reading, Writing};
 use crate::push::problems::{OpenProblem, ProblemKind};
 use crate::push::{Event, Problem, PushError, PushResult};
 use crate::store::{Entry, Holder, MeshStore};
-use crate::types::ServiceName;
+use crate::types::{FindingKind, ServiceName};
 
 const MAX_SENDER_CHARS: usize = 400;
 
@@ -139,7 +139,7 @@ impl Frontend for Terminal<'_> {
         presentation: Presentation<'_>,
         push: impl FnOnce(Observer<'_>) -> Result<PushResult, PushError>,
     ) -> Result<PushResult, CommandError> {
-        let report = self.context.ui.reporter();
+        let (report, remark) = (self.context.ui.reporter(), self.context.ui.remark_printer());
         let in_progress = self.context.under_way.clone();
         let print_progress = self.context.ui.progress_printer();
         let run = |print: &mut dyn FnMut(&Event), print_progress: &dyn Fn(&DataEvent)| {
@@ -151,13 +151,14 @@ impl Frontend for Terminal<'_> {
                     print(event);
                 },
                 note: &report,
+                remark: &remark,
                 progress: &|event| {
                     print_progress(&event);
                     in_progress.track_transfer(&event);
                 },
             });
             for note in advice.notes(presentation.loaded) {
-                report(note.into());
+                report(FindingKind::Declaration.note(note));
             }
             result
         };

@@ -84,7 +84,7 @@ impl DataControl<'_> {
             if inventory.datasets_of(copy).is_empty() {
                 let subject = copy.describe(&self.service.name);
                 let text = format!("{subject} is not backed up: no service uses it any more");
-                self.report(Severity::Note, text);
+                self.report(Severity::Warning, &copy.place, text);
             }
         }
     }

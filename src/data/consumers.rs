@@ -103,7 +103,7 @@ impl DataControl<'_> {
         }
         for consumer in stopped_consumers(part) {
             if let Err(error) = self.control_consumer(Action::StartConsumer, consumer, tag) {
-                self.report(Severity::Note, error);
+                self.report(Severity::Warning, &consumer.place, error);
                 ledger
                     .unfinished
                     .push((consumer.service.clone(), consumer.place.clone()));
@@ -120,7 +120,7 @@ impl DataControl<'_> {
             if has_processes
                 && let Err(error) = self.control_consumer(Action::ResetFailures, consumer, tag)
             {
-                self.report(Severity::Warning, error);
+                self.report(Severity::Warning, &consumer.place, error);
             }
         }
     }

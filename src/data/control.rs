@@ -12,7 +12,7 @@ use super::{DataError, Result};
 use crate::compose::sources::Sources;
 use crate::delivery::exec::InputEvent;
 use crate::delivery::invocation::ScriptExit;
-use crate::delivery::{Gate, Secrets, sanitize};
+use crate::delivery::{Gate, Secrets, sanitize, sanitize_finding};
 use crate::kinds::{LoadReport, Owner};
 use crate::mesh::{Mesh, Service};
 use crate::state::data::{Item, Place};
@@ -109,9 +109,14 @@ impl DataControl<'_> {
         }
     }
 
-    pub(super) fn report(&self, severity: Severity, message: impl std::fmt::Display) {
+    pub(super) fn report(
+        &self,
+        severity: Severity,
+        place: &Place,
+        message: impl std::fmt::Display,
+    ) {
         let found = FindingKind::Data.with(severity, message);
-        (self.note)(found.of(&self.service.name));
+        (self.note)(found.of(&self.service.name).on(&place.node));
     }
 
     /// Shows a script's notes, and turns any exit code but 0 into an error.
@@ -119,10 +124,11 @@ impl DataControl<'_> {
         let exit = exit.map_err(|cause| self.action_error(call, cause))?;
         let (mut errors, mut defects) = (Vec::new(), Defects::new());
         for line in exit.text.lines().filter(|line| !line.trim().is_empty()) {
-            let line = sanitize(&self.secrets.redact(line.to_owned()));
+            let redacted = self.secrets.redact(line.to_owned());
+            let line = sanitize(&redacted);
             if let Some(defect) = line.strip_prefix(DEFECT_PREFIX) {
                 defects.push(defect.to_owned());
-            } else if let LoadReport::Note(text) = LoadReport::parse(&line) {
+            } else if let LoadReport::Note(text) = LoadReport::parse(&sanitize_finding(&redacted)) {
                 let found = FindingKind::Data.parse(Severity::Note, text.trim_end());
                 let found = found.of(&self.service.name).on(&call.place.node);
                 (self.note)(found.with_subject());

@@ -22,7 +22,7 @@ impl DataControl<'_> {
             let observation = found.get(&copy.database);
             if copy.traits().may_be_empty {
                 if observation.is_some_and(|found| !found.is_of(copy)) {
-                    self.report(Severity::Warning, format!(
+                    self.report(Severity::Warning, place, format!(
                         "{place} has lost the data of {provider}; `grid restore {provider} FILE` restores a backup"
                     ));
                 }
@@ -35,7 +35,7 @@ impl DataControl<'_> {
             let consumers = datasets.iter().flat_map(|dataset| &dataset.consumers);
             for consumer in consumers {
                 if let Some(text) = empty_database_note(inventory.state, provider, copy, consumer) {
-                    self.report(Severity::Note, text);
+                    self.report(Severity::Warning, place, text);
                 }
             }
         }

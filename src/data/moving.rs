@@ -197,7 +197,7 @@ impl<'a> DataControl<'a> {
                     let Relocation { from, to, .. } = &relocation;
                     let text =
                         format!("{from} and {to} share their databases, so nothing is copied");
-                    self.report(Severity::Note, text);
+                    self.report(Severity::Note, to, text);
                     continue;
                 }
             }
@@ -252,6 +252,7 @@ impl<'a> DataControl<'a> {
             let service = self.service.name.clone();
             self.report(
                 Severity::Warning,
+                place,
                 format!(
                     "the move leaves {service} out, because {other} also uses the server on {place}"
                 ),

@@ -6,13 +6,15 @@ use crate::compose::World;
 use crate::compose::rules::data::{missing, unmerged};
 use crate::state::data::{CopyState, LiveCopy, Place, RestoredSchema, Transfer};
 use crate::state::handovers::Succession;
-use crate::types::ServiceName;
+use crate::types::{NodeName, ServiceName};
 
 /// A transfer that is unfinished, data that a service waits for, or data that may lack a migration.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize, schemars::JsonSchema)]
 pub(crate) struct DataProblem {
     /// The provider, or the service with `persist`. For `unmigrated`, the service with `migrate`.
     pub service: ServiceName,
+    #[serde(skip)]
+    pub node: Option<NodeName>,
     /// The problem.
     pub state: DataState,
     /// A description, with the places.
@@ -23,9 +25,15 @@ pub(crate) struct DataProblem {
 }
 
 impl DataProblem {
+    fn on<'a>(self, nodes: impl IntoIterator<Item = &'a NodeName>) -> Self {
+        let node = nodes.into_iter().next().cloned();
+        Self { node, ..self }
+    }
+
     fn new(service: &ServiceName, state: DataState, message: String) -> Self {
         Self {
             service: service.clone(),
+            node: None,
             state,
             message,
             is_unconfirmed: false,
@@ -55,11 +63,14 @@ pub(crate) fn problems(world: &World<'_>) -> Vec<DataProblem> {
     let mut problems = Vec::new();
     for (name, data) in &world.deployments.data.services {
         if let Some(transfer) = &data.transfer {
-            problems.push(unfinished(name, transfer));
+            problems.push(
+                unfinished(name, transfer).on(transfer.parts.iter().map(|part| &part.place.node)),
+            );
             continue;
         }
         let schemas = data.restored_schemas.iter();
-        problems.extend(schemas.filter_map(|(user, schema)| unmigrated(world, name, user, schema)));
+        let mismatches = schemas.filter_map(|(user, schema)| unmigrated(world, name, user, schema));
+        problems.extend(mismatches.map(|it| it.on(world.uses.holders(name))));
         if let Some(service) = world.mesh.services.get(name) {
             problems
                 .extend(unmerged(world.mesh, service, data).map(|copy| left_behind(name, copy)));
@@ -71,7 +82,7 @@ pub(crate) fn problems(world: &World<'_>) -> Vec<DataProblem> {
                 .as_ref()
                 .is_none_or(|database| wanted.contains_key(database))
             {
-                problems.push(awaited(name, copy, &place));
+                problems.push(awaited(name, copy, &place).on([&place.node]));
             }
         }
     }
@@ -88,7 +99,7 @@ fn left_behind(name: &ServiceName, copy: &LiveCopy) -> DataProblem {
         "{name} has persistent files on {} that its remaining machines may lack",
         copy.place
     );
-    DataProblem::new(name, DataState::Elsewhere, message)
+    DataProblem::new(name, DataState::Elsewhere, message).on([&copy.place.node])
 }
 
 fn abandoned(world: &World<'_>, name: &ServiceName, succession: &Succession) -> Vec<DataProblem> {
@@ -108,7 +119,7 @@ fn abandoned(world: &World<'_>, name: &ServiceName, succession: &Succession) -> 
         let message = format!(
             "{name} would start without {data}; {key} in `[services.{name}]` keeps that data"
         );
-        DataProblem::new(name, DataState::Abandoned, message)
+        DataProblem::new(name, DataState::Abandoned, message).on(world.uses.holders(old))
     };
     let files = succession
         .abandoned_files

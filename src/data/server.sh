@@ -48,7 +48,7 @@ put_back() {
 	rm -f "$file.part"
 	[ -f "$file" ] || return 0
 	outcome=$(tail -c +4 "$file" | call load old "$1" with-input) || {
-		note "the old tables of ${1%%,*} exist only in $file, which the next push loads"
+		note "warning: the old tables of ${1%%,*} exist only in $file, which the next push loads"
 		return 1
 	}
 	if [ "$outcome" = incomplete ]; then

@@ -48,7 +48,7 @@ pub use error::fingerprint_command;
 pub use gate::Gate;
 pub use manifests::NOT_OBSERVED;
 pub(crate) use openssh::askpass_reply;
-pub(crate) use protocol::message::sanitize;
+pub(crate) use protocol::message::{sanitize, sanitize_finding};
 pub use protocol::plan::{SkippedServices, skipped_services};
 pub(crate) use protocol::plan::{applied_services, conditional_builds, skippable_steps};
 pub use protocol::prepared::transfer_size;

@@ -6,23 +6,32 @@ use crate::kinds::{RedisWants, Wants};
 use crate::mesh::{Loaded, Mesh, Node, Service};
 use crate::ops::text::short_list;
 use crate::state::sent::Fleet;
-use crate::types::{NodeName, ServiceName};
+use crate::types::{Finding, FindingKind, NodeName, ServiceName};
 
 /// One warning for each provider or service with `persist` that the next push takes from a machine, or sends to a machine's new
 /// root.
-pub(crate) fn data_left_behind(loaded: &Loaded, fleet: &Fleet) -> Vec<String> {
-    let services = loaded.mesh.services.keys();
-    let warnings = services.filter_map(|name| data_left_by(loaded, fleet, name));
+pub(crate) fn data_left_behind(loaded: &Loaded, fleet: &Fleet) -> Vec<Finding> {
+    let mut warnings = Vec::new();
+    for (name, service) in &loaded.mesh.services {
+        let texts = data_left_by(loaded, fleet, name)
+            .into_iter()
+            .chain(files_split(loaded, fleet, service));
+        warnings.extend(texts.map(|text| warning(&loaded.mesh, fleet, name, text)));
+    }
+    warnings.extend(databases_left(&loaded.mesh, fleet));
     warnings
-        .chain(databases_left(&loaded.mesh, fleet))
-        .chain(
-            loaded
-                .mesh
-                .services
-                .values()
-                .filter_map(|service| files_split(loaded, fleet, service)),
-        )
-        .collect()
+}
+
+/// A warning about the data of `holder`, on a machine that it leaves or else on its first one.
+fn warning(mesh: &Mesh, fleet: &Fleet, holder: &ServiceName, text: String) -> Finding {
+    let declared = mesh.services.get(holder);
+    let machines = fleet.iter().filter(|(_, it)| it.holds(holder).is_some());
+    let machine =
+        machines.min_by_key(|(node, _)| declared.is_some_and(|it| it.nodes.contains(*node)));
+    Finding {
+        node: machine.map(|(node, _)| node.clone()),
+        ..FindingKind::Data.warning(text).of(holder)
+    }
 }
 
 /// Warns when a service with `persist` grows beyond its only machine.
@@ -36,7 +45,7 @@ fn files_split(loaded: &Loaded, fleet: &Fleet, service: &Service) -> Option<Stri
 }
 
 /// The consumers that are no longer declared, or name another provider or database than the one that they write to.
-fn databases_left(mesh: &Mesh, fleet: &Fleet) -> BTreeSet<String> {
+fn databases_left(mesh: &Mesh, fleet: &Fleet) -> BTreeSet<Finding> {
     let held = fleet.values().flat_map(|machine| machine.services());
     let bindings = held.flat_map(|(name, held)| {
         held.bindings
@@ -48,23 +57,24 @@ fn databases_left(mesh: &Mesh, fleet: &Fleet) -> BTreeSet<String> {
         let Some(service) = mesh.services.get(name) else {
             let mut others = mesh.services.values().filter_map(|other| Some(other.consumes.get(provider)?.wants.sql()?.database_of(&other.name)));
             return others.all(|other| other != old).then(|| {
-                format!("database {old} of {provider} stays behind, and backups will omit it; if {name} was renamed, keep its data with `renamed_from = \"{name}\"`, or with `database = \"{old}\"` in `consumes.{provider}`")
+                warning(mesh, fleet, provider, format!("database {old} of {provider} stays behind, and backups will omit it; if {name} was renamed, keep its data with `renamed_from = \"{name}\"`, or with `database = \"{old}\"` in `consumes.{provider}`"))
             });
         };
         let mut declared = service.consumes.iter().filter_map(|(provider, it)| Some((provider, it.wants.sql()?.database_of(name))));
         let new = declared.clone().next()?;
-        declared.all(|other| other != (provider, old)).then(|| format!("{name} switches to database {} of {}; its data stays behind in {old} of {provider}", new.1, new.0))
+        declared.all(|other| other != (provider, old)).then(|| warning(mesh, fleet, provider, format!("{name} switches to database {} of {}; its data stays behind in {old} of {provider}", new.1, new.0)))
     });
     warnings.collect()
 }
 
 /// The consumers of Redis that lose sight of their keys: by another provider, database or prefix. No move carries those.
-pub(crate) fn keys_left(loaded: &Loaded, fleet: &Fleet) -> Vec<String> {
+pub(crate) fn keys_left(loaded: &Loaded, fleet: &Fleet) -> Vec<Finding> {
     let mut warnings = BTreeSet::new();
     for (name, held) in fleet.values().flat_map(|machine| machine.services()) {
         for (provider, bound) in &held.bindings {
             if let Wants::Redis(old) = &bound.wants {
-                warnings.extend(keys_left_by(loaded, name, provider, old));
+                let text = keys_left_by(loaded, name, provider, old);
+                warnings.extend(text.map(|text| warning(&loaded.mesh, fleet, provider, text)));
             }
         }
     }

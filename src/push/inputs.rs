@@ -26,7 +26,7 @@ pub(super) struct Inputs<'a> {
     pub gate: Gate,
     pub remote: Remote,
     pub hooks: Hooks<'a>,
-    shown_notes: RefCell<BTreeSet<Finding>>,
+    shown_notes: RefCell<BTreeSet<String>>,
     /// The retained balancers that did not answer at the start, and whether each has no other service.
     lost_balancers: RefCell<BTreeMap<NodeName, bool>>,
 }
@@ -68,16 +68,28 @@ impl<'a> Inputs<'a> {
         }
     }
 
-    pub fn note(&self, finding: impl Into<Finding>) {
+    pub fn note(&self, finding: Finding) {
         if let Some(note) = self.hooks.note {
-            note(finding.into());
+            note(finding);
         }
     }
 
-    pub fn note_once(&self, finding: impl Into<Finding>) {
-        let finding = finding.into();
-        if self.shown_notes.borrow_mut().insert(finding.clone()) {
+    pub fn note_once(&self, finding: Finding) {
+        if self.shown_notes.borrow_mut().insert(finding.to_string()) {
             self.note(finding);
+        }
+    }
+
+    /// Shows progress, or the output of another program.
+    pub fn remark(&self, text: String) {
+        if let Some(remark) = self.hooks.remark {
+            remark(text);
+        }
+    }
+
+    pub fn remark_once(&self, text: String) {
+        if self.shown_notes.borrow_mut().insert(text.clone()) {
+            self.remark(text);
         }
     }
 

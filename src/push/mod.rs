@@ -217,8 +217,9 @@ pub fn push_with(
 /// The parts of a push that only the crate can observe or replace.
 #[derive(Default)]
 pub(crate) struct Hooks<'a> {
-    /// Receives the findings of a take-over and of drains, and at the end the accounts left open.
     pub note: Option<&'a dyn Fn(Finding)>,
+    /// Receives the lines of progress and of build output.
+    pub remark: Option<&'a dyn Fn(String)>,
     /// Receives the progress of moves.
     pub progress: Option<&'a dyn Fn(DataEvent)>,
     /// Asks whether the writers of a service that grid cannot stop are stopped. Default: they are.

@@ -39,7 +39,7 @@ print_kills() {
 		# A job has a timeout of its own.
 		! grep -qsx Type=oneshot "/etc/systemd/system/$unit" || continue
 		since=${unit%.service}
-		echo "grid-note: warning: $unit was killed, because it had not stopped in time;" \
+		printf '%s;\t%s\n' "grid-note: warning(process): $unit was killed, because it had not stopped in time" \
 			"\`run.${since##*.}.systemd.Service.TimeoutStopSec\` gives it longer"
 	done
 }

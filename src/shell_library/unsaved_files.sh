@@ -65,5 +65,5 @@ print_unsaved_warning() ( # SERVICE
 	locate_directory "$root/current" && [ -f "$record.time" ] && [ ! -f "$directory/.container" ] || exit 0
 	unsaved=$({ print_stray_data "$root/current"; print_unsaved_files; } | summarize_unsaved)
 	[ -z "$unsaved" ] ||
-		say "the next version of $svc starts without the files in $unsaved, and backups omit them; add each to \`persist\` or \`caches\`"
+		say "the next version of $svc starts without the files in $unsaved, and backups omit them;${tab}add each to \`persist\` or \`caches\`"
 )

@@ -19,8 +19,8 @@ observe_volumes() (
 	[ ! -f "$record" ] || recorded=$(cat "$record") || exit
 	for volume in $recorded; do
 		case $newline$mounted$newline in *"$newline$volume$newline"*) continue ;; esac
-		printf '%s\n' "the volume at $volume, which has the data of $2, is not mounted; mount it, or if the data is no \
-longer on it, run \`grid forget --volume $2\`"
+		printf '%s;\t%s\n' "the volume at $volume, which has the data of $2, is not mounted" \
+			"mount it, or if the data is no longer on it, run \`grid forget --volume $2\`"
 		exit 1
 	done
 	cd -P "$1" || exit

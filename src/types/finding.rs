@@ -139,12 +139,6 @@ impl Finding {
     }
 }
 
-impl From<String> for Finding {
-    fn from(message: String) -> Self {
-        FindingKind::General.note(message)
-    }
-}
-
 impl Display for Finding {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.message)?;

@@ -122,3 +122,83 @@ fn a_backup_has_its_findings_in_both_formats() {
     let restored = json(&bench, &["restore", "app", "one.age", "--yes"]);
     finding(&restored, "data", "app on box: ");
 }
+
+#[test]
+fn the_output_of_a_check_and_the_name_of_a_file_are_no_remedy() {
+    let bench = bench(
+        "check = ['sh', '-c', '! cat broken']\nfiles = [{ path = 'version', content = '1' }]",
+    );
+    bench.grid(&["push", "box"]).exits(0);
+    std::thread::sleep(std::time::Duration::from_millis(20));
+    let (cause, name) = ("db down; table `users` is missing", "minutes; `draft`.txt");
+    bench.file("box/current/services/app/broken", cause);
+    bench.file(&format!("box/current/services/app/{name}"), "upload");
+    let status = json(&bench, &["status", "--probe"]);
+    assert_eq!(finding(&status, "health", cause)["remedy"], Value::Null);
+    bench
+        .grid(&["status", "--probe"])
+        .prints("`grid push box` tries to repair");
+    bench.edit("'1'", "'2'");
+    let pushed = last_event(&bench, &["push", "box", "--json"]);
+    for document in [status, pushed] {
+        let remedy = finding(&document, "data", name)["remedy"].as_str().unwrap();
+        assert!(remedy.starts_with("add each to `persist`"), "{remedy}");
+    }
+}
+
+fn last_event(bench: &Bench, arguments: &[&str]) -> Value {
+    events(&bench.grid(arguments)).pop().unwrap()
+}
+
+#[test]
+fn each_loss_of_data_is_a_warning_with_its_machine() {
+    let bench = bench("persist = ['uploads/', 'old/']\napply = ['true']");
+    let warns = |document: &Value, text| {
+        let found = finding(document, "data", text);
+        assert_eq!(
+            [&found["severity"], &found["node"]],
+            ["warning", "box"],
+            "{found}"
+        );
+    };
+    let shell = |script| {
+        assert!(
+            bench
+                .around("sh")
+                .args(["-c", script])
+                .status()
+                .unwrap()
+                .success()
+        )
+    };
+    let push = || last_event(&bench, &["push", "box", "--json"]);
+    push();
+    bench.file("box/current/services/app/uploads/photo", "x");
+    shell("cp -a box snapshot");
+    bench.edit(", 'old/'", "");
+    warns(&push(), "leaves `persist`");
+    shell("rm -r box && mv snapshot box");
+    warns(
+        &last_event(&bench, &["push", "box", "--take-over", "--json"]),
+        "its later data is lost",
+    );
+    shell("rm -r box");
+    warns(&push(), "the persistent data of app is empty");
+    warns(
+        &json(&bench, &["status"]),
+        "the persistent data of app is empty",
+    );
+}
+
+#[test]
+fn a_summary_does_not_repeat_the_warning_just_above_it() {
+    let bench =
+        bench("persist = ['uploads']\napply = ['echo', 'grid-note: warning(route): stale']");
+    let log = std::fs::File::create(bench.path("log")).unwrap();
+    let mut push = bench.command(&["push", "--behind"]);
+    push.stdout(log.try_clone().unwrap()).stderr(log);
+    assert!(push.status().unwrap().success());
+    let log = bench.read("log");
+    let counts = ["stale", "warning: `persist`"].map(|text| log.matches(text).count());
+    assert_eq!(counts, [1, 2], "{log}");
+}

@@ -89,6 +89,7 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
             }
         },
         note: &context.ui.reporter(),
+        remark: &context.ui.remark_printer(),
     })?;
     // The block consumes the dry run, which closes its store.
     let DryRun {

@@ -340,7 +340,9 @@ impl<'a> Narrator<'a> {
     }
 
     fn details(&mut self, texts: &[String]) {
-        for text in texts {
+        // A script's `SERVICE: warning: …` follows as a finding.
+        let is_warning = |text: &&String| text.split(' ').nth(1) == Some("warning:");
+        for text in texts.iter().filter(|text| !is_warning(text)) {
             self.detail(text, TextStyle::Plain);
         }
     }

@@ -100,6 +100,8 @@ pub struct Ui {
     has_printed_json: bool,
     /// The command's findings so far, for its summary and its JSON.
     findings: Arc<Mutex<Vec<Finding>>>,
+    /// The number of those that other output has followed.
+    earlier_findings: usize,
     /// Set while [`Ui::ask`] waits, for the signal handler.
     pub(in crate::cli) is_asking: Arc<AtomicBool>,
     /// `--json`.
@@ -138,6 +140,7 @@ impl Ui {
             findings: Arc::default(),
             choice,
             has_printed_json: false,
+            earlier_findings: 0,
             json: false,
             verbose: false,
             quiet: false,
@@ -341,6 +344,26 @@ impl Ui {
         }
     }
 
+    /// Returns a callback that prints a line of progress to stderr.
+    pub(in crate::cli) fn remark_printer(&self) -> impl Fn(String) + Send + Sync + 'static {
+        let print = self.stderr_printer();
+        move |text| {
+            print(&Line::note(&text));
+            #[cfg(debug_assertions)]
+            crate::cli::stop_after::on_note(&text);
+        }
+    }
+
+    /// The findings that would stand just above a summary.
+    pub(super) fn findings_in_view(&self) -> Vec<Finding> {
+        let file = |stat: rustix::fs::Stat| (stat.st_dev, stat.st_ino);
+        let is_one_stream = self.json
+            || rustix::fs::fstat(io::stdout()).map(file)
+                == rustix::fs::fstat(io::stderr()).map(file);
+        let latest = self.findings().into_iter().skip(self.earlier_findings);
+        latest.filter(|_| is_one_stream).collect()
+    }
+
     pub(in crate::cli) fn report(&self, finding: Finding) {
         self.reporter()(finding);
     }
@@ -429,6 +452,9 @@ impl Ui {
     }
 
     fn write_out(&mut self, bytes: &[u8]) -> Result<(), CommandError> {
+        if !self.json {
+            self.earlier_findings = self.findings.locked().len();
+        }
         let out = &mut self.out;
         let written = with_bars_suspended(&self.bars, || {
             out.write_all(bytes).and_then(|()| out.flush())
@@ -444,6 +470,7 @@ impl Ui {
     }
 
     fn write_err(&mut self, bytes: &[u8]) {
+        self.earlier_findings = self.findings.locked().len();
         write_err(&mut self.err, &self.bars, bytes);
     }
 }

@@ -52,7 +52,7 @@ undo() {
 	# An earlier move has left these files behind.
 	[ "$copy" != old ] || return 0
 	[ -f "$discarded" ] || { resume; return; }
-	note "$service stays stopped until a restore succeeds, because --force deleted its old files"
+	note "warning: $service stays stopped until a restore succeeds, because --force deleted its old files"
 	echo unfinished
 	rm -f "$paused"
 }

@@ -119,7 +119,7 @@ dump_path() {
 	{ messages=$(write_tar 2>&1 >&3); } 3>&1
 	if [ "$messages" ]; then
 		[ ! -f "$paused" ] && are_only_changes "$messages" || fail_with_messages "failed to read $path" "$messages"
-		note "$path changed while it was read"
+		note "warning: $path changed while it was read"
 	fi
 	if [ "$kind" = directory ] && ! { locate && [ "$real" -ef . ]; }; then
 		report_problem "the directory $path was replaced while it was read, so its copy may lack files"

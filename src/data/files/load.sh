@@ -66,7 +66,7 @@ unpack_through() {
 	return $status
 }
 note_discarded() {
-	[ ! -f "$discarded" ] || note "--force deleted old files of $service, because $no_room"
+	[ ! -f "$discarded" ] || note "warning: --force deleted old files of $service, because $no_room"
 }
 unpack_new_copy() {
 	local messages
@@ -100,7 +100,7 @@ reject_database() {
 	message="the copy of the SQLite database $(shown "$1") is corrupt: $verdict"
 	[ "$action" != rehearse ] || fail "$message"
 	[ "$is_forced" ] || [ ! -s "$2" ] || fail "$message; \`grid restore --force\` restores it anyway"
-	note "$message"
+	note "warning: $message"
 }
 check_databases() {
 	local copy=new
@@ -160,7 +160,7 @@ note_missing_part() {
 	local link
 	find "$1" -type l | while IFS= read -r link; do
 		case $(readlink "$link") in
-		*/data/"$service/$entry%2F"*) note "the archive has only a link for $path${link#"$1"}, not its files" ;;
+		*/data/"$service/$entry%2F"*) note "warning: the archive has only a link for $path${link#"$1"}, not its files" ;;
 		esac
 	done
 }
@@ -178,9 +178,9 @@ narrow_new_copy() (
 	elif exists "./$name"; then
 		fail "$conflict"
 	else
-		note "the archive has no $path, which will be empty"
+		note "warning: the archive has no $path, which will be empty"
 	fi
-	note "the files of ${path%"$subpath"} that are no longer in \`persist\` are not restored"
+	note "warning: the files of ${path%"$subpath"} that are no longer in \`persist\` are not restored"
 	cd / && remove_tree "$whole"
 )
 receive_copy() { unpack_new_copy "$1" && narrow_new_copy "$1" && note_missing_part "$1" && check_databases "$1"; }

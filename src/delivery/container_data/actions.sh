@@ -65,12 +65,12 @@ report_databases() {
 	text="a restart would delete the SQLite data that $service has written in $(name_databases)"
 	if [ "$code_directories" ]; then
 		text="$text; a volume would hide the code in $(printf %s "$code_directories" | sort -u | print_first 3)"
-		text="$text, so make $service store its data elsewhere, and $accept" rest="the other data"
+		text="$text;${tab}make $service store its data elsewhere, and $accept" rest="the other data"
 	elif [ -d "$next" ] && [ ! -f "$next/services/$service/.container" ]; then
 		fail "$text; the new version has no image, so $accept"
 	fi
 	[ "$data_directories" ] || fail "$text"
-	say "$text; to keep $rest, set: $(print_persist_line)"
+	say "$text;${tab}to keep $rest, set: $(print_persist_line)"
 	exit 3
 }
 review() { collect_databases && collect_directories; }
@@ -127,7 +127,7 @@ prepare_plain_copy() {
 		[ "$aside" ] || create_aside || report_loss "failed to create $aside"
 	fi
 }
-report_loss() { say "grid-note: warning: files of $container in $names are lost: $1" && false; }
+report_loss() { say "grid-note: warning(data): files of $container in $names are lost: $1" && false; }
 copy_plain_files() {
 	if output=$(copy_aside "$(print_plain_files)" "${1-}" 2>&1); then
 		record_origins
@@ -228,7 +228,7 @@ drop_early() {
 		[ -f "$list" ] && read -r first_pid <"$list" || continue
 		unsaved=$(for_each print_if_unsaved "$(sed 1d "$list")")
 		if [ "$unsaved" ] && [ ! -d "/proc/$first_pid/root" ]; then
-			say "grid-note: the files of $(basename "$list" .paths) from before its stop are in ${list%.paths}"
+			say "grid-note: warning(data): the files of $(basename "$list" .paths) from before its stop are in ${list%.paths}"
 		else
 			rm -rf "${list%.paths}"
 		fi

@@ -34,14 +34,14 @@ remember_directories() {
 } 2>/dev/null
 
 warn_of_directories() {
-	local data_directories paths risk="a crash or reboot deletes the files that $service writes in"
+	local data_directories paths risk="warning(data): a crash or reboot deletes the files that $service writes in"
 	if [ "$unsaved_data" ]; then
 		data_directories=$(printf %s "$unsaved_data" | cut -f1 | sort -u)
-		printf '%s %s\n' "grid-note: $risk $(say "$data_directories" | print_first 3), and backups omit them;" \
+		printf '%s;\t%s\n' "grid-note: $risk $(say "$data_directories" | print_first 3), and backups omit them" \
 			"unless they belong in \`caches\`, set: $(print_persist_line)"
 	fi
 	[ "$unsaved_beside_code" ] || return 0
 	paths=$(printf %s "$unsaved_beside_code" | cut -f2- | sed 's,^,/,' | sort -u | head -n 3)
 	printf '%s %s\n' "grid-note: $risk $(printf %s "$unsaved_beside_code" | cut -f1 | sort -u | print_first 3), where" \
-		"a volume would hide code; store them elsewhere, or add $(with_lines print_toml_items "$paths") to \`caches\`"
+		"a volume would hide code;${tab}store them elsewhere, or add $(with_lines print_toml_items "$paths") to \`caches\`"
 }

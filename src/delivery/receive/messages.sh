@@ -3,7 +3,8 @@
 failure_step="" failure_service=- failure_text="" failure_codes="" last_heartbeat=0 repair_count=0 recovering=""
 
 note() { printf "note %.1000s\n" "$1"; }
-warn() { announce tidy "$1" 20 && printf "out %s grid-note: warning: %.900s\n" "$1" "$2"; }
+# Warns of the data of service $1. In the text $2, ";$tab" precedes a remedy.
+warn() { announce tidy "$1" 20 && printf "out %s grid-note: warning(data): %.900s\n" "$1" "$2"; }
 # Announces step $1 of service $2, which may be silent for $3 seconds.
 announce() {
 	say "step $1 $2 $3"

@@ -201,7 +201,7 @@ adopt_live_data() {
 	other=$root/set-aside/$svc/$run_name/$path
 	[ "$source" ] || ! is_directory "$other" || was_persistent || has_child_entry || {
 		note "$path of $svc has its earlier data again"
-		add_to_data "$other" || note "failed to add some later files to $path of $svc: they are in $other"
+		add_to_data "$other" || warn "$svc" "failed to add some later files to $path of $svc: they are in $other"
 	}
 }
 # Gives $data the files that it lacks at the relative path $1 below $top.
@@ -399,7 +399,7 @@ report_stray_data() {
 	local path
 	[ -d "$root/data/$svc" ] && has "$fresh_services" "$svc" && locate_directory "$releases/$old" || return 0
 	for path in $(print_stray_data "$releases/$old" "$releases/$new"); do
-		warn "$svc" "the new version lacks the files in $path, which stay in $root/data/$svc; add it to \`persist\`, which takes them back"
+		warn "$svc" "the new version lacks the files in $path, which stay in $root/data/$svc;${tab}add it to \`persist\`, which takes them back"
 	done
 }
 fail_persist() { fail persist "$svc" "failed to link the persistent paths: ${error:-unknown error}" root-io; }

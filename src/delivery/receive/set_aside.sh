@@ -98,7 +98,7 @@ set_aside_written() {
 		named=$(name_files 3 $files)
 		for path in $files; do ! is_template "$path" || remedy=$(print_template_remedy "$path"); done
 		open_set_aside "" && (cd "$directory" && link_files "$(print_with_databases "$files")" "$aside") || {
-			note "kept $directory, because its files $named could not be set aside"
+			warn "$svc" "kept $directory, because its files $named could not be set aside"
 			return 1
 		}
 		announce_set_aside "$named" "$remedy"

@@ -19,7 +19,7 @@ record_origins() {
 	for path in $own; do is_journal "$directory/$path" || say "././$path"; done >>"$origins/$svc.$run_name"
 	! is_live "$directory" && [ -d "$root/current/services/$svc" ] || return 0
 	unsaved=$(print_outside_persist "$own" | summarize_unsaved)
-	[ -z "$unsaved" ] || say "warning $svc the new version lacks the files in $unsaved, which are in $aside; add each to \`persist\`, which takes them back, or to \`caches\`" \
+	[ -z "$unsaved" ] || say "warning $svc the new version lacks the files in $unsaved, which are in $aside;${tab}add each to \`persist\`, which takes them back, or to \`caches\`" \
 		>>"$root/set-aside/.unreported"
 }
 print_outside_persist() {
@@ -62,7 +62,7 @@ suggest_copy() {
 		source=$source/$path
 		exists "$source" && ! is_sqlite "$source" || continue
 		[ "$kind" = file ] && set -- "" || set -- /.
-		warn "$svc" "earlier files of $path are set aside; if they are the application's own, run \`cp -an $(quote_word "$source$1") $(quote_word "$stored$1")\`"
+		warn "$svc" "earlier files of $path are set aside;${tab}if they are the application's own, run \`cp -an $(quote_word "$source$1") $(quote_word "$stored$1")\`"
 	done
 }
 quote_word() { say "'$(say "$1" | sed "s/'/'\\\\''/g")'"; }

@@ -7,13 +7,13 @@ use super::balancer::{BalancerAction, haproxy};
 use super::public_ports::PublicPorts;
 use super::{Operation, Results, TrafficControl, fields};
 use crate::delivery::invocation::Invocation;
-use crate::delivery::protocol::message::sanitize;
+use crate::delivery::protocol::message::{sanitize, sanitize_finding};
 use crate::delivery::worker::uses_ssh;
 use crate::delivery::{FailedStep, Failure, Target, container_data, failure};
 use crate::mesh::extensions::drain::Drain;
 use crate::shell_library;
 use crate::types::shell::ShellScript;
-use crate::types::{Finding, FindingKind, NodeName, ServiceName, Severity};
+use crate::types::{Finding, FindingKind, NodeName, REMEDY_SEPARATOR, ServiceName, Severity};
 
 /// A service has up to three scripts, each tried twice.
 const RUNS_PER_SERVICE: u64 = 6;
@@ -27,6 +27,8 @@ pub(crate) type HealthFailures = BTreeMap<(NodeName, ServiceName), Failure>;
 #[derive(Default)]
 pub(crate) struct HealthReport {
     pub failures: HealthFailures,
+    /// The end of a failure's cause, if grid's own script states it as the remedy. A check's output has none.
+    pub remedies: BTreeMap<(NodeName, ServiceName), String>,
     /// The expiry of each route's certificate.
     pub certificates: BTreeMap<(NodeName, ServiceName), String>,
     /// The only fault among these is a backend from which an operator has taken all servers.
@@ -35,7 +37,7 @@ pub(crate) struct HealthReport {
 
 impl HealthReport {
     fn add(&mut self, severity: Severity, (node, service): (&NodeName, &ServiceName), line: &str) {
-        let found = FindingKind::Health.parse_note(severity, &sanitize(line));
+        let found = FindingKind::Health.parse(severity, &sanitize_finding(line));
         self.findings.push(found.on(node).of(service));
     }
 }
@@ -191,13 +193,22 @@ impl TrafficControl {
                 let route = (node.clone(), service.clone());
                 report.certificates.insert(route, sanitize(expiry));
             }
-            let mut warnings = Vec::from_iter(lines("warning").map(sanitize));
+            let mut warnings = Vec::from_iter(lines("warning").map(sanitize_finding));
             if has_address {
                 let ports = PublicPorts::parse(lines("ports"));
                 warnings.extend(ports.warnings(host, |port| self.machines.connect(host, port)));
             }
             for warning in warnings {
-                report.add(Severity::Warning, (node, service), &warning);
+                let found = FindingKind::Health.parse_note(Severity::Warning, &warning);
+                report.findings.push(found.on(node).of(service));
+            }
+            if let Some((_, remedy)) = lines("unhealthy")
+                .last()
+                .and_then(|line| line.rsplit_once(REMEDY_SEPARATOR))
+            {
+                report
+                    .remedies
+                    .insert((node.clone(), service.clone()), self.printable(remedy));
             }
         }
     }

@@ -49,7 +49,7 @@ keeps_its_ports() {
 	[ "$conflicts" ] || return 0
 	units=$(printf '%s\n' "$conflicts" | cut -d' ' -f1 | paste -sd' ' -)
 	output="$units is set to take the balancer's port ${conflicts##* } at the next boot"
-	output="$output; give it another port, or run \`systemctl disable $units\`"
+	output=$(printf '%s;\t%s' "$output" "give it another port, or run \`systemctl disable $units\`")
 	return 1
 }
 report_overdue_stop() {

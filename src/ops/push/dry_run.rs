@@ -47,7 +47,7 @@ impl<'a> DryRun<'a> {
         let sources: Arc<dyn Sources> = sources;
         let mut findings = super::locked::warnings(directory, loaded, state, request, &sources);
         let images = pending_images(&state.world(mesh), &loaded.extensions());
-        findings.extend(images.into_iter().map(Into::into));
+        findings.extend(images.iter().map(|text| FindingKind::General.note(text)));
         for finding in findings {
             frontend.notify(Notice::Finding(finding));
         }
@@ -74,7 +74,9 @@ impl<'a> DryRun<'a> {
         };
         let hooks = Hooks {
             plan: Some(&plan),
-            ..self.request.hooks(observer.note, self.has_small_store)
+            ..self
+                .request
+                .hooks(observer.note, observer.remark, self.has_small_store)
         };
         let (mesh, deploy) = (&self.reading.loaded.mesh, self.request.deploy_options());
         let result = preview(mesh, &self.options, deploy, ports, hooks)?;
@@ -118,7 +120,7 @@ impl<'a> DryRun<'a> {
             };
             let hooks = Hooks {
                 keeps_image_names: true,
-                ..request.hooks(observer.note, self.has_small_store)
+                ..request.hooks(observer.note, observer.remark, self.has_small_store)
             };
             preview(mesh, &self.options, request.deploy_options(), ports, hooks)
         })?;

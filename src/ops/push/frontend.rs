@@ -92,5 +92,6 @@ pub(crate) struct Presentation<'a> {
 pub(crate) struct Observer<'a> {
     pub event: &'a mut dyn FnMut(&Event),
     pub note: &'a dyn Fn(Finding),
+    pub remark: &'a dyn Fn(String),
     pub progress: &'a dyn Fn(DataEvent),
 }

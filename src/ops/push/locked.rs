@@ -86,7 +86,7 @@ pub(crate) fn run_push<F: Frontend>(
         let hooks = Hooks {
             confirm_stopped: Some(&*stop_prompt),
             progress: Some(observer.progress),
-            ..request.hooks(observer.note, has_small_store)
+            ..request.hooks(observer.note, observer.remark, has_small_store)
         };
         let result = push_with_hooks(mesh, &options, request.deploy_options(), ports, hooks)?;
         if mesh.signals.is_some()
@@ -143,14 +143,14 @@ pub(super) fn warnings(
         FindingKind::Declaration,
         hazards(directory, loaded, sources),
     );
-    add(FindingKind::Data, keys_left(loaded, fleet));
     add(FindingKind::Access, open_brokers(mesh, &extensions, fleet));
+    warnings.extend(keys_left(loaded, fleet));
     let records = state.deployments.data.services.values();
     let is_moving = records
         .flat_map(|data| &data.transfer)
         .any(|transfer| transfer.committed.is_some());
     if request.data.moves.is_empty() && !is_moving && request.purpose != Purpose::Fallback {
-        add(FindingKind::Data, data_left_behind(loaded, fleet));
+        warnings.extend(data_left_behind(loaded, fleet));
     }
     warnings
 }

@@ -132,9 +132,15 @@ impl PushRequest {
         }
     }
 
-    pub(super) fn hooks<'a>(&self, note: &'a dyn Fn(Finding), has_small_store: bool) -> Hooks<'a> {
+    pub(super) fn hooks<'a>(
+        &self,
+        note: &'a dyn Fn(Finding),
+        remark: &'a dyn Fn(String),
+        has_small_store: bool,
+    ) -> Hooks<'a> {
         Hooks {
             note: Some(note),
+            remark: Some(remark),
             data: self.data.clone(),
             keeps_image_names: self.keeps_image_names,
             restarts_site_daemons: self.restarts_site_daemons,

@@ -79,7 +79,12 @@ pub(crate) fn replaced_copies(
             {
                 control.note_empty_databases(inventory, place, &found);
                 if let Err(DataError::Missing(cause)) = control.refuse_snapshot(inventory, place) {
-                    (access.note)(FindingKind::Data.warning(cause).of(&service.name));
+                    (access.note)(
+                        FindingKind::Data
+                            .warning(cause)
+                            .of(&service.name)
+                            .on(&place.node),
+                    );
                 }
             }
             query(access, service, place, &items)

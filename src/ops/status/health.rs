@@ -86,8 +86,12 @@ pub(crate) fn probe(
             }
         }
     }
-    for ((node, service), failure) in &failures {
-        let found = FindingKind::Health.parse(Severity::Fault, &failure.cause);
+    for (subject @ (node, service), failure) in &failures {
+        let remedy = report.remedies.get(subject);
+        let cause = remedy.and_then(|it| failure.cause.strip_suffix(&format!("; {it}")));
+        let found = FindingKind::Health
+            .parse(Severity::Fault, cause.unwrap_or(&failure.cause))
+            .with_remedy(remedy.cloned());
         findings.push(found.on(node).of(service));
     }
     let targets = targets(mesh, nodes);

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::delivery::invocation::Invocation;
-use crate::delivery::{Couriers, Secrets, Target, sanitize};
+use crate::delivery::{Couriers, Secrets, Target, sanitize_finding};
 use crate::shell_library;
 use crate::types::shell::ShellScript;
 use crate::types::{Finding, FindingKind, ServiceName, Severity};
@@ -48,13 +48,13 @@ pub(super) fn probe(couriers: &Couriers, targets: &[Target]) -> Vec<Finding> {
 
 fn parse(line: &str) -> Option<Finding> {
     if let Some(text) = line.strip_prefix("warning ") {
-        return Some(FindingKind::Machine.parse(Severity::Warning, &sanitize(text)));
+        return Some(FindingKind::Machine.parse(Severity::Warning, &sanitize_finding(text)));
     }
     let (keyword, rest) = line.split_once(' ')?;
     let (name, text) = rest.split_once(' ')?;
     let found = match keyword {
-        "unhealthy" => FindingKind::Machine.parse(Severity::Fault, &sanitize(text)),
-        "unsaved" => FindingKind::Data.parse(Severity::Warning, &sanitize(text)),
+        "unhealthy" => FindingKind::Machine.parse(Severity::Fault, &sanitize_finding(text)),
+        "unsaved" => FindingKind::Data.parse(Severity::Warning, &sanitize_finding(text)),
         _ => return None,
     };
     Some(found.of(&ServiceName::new(name).ok()?))

@@ -23,11 +23,11 @@ print_file_systems() {
 # On a large disk, a small share is still plenty.
 report_disks() {
 	print_file_systems -k | awk '$4 * 10 < $2 && $4 < 5 * 1024 * 1024 {
-		printf "warning %s has only %d of %d MiB free; `du -xh -d 3 %s | sort -h | tail` shows the largest directories\n",
+		printf "warning %s has only %d of %d MiB free;\t`du -xh -d 3 %s | sort -h | tail` shows the largest directories\n",
 			$6, $4 / 1024, $2 / 1024, $6
 	}'
 	print_file_systems -i | awk '$4 * 10 < $2 && $4 < 100000 {
-		printf "warning %s has only %d of %d inodes free; `du -x --inodes -d 3 %s | sort -n | tail` shows their users\n",
+		printf "warning %s has only %d of %d inodes free;\t`du -x --inodes -d 3 %s | sort -n | tail` shows their users\n",
 			$6, $4, $2, $6
 	}'
 }
@@ -38,7 +38,7 @@ report_oom_kills() {
 		sed -n 's/.*ut of memory.*: Killed process [0-9]* (\([^)]*\)).*/\1/p' | awk '
 		!seen[$0]++ && ++distinct <= 5 { names = names (distinct > 1 ? ", " : "") $0 }
 		END {
-			if (NR) print "warning the kernel killed " names " for lack of memory in the last 24 hours; add swap or" \
+			if (NR) print "warning the kernel killed " names " for lack of memory in the last 24 hours;\tadd swap or" \
 				" memory; `journalctl -t kernel --since -24h -g \"Killed process\"` lists the kills"
 		}'
 }
@@ -74,7 +74,7 @@ report_needrestart() {
 	list_directory "$root/current/commands"
 	for path in $entries; do
 		[ -f "$path/stop" ] || [ -f "$path/balancer" ] || continue
-		echo "warning needrestart may restart jobs, containers and the balancer; \`grid push $node\` exempts them"
+		echo "warning needrestart may restart jobs, containers and the balancer;$tab\`grid push $node\` exempts them"
 		return
 	done
 }

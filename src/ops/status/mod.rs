@@ -33,7 +33,7 @@ use crate::push::{
 };
 use crate::state::health::FailedChecks;
 use crate::store::State;
-use crate::types::{NodeName, ServiceName};
+use crate::types::{FindingKind, NodeName, ServiceName};
 
 /// The state of a machine.
 #[derive(
@@ -196,9 +196,10 @@ pub(crate) fn evaluate(
     let extensions = composer.extensions();
     let deployments = super::layout::tracked(mesh, &extensions, state);
     let world = state.world(mesh).with_deployments(&deployments);
-    let mut notes = crate::push::pending_images(&world, &extensions);
-    notes.extend(crate::push::retained::notes(&world, &extensions));
-    let mut findings = Vec::from_iter(notes.into_iter().map(Into::into));
+    let images = crate::push::pending_images(&world, &extensions);
+    let mut findings = Vec::from_iter(images.iter().map(|text| FindingKind::General.note(text)));
+    let balancers = crate::push::retained::notes(&world, &extensions);
+    findings.extend(balancers.iter().map(|text| FindingKind::Route.note(text)));
     findings.extend(crate::push::addresses::notes(&world, &extensions));
     findings.extend(crate::push::job_waits(&world));
     findings.extend(crate::compose::rules::singletons::stranded(

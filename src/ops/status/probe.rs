@@ -85,7 +85,8 @@ impl StatusReport {
             self.replaced = replaced_copies(access, &mut open_store()?, state, &nodes);
         }
         let notes = couriers.fallback_notes().into_iter();
-        self.findings.extend(notes.map(Into::into));
+        self.findings
+            .extend(notes.map(|text| FindingKind::Machine.note(text)));
         Ok(())
     }
 

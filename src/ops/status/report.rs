@@ -16,7 +16,7 @@ use crate::ops::store::{MAX_JOURNAL_ENTRIES, Reading, superseded_by};
 use crate::push::problems::{OpenProblem, ProblemKind};
 use crate::push::{RolloutStatus, Superseded};
 use crate::store::{Holder, MeshStore, StoreError};
-use crate::types::{Finding, NodeName, ServiceName};
+use crate::types::{Finding, FindingKind, NodeName, ServiceName};
 
 pub(crate) struct StatusRequest<'a, E> {
     pub reading: &'a Reading,
@@ -103,22 +103,39 @@ impl StatusReport {
 
     fn add_notes(&mut self, reading: &Reading) {
         let (mesh, state) = (&reading.loaded.mesh, &reading.state);
-        let mut notes = Vec::from_iter(self.superseded.as_ref().map(ToString::to_string));
         let renamed = previous_name(mesh, &state.fleet);
-        notes.extend(renamed.map(|(old, nodes)| rename_warning(mesh, old, &nodes)));
-        notes.extend(crate::ops::swim_keys::note(mesh, state));
-        notes.extend(clear_pairs_note(&self.clear_pairs));
-        // The machines' states show the other kinds.
-        for OpenProblem { kind, message, .. } in &self.problems {
-            match kind {
-                ProblemKind::Data => notes.push(message.clone()),
+        let texts = [
+            (
+                FindingKind::General,
+                self.superseded.as_ref().map(ToString::to_string),
+            ),
+            (
+                FindingKind::General,
+                renamed.map(|(old, nodes)| rename_warning(mesh, old, &nodes)),
+            ),
+            (FindingKind::Site, crate::ops::swim_keys::note(mesh, state)),
+            (FindingKind::Access, clear_pairs_note(&self.clear_pairs)),
+        ];
+        let notes = texts
+            .into_iter()
+            .filter_map(|(kind, text)| Some(kind.note(text?)));
+        let problems = self
+            .problems
+            .iter()
+            .filter_map(|problem| match problem.kind {
+                ProblemKind::Data => Some(problem.data_finding()),
                 ProblemKind::Untested => {
-                    notes.push(format!("{message}; `grid push --behind` tests it"))
+                    let remedy = "`grid push --behind` tests it".to_owned();
+                    Some(
+                        FindingKind::Health
+                            .note(&problem.message)
+                            .with_remedy(remedy),
+                    )
                 }
-                _ => {}
-            }
-        }
-        self.findings.splice(..0, notes.into_iter().map(Into::into));
+                // The machines' states show the other kinds.
+                _ => None,
+            });
+        self.findings.splice(..0, notes.chain(problems));
     }
 }
 

@@ -208,7 +208,7 @@ impl Step for AwaitRuns {
             }
             for JobBinding { id, runs, .. } in &waiting {
                 let (name, node, processes) = (&id.consumer, &id.node, list(runs.values()));
-                run.inputs.note_once(format!("waiting up to a minute for {processes} of {name} on {node}, which has the old account"));
+                run.inputs.remark_once(format!("waiting up to a minute for {processes} of {name} on {node}, which has the old account"));
             }
             run.inputs.remote.machines.sleep(INTERVAL);
             slept += INTERVAL;

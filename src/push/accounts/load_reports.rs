@@ -20,6 +20,9 @@ const MAX_REPORTS: usize = 100;
 /// A load script gives this advice without knowing whose database it is. The inspection that follows does know.
 const EXISTING_ADVICE: &str = "; set `existing = true` to use it";
 
+/// The wording of a released script, whose change would restart every container.
+const UNSAVED_CONTAINER_FILES: &str = ", which `persist` lacks; ";
+
 /// The output of a provider's last load.
 #[derive(Debug, Default)]
 struct Load {
@@ -56,8 +59,8 @@ pub(in crate::push) struct LoadReports {
     shown: usize,
     /// Whether the last step stops processes.
     is_stopping: bool,
-    /// Those among them that the summary repeats.
-    pub warnings: Vec<Finding>,
+    /// The warnings among the notes of the send in progress.
+    warnings: Vec<Finding>,
     /// The partial loads of the last send, if its release is active.
     pub failure: Option<Failure>,
 }
@@ -85,6 +88,7 @@ impl LoadReports {
 
     fn classify(&self, note: &str) -> Finding {
         match self.is_stopping {
+            _ if note.contains(UNSAVED_CONTAINER_FILES) => FindingKind::Data.warning(note),
             true => FindingKind::Process.parse_note(Severity::Note, note),
             false => FindingKind::Data.parse_note(Severity::Note, note),
         }
@@ -186,6 +190,7 @@ impl Run<'_> {
         }
         partial.retain(|_, load| load.is_partial());
         reports.annotate(&mut outcome, &partial);
+        let warnings = std::mem::take(&mut reports.warnings);
         if matches!(outcome, Outcome::Applied(_)) {
             reports.failure = partial_failure(&partial, request);
         } else if !matches!(outcome, Outcome::RolledBack { .. }) {
@@ -196,6 +201,9 @@ impl Run<'_> {
             .map(|provider| acknowledged(&self.state, node, provider))
             .collect();
         record(self, node, request, outcome);
+        for warning in warnings {
+            self.inputs.note(warning.on(node).with_subject());
+        }
         for ((provider, load), before) in partial.iter().zip(before) {
             let mut grants = acknowledged(&self.state, node, provider);
             // An account that was loaded earlier stays usable, so its consumer need not wait.

@@ -98,7 +98,7 @@ impl DataSteps<'_, '_> {
             let new = &step.new;
             let text =
                 format!("if {new} is a clone, it may lack the last writes to {name}: {error}");
-            inputs.note(FindingKind::Data.warning(text).of(name));
+            inputs.note(FindingKind::Data.warning(text).of(name).on(&new.node));
         }
         self.store(data)
     }

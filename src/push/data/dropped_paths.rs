@@ -6,7 +6,7 @@ use crate::data::moving::Moves;
 use crate::state::data::{Item, Place};
 use crate::state::persist;
 use crate::store::StoreError;
-use crate::types::ServiceName;
+use crate::types::{FindingKind, ServiceName};
 
 impl DataSteps<'_, '_> {
     pub(super) fn with_dropped_paths(&mut self, moves: &Moves) -> Result<Moves, StoreError> {
@@ -14,11 +14,11 @@ impl DataSteps<'_, '_> {
         for (name, relocations) in &mut moves {
             for relocation in relocations {
                 for item in self.dropped_paths(name, &relocation.from, &relocation.items)? {
-                    self.inputs.note_once(format!(
+                    self.inputs.note_once(FindingKind::Data.warning(format!(
                         "{} of {name} leaves `persist`: its data moves to {}, but {name} starts without it",
                         item.name(),
                         relocation.to.node
-                    ));
+                    )).of(name).on(&relocation.to.node));
                     relocation.items.push(item);
                 }
             }
@@ -60,7 +60,7 @@ impl DataSteps<'_, '_> {
                 continue;
             }
             match declared.iter().any(|new| is_within(new, old)) {
-                true => self.inputs.note_once(format!("only a part of {path} of {name} is still in `persist`: the rest stays on {place}")),
+                true => self.inputs.note_once(FindingKind::Data.warning(format!("only a part of {path} of {name} is still in `persist`: the rest stays on {place}")).of(name).on(&place.node)),
                 false => dropped.push(Item::Path(path)),
             }
         }

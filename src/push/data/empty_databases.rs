@@ -21,7 +21,8 @@ impl Run<'_> {
                     && !copy.has_content
                     && let Some(text) = empty_database_note(&self.state, provider, copy, consumer)
                 {
-                    self.inputs.note(FindingKind::Data.warning(text).of(name));
+                    self.inputs
+                        .note(FindingKind::Data.warning(text).of(name).on(&place.node));
                 }
             }
         }

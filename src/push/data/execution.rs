@@ -21,7 +21,7 @@ use crate::push::run::Run;
 use crate::push::stored_state::StoredState;
 use crate::state::data::Place;
 use crate::store::StoreError;
-use crate::types::ServiceName;
+use crate::types::{FindingKind, ServiceName};
 
 const DUMP_INTERVAL: Duration = Duration::from_secs(2);
 
@@ -98,7 +98,8 @@ impl DataSteps<'_, '_> {
     /// Finishes or undoes the transfer that an earlier command left.
     pub fn resume_transfer(&mut self) -> Result<Failures, StoreError> {
         if let Err(error) = self.act(|control, ledger| control.settle(ledger))? {
-            self.inputs.note(error.to_string());
+            self.inputs
+                .note(FindingKind::Data.warning(&error).of(self.name));
         }
         let failures = self.unfinished_places(self.name);
         if self.inputs.hooks.data.intent(self.name) == Intent::Accept {
@@ -149,7 +150,7 @@ impl DataSteps<'_, '_> {
         let begin = || begin_pause(inputs, &traffic, step);
         let moved = self.act(|control, ledger| control.move_copies(ledger, moves, begin))?;
         let start = moved.unwrap_or_else(|error| {
-            inputs.note(error.to_string());
+            inputs.note(FindingKind::Data.warning(&error).of(self.name));
             self.progress.data.is_declined |= matches!(error, DataError::Declined(_));
             for name in moves.keys() {
                 let errors = &mut self.progress.data.failed_moves;
@@ -224,11 +225,16 @@ impl DataSteps<'_, '_> {
                     break;
                 }
                 Ok(true) => {
-                    inputs.note_once(format!("the migration of {service} waits for {dump}"))
+                    inputs.remark_once(format!("the migration of {service} waits for {dump}"))
                 }
                 // The migration needs only the server, not a login on its machine.
                 Err(error) => {
-                    inputs.note_once(error.to_string());
+                    inputs.note_once(
+                        FindingKind::Data
+                            .note(&error)
+                            .of(self.name)
+                            .on(&wait.place.node),
+                    );
                     break;
                 }
             }

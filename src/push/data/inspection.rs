@@ -12,6 +12,7 @@ use crate::push::rollout::migrations::repeat_migration;
 use crate::state::data::{CopyState, FormerCopy, Item, LiveCopy, Place, ServiceData};
 use crate::state::manifest::Grant;
 use crate::store::StoreError;
+use crate::types::FindingKind;
 
 impl DataSteps<'_, '_> {
     pub fn inspect(&mut self, place: &Place) -> Result<(), StoreError> {
@@ -144,10 +145,15 @@ impl DataSteps<'_, '_> {
             && copy.finding_at(place) == CopyState::Unknown
         {
             let subject = copy.describe(self.name);
-            self.inputs.note_once(format!(
-                "assuming that {subject} exists on {} only; a push inspects it",
-                copy.place
-            ));
+            self.inputs.note_once(
+                FindingKind::Data
+                    .note(format!(
+                        "assuming that {subject} exists on {} only; a push inspects it",
+                        copy.place
+                    ))
+                    .of(self.name)
+                    .on(&copy.place.node),
+            );
         }
         Ok(decision)
     }
@@ -201,7 +207,12 @@ impl DataSteps<'_, '_> {
         }) = former
             && let Err(error) = self.act(|control, _| control.reopen(place, items, tag))?
         {
-            self.inputs.note_once(error.to_string());
+            self.inputs.note_once(
+                FindingKind::Data
+                    .warning(&error)
+                    .of(self.name)
+                    .on(&place.node),
+            );
             return Ok(Decision::Wait(CopyState::Outdated));
         }
         if copy.database.is_some() && candidate.usage == Usage::InUse {
@@ -248,7 +259,12 @@ impl DataSteps<'_, '_> {
         if !self.grants_of(copy).iter().any(super::owners::is_existing)
             && let Err(error) = self.act(|control, _| control.create(place, items))?
         {
-            self.inputs.note_once(error.to_string());
+            self.inputs.note_once(
+                FindingKind::Data
+                    .warning(&error)
+                    .of(self.name)
+                    .on(&place.node),
+            );
         }
         Ok(())
     }

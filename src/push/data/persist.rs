@@ -10,7 +10,7 @@ use crate::state::images::marked;
 use crate::state::manifest::Manifest;
 use crate::state::persist;
 use crate::store::StoreError;
-use crate::types::ServiceName;
+use crate::types::{FindingKind, ServiceName};
 
 /// The number of files that a note names.
 const MAX_NAMED: usize = 5;
@@ -54,9 +54,9 @@ pub(in crate::push) fn review(
             .base
             .iter()
             .flat_map(|base| undelivered(base, &send.bundle.manifest, &inputs.extensions));
-        Vec::from_iter(notes)
-            .into_iter()
-            .for_each(|note| inputs.note_once(note));
+        Vec::from_iter(notes).into_iter().for_each(|note| {
+            inputs.note_once(FindingKind::Declaration.warning(note).on(send.node()))
+        });
     }
     state.record_all()?;
     Ok(state.is_scheduled)
@@ -95,9 +95,9 @@ fn review_paths(
             continue;
         }
         let (list, root) = (dropped.join(", "), &send.target.node.root);
-        inputs.note_once(format!(
+        inputs.note_once(FindingKind::Data.warning(format!(
             "{list} of {name} leaves `persist`, so {name} restarts without that data, which stays in {root}/data/{name}"
-        ));
+        )).of(name).on(send.node()));
         send.conditional.push(ConditionalWork {
             work: "drop-paths",
             service: name.clone(),

@@ -24,9 +24,9 @@ pub(in crate::push) fn record_snapshot(
     node: &NodeName,
     (from, to): (u64, u64),
 ) {
-    inputs.note(format!(
+    inputs.note(FindingKind::Data.warning(format!(
         "{node} has returned from push {from} to push {to}, as after restoring a snapshot; its later data is lost there"
-    ));
+    )).on(node));
     let now = inputs.deploy.now.unwrap_or_default();
     let migrated = migrated_data(&state.world(inputs.mesh), node);
     for (holder, user) in migrated {
@@ -77,7 +77,8 @@ impl DataSteps<'_, '_> {
             return Ok(());
         }
         if let Err(error) = self.act(|control, _| control.stamp_migration(place, push))? {
-            self.inputs.note(FindingKind::Data.warning(error).of(name));
+            self.inputs
+                .note(FindingKind::Data.warning(error).of(name).on(&place.node));
             return Ok(());
         }
         self.state.edit_data(|records| {

@@ -24,7 +24,7 @@ use crate::state::health::FailedChecks;
 use crate::state::location::Location;
 use crate::state::sent::{Fleet, FormerLocation, Machine, Sent};
 use crate::store::{Change, StoreError};
-use crate::types::{Digest, NodeName};
+use crate::types::{Digest, FindingKind, NodeName};
 
 impl Run<'_> {
     /// Queries uncertain machines and takeover targets, except those on hold. A failed query fails the machine.
@@ -65,7 +65,7 @@ impl Run<'_> {
             DeliveryEvent::Progress(progress) => {
                 if matches!(&progress, Progress::Step { step, .. } if step == "lock") {
                     self.inputs
-                        .note(format!("{node}: waiting for an earlier send to end"));
+                        .remark(format!("{node}: waiting for an earlier send to end"));
                 }
                 (self.emit)(Event::Progress {
                     node: node.clone(),
@@ -92,7 +92,7 @@ impl Run<'_> {
         });
         notes
             .iter()
-            .for_each(|found| self.inputs.note(found.to_string()));
+            .for_each(|found| self.inputs.note(FindingKind::Access.note(found)));
         store_error.map_or_else(|| Ok(self.state.record_all()?), |error| Err(error.into()))
     }
 
@@ -117,9 +117,13 @@ impl Run<'_> {
 
     /// Records that the fenced machine `node` has the token of `other` on a disk of its own.
     pub fn record_clone(&mut self, node: NodeName, other: &NodeName) -> Result<(), StoreError> {
-        self.inputs.note(format!(
-            "{node} is a clone of the disk of {other}, and a machine of its own"
-        ));
+        self.inputs.note(
+            FindingKind::Machine
+                .note(format!(
+                    "{node} is a clone of the disk of {other}, and a machine of its own"
+                ))
+                .on(&node),
+        );
         self.state
             .edit_data(|records| _ = records.clones.insert(node.clone()));
         if let Some(Problem::Fenced { held, log, .. }) = self.progress.failed.get(&node).cloned() {

@@ -10,7 +10,7 @@ use crate::push::health::execution::HealthTests;
 use crate::push::planner::Planner;
 use crate::push::rounds::batch::Send;
 use crate::store::StoreError;
-use crate::types::{NodeName, ServiceName};
+use crate::types::{FindingKind, NodeName, ServiceName};
 
 impl HealthTests<'_, '_> {
     pub fn expect_firewall_tests(&mut self, sends: &[Send]) {
@@ -82,16 +82,20 @@ impl HealthTests<'_, '_> {
         let mut passed = BTreeSet::from_iter(test.endpoints.keys());
         for (client, cause) in &found.untested {
             passed.remove(client);
-            self.inputs.note(format!(
-                "the firewall of {node} was not tested from {client}: {cause}"
-            ));
+            self.inputs.note(
+                FindingKind::Access
+                    .warning(format!(
+                        "the firewall of {node} was not tested from {client}: {cause}"
+                    ))
+                    .on(node),
+            );
         }
         for (client, port) in &found.blocked {
             passed.remove(client);
             if found.rejection.is_none() {
-                self.inputs.note(format!(
+                self.inputs.note(FindingKind::Access.warning(format!(
                     "{client} cannot connect to port {port} of {node}, although grid's firewall rejected nothing"
-                ));
+                )).on(node));
             }
         }
         self.state.edit_health(|records| {

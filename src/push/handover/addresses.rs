@@ -99,7 +99,7 @@ fn dns_changes<'a>(world: &World<'a>, extensions: &'a Extensions) -> Vec<DnsChan
 }
 
 /// The providers whose data no move carries to the new address of `node`.
-fn uncopied_data(world: &World<'_>, extensions: &Extensions, node: &Node) -> Vec<String> {
+fn uncopied_data(world: &World<'_>, extensions: &Extensions, node: &Node) -> Vec<Finding> {
     if !world.is_elsewhere(&node.name) {
         return Vec::new();
     }
@@ -111,7 +111,8 @@ fn uncopied_data(world: &World<'_>, extensions: &Extensions, node: &Node) -> Vec
         let is_carried = is_data_server(service) || !extensions.service(name).persist.is_empty();
         (old != node.host() && is_local && !is_carried).then(|| {
             let condition = condition(world, node);
-            format!("{condition}grid does not copy the data of {name} from {old}")
+            let text = format!("{condition}grid does not copy the data of {name} from {old}");
+            FindingKind::Data.warning(text).of(name).on(&node.name)
         })
     });
     notes.collect()
@@ -139,7 +140,6 @@ pub(in crate::push) fn advance_notes(world: &World<'_>, extensions: &Extensions)
     let nodes = world.mesh.nodes.values();
     nodes
         .flat_map(|node| uncopied_data(world, extensions, node))
-        .map(|text| FindingKind::Data.note(text))
         .chain(pending.map(|change| change.note(world)))
         .collect()
 }

@@ -39,7 +39,7 @@ impl Run<'_> {
                         .map(ServiceName::as_str),
                 );
                 self.inputs
-                    .note(format!("preparing {} on {}", names.join(", "), send.node()));
+                    .remark(format!("preparing {} on {}", names.join(", "), send.node()));
                 requests.push(self.standby_request(send));
             }
         }
@@ -123,7 +123,7 @@ impl Run<'_> {
                 applied
                     .notes
                     .iter()
-                    .for_each(|note| self.inputs.note(format!("{node}: {note}")));
+                    .for_each(|note| self.inputs.remark(format!("{node}: {note}")));
                 None
             }
             Outcome::NotReached(failure) | Outcome::Uncertain(failure) => {

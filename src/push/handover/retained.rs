@@ -6,14 +6,18 @@ use crate::compose::World;
 use crate::compose::rules::predecessors::is_only_retained;
 use crate::mesh::{Extensions, Node};
 use crate::push::inputs::Inputs;
-use crate::types::NodeName;
+use crate::types::{FindingKind, NodeName};
 
 /// Leaves the balancers that do not answer out of the rest of the push.
 pub(in crate::push) fn reach(inputs: &Inputs<'_>, world: &World<'_>, nodes: &BTreeSet<NodeName>) {
     for (node, cause) in inputs.unreachable(nodes) {
-        inputs.note(format!(
-            "the replaced balancer on {node} is left out: {cause}"
-        ));
+        inputs.note(
+            FindingKind::Route
+                .warning(format!(
+                    "the replaced balancer on {node} is left out: {cause}"
+                ))
+                .on(&node),
+        );
         inputs.lose_balancer(node.clone(), is_only_retained(world, &node));
     }
 }

@@ -52,7 +52,7 @@ impl HealthTests<'_, '_> {
         );
         if !soak.is_zero() && !self.inputs.remote.machines.is_dry_run() {
             let nodes = Vec::from_iter(watch.nodes.iter().map(NodeName::as_str)).join(", ");
-            self.inputs.note(format!(
+            self.inputs.remark(format!(
                 "soaking {} on {nodes} for {} s",
                 watch.service,
                 soak.as_secs()

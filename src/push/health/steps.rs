@@ -86,7 +86,7 @@ impl Step for VisitSites {
         for visit in self.0.iter().take_while(|_| !run.inputs.gate.is_shut()) {
             if let Some(problem) = control.visit(visit) {
                 for line in control.journal_of(visit) {
-                    run.inputs.note(line);
+                    run.inputs.remark(line);
                 }
                 let name = &visit.route.service;
                 let text = format!("{name} is deployed, but {problem}");

@@ -7,9 +7,10 @@ use crate::mesh::extensions::image::{MAX_MOUNTS, MOUNTS_DIRECTORY};
 use crate::push::rounds::batch::Send;
 use crate::state::images::{CONTROL_FILE, marked};
 use crate::state::manifest::ServiceManifest;
-use crate::types::ServiceName;
+use crate::types::FindingKind::Declaration;
+use crate::types::{Finding, ServiceName};
 
-pub(in crate::push) fn of_send(extensions: &Extensions, send: &Send) -> Vec<String> {
+pub(in crate::push) fn of_send(extensions: &Extensions, send: &Send) -> Vec<Finding> {
     let mut notes = Vec::new();
     for (name, service) in &send.bundle.manifest.services {
         if !send.images.contains_key(name) || !send.changes(name) {
@@ -33,7 +34,7 @@ fn is_unconfined(name: &ServiceName, service: &ServiceManifest) -> bool {
     marked(name, service).is_some() && service.command(name, CONTROL_FILE).is_none()
 }
 
-fn limits(name: &ServiceName, application: &Application, is_upgrade: bool) -> Vec<String> {
+fn limits(name: &ServiceName, application: &Application, is_upgrade: bool) -> Vec<Finding> {
     let mut notes = Vec::new();
     for (key, process) in &application.run {
         let limits = ContainerLimits::of(process);
@@ -42,18 +43,26 @@ fn limits(name: &ServiceName, application: &Application, is_upgrade: bool) -> Ve
             limits.ineffective().join(", "),
         );
         if is_upgrade && !applied.is_empty() {
-            notes.push(format!("{name}: the container of {key} now gets {applied}"));
+            notes.push(
+                Declaration
+                    .note(format!("{name}: the container of {key} now gets {applied}"))
+                    .of(name),
+            );
         }
         if !ignored.is_empty() {
-            notes.push(format!(
-                "{name}: the container of {key} does not get {ignored}"
-            ));
+            notes.push(
+                Declaration
+                    .warning(format!(
+                        "{name}: the container of {key} does not get {ignored}"
+                    ))
+                    .of(name),
+            );
         }
     }
     notes
 }
 
-fn mounts(name: &ServiceName, service: &ServiceManifest, is_upgrade: bool) -> Option<String> {
+fn mounts(name: &ServiceName, service: &ServiceManifest, is_upgrade: bool) -> Option<Finding> {
     let prefix = format!("services/{name}/{MOUNTS_DIRECTORY}");
     let mounts = Vec::from_iter(
         service
@@ -62,8 +71,15 @@ fn mounts(name: &ServiceName, service: &ServiceManifest, is_upgrade: bool) -> Op
             .filter_map(|file| file.path.as_str().strip_prefix(&prefix)),
     );
     if !mounts.is_empty() {
-        return is_upgrade.then(|| format!("{name}: its containers now get {}", mounts.join(", ")));
+        return is_upgrade.then(|| {
+            Declaration
+                .note(format!(
+                    "{name}: its containers now get {}",
+                    mounts.join(", ")
+                ))
+                .of(name)
+        });
     }
     let installed = service.files.iter().filter(|file| file.install.is_some());
-    (installed.count() > MAX_MOUNTS).then(|| format!("{name}: its containers get no file at an absolute path, because there are over {MAX_MOUNTS}"))
+    (installed.count() > MAX_MOUNTS).then(|| Declaration.warning(format!("{name}: its containers get no file at an absolute path, because there are over {MAX_MOUNTS}")).of(name))
 }

@@ -68,21 +68,25 @@ pub(in crate::push) fn prepare(
         is_lost: progress.lost.contains(name),
         secret: &|secret| read_secret(inputs, state, secret),
         earlier: state.deployments.images.of(name),
-        note: &|text| inputs.note(text),
+        note: &|text| inputs.remark(text),
     };
     match inputs.remote.images.resolve(&lookup) {
         Ok(Resolution::New(record)) => state.add_image(name, record),
         Ok(Resolution::Unchanged) => {}
-        Ok(Resolution::Kept(cause)) => inputs.note(format!(
-            "{name} keeps its image: {}",
-            cause.lines().join("; ")
-        )),
+        Ok(Resolution::Kept(cause)) => inputs.note(
+            FindingKind::General
+                .note(format!(
+                    "{name} keeps its image: {}",
+                    cause.lines().join("; ")
+                ))
+                .of(name),
+        ),
         Ok(Resolution::Assumed) => _ = progress.assumed.insert(name.clone()),
         Err(error) => {
             let mut log = error.lines();
             let last = log.pop().unwrap_or_default();
             for line in log {
-                inputs.note(format!("{name} | {line}"));
+                inputs.remark(format!("{name} | {line}"));
             }
             let cause = match known {
                 Some(_) if progress.lost.contains(name) => {
@@ -134,10 +138,14 @@ pub(in crate::push) fn locate(
     if progress.errors.contains_key(name) || !is_lost(inputs, state, name, id) {
         return Ok(());
     }
-    inputs.note(format!(
-        "neither this computer nor a machine has the image {} of {name}, so it is replaced",
-        id.short()
-    ));
+    inputs.note(
+        FindingKind::General
+            .warning(format!(
+                "neither this computer nor a machine has the image {} of {name}, so it is replaced",
+                id.short()
+            ))
+            .of(name),
+    );
     progress.lost.insert(name.clone());
     prepare(inputs, state, progress, name)
 }
@@ -279,7 +287,7 @@ pub(in crate::push) fn deliver_images(
         match result {
             Ok(notes) => notes
                 .iter()
-                .for_each(|note| inputs.note(format!("{node}: {note}"))),
+                .for_each(|note| inputs.remark(format!("{node}: {note}"))),
             Err(error) if error.has_started => failures.push((
                 node,
                 Problem::Refused(failure(FailedStep::Unpack, error.cause)),

@@ -16,6 +16,7 @@ use crate::push::run::Run;
 use crate::push::step::{Description, Step, StepKey, StepResult};
 use crate::state::health::BindingId;
 use crate::store::StoreError;
+use crate::types::FindingKind;
 
 pub(super) const TEST_LOGIN: ActionKind = ActionKind {
     name: "test-login",
@@ -178,9 +179,13 @@ fn announce(run: &Run<'_>, passed: &BTreeSet<BindingId>) {
             [node] => node.to_string(),
             _ => format!("{} machines", nodes.len()),
         };
-        run.inputs.note(format!(
-            "logged in to {provider} as {consumer} from {place}"
-        ));
+        run.inputs.note(
+            FindingKind::Login
+                .note(format!(
+                    "logged in to {provider} as {consumer} from {place}"
+                ))
+                .of(consumer),
+        );
     }
 }
 

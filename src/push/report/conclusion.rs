@@ -68,11 +68,6 @@ pub(in crate::push) fn conclude(
     left: &BTreeSet<NodeName>,
 ) -> PushResult {
     let world = state.scheduled_world(inputs.mesh);
-    for (node, reports) in &progress.accounts.load_reports {
-        for warning in &reports.warnings {
-            inputs.note(warning.clone().on(node).with_subject());
-        }
-    }
     for accounts in state
         .fleet
         .keys()
@@ -81,7 +76,7 @@ pub(in crate::push) fn conclude(
         inputs.note(FindingKind::Access.note(accounts));
     }
     if let Some(note) = clear_pairs_note(&Tunnels::clear_pairs(&world, &inputs.extensions)) {
-        inputs.note(note);
+        inputs.note(FindingKind::Access.note(note));
     }
     let stranded = singletons::stranded(&world, &inputs.extensions);
     for finding in crate::push::job_waits(&world).into_iter().chain(stranded) {
@@ -91,7 +86,7 @@ pub(in crate::push) fn conclude(
     let proven_routes = std::mem::take(&mut progress.health.proven_routes);
     retained::notes(&world, &inputs.extensions)
         .into_iter()
-        .for_each(|note| inputs.note(note));
+        .for_each(|note| inputs.note(FindingKind::Route.note(note)));
     for note in addresses::notes(&world, &inputs.extensions) {
         inputs.note_once(note);
     }
@@ -128,7 +123,7 @@ pub(in crate::push) fn conclude(
     for node in required_balancers {
         if report.on_hold.contains_key(&node) {
             let problem = OpenProblem::of_held_balancer(&node);
-            inputs.note(problem.message.clone());
+            inputs.note(FindingKind::Route.warning(&problem.message).on(&node));
             problems.push(problem);
         }
     }
@@ -140,7 +135,7 @@ pub(in crate::push) fn conclude(
             }
             let cause = failed_moves.get(name).or(inspection_errors.get(name));
             problem.cause = cause.cloned();
-            inputs.note(problem.message.clone());
+            inputs.note(problem.data_finding());
             add_data_wait(&mut report, inputs.mesh, name);
         }
     }
@@ -190,9 +185,9 @@ fn report_pauses(inputs: &Inputs<'_>, progress: &Progress) -> BTreeSet<ServiceNa
             show(pause.end_event());
         }
         for (node, name) in down {
-            inputs.note(format!(
+            inputs.note(FindingKind::Process.warning(format!(
                 "the data has moved, but {name} has not resumed on {node}, and is down there until `grid push {node}` succeeds"
-            ));
+            )).of(name).on(node));
             if let Some(Problem::Refused(failure) | Problem::RolledBack { failure, .. }) =
                 progress.failed.get(node)
                 && failure.service.as_ref() == Some(name)

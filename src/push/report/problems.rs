@@ -4,7 +4,7 @@ use super::{Problem, Report, Verdict};
 use crate::compose::World;
 use crate::compose::rules::predecessors::is_only_retained;
 use crate::data::problems::{DataProblem, DataState};
-use crate::types::{NodeName, ServiceName};
+use crate::types::{Finding, FindingKind, NodeName, ServiceName};
 
 /// A reason that a command does not succeed.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize, schemars::JsonSchema)]
@@ -22,6 +22,8 @@ pub(crate) struct OpenProblem {
     pub state: Option<DataState>,
     /// A description.
     pub message: String,
+    #[serde(skip)]
+    pub data_node: Option<NodeName>,
     /// The error behind the problem, if this command has met one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cause: Option<String>,
@@ -77,6 +79,7 @@ impl OpenProblem {
             kind,
             node: node.cloned(),
             service: service.cloned(),
+            data_node: None,
             state: None,
             message,
             cause: None,
@@ -108,8 +111,18 @@ impl OpenProblem {
         Self::of_machine(ProblemKind::OnHold, node, predicate)
     }
 
+    /// For a problem of the kind [`ProblemKind::Data`].
+    pub(crate) fn data_finding(&self) -> Finding {
+        Finding {
+            node: self.data_node.clone(),
+            service: self.service.clone(),
+            ..FindingKind::Data.warning(&self.message)
+        }
+    }
+
     fn of_data(problem: DataProblem) -> Self {
         Self {
+            data_node: problem.node,
             state: Some(problem.state),
             is_unconfirmed: problem.is_unconfirmed,
             ..Self::new(
@@ -127,6 +140,7 @@ pub(crate) fn data_problems(problems: &[OpenProblem]) -> Vec<DataProblem> {
     let convert = |problem: &OpenProblem| {
         Some(DataProblem {
             service: problem.service.clone()?,
+            node: problem.data_node.clone(),
             state: problem.state?,
             message: problem.message.clone(),
             is_unconfirmed: problem.is_unconfirmed,

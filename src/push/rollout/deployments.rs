@@ -19,7 +19,7 @@ use crate::state::deployment::{Deployment, Halt, RestartHalt};
 use crate::state::manifest::Manifest;
 use crate::state::version::Version;
 use crate::store::{Change, StoreError};
-use crate::types::{Digest, NodeName, ServiceName};
+use crate::types::{Digest, FindingKind, NodeName, ServiceName};
 
 pub(in crate::push) struct Rollouts<'a, 's> {
     pub inputs: &'a Inputs<'a>,
@@ -152,7 +152,8 @@ impl Rollouts<'_, '_> {
             changes,
         )?;
         if let Some(warning) = limit.warning(name, &target) {
-            self.inputs.note_once(warning);
+            self.inputs
+                .note_once(FindingKind::General.note(warning).of(name));
         }
         if has_policy {
             catalog.supersede(name, target.id, push);

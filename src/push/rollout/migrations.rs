@@ -6,7 +6,7 @@ use crate::push::inputs::Inputs;
 use crate::push::rounds::batch::Send;
 use crate::push::stored_state::StoredState;
 use crate::store::{State, StoreError};
-use crate::types::ServiceName;
+use crate::types::{FindingKind, ServiceName};
 
 /// Applies `--migrate`, and chooses the machine again for the migrations that an earlier push left.
 pub(in crate::push) fn start_migrations(
@@ -120,9 +120,9 @@ pub(in crate::push) fn note_skipped_migrations(inputs: &Inputs<'_>, state: &Stat
                 .values()
                 .all(|machine| machine.holds(name).is_none())
         {
-            inputs.note_once(format!(
+            inputs.note_once(FindingKind::Data.warning(format!(
                     "{name} starts on {node} without its migration, which has run before; if its database is new, push with `--migrate {name}`"
-                ));
+                )).of(name).on(node));
         }
     }
 }

@@ -96,7 +96,11 @@ impl Step for RestartDaemons {
         for target in &self.0.targets {
             let node = &target.node.name;
             if has_failed || inputs.gate.is_shut() {
-                inputs.note(format!("the site daemon on {node} was not restarted"));
+                inputs.note(
+                    FindingKind::Site
+                        .warning(format!("the site daemon on {node} was not restarted"))
+                        .on(node),
+                );
                 continue;
             }
             let mut results = inputs.remote.machines.run(
@@ -111,7 +115,7 @@ impl Step for RestartDaemons {
                 run.fail(node, Problem::Unwell(found));
                 has_failed = true;
             } else {
-                inputs.note(format!("restarted the site daemon on {node}"));
+                inputs.remark(format!("restarted the site daemon on {node}"));
             }
         }
         Ok(())

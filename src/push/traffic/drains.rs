@@ -168,7 +168,11 @@ impl Drains<'_, '_> {
             let has_failed = self.progress.failed.contains_key(&node)
                 || failures.iter().any(|(other, _)| *other == node);
             match has_failed {
-                true => self.inputs.note(format!("{node}: {cause}")),
+                true => self.inputs.note(
+                    FindingKind::Route
+                        .warning(format!("{node}: {cause}"))
+                        .on(&node),
+                ),
                 false => failures.push((node, Problem::Unwell(failure(FailedStep::Switch, cause)))),
             }
         }
@@ -244,7 +248,8 @@ impl Drains<'_, '_> {
         self.enable(control, node, service, open)?;
         if open.balancers.is_empty() {
             let note = format!("{node}: returned {service} to {}", open.drain.via);
-            self.inputs.note(note);
+            self.inputs
+                .note(FindingKind::Route.note(note).of(service).on(node));
         }
         Ok(())
     }

@@ -12,7 +12,7 @@ use crate::push::report::plan::ActionKind;
 use crate::push::run::Run;
 use crate::push::step::{Description, Step, StepKey, StepResult};
 use crate::store::StoreError;
-use crate::types::{NodeName, ServiceName};
+use crate::types::{FindingKind, NodeName, ServiceName};
 
 const PREFLIGHT: ActionKind = ActionKind {
     name: "inspect-network",
@@ -118,8 +118,11 @@ impl Step for RepairTunnels {
 
     fn execute(self: Box<Self>, run: &mut Run<'_>, _: &mut dyn Dispatch) -> StepResult {
         for (node, fault) in findings(run, TunnelAction::Repair, self.0.iter())? {
-            run.inputs
-                .note(format!("repaired {TUNNEL_SERVICE} on {node}: {fault}"));
+            run.inputs.note(
+                FindingKind::Machine
+                    .note(format!("repaired {TUNNEL_SERVICE} on {node}: {fault}"))
+                    .on(&node),
+            );
             run.progress.verification.repaired.insert(node);
         }
         Ok(())

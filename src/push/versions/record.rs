@@ -12,7 +12,7 @@ use crate::push::rounds::behind::Survey;
 use crate::push::stored_state::StoredState;
 use crate::state::version::Version;
 use crate::store::StoreError;
-use crate::types::NodeName;
+use crate::types::{FindingKind, NodeName};
 
 /// Adds each declared version that at least one machine runs to the catalog.
 pub(in crate::push) fn record_versions(
@@ -86,7 +86,7 @@ pub(in crate::push) fn record_versions(
                 &mut small_files,
             )?;
             if let Some(warning) = limit.warning(name, &stored) {
-                inputs.note_once(warning);
+                inputs.note_once(FindingKind::General.note(warning).of(name));
             }
             // A send has stored them already.
             let was_sent = |node| sent.contains(node) && runs_declared(survey, service, node);

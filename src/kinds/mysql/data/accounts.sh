@@ -55,7 +55,7 @@ WHERE NOT FIND_IN_SET(SCHEMA_NAME, '$known') AND SCHEMA_NAME NOT REGEXP $side_co
 	generate "SELECT CONCAT('ALTER USER IF EXISTS ', mark, ' ACCOUNT LOCK;') FROM $(shut_rows)" || return
 	left=$(sql "SELECT $name FROM ($global) g JOIN $others") || return
 	[ -z "$left" ] ||
-		note "these accounts serve other databases too, so they can still write to $db: $(echo "$left" | tr '\n' ' ')"
+		note "warning: these accounts serve other databases too, so they can still write to $db: $(echo "$left" | tr '\n' ' ')"
 	# A login that began before the lock shows a moment later.
 	end_writers && set_events ENABLED "DISABLE ON SLAVE" && sql "DO SLEEP(0.2)" && end_writers
 }

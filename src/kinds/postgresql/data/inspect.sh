@@ -42,7 +42,7 @@ content_after_failure() {
 	elif ! { error=$(sql_in "$db" "$has_content" 2>&1 >&3); } 3>&1; then
 		case $error in *'too many clients'* | *'connection slots'*) fail "$error" ;; esac
 		has_database "$db" || fail "$error"
-		note "the database $db cannot be read: $(one_line "$error")"
+		note "warning: the database $db cannot be read: $(one_line "$error")"
 		echo 1
 	fi
 }

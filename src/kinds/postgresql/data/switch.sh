@@ -51,7 +51,7 @@ end_prepared_transactions() {
 	[ "${is_forced-}" ] || fail "$cause; end them, or let \`grid restore --force\` roll them back"
 	sql "$allow_connections_to :'db' \\gexec" || return
 	sql_in "$db" "SELECT format('ROLLBACK PREPARED %L', gid) FROM $prepared \\gexec" || return
-	note "$cause, which were rolled back"
+	note "warning: $cause, which were rolled back"
 }
 
 # The old copy returns before the new one is dropped, so that a failed drop keeps no writer out.

@@ -33,7 +33,7 @@ impl PendingBuilds {
 
     pub fn start(self, inputs: &Inputs<'_>) {
         if inputs.remote.machines.can_stand_by() {
-            inputs.note(self.note);
+            inputs.remark(self.note);
             inputs.remote.machines.build_early(self.requests);
         }
     }
