@@ -152,3 +152,43 @@ fn a_clone_can_be_taken_over() {
             && bench.path("clone/current/services/other").exists()
     );
 }
+
+#[test]
+fn a_fenced_project_can_take_another_name() {
+    let (first, second) = (
+        one_service("apply = ['true']"),
+        one_service("apply = ['true']"),
+    );
+    first.grid(&["push", "--all"]).exits(0);
+    std::os::unix::fs::symlink(first.path("m"), second.path("m")).unwrap();
+    for _ in 0..2 {
+        second.grid(&["push", "--all"]).prints("fenced");
+    }
+    let renamed = "mesh.name = 'other'\nnodes.m = { courier = 'local', root = 'other' }
+        services.app = { node = 'm', apply = ['true'] }";
+    second.file("mesh.toml", renamed);
+    second.grid(&["push", "--all"]).exits(0);
+    for bench in [first, second] {
+        bench.grid(&["status", "--probe", "--exit-code"]).exits(0);
+    }
+}
+
+#[test]
+fn an_uncertain_first_send_fixes_the_name_although_a_fence_follows() {
+    let bench = one_service("build = ['sh', '-c', 'touch BUILT; sleep 2']");
+    bench.edit("BUILT", bench.path("built").to_str().unwrap());
+    let mut push = bench.command(&["push", "--all"]).spawn().unwrap();
+    while !bench.path("built").exists() && push.try_wait().unwrap().is_none() {
+        std::thread::sleep(std::time::Duration::from_millis(20));
+    }
+    push.kill().unwrap();
+    push.wait().unwrap();
+    let other = one_service("apply = ['true']");
+    std::os::unix::fs::symlink(bench.path("m"), other.path("m")).unwrap();
+    other.grid(&["push", "--all", "--take-over"]).exits(0);
+    bench.grid(&["push", "--all"]).prints("fenced");
+    bench.edit("shop", "other");
+    bench
+        .grid(&["push", "--all"])
+        .prints("the mesh was renamed");
+}
