@@ -39,7 +39,7 @@ pub(crate) use parse::source::require_environment;
 pub use parse::strings::reason as hold_reason;
 pub(crate) use parse::{calendar, corrections, strings};
 pub(crate) use store_setting::declared_store;
-pub(crate) use tree::DockerIgnore;
+pub(crate) use tree::{DockerIgnore, GitignoreSource, IgnoredFile};
 
 // Paths released in 0.1.0.
 pub use crate::init::starter;

@@ -107,6 +107,20 @@ fn run(
     Some(std::mem::take(&mut *output))
 }
 
+/// The tracked files below `directory` that a `.gitignore` matches. Empty without git or a repository.
+pub(crate) fn ignored_tracked_files(directory: &Utf8Path) -> Vec<String> {
+    let arguments = [
+        "ls-files",
+        "-z",
+        "--cached",
+        "--ignored",
+        "--exclude-per-directory=.gitignore",
+    ];
+    let output = run(directory, &arguments, TIMEOUT, 16 * MAX_OUTPUT_BYTES).unwrap_or_default();
+    let text = String::from_utf8_lossy(&output);
+    text.split_terminator('\0').map(str::to_owned).collect()
+}
+
 fn parse(output: &str) -> Option<GitCheckout> {
     let head = |key| output.lines().find_map(|line| line.strip_prefix(key));
     let hash = head("# branch.oid ")?;

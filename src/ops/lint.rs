@@ -15,7 +15,9 @@ mod environment;
 mod follows;
 mod foreign_commands;
 mod hidden_code;
+mod ignored_files;
 mod logins;
+mod loopback;
 mod missing_file;
 mod not_executable;
 mod open_ports;
@@ -38,12 +40,13 @@ use std::sync::Arc;
 
 use camino::Utf8Path;
 
+pub(crate) use self::loopback::servers_left_open;
 use crate::compose::sources::Sources;
 use crate::compose::templates::{looks_like_template, uses_template_variables};
 use crate::delivery::CourierSettings;
 use crate::mesh::{
-    CourierKind, FileContent, FileDeclaration, FileMode, FilePath, Loaded, Mesh, SecretSource,
-    Service, corrections,
+    CourierKind, Extensions, FileContent, FileDeclaration, FileMode, FilePath, Loaded, Mesh,
+    SecretSource, Service, corrections,
 };
 use crate::ops::text::{list, short_list};
 use crate::types::{Command, NodeName, ServiceName, nearest};
@@ -68,7 +71,6 @@ pub(crate) fn run(
         true => Vec::new(),
         false => signals::systemd_unit_warnings(mesh),
     };
-    notes.extend(signals::missing_from_manifests(mesh));
     for (file, nodes) in missing_ssh_keys(directory, mesh) {
         // The push may run on another host that has the key.
         notes.push(format!(
@@ -76,25 +78,21 @@ pub(crate) fn run(
             list(nodes)
         ));
     }
-    notes.extend(shell_syntax(&secret_commands(mesh)));
     let services = mesh.services.values();
     notes.extend(
         services
-            .flat_map(|service| lint_service(directory, loaded, service))
+            .flat_map(|service| lint_service(loaded, service))
             .flatten(),
     );
     notes.extend(hazards(directory, loaded, sources));
     notes.extend(missing_file::processes(loaded));
-    notes.extend(unrendered::run(directory, loaded));
     notes.extend(follows::missing(loaded));
-    notes.extend(drain::run(directory, loaded));
     notes.extend(daemons::untested_backends(directory, loaded));
     notes.extend(daemons::restored_default_sites(loaded));
-    notes.extend(agent_weight::run(directory, mesh));
     notes.extend(persist::unshared_data(loaded));
     notes.extend(persist::shared_by_overlap(loaded));
     notes.extend(clients::run(mesh));
-    notes.extend(clear_text::run(loaded));
+    notes.extend(clear_text::unencrypted(loaded));
     notes.extend(queues::unprotected(loaded));
     let unseen = Vec::from_iter(
         shared_keys::run(directory, loaded, true)
@@ -102,10 +100,7 @@ pub(crate) fn run(
             .filter(|note| !notes.contains(note)),
     );
     notes.extend(unseen);
-    notes.extend(unused_tags(loaded));
-    let misspelt = misspelt(loaded);
-    notes.extend(unassigned(mesh, &misspelt));
-    notes.extend(misspelt.into_values());
+    notes.extend(unassigned(mesh, &misspelt(loaded)));
     notes
 }
 
@@ -140,7 +135,31 @@ pub(crate) fn hazards(
         .chain(schedulers::run(loaded))
         .chain(missing_file::placeholders(loaded))
         .chain(foreign_commands::release_processes(loaded))
+        .chain(ineffective_settings(directory, loaded))
         .collect()
+}
+
+/// The declared settings that will not do what they say, although no step need fail.
+fn ineffective_settings(directory: &Utf8Path, loaded: &Loaded) -> Vec<String> {
+    let (mesh, extensions) = (&loaded.mesh, loaded.extensions());
+    let mut notes = shell_syntax(&secret_commands(mesh));
+    for service in mesh.services.values() {
+        let commands = all_commands(loaded, &extensions, service);
+        notes.extend(not_rendered(directory, loaded, service));
+        notes.extend(templated_commands(&commands));
+        notes.extend(shell_syntax(&commands));
+        notes.extend(scripts::run(directory, service).into_iter().flatten());
+    }
+    notes.extend(unrendered::run(directory, loaded));
+    notes.extend(ignored_files::run(directory, loaded));
+    notes.extend(signals::missing_from_manifests(mesh));
+    notes.extend(signals::unread_metrics(mesh));
+    notes.extend(drain::run(directory, loaded));
+    notes.extend(agent_weight::run(directory, mesh));
+    notes.extend(clear_text::outside_tunnels(loaded));
+    notes.extend(unused_tags(loaded));
+    notes.extend(misspelt(loaded).into_values());
+    notes
 }
 
 /// The content of a text file that is small enough to be a template.
@@ -150,10 +169,11 @@ fn small_text(path: &Utf8Path) -> Option<String> {
     is_small.then(|| std::fs::read_to_string(path).ok())?
 }
 
-/// The notes on a service's commands and files, grouped by lint.
-fn lint_service(directory: &Utf8Path, loaded: &Loaded, service: &Service) -> [Vec<String>; 10] {
-    let [line_endings, placeholders] = scripts::run(directory, service);
-    let extensions = loaded.extensions();
+fn all_commands<'a>(
+    loaded: &'a Loaded,
+    extensions: &'a Extensions,
+    service: &'a Service,
+) -> Vec<DeclaredCommand<'a>> {
     let settings = extensions.service(&service.name);
     let mut all = commands(service);
     let more = settings.commands();
@@ -166,10 +186,15 @@ fn lint_service(directory: &Utf8Path, loaded: &Loaded, service: &Service) -> [Ve
         ))
     });
     all.extend(migration);
+    all
+}
+
+/// The notes that may explain a failure of a service's commands, grouped by lint.
+fn lint_service(loaded: &Loaded, service: &Service) -> [Vec<String>; 5] {
+    let extensions = loaded.extensions();
+    let settings = extensions.service(&service.name);
+    let all = all_commands(loaded, &extensions, service);
     [
-        not_rendered(directory, loaded, service),
-        templated_commands(&all),
-        shell_syntax(&all),
         engines::run(&all),
         // A build creates files that the declaration does not list.
         match settings.application.build.is_some()
@@ -185,23 +210,17 @@ fn lint_service(directory: &Utf8Path, loaded: &Loaded, service: &Service) -> [Ve
         },
         bare_name::run(service),
         not_executable::run(service),
-        line_endings,
-        placeholders,
     ]
 }
 
 /// One line per lint for these services: its first note, and the number of further ones.
 pub(crate) fn summarize<'a>(
-    directory: &Utf8Path,
     loaded: &Loaded,
     services: impl Iterator<Item = &'a Service>,
 ) -> Vec<String> {
     let mut by_lint: BTreeMap<usize, BTreeSet<String>> = BTreeMap::new();
     for service in services {
-        for (lint, notes) in lint_service(directory, loaded, service)
-            .into_iter()
-            .enumerate()
-        {
+        for (lint, notes) in lint_service(loaded, service).into_iter().enumerate() {
             by_lint.entry(lint).or_default().extend(notes);
         }
     }

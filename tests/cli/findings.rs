@@ -202,3 +202,24 @@ fn a_summary_does_not_repeat_the_warning_just_above_it() {
     let counts = ["stale", "warning: `persist`"].map(|text| log.matches(text).count());
     assert_eq!(counts, [1, 2], "{log}");
 }
+
+#[test]
+fn settings_without_their_effect_are_warnings_before_any_send() {
+    let rule = "run.web = ['serve']\nweb = { domains = ['shop.example'], https = false, \
+                haproxy = ['http-request deny unless { hdr(token) -m str \"{{ secrets.token }}\" }'] }";
+    for (keys, text) in [
+        (rule, "`services.app.web.haproxy`"),
+        (
+            "apply = ['true']\nmetrics = 'http://127.0.0.1:1/metrics'",
+            "no effect without [signals]",
+        ),
+        ("apply = ['echo', 'a', '>', 'b']", "shell"),
+        (
+            "files = [{ path = 'a', content = '{{ secrets.token }}' }]",
+            "is not rendered",
+        ),
+    ] {
+        let last = last_event(&bench(keys), &["push", "box", "--dry-run", "--json"]);
+        assert_eq!(finding(&last, "declaration", text)["severity"], "warning");
+    }
+}

@@ -199,3 +199,59 @@ fn a_private_key_that_a_secret_reads_stays_on_the_controller() {
     bench.grid(&["push", "m"]).exits(0);
     assert_eq!(delivered(&bench), ["signing.pem", "tls/chain.pem"]);
 }
+
+#[test]
+fn the_patterns_for_ignored_committed_files_send_or_skip_exactly_those() {
+    require!("git");
+    let committed = ["[id] *.log", "static/lib/chart.js", "static/lib/x/{a}.log"];
+    let others = [
+        "index.html",
+        "i a.log",
+        "static/lib/private",
+        "static/lib/x/b",
+        "static/lib/y/c",
+    ];
+    let bench = project("source = 'app/', gitignore = true, exclude = ['*.db']", &[]);
+    bench.file(".gitignore", "lib/\n*.log\n*.db\n");
+    committed
+        .iter()
+        .chain(&["dev.db"])
+        .for_each(|path| bench.file(&format!("app/{path}"), ""));
+    let git = |script| {
+        assert!(
+            bench
+                .around("sh")
+                .args(["-c", script])
+                .status()
+                .unwrap()
+                .success()
+        )
+    };
+    git("git init -q && git add -f app && mv .git git");
+    others
+        .iter()
+        .for_each(|path| bench.file(&format!("app/{path}"), ""));
+    let push = || bench.grid(&["push", "m"]).exits(0).stderr();
+    assert!(!push().contains("committed"));
+    git("mv git .git");
+    let (warning, declaration) = (push(), bench.read("mesh.toml"));
+    assert_eq!(delivered(&bench), ["index.html"]);
+    let advice = Vec::from_iter(
+        warning
+            .split("with `")
+            .skip(1)
+            .filter_map(|rest| rest.split('`').next()),
+    );
+    let with_committed = BTreeSet::from_iter(committed.into_iter().chain(["index.html"]));
+    for (patterns, files) in [
+        (advice[0], Vec::from_iter(with_committed)),
+        (advice[1], vec!["index.html"]),
+    ] {
+        bench.file(
+            "mesh.toml",
+            &declaration.replace("'*.db'", &format!("'*.db', {patterns}")),
+        );
+        assert!(!push().contains("committed"), "{patterns}");
+        assert_eq!(delivered(&bench), files, "{patterns}");
+    }
+}

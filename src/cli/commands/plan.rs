@@ -140,7 +140,7 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
             context.ui.result(&Line::of(step))?;
         }
         context.ui.results(&lines(&view, mesh, max_files))?;
-        let loaded = (reading.folder.as_path(), &reading.loaded);
+        let loaded = &reading.loaded;
         summary::print(
             &mut context.ui,
             loaded,

@@ -210,7 +210,7 @@ pub(super) fn deploy(
             other_projects: other_projects(&writing.folder, &result.report),
             ..causes(&result)
         };
-        let loaded = (writing.folder.as_path(), &writing.loaded);
+        let loaded = &writing.loaded;
         summary::print(
             &mut context.ui,
             loaded,
@@ -250,7 +250,7 @@ pub(super) fn dry_run(
             true => summary::Mode::InspectingDryRun,
             false => summary::Mode::DryRun,
         };
-        let loaded = (dry_run.reading.folder.as_path(), &dry_run.reading.loaded);
+        let loaded = &dry_run.reading.loaded;
         summary::print(&mut context.ui, loaded, &result, &causes(&result), mode)?;
     }
     Ok(Exit::of_push(&result))

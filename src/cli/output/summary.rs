@@ -2,8 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use camino::Utf8Path;
-
 use crate::cli::hints::{
     self,
     push::{StoredCauses, after_push, describe_fix, failed_nodes, service_hints},
@@ -30,11 +28,9 @@ pub(crate) enum Mode {
 }
 
 /// Prints the summary. With `--json` it goes to stderr, because stdout carries the events.
-///
-/// `directory` contains mesh.toml.
 pub(crate) fn print(
     ui: &mut Ui,
-    (directory, loaded): (&Utf8Path, &Loaded),
+    loaded: &Loaded,
     result: &PushResult,
     stored: &StoredCauses,
     mode: Mode,
@@ -47,7 +43,7 @@ pub(crate) fn print(
         ..
     } = loaded;
     // Notes come first, so that they cannot scroll a failure away.
-    for note in lint_notes(directory, loaded, report) {
+    for note in lint_notes(loaded, report) {
         ui.note(&Line::note(note));
     }
     let mut lines = vec![headline(mesh, result, dry_run)];
@@ -128,14 +124,14 @@ pub(crate) fn print(
 }
 
 /// The lint notes of the services whose commands failed.
-fn lint_notes(directory: &Utf8Path, loaded: &Loaded, report: &Report) -> Vec<String> {
+fn lint_notes(loaded: &Loaded, report: &Report) -> Vec<String> {
     let failures = report.failed.values().filter_map(phrases::failure_of);
     let failures = failures.filter(|failure| failure.step.runs_what_is_declared());
     let services: BTreeSet<&ServiceName> = failures.filter_map(|f| f.service.as_ref()).collect();
     let services = services
         .into_iter()
         .filter_map(|it| loaded.mesh.services.get(it));
-    lint::summarize(directory, loaded, services)
+    lint::summarize(loaded, services)
 }
 
 fn has_output(problem: &Problem) -> bool {

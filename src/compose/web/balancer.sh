@@ -86,8 +86,10 @@ test_route() {
 		(take_balancer) && order_if is_missing || exit
 	fi
 	lock
+	[ "${GRID_ORDER-}" ] || report_edits warning "a push to this machine restores it"
 	# Only the next start would show a damaged file.
-	[ "${GRID_ORDER-}" ] || { report_edits warning "a push to this machine restores it" && test_configuration; }
+	test_configuration
+	report_ignored_lines
 	report_orders $is_needed
 	read_back
 }

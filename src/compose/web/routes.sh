@@ -130,6 +130,18 @@ test_configuration() {
 	output=$(haproxy -c -f "$state/haproxy.cfg" 2>&1) ||
 		fail "$(printf '%s\n' "$output" | grep ALERT)" "the balancer's configuration is invalid"
 }
+# HAProxy starts without a line that it only warns of. $output is that of `test_configuration`.
+report_ignored_lines() {
+	case $output in *WARNING*) ;; *) return 0 ;; esac
+	printf '%s\n' "$output" | awk -v key="$key" -v quoted="'$key'" '
+		NR == FNR { if (/^(backend|frontend) /) section = $2; if (section == key) own[FNR]; next }
+		!/WARNING/ { next }
+		{ line = match($0, /cfg:[0-9]+\]/) ? substr($0, RSTART + 4, RLENGTH - 5) : 0 }
+		(line in own || index($0, quoted)) && ++count <= 5 {
+			sub(/^[^:]*: *(config *: *)?(parsing [^]]*\] *: *)?/, "")
+			print "warning warning(declaration): HAProxy objects to a line of `web.haproxy`: " $0
+		}' "$state/haproxy.cfg" -
+}
 # Tries the route from $source on a copy of the state.
 validate() (
 	state=$(mktemp -d "$run.XXXXXX") || exit

@@ -6,7 +6,7 @@ use super::file::{FileSpans, parse_destination, parse_source};
 use super::raw;
 use crate::mesh::diagnostics::span::{At, Problem};
 use crate::mesh::model::{FileContent, FileDeclaration, FileMode};
-use crate::mesh::tree::{self, Exclusions, FileKind, Filter, PrivateFiles, Tree};
+use crate::mesh::tree::{self, Exclusions, FileKind, Filter, GitignoreSource, PrivateFiles, Tree};
 
 /// The limit at an absolute path, where each file is backed up and replaced separately.
 const MAX_INSTALLED_FILES: usize = 1000;
@@ -38,6 +38,13 @@ impl<'a> DirectorySource<'a> {
                 content: source.span,
                 directory_len: Some(root.len()),
             },
+        })
+    }
+
+    pub fn with_gitignore(&self) -> Option<GitignoreSource> {
+        self.raw.gitignore.as_ref()?.value.then(|| GitignoreSource {
+            path: self.source.to_owned(),
+            exclude: self.raw.exclude.iter().map(|it| it.value.clone()).collect(),
         })
     }
 

@@ -9,7 +9,7 @@ use super::reader::read;
 use super::{raw, special_file};
 use crate::mesh::diagnostics::span::{At, Problem, Span};
 use crate::mesh::model::{FileContent, FileDeclaration, FilePath};
-use crate::mesh::tree::PrivateFiles;
+use crate::mesh::tree::{GitignoreSource, PrivateFiles};
 use crate::types::{AbsolutePath, PathError, ReleasePath};
 
 /// The spans of a file's destination and content source.
@@ -27,6 +27,7 @@ pub(crate) fn files(
     input: Input<'_>,
     directory: &Utf8Path,
     private: &PrivateFiles,
+    gitignore_sources: &mut Vec<GitignoreSource>,
     problems: &mut Vec<Problem>,
 ) -> Vec<(FileDeclaration, FileSpans)> {
     let DeValue::Array(items) = input.value.get_ref() else {
@@ -57,6 +58,7 @@ pub(crate) fn files(
             continue;
         }
         if let Some(source) = DirectorySource::of(&raw, directory) {
+            gitignore_sources.extend(source.with_gitignore());
             let expanded = source
                 .expand(directory, private, problems)
                 .into_iter()

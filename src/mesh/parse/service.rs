@@ -197,6 +197,7 @@ fn draft<'a>(
             input,
             directory,
             private,
+            &mut draft.extensions.gitignore_sources,
             problems,
         );
         (draft.service.files, draft.files) = files.into_iter().unzip();

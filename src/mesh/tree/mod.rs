@@ -5,6 +5,7 @@
 
 mod dockerignore;
 mod exclude;
+mod ignored;
 mod links;
 mod private;
 
@@ -20,6 +21,7 @@ use walkdir::{DirEntry, WalkDir};
 pub(crate) use self::dockerignore::DockerIgnore;
 pub(super) use self::exclude::Exclusions;
 use self::exclude::Matcher;
+pub(crate) use self::ignored::{GitignoreSource, IgnoredFile};
 pub(crate) use self::private::PrivateFiles;
 use crate::types::ReleasePath;
 

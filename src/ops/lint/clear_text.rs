@@ -17,26 +17,29 @@ struct Link<'a> {
     has_tls: bool,
 }
 
-pub(super) fn run(loaded: &Loaded) -> Option<String> {
-    let nodes = loaded.mesh.nodes.values();
-    match loaded.extensions().encryption {
-        Encryption::Off => None,
-        Encryption::Unset => {
-            let public = BTreeSet::from_iter(nodes.map(Node::host).filter(|host| is_public(host)));
-            let found = describe(loaded, |link, host| !link.has_tls && public.contains(host))?;
-            Some(format!(
-                "traffic crosses public addresses in clear: {found}; set `encrypt = true` in [mesh] to encrypt it, or `false` to accept that"
-            ))
-        }
-        Encryption::On { .. } => {
-            let members = nodes.filter(|node| tunnel_address(node).is_some());
-            let covered = BTreeSet::from_iter(members.map(Node::host));
-            let found = describe(loaded, |_, host| !covered.contains(host))?;
-            Some(format!(
-                "`encrypt` covers only the machines' declared addresses, and so not {found}"
-            ))
-        }
+pub(super) fn unencrypted(loaded: &Loaded) -> Option<String> {
+    if !matches!(loaded.extensions().encryption, Encryption::Unset) {
+        return None;
     }
+    let hosts = loaded.mesh.nodes.values().map(Node::host);
+    let public = BTreeSet::from_iter(hosts.filter(|host| is_public(host)));
+    let found = describe(loaded, |link, host| !link.has_tls && public.contains(host))?;
+    Some(format!(
+        "traffic crosses public addresses in clear: {found}; set `encrypt = true` in [mesh] to encrypt it, or `false` to accept that"
+    ))
+}
+
+pub(super) fn outside_tunnels(loaded: &Loaded) -> Option<String> {
+    if !loaded.extensions().encryption.is_on() {
+        return None;
+    }
+    let nodes = loaded.mesh.nodes.values();
+    let members = nodes.filter(|node| tunnel_address(node).is_some());
+    let covered = BTreeSet::from_iter(members.map(Node::host));
+    let found = describe(loaded, |_, host| !covered.contains(host))?;
+    Some(format!(
+        "`encrypt` covers only the machines' declared addresses, and so not {found}"
+    ))
 }
 
 /// Lists the links that leave their machine for a host that matches.

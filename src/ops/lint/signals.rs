@@ -2,6 +2,7 @@
 
 use crate::compose::resources::extended::unrendered;
 use crate::mesh::Mesh;
+use crate::ops::text::short_list;
 
 /// The only writable directory under packaging/grid-site.service (its `StateDirectory`).
 const UNIT_STATE: &str = "/var/lib/grid-site/";
@@ -16,6 +17,14 @@ pub(crate) fn missing_from_manifests(mesh: &Mesh) -> Vec<String> {
         }
         _ => Vec::new(),
     }
+}
+
+pub(super) fn unread_metrics(mesh: &Mesh) -> Option<String> {
+    let services = mesh.services.values().filter(|it| it.metrics.is_some());
+    let names = short_list(services.map(|service| &service.name));
+    (mesh.signals.is_none() && !names.is_empty()).then(|| {
+        format!("`metrics` of {names} has no effect without [signals], whose daemon reads it")
+    })
 }
 
 /// Warns about settings that the sandbox of packaging/grid-site.service does not allow.

@@ -12,7 +12,7 @@ use super::{Declaration, Frontend, Notice, Presentation, Purpose, PushRequest, r
 use crate::compose::firewall::open_brokers;
 use crate::compose::sources::Sources;
 use crate::mesh::{Loaded, Mesh};
-use crate::ops::lint::hazards;
+use crate::ops::lint::{hazards, servers_left_open};
 use crate::ops::persist::{data_left_behind, keys_left};
 use crate::ops::store::{Writing, record_checkout};
 use crate::ops::swim_keys;
@@ -144,6 +144,7 @@ pub(super) fn warnings(
         hazards(directory, loaded, sources),
     );
     add(FindingKind::Access, open_brokers(mesh, &extensions, fleet));
+    warnings.extend(servers_left_open(loaded, fleet));
     warnings.extend(keys_left(loaded, fleet));
     let records = state.deployments.data.services.values();
     let is_moving = records

@@ -59,7 +59,12 @@ run.report = { command = ["sh", "job.sh"], schedule = "2099-01-01" }
 check.http = "/"
 web = { domains = ["shop.example"], https = false, drain_timeout = "2s", overlap = false }
 END
+edit 's/overlap = false/&, haproxy = ["use_backend handover"]/'
 grid 0 push --all
+matches "warning: .*HAProxy objects to a line.*'use_backend' ignored"
+edit 's/, haproxy = .*]//'
+grid 0 push --behind
+silent "HAProxy objects"
 
 start_job
 grid 0 rotate cache/app
@@ -259,6 +264,11 @@ wait "$command"
 edit 's/^# run.report/run.report/'
 grid 0 push --behind
 seen "a run that had outlived its timer kept its account too"
+
+edit 's/^provides.kind.*/&\nprovides.host = "127.0.0.1"/'
+grid 0 push --behind --dry-run
+says "the server of cache on box keeps listening on every address"
+edit /^provides.host/d
 
 start_job
 grid 0 revoke cache/app

@@ -160,7 +160,7 @@ fn conclude(
             )]
             .into();
         }
-        let declaration = (writing.folder.as_path(), &writing.loaded);
+        let declaration = &writing.loaded;
         summary::print(
             &mut context.ui,
             declaration,

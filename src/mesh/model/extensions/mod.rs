@@ -82,6 +82,7 @@ pub(crate) struct ServiceExtensions {
     /// Whether the only balancer of `web` is on the service's only machine. Placement is no part of a version.
     pub has_local_balancer: bool,
     pub caches: Vec<CachePattern>,
+    pub gitignore_sources: Vec<crate::mesh::GitignoreSource>,
     /// A declared service. Following these never leads to a cycle.
     pub follows: Option<ServiceName>,
     /// The oldest name first. None is that of another declared service.

@@ -56,6 +56,7 @@ pub(crate) fn service(raw: &raw::Service, problems: &mut Vec<Problem>) -> Servic
         setup,
         persist,
         caches,
+        gitignore_sources: Vec::new(),
         assets,
         drain: (raw.drain.as_ref()).and_then(|table| drain::read(table, problems)),
         follows: raw.follows.clone(),

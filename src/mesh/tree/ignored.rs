@@ -1,0 +1,56 @@
+//! Tells which files of a source only a `.gitignore` keeps back.
+
+use camino::{Utf8Path, Utf8PathBuf};
+
+use super::exclude::{Exclusions, Matcher};
+
+/// A directory source with `gitignore = true`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct GitignoreSource {
+    /// Relative to the declaration.
+    pub path: String,
+    pub exclude: Vec<String>,
+}
+
+/// Both paths are relative to the source.
+pub(crate) struct IgnoredFile<'a> {
+    pub path: &'a Utf8Path,
+    /// The highest directory that is skipped, or else the file itself.
+    pub skipped: &'a Utf8Path,
+}
+
+impl GitignoreSource {
+    /// Those of the relative `paths` that exist and are skipped, although `exclude` does not name them.
+    /// `None` after an error, which the listing of the source reports.
+    pub fn ignored<'a>(
+        &self,
+        directory: &Utf8Path,
+        paths: &'a [String],
+    ) -> Option<Vec<IgnoredFile<'a>>> {
+        let mut exclusions = Exclusions::new();
+        for pattern in &self.exclude {
+            exclusions.add(pattern).ok()?;
+        }
+        let root: Utf8PathBuf = directory.join(&self.path).components().collect();
+        let matcher = |project| Matcher::new(&exclusions, root.as_std_path(), project).ok();
+        let (mut declared, mut all) = (matcher(None)?, matcher(Some(directory.as_std_path()))?);
+        let ignored = paths.iter().map(Utf8Path::new).filter_map(|path| {
+            let is_file = !root.join(path).symlink_metadata().ok()?.is_dir();
+            let skipped = highest_skipped(&mut all, &root, path)?;
+            (is_file && highest_skipped(&mut declared, &root, path).is_none())
+                .then_some(IgnoredFile { path, skipped })
+        });
+        Some(ignored.collect())
+    }
+}
+
+fn highest_skipped<'a>(
+    matcher: &mut Matcher<'_>,
+    root: &Utf8Path,
+    file: &'a Utf8Path,
+) -> Option<&'a Utf8Path> {
+    let entries = file.ancestors().filter(|entry| !entry.as_str().is_empty());
+    entries
+        .filter(|entry| matcher.skips(root.join(entry).as_std_path(), *entry != file) == Ok(true))
+        .last()
+}
