@@ -47,7 +47,7 @@ pub(crate) enum Action {
     StartConsumer,
     /// Makes health tests ignore the failures of those processes so far.
     ResetFailures,
-    /// Warns of the files that containers have written outside their volumes.
+    /// Warns of the files that the service has written outside `persist`.
     ReviewFiles,
     /// Keeps writers out.
     Shut,
@@ -122,7 +122,7 @@ impl Action {
             Self::StopConsumer => "stop a consumer of",
             Self::StartConsumer => "start a consumer of",
             Self::ResetFailures => "reset the failure count of a consumer of",
-            Self::ReviewFiles => "search the containers for",
+            Self::ReviewFiles => "search for files outside",
             Self::Undo => "reopen",
             Self::Finish => "switch to",
             Self::StampMigration => "record the migration of",

@@ -284,7 +284,7 @@ impl DataControl<'_> {
             .map(drop)
     }
 
-    /// Warns of the files that the containers at `place` have written outside their volumes.
+    /// Warns of the files that the service has written at `place` outside `persist`.
     pub fn review_files(&self, place: &Place) -> Result<()> {
         self.ask(Call::new(Action::ReviewFiles, place, &[]))
             .map(drop)

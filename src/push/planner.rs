@@ -15,6 +15,8 @@ use crate::delivery::Gate;
 use crate::mesh::{Extensions, Mesh};
 use crate::types::{NodeName, ServiceName};
 
+/// A read-only view of a run, made for one decision and dropped before the step runs. A fact that must outlast the
+/// decision belongs in [`Progress`] or in the store.
 pub(super) struct Planner<'a> {
     pub mesh: &'a Mesh,
     pub options: &'a PushOptions,

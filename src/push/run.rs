@@ -25,6 +25,8 @@ use crate::delivery::Dispatch;
 use crate::store::StoreError;
 use crate::types::{NodeName, RandomSource, ServiceName, Token};
 
+/// Lives for one push, and owns all that the push changes. [`Run::execute`] prepares, then alternates between planning
+/// and running one step until none is due, and ends by turning the progress into the result.
 pub(super) struct Run<'a> {
     pub inputs: &'a Inputs<'a>,
     pub state: StoredState<'a>,

@@ -9,6 +9,8 @@ use super::rounds::batch::Batch;
 use super::run::Run;
 use crate::delivery::Dispatch;
 
+/// The planner creates a step whenever it is due. The run takes the first whose `key` is admitted, and calls `review`,
+/// `describe` and `execute` in that order. The other steps are dropped, and planned again from the new state.
 pub(super) trait Step: Any {
     fn key(&self) -> StepKey;
 
