@@ -40,6 +40,8 @@ pub(crate) struct ImageFiles {
     pub(super) platform: String,
     /// The directories of its `VOLUME` instructions.
     pub volumes: Vec<String>,
+    /// Whether its `USER` is another than root.
+    pub has_user: bool,
     /// Deletes a temporary archive.
     pub(super) temporary: Option<tempfile::TempDir>,
 }
@@ -75,6 +77,7 @@ impl ImageFiles {
             layer_ids: Vec::new(),
             platform: String::new(),
             volumes: Vec::new(),
+            has_user: false,
             temporary: None,
         };
         let text = |value: &Value| value.as_str().map(str::to_owned);
@@ -106,6 +109,9 @@ impl ImageFiles {
         files.platform = ["os", "architecture"]
             .map(|key| config.get(key).and_then(Value::as_str).unwrap_or("unknown"))
             .join("/");
+        let user = config.pointer("/config/User").and_then(Value::as_str);
+        let user = user.and_then(|user| user.split(':').next());
+        files.has_user = !matches!(user, None | Some("" | "0" | "root"));
         let volumes = config.pointer("/config/Volumes").and_then(Value::as_object);
         files.volumes = Vec::from_iter(
             volumes

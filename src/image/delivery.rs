@@ -88,6 +88,7 @@ impl Lookup<'_> {
             id: files.id(),
             volumes: files.volumes.clone(),
             is_rebuilt: self.is_lost,
+            has_user: files.has_user,
         })
     }
 

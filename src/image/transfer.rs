@@ -146,6 +146,7 @@ impl Transfer<'_> {
             .set("repository", &self.repository())
             .set("id", &delivery.id.to_string())
             .set("store", &delivery.store.to_string())
+            .include(shell_library::CONTAINER_USER)
             .include(shell_library::DISKS)
             .include(shell_library::PACKAGES)
             .include(include_str!("transfer.sh"));

@@ -44,20 +44,6 @@ prune() {
 	done
 }
 
-# Prints fields 3 and 4 of the line for $2 in the image's file /etc/$1.
-look_up() {
-	"$engine" cp "$container:/etc/$1" - 2>/dev/null | tar -xO 2>/dev/null |
-		awk -F: -v name="$2" '$1 == name || $3 == name { print $3 ":" $4; exit }'
-}
-# Prints the IDs for the value $1 of USER.
-resolve_user() {
-	name=${1%%:*} group=""
-	name=${name:-0}
-	ids=$(look_up passwd "$name")
-	case $ids,$name in ?*,*) ;; *,*[!0-9]*) fail "the image has no user $name in /etc/passwd" ;; *) ids=$name:0 ;; esac
-	case $1 in *:*[!0-9]*) group=$(look_up group "${1#*:}" | cut -d: -f1) ;; *:*) group=${1#*:} ;; esac
-	echo "${ids%:*}:${group:-${ids#*:}}"
-}
 # Reads the image back, and records it. The other stores tag an image only after they have verified each layer, but
 # containerd's also tags one that it failed to unpack, or whose layers it has only in unpacked form.
 read_back() (
@@ -71,7 +57,7 @@ read_back() (
 	if [ "$user" ]; then
 		container=$("$engine" create --pull never --network none "$tag" true) || exit
 		trap '"$engine" rm --volumes "$container" >/dev/null' EXIT
-		ids=$(resolve_user "$user") || exit
+		ids=$(resolve_user "$container" "$user") || exit
 	fi
 	# shellcheck disable=SC2046 # plain paths
 	mkdir -p "$records" && sync -f "$root" $(print_other_disks "$root") && echo "$ids" >"$records/$id"

@@ -126,6 +126,13 @@ impl Backup<'_> {
         let (state, access) = (self.store.load()?, self.access);
         let mesh = &access.loaded.mesh;
         self.store.idle();
+        for (name, service) in &mesh.services {
+            if service.nodes.iter().any(|node| is_selected(name, node)) {
+                for message in super::lint::unsaved_mounts(access.loaded, name) {
+                    (access.note)(FindingKind::Backup.warning(message).of(name));
+                }
+            }
+        }
         for (node, machine) in &state.fleet {
             for (name, held) in machine
                 .services()

@@ -41,6 +41,7 @@ use std::sync::Arc;
 use camino::Utf8Path;
 
 pub(crate) use self::loopback::servers_left_open;
+pub(super) use self::persist::unsaved_mounts;
 use crate::compose::sources::Sources;
 use crate::compose::templates::{looks_like_template, uses_template_variables};
 use crate::delivery::CourierSettings;
@@ -91,6 +92,11 @@ pub(crate) fn run(
     notes.extend(daemons::restored_default_sites(loaded));
     notes.extend(persist::unshared_data(loaded));
     notes.extend(persist::shared_by_overlap(loaded));
+    notes.extend(
+        mesh.services
+            .keys()
+            .flat_map(|name| unsaved_mounts(loaded, name)),
+    );
     notes.extend(clients::run(mesh));
     notes.extend(clear_text::unencrypted(loaded));
     notes.extend(queues::unprotected(loaded));

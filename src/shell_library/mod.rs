@@ -11,6 +11,7 @@ mod tests;
 pub(crate) const BECOME: &str = include_str!("become.sh");
 pub(crate) const CONTAINER_IMAGE: &str = include_str!("container_image.sh");
 pub(crate) const CONTAINER_KEEP: &str = include_str!("container_keep.sh");
+pub(crate) const CONTAINER_USER: &str = include_str!("container_user.sh");
 pub(crate) const CONTAINER_VOLUMES: &str = include_str!("container_volumes.sh");
 pub(crate) const PACKAGES: &str = concat!(
     include_str!("packages.sh"),

@@ -31,6 +31,9 @@ pub(crate) struct ImageRecord {
     /// Whether the image replaces a lost one of the same key.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_rebuilt: bool,
+    /// Whether its `USER` is another than root. Unset in the records of earlier releases.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_user: bool,
 }
 
 impl ImageRecord {
@@ -40,8 +43,9 @@ impl ImageRecord {
         let declared = Vec::from_iter(
             persistent.chain(settings.caches.iter().map(|cache| cache.glob.as_str())),
         );
+        let is_mounted = |path: &str| settings.application.mounts().any(|mount| mount.is_at(path));
         let mut volumes = self.volumes.iter().map(|path| path.trim_matches('/'));
-        volumes.find(|path| !declared.contains(path)).map_or(Ok(()), |path| {
+        volumes.find(|path| !declared.contains(path) && !is_mounted(path)).map_or(Ok(()), |path| {
             Err(format!("a restart would empty its volume /{path}: add exactly \"/{path}/\" to `persist`, or to `caches` if it holds no data"))
         })
     }
@@ -66,6 +70,12 @@ impl ImageRecords {
             .id
             .or(image.rebuilt)
             .or(first_build.map(|record| record.id))
+    }
+
+    /// The first record decides, so that a later look at a running image does not restart its containers.
+    pub fn has_user(&self, service: &ServiceName, id: Digest) -> bool {
+        let first = self.of(service).iter().find(|record| record.id == id);
+        first.is_some_and(|record| record.has_user)
     }
 
     pub fn add(&mut self, service: &ServiceName, record: ImageRecord) {

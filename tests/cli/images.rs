@@ -310,3 +310,65 @@ fn a_port_variable_that_is_not_set_gets_a_warning() {
         );
     }
 }
+
+fn with_options(options: &str) -> Bench {
+    one_service(&format!(
+        "image = {{ name = 'shop', port = 80, options = [{options}] }}\npersist = ['/data/']"
+    ))
+}
+
+#[test]
+fn reserved_and_malformed_options_are_refused() {
+    for (options, expected) in [
+        ("'--net', 'host'", "`image.network`"),
+        ("'-p8080:80'", "`image.publish`"),
+        ("'--restart=always'", "`systemd.Service.Restart`"),
+        ("'--name=shop'", "--name is reserved"),
+        ("'-it'", "`grid exec -t`"),
+        ("'-e', 'A=b'", "use `env`"),
+        ("'--device=/dev/fuse'", "`image.devices`"),
+        ("'--add-host=a:192.0.2.1'", "`image.host_ports`"),
+        ("'--read-only', 'other-image'", "invalid option"),
+        ("'--cap-add NET_RAW'", "invalid option"),
+        ("'--'", "invalid option"),
+        ("'--cap-add', '--read-only'", "--cap-add has no value"),
+        (r#""--label=a\n--name=b""#, "write one line"),
+        ("'--label={{ secrets.a }}'", "cannot be a template"),
+        ("'--user=../a'", "USER:GROUP"),
+        ("'-v', './maps:/maps'", "needs absolute paths"),
+        ("'-v', '/maps'", "use `persist`"),
+        ("'--tmpfs=/data:size=1m'", "`persist` mount /data"),
+    ] {
+        with_options(options)
+            .grid(&["check"])
+            .exits(3)
+            .prints(expected);
+    }
+    one_service(
+        "image = { name = 'shop', options = ['--add-host=a:192.0.2.1', '--pids-limit', '-1'] }",
+    )
+    .grid(&["check"])
+    .exits(0);
+}
+
+#[test]
+fn only_a_writable_mount_is_named_as_not_backed_up() {
+    for (options, is_named) in [
+        ("'-v', '/srv/in box:/in'", true),
+        ("'--mount=type=bind,src=/srv/in,dst=/in,ro=false'", true),
+        ("'--volume=named:/data/in:z'", true),
+        ("'--volume=/srv/in:/in:z,ro'", false),
+        (
+            "'--mount', 'type=bind,source=/srv/in,target=/in,readonly'",
+            false,
+        ),
+        ("'--tmpfs=/in', '-v/run/mail:/mail'", false),
+    ] {
+        let output = with_options(options).grid(&["check"]).exits(0).all();
+        assert_eq!(
+            output.contains("does not back up or move"),
+            is_named,
+            "{options}"
+        );
+    }
+}

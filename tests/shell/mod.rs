@@ -81,6 +81,7 @@ impl Images for FakeImages {
             id: lookup.key,
             volumes: Vec::new(),
             is_rebuilt: false,
+            has_user: false,
         }))
     }
 

@@ -221,6 +221,7 @@ impl Renderer<'_> {
             settings,
             image,
             id: id.map_or_else(|| images::UNBUILT.to_owned(), |id| id.to_string()),
+            has_user: id.is_some_and(|id| world.deployments.images.has_user(&service.name, id)),
             listeners: ports::listeners(
                 node,
                 service,

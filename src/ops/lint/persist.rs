@@ -2,9 +2,11 @@
 
 use camino::Utf8Path;
 
+use crate::mesh::extensions::engine_option::Mount;
 use crate::mesh::extensions::persist::suggests_uploads;
 use crate::mesh::{FilePath, Loaded, corrections};
 use crate::ops::text::short_list;
+use crate::types::ServiceName;
 
 /// Warns about services whose machines each keep their own copy of the persistent data.
 pub(super) fn unshared_data(loaded: &Loaded) -> Vec<String> {
@@ -24,6 +26,19 @@ pub(super) fn unshared_data(loaded: &Loaded) -> Vec<String> {
             })
         })
         .collect()
+}
+
+/// Names the writable mounts of a service's `image.options`.
+pub(crate) fn unsaved_mounts(loaded: &Loaded, name: &ServiceName) -> Vec<String> {
+    let extensions = loaded.extensions();
+    let mounts = extensions.service(name).application.mounts();
+    let describe = |mount: Mount<'_>| {
+        format!(
+            "{name} can write to {} on its machine, which grid does not back up or move: put data in `persist`, or make the mount read-only",
+            mount.source
+        )
+    };
+    mounts.filter(Mount::may_have_data).map(describe).collect()
 }
 
 /// Warns about services whose two overlapping instances share a persistent directory that may have a database.

@@ -22,7 +22,7 @@ allow_containers box
 grid 0 init "$B/fresh"
 program_layer "$MESH/base" /bin/sh /bin/cat /usr/bin/perl /usr/bin/id /usr/bin/stat /bin/sleep
 mkdir -p "$MESH"/{base/etc,app/app}
-echo 'app:x:4321:4321::/app:/bin/sh' >"$MESH/base/etc/passwd"
+printf '%s::/app:/bin/sh\n' app:x:4321:4321 guest:x:4400:4400 >"$MESH/base/etc/passwd"
 cat >"$MESH/app/app/server.pl" <<'END'
 $SIG{TERM} = "IGNORE";
 my $version = `cat /app/version`;
@@ -156,7 +156,7 @@ grid 4 push --all
 says "the machine has no device /dev/plain"
 first=$(sent)
 for name in box builder; do
-  at $name sh -ec 'echo "c /dev/plain 0666 - - - 1:5" >/etc/tmpfiles.d/plain.conf; systemd-tmpfiles --create plain.conf
+  at $name sh -ec 'echo "c /dev/plain 0600 - - - 1:5" >/etc/tmpfiles.d/plain.conf; systemd-tmpfiles --create plain.conf
     mkdir -p /etc/cdi; cat >/etc/cdi/card.json' <<'END'
 {"cdiVersion": "0.5.0", "kind": "vendor.example/card",
  "devices": [{"name": "all", "containerEdits": {"deviceNodes": [{"path": "/dev/card", "hostPath": "/dev/plain"}]}}]}
@@ -164,7 +164,8 @@ END
 done
 grid 0 push --resume
 expect "1:5 1:5 200" inside app 'stat -c %t:%T /dev/plain /dev/card; echo $(($(stat -fc "%b * %S" /dev/shm) >> 20))'
-seen "the container had a device by its path and one by its CDI name, and its shared memory"
+expect opened inside app ': <>/dev/plain <>/dev/card && echo opened'
+seen "the container's user opened a device by its path and one by its CDI name, and its shared memory"
 load &
 expect "4321 one two ignored" inside app 'id -u; echo "$LINES"; test -s $SERVICE_BINDING_ROOT/accounts/password &&
   cat $SERVICE_BINDING_ROOT/accounts/password >/dev/null && ! test -e /app/debug.log && echo ignored'
@@ -225,3 +226,24 @@ release v3
 grid 0 push --behind --accept-data app
 expect "" comm -23 <(sort "$B/uploads") <(at box ls /var/lib/grid/bed/data/app/uploads | sort)
 seen "a new volume took back the uploads that earlier deploys had set aside"
+
+options='"-u", "guest", "--read-only", "--cap-drop=all", "--cap-add", "NET_RAW", "--volume=/srv/in $box *:/in"'
+edit_mesh "s|port = 80|&, options = [$options, \"--unknown=1\"]|; s/, overlap = true//"
+started=$(at box systemctl show --property InvocationID grid.bed.app.web)
+grid 4 push box
+says 'the machine has no /srv/in $box *'
+at box install -d -m 1777 '/srv/in $box *'
+grid 4 push box
+says "$engine refuses \`image.options\`"
+expect "$started" at box systemctl show --property InvocationID grid.bed.app.web
+edit_mesh 's/, "--unknown=1"//'
+grid 0 push box
+facts='id -u; true <>/dev/plain >>/app/media/migrations >/in/file <$SERVICE_BINDING_ROOT/accounts/password &&
+  perl -ne "print if s/^CapBnd:\s0*// or s/^\S+ \/ \S+ (r.).*/\$1/" /proc/self/status /proc/mounts'
+expect "4400 2000 ro" inside app "$facts"
+expect "4400 2000 ro" in_container grid.bed.app.web "$facts"
+expect v3 get box /uploads/0
+expect "0:600 0:1777 " at box stat --printf '%u:%a ' /dev/plain '/srv/in $box *'
+grid 0 backup app "$B/app.age"
+says 'app can write to /srv/in $box * on its machine, which grid does not back up or move'
+seen "wrong options stopped nothing, and the right ones applied to the process and to a command"

@@ -44,6 +44,8 @@ pub(in crate::compose) struct Container<'a> {
     pub settings: &'a ServiceExtensions,
     pub image: &'a Image,
     pub id: String,
+    /// Whether the image is known to have a `USER` other than root.
+    pub has_user: bool,
     /// The machine's addresses that lead to `image.port`.
     pub listeners: Vec<SocketAddr>,
     /// Each `HOST:PORT` that a private network must reach as the machine does.
@@ -86,14 +88,37 @@ impl Container<'_> {
         script
     }
 
+    /// Other services keep their scripts, since a change would restart them.
+    fn needs_options_script(&self) -> bool {
+        !self.image.declared_options.is_empty()
+            || (self.has_user && self.image.devices().next().is_some())
+    }
+
+    fn include_options(&self, script: &mut ShellScript) {
+        let options = self.image.declared_options.iter().map(|it| it.as_str());
+        let sources = self.settings.application.mounts().map(|mount| mount.source);
+        let paths = Vec::from_iter(sources.filter(|source| source.starts_with('/')));
+        script
+            .set("declared_options", &Vec::from_iter(options).join("\n"))
+            .set("declared_user", self.image.user().unwrap_or_default())
+            .set("devices", &Vec::from_iter(self.image.devices()).join("\n"))
+            .set("machine_paths", &paths.join("\n"))
+            .include(shell_library::CONTAINER_USER)
+            .include(include_str!("options.sh"));
+    }
+
     /// The text of [`LAUNCHER`].
     pub fn launcher(&self, mounts: &[String], long_variables: &[String]) -> String {
         let init = self.image.init.map(|init| init.to_string());
         let entrypoint = self.image.entrypoint.as_ref();
         let program = entrypoint.and_then(|words| Command::new(words.clone()).ok());
         let mut script = self.library();
-        if !self.image.options.is_empty() {
-            let options = self.image.options.join(" ");
+        let mut options = self.image.options.clone();
+        if self.needs_options_script() {
+            options.retain(|option| !option.starts_with("--device="));
+        }
+        if !options.is_empty() {
+            let options = options.join(" ");
             script.line(format!("GRID_LIMITS=\"${{GRID_LIMITS-}} {options}\""));
         }
         script
@@ -106,12 +131,22 @@ impl Container<'_> {
             .set("mounts", &mounts.join("\n"))
             .set("long_variables", &long_variables.join(" "))
             .include(include_str!("launch.sh"))
-            .with_prelude()
+            .line("require_image");
+        if self.needs_options_script() {
+            self.include_options(&mut script);
+            script.line("add_declared_options");
+        }
+        script.include(include_str!("start.sh")).with_prelude()
     }
 
     /// The text of [`CONTROL_FILE`].
     pub fn control(&self) -> String {
-        self.library()
+        let mut script = self.library();
+        if !self.image.declared_options.is_empty() {
+            self.include_options(&mut script);
+            script.line("[ \"$1\" != prepare ] || test_declared_options || exit");
+        }
+        script
             .include(shell_library::CONTAINER_VOLUMES)
             .include(shell_library::CONTAINER_KEEP)
             .include(include_str!("control.sh"))
@@ -150,12 +185,7 @@ impl Container<'_> {
             script.line(call("require-healthcheck"));
         }
         // The engine would report a missing device only after the old version has stopped.
-        for device in self
-            .image
-            .options
-            .iter()
-            .filter_map(|option| option.strip_prefix("--device="))
-        {
+        for device in self.image.devices() {
             script.line(match device.split_once('=') {
                 Some((kind, _)) => format!(
                     "grep -rqsF {kind} /etc/cdi /run/cdi || fail 'no specification in /etc/cdi or /run/cdi has {kind}'"

@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::ServiceExtensions;
 use super::application::{Application, Process, ProcessName};
+use super::engine_option::{EngineOption, Mount};
 use crate::kinds::Endpoint;
 use crate::types::{Digest, SecretName};
 
@@ -45,6 +46,9 @@ pub(crate) struct Image {
     /// The engine's options for `devices` and `shm_size`. None has a character that a shell interprets.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub options: Vec<String>,
+    /// The entries of `image.options`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub declared_options: Vec<EngineOption>,
 }
 
 /// A network that only the containers of one service share. Part of a version.
@@ -68,6 +72,7 @@ impl Image {
             init: None,
             entrypoint: None,
             options: Vec::new(),
+            declared_options: Vec::new(),
         }
     }
 
@@ -86,9 +91,28 @@ impl Image {
     pub fn port(&self) -> Option<u16> {
         self.network.as_ref()?.port
     }
+
+    pub fn devices(&self) -> impl Iterator<Item = &str> {
+        let options = self.options.iter();
+        options.filter_map(|option| option.strip_prefix("--device="))
+    }
+
+    /// The user that replaces the image's own.
+    pub fn user(&self) -> Option<&str> {
+        let mut options = self.declared_options.iter().map(EngineOption::parts);
+        options
+            .rfind(|(name, _)| *name == "user")
+            .map(|(_, user)| user)
+    }
 }
 
 impl Application {
+    /// The mounts of `image.options`.
+    pub fn mounts(&self) -> impl Iterator<Item = Mount<'_>> {
+        let options = self.image.iter().flat_map(|image| &image.declared_options);
+        options.filter_map(EngineOption::mount)
+    }
+
     pub fn network(&self) -> Option<&PrivateNetwork> {
         self.image.as_ref()?.network.as_ref()
     }

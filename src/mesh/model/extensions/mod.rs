@@ -4,6 +4,7 @@
 pub(crate) mod application;
 pub(crate) mod caches;
 pub(crate) mod drain;
+pub(crate) mod engine_option;
 pub(crate) mod firewall;
 pub(crate) mod image;
 pub(crate) mod persist;

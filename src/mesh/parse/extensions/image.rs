@@ -1,5 +1,7 @@
 //! Parses `image`, and hashes its source.
 
+mod options;
+
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, Read as _};
@@ -83,6 +85,7 @@ pub(in crate::mesh::parse) fn read(
     }
     let application = &mut settings.application;
     application.image = Some(Image {
+        declared_options: options::read(&table.options, network.is_some(), problems),
         network,
         init: table.init,
         options: super::devices::engine_options(table, problems),
@@ -315,6 +318,7 @@ fn index_digest(path: &Utf8Path) -> io::Result<Digest> {
 }
 
 pub(super) fn validate(draft: &Draft<'_>, problems: &mut Vec<Problem>) {
+    options::validate(draft, problems);
     let application = &draft.extensions.application;
     let conflicts = [
         (
@@ -333,7 +337,7 @@ pub(super) fn validate(draft: &Draft<'_>, problems: &mut Vec<Problem>) {
             "user",
             "user",
             application.user.is_some(),
-            "set `USER` in the Containerfile",
+            "set `USER` in the Containerfile, or \"--user=NAME\" in `image.options`",
         ),
         (
             "run",

@@ -230,6 +230,10 @@ pub(crate) struct Image {
     pub devices: Vec<At<String>>,
     /// The size of /dev/shm, like "512m" or "8g". Default: the engine's, which is 64 MB.
     pub shm_size: Option<At<String>>,
+    /// Up to 64 further arguments of `docker run`, like "--read-only" or "--user=1000", for all processes and commands.
+    #[serde(default)]
+    #[schemars(with = "Option<Vec<String>>")]
+    pub options: Vec<At<String>>,
 }
 
 /// The network of a service's containers.

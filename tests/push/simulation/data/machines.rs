@@ -333,6 +333,7 @@ impl Images for Network {
                 id,
                 volumes: Vec::new(),
                 is_rebuilt: false,
+                has_user: false,
             })),
         }
     }
