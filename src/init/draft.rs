@@ -9,9 +9,10 @@ use super::recipe::{Proposal, RecipeOutput};
 use crate::mesh::corrections::{self, list, string};
 use crate::mesh::extensions::application::is_scheduler;
 use crate::mesh::extensions::persist::suggests_uploads;
-use crate::types::MeshName;
+use crate::types::{Digest, MeshName};
 
 const MAX_INLINE_LIST: usize = 100;
+const MAX_USER_BYTES: usize = 32;
 /// The databases that a new server may have already.
 const SYSTEM_DATABASES: [&str; 6] = ["mysql", "postgres", "sys", "template0", "template1", "test"];
 
@@ -104,7 +105,7 @@ impl Draft {
         self.findings.push(RecipeOutput::Fact(text.into()));
     }
 
-    /// A wrong assumption of this kind shows in the first push, so it is only a comment in the declaration.
+    /// An assumption that the project's files or a convention support. It is only a comment in the declaration.
     pub fn assume(&mut self, text: impl Into<String>) {
         self.comments.push(format!(
             "# Assumed: {}",
@@ -134,6 +135,12 @@ impl Draft {
     pub fn exclude(&mut self, patterns: &[&str]) {
         self.excluded
             .extend(patterns.iter().copied().map(str::to_owned));
+    }
+
+    /// The words of `build`, for searches.
+    pub fn build_commands(&self) -> String {
+        let commands = self.build.iter().map(|command| command.0.replace("\", \"", " "));
+        Vec::from_iter(commands).join(";\n")
     }
 
     pub fn is_set(&self, variable: &str) -> bool {
@@ -174,7 +181,7 @@ impl Draft {
             self.comments.clone(),
             vec!["[services.app]\nnode = \"box\"".to_owned()],
             self.consumes(mesh),
-            self.installation(),
+            self.installation(mesh),
             self.variables(),
             self.operation(),
             self.exposure(site.domain),
@@ -245,14 +252,14 @@ impl Draft {
         lines
     }
 
-    fn installation(&self) -> Vec<String> {
+    fn installation(&self, mesh: &MeshName) -> Vec<String> {
         let mut lines = Vec::new();
         if self.image.is_empty() {
             let excluded = [".env", ".env.*"]
                 .into_iter()
                 .chain(self.excluded.iter().map(String::as_str));
             let excluded = Vec::from_iter(distinct(excluded).map(string)).join(", ");
-            lines.push("user = \"app\"".to_owned());
+            lines.push(format!("user = \"{}\"", user(mesh)));
             let excluded = match self.excluded.is_empty() {
                 true => excluded,
                 false => format!("\n  {excluded},\n"),
@@ -357,6 +364,15 @@ impl Draft {
             r#"web = {{ domains = ["{domain}"], email = "ops@{domain}", pages = ["/"]{overlap} }}"#
         ));
         lines
+    }
+}
+
+/// Each mesh has its own user, so that projects on one machine cannot read each other's secrets.
+fn user(mesh: &MeshName) -> String {
+    let name = format!("app-{mesh}");
+    match name.len() <= MAX_USER_BYTES {
+        true => name,
+        false => format!("{name:.25}-{:.6}", Digest::of(name.as_bytes()).short()),
     }
 }
 

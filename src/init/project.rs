@@ -6,6 +6,7 @@ use std::fmt::Display;
 use std::fs::File;
 use std::io::Read as _;
 use std::rc::Rc;
+use std::time::Duration;
 
 use camino::{Utf8Path, Utf8PathBuf};
 use serde_json::Value;
@@ -13,10 +14,13 @@ use serde_json::Value;
 use super::formats::code::{Language, SourceFile};
 use super::formats::document;
 use super::pattern::Search as _;
+use crate::types::git;
 
 const MAX_FILE_MIB: u64 = 16;
 const MAX_CODE_MIB: usize = 64;
 const MAX_FILES: usize = 200_000;
+const GIT_TIMEOUT: Duration = Duration::from_secs(10);
+const MAX_GIT_BYTES: u64 = 64 << 20;
 
 /// Directories whose code does not run on the server.
 const AUXILIARY_DIRECTORIES: [&str; 22] = [
@@ -52,6 +56,8 @@ pub(crate) struct Project {
     prefix: Utf8PathBuf,
     /// The files that git does not ignore, without installed libraries.
     files: BTreeSet<String>,
+    /// These describe the project too, but a push does not send them.
+    tracked_but_ignored: BTreeSet<String>,
     failures: Rc<RefCell<BTreeSet<String>>>,
 }
 
@@ -62,6 +68,7 @@ impl Project {
             .unwrap_or_else(|_| directory.to_owned());
         let files = list_files(&root);
         let project = Self {
+            tracked_but_ignored: &list_tracked_files(&root) - &files,
             root,
             prefix: Utf8PathBuf::new(),
             files,
@@ -78,7 +85,10 @@ impl Project {
 
     /// The part of the project in `directory`, which is empty for the root.
     pub fn below(&self, directory: &str) -> Self {
+        let tracked = self.tracked_but_ignored().map(Utf8Path::new);
+        let tracked = tracked.filter_map(|file| file.strip_prefix(directory).ok());
         Self {
+            tracked_but_ignored: tracked.map(Utf8Path::to_string).collect(),
             root: self.root.join(directory),
             prefix: self.prefix.join(directory),
             files: self.files_in(directory).map(str::to_owned).collect(),
@@ -104,6 +114,22 @@ impl Project {
     /// Whether a push delivers this file or directory.
     pub fn has(&self, path: &str) -> bool {
         self.files.contains(path) || self.files_in(path).next().is_some()
+    }
+
+    /// Whether every clone of the project has this file or directory.
+    pub fn shares(&self, path: &str) -> bool {
+        self.has(path) || (self.tracked_but_ignored.contains(path) && self.exists(path))
+    }
+
+    /// The matches that every clone has, for files that the machine does not need.
+    pub fn shared(&self, patterns: &str) -> impl Iterator<Item = String> + use<'_> {
+        let matches = self.on_disk(patterns).into_iter();
+        matches.filter(|path| self.shares(path))
+    }
+
+    pub fn tracked_but_ignored(&self) -> impl Iterator<Item = &str> {
+        let files = self.tracked_but_ignored.iter().map(String::as_str);
+        files.filter(|file| self.is_file(file))
     }
 
     pub fn exists(&self, path: &str) -> bool {
@@ -157,9 +183,9 @@ impl Project {
             .collect()
     }
 
-    /// The text with Unix line ends. A missing file is empty. So is an unreadable or ignored one, which is recorded.
+    /// The text with Unix line ends. A missing file is empty. So is an unreadable or unshared one, which is recorded.
     pub fn read(&self, path: &str) -> String {
-        if self.is_file(path) && !join("", path).is_some_and(|path| self.has(&path)) {
+        if self.is_file(path) && !join("", path).is_some_and(|path| self.shares(&path)) {
             let text = format!(
                 "git ignores {}, so it is neither read nor deployed",
                 self.path_from_top(path)
@@ -202,7 +228,7 @@ impl Project {
     /// The code that may run in production.
     pub fn sources(&self) -> Vec<SourceFile> {
         let (mut sources, mut bytes) = (Vec::new(), 0);
-        for path in &self.files {
+        for path in self.files.union(&self.tracked_but_ignored) {
             let Some(language) = Language::of(path).filter(|_| !is_auxiliary(path)) else {
                 continue;
             };
@@ -252,6 +278,14 @@ fn list_files(root: &Utf8Path) -> BTreeSet<String> {
     let paths =
         files.filter_map(|entry| Some(entry.path().strip_prefix(root).ok()?.to_str()?.to_owned()));
     paths.take(MAX_FILES).collect()
+}
+
+/// Empty outside a repository.
+fn list_tracked_files(root: &Utf8Path) -> BTreeSet<String> {
+    let output = git::run(root, &["ls-files", "-z"], GIT_TIMEOUT, MAX_GIT_BYTES).unwrap_or_default();
+    let text = String::from_utf8_lossy(&output);
+    let own = text.split_terminator('\0').filter(|file| !file.has_match("node_modules/|site-packages/"));
+    own.take(MAX_FILES).map(str::to_owned).collect()
 }
 
 /// Without its NUL bytes and mark, the UTF-16 that PowerShell writes is readable too.

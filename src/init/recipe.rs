@@ -4,7 +4,7 @@ use camino::Utf8Path;
 
 use super::Site;
 use super::draft::{Command, Draft};
-use super::needs::{compose_gaps, environment, health, processes, redis, storage};
+use super::needs::{build_gaps, compose_gaps, environment, health, processes, redis, storage};
 use super::project::Project;
 use super::recipes::{django, example, image, node, python, rails, static_site};
 use super::stack::{self, Stack};
@@ -136,6 +136,9 @@ pub(crate) fn propose(
         storage::declare(&survey, &mut draft);
         environment::declare(&survey, site.domain, &mut draft);
     }
+    if survey.image.is_some() || native.is_some() {
+ build_gaps::report(&root, &survey, &mut draft);
+}
     compose_gaps::report(&root, &survey, &mut draft);
     for failure in root.take_failures() {
         draft.task(format!("{failure}; the declaration does not cover it"));

@@ -4,7 +4,6 @@ mod repository;
 
 pub(crate) use repository::{GitRepository, has_replaced_content};
 
-use std::process::Command;
 use std::time::Duration;
 
 use camino::Utf8Path;
@@ -12,7 +11,8 @@ use jiff::Timestamp;
 
 use crate::push::CommitRelation;
 use crate::store::GitCommit;
-use crate::types::child;
+pub(crate) use crate::types::git::ignored_tracked_files;
+use crate::types::git::run;
 
 /// After this time a push continues without git information.
 const TIMEOUT: Duration = Duration::from_secs(2);
@@ -90,35 +90,6 @@ pub fn commit_relation(directory: &Utf8Path, ours: &str, theirs: &str) -> Option
 
 fn query(directory: &Utf8Path, arguments: &[&str]) -> Option<String> {
     String::from_utf8(run(directory, arguments, TIMEOUT, MAX_OUTPUT_BYTES)?).ok()
-}
-
-fn run(
-    directory: &Utf8Path,
-    arguments: &[&str],
-    timeout: Duration,
-    max_bytes: u64,
-) -> Option<Vec<u8>> {
-    let mut git = Command::new("git");
-    git.args(["-c", "core.fsmonitor=false", "-C", directory.as_str()])
-        .args(arguments)
-        .env("GIT_LITERAL_PATHSPECS", "1")
-        .env("GIT_OPTIONAL_LOCKS", "0");
-    let mut output = child::output(&mut git, timeout, max_bytes, drop).ok()?;
-    Some(std::mem::take(&mut *output))
-}
-
-/// The tracked files below `directory` that a `.gitignore` matches. Empty without git or a repository.
-pub(crate) fn ignored_tracked_files(directory: &Utf8Path) -> Vec<String> {
-    let arguments = [
-        "ls-files",
-        "-z",
-        "--cached",
-        "--ignored",
-        "--exclude-per-directory=.gitignore",
-    ];
-    let output = run(directory, &arguments, TIMEOUT, 16 * MAX_OUTPUT_BYTES).unwrap_or_default();
-    let text = String::from_utf8_lossy(&output);
-    text.split_terminator('\0').map(str::to_owned).collect()
 }
 
 fn parse(output: &str) -> Option<GitCheckout> {

@@ -13,6 +13,7 @@ pub(crate) mod file;
 mod finding;
 mod gateway;
 mod generation;
+pub(crate) mod git;
 mod host;
 mod kubernetes;
 mod location;

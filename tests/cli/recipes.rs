@@ -52,8 +52,12 @@ fn project(files: &[File]) -> Bench {
 /// A text after `!` must be absent.
 #[track_caller]
 fn init(files: &[File], expected: &[&str]) -> Bench {
-    let bench = project(files);
-    let text = bench.grid(&INIT).exits(0).all() + &bench.read("mesh.toml");
+    init_in(project(files), &INIT, files, expected)
+}
+
+#[track_caller]
+fn init_in(bench: Bench, arguments: &[&str], files: &[File], expected: &[&str]) -> Bench {
+    let text = bench.grid(arguments).exits(0).all() + &bench.read("mesh.toml");
     for part in expected {
         match part.strip_prefix('!') {
             Some(part) => assert!(!text.contains(part), "{part} is in {text}"),
@@ -343,4 +347,18 @@ fn each_project_gets_its_own_database_and_the_given_login() {
         assert!(text.contains(&format!("database = \"{database}\"")));
         bench.grid(&["check"]).exits(0);
     }
+}
+
+#[test]
+fn each_project_gets_its_own_user() {
+    let long = "a".repeat(28);
+    let users = [long.clone(), format!("{long}1"), format!("{long}2")].map(|name| {
+        let arguments = [&["init", "--name", &name], &INIT[3..]].concat();
+        let text = init_in(project(&[NODE]), &arguments, &[], &[]).read("mesh.toml");
+        let mesh: toml::Table = text.parse().unwrap();
+        mesh["services"]["app"]["user"].as_str().unwrap().to_owned()
+    });
+    assert_eq!(users[0], format!("app-{long}"));
+    assert_ne!(users[1], users[2]);
+    assert!(users.iter().all(|user| user.len() == 32), "{users:?}");
 }

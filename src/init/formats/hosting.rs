@@ -125,13 +125,13 @@ impl Hosting {
     /// Adds the workers of the process managers that systemd replaces. An image runs its own.
     pub fn add_process_managers(&mut self, project: &Project) {
         if let Some(file) = project
-            .first("uwsgi.ini */uwsgi.ini")
+            .shared("uwsgi.ini */uwsgi.ini").next()
             .filter(|_| self.workers.is_empty())
         {
             self.add_uwsgi(&project.read(&file));
         }
         if let Some(file) = project
-            .first("supervisor*.conf */supervisor*.conf")
+            .shared("supervisor*.conf */supervisor*.conf").next()
             .filter(|_| self.workers.is_empty())
         {
             self.add_supervisord(&project.read(&file));

@@ -52,10 +52,10 @@ pub(crate) fn pins(project: &Project, tool: &str) -> Vec<Pin> {
             .map(str::to_owned);
         Some(Pin { file, version })
     };
-    let files = project.delivered(&format!(
+    let files = project.shared(&format!(
         "{own_files} .tool-versions mise.toml .mise.toml Pipfile"
     ));
-    files.into_iter().filter_map(pin).collect()
+    files.filter_map(pin).collect()
 }
 
 /// Alternatives, each of which needs all of its comparators.

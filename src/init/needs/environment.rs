@@ -34,6 +34,7 @@ enum Source {
 
 pub(crate) fn declare(survey: &Survey, domain: &str, draft: &mut Draft) {
     let (mut from_owner, mut from_example, mut open) = (Vec::new(), Vec::new(), Vec::new());
+    let mut required = Vec::new();
     let mut doubts = BTreeMap::<_, Vec<_>>::new();
     for (name, variable) in &survey.variables {
         if draft.is_set(name) || is_bound(name, draft) {
@@ -53,12 +54,13 @@ pub(crate) fn declare(survey: &Survey, domain: &str, draft: &mut Draft) {
             }
             Source::Owner => {
                 draft.set_secret(name, name, Secret::Variable(name.clone()));
-                from_owner.push(name);
+                from_owner.push(name.as_str());
             }
+            Source::Unset if variable.is_required && variable.image.is_none() => required.push(name.as_str()),
             Source::Unset => {
                 draft.optional_variables.push(name.clone());
-                if doubt.is_none() && (variable.is_required || may_be_needed(name, variable)) {
-                    open.push(name);
+                if doubt.is_none() && (variable.is_required_by_script || may_be_needed(name, variable)) {
+                    open.push(name.as_str());
                 }
             }
             Source::Elsewhere => {}
@@ -85,13 +87,16 @@ pub(crate) fn declare(survey: &Survey, domain: &str, draft: &mut Draft) {
     if !from_owner.is_empty() {
         draft.task(format!(
             "export {} before each push, or change their sources in `[secrets]`",
-            listed(from_owner)
+            from_owner.join(", ")
         ));
+    }
+    if !required.is_empty() {
+        draft.task(format!("the application requires these variables, so set them in `env`: {}", required.join(", ")));
     }
     if !open.is_empty() {
         draft.task(format!(
             "these variables have no default, so set each one that production needs: {}",
-            listed(open)
+            open.join(", ")
         ));
     }
 }
@@ -238,7 +243,8 @@ fn source(name: &str, variable: &Variable, survey: &Survey, domain: &str) -> Sou
         Role::Other if is_confidential(name) => confidential_source(variable),
         Role::Other => plain_source(name, variable, survey),
         // These belong to a server that is not declared.
-        _ if variable.is_demanded && variable.image.is_none() => Source::Owner,
+        _ if variable.image.is_some() => Source::Unset,
+        _ if variable.is_demanded || (variable.is_required && is_confidential(name)) => Source::Owner,
         _ => Source::Unset,
     }
 }
@@ -269,7 +275,7 @@ fn mode_source(name: &str, variable: &Variable, survey: &Survey) -> Source {
 /// A key that is in the code or the image is public, so it must be replaced.
 fn confidential_source(variable: &Variable) -> Source {
     let is_key = |value: &str| !value.has_match("(?i)^(?:true|false|none|0|1)$");
-    match variable.is_demanded
+    match variable.is_required
         || variable
             .built_in()
             .or(variable.deployed())

@@ -132,6 +132,9 @@ pub(crate) fn declare(survey: &Survey, draft: &mut Draft) {
         Some(port) => draft.task(format!(
             "the code listens on the fixed port {port}: make `{line}` listen on $PORT"
         )),
+        None if ignores_port(&line, survey) => draft.task(format!(
+            "the code does not read PORT: make `{line}` listen on $PORT"
+        )),
         None => draft.assume(format!("`{line}` listens on $PORT")),
     }
     draft.web = Some(command(&line, survey));
@@ -145,6 +148,15 @@ pub(crate) fn declare(survey: &Survey, draft: &mut Draft) {
              install @sveltejs/adapter-node, and use it in svelte.config.js",
         );
     }
+}
+
+/// Whether the project's own code opens a listener, and nothing names the variable.
+fn ignores_port(line: &str, survey: &Survey) -> bool {
+    !survey
+        .search(".listen(", r"(?i)(?:app|server|fastify|\))\s*\.listen\(")
+        .is_empty()
+        && !survey.variables.contains_key("PORT")
+        && !survey.package.expand(line).contains("$PORT")
 }
 
 /// The part that also applies in an image.

@@ -7,16 +7,33 @@ use crate::init::survey::Survey;
 use crate::mesh::corrections::list;
 
 const SCRIPT: &str = "grid_ruby.sh";
+const SYSTEMS: [(&str, &str); 3] = [
+    ("Debian 12", "3.1.2"),
+    ("Ubuntu 24.04", "3.2.3"),
+    ("Debian 13", "3.3.8"),
+];
 
 pub(super) fn declare(survey: &Survey, draft: &mut Draft) {
     let conditions = conditions(survey);
     if conditions.is_empty() {
         return draft.assume("the project runs on the Ruby of the machine's Debian release");
     }
-    draft.assume(format!(
-        "the machine's Ruby is {}, which a push tests first: Debian 12 has 3.1, Ubuntu 24.04 has 3.2 and Debian 13 has 3.3",
-        conditions.join(" and ")
-    ));
+    let needed = conditions.join(" and ");
+    let range = versions::Range::parse(&needed);
+    if SYSTEMS
+        .iter()
+        .all(|(_, version)| range.admits_newest(version))
+    {
+        draft.assume(format!(
+            "the machine's Ruby is {needed}, which a push tests first"
+        ));
+    } else {
+        let offers = SYSTEMS.map(|(system, version)| format!("{system} has {version}"));
+        draft.task(format!(
+            "the project needs Ruby {needed} ({}): unless the machine's fits, add a Dockerfile, delete mesh.toml and repeat the command",
+            offers.join(", ")
+        ));
+    }
     draft.add_file(SCRIPT, include_str!("ruby_version.sh"));
     // A service that shares a source with the application waits for its migration.
     draft.excluded.push(format!("/{SCRIPT}"));

@@ -18,6 +18,12 @@ const SERVER: &str =
 /// With one of these, index.html is a template, and publishing the directory would disclose code.
 const PROGRAM_FILES: &str = "*.py *.rb *.go *.csproj Gemfile Cargo.toml go.mod mix.exs pom.xml requirements.txt pyproject.toml _config.yml";
 
+const UNREAD_SETTING: &str = r#"(?x) outDir | distDir | setOutputDirectory | mergeConfig
+    | ['"](?:output|pages)['"]: | \.output\s*= | \b(?:build|dir)(?::\s*[A-Za-z_]|\s*[,}]) | [{,]\s*\.\.\.\w+\s*(?:\}|,\s*(?:\}|\w+:))
+    | (?:export\s*\{\s*default\s*\}\s*from|exports\s*=\s*require\()"#;
+const UNREAD_FLAG: &str = r"(?x) (?:(?:vite|astro|docusaurus)\b|eleventy|hugo) [^&;\n]* \s(?:--config|--root|-[cd])\b
+    | vite\ build\ [\w.] | \s--\ --out | BUILD_PATH | \bmv\ (?:\./)?(?:dist|build|out|_site)/?\s";
+
 /// Stands for the variable `SITE_DIRECTORY` in the configuration.
 const DECLARED_ROOT: &str = "@SITE_DIRECTORY@";
 
@@ -195,6 +201,9 @@ fn build(generator: &Generator, survey: &Survey, domain: &str, draft: &mut Draft
         _ => String::new(),
     };
     let root = options.directory(generator.output.1, &source, generator.output.0, draft);
+    if options.may_hide(generator.output.1) || survey.variables.contains_key("BUILD_PATH") {
+        draft.task(format!("the build may write to another directory than {root}/: confirm the directories in {CONFIGURATION} and `assets`"));
+    }
     let assets = generator
         .assets
         .map(|(default, key)| options.directory(key, "", default, draft));
@@ -317,6 +326,13 @@ impl Options {
         properties
             .filter(|rest| !key.is_empty() && rest.has_match(r"\A(?::|\s*\}|\z)"))
             .collect()
+    }
+
+    /// Whether the output's key may be set in a form or a file that `values` does not read.
+    fn may_hide(&self, key: &str) -> bool {
+        !key.is_empty()
+            && self.values(key).is_empty()
+            && (self.code.has_match(UNREAD_SETTING) || self.script.has_match(UNREAD_FLAG))
     }
 
     /// A directory of the project. Asks if the option has anything but one plain path.

@@ -1,6 +1,7 @@
 //! The environment variables of a project, merged from every file that names them.
 
 mod role;
+mod side_scripts;
 
 use std::collections::BTreeMap;
 
@@ -21,7 +22,9 @@ pub(crate) struct Variable {
     pub role: Role,
     /// The application fails to start without a value.
     pub is_required: bool,
-    /// Whether the files for another host say so, and not just a scan of the code.
+    /// Whether a side script fails without a value.
+    pub is_required_by_script: bool,
+    /// Whether the files for another host require a value, and not just a scan of the code.
     pub is_demanded: bool,
     /// Whether the project's own code reads the variable.
     pub is_read: bool,
@@ -120,10 +123,16 @@ impl Variables {
     }
 
     fn add_code(&mut self, survey: &Survey) {
-        for (name, read) in survey.sources.iter().flat_map(variable_reads::find) {
+        let scripts = side_scripts::find(survey);
+        let reads = survey.sources.iter().flat_map(|file| {
+            let is_script = scripts.contains(file.path.as_str());
+            variable_reads::find(file).into_iter().map(move |read| (read, is_script))
+        });
+        for ((name, read), is_script) in reads {
             let variable = self.entry(&name);
             variable.is_read = true;
-            variable.is_required |= read.is_required;
+            variable.is_required |= read.is_required && !is_script;
+ variable.is_required_by_script |= read.is_required && is_script;
             variable.has_computed_fallback |= matches!(read.fallback, Some(Fallback::Expression));
             let fallback = read.fallback.map(|fallback| match fallback {
                 Fallback::Literal(text) => text,
@@ -174,12 +183,12 @@ impl Variables {
         examples.sort_by_cached_key(|file| {
             (
                 !file.contains("prod"),
-                project.has(file) && project.code(file).contains("mongodb://"),
+                project.shares(file) && project.code(file).contains("mongodb://"),
             )
         });
         for file in examples {
             for (name, value) in dotenv::parse(&project.read_on_disk(&file)) {
-                let value = if project.has(&file) { value } else { "" };
+                let value = if project.shares(&file) { value } else { "" };
                 self.entry(name).example.get_or_insert(value.to_owned());
             }
         }

@@ -1,6 +1,6 @@
 //! Evidence decides, or the user does.
 
-use super::{INIT, MANAGE, NODE, RAILS, init, project};
+use super::{INIT, MANAGE, NODE, RAILS, init, init_in, project};
 
 #[test]
 fn ignored_files_supply_only_secrets_and_names() {
@@ -49,14 +49,14 @@ fn several_candidates_are_a_task() {
 }
 
 #[test]
-fn a_scanned_variable_blocks_a_push_only_as_a_key_with_a_public_default() {
+fn a_scanned_variable_blocks_a_push_only_as_a_key() {
     let settings = "A = os.environ['MAPS_KEY']\nB = os.environ['REGION']\nC = os.getenv('ADMIN_PASSWORD', 'admin')";
     init(
         &[MANAGE, ("shop/settings.py", settings)],
         &[
-            "needs: MAPS_KEY, REGION",
+            "`env`: REGION\n",
             "env = \"ADMIN_PASSWORD\"",
-            "!env = \"MAPS_KEY\"",
+            "env = \"MAPS_KEY\"",
             "!env = \"REGION\"",
         ],
     );
@@ -76,4 +76,104 @@ fn only_risky_assumptions_are_printed() {
             .read("mesh.toml")
             .contains("# Assumed: `npm run start` listens on $PORT")
     );
+}
+
+#[test]
+fn tracked_files_are_read_even_if_ignored() {
+    let files = [
+        NODE,
+        (".gitignore", ".env*\n.nvmrc\nProcfile\nyarn.lock"),
+        (".env.example", "PAGE_SIZE=4711\nMAIL_FROM=a@shop.example"),
+        (".env", "PAGE_SIZE=918273"),
+        (".nvmrc", "22"),
+        ("Procfile", "worker: node jobs.js"),
+        ("yarn.lock", ""),
+        ("index.js", "process.env.PAGE_SIZE, process.env.MAIL_FROM"),
+    ];
+    let bench = project(&files);
+    for arguments in [&["init"][..], &["add", "--force", "."]] {
+        let mut git = std::process::Command::new("git");
+        assert!(
+            git.current_dir(bench.path(""))
+                .args(arguments)
+                .output()
+                .unwrap()
+                .status
+                .success()
+        );
+    }
+    let expected = [
+        "PAGE_SIZE = \"4711\"",
+        "needs: MAIL_FROM",
+        "node = \"22\"",
+        "run.worker",
+        "gitignore = true",
+        "to do  a push leaves out yarn.lock,",
+        "!yarn@",
+        "!918273",
+    ];
+    init_in(bench, &INIT, &files, &expected);
+}
+
+#[test]
+fn a_build_script_that_nothing_runs_is_a_task() {
+    let nested = (
+        "ui/client/package.json",
+        r#"{"scripts": {"build": "vite build"}}"#,
+    );
+    let task = "to do  nothing runs the script `build` of ui/client/package.json:";
+    let flask = [
+        ("requirements.txt", "flask"),
+        ("app.py", "app = Flask(__name__)"),
+    ];
+    init(
+        &[flask[0], flask[1], nested, ("docs/package.json", nested.1)],
+        &[task],
+    );
+    init(
+        &[flask[0], flask[1], ("package.json", nested.1)],
+        &["`build` of package.json:"],
+    );
+    for (scripts, expected) in [
+        (r#""ui": "cd ui/client && npm run build""#, task),
+        (
+            r#""build": "tsc", "postinstall": "npm ci --prefix ui/client""#,
+            task,
+        ),
+        (
+            r#""build": "npm run ui", "ui": "cd ui/client && npm run build""#,
+            "!nothing runs",
+        ),
+        (
+            r#""postinstall": "npm run build --workspaces""#,
+            "!nothing runs",
+        ),
+    ] {
+        let package = format!(r#"{{"scripts": {{"start": "node .", {scripts}}}}}"#);
+        init(&[("package.json", &package), nested], &[expected]);
+    }
+    init(&[("Dockerfile", "FROM a\nCOPY . ."), nested], &[task]);
+    init(
+        &[
+            ("Dockerfile", "FROM a\nCOPY ui/client .\nRUN yarn build"),
+            nested,
+        ],
+        &["!nothing runs"],
+    );
+}
+
+#[test]
+fn a_guess_that_would_fail_the_push_is_a_task() {
+    let image = ("Dockerfile", "FROM a\nCMD serve");
+    init(&[image], &["to do  no file names the container's port"]);
+    init(&[image, ("main.go", "os.Getenv(\"PORT\")")], &["!to do"]);
+    init(
+        &[NODE, ("index.js", "const PORT = 4000\napp.listen(PORT)")],
+        &["to do  the code does not read PORT"],
+    );
+    init(
+        &[RAILS[1], ("Gemfile", "ruby '3.3.0'")],
+        &["to do  the project needs Ruby = 3.3.0"],
+    );
+    init(&[RAILS[1], ("Gemfile", "ruby '~> 3.0'")], &["!needs Ruby"]);
 }

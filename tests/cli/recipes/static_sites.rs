@@ -45,6 +45,13 @@ fn options_are_followed_or_asked_for() {
         ("{ build: { outDir: 'out' + suffix } }", "to do  `outDir`"),
         ("{ build: { outDir } }", "to do  `outDir`"),
         ("{ build: { outDir: '.' } }", "to do  `outDir`"),
+        (
+            "{ build: { 'outDir': 'www' } }",
+            "to do  the build may write",
+        ),
+        ("{ ...shared, plugins: [] }", "to do  the build may write"),
+        ("{ build: settings }", "to do  the build may write"),
+        ("{ build: { minify: true } }", "!to do"),
         ("{ base: '/blog/' }", "to do  `base`"),
         ("use(import.meta.env.VITE_API)", "`env`: VITE_API"),
     ] {

@@ -32,26 +32,26 @@ fn addresses_come_from_bindings_and_each_signing_key_is_generated() {
 }
 
 #[test]
-fn a_value_that_only_a_scan_requires_is_listed() {
+fn a_key_that_the_code_requires_is_a_secret() {
     for file in [
         (
-            "a.ts",
+            "src/a.ts",
             "const key = process.env.PAY_SECRET_KEY!;\nlog(process.env.THEME)",
         ),
         (
-            "a.js",
+            "src/a.js",
             "if (!process.env.PAY_SECRET_KEY) {\n  throw 1\n}\nconst { THEME } = process.env",
         ),
         (
-            "a.js",
+            "src/a.js",
             "z.object({ PAY_SECRET_KEY: z.string(), THEME: z.string().optional() }).parse(process.env)",
         ),
         (
-            "a.py",
+            "src/a.py",
             "A = env(\n  'PAY_SECRET_KEY',\n)\nif A:\n    B = os.environ['THEME']",
         ),
         (
-            "a.py",
+            "src/a.py",
             "class S(BaseSettings):\n    pay_secret_key: str\n    theme: str = 'dark'",
         ),
         (
@@ -62,8 +62,8 @@ fn a_value_that_only_a_scan_requires_is_listed() {
         init(
             &[NODE, file],
             &[
-                "!env = \"PAY_SECRET_KEY\"",
-                "production needs: PAY_SECRET_KEY",
+                "env = \"PAY_SECRET_KEY\"",
+                "to do  export PAY_SECRET_KEY",
                 "THEME",
             ],
         );
@@ -135,7 +135,7 @@ fn comments_are_not_code() {
             ("shop/settings.py", settings),
             ("Dockerfile", "FROM python"),
         ],
-        &["Dockerfile is not used", "production needs: COLOUR"],
+        &["Dockerfile is not used", "`env`: COLOUR"],
     );
     let code = "// multer({ dest: \"public/\" })\n/* process.env.OLD */ get('https://é/*', /\\//, process.env.NEW)";
     init(&[NODE, ("app.js", code)], &["!persist", "!OLD", "#   NEW"]);
@@ -167,7 +167,8 @@ fn an_example_number_reaches_production_only_as_a_quantity() {
             "gunicorn app:app",
             "!4711",
             "!424242",
-            "production needs: ADMIN_PIN, DOOR",
+            "export ADMIN_PIN",
+            "`env`: DOOR",
             "[secrets.admin-pw]",
             "env.PAGE_SIZE = \"50\"",
             "keep prod.env off the machine",
@@ -180,7 +181,7 @@ fn a_bare_scheme_is_not_the_address_of_the_database() {
     let code = "app = Flask(__name__)\nos.getenv('POSTGRES_PREFIX', 'postgresql://'), os.environ['POSTGRES_USER']";
     init(
         &[FLASK, ("app.py", code)],
-        &["production needs: POSTGRES_USER", "!env.POSTGRES_PREFIX"],
+        &["`env`: POSTGRES_USER", "!env.POSTGRES_PREFIX"],
     );
 }
 
@@ -211,5 +212,36 @@ fn a_doubtful_default_is_a_task_and_is_not_overridden() {
     init(
         &[NODE, ("a.js", "(process.env.APP_ENV || 'local') == 'prod'")],
         &["env.APP_ENV = \"prod\"", "!review APP_ENV"],
+    );
+}
+
+#[test]
+fn required_variables_are_listed_in_full_and_side_scripts_require_none() {
+    let names = Vec::from_iter((10..30).map(|number| format!("ZONE_{number}")));
+    let reads = names
+        .iter()
+        .map(|name| format!("os.environ['{name}'], os.environ['{name}_TOKEN']\n"));
+    init(
+        &[
+            FLASK,
+            ("app.py", "import views\napp = Flask(__name__)"),
+            ("views.py", "from tools.zones import all"),
+            ("tools/zones.py", &String::from_iter(reads)),
+            ("Procfile", "worker: python jobs.py"),
+            ("jobs.py", "os.environ['JOBS_KEY']"),
+            ("backfill.py", "import app, legacy\nos.environ['OLD_KEY']"),
+            ("legacy.py", "os.environ['OLD_REGION']"),
+            (
+                "shop/export.py",
+                "os.environ['OLD_TOKEN']\nif __name__ == '__main__': run()",
+            ),
+        ],
+        &[
+            &format!("`env`: {}\n", names.join(", ")),
+            "export JOBS_KEY,",
+            "ZONE_29_TOKEN before",
+            "!secrets.old",
+            "! more",
+        ],
     );
 }

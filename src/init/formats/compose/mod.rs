@@ -70,7 +70,7 @@ pub(crate) struct Mount {
 
 impl Compose {
     pub fn read(project: &Project) -> Self {
-        let files = [BASE_FILES, PRODUCTION_FILES].map(|patterns| project.first(patterns));
+        let files = [BASE_FILES, PRODUCTION_FILES].map(|patterns| project.shared(patterns).next());
         let [base, production] = files
             .clone()
             .map(|file| file.map(|file| project.document(&file)).unwrap_or_default());
@@ -96,7 +96,7 @@ impl Compose {
             service
         });
         let files = Vec::from_iter(files.into_iter().flatten());
-        let mut unread_files = project.delivered("compose[.-]*y*ml docker-compose[.-]*y*ml");
+        let mut unread_files = Vec::from_iter(project.shared("compose[.-]*y*ml docker-compose[.-]*y*ml"));
         unread_files.retain(|file| !files.contains(file));
         Self {
             services: services.collect(),

@@ -64,7 +64,9 @@ pub(super) fn declare(stage: &Stage, startup: &str, survey: &Survey, draft: &mut
                 .unwrap_or(usual)
         });
     draft.image.push(("port", port.to_string()));
+    let is_guess = variable.is_none() && !startup.has_match("PORT|uvicorn|fastapi|gunicorn") && !stage.base.has_match(WEB_SERVER);
     match exposed.is_empty() && named.is_empty() {
+        true if is_guess => draft.task(format!("no file names the container's port: confirm {port} in `image.port`")),
         true => draft.assume(format!(
             "the container listens on port {port}, since it exposes none"
         )),

@@ -30,14 +30,13 @@ pub(crate) fn candidates(root: &Project, compose: &Compose) -> Vec<Build> {
     let composed = services.iter().filter_map(|service| service.build.clone());
     builds.extend(composed.clone().filter(|build| build.file.contains("prod")));
     builds.extend(
-        root.first("Dockerfile.prod Dockerfile.production")
+        root.shared("Dockerfile.prod Dockerfile.production").next()
             .map(at_root),
     );
     builds.extend(composed);
-    builds.extend(root.first("Containerfile Dockerfile").map(at_root));
+    builds.extend(root.shared("Containerfile Dockerfile").next().map(at_root));
     builds.extend(
-        root.delivered("*/Containerfile */Dockerfile")
-            .into_iter()
+        root.shared("*/Containerfile */Dockerfile")
             .map(|file| nested(root, file)),
     );
     let mut directories = std::collections::BTreeSet::new();
@@ -45,7 +44,7 @@ pub(crate) fn candidates(root: &Project, compose: &Compose) -> Vec<Build> {
         let is_for_production = !is_auxiliary(&build.file)
             && !build.file.has_match(r"[.-](?:dev|development|local|test)$");
         is_for_production
-            && root.has(&build.file)
+            && root.shares(&build.file)
             && directories.insert(parent(&build.file).to_owned())
     });
     builds.sort_by_key(|build| {

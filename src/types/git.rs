@@ -1,0 +1,41 @@
+//! Runs git's read-only commands.
+
+use std::process::Command;
+use std::time::Duration;
+
+use camino::Utf8Path;
+
+use super::child;
+
+const LIST_TIMEOUT: Duration = Duration::from_secs(10);
+const MAX_LIST_BYTES: u64 = 16 << 20;
+
+/// The output, unless git is missing or fails.
+pub(crate) fn run(
+    directory: &Utf8Path,
+    arguments: &[&str],
+    timeout: Duration,
+    max_bytes: u64,
+) -> Option<Vec<u8>> {
+    let mut git = Command::new("git");
+    git.args(["-c", "core.fsmonitor=false", "-C", directory.as_str()])
+        .args(arguments)
+        .env("GIT_LITERAL_PATHSPECS", "1")
+        .env("GIT_OPTIONAL_LOCKS", "0");
+    let mut output = child::output(&mut git, timeout, max_bytes, drop).ok()?;
+    Some(std::mem::take(&mut *output))
+}
+
+/// The tracked files below `directory` that a `.gitignore` matches. Empty without git or a repository.
+pub(crate) fn ignored_tracked_files(directory: &Utf8Path) -> Vec<String> {
+    let arguments = [
+        "ls-files",
+        "-z",
+        "--cached",
+        "--ignored",
+        "--exclude-per-directory=.gitignore",
+    ];
+    let output = run(directory, &arguments, LIST_TIMEOUT, MAX_LIST_BYTES).unwrap_or_default();
+    let text = String::from_utf8_lossy(&output);
+    text.split_terminator('\0').map(str::to_owned).collect()
+}
