@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::Site;
 use super::needs::database::Engine;
 use super::pattern::Search as _;
+use super::placement::Placement;
 use super::recipe::{Proposal, RecipeOutput};
 use crate::mesh::corrections::{self, list, string};
 use crate::mesh::extensions::application::is_scheduler;
@@ -31,6 +31,7 @@ impl Command {
     }
 }
 
+#[derive(PartialEq)]
 pub(crate) enum Secret {
     Generated,
     /// A variable of the operator's computer.
@@ -68,6 +69,7 @@ pub(crate) struct Draft {
     /// The option in `consumes` that grants the keys, if Redis is needed.
     pub redis: Option<(&'static str, &'static str)>,
     pub has_job_queue: bool,
+    pub has_broker: bool,
     /// A service whose `setup` tests the machine, in TOML.
     pub precondition: Option<String>,
     /// The keys of `image`, with values in TOML. Without any, the project's files are delivered.
@@ -89,6 +91,8 @@ pub(crate) struct Draft {
     pub migrate: Vec<Command>,
     pub web: Option<Command>,
     pub workers: BTreeMap<String, Command>,
+    /// The `[Service]` directives of each process.
+    pub directives: BTreeMap<String, BTreeMap<&'static str, String>>,
     pub check: Check,
     pub starts_slowly: bool,
     /// Two instances could corrupt the data.
@@ -139,7 +143,10 @@ impl Draft {
 
     /// The words of `build`, for searches.
     pub fn build_commands(&self) -> String {
-        let commands = self.build.iter().map(|command| command.0.replace("\", \"", " "));
+        let commands = self
+            .build
+            .iter()
+            .map(|command| command.0.replace("\", \"", " "));
         Vec::from_iter(commands).join(";\n")
     }
 
@@ -158,43 +165,67 @@ impl Draft {
         }
     }
 
-    /// Declares a secret for this variable alone.
-    pub fn set_secret(&mut self, variable: &str, name: &str, secret: Secret) {
+    /// Returns the secret's name. Only a generated secret is never shared.
+    pub fn add_secret(&mut self, name: &str, secret: Secret) -> String {
         let mut name = label(name);
-        if self.secrets.contains_key(&name) {
+        if self
+            .secrets
+            .get(&name)
+            .is_some_and(|other| *other != secret || secret == Secret::Generated)
+        {
             name = format!("{name}-{}", self.secrets.len());
         }
+        self.secrets.insert(name.clone(), secret);
+        name
+    }
+
+    /// The variables of the operator's computer that a push needs.
+    pub fn exported_variables(&self) -> Vec<String> {
+        let variables = self.secrets.values().filter_map(|secret| match secret {
+            Secret::Variable(name) => Some(name.clone()),
+            Secret::Generated | Secret::File(_) => None,
+        });
+        variables.collect()
+    }
+
+    pub fn set_secret(&mut self, variable: &str, name: &str, secret: Secret) {
+        if self.is_set(variable) {
+            return;
+        }
+        let name = self.add_secret(name, secret);
         let template = match name.contains('-') {
             true => format!("{{{{ secrets['{name}'] }}}}"),
             false => format!("{{{{ secrets.{name} }}}}"),
         };
         self.set_template(variable, &template);
-        self.secrets.insert(name, secret);
     }
 
-    pub fn finish(mut self, mesh: &MeshName, site: Site<'_>) -> Proposal {
+    pub fn finish(mut self, mesh: &MeshName, placement: &Placement) -> Proposal {
         self.assume_with_risk(format!(
             "ops@{} is your contact for Let's Encrypt, whose terms a push accepts",
-            site.domain
+            placement.domain()
         ));
         let application = [
             self.comments.clone(),
-            vec!["[services.app]\nnode = \"box\"".to_owned()],
+            vec![
+                "[services.app]".to_owned(),
+                placement.assignment(&placement.hosts),
+            ],
             self.consumes(mesh),
             self.installation(mesh),
             self.variables(),
             self.operation(),
-            self.exposure(site.domain),
+            self.exposure(placement),
         ];
-        let mut tables = self.other_tables();
+        let mut tables = [placement.node_tables(), self.other_tables(placement)].concat();
         tables.push(application.concat().join("\n"));
         Proposal {
-            services: tables.join("\n\n") + "\n",
+            tables: Some(tables.join("\n\n") + "\n"),
             findings: self.findings,
         }
     }
 
-    fn other_tables(&self) -> Vec<String> {
+    fn other_tables(&self, placement: &Placement) -> Vec<String> {
         let secrets = self.secrets.iter().map(|(name, secret)| {
             let source = match secret {
                 Secret::Generated => "generate = 64".to_owned(),
@@ -204,9 +235,15 @@ impl Draft {
             format!("[secrets.{name}]\n{source}")
         });
         let provider = |name, package, kind, options| {
+            let hosts = placement.provider_hosts(name);
+            let host = if hosts == placement.hosts {
+                ", host = \"127.0.0.1\""
+            } else {
+                ""
+            };
             format!(
-                "[services.{name}]\nnode = \"box\"\npackages = [\"{package}\"]\n\
-                 provides = {{ kind = \"{kind}\", host = \"127.0.0.1\"{options} }}"
+                "[services.{name}]\n{}\npackages = [\"{package}\"]\nprovides = {{ kind = \"{kind}\"{host}{options} }}",
+                placement.assignment(hosts)
             )
         };
         let database = self
@@ -224,6 +261,10 @@ impl Draft {
             .chain(self.precondition.clone())
             .chain(database)
             .chain(redis)
+            .chain(
+                self.has_broker
+                    .then(|| provider("broker", "rabbitmq-server", "rabbitmq", "")),
+            )
             .collect()
     }
 
@@ -249,6 +290,11 @@ impl Draft {
                 string_table(&[option])
             )
         }));
+        if self.has_broker {
+            lines.push(format!(
+                "consumes.broker = {{ vhost = \"{mesh}\" }}  # gets an AMQP_URL"
+            ));
+        }
         lines
     }
 
@@ -323,26 +369,36 @@ impl Draft {
             strings("assets", &self.assets),
             strings("caches", &self.caches),
             commands("migrate", &self.migrate),
-            commands("run.web", self.web.as_slice()),
+            self.web
+                .as_ref()
+                .map(|command| self.process("web", command, String::new())),
         ];
         let workers = self.workers.iter().map(|(name, command)| {
-            let (command, mut settings) = (&command.0, String::new());
-            if is_scheduler(command) || ["beat", "clock", "scheduler"].contains(&&**name) {
+            let (text, mut settings) = (&command.0, String::new());
+            if is_scheduler(text) || ["beat", "clock", "cron", "scheduler"].contains(&&**name) {
                 settings.push_str(", everywhere = false");
             }
             // On SIGTERM, huey drops its running tasks.
-            if command.has_match("huey_consumer|run_huey") && !command.contains("TERM") {
+            if text.has_match("huey_consumer|run_huey") && !text.contains("TERM") {
                 settings.push_str(", systemd.Service.KillSignal = \"SIGINT\"");
             }
-            match settings.is_empty() {
-                true => format!("run.{name} = {command}"),
-                false => format!("run.{name} = {{ command = {command}{settings} }}"),
-            }
+            self.process(name, command, settings)
         });
         lines.into_iter().flatten().chain(workers).collect()
     }
 
-    fn exposure(&self, domain: &str) -> Vec<String> {
+    fn process(&self, name: &str, Command(command): &Command, mut settings: String) -> String {
+        for (key, value) in self.directives.get(name).into_iter().flatten() {
+            settings += &format!(", systemd.Service.{key} = {}", string(value));
+        }
+        match settings.is_empty() {
+            true => format!("run.{name} = {command}"),
+            false => format!("run.{name} = {{ command = {command}{settings} }}"),
+        }
+    }
+
+    fn exposure(&self, placement: &Placement) -> Vec<String> {
+        let (domain, domains) = (placement.domain(), list(&placement.domains));
         let mut lines = match &self.check {
             Check::AnyAnswer(path) => vec![format!(
                 r#"check = {{ http = "{path}", status = [200, 301, 302, 303, 307, 308, 401, 403, 404] }}  # or your health route"#
@@ -361,7 +417,7 @@ impl Draft {
                 ", overlap = true"
             };
         lines.push(format!(
-            r#"web = {{ domains = ["{domain}"], email = "ops@{domain}", pages = ["/"]{overlap} }}"#
+            r#"web = {{ domains = {domains}, email = "ops@{domain}", pages = ["/"]{overlap} }}"#
         ));
         lines
     }
@@ -401,7 +457,7 @@ fn table<'a>(entries: impl Iterator<Item = (&'a str, String)>) -> String {
     format!("{{ {} }}", entries.join(", "))
 }
 
-fn string_table(entries: &[(&str, impl AsRef<str>)]) -> String {
+pub(super) fn string_table(entries: &[(&str, impl AsRef<str>)]) -> String {
     table(
         entries
             .iter()

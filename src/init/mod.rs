@@ -1,13 +1,15 @@
 //! The starter declaration that `grid init` writes.
 //!
-//! [`formats`] reads a project's files into a [`survey`]. From that, [`recipes`] and [`needs`] fill in a [`draft`].
+//! [`formats`] reads a project's files into a [`survey`]. From that, [`recipes`], [`needs`] and [`kamal`] fill in a [`draft`].
 //! [`inventory`] supplies the machines of an Ansible inventory.
 
 mod draft;
 mod formats;
 pub(crate) mod inventory;
+mod kamal;
 mod needs;
 mod pattern;
+pub(crate) mod placement;
 mod project;
 pub(crate) mod recipe;
 mod recipes;
@@ -17,16 +19,17 @@ mod variables;
 
 use self::draft::Draft;
 pub(crate) use self::formats::dockerfile;
+use self::placement::{Flags, Placement};
 use crate::mesh::schema;
 use crate::types::MeshName;
 
 /// The schema path, referenced by the first line of the starter.
 const SCHEMA: &str = "schemas/mesh.schema.json";
 
-const EXAMPLE_SITE: Site<'static> = Site {
-    user: "root",
-    host: "203.0.113.10",
-    domain: "shop.example",
+const EXAMPLE: Flags<'static> = Flags {
+    login: Some("203.0.113.10"),
+    domain: Some("shop.example"),
+    recipe: None,
 };
 
 /// The relative paths and contents of a new, valid declaration: `mesh.toml`, `.gitignore` and a JSON Schema for
@@ -34,7 +37,7 @@ const EXAMPLE_SITE: Site<'static> = Site {
 #[must_use]
 pub fn starter(name: &MeshName) -> Vec<(&'static str, String)> {
     vec![
-        ("mesh.toml", mesh_toml(name, None, None)),
+        ("mesh.toml", mesh_toml(name, None)),
         (
             ".gitignore",
             "# Delivery state and issued accounts. Secrets are encrypted, but do not commit them.\n.grid/\n"
@@ -44,36 +47,19 @@ pub fn starter(name: &MeshName) -> Vec<(&'static str, String)> {
     ]
 }
 
-/// The login, the machine and the domain of an application. None needs quoting.
-#[derive(Debug, Clone, Copy)]
-pub(crate) struct Site<'a> {
-    pub user: &'a str,
-    pub host: &'a str,
-    pub domain: &'a str,
-}
-
-/// A declaration with a recipe's `services`, or else with an example. Without a site, it is commented out.
-pub(crate) fn mesh_toml(name: &MeshName, site: Option<Site<'_>>, services: Option<&str>) -> String {
-    let Site { user, host, .. } = site.unwrap_or(EXAMPLE_SITE);
-    let example = example(name, site.unwrap_or(EXAMPLE_SITE));
-    let services = services.unwrap_or(&example);
-    let sudo = match user {
-        "root" => "  # or your login, with become = \"sudo\"",
-        _ => "\nbecome = \"sudo\"",
-    };
+/// A declaration with a recipe's `tables`, or else with an example that is commented out.
+pub(crate) fn mesh_toml(name: &MeshName, tables: Option<&str>) -> String {
+    let is_active = tables.is_some();
+    let tables = tables.map_or_else(|| example(name), str::to_owned);
     let form = format!(
         r#"[defaults]
 firewall = true  # closes the ports of applications and databases to other machines
 
-[nodes.box]  # a Debian machine that accepts your SSH key
-address = "{host}"
-user = "{user}"{sudo}
-
-{services}"#
+{tables}"#
     );
     let lines =
         form.lines().map(
-            |line| match site.is_some() || line.is_empty() || line.starts_with('#') {
+            |line| match is_active || line.is_empty() || line.starts_with('#') {
                 true => format!("{line}\n"),
                 false => format!("#{line}\n"),
             },
@@ -93,11 +79,14 @@ grid = ">={version}"
     )
 }
 
-fn example(name: &MeshName, site: Site<'_>) -> String {
+fn example(name: &MeshName) -> String {
     let mut draft = Draft::default();
     draft.database = Some(needs::database::Engine::Postgresql);
     recipes::example::ask_for_server(&mut draft);
-    draft.finish(name, site).services
+    draft
+        .finish(name, &Placement::new(EXAMPLE, None))
+        .tables
+        .unwrap_or_default()
 }
 
 #[cfg(test)]

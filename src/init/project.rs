@@ -282,9 +282,12 @@ fn list_files(root: &Utf8Path) -> BTreeSet<String> {
 
 /// Empty outside a repository.
 fn list_tracked_files(root: &Utf8Path) -> BTreeSet<String> {
-    let output = git::run(root, &["ls-files", "-z"], GIT_TIMEOUT, MAX_GIT_BYTES).unwrap_or_default();
+    let output =
+        git::run(root, &["ls-files", "-z"], GIT_TIMEOUT, MAX_GIT_BYTES).unwrap_or_default();
     let text = String::from_utf8_lossy(&output);
-    let own = text.split_terminator('\0').filter(|file| !file.has_match("node_modules/|site-packages/"));
+    let own = text
+        .split_terminator('\0')
+        .filter(|file| !file.has_match("node_modules/|site-packages/"));
     own.take(MAX_FILES).map(str::to_owned).collect()
 }
 
@@ -300,6 +303,7 @@ fn decode(bytes: &[u8]) -> String {
 pub(super) fn is_auxiliary(path: &str) -> bool {
     path.split('/')
         .any(|part| part.starts_with('.') || AUXILIARY_DIRECTORIES.contains(&part))
+        || path.has_match(r"^config/deploy[./]")
         || file_name(path).has_match(AUXILIARY_FILE)
 }
 

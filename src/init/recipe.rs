@@ -2,9 +2,11 @@
 
 use camino::Utf8Path;
 
-use super::Site;
 use super::draft::{Command, Draft};
+use super::formats::kamal::{FILE as KAMAL_FILE, Kamal};
+use super::kamal;
 use super::needs::{build_gaps, compose_gaps, environment, health, processes, redis, storage};
+use super::placement::{Flags, Placement};
 use super::project::Project;
 use super::recipes::{django, example, image, node, python, rails, static_site};
 use super::stack::{self, Stack};
@@ -30,9 +32,10 @@ pub(crate) enum RecipeOutput {
     },
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Proposal {
-    pub services: String,
+    /// The machines, secrets and services in TOML, if an application is declared.
+    pub tables: Option<String>,
     pub findings: Vec<RecipeOutput>,
 }
 
@@ -79,35 +82,81 @@ const NATIVE: [Recipe; 5] = [
     },
 ];
 
-/// Fails only if the `chosen` recipe does not recognise the project.
+/// Fails if the flags are incomplete, or if the chosen recipe does not recognise the project.
 pub(crate) fn propose(
     directory: &Utf8Path,
     mesh: &MeshName,
-    site: Site<'_>,
-    chosen: Option<&str>,
+    flags: Flags<'_>,
 ) -> Result<Proposal, String> {
-    let (root, mut draft) = (Project::open(directory), Draft::default());
-    let mut survey = Survey::new(&root, None);
+    let has_flags = flags.login.or(flags.domain).or(flags.recipe).is_some();
+    if !has_flags && !directory.join(KAMAL_FILE).exists() {
+        return Ok(Proposal::default());
+    }
+    let root = Project::open(directory);
+    let kamal = Kamal::read(&root);
+    let placement = Placement::new(flags, kamal.as_ref());
+    let Some(missing) = placement.missing_flags() else {
+        let draft = draft(&root, &placement, flags.recipe).map_err(|name| {
+            with_failures(
+                format!("found no {name} project in the directory {directory}"),
+                &root,
+            )
+        })?;
+        return Ok(draft.finish(mesh, &placement));
+    };
+    if has_flags {
+        return Err(with_failures(
+            format!("the application also needs {missing}"),
+            &root,
+        ));
+    }
+    let advice = kamal.map(|_| format!("Kamal's {KAMAL_FILE} lacks a plain host or domain: to declare its application, delete mesh.toml and repeat the command with {missing}"));
+    let tasks = root.take_failures().into_iter().chain(advice);
+    Ok(Proposal {
+        tables: None,
+        findings: tasks.map(RecipeOutput::Task).collect(),
+    })
+}
+
+fn with_failures(message: String, root: &Project) -> String {
+    Vec::from_iter([message].into_iter().chain(root.take_failures())).join(": ")
+}
+
+/// The error is the `chosen` recipe, if it does not recognise the project.
+fn draft<'a>(
+    root: &Project,
+    placement: &Placement,
+    chosen: Option<&'a str>,
+) -> Result<Draft, &'a str> {
+    let (mut survey, mut draft) = (Survey::new(root, None), Draft::default());
     let is_allowed = |name| chosen.is_none_or(|chosen| chosen == name);
     let native = NATIVE
         .iter()
         .filter(|recipe| is_allowed(recipe.name))
         // Any project can be a static site, since the user can fill in its build.
         .find(|recipe| chosen == Some("static") || (recipe.recognises)(&survey));
-    let builds = image::candidates(&root, &survey.compose);
+    let builds = image::candidates(root, &survey);
     let image = match builds.first() {
         _ if !is_allowed("dockerfile") => None,
-        Some(build) => Some(Image::read(&root, build.clone())),
-        None => stack::published_image(&root, &survey.compose).map(Image::named),
+        Some(build) => Some(Image::read(root, build.clone())),
+        None => stack::published_image(root, &survey.compose).map(Image::named),
     };
-    let image =
-        image.filter(|image| native.is_none() || prefers_image(&root, image, &survey, &mut draft));
+    let image = image.filter(|image| {
+        native.is_none()
+            || survey.kamal.is_some()
+            || prefers_image(root, image, &survey, &mut draft)
+    });
     let mut runs_code = true;
     if image.is_some() {
-        survey = Survey::new(&root, image);
-        image::declare(&root, &survey, &builds, &mut draft);
+        survey = Survey::new(root, image);
+    }
+    if let Some(kamal) = &survey.kamal {
+        kamal::declare_variables(kamal, &survey, placement.domain(), &mut draft);
+    }
+    if survey.image.is_some() {
+        image::declare(root, &survey, &builds, &mut draft);
     } else if let Some(recipe) = native {
-        (recipe.declare)(&survey, site.domain, &mut draft);
+        (recipe.declare)(&survey, placement.domain(), &mut draft);
         if chosen.is_none()
             && recipe.name == "python"
             && survey.hosting.web.is_none()
@@ -115,17 +164,13 @@ pub(crate) fn propose(
         {
             draft.task("package.json starts a server too: if that is the application, delete mesh.toml and add `--recipe node`");
         }
-        image::report_unused_scripts(&root, &mut draft);
+        image::report_unused_scripts(root, &mut draft);
         match recipe.command {
             Some(command) => processes::declare(&survey, command, &mut draft),
             None => runs_code = false,
         }
     } else if let Some(name) = chosen {
-        let mut causes = vec![format!(
-            "found no {name} project in the directory {directory}"
-        )];
-        causes.extend(root.take_failures());
-        return Err(causes.join(": "));
+        return Err(name);
     } else {
         example::declare(&survey, &mut draft);
     }
@@ -134,16 +179,21 @@ pub(crate) fn propose(
         health::declare(&survey, &mut draft);
         redis::declare(&survey, &mut draft);
         storage::declare(&survey, &mut draft);
-        environment::declare(&survey, site.domain, &mut draft);
+    }
+    if let Some(kamal) = &survey.kamal {
+        kamal::declare(kamal, root, &survey, placement, &mut draft);
+    }
+    if runs_code {
+        environment::declare(&survey, placement.domain(), &mut draft);
     }
     if survey.image.is_some() || native.is_some() {
- build_gaps::report(&root, &survey, &mut draft);
-}
-    compose_gaps::report(&root, &survey, &mut draft);
+        build_gaps::report(root, &survey, &mut draft);
+    }
+    compose_gaps::report(root, &survey, &mut draft);
     for failure in root.take_failures() {
         draft.task(format!("{failure}; the declaration does not cover it"));
     }
-    Ok(draft.finish(mesh, site))
+    Ok(draft)
 }
 
 /// Whether a project that another recipe recognises should run in `image`.

@@ -8,6 +8,7 @@ use super::formats::django_settings::Settings;
 use super::formats::dockerfile::{Dockerfile, Stage, resolve};
 use super::formats::gemfile::Gemfile;
 use super::formats::hosting::Hosting;
+use super::formats::kamal::Kamal;
 use super::formats::package_json::Package;
 use super::formats::prisma::Schema;
 use super::formats::requirements::Requirements;
@@ -25,6 +26,7 @@ pub(crate) struct Survey {
     pub project: Project,
     pub image: Option<Image>,
     pub hosting: Hosting,
+    pub kamal: Option<Kamal>,
     pub compose: Compose,
     pub stack: Stack,
     pub package: Package,
@@ -94,9 +96,16 @@ impl Survey {
     /// With `image`, the application runs in it.
     pub fn new(root: &Project, image: Option<Image>) -> Self {
         let project = application_directory(root, image.as_ref().and_then(Image::build));
-        let compose = Compose::read(root);
+        let kamal = Kamal::read(root);
+        let compose = match kamal {
+            Some(_) => Compose::default(),
+            None => Compose::read(root),
+        };
         let stack = Stack::new(root, &compose, image.as_ref());
-        let hosting = read_hosting(root, &compose, &stack, image.as_ref());
+        let hosting = match &kamal {
+            Some(kamal) => Hosting::of_kamal(kamal),
+            None => read_hosting(root, &compose, &stack, image.as_ref()),
+        };
         let django = Settings::read(&project, stated_settings(&hosting, image.as_ref()));
         let installed = Vec::from_iter(
             image
@@ -112,6 +121,7 @@ impl Survey {
         });
         let mut survey = Self {
             image,
+            kamal,
             compose,
             stack,
             package: Package::read(&project),
@@ -146,6 +156,11 @@ impl Survey {
             libraries.extend(drivers.map(str::to_owned));
         }
         libraries
+    }
+
+    /// Whether sessions and data of a running deployment depend on its signing keys.
+    pub fn has_existing_keys(&self) -> bool {
+        self.kamal.as_ref().is_some_and(Kamal::is_deployed)
     }
 
     pub fn uses(&self, library: &str) -> bool {

@@ -4,6 +4,7 @@ mod compose;
 mod django;
 mod evidence;
 mod images;
+mod kamal;
 mod libraries;
 mod limits;
 mod services;
@@ -353,7 +354,7 @@ fn each_project_gets_its_own_database_and_the_given_login() {
 fn each_project_gets_its_own_user() {
     let long = "a".repeat(28);
     let users = [long.clone(), format!("{long}1"), format!("{long}2")].map(|name| {
-        let arguments = [&["init", "--name", &name], &INIT[3..]].concat();
+        let arguments = [&["init", "--name", name.as_str()][..], &INIT[3..]].concat();
         let text = init_in(project(&[NODE]), &arguments, &[], &[]).read("mesh.toml");
         let mesh: toml::Table = text.parse().unwrap();
         mesh["services"]["app"]["user"].as_str().unwrap().to_owned()

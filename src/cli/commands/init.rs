@@ -15,8 +15,9 @@ use crate::cli::output::phrases::{count, first_of};
 use crate::cli::ui::Line;
 use crate::cli::who;
 use crate::init::inventory::{self, Converted};
+use crate::init::placement::{Flags, is_login};
 use crate::init::recipe::{self, Proposal, RECIPES, RecipeOutput};
-use crate::init::{Site, mesh_toml, starter};
+use crate::init::{mesh_toml, starter};
 use crate::mesh::is_domain;
 use crate::store::{Identity, IdentityError, write_new};
 use crate::types::MeshName;
@@ -30,7 +31,8 @@ use crate::types::MeshName;
         grid init --inventory hosts.ini\n  \
         ansible-inventory -i aws_ec2.yml --list | grid init --inventory -\n\n\
         With --host and --domain, recognises a Dockerfile, a static site, or a Django, Rails, Python or Node project, \
-        and declares it for production. A Django project also gets a settings module that imports its own.\n\n\
+        and declares it for production. A Django project also gets a settings module that imports its own. \
+        Kamal's config/deploy.yml is read too, and gives the defaults of both flags.\n\n\
         Writes mesh.toml, its JSON Schema for your editor, and a .gitignore. If you have no identity (the \
         private key that decrypts the store), creates one in ~/.config/grid/identity.txt, readable only by you: back \
         it up. Existing files are never overwritten.")]
@@ -45,25 +47,14 @@ pub struct Arguments {
     #[arg(long, value_name = "FILE", value_hint = clap::ValueHint::FilePath)]
     inventory: Option<Utf8PathBuf>,
     /// Declare an application on this machine, given as an address or a name. With USER@ before it, grid uses sudo
-    #[arg(long, requires = "domain", conflicts_with = "inventory", value_parser = parse_host)]
+    #[arg(long, conflicts_with = "inventory", value_parser = parse_host)]
     host: Option<String>,
     /// The application's domain
-    #[arg(long, requires = "host", value_parser = parse_domain)]
+    #[arg(long, conflicts_with = "inventory", value_parser = parse_domain)]
     domain: Option<String>,
     /// The kind of project. Default: the first of these that the directory matches
-    #[arg(long, requires = "host", value_parser = RECIPES)]
+    #[arg(long, conflicts_with = "inventory", value_parser = RECIPES)]
     recipe: Option<String>,
-}
-
-impl Arguments {
-    fn site(&self) -> Option<Site<'_>> {
-        let (user, host) = split_login(self.host.as_deref()?);
-        Some(Site {
-            user,
-            host,
-            domain: self.domain.as_deref()?,
-        })
-    }
 }
 
 fn parse_domain(text: &str) -> Result<String, &'static str> {
@@ -72,18 +63,8 @@ fn parse_domain(text: &str) -> Result<String, &'static str> {
         .ok_or("expected a DNS name like shop.example")
 }
 
-fn split_login(text: &str) -> (&str, &str) {
-    text.split_once('@').unwrap_or(("root", text))
-}
-
 fn parse_host(text: &str) -> Result<String, &'static str> {
-    let (user, host) = split_login(text);
-    let is_user = user.starts_with(|c| c != '-')
-        && user
-            .chars()
-            .all(|c| c.is_ascii_alphanumeric() || "._-".contains(c));
-    let is_host = is_domain(host) || host.parse::<std::net::IpAddr>().is_ok();
-    (is_user && is_host)
+    is_login(text)
         .then(|| text.to_owned())
         .ok_or("expected an IP address or a host name, like 203.0.113.10 or ubuntu@box.example")
 }
@@ -119,11 +100,10 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
     let proposal = propose(&arguments, &mesh)?;
     let mut files: Vec<(&str, String)> = starter(&mesh);
     if let Some((_, text)) = files.first_mut() {
-        let services = proposal.as_ref().map(|it| it.services.as_str());
-        *text = mesh_toml(&mesh, arguments.site(), services);
+        *text = mesh_toml(&mesh, proposal.tables.as_deref());
     }
     let (mut assumptions, mut tasks) = (Vec::new(), Vec::new());
-    for finding in proposal.iter().flat_map(|it| &it.findings) {
+    for finding in &proposal.findings {
         match finding {
             RecipeOutput::Fact(text) => lines.push(Line::of(format!("found  {text}"))),
             RecipeOutput::Assumption(text) => assumptions.push(Line::of(format!("assume {text}"))),
@@ -192,7 +172,7 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
         ));
         return Ok(Exit::Done);
     }
-    let task = if arguments.host.is_some() {
+    let task = if arguments.host.is_some() || proposal.tables.is_some() {
         "review"
     } else if converted.is_some() {
         "add your services to"
@@ -210,17 +190,16 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
 }
 
 /// Inspects the project, unless it has a declaration already.
-fn propose(arguments: &Arguments, mesh: &MeshName) -> Result<Option<Proposal>, CommandError> {
-    let directory = &arguments.dir;
-    let Some(site) = arguments
-        .site()
-        .filter(|_| !directory.join("mesh.toml").exists())
-    else {
-        return Ok(None);
+fn propose(arguments: &Arguments, mesh: &MeshName) -> Result<Proposal, CommandError> {
+    if arguments.inventory.is_some() || arguments.dir.join("mesh.toml").exists() {
+        return Ok(Proposal::default());
+    }
+    let flags = Flags {
+        login: arguments.host.as_deref(),
+        domain: arguments.domain.as_deref(),
+        recipe: arguments.recipe.as_deref(),
     };
-    recipe::propose(directory, mesh, site, arguments.recipe.as_deref())
-        .map(Some)
-        .map_err(CommandError::usage)
+    recipe::propose(&arguments.dir, mesh, flags).map_err(CommandError::usage)
 }
 
 /// Converts the inventory before anything is written.

@@ -9,24 +9,32 @@ pub(crate) fn parse(path: &str, text: &str) -> Result<Value, String> {
     match path.rsplit('.').next() {
         _ if text.trim().is_empty() => Ok(Value::Null),
         Some("json") => serde_json::from_str(text).map_err(|error| error.to_string()),
-        Some("yml" | "yaml") => yaml_reader::read_as(text, Dialect::Compose)
-            .map(from_yaml)
-            .map_err(|error| error.to_string()),
+        Some("yml" | "yaml") => parse_yaml(text, Dialect::Compose),
         _ => toml::from_str(text).map_err(|error| error.message().to_owned()),
     }
 }
 
-fn from_yaml(data: Data) -> Value {
+pub(crate) fn parse_yaml(text: &str, dialect: Dialect) -> Result<Value, String> {
+    let data = yaml_reader::read_as(text, dialect).map_err(|error| error.to_string())?;
+    Ok(from_yaml(data, dialect))
+}
+
+fn from_yaml(data: Data, dialect: Dialect) -> Value {
     match data {
         Data::Null | Data::Encrypted => Value::Null,
         Data::Bool(value) => value.into(),
         Data::Integer(value) => value.into(),
-        Data::Float(value) => value.to_string().into(),
+        // Only Compose writes 1.0 as 1.
+        Data::Float(value) if dialect == Dialect::Compose => value.to_string().into(),
+        Data::Float(value) => value.into(),
         Data::Text(text) | Data::Literal(text) => text.into(),
-        Data::List(items) => items.into_iter().map(from_yaml).collect(),
+        Data::List(items) => items
+            .into_iter()
+            .map(|item| from_yaml(item, dialect))
+            .collect(),
         Data::Map(entries) => entries
             .into_iter()
-            .map(|(key, value)| (key, from_yaml(value)))
+            .map(|(key, value)| (key, from_yaml(value, dialect)))
             .collect(),
     }
 }

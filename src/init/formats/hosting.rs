@@ -1,13 +1,15 @@
-//! The files that tell other hosts how to run the project: Procfile, `fly.toml`, `app.json`, and those of uWSGI and
-//! supervisord.
+//! The files that tell other hosts how to run the project: Procfile, `fly.toml`, `app.json`, and those of Kamal, uWSGI
+//! and supervisord.
 
 use std::collections::BTreeMap;
 
 use serde_json::Value;
 
 use super::document::Document as _;
+use super::kamal::{Assignment, Kamal, is_data_directory, is_literal};
 use crate::init::pattern::Search as _;
-use crate::init::project::Project;
+use crate::init::project::{Project, file_name};
+use crate::mesh::extensions::engine_option::Mount;
 
 /// Commands are lines for a shell.
 #[derive(Default)]
@@ -46,6 +48,44 @@ impl Hosting {
         hosting.add_app_json(&project.document("app.json"));
         hosting.add_fly(&project.document("fly.toml"));
         hosting.add_procfile(&project.read("Procfile"));
+        hosting
+    }
+
+    /// Kamal's file is complete, so no other platform's is read.
+    pub fn of_kamal(kamal: &Kamal) -> Self {
+        let mut hosting = Self::default();
+        for (name, value) in kamal.variables() {
+            let value = match value {
+                Assignment::Clear(text) if is_literal(&text) => text,
+                _ => String::new(),
+            };
+            hosting.settings.push(Setting {
+                name,
+                value,
+                ..Setting::default()
+            });
+        }
+        hosting.web = kamal.web.command().and(kamal.web.table.text("/cmd"));
+        for (role, _) in kamal.workers() {
+            hosting.workers.extend(
+                role.table
+                    .text("/cmd")
+                    .map(|line| (role.name.clone(), line)),
+            );
+        }
+        let servers = kamal.accessories.iter().filter(|it| it.kind().is_some());
+        hosting
+            .servers
+            .extend(servers.map(|it| file_name(&it.image()).to_owned()));
+        let volumes = kamal.document.texts("/volumes");
+        let mounts = volumes.iter().map(|volume| Mount::of_volume(volume));
+        hosting.volumes.extend(
+            mounts
+                .filter(is_data_directory)
+                .map(|mount| mount.target.to_owned()),
+        );
+        // The default of Kamal's proxy.
+        hosting.ports.push(kamal.application_port().unwrap_or(80));
         hosting
     }
 
@@ -125,13 +165,15 @@ impl Hosting {
     /// Adds the workers of the process managers that systemd replaces. An image runs its own.
     pub fn add_process_managers(&mut self, project: &Project) {
         if let Some(file) = project
-            .shared("uwsgi.ini */uwsgi.ini").next()
+            .shared("uwsgi.ini */uwsgi.ini")
+            .next()
             .filter(|_| self.workers.is_empty())
         {
             self.add_uwsgi(&project.read(&file));
         }
         if let Some(file) = project
-            .shared("supervisor*.conf */supervisor*.conf").next()
+            .shared("supervisor*.conf */supervisor*.conf")
+            .next()
             .filter(|_| self.workers.is_empty())
         {
             self.add_supervisord(&project.read(&file));

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use super::{listed, storage};
 use crate::init::draft::Draft;
+use crate::init::formats::kamal::AccessoryKind;
 use crate::init::pattern::Search as _;
 use crate::init::project::{file_name, join, parent};
 use crate::init::survey::Survey;
@@ -74,6 +75,9 @@ pub(crate) fn declare(survey: &Survey, draft: &mut Draft) {
         Some(engine) if has_address(survey) => {
             declare_server(engine, survey, draft);
             select_engine(engine, survey, draft);
+            if !has_variable(survey) {
+                draft.task("no variable has the address of the database: make the application read DATABASE_URL");
+            }
         }
         Some(engine) => draft.task(format!(
             "the project uses {}, but reads no variable with its address, so no database is declared: \
@@ -90,8 +94,16 @@ pub(crate) fn declare(survey: &Survey, draft: &mut Draft) {
     }
 }
 
-fn has_address(survey: &Survey) -> bool {
+fn has_variable(survey: &Survey) -> bool {
     survey.has_role(URL) || survey.has_role(Role::Database("host"))
+}
+
+fn has_address(survey: &Survey) -> bool {
+    has_variable(survey)
+        || survey
+            .kamal
+            .as_ref()
+            .is_some_and(|kamal| kamal.has_accessory(AccessoryKind::Database))
 }
 
 /// The engine with the strongest evidence.
@@ -112,6 +124,11 @@ pub(crate) fn choose(survey: &Survey, draft: &mut Draft) -> Option<Engine> {
     let evidence = [
         deployed(Role::DatabaseEngine),
         deployed(URL),
+        survey
+            .kamal
+            .as_ref()
+            .map(|_| neighbours.clone())
+            .unwrap_or_default(),
         deployed(Role::DatabaseFile),
         servers(
             &(&engines(with_role(Role::DatabaseEngine).flat_map(Variable::values)) & &neighbours),

@@ -33,8 +33,7 @@ enum Source {
 }
 
 pub(crate) fn declare(survey: &Survey, domain: &str, draft: &mut Draft) {
-    let (mut from_owner, mut from_example, mut open) = (Vec::new(), Vec::new(), Vec::new());
-    let mut required = Vec::new();
+    let (mut required, mut from_example, mut open) = (Vec::new(), Vec::new(), Vec::new());
     let mut doubts = BTreeMap::<_, Vec<_>>::new();
     for (name, variable) in &survey.variables {
         if draft.is_set(name) || is_bound(name, draft) {
@@ -52,14 +51,15 @@ pub(crate) fn declare(survey: &Survey, domain: &str, draft: &mut Draft) {
                 draft.set(name, &text);
                 from_example.push(name);
             }
-            Source::Owner => {
-                draft.set_secret(name, name, Secret::Variable(name.clone()));
-                from_owner.push(name.as_str());
+            Source::Owner => draft.set_secret(name, name, Secret::Variable(name.clone())),
+            Source::Unset if variable.is_required && variable.image.is_none() => {
+                required.push(name.as_str())
             }
-            Source::Unset if variable.is_required && variable.image.is_none() => required.push(name.as_str()),
             Source::Unset => {
                 draft.optional_variables.push(name.clone());
-                if doubt.is_none() && (variable.is_required_by_script || may_be_needed(name, variable)) {
+                if doubt.is_none()
+                    && (variable.is_required_by_script || may_be_needed(name, variable))
+                {
                     open.push(name.as_str());
                 }
             }
@@ -84,6 +84,7 @@ pub(crate) fn declare(survey: &Survey, domain: &str, draft: &mut Draft) {
             "the application starts without the variables that mesh.toml lists in a comment",
         );
     }
+    let from_owner = draft.exported_variables();
     if !from_owner.is_empty() {
         draft.task(format!(
             "export {} before each push, or change their sources in `[secrets]`",
@@ -91,7 +92,10 @@ pub(crate) fn declare(survey: &Survey, domain: &str, draft: &mut Draft) {
         ));
     }
     if !required.is_empty() {
-        draft.task(format!("the application requires these variables, so set them in `env`: {}", required.join(", ")));
+        draft.task(format!(
+            "the application requires these variables, so set them in `env`: {}",
+            required.join(", ")
+        ));
     }
     if !open.is_empty() {
         draft.task(format!(
@@ -195,9 +199,10 @@ fn report_environment_files(survey: &Survey, draft: &mut Draft) {
     }
 }
 
-fn is_bound(name: &str, draft: &Draft) -> bool {
+pub(crate) fn is_bound(name: &str, draft: &Draft) -> bool {
     match name {
         "DATABASE_URL" => draft.database.and_then(Engine::server).is_some(),
+        "AMQP_URL" => draft.has_broker,
         "REDIS_URL" => draft.redis.is_some(),
         _ => false,
     }
@@ -219,6 +224,7 @@ fn source(name: &str, variable: &Variable, survey: &Survey, domain: &str) -> Sou
             Source::Text(domain.to_owned())
         }
         _ if has_unknown_default(variable) && !variable.is_required => Source::Unset,
+        Role::SigningKey if survey.has_existing_keys() => confidential_source(variable),
         Role::SigningKey => Source::Generated,
         Role::SiteHost => Source::Text(domain.to_owned()),
         Role::SiteUrl => {
@@ -244,7 +250,9 @@ fn source(name: &str, variable: &Variable, survey: &Survey, domain: &str) -> Sou
         Role::Other => plain_source(name, variable, survey),
         // These belong to a server that is not declared.
         _ if variable.image.is_some() => Source::Unset,
-        _ if variable.is_demanded || (variable.is_required && is_confidential(name)) => Source::Owner,
+        _ if variable.is_demanded || (variable.is_required && is_confidential(name)) => {
+            Source::Owner
+        }
         _ => Source::Unset,
     }
 }

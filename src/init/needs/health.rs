@@ -5,6 +5,11 @@ use crate::init::pattern::Search as _;
 use crate::init::survey::Survey;
 
 pub(crate) fn declare(survey: &Survey, draft: &mut Draft) {
+    match survey.kamal.as_ref().map(|kamal| kamal.health_path()) {
+        Some(path) if path.has_match(r"\A/[\w./?=&-]*\z") => draft.check = Check::Path(path),
+        Some(_) => draft.task("Kamal's health path is not a plain path: confirm `check`"),
+        None => {}
+    }
     let stated = survey
         .hosting
         .health_path

@@ -18,8 +18,8 @@ const UPLOAD_CONSTANT: &str =
 pub(crate) fn declare(survey: &Survey, draft: &mut Draft) {
     if let Some(stage) = survey.stage() {
         let volumes = Vec::from_iter(stage.volumes.iter().chain(&survey.hosting.volumes));
-        // A volume may hold a database.
-        draft.is_exclusive |= !volumes.is_empty();
+        // A volume may hold a database. But Kamal overlaps its containers too.
+        draft.is_exclusive |= !volumes.is_empty() && survey.kamal.is_none();
         volumes
             .iter()
             .take(MAX_PATHS)

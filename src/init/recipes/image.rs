@@ -46,7 +46,7 @@ pub(crate) fn declare(root: &Project, survey: &Survey, candidates: &[Build], dra
     let stage = &image.stage;
     let startup = Startup::read(stage, survey);
     port::declare(stage, &startup.code, survey, draft);
-    if stage.has_healthcheck {
+    if stage.has_healthcheck && survey.kamal.is_none() {
         draft.found("its HEALTHCHECK, which is the check");
         draft.check = Check::Image;
     }

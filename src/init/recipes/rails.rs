@@ -101,7 +101,12 @@ pub(super) fn configure(survey: &Survey, draft: &mut Draft) {
     draft.set("RAILS_ENV", "production");
     draft.set("RAILS_LOG_TO_STDOUT", "true");
     draft.set("RAILS_SERVE_STATIC_FILES", "true");
-    draft.set_secret("SECRET_KEY_BASE", "key", Secret::Generated);
+    // The variable would override the key in the credentials.
+    let keeps_credentials =
+        survey.has_existing_keys() && survey.variables.contains_key("RAILS_MASTER_KEY");
+    if !keeps_credentials {
+        draft.set_secret("SECRET_KEY_BASE", "key", Secret::Generated);
+    }
     if let Some(file) = project
         .on_disk("config/credentials/production.key config/master.key")
         .first()
@@ -114,7 +119,7 @@ pub(super) fn configure(survey: &Survey, draft: &mut Draft) {
             "master-key",
             Secret::File(project.path_from_top(file)),
         );
-    } else if project.has("config/credentials.yml.enc") {
+    } else if project.has("config/credentials.yml.enc") && !keeps_credentials {
         draft.task(
             "config/master.key is missing: \
              if the application reads its credentials, pass the key as RAILS_MASTER_KEY",

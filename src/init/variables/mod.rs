@@ -5,7 +5,7 @@ mod side_scripts;
 
 use std::collections::BTreeMap;
 
-pub(super) use self::role::{Role, is_confidential, is_site_address};
+pub(super) use self::role::{Role, binding_entry, is_confidential, is_site_address};
 use super::formats::variable_reads::Fallback;
 use super::formats::{dotenv, variable_reads};
 use super::pattern::Search as _;
@@ -126,13 +126,15 @@ impl Variables {
         let scripts = side_scripts::find(survey);
         let reads = survey.sources.iter().flat_map(|file| {
             let is_script = scripts.contains(file.path.as_str());
-            variable_reads::find(file).into_iter().map(move |read| (read, is_script))
+            variable_reads::find(file)
+                .into_iter()
+                .map(move |read| (read, is_script))
         });
         for ((name, read), is_script) in reads {
             let variable = self.entry(&name);
             variable.is_read = true;
             variable.is_required |= read.is_required && !is_script;
- variable.is_required_by_script |= read.is_required && is_script;
+            variable.is_required_by_script |= read.is_required && is_script;
             variable.has_computed_fallback |= matches!(read.fallback, Some(Fallback::Expression));
             let fallback = read.fallback.map(|fallback| match fallback {
                 Fallback::Literal(text) => text,

@@ -143,7 +143,7 @@ fn database(name: &str, value: &str) -> Option<Role> {
     }
 }
 
-fn binding_entry(suffix: &str) -> Option<&'static str> {
+pub(crate) fn binding_entry(suffix: &str) -> Option<&'static str> {
     Some(match suffix {
         "URL" | "URI" | "DSN" | "CONNECTION_STRING" | "PRISMA_URL" | "DIRECT_URL"
         | "URL_NON_POOLING" | "URL_UNPOOLED" => "uri",

@@ -239,6 +239,40 @@ END
   seen "without \`overlap\`, requests waited for the application instead of failing at the proxy"
 }
 
+# A container and a second database stand in for Kamal's deployment. The loading commands are the manual's.
+from_kamal() {
+  new_mesh shop </dev/null
+  rm "$MESH/mesh.toml"
+  dockerfile 'RUN mkdir -p /rails/storage && chown app /rails/storage' 'USER app' \
+    'CMD ["httpd", "-f", "-h", "/rails/storage"]' 'RUN touch /rails/storage/up' >"$MESH/Dockerfile"
+  install -D /dev/stdin "$MESH/config/deploy.yml" <<END
+service: shop
+servers: { web: [$(address box)], job: { hosts: [$(address box)], cmd: sleep 1d } }
+proxy: { host: shop.example }
+env: { secret: [DATABASE_URL] }
+volumes: ["storage:/rails/storage"]
+accessories: { db: { image: "postgres:17" } }
+END
+  grid 0 init "$MESH"
+  edit_mesh 's/email = "[^"]*"/https = false/; s/^web\|^check/#&/; s/port = 80/&, publish = 8099/'
+  grid 0 push --all
+  local rows='CREATE TABLE notes (id serial); INSERT INTO notes DEFAULT VALUES' line
+  at box su - postgres -c "createdb old && psql -qc '$rows' old && pg_dump -Fc old" >"$B/dump"
+  at box "$engine" run --name old --volume storage:/rails/storage "$(deployed_image grid.shop.app.web)" \
+    sh -c 'echo upload >/rails/storage/file'
+  at box "$engine" cp old:/rails/storage/. - >"$B/files.tar"
+  while read -r -u 3 line; do
+    (cd "$B" && eval "\"\$GRID\" --mesh \"\$MESH\" $line")
+  done 3< <(sed -n '/^## Moving from Kamal/,$s/^   grid //p' "$REPOSITORY/docs/tasks/recipes.md")
+  edit_mesh 's/^#\(web\|check\)/\1/; s/, publish = 8099//'
+  grid 0 push --all
+  expect upload get box /file -H 'Host: shop.example'
+  expect written in_container grid.shop.app.job 'touch /rails/storage/file && echo written'
+  expect "1 2" at box sh -c 'psql -qAt "$(cat /var/lib/grid/shop/current/services/app/bindings/db/uri)" \
+    -c "ALTER TABLE notes ADD title text; INSERT INTO notes DEFAULT VALUES; SELECT id FROM notes" | xargs'
+  seen "the manual's cut-over from Kamal kept the rows and the uploads"
+}
+
 # $GRID_BASELINE is a release whose containers got neither limits nor mounts. Its limits bind podman itself, which
 # cannot raise them on a bare machine, so they exceed the defaults of containers.sh.
 upgrade() {
@@ -272,5 +306,5 @@ END
 machines box
 install_engine box
 build_on box
-scenarios like_docker_run late_persist late_persist_of_a_server entrypoint healthcheck held_requests \
+scenarios like_docker_run late_persist late_persist_of_a_server entrypoint healthcheck held_requests from_kamal \
   ${GRID_BASELINE:+upgrade}

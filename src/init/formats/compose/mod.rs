@@ -96,7 +96,8 @@ impl Compose {
             service
         });
         let files = Vec::from_iter(files.into_iter().flatten());
-        let mut unread_files = Vec::from_iter(project.shared("compose[.-]*y*ml docker-compose[.-]*y*ml"));
+        let mut unread_files =
+            Vec::from_iter(project.shared("compose[.-]*y*ml docker-compose[.-]*y*ml"));
         unread_files.retain(|file| !files.contains(file));
         Self {
             services: services.collect(),

@@ -13,9 +13,12 @@ const PATH_SETUP: &str = r"bin/activate|\bPATH=|\b(?:uv|poetry|pipenv|pdm) run|v
 
 pub(super) fn declare(stage: &Stage, startup: &Startup, survey: &Survey, draft: &mut Draft) {
     let lacks_convention = review_conventions(stage, startup, survey, draft);
-    processes::declare(survey, |line, _| Command::line(line), draft);
+    // Kamal's commands are arguments of the entrypoint, like those of Compose.
+    if survey.kamal.is_none() {
+        processes::declare(survey, |line, _| Command::line(line), draft);
+    }
     review_server(stage, startup, survey, draft);
-    follow_compose(stage, startup, survey, draft);
+    declare_arguments(stage, startup, survey, draft);
     if startup.migrates() && draft.migrate.is_empty() {
         draft.found("a start command that also migrates the database");
     } else if draft.migrate.is_empty() && (draft.database.is_some() || lacks_convention) {
@@ -92,7 +95,7 @@ fn review_server(stage: &Stage, startup: &Startup, survey: &Survey, draft: &mut 
 }
 
 /// A service has one entrypoint. If its commands need different ones, it gets none, and each command is written in full.
-fn follow_compose(stage: &Stage, startup: &Startup, survey: &Survey, draft: &mut Draft) {
+fn declare_arguments(stage: &Stage, startup: &Startup, survey: &Survey, draft: &mut Draft) {
     // The processes of fly.toml are the same ones under other names.
     let workers = survey
         .stack
@@ -131,6 +134,13 @@ fn follow_compose(stage: &Stage, startup: &Startup, survey: &Survey, draft: &mut
         processes::add_worker(
             &worker.name,
             command(entrypoint_of(worker), &worker.command),
+            draft,
+        );
+    }
+    for (role, words) in survey.kamal.iter().flat_map(|kamal| kamal.workers()) {
+        processes::add_worker(
+            &role.name,
+            command(stage.entrypoint.clone(), &Some(words)),
             draft,
         );
     }

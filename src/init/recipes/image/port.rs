@@ -47,7 +47,13 @@ pub(super) fn declare(stage: &Stage, startup: &str, survey: &Survey, draft: &mut
         .iter()
         .chain(&USUAL_PORTS)
         .find(|port| exposed.contains(port));
-    let port = confirmed
+    let stated = survey
+        .kamal
+        .as_ref()
+        .and_then(|kamal| kamal.application_port());
+    let port = stated
+        .as_ref()
+        .or(confirmed)
         .or(exposed.first())
         .or(named.first())
         .copied()
@@ -64,9 +70,13 @@ pub(super) fn declare(stage: &Stage, startup: &str, survey: &Survey, draft: &mut
                 .unwrap_or(usual)
         });
     draft.image.push(("port", port.to_string()));
-    let is_guess = variable.is_none() && !startup.has_match("PORT|uvicorn|fastapi|gunicorn") && !stage.base.has_match(WEB_SERVER);
+    let is_guess = variable.is_none()
+        && !startup.has_match("PORT|uvicorn|fastapi|gunicorn")
+        && !stage.base.has_match(WEB_SERVER);
     match exposed.is_empty() && named.is_empty() {
-        true if is_guess => draft.task(format!("no file names the container's port: confirm {port} in `image.port`")),
+        true if is_guess => draft.task(format!(
+            "no file names the container's port: confirm {port} in `image.port`"
+        )),
         true => draft.assume(format!(
             "the container listens on port {port}, since it exposes none"
         )),
@@ -78,6 +88,7 @@ pub(super) fn declare(stage: &Stage, startup: &str, survey: &Survey, draft: &mut
     // Rails's proxy listens on the exposed port, and passes another one to its server.
     let reads_port = (variable.is_some() || startup.contains("PORT")) && !rails::recognises(survey);
     if (exposed.is_empty() || reads_port)
+        && survey.kamal.is_none()
         && variable.is_none_or(|it| it.image.is_none() || it.production.is_some())
     {
         draft.set(name, &port.to_string());

@@ -1,18 +1,23 @@
 //! Chooses the Dockerfile and its build context.
 
 use crate::init::draft::Draft;
-use crate::init::formats::compose::{Build, Compose};
+use crate::init::formats::compose::Build;
 use crate::init::formats::dockerfile::Dockerfile;
 use crate::init::formats::document::Document as _;
 use crate::init::needs::listed;
 use crate::init::pattern::Search as _;
 use crate::init::project::{Project, is_auxiliary, join, parent};
 use crate::init::stack;
+use crate::init::survey::Survey;
 use crate::mesh::DockerIgnore;
 use crate::mesh::corrections::string;
 
 /// The project's images. The first is the likeliest to be the application.
-pub(crate) fn candidates(root: &Project, compose: &Compose) -> Vec<Build> {
+pub(crate) fn candidates(root: &Project, survey: &Survey) -> Vec<Build> {
+    let stated = survey.kamal.as_ref().and_then(|kamal| kamal.build());
+    if let Some(build) = stated.filter(|build| root.shares(&build.file)) {
+        return vec![build];
+    }
     let at_root = |file| Build {
         context: String::new(),
         file,
@@ -24,13 +29,14 @@ pub(crate) fn candidates(root: &Project, compose: &Compose) -> Vec<Build> {
             .and_then(|file| join("", file.trim_start_matches('/')))
             .map(at_root),
     );
-    let mut services = Vec::from_iter(&compose.services);
+    let mut services = Vec::from_iter(&survey.compose.services);
     services.retain(|service| !service.has_profile && !service.is_for_development(root));
     services.sort_by_key(|service| stack::rank(service));
     let composed = services.iter().filter_map(|service| service.build.clone());
     builds.extend(composed.clone().filter(|build| build.file.contains("prod")));
     builds.extend(
-        root.shared("Dockerfile.prod Dockerfile.production").next()
+        root.shared("Dockerfile.prod Dockerfile.production")
+            .next()
             .map(at_root),
     );
     builds.extend(composed);

@@ -14,7 +14,7 @@ pub(super) const DEVELOPMENT_SERVER: &str = r"runserver|--reload|nodemon|[ :]dev
 pub(super) struct Startup {
     /// Compose's, or else the image's.
     pub entrypoint: Vec<String>,
-    /// The command that Compose gives in place of the image's.
+    /// The command that Compose or Kamal gives in place of the image's.
     pub stated_command: Option<Vec<String>>,
     /// The command line, with the scripts that it leads to.
     pub code: String,
@@ -33,6 +33,7 @@ impl Startup {
         // A new entrypoint drops the image's command.
         let stated_command = web
             .and_then(|web| web.command.clone())
+            .or_else(|| survey.kamal.as_ref()?.web.command())
             .filter(|words| !words.is_empty())
             .or(stated_entrypoint.as_ref().map(|words| {
                 if words.is_empty() {
