@@ -6,7 +6,6 @@ use std::fmt::Display;
 use std::fs::File;
 use std::io::Read as _;
 use std::rc::Rc;
-use std::time::Duration;
 
 use camino::{Utf8Path, Utf8PathBuf};
 use serde_json::Value;
@@ -19,8 +18,6 @@ use crate::types::git;
 const MAX_FILE_MIB: u64 = 16;
 const MAX_CODE_MIB: usize = 64;
 const MAX_FILES: usize = 200_000;
-const GIT_TIMEOUT: Duration = Duration::from_secs(10);
-const MAX_GIT_BYTES: u64 = 64 << 20;
 
 /// Directories whose code does not run on the server.
 const AUXILIARY_DIRECTORIES: [&str; 22] = [
@@ -67,8 +64,10 @@ impl Project {
             .canonicalize_utf8()
             .unwrap_or_else(|_| directory.to_owned());
         let files = list_files(&root);
+        let mut tracked = git::ignored_tracked_files(&root);
+        tracked.retain(|file| !file.has_match("node_modules/|site-packages/"));
         let project = Self {
-            tracked_but_ignored: &list_tracked_files(&root) - &files,
+            tracked_but_ignored: tracked.into_iter().take(MAX_FILES).collect(),
             root,
             prefix: Utf8PathBuf::new(),
             files,
@@ -278,17 +277,6 @@ fn list_files(root: &Utf8Path) -> BTreeSet<String> {
     let paths =
         files.filter_map(|entry| Some(entry.path().strip_prefix(root).ok()?.to_str()?.to_owned()));
     paths.take(MAX_FILES).collect()
-}
-
-/// Empty outside a repository.
-fn list_tracked_files(root: &Utf8Path) -> BTreeSet<String> {
-    let output =
-        git::run(root, &["ls-files", "-z"], GIT_TIMEOUT, MAX_GIT_BYTES).unwrap_or_default();
-    let text = String::from_utf8_lossy(&output);
-    let own = text
-        .split_terminator('\0')
-        .filter(|file| !file.has_match("node_modules/|site-packages/"));
-    own.take(MAX_FILES).map(str::to_owned).collect()
 }
 
 /// Without its NUL bytes and mark, the UTF-16 that PowerShell writes is readable too.
