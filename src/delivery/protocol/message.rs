@@ -3,8 +3,7 @@
 //! The machine is untrusted: unknown keywords and invalid values are rejected, and text is sanitized for terminals.
 
 use super::redact::Secrets;
-use crate::kinds::LoadReport;
-use crate::types::{Digest, REMEDY_SEPARATOR, ServiceName};
+use crate::types::{Digest, ServiceName};
 
 const MAX_TEXT_CHARS: usize = 500;
 
@@ -236,9 +235,9 @@ pub(super) fn message(line: &str) -> Option<Message> {
                 .unwrap_or("");
             Message::Out {
                 service: service(name)?,
-                line: match LoadReport::parse(line) {
-                    LoadReport::Note(_) => sanitize_finding(line),
-                    _ => sanitize(line),
+                line: match line.starts_with("grid-note: ") {
+                    true => sanitize_finding(line),
+                    false => sanitize(line),
                 },
             }
         }
@@ -310,8 +309,8 @@ pub(crate) fn sanitize(text: &str) -> String {
 
 /// Like [`sanitize`], but keeps the separator of a remedy.
 pub(crate) fn sanitize_finding(line: &str) -> String {
-    match line.rsplit_once(REMEDY_SEPARATOR) {
-        Some((message, remedy)) => [sanitize(message), sanitize(remedy)].join(REMEDY_SEPARATOR),
+    match line.rsplit_once(";\t") {
+        Some((message, remedy)) => [sanitize(message), sanitize(remedy)].join(";\t"),
         None => sanitize(line),
     }
 }
