@@ -47,6 +47,8 @@ class Scenario:
     target: float
     # The share of requests that reach the last backend without a balancer.
     direct: float = 0
+    # The requests that outside clients keep open on the last backend. Their latency is not measured.
+    outside_clients: int = 0
     # Kills one daemon when the warm-up ends. The seed selects the site.
     kills_daemon: bool = False
     # The slots that the last backend loses when the warm-up ends. The weights of "capacities" stay as they were.
@@ -65,6 +67,7 @@ SCENARIOS = (
     Scenario("unequal-killed", (4, 8, 16), 1.1, kills_daemon=True),
     Scenario("equal-killed", (8, 8, 8), 1.1, kills_daemon=True),
     Scenario("capacity-loss", (4, 8, 16), 0.9, lost_slots=8, utilization=0.9, setups=SETUPS, baseline="capacities"),
+    Scenario("light", (8, 8, 8), 0.5, outside_clients=64, utilization=0.125),
 )
 
 
@@ -253,20 +256,32 @@ class Trial:
             loop.call_at(measured, backend.lose_slots, self.scenario.lost_slots)
         rate = self.scenario.utilization * (sum(self.scenario.slots) - self.scenario.lost_slots)
         async with asyncio.TaskGroup() as requests:
+            for index in range(len(self.scenario.setups)):
+                outside = client(self.hosts[SITES[-1]], BACKEND_PORT + index)
+                for number in range(self.scenario.outside_clients):
+                    requests.create_task(self.fill(outside, random.Random(number), measured + self.options.seconds))
             while (due := due + rng.expovariate(rate)) < measured + self.options.seconds:
                 is_direct = rng.random() < self.scenario.direct
                 site, port = (SITES[-1], BACKEND_PORT) if is_direct else (rng.choice(SITES), FRONTEND_PORT)
-                seconds = rng.lognormvariate(-(SIGMA**2) / 2, SIGMA)
+                seconds = service_time(rng)
                 await asyncio.sleep(due - loop.time())
                 self.lags.append(loop.time() - due)
                 for index, setup in enumerate(self.scenario.setups):
                     latencies = self.latencies[setup] if due >= measured else []
                     requests.create_task(self.send(client(self.hosts[site], port + index), seconds, due, latencies))
 
+    async def fill(self, client: Client, rng: random.Random, end: float) -> None:
+        while (now := asyncio.get_running_loop().time()) < end:
+            await self.send(client, service_time(rng), now, [])
+
     async def send(self, client: Client, seconds: float, due: float, latencies: list[float]) -> None:
         if not await client.request(seconds):
             self.failures += 1
         latencies.append(asyncio.get_running_loop().time() - due)
+
+
+def service_time(rng: random.Random) -> float:
+    return rng.lognormvariate(-(SIGMA**2) / 2, SIGMA)
 
 
 def p99(values: list[float]) -> float:

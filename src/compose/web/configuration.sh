@@ -75,7 +75,7 @@ print_backend() {
 	echo "force-persist if { var(txn.fallback) -m found }"
 	echo "use-server %[var(txn.fallback)] if { var(txn.fallback) -m found }"
 	[ -z "$breaks_ties" ] ||
-		printf '%s\n' "http-request lua.break-tie" "use-server %[var(txn.idle)] if { var(txn.idle) -m found }"
+		printf '%s\n' "http-request lua.break-tie" "use-server %[var(txn.drawn)] if { var(txn.drawn) -m found }"
 	while read -r name host port options; do printf '%s\n' "server $name $host:$port $options"; done <"$route/resolved"
 }
 # A client is silent for as long as its server is, or while its request is held.
