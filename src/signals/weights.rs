@@ -159,6 +159,42 @@ impl LoadHistory {
     }
 }
 
+/// The weight of each provider in percent.
+pub(crate) type WeightTable = BTreeMap<Placement, u8>;
+
+pub(crate) fn weight_table(ranking: &[RankedProvider]) -> WeightTable {
+    let entry = |ranked: &RankedProvider| (placement(ranked), ranked.agent_weight);
+    ranking.iter().map(entry).collect()
+}
+
+/// A separate history for each service. Beside an idle service, all servers of a busy one would get the minimum weight.
+#[derive(Debug, Default)]
+pub(crate) struct ServiceHistories(BTreeMap<ProviderName, LoadHistory>);
+
+impl ServiceHistories {
+    /// Weighs each service as if `ranking` had no other.
+    pub fn weigh(
+        &mut self,
+        ranking: &[RankedProvider],
+        scrape_interval: Duration,
+        now: MonotonicMs,
+    ) -> BTreeMap<ProviderName, WeightTable> {
+        let mut services: BTreeMap<ProviderName, Vec<RankedProvider>> = BTreeMap::new();
+        for ranked in ranking {
+            let servers = services.entry(ranked.provider.clone()).or_default();
+            servers.push(ranked.clone());
+        }
+        self.0.retain(|service, _| services.contains_key(service));
+        let mut tables = BTreeMap::new();
+        for (service, mut servers) in services {
+            let history = self.0.entry(service.clone()).or_default();
+            history.weigh(&mut servers, scrape_interval, now);
+            tables.insert(service, weight_table(&servers));
+        }
+        tables
+    }
+}
+
 fn placement(ranked: &RankedProvider) -> Placement {
     (ranked.site.clone(), ranked.provider.clone())
 }

@@ -15,21 +15,28 @@ use crate::signals::clock::MonotonicMs;
 use crate::signals::overlay::{MAX_BYTES, Overlay, OverlayFile};
 use crate::signals::ranking::{Placement, RankedProvider, rank};
 use crate::signals::routing_overlay::{render, withdrawn};
-use crate::signals::weights::LoadHistory;
-use crate::types::{Digest, Routing};
+use crate::signals::weights::{LoadHistory, ServiceHistories, WeightTable, weight_table};
+use crate::types::{Digest, ProviderName, Routing};
 
 pub const FILE: &str = "routing-overlay.json";
 
 /// How long the undeclared providers of a silent peer remain candidates.
 const RETENTION_MS: u64 = 60 * 60 * 1000;
 
-/// The weight of each provider in percent.
-pub type Weights = BTreeMap<Placement, u8>;
+/// The agent's answers.
+#[derive(Default)]
+pub struct Weights {
+    /// Relative to all providers.
+    pub(crate) overall: WeightTable,
+    /// Relative to the same service at other sites.
+    pub(crate) by_service: BTreeMap<ProviderName, WeightTable>,
+}
 
 #[derive(Default)]
 pub struct RoutingPublisher {
     weights: watch::Sender<Weights>,
     history: LoadHistory,
+    service_histories: ServiceHistories,
     last_seen: BTreeMap<Placement, MonotonicMs>,
     /// Gateways reload on every write, so an unchanged file is left alone.
     written: Option<(Digest, Routing)>,
@@ -75,13 +82,10 @@ impl RoutingPublisher {
         let scrape_interval = site.settings.scrape_interval_ms.duration();
         self.history.weigh(&mut ranking, scrape_interval, now);
         let ranking: Arc<[_]> = ranking.into();
-        let weights = ranking.iter().map(|ranked| {
-            (
-                (ranked.site.clone(), ranked.provider.clone()),
-                ranked.agent_weight,
-            )
+        self.weights.send_replace(Weights {
+            overall: weight_table(&ranking),
+            by_service: self.service_histories.weigh(&ranking, scrape_interval, now),
         });
-        self.weights.send_replace(weights.collect());
         metrics.set_ranking(Arc::clone(&ranking));
         self.write(&ranking, loaded, state)
     }

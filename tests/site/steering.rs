@@ -137,3 +137,26 @@ fn agent_weights_and_their_metric_settle_at_the_relative_congestion() {
     small.shows("grid_provider_ready 0\n");
     expect(0..=0);
 }
+
+#[test]
+fn weights_within_a_service_ignore_other_services() {
+    let authority = Authority::new();
+    let [mut atlas, mut borealis] = ["atlas", "borealis"].map(|name| Site::new(name, &authority));
+    atlas.knows(&borealis);
+    borealis.knows(&atlas);
+    let queue = |depth: u32| Provider::new(&format!("tgi_queue_size {depth}\n")).url;
+    atlas.scrapes = vec![("llm", queue(50)), ("idle", queue(0))];
+    borealis.scrapes = vec![("llm", queue(90_000))];
+    let agent = format!("routing.agent = '{}:{AGENT_PORT}'\n", atlas.address);
+    super::routing::configure(&atlas, &agent);
+    borealis.start();
+    atlas.start();
+    until("only the weights within the service differ", || {
+        let overall = ["atlas/llm", "borealis/llm"].map(|name| weight(&atlas, name));
+        (overall == [10, 10] && weight(&atlas, "borealis/llm\nservice") < 30).then_some(())
+    });
+    assert_eq!(weight(&atlas, "atlas/llm\nservice"), 100);
+    assert_eq!(weight(&atlas, "atlas/llm\nanything else"), 10);
+    assert_eq!(weight(&atlas, "mistyped/idle\nservice"), 100);
+    assert_eq!(weight(&atlas, "atlas/mistyped\nservice"), 100);
+}

@@ -47,7 +47,7 @@ pub(in crate::compose) fn route_files(
         servers += &format!("{} {host} {port} {SERVER_OPTIONS}", machine.name);
         if agent.is_some() {
             // The script of an earlier release prints this with `echo`, which would expand \n.
-            servers += &format!(" agent-send {}/{name}\\x0a", machine.name);
+            servers += &format!(" agent-send {}/{name}\\x0aservice\\x0a", machine.name);
         }
         servers.push('\n');
         check = check.filter(|check| held.command(name, &check_marker(check)).is_some());

@@ -1,5 +1,8 @@
 //! Answers HAProxy agent checks: the client sends the line `SITE/PROVIDER` and receives a weight such as `75%`.
 //!
+//! With the second line `service`, the weight is relative to that service alone. A daemon up to 0.1.6 ignores that line,
+//! so a new route also works with an old `binary`.
+//!
 //! Replies never change a server's state, which would override health checks or an operator's maintenance mode, and
 //! would outlast the daemon.
 
@@ -13,13 +16,18 @@ use tokio::time::timeout;
 
 use super::accept::accept_loop;
 use crate::signals::ranking::Placement;
-use crate::signals::weights::neutral_weight;
+use crate::signals::weights::{WeightTable, neutral_weight};
 use crate::site::metrics::{Counter, Metrics};
 use crate::site::routing::Weights;
 
 const MAX_CONNECTIONS: usize = 256;
 const MAX_REQUEST_BYTES: u64 = 512;
 const TIMEOUT: Duration = Duration::from_secs(2);
+
+struct Request {
+    placement: Placement,
+    is_within_service: bool,
+}
 
 /// Runs until the task is aborted.
 pub async fn run(socket: TcpListener, weights: watch::Receiver<Weights>, metrics: Arc<Metrics>) {
@@ -30,7 +38,7 @@ pub async fn run(socket: TcpListener, weights: watch::Receiver<Weights>, metrics
 }
 
 async fn answer(mut stream: TcpStream, weights: watch::Receiver<Weights>, metrics: Arc<Metrics>) {
-    let Ok(Some(placement)) = timeout(TIMEOUT, read_request(&mut stream)).await else {
+    let Ok(Some(request)) = timeout(TIMEOUT, read_request(&mut stream)).await else {
         static WARNING: Once = Once::new();
         WARNING.call_once(|| {
             tracing::warn!("invalid agent check: expected SITE/PROVIDER and a newline")
@@ -38,20 +46,34 @@ async fn answer(mut stream: TcpStream, weights: watch::Receiver<Weights>, metric
         metrics.count(Counter::AgentChecks, ["invalid"]);
         return;
     };
-    let weight = weights.borrow().get(&placement).copied();
-    metrics.count(
-        Counter::AgentChecks,
-        [weight.map_or("unknown", |_| "success")],
-    );
-    let weight = weight.unwrap_or_else(|| neutral_weight(weights.borrow().values().copied()));
+    let weight = look_up(&weights.borrow(), &request, &metrics);
     let reply = format!("{weight}%\n");
     let _ = timeout(TIMEOUT, stream.write_all(reply.as_bytes())).await;
 }
 
-async fn read_request(stream: &mut TcpStream) -> Option<Placement> {
+fn look_up(weights: &Weights, request: &Request, metrics: &Metrics) -> u8 {
+    let (_, service) = &request.placement;
+    let empty = WeightTable::new();
+    let table = match request.is_within_service {
+        true => weights.by_service.get(service).unwrap_or(&empty),
+        false => &weights.overall,
+    };
+    let weight = table.get(&request.placement).copied();
+    metrics.count(
+        Counter::AgentChecks,
+        [weight.map_or("unknown", |_| "success")],
+    );
+    weight.unwrap_or_else(|| neutral_weight(table.values().copied()))
+}
+
+async fn read_request(stream: &mut TcpStream) -> Option<Request> {
     let mut line = String::new();
     let mut reader = BufReader::new(stream.take(MAX_REQUEST_BYTES));
     reader.read_line(&mut line).await.ok()?;
     let (site, provider) = line.strip_suffix('\n')?.trim().split_once('/')?;
-    Some((site.parse().ok()?, provider.parse().ok()?))
+    Some(Request {
+        placement: (site.parse().ok()?, provider.parse().ok()?),
+        // HAProxy sends both lines at once. Waiting for a second one would stall the requests that have none.
+        is_within_service: reader.buffer() == b"service\n",
+    })
 }
