@@ -93,7 +93,7 @@ macro_rules! families {
 
 families! {
     Feedback: "grid_gateway_feedback_events_total" ["event"] "Conflicts, failures and other events while processing gateway reports.";
-    Reports: "grid_gateway_reports_total" ["code"] "Gateway reports, by HTTP response status.";
+    Reports: "grid_gateway_reports_total" ["code"] "Gateway reports, by HTTP response status; 499 if the gateway did not wait for it.";
     Polls: "grid_peer_poll_total" ["peer", "outcome"] "Peer polls, by outcome.";
     RejectedRows: "grid_peer_signals_refused_total" ["peer", "reason"] "Rows and lines rejected in peer responses.";
     Scrapes: "grid_provider_scrape_total" ["provider", "outcome"] "Scrapes of the site's providers, by outcome.";

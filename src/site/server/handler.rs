@@ -20,7 +20,7 @@ use crate::signals::query::Query;
 use crate::signals::response;
 use crate::site::cache::{Page, PageOptions};
 use crate::site::clock::now;
-use crate::site::metrics::Counter;
+use crate::site::metrics::{Counter, Metrics};
 use crate::site::outcomes::Outcomes;
 use crate::site::shared::Shared;
 use crate::site::tls::credentials::Credentials;
@@ -72,6 +72,28 @@ impl Session {
     }
 }
 
+/// The conventional code for a request whose client closed the connection before the response.
+const ABANDONED: u16 = 499;
+
+/// Counts a report when dropped, because hyper cancels the handler of a closed connection.
+struct ReportCounter<'a> {
+    metrics: &'a Metrics,
+    code: u16,
+}
+
+impl ReportCounter<'_> {
+    fn record(&mut self, reply: &Reply) {
+        self.code = reply.status().as_u16();
+    }
+}
+
+impl Drop for ReportCounter<'_> {
+    fn drop(&mut self) {
+        self.metrics
+            .count(Counter::Reports, [&self.code.to_string()]);
+    }
+}
+
 /// State shared by the request handlers.
 pub struct Handler {
     pub shared: Arc<Shared>,
@@ -105,10 +127,12 @@ impl Handler {
                 self.signals(caller, request.uri().query())
             }
             (&Method::POST, INGEST_PATH) => {
+                let mut counter = ReportCounter {
+                    metrics: &self.shared.metrics,
+                    code: ABANDONED,
+                };
                 let reply = self.ingest(caller, request).await;
-                self.shared
-                    .metrics
-                    .count(Counter::Reports, [&reply.status().as_u16().to_string()]);
+                counter.record(&reply);
                 reply
             }
             (_, SIGNALS_PATH) => not_allowed("GET, HEAD"),
