@@ -13,11 +13,11 @@ pub(crate) const QUEUE_DEPTH: &str = "grid_provider_queue_depth";
 pub(crate) const KV_CACHE_PRESSURE: &str = "grid_provider_kv_cache_pressure";
 pub(crate) const READY: &str = "grid_provider_ready";
 /// Served with the value 0 in place of a provider's readings while its scrapes fail, so that peers keep the provider.
-pub(super) const UP: &str = "grid_provider_up";
+pub(crate) const UP: &str = "grid_provider_up";
 /// The label of [`UP`] while the scrapes time out or get a server error. Earlier peers would refuse a new metric.
 pub(super) const UNAVAILABLE_LABEL: (&str, &str) = ("cause", "unavailable");
 /// Served with the value 1 beside [`UP`] while the provider refuses connections.
-pub(super) const REFUSED: &str = "grid_provider_connection_refused";
+pub(crate) const REFUSED: &str = "grid_provider_connection_refused";
 /// Served with the value 1 while the provider must get no new sessions.
 pub(super) const DRAINING: &str = "grid_provider_draining";
 

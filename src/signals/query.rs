@@ -68,6 +68,11 @@ impl Query {
         self.full
     }
 
+    /// Whether the client leaves the choice of metrics to the site.
+    pub(crate) fn is_plain(&self) -> bool {
+        !self.full && self.collect.is_empty()
+    }
+
     /// Whether the query selects `row`.
     #[must_use]
     pub fn picks(&self, row: &Row) -> bool {

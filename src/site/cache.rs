@@ -6,6 +6,7 @@
 //! One large exporter can fill a size-limited response, so the metrics that peers accept are written first.
 
 mod conditions;
+mod gateway;
 mod gossiped;
 mod restricted;
 
@@ -14,6 +15,7 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError, RwLock};
 
 use hyper::body::Bytes;
 
+use self::gateway::{GatewayFilter, Selection};
 use super::tls::trust::Caller;
 use crate::signals::catalog::MAX_UNSUMMARIZED_SERIES;
 use crate::signals::clock::MonotonicMs;
@@ -124,10 +126,6 @@ struct Snapshot {
 }
 
 impl Snapshot {
-    fn rows(&self, caller: &Caller) -> impl Iterator<Item = &Row> {
-        self.entries(caller).flat_map(|rows| rows.iter())
-    }
-
     fn entries(&self, caller: &Caller) -> impl Iterator<Item = &Arc<[Row]>> {
         let peers = match caller {
             Caller::Local => self.peers.as_slice(),
@@ -136,12 +134,8 @@ impl Snapshot {
         self.own.iter().chain(peers)
     }
 
-    /// The rows by priority: accepted metrics with few series, other accepted metrics, then the rest.
-    fn in_order<'a>(
-        &'a self,
-        caller: &Caller,
-        accepted: &'a Accepted,
-    ) -> impl Iterator<Item = &'a Row> {
+    /// The series of each metric by priority: accepted metrics with few series, other accepted metrics, then the rest.
+    fn in_order(&self, caller: &Caller, accepted: &Accepted) -> Vec<&[Row]> {
         let is_same_metric = |a: &Row, b: &Row| a.name == b.name && a.provider == b.provider;
         let metrics = self
             .entries(caller)
@@ -157,7 +151,7 @@ impl Snapshot {
                 None => 2,
             }
         });
-        metrics.into_iter().flatten()
+        metrics
     }
 
     fn page(
@@ -165,6 +159,7 @@ impl Snapshot {
         caller: &Caller,
         query: Option<&Query>,
         options: PageOptions<'_>,
+        filter: &Mutex<GatewayFilter>,
         now: EpochMs,
     ) -> Page {
         let to_peer = Limits {
@@ -177,22 +172,33 @@ impl Snapshot {
             Caller::Peer(_) => (to_peer, &self.to_peer),
         };
         let render = |query: &Query| {
-            let response = respond(self.in_order(caller, options.accepted), query, now, limits);
-            Page {
+            let metrics = self.in_order(caller, options.accepted);
+            let Selection { rows, excess } = match caller {
+                Caller::Local if query.is_plain() => {
+                    filter.locked().select(&metrics, options.accepted, now)
+                }
+                Caller::Local | Caller::Peer(_) => Selection {
+                    rows: metrics.into_iter().flatten().collect(),
+                    excess: Vec::new(),
+                },
+            };
+            // Includes the rows beyond the size limit, so the age may be overstated but never understated.
+            let oldest = rows.iter().map(|row| row.stamp).min();
+            let excess = excess.iter().filter(|row| query.picks(row)).count();
+            let response = respond(rows, query, now, limits);
+            let page = Page {
                 body: response.body.into(),
                 age: response.age,
                 date: response.date,
-                left_out: response.left_out,
-            }
+                left_out: response.left_out.saturating_add(excess as u64),
+            };
+            (page, oldest)
         };
         if let Some(query) = query {
-            return render(query);
+            let (page, _) = render(query);
+            return page;
         }
-        let (page, oldest) = full.get_or_init(|| {
-            // Includes omitted rows, so the age may be overstated but never understated.
-            let oldest = self.rows(caller).map(|row| row.stamp).min();
-            (render(&Query::default()), oldest)
-        });
+        let (page, oldest) = full.get_or_init(|| render(&Query::default()));
         Page {
             body: page.body.clone(),
             age: oldest.map(|stamp| stamp.age_at(now) / 1000),
@@ -208,6 +214,7 @@ pub struct SignalCache {
     pub gossiped: gossiped::Gossiped,
     state: Mutex<State>,
     snapshot: RwLock<Arc<Snapshot>>,
+    filter: Mutex<GatewayFilter>,
 }
 
 impl SignalCache {
@@ -274,7 +281,8 @@ impl SignalCache {
         options: PageOptions<'_>,
         now: Moment,
     ) -> Page {
-        self.snapshot(now).page(caller, query, options, now.wall)
+        self.snapshot(now)
+            .page(caller, query, options, &self.filter, now.wall)
     }
 
     /// Builds the routing overlay.

@@ -5,6 +5,7 @@ mod crash;
 mod example;
 mod external_clients;
 mod faults;
+mod gateway;
 mod hostile_peer;
 mod ingest;
 mod ingest_epochs;

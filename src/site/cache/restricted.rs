@@ -22,7 +22,7 @@ impl SignalCache {
                     own: restrictions.visible(&self.own_rows(now), Some(peer)),
                     ..Snapshot::default()
                 };
-                snapshot.page(caller, query, options, now.wall)
+                snapshot.page(caller, query, options, &self.filter, now.wall)
             }
             _ => self.page(caller, query, options, now),
         }
