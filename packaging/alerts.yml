@@ -172,7 +172,8 @@ groups:
           summary: The certificate of {{ $labels.site }} has expired or expires within three days
           description: >-
             With an expired certificate, {{ $labels.site }} cannot exchange signals with other sites of
-            {{ $labels.network }}. Its own gateways can still report. Run `grid push {{ $labels.site }}` to renew it.
+            {{ $labels.network }}. Its gateways can neither poll nor report.
+            Run `grid push {{ $labels.site }}` to renew it.
 
       - alert: GridCertificateRefused
         expr: >-
@@ -235,8 +236,8 @@ groups:
         annotations:
           summary: "{{ $labels.site }} is truncating its signals responses"
           description: >-
-            Peers of {{ $labels.site }} in {{ $labels.network }} do not receive all of its samples. Reduce the number of
-            samples that its providers export.
+            Peers or gateways of {{ $labels.site }} in {{ $labels.network }} do not receive all of its samples. Reduce
+            the number of samples that its providers export.
 
       - alert: GridListenerFull
         expr: >-
