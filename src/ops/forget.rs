@@ -2,14 +2,16 @@
 
 use std::collections::BTreeMap;
 
+use crate::compose::site;
 use crate::compose::tunnel::has_tunnel;
 use crate::data::inventory::deployed_kind;
 use crate::data::tracking::with_known_copies;
-use crate::mesh::{Loaded, Mesh, Move};
+use crate::mesh::{Loaded, Mesh, Move, SITE_SERVICE};
 use crate::state::deployment::DeploymentUpdate;
-use crate::state::sent::Machine;
+use crate::state::sent::{Machine, Sent};
 use crate::store::{Change, State, Touch, Touched};
-use crate::types::{NodeName, ServiceName};
+use crate::types::shell::quote;
+use crate::types::{Finding, FindingKind, NodeName, ServiceName};
 
 /// The part of a machine's record to forget.
 #[derive(Debug)]
@@ -55,6 +57,30 @@ impl Scope {
         ))
     }
 
+    /// The clean-up of each site daemon that no push will remove.
+    pub fn daemon_warnings(&self, mesh: &Mesh, node: &NodeName, machine: &Machine) -> Vec<Finding> {
+        let former = machine
+            .former
+            .iter()
+            .filter_map(|former| former.sent.as_ref());
+        let releases: Vec<&Sent> = match self {
+            Self::Machine => former.chain(&machine.sent).collect(),
+            Self::LeftBehind => former.collect(),
+            Self::Service(_) => Vec::new(),
+        };
+        // A host has one daemon for each mesh, whatever its name and root.
+        let is_declared = |sent: &Sent| {
+            mesh.nodes
+                .values()
+                .any(|node| node.host() == sent.at.address)
+        };
+        releases
+            .into_iter()
+            .filter(|sent| !is_declared(sent))
+            .filter_map(|sent| daemon_warning(node, sent))
+            .collect()
+    }
+
     /// The machine's outcome in the journal.
     pub fn touched(&self) -> Touched {
         Touched {
@@ -66,6 +92,31 @@ impl Scope {
             ..Touched::new(Touch::Forgotten)
         }
     }
+}
+
+fn daemon_warning(node: &NodeName, sent: &Sent) -> Option<Finding> {
+    // A cluster gets resources instead of this file, and has no daemon on a host.
+    sent.manifest
+        .site
+        .as_ref()
+        .and(site::file(&sent.manifest, site::CONFIG))?;
+    let service = sent.manifest.services.get(SITE_SERVICE)?;
+    let root = quote(sent.at.root.as_ref().map_or("ROOT", |root| root.as_str()));
+    let delete = format!("rm -r {root}/releases/*/services/site");
+    // Only a managed daemon has `stop`.
+    let remedy = match service
+        .command_names(SITE_SERVICE)
+        .any(|name| name == "stop")
+    {
+        true => format!("run `sh {root}/current/commands/site/stop && {delete}`"),
+        false => format!("disable the daemon in its supervisor, and run `{delete}`"),
+    };
+    let message = format!(
+        "the site daemon of {node} remains on {}, with its ports and keys",
+        sent.at.address
+    );
+    let remedy = format!("if that host has left the mesh, {remedy} there as root");
+    Some(FindingKind::Site.warning(message).with_remedy(remedy))
 }
 
 /// The machines that a send has reached. Others have nothing to forget.

@@ -115,3 +115,29 @@ fn mistakes_in_the_models_example_are_named() {
         bench.grid(&["check"]).exits(3).prints(error);
     }
 }
+
+#[test]
+fn forget_warns_only_of_a_daemon_whose_host_has_left() {
+    let bench = Bench::new("mesh.name = 'prod'\n");
+    let declare = |nodes: &[(&str, u8)]| {
+        let mut text = "mesh.name = 'prod'\nsignals.check = ['true']\n".to_owned();
+        for (name, host) in nodes {
+            let root = bench.path(&format!("root-{host}"));
+            text += &format!(
+                "nodes.{name} = {{ courier = 'local', address = '127.0.0.{host}', root = {root:?} }}\n"
+            );
+        }
+        bench.file("mesh.toml", &text);
+    };
+    declare(&[("atlas", 2), ("borealis", 3)]);
+    bench.grid(&["push", "--all"]).exits(0);
+    declare(&[("renamed", 2)]);
+    let output = bench.grid(&["forget", "atlas", "--yes"]).exits(0).all();
+    assert!(!output.contains("site daemon"), "{output}");
+    bench
+        .grid(&["forget", "borealis", "--yes"])
+        .exits(0)
+        .prints("warning: the site daemon of borealis remains on 127.0.0.3")
+        .prints("disable the daemon in its supervisor")
+        .prints("root-3'/releases/*/services/site");
+}

@@ -98,6 +98,9 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
         if let Some(note) = scope.tunnel_note(&writing.loaded.mesh, node, machine) {
             context.ui.note(&Line::note(note));
         }
+        for warning in scope.daemon_warnings(&writing.loaded.mesh, node, machine) {
+            context.ui.note(&Line::finding(&warning));
+        }
     }
     let changed = known.into_iter().map(|(node, machine)| match &scope {
         Scope::Machine => Changed::Forgotten {
