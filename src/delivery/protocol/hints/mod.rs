@@ -98,6 +98,11 @@ fn command_hint(
     if service.as_str() == SITE_SERVICE && output.iter().any(|line| lacks_supervisor(line)) {
         return Some("to let grid install and run the daemon, set `managed = true` in [signals], without `apply` and `remove`".to_owned());
     }
+    // The check of a managed daemon reports its stopped unit instead.
+    let has_exited = |line: &String| line.contains("the site daemon is not running");
+    if service.as_str() == SITE_SERVICE && output.iter().any(has_exited) {
+        return Some("without `managed = true` in [signals], your own supervisor must run the daemon: start it in `apply`, or set that key instead".to_owned());
+    }
     if step.timeout_key == "check" && output.last().is_some_and(|line| is_still_starting(line)) {
         return Some(format!(
             "if {service} needs longer to start, raise `limits.check` in {}",
