@@ -2,7 +2,7 @@
 # bed: one push takes two bare machines to examples/models, whose route follows the load of its servers
 # needs: root ip nsenter cgroup2 curl openssl bare
 # slow
-# all: gossip poll faults debian-12
+# all: gossip poll faults download debian-12
 # needs@gossip: root ip nsenter cgroup2 curl openssl bare conda:llama
 # needs@poll: root ip nsenter cgroup2 curl openssl bare conda:llama
 #
@@ -24,14 +24,15 @@ write_model() { # SEED
   is_real || { echo "$1" >"$MESH/model.gguf" && return; }
   "$TOOLS/llama/bin/python" -B "$BEDS/support/models/tiny_model.py" "$MESH/model.gguf" --seed "$1"
 }
+visit() { curl --noproxy '*' -fsS --max-time 120 --cacert "$B/root.pem" --resolve "llm.example:443:$(address atlas)" "$@"; }
 request() { # URL TOKENS OPTION...
-  curl --noproxy '*' -fsS --max-time 120 --cacert "$B/root.pem" --resolve "llm.example:443:$(address atlas)" \
-    -H "Authorization: Bearer $LLAMA_API_KEY" --json "{\"prompt\": \"a\", \"stream\": true, \"max_tokens\": $2}" \
+  visit -H "Authorization: Bearer $LLAMA_API_KEY" --json "{\"prompt\": \"a\", \"stream\": true, \"max_tokens\": $2}" \
     "${@:3}" "$1/v1/completions"
 }
 completes() { [[ $(request https://llm.example "$@") = *"data: [DONE]"* ]]; }
-statistic() { # SERVER COLUMN [BALANCER]
-  echo "show stat" | at "${3:-atlas}" socat - /run/grid-balancer/admin.sock | grep "^models.llm,$1," | cut -d, -f"$2"
+order() { echo "$1" | at atlas socat - /run/grid-balancer/admin.sock; }
+statistic() { # SERVER COLUMN
+  order "show stat" | grep "^models.llm,$1," | cut -d, -f"$2"
 }
 weighs_at_most() { [ "$(statistic "$1" 19)" -le "$2" ]; }
 daemon_id() { at "$1" systemctl show --value --property InvocationID $UNIT; }
@@ -48,6 +49,15 @@ end_streams() {
   wait "${streams[@]}"
   expect complete sort -u "$B/streams"
 }
+
+# The body never ends, so the request stays open without taking the server's slot.
+open_stream() { # TOTAL
+  request https://llm.example 1 --http1.1 --max-time 600 -H 'Content-Length: 999' &>/dev/null &
+  within 30 is "$1" statistic atlas 5
+}
+close_streams() { order "shutdown sessions server models.llm/atlas" >/dev/null; }
+set_weight() { order "disable agent models.llm/$1; set weight models.llm/$1 $2" >/dev/null; }
+documented() { sed -n "/^\`\`\`$1\$/,/^\`\`\`\$/p" "$REPOSITORY/docs/tasks/load-balancing.md" | grep -v '^```'; }
 
 prepare_example() {
   cp "$REPOSITORY/examples/models/mesh.toml" "$MESH"
@@ -66,10 +76,44 @@ prepare_example() {
   fi
   grid 3 check
   says "install -D"
-  strip -o "$MESH/grid" "$GRID"
 }
 
-# One request at a time is the hardest case: the balancer's own counts then say nothing.
+# The bed has its own key and its own llama/.
+follow_manual() {
+  mkdir "$B/program"
+  strip -o "$B/program/grid" "$GRID"
+  documented sh | grep -vE '^(export|micromamba) ' >"$B/commands"
+  (cd "$MESH" && PATH=$B/program:$PATH sh -e "$B/commands") >"$OUT" 2>&1 </dev/null || fail "the manual's commands failed"
+}
+
+expect_share() { # WEIGHT MIN MAX: the number of 100 sequential requests that reach borealis
+  local earlier count
+  set_weight borealis "$1"
+  earlier=$(statistic borealis 8)
+  visit "https://llm.example/health?[1-100]" >/dev/null
+  count=$(($(statistic borealis 8) - earlier))
+  seen "at weights of 100:$1, and $(statistic atlas 5) open on atlas, borealis got $count of 100 requests"
+  ((count >= $2 && count <= $3)) || fail "expected $2 to $3"
+  set_weight borealis 0
+}
+# Chance exceeds each range less than once in 100,000 runs. One stream stays open.
+draw_by_weight() {
+  set_weight atlas 100
+  expect_share 95 20 70
+  expect_share 10 0 3
+  open_stream 1
+  expect_share 95 75 100
+  expect_share 10 0 5
+  for total in 2 3 4; do open_stream $total; done
+  expect_share 95 93 100
+  expect_share 10 0 22
+  close_streams
+  open_stream 1
+  order "enable agent models.llm/atlas; enable agent models.llm/borealis" >/dev/null
+  within 30 is 100 statistic borealis 19
+}
+
+# With one stream on atlas, the balancer's own counts favour the filled server.
 avoid_filled_server() {
   local port earlier count fillers=()
   port=$(statistic borealis 74)
@@ -81,9 +125,11 @@ avoid_filled_server() {
   earlier=$(statistic borealis 8)
   for _ in {1..100}; do completes 1 --max-time 1 2>/dev/null || :; done
   count=$(($(statistic borealis 8) - earlier))
+  expect 1 statistic atlas 5
+  close_streams
   touch "$B/emptied"
   wait "${fillers[@]}"
-  [ "$count" -lt 25 ] || fail "the filled server got $count of 100 requests"
+  [ "$count" -lt 10 ] || fail "the filled server got $count of 100 requests"
   seen "the server that outside load had filled got $count of 100 requests"
 }
 
@@ -130,9 +176,11 @@ reject_bad_files() {
 }
 
 refuse_missing_supervisor() {
+  local MESH=$B/unsupervised
+  mkdir "$MESH"
   cat >"$MESH/mesh.toml" <<END
 mesh.name = "models"
-nodes.atlas = { address = "$(address atlas)", user = "root" }
+nodes.ca = { address = "$(address ca)", user = "root" }
 signals.apply = ["systemctl", "enable", "--now", "grid-site"]
 signals.remove = ["systemctl", "disable", "--now", "grid-site"]
 END
@@ -161,6 +209,11 @@ change_declaration() {
 
 change_supervisor() {
   local daemon
+  edit 's/^managed.*/limits.check = "3s" # unmanaged/'
+  grid 4 push --behind
+  says 'without `managed = true` in [signals], your own supervisor must run the daemon'
+  expect active at atlas systemctl is-active $UNIT
+  edit 's/.*# unmanaged/managed = true/'
   for name in atlas borealis; do
     sed s/=prod/=models/ "$REPOSITORY/packaging/grid-site.service" | at $name tee /etc/systemd/system/grid-site.service >/dev/null
   done
@@ -183,6 +236,44 @@ change_supervisor() {
   seen "the daemon went to the packaged unit and back, got a new program, and was removed"
 }
 
+download_model() {
+  local port=$((PORT_BASE + 5))
+  mkdir "$B/hub"
+  mv "$MESH/model.gguf" "$B/hub/small-v1.gguf"
+  python3 -m http.server $port --bind "$BM_NET.1" --directory "$B/hub" &>"$B/downloads" &
+  edit 's/, { path = "model.gguf"[^}]*}//; s|--model model.gguf|--model models/small-v1.gguf|'
+  documented ini | sed "s|https://models.example|http://$BM_NET.1:$port|" >>"$MESH/mesh.toml"
+  follow_manual
+  echo new >"$MESH/llama/version"
+  grid 0 push --behind
+  expect 2 grep -c 'small-v1.* 200 ' "$B/downloads"
+  edit s/small-v1/small-v2/
+  grid 4 push --behind
+  completes 1
+  echo 2 >"$B/hub/small-v2.gguf"
+  grid 0 push --resume
+  expect 2 grep -c 'small-v2.* 200 ' "$B/downloads"
+  for name in atlas borealis; do expect $'1\n2' at $name sh -c 'cat /var/lib/grid/models/current/services/llm/models/*'; done
+  completes 1
+  seen "each machine downloaded each model once, and a failed download left the service running"
+}
+
+retire_machine() {
+  local key
+  key=$(at borealis sed -n 2p /var/lib/grid/models/current/services/site/identity.key)
+  edit 's/email =/on = "atlas", &/; s/^nodes = .*/nodes = ["atlas"]/'
+  grid 0 push --behind
+  edit /^borealis/d
+  grid 0 forget borealis --yes
+  at borealis sh -c "$(grep '^warning: the site daemon' "$OUT" | cut -d'`' -f2)"
+  grid 0 push --behind
+  expect "" at borealis pgrep -x grid
+  expect disabled at borealis systemctl is-enabled $UNIT
+  expect "" at borealis grep -rlF -e "$key" -e "$LLAMA_API_KEY" /var/lib/grid /var/lib/grid-site
+  completes 1
+  seen "a retired machine kept neither its daemon nor its keys"
+}
+
 sees_both() { grid 0 signals top "$1" && is 2 grep -c available "$OUT"; }
 exchange_with_baseline() {
   at borealis sh -c "rm /usr/local/bin/grid && install /dev/stdin /usr/local/bin/grid" < <(cat "$GRID_BASELINE")
@@ -196,16 +287,20 @@ machines ca atlas borealis
 start_authority
 point llm.example atlas
 for name in atlas borealis; do trust_authority $name; done
-grid 0 init "$B/fresh"
-is_real || refuse_missing_supervisor
 prepare_example
-grid 0 push --all
+if [ "${BED_VARIANT-}" = download ]; then
+  download_model
+  exit
+fi
+follow_manual
 completes 1
+is_real || refuse_missing_supervisor
 if [ "${BED_VARIANT-}" = faults ]; then
   change_declaration
   change_supervisor
   exit
 fi
+draw_by_weight
 avoid_filled_server
 deploy_under_load
 if ! is_real; then
@@ -216,3 +311,4 @@ bare reboot atlas
 within 90 sees_both atlas
 completes 1
 [ -z "${GRID_BASELINE-}" ] || exchange_with_baseline
+retire_machine
