@@ -84,7 +84,7 @@ impl Project {
 
     /// The part of the project in `directory`, which is empty for the root.
     pub fn below(&self, directory: &str) -> Self {
-        let tracked = self.tracked_but_ignored().map(Utf8Path::new);
+        let tracked = self.tracked_but_ignored.iter().map(Utf8Path::new);
         let tracked = tracked.filter_map(|file| file.strip_prefix(directory).ok());
         Self {
             tracked_but_ignored: tracked.map(Utf8Path::to_string).collect(),
@@ -124,11 +124,6 @@ impl Project {
     pub fn shared(&self, patterns: &str) -> impl Iterator<Item = String> + use<'_> {
         let matches = self.on_disk(patterns).into_iter();
         matches.filter(|path| self.shares(path))
-    }
-
-    pub fn tracked_but_ignored(&self) -> impl Iterator<Item = &str> {
-        let files = self.tracked_but_ignored.iter().map(String::as_str);
-        files.filter(|file| self.is_file(file))
     }
 
     pub fn exists(&self, path: &str) -> bool {

@@ -74,6 +74,7 @@ fn init_in(bench: Bench, arguments: &[&str], files: &[File], expected: &[&str]) 
         "is not set, and a push needs it",
         "has no machine yet",
         "which is not expanded",
+        "keeps committed files",
     ];
     for note in bench.grid(&["check"]).exits(0).stderr().lines() {
         assert!(tasks.iter().any(|task| note.contains(task)), "{note}");

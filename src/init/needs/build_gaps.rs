@@ -1,11 +1,10 @@
-//! Names the builds that nothing runs, and the committed files that the machine does not get.
+//! Names the builds that nothing runs.
 
 use super::listed;
 use crate::init::draft::Draft;
-use crate::init::formats::code::Language;
 use crate::init::formats::document::Document as _;
 use crate::init::pattern::Search as _;
-use crate::init::project::{Project, file_name, is_auxiliary, parent};
+use crate::init::project::{Project, file_name, parent};
 use crate::init::survey::Survey;
 
 const MAX_PACKAGES: usize = 200;
@@ -13,8 +12,6 @@ const OTHER_PURPOSE: &str = r"(?:^|/)(?:\.[^/]*|docs?|e2e|examples?|fixtures|spe
 const BUILD: &str =
     r"\b(?:p?npm|yarn|bun|npx|turbo|nx|lerna)\b.*(?:build|webpack)|vite build|assets:precompile";
 const ALL_WORKSPACES: &str = r"--workspaces|-ws\b|workspaces (?:foreach|run)|pnpm.* (?:-r|--recursive)\b|\b(?:turbo|nx|lerna) ";
-const MANIFEST: &str =
-    r"(?:lock|lock\.json|lock\.yaml|package\.json|requirements\.txt|\.ruby-version)$";
 
 pub(crate) fn report(root: &Project, survey: &Survey, draft: &mut Draft) {
     let (commands, place) = match survey.image.as_ref().map(|image| image.build()) {
@@ -23,10 +20,7 @@ pub(crate) fn report(root: &Project, survey: &Survey, draft: &mut Draft) {
             root.code(&build.file).replace("\\\n", " "),
             build.file.as_str(),
         ),
-        None => {
-            report_ignored_files(root, draft);
-            (draft.build_commands(), "`build`")
-        }
+        None => (draft.build_commands(), "`build`"),
     };
     // An installation runs the project's hooks too.
     let commands = survey
@@ -35,8 +29,8 @@ pub(crate) fn report(root: &Project, survey: &Survey, draft: &mut Draft) {
     let builds = Vec::from_iter(commands.lines().filter(|line| line.has_match(BUILD)));
     let is_named = |name: &str| match survey.image {
         // A Dockerfile selects the directory in an instruction of its own.
-        Some(_) => !builds.is_empty() && commands.contains(name),
-        None => builds.iter().any(|line| line.contains(name)),
+        Some(_) => !builds.is_empty() && mentions(&commands, name),
+        None => builds.iter().any(|line| mentions(line, name)),
     };
     let is_unbuilt = |file: &&str| {
         let package = root.document(file);
@@ -48,7 +42,7 @@ pub(crate) fn report(root: &Project, survey: &Survey, draft: &mut Draft) {
             && !is_named(file_name(directory))
             && !package
                 .text("/name")
-                .is_some_and(|name| builds.iter().any(|line| line.contains(&name)))
+                .is_some_and(|name| builds.iter().any(|line| mentions(line, &name)))
     };
     let packages = root
         .files_in("")
@@ -65,12 +59,8 @@ pub(crate) fn report(root: &Project, survey: &Survey, draft: &mut Draft) {
     }
 }
 
-fn report_ignored_files(root: &Project, draft: &mut Draft) {
-    let is_needed = |file: &&str| {
-        file.has_match(MANIFEST) || (Language::of(file).is_some() && !is_auxiliary(file))
-    };
-    let files = listed(root.tracked_but_ignored().filter(is_needed));
-    if !files.is_empty() {
-        draft.task(format!("a push leaves out {files}, which git tracks but ignores: change .gitignore if the machine needs them"));
-    }
+/// Every command concerns the top directory, whose name is empty.
+fn mentions(text: &str, name: &str) -> bool {
+    let mut words = text.split(|c: char| !c.is_alphanumeric() && !"_.-".contains(c));
+    name.is_empty() || words.any(|word| word == file_name(name))
 }

@@ -108,7 +108,6 @@ fn tracked_files_are_read_even_if_ignored() {
         "node = \"22\"",
         "run.worker",
         "gitignore = true",
-        "to do  a push leaves out yarn.lock,",
         "!yarn@",
         "!918273",
     ];
@@ -133,6 +132,11 @@ fn a_build_script_that_nothing_runs_is_a_task() {
     init(
         &[flask[0], flask[1], ("package.json", nested.1)],
         &["`build` of package.json:"],
+    );
+    let built = r#"{"scripts": {"start": "node .", "build": "tsc"}}"#;
+    init(
+        &[("package.json", built), ("ui/package.json", nested.1)],
+        &["`build` of ui/package.json:"],
     );
     for (scripts, expected) in [
         (r#""ui": "cd ui/client && npm run build""#, task),
