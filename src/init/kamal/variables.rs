@@ -41,7 +41,7 @@ pub(crate) fn declare(kamal: &Kamal, survey: &Survey, domain: &str, draft: &mut 
 
 /// Sets the variables that no provider has taken over.
 pub(super) fn declare_addresses(kamal: &Kamal, survey: &Survey, draft: &mut Draft) {
-    let mut replaced = Vec::new();
+    let (mut replaced, mut kept) = (Vec::new(), Vec::new());
     for (name, value) in kamal.variables() {
         let is_address = is_address(&name, &value, survey);
         if let Some(entry) = broker_entry(&name, &value)
@@ -53,12 +53,25 @@ pub(super) fn declare_addresses(kamal: &Kamal, survey: &Survey, draft: &mut Draf
             replaced.push(name);
         } else if is_address || name == MASTER_KEY {
             set(kamal, &name, &value, draft);
+            kept.extend(is_address.then_some(name));
         }
     }
     report_all(
         draft,
         "these variables lead to the new servers instead of Kamal's, so change any whose server stays",
         replaced,
+    );
+    if survey
+        .project
+        .code("config/database.yml")
+        .has_match(r"\burl:.*credentials")
+    {
+        kept.push("`url` in config/database.yml".to_owned());
+    }
+    report_all(
+        draft,
+        "a push would use the running deployment's servers, unless you change",
+        kept,
     );
     report_differences(kamal, draft);
 }

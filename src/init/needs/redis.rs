@@ -39,7 +39,13 @@ pub(crate) fn declare(survey: &Survey, draft: &mut Draft) {
     let has_example = survey
         .with_role(Role::Redis("uri"))
         .any(|(_, variable)| variable.is_read && variable.example.is_some());
-    if !has_client && !has_server && !has_example {
+    // Workers on the new database must not take the jobs of the running deployment.
+    let is_in_kamal = survey
+        .kamal
+        .iter()
+        .flat_map(|kamal| kamal.variables())
+        .any(|(name, _)| name.has_match("^(?:REDIS|VALKEY)_(?:URL|HOST)$"));
+    if !has_client && !has_server && !has_example && !is_in_kamal {
         return;
     }
     for switch in ["REDIS_ENABLED", "USE_REDIS", "ENABLE_REDIS"] {

@@ -219,3 +219,20 @@ fn a_project_without_a_dockerfile_keeps_its_roles() {
         ],
     );
 }
+
+#[test]
+fn a_live_server_is_replaced_or_named() {
+    let text = format!("{SMALL}env: {{ secret: [REDIS_URL, AMQP_URL] }}");
+    let database = (
+        "config/database.yml",
+        "production:\n  url: <%= credentials.url %>",
+    );
+    without_flags(
+        &[IMAGE, (FILE, &text), database],
+        &[
+            "consumes.redis",
+            "stays: REDIS_URL",
+            "unless you change: AMQP_URL, `url` in",
+        ],
+    );
+}
