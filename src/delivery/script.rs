@@ -55,6 +55,7 @@ const RECEIVER: &[&str] = &[
     include_str!("receive/plan.sh"),
     include_str!("receive/batches.sh"),
     include_str!("receive/verify.sh"),
+    include_str!("receive/large_files.sh"),
     include_str!("receive/take_back.sh"),
     include_str!("receive/transfer.sh"),
     include_str!("receive/safe_paths.sh"),

@@ -5,6 +5,9 @@ use std::io::{self, Read};
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
+/// From this size, the controller and the machines avoid hashing an unchanged file again.
+pub(crate) const LARGE_FILE_BYTES: u64 = 4 * 1024 * 1024;
+
 /// Reads the first `limit` bytes. To detect a longer input, ask for one more.
 pub(crate) fn read_up_to(input: impl Read, limit: usize) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::new();

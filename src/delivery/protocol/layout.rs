@@ -7,6 +7,7 @@ use std::fmt::Write as _;
 use super::directories::{Changes, Origin, relative};
 use super::plan::Plan;
 use crate::state::manifest::{FileEntry, Manifest};
+use crate::types::file::LARGE_FILE_BYTES;
 use crate::types::{Digest, ServiceName};
 
 /// Up to this size, tar links the reused files. Above it their headers would be most of the archive.
@@ -15,6 +16,8 @@ const MAX_SMALL_FILES: usize = 200;
 const MAX_LISTED_FILES: usize = 64;
 /// Verifying an unchanged service with few files and fewer bytes than this costs less than leaving it out.
 const MIN_SKIPPED_BYTES: u64 = 1024 * 1024;
+/// The receiver's search for a file's last verification takes linear time.
+const MAX_LARGE_FILES: usize = 500;
 /// Half of the smallest limit that Linux puts on a command's arguments.
 const MAX_BATCH_BYTES: usize = 64 * 1024;
 
@@ -188,13 +191,39 @@ impl Batches {
     }
 }
 
-/// The unchanged services that a delta need not verify.
+/// The checksum lines of the largest files, whose verification the machine records.
+#[derive(Default)]
+pub(super) struct LargeFiles {
+    pub in_release: Vec<String>,
+    /// For their copies at absolute paths.
+    pub installed: Vec<String>,
+}
+
+impl LargeFiles {
+    pub fn of(manifest: &Manifest) -> Self {
+        let mut files = Vec::from_iter(manifest.files().filter(|it| it.size >= LARGE_FILE_BYTES));
+        files.sort_by_key(|file| std::cmp::Reverse(file.size));
+        let mut lines = Self::default();
+        for file in files.into_iter().take(MAX_LARGE_FILES) {
+            let digest = file.sha256;
+            lines.in_release.push(format!("{digest}  ./{}", file.path));
+            if let Some(path) = &file.install {
+                lines.installed.push(format!("{digest}  {path}"));
+            }
+        }
+        lines
+    }
+}
+
+/// The unchanged services that a delta need not verify, since it does not restart them.
 pub(super) fn skippable<'a>(manifest: &'a Manifest, changes: &Changes<'_>) -> Vec<&'a ServiceName> {
     let services = manifest.services.iter().filter(|(name, service)| {
         let bytes = (service.files.iter()).fold(0_u64, |sum, file| sum.saturating_add(file.size));
+        let old = changes.base().and_then(|base| base.services.get(*name));
         (service.files.len() > MAX_LISTED_FILES || bytes >= MIN_SKIPPED_BYTES)
             && changes.kept.contains_key(*name)
             && changes.has_same_files(name, service)
+            && old.is_some_and(|old| old.again == service.again)
     });
     services.map(|(name, _)| name).collect()
 }

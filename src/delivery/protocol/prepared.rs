@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::directories::Changes;
-use super::layout::{Batches, skippable, verified_ranges};
+use super::layout::{Batches, LargeFiles, skippable, verified_ranges};
 use super::message::ArchiveKind;
 use super::plan::Plan;
 use super::request::{Request, SendFields};
@@ -49,7 +49,7 @@ pub(in crate::delivery) struct Exchange {
     pub early_build: Option<EarlyAction>,
     pub assets: AssetScript,
     pub sites: Vec<crate::types::ServiceName>,
-    /// Whether a send may leave the files of unchanged services unverified.
+    /// Whether a send may leave unchanged services and unchanged large files unverified.
     pub skips_unchanged: bool,
     /// Shared with the sends to other machines.
     pub frames: Option<Arc<FrameCache>>,
@@ -155,7 +155,8 @@ impl<'a> PreparedSend<'a> {
             Some((ArchiveKind::All, tar)) if tar.size <= MAX_EARLY_BYTES => "all",
             _ => "",
         };
-        let skipped = match exchange.skips_unchanged && !request.take_over {
+        let skips_unchanged = exchange.skips_unchanged && !request.take_over;
+        let skipped = match skips_unchanged {
             true => skippable(manifest, changes),
             false => Vec::new(),
         };
@@ -184,6 +185,8 @@ impl<'a> PreparedSend<'a> {
                 patches: expected.iter().flat_map(|(_, tar)| tar.patches()).collect(),
                 verified: verified_ranges(plan, &skipped),
                 skipped: texts(skipped),
+                large: LargeFiles::of(manifest),
+                skips_unchanged,
                 early,
                 declared_modes: texts(manifest.declared_modes()),
                 migrations: texts(migrations.map(|(name, limit)| format!("{name}:{limit}"))),

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::layout::Batches;
+use super::layout::{Batches, LargeFiles};
 use crate::delivery::script::Launch;
 use crate::delivery::traffic::assets::AssetScript;
 use crate::mesh::Node;
@@ -55,6 +55,9 @@ pub(super) struct SendFields {
     pub skipped: Vec<String>,
     /// The ranges of `sums` that it then verifies.
     pub verified: Vec<String>,
+    pub large: LargeFiles,
+    /// Whether a delta may rely on their earlier verification.
+    pub skips_unchanged: bool,
     /// The archive that may follow a compressed script at once, `delta` or `all`. The receiver must request it first.
     pub early: &'static str,
     /// The installed paths with an explicit mode.
@@ -128,6 +131,12 @@ impl Request {
             ("patches", send.patches.join("\n")),
             ("skipped", send.skipped.join(" ")),
             ("verified", send.verified.join("\n")),
+            ("large", send.large.in_release.join("\n")),
+            ("large_installs", send.large.installed.join("\n")),
+            (
+                "skips_unchanged",
+                u8::from(send.skips_unchanged).to_string(),
+            ),
             ("early", send.early.to_owned()),
             ("declared_modes", send.declared_modes.join("\n")),
             ("migrations", send.migrations.join("\n")),

@@ -31,9 +31,14 @@ find_install_drift() {
 			entry_matches "$1" || install_drift=$install_drift$file_path$nl
 			continue
 		fi
-		# Anything but a regular file is not opened, and has the wrong mode.
-		! is_file "$file_path" || sums="$sums$file_hash  $file_path$nl"
 		expected="$expected$file_mode $file_owner $file_path$nl"
+		# Anything but a regular file is not opened, and has the wrong mode.
+		is_file "$file_path" || continue
+		if has_line "$request_large_installs" "$file_hash  $file_path"; then
+			check_large_file "$file_path" "$file_hash  $file_path" || install_drift=$install_drift$file_path$nl
+		else
+			sums="$sums$file_hash  $file_path$nl"
+		fi
 	done
 	[ -z "$sums" ] || output=$(printf %s "$sums" | sha256sum -c) || install_drift=$install_drift$(print_failed_sums "$output")$nl
 	for path in $(in_chunks print_wrong_attributes "$expected"); do

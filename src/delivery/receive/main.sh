@@ -9,6 +9,7 @@ send() {
 	check_fence
 	is_admitted=1
 	count_oom_kills
+	take_verifications
 	recover
 	restore_current_link
 	if [ "$current" = "$request_digest" ]; then
@@ -120,6 +121,7 @@ finish() {
 	# A failed send may have installed packages and units too.
 	[ -z "$is_admitted" ] || { reconcile_web_servers; configure_needrestart; }
 	[ "$request_mode" != send ] || [ "$is_standby" ] || append_log "$request_digest" "$status"
+	[ -z "$is_admitted" ] || [ "$status" != applied ] || save_verifications
 	# Clean up before the slow sync, so that a kill during it leaves no scratch files.
 	[ -z "$lock_number" ] || empty_trash "$scratch" "$root/lock/new.$$" "$root/lock/$((lock_number - 1))"
 	#@ ending

@@ -60,20 +60,23 @@ print_special_files() {
 		fi
 	done
 }
-# Prints the sums file $1 without the skipped services. A part that cannot be read becomes a line that fails.
+# Stands for a part of the checksums that cannot be read.
+print_failing_sum() { say "$nl$request_sums  ./plan"; }
+# Prints the sums file $1 without the skipped services.
 print_verified_sums() {
 	local range
 	say "$request_sums  ./sums"
+	[ "$skipped" ] || { cat "$1" || print_failing_sum; return; }
 	for range in $request_verified; do
-		print_range "$1" "${range% *}" "${range#* }" || say "$nl$request_sums  ./plan"
+		print_range "$1" "${range% *}" "${range#* }" || print_failing_sum
 	done
 }
 # Whether the working directory matches the sums file $1, by two processes that take alternate lines. sed is optional.
 passes_in_parallel() {
 	local status=0
 	printf "%s  ./sums\n" "$request_sums" | sha256sum -c || return 1
-	{ LC_ALL=C sed -n "p;n" "$1" || say "$nl$request_sums  ./plan"; } | sha256sum -c &
-	{ LC_ALL=C sed -n "n;p" "$1" || say "$nl$request_sums  ./plan"; } | sha256sum -c || status=1
+	{ LC_ALL=C sed -n "p;n" "$1" || print_failing_sum; } | check_other_files &
+	{ LC_ALL=C sed -n "n;p" "$1" || print_failing_sum; } | check_other_files || status=1
 	wait $! && return $status
 }
 # Checks the working directory against the sums file $1. Reading a FIFO or a device in place of a file would never end.
@@ -81,10 +84,10 @@ check_sums() {
 	local special line
 	special=$(each_batch print_special_files)
 	[ "$special$skipped" ] || [ -z "$request_indexed" ] || ! passes_in_parallel "$1" >/dev/null || return 0
-	[ "$special$skipped" ] || { printf "%s  ./sums\n" "$request_sums" | sha256sum -c - "$1"; return; }
-	[ "$special" ] || { print_verified_sums "$1" | sha256sum -c; return; }
+	[ "$special$skipped$large_sums" ] || { printf "%s  ./sums\n" "$request_sums" | sha256sum -c - "$1"; return; }
+	[ "$special" ] || { print_verified_sums "$1" | check_other_files; return; }
 	for line in "$request_sums  ./sums" $(cat "$1"); do has_line "$special" "${line#*  ./}" || say "$line"; done |
-		sha256sum -c
+		check_other_files
 	for line in $special; do say "$line: FAILED"; done
 	return 1
 }
@@ -93,10 +96,12 @@ check_sums() {
 find_content_drift() {
 	local output
 	drift=""
+	check_large_files "$1"
 	output=$(cd "$1" && check_sums "$2/sums") || {
 		drift=$(print_failed_sums "$output")
 		drift=${drift:-sums}$nl
 	}
+	drift=$drift$large_drift
 	modified=$drift
 }
 # Adds the files in directory $1 whose mode, owner or link target differs from the requested release to $drift.
