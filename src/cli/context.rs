@@ -16,12 +16,13 @@ use camino::{Utf8Path, Utf8PathBuf};
 use jiff::Timestamp;
 
 use super::exit::CommandError;
+use super::output::phrases;
 use super::ui::{Line, TextStyle, Ui};
 use super::{GlobalArgs, interrupt, mesh_dir, who};
 use crate::delivery::sudo::SudoPasswords;
 use crate::delivery::{Couriers, Gate};
 use crate::mesh::{self, Loaded, Mesh, Recipient};
-use crate::ops::sources::FsSources;
+use crate::ops::sources::{DigestCache, FsSources, HashMeter};
 use crate::ops::store::IdentityLoader;
 pub use crate::ops::store::{Reading, Writing};
 use crate::store::{Holder, Identity, StoreDir, StoreLocation};
@@ -294,7 +295,18 @@ impl Context {
         loaded: &Loaded,
         sealed_for: &[Recipient],
     ) -> Arc<FsSources> {
-        let sources = self.file_sources(folder, &loaded.mesh, sealed_for);
+        let mut sources = self.file_sources(folder, &loaded.mesh, sealed_for);
+        sources.digests = DigestCache::locate(folder, loaded, self.place(folder).path());
+        if !self.ui.quiet && !self.ui.json {
+            let print = self.ui.stderr_printer();
+            sources.meter = HashMeter::new(move |progress| {
+                let (path, percent) = (progress.path, progress.percent);
+                let total = phrases::bytes(progress.total_bytes);
+                print(&Line::of(format!(
+                    "hashing sources: {total} read, at {percent}% of {path}"
+                )));
+            });
+        }
         Arc::new(sources.with_settings_of(loaded))
     }
 

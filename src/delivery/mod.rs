@@ -35,6 +35,7 @@ mod ssh;
 mod ssh_files;
 pub(crate) mod sudo;
 pub(crate) mod traffic;
+mod unknown_hosts;
 mod worker;
 
 pub use activation::ActivationHook;

@@ -137,6 +137,19 @@ impl Worker {
         }
     }
 
+    pub(super) fn for_single_attempt(mut self) -> Self {
+        let settings = Arc::make_mut(&mut self.settings);
+        settings.attempts = 1;
+        settings.timeout = settings
+            .timeout
+            .min(settings.limit.unwrap_or(Duration::MAX));
+        self
+    }
+
+    pub(super) fn may_lack_host_key(&self, target: &Target) -> bool {
+        uses_ssh(target) && self.ssh.is_known_host(target) != Some(true)
+    }
+
     pub(super) fn is_interrupted(&self) -> bool {
         self.settings.gate.is_shut()
     }

@@ -6,13 +6,15 @@
 
 mod age_header;
 mod declared;
+mod digest_cache;
 mod preload;
 pub(crate) mod privacy;
+mod progress;
 mod secret;
 
 use std::collections::{BTreeMap, HashMap};
 use std::fs::{File, Metadata};
-use std::io::Read as _;
+use std::io::Read;
 use std::os::unix::fs::MetadataExt as _;
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -21,12 +23,16 @@ use camino::{Utf8Path, Utf8PathBuf};
 use zeroize::Zeroizing;
 
 use self::declared::DeclaredSettings;
+pub(crate) use self::digest_cache::DigestCache;
+pub(crate) use self::preload::MAX_HELD_BYTES;
+pub(crate) use self::progress::HashMeter;
 use crate::compose::render::MAX_STORED_BYTES;
 use crate::compose::sources::{SourceError, SourceFile, Sources, escapes_directory};
 use crate::mesh::{DeployPolicies, Extensions, Loaded, SecretSource, Variables};
 use crate::state::chunk_list;
 use crate::store::{Identity, IdentityError};
 use crate::template::header::ANSIBLE_DEFAULTS;
+use crate::types::file::LARGE_FILE_BYTES;
 use crate::types::{Digest, Secret, SecretName};
 use std::sync::OnceLock;
 
@@ -54,6 +60,8 @@ pub struct FsSources {
     /// Stands in for the settings that the caller did not supply.
     declared: OnceLock<DeclaredSettings>,
     cache: Mutex<Cache>,
+    pub(crate) digests: Option<DigestCache>,
+    pub(crate) meter: HashMeter,
 }
 
 #[derive(Default)]
@@ -114,6 +122,8 @@ impl FsSources {
             extensions: None,
             declared: OnceLock::new(),
             cache: Mutex::new(Cache::default()),
+            digests: None,
+            meter: HashMeter::new(|_| ()),
         }
     }
 
@@ -150,6 +160,16 @@ impl FsSources {
         self
     }
 
+    /// Hashes even the sources whose digest an earlier command has cached.
+    pub(crate) fn bypass_digest_cache(&self) {
+        self.digests.iter().for_each(DigestCache::bypass);
+    }
+
+    /// Makes the next command hash the sources that this one has not.
+    pub(crate) fn evict_cached_digests(&self) {
+        self.digests.iter().for_each(DigestCache::evict_hits);
+    }
+
     fn open(&self, path: &Utf8Path) -> Result<(File, Metadata), SourceError> {
         let error = |why: String| SourceError {
             what: path.to_string(),
@@ -173,7 +193,7 @@ impl FsSources {
 
     fn read_opened(
         path: &Utf8Path,
-        (file, size): (File, u64),
+        (file, size): (impl Read, u64),
         max: u64,
     ) -> Result<Zeroizing<Vec<u8>>, SourceError> {
         let error = |why: String| SourceError {
@@ -212,21 +232,27 @@ impl FsSources {
     fn read_file(&self, path: &Utf8Path) -> Result<HashedFile, SourceError> {
         let (file, metadata) = self.open(path)?;
         Ok(HashedFile {
-            source: Self::hash(path, file, metadata.len())?,
+            source: self.hash(path, &file, metadata.len())?,
             mode: metadata.mode(),
         })
     }
 
-    fn hash(path: &Utf8Path, mut file: File, size: u64) -> Result<SourceFile, SourceError> {
+    fn hash(&self, path: &Utf8Path, file: &File, size: u64) -> Result<SourceFile, SourceError> {
+        let mut reader = self.meter.reader(path, file, size);
         if size <= MAX_STORED_BYTES {
-            let bytes = Self::read_opened(path, (file, size), MAX_STORED_BYTES)?;
+            let bytes = Self::read_opened(path, (reader, size), MAX_STORED_BYTES)?;
             return Ok(SourceFile {
                 digest: Digest::of(&bytes),
                 size: u64::try_from(bytes.len()).unwrap_or(u64::MAX),
                 bytes: Some(Arc::new(bytes)),
             });
         }
-        let (digest, size) = Digest::of_reader(&mut file).map_err(|e| SourceError {
+        let mut hash = || Digest::of_reader(&mut reader);
+        let hashed = match self.digests.as_ref().filter(|_| size >= LARGE_FILE_BYTES) {
+            Some(digests) => digests.get_or_hash(&self.place(path), file, hash),
+            None => hash(),
+        };
+        let (digest, size) = hashed.map_err(|e| SourceError {
             what: path.to_string(),
             why: e.to_string(),
             remedy: None,
@@ -297,7 +323,9 @@ impl Sources for FsSources {
         let mut cache = self.cache.lock().unwrap_or_else(PoisonError::into_inner);
         cached(&mut cache.chunk_lists, &place.to_owned(), || {
             let file = place.is_file().then(|| File::open(place))?.ok()?;
-            let chunks = chunk_list::split(file, average).ok()?;
+            let path = place.strip_prefix(&self.directory).unwrap_or(place);
+            let reader = self.meter.reader(path, &file, file.metadata().ok()?.len());
+            let chunks = chunk_list::split(reader, average).ok()?;
             Some(Arc::new(chunks.into_flattened().into()))
         })
     }

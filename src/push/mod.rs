@@ -25,6 +25,7 @@ mod inputs;
 mod logins;
 mod planner;
 mod progress;
+pub(crate) mod rejected_hosts;
 mod remote;
 mod report;
 mod rollout;
@@ -237,6 +238,7 @@ pub(crate) struct Hooks<'a> {
     pub names_all: bool,
     /// Whether a few large files could fill the store.
     pub has_small_store: bool,
+    pub rejected_hosts: rejected_hosts::RejectedHosts,
 }
 
 pub(crate) fn push_with_hooks(

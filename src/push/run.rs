@@ -58,6 +58,7 @@ impl Run<'_> {
 
     /// Establishes the facts that composition needs, and completes the work of an interrupted command.
     fn prepare(&mut self, couriers: &mut dyn Dispatch) -> Result<(), PushError> {
+        self.fail_all(self.inputs.hooks.rejected_hosts.failures());
         self.minter().mint_secrets()?;
         // Settling forgets the release of a reinstalled machine, which may be the only trace of its data.
         let mut records =

@@ -53,6 +53,10 @@ impl KnownHosts {
         Ok(Self { entries })
     }
 
+    pub(super) fn is_empty(&self) -> bool {
+        self.entries.is_empty()
+    }
+
     /// The host key algorithms that have a known key, to request from the server; `None` if there are none.
     pub(super) fn algorithms(&self) -> Option<String> {
         let mut kinds = Vec::new();

@@ -101,6 +101,13 @@ impl Ssh {
         (!may_prompt).then_some(certificate)
     }
 
+    /// Whether known_hosts has an entry for `target`. `None` if only the system's `ssh` can tell.
+    pub(super) fn is_known_host(&self, target: &Target) -> Option<bool> {
+        let route = config::route(target, self.config().ok()?, &self.settings).ok()?;
+        let known = KnownHosts::read(&route, &ssh2::Session::new().ok()?).ok()?;
+        Some(!known.is_empty())
+    }
+
     /// The first hop towards `target`; `None` for a direct connection. `system` evaluates unsupported configurations.
     pub(super) fn first_hop(&self, target: &Target, system: &OpenSsh) -> Option<FirstHop> {
         let config = self.config().ok()?;

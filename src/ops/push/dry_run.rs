@@ -43,6 +43,9 @@ impl<'a> DryRun<'a> {
             refuse_superseded(superseded_by(directory, loaded, git, store)?)?;
         }
         let sources = frontend.sources(directory, loaded, &reading.sealed_for);
+        if request.names_all() {
+            sources.bypass_digest_cache();
+        }
         sources.preload(loaded, &state.fleet);
         let sources: Arc<dyn Sources> = sources;
         let mut findings = super::locked::warnings(directory, loaded, state, request, &sources);

@@ -7,16 +7,18 @@ use camino::Utf8Path;
 
 use super::journal::PushLog;
 use super::journaling_store::JournalingStore;
+use super::large_change::store_large_change;
 use super::refusal::refuse_superseded;
 use super::{Declaration, Frontend, Notice, Presentation, Purpose, PushRequest, refuse_renamed};
 use crate::compose::firewall::open_brokers;
 use crate::compose::sources::Sources;
+use crate::delivery::FailedStep;
 use crate::mesh::{Loaded, Mesh};
 use crate::ops::lint::{hazards, servers_left_open};
 use crate::ops::persist::{data_left_behind, keys_left};
 use crate::ops::store::{Writing, record_checkout};
 use crate::ops::swim_keys;
-use crate::push::{Hooks, Named, Ports, PushResult, push_with_hooks};
+use crate::push::{Event, Hooks, Named, Ports, PushResult, push_with_hooks};
 use crate::state::sent::Fleet;
 use crate::store::{State, Store, SystemRandom};
 use crate::types::{Finding, FindingKind, NodeName};
@@ -52,9 +54,18 @@ pub(crate) fn run_push<F: Frontend>(
     let mut couriers = frontend
         .couriers(request.courier_settings(directory, gate.clone()), loaded)
         .fully_verifying(fully_verified(&options.named, fleet));
-    let sources = frontend.sources(directory, loaded, &writing.sealed_for);
-    sources.preload_into(&mut writing.store, loaded, fleet)?;
-    let sources: Arc<dyn Sources> = sources;
+    let files = frontend.sources(directory, loaded, &writing.sealed_for);
+    if request.names_all() {
+        files.bypass_digest_cache();
+    }
+    let rejected_hosts = store_large_change(
+        &mut writing.store,
+        (loaded, fleet),
+        &files,
+        &couriers,
+        options.today,
+    )?;
+    let sources: Arc<dyn Sources> = files.clone();
     for warning in warnings(directory, loaded, &writing.state, request, &sources) {
         frontend.notify(Notice::Finding(warning));
     }
@@ -79,6 +90,9 @@ pub(crate) fn run_push<F: Frontend>(
             chance: &mut SystemRandom,
             gate,
             hear: &mut |event| {
+                if is_source_failure::<F>(&event) {
+                    files.evict_cached_digests();
+                }
                 log.record(&event, F::describe);
                 (observer.event)(&event);
             },
@@ -86,6 +100,7 @@ pub(crate) fn run_push<F: Frontend>(
         let hooks = Hooks {
             confirm_stopped: Some(&*stop_prompt),
             progress: Some(observer.progress),
+            rejected_hosts,
             ..request.hooks(observer.note, observer.remark, has_small_store)
         };
         let result = push_with_hooks(mesh, &options, request.deploy_options(), ports, hooks)?;
@@ -107,6 +122,15 @@ pub(crate) fn run_push<F: Frontend>(
     let result = pushed?;
     journaled?;
     Ok((writing, result))
+}
+
+/// Whether a send found a source unreadable, or different from its digest.
+fn is_source_failure<F: Frontend>(event: &Event) -> bool {
+    let Event::Failed { problem, .. } = event else {
+        return false;
+    };
+    let (_, failure) = F::describe(problem);
+    failure.is_some_and(|failure| failure.step == FailedStep::Source)
 }
 
 fn check_declaration<F: Frontend>(

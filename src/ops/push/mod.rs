@@ -6,6 +6,7 @@ mod fallback;
 mod frontend;
 mod journal;
 mod journaling_store;
+mod large_change;
 mod locked;
 mod preview;
 mod refusal;

@@ -124,6 +124,10 @@ impl PushRequest {
         })
     }
 
+    pub(super) fn names_all(&self) -> bool {
+        matches!(self.targets, Targets::All)
+    }
+
     pub(super) fn deploy_options(&self) -> DeployOptions {
         DeployOptions {
             resume: self.resume,
@@ -144,7 +148,7 @@ impl PushRequest {
             data: self.data.clone(),
             keeps_image_names: self.keeps_image_names,
             restarts_site_daemons: self.restarts_site_daemons,
-            names_all: matches!(self.targets, Targets::All),
+            names_all: self.names_all(),
             has_small_store,
             ..Hooks::default()
         }

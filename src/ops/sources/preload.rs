@@ -17,7 +17,7 @@ use crate::types::Digest;
 /// The files read at once for storing, which have at most 16 MiB in memory.
 const BATCH_FILES: usize = 256;
 /// The new contents that a push keeps in memory before it stores them.
-const MAX_HELD_BYTES: u64 = 4 * 1024 * 1024;
+pub(crate) const MAX_HELD_BYTES: u64 = 4 * 1024 * 1024;
 
 struct PreloadedFile<'a> {
     path: &'a Utf8Path,
@@ -33,20 +33,22 @@ impl FsSources {
         self.add_to_cache(self.hash_all(loaded, fleet, u64::MAX).0);
     }
 
-    /// Like [`Self::preload`], but stores the contents of a large change at once, and then streams those files too.
-    /// A push deletes the contents that no release uses.
-    pub(crate) fn preload_into(
+    /// Like [`Self::preload`], but does not keep a large change in memory. Returns its files, which
+    /// [`Self::store_contents`] must store before they are sent.
+    pub(crate) fn preload_for_push<'a>(
         &self,
-        store: &mut dyn Store,
-        loaded: &Loaded,
+        loaded: &'a Loaded,
         fleet: &Fleet,
-    ) -> Result<(), StoreError> {
-        let (mut files, missing_bytes) = self.hash_all(loaded, fleet, MAX_HELD_BYTES);
+    ) -> Vec<&'a Utf8Path> {
+        let (files, missing_bytes) = self.hash_all(loaded, fleet, MAX_HELD_BYTES);
+        let mut missing = Vec::new();
         if missing_bytes > MAX_HELD_BYTES {
-            self.store_missing(store, &mut files)?;
+            missing.extend(files.iter().filter_map(|it| Some((it.missing?, it.path))));
         }
         self.add_to_cache(files);
-        Ok(())
+        // In any other order than that of the store's keys, each commit would rewrite pages all over the database.
+        missing.sort_unstable_by_key(|(digest, _)| *digest);
+        missing.into_iter().map(|(_, path)| path).collect()
     }
 
     /// Returns the files, and the total size of the missing ones. Up to `limit` bytes of those stay in memory.
@@ -82,26 +84,28 @@ impl FsSources {
         (files.collect(), total.into_inner())
     }
 
-    /// Reads the missing files again, in the order of the store's keys. In any other order, each commit would rewrite
-    /// pages all over the database.
-    fn store_missing(
+    /// Reads the files again and stores them, after which they are streamed too. A push deletes the contents that no
+    /// release uses.
+    pub(crate) fn store_contents(
         &self,
         store: &mut dyn Store,
-        files: &mut [PreloadedFile<'_>],
+        paths: &[&Utf8Path],
     ) -> Result<(), StoreError> {
-        let mut missing: Vec<_> = files.iter_mut().filter(|it| it.missing.is_some()).collect();
-        missing.sort_unstable_by_key(|it| it.missing);
         let (mut changes, mut held) = (Vec::new(), 0);
-        for batch in missing.chunks_mut(BATCH_FILES) {
-            batch
-                .par_iter_mut()
-                .for_each(|it| it.file = self.read_file(it.path));
-            for HashedFile { source, .. } in batch.iter_mut().flat_map(|it| &mut it.file) {
+        for batch in paths.chunks(BATCH_FILES) {
+            let files = batch.par_iter().map(|&path| PreloadedFile {
+                path,
+                file: self.read_file(path),
+                missing: None,
+            });
+            let mut files: Vec<_> = files.collect();
+            for HashedFile { source, .. } in files.iter_mut().flat_map(|it| &mut it.file) {
                 if let Some(bytes) = source.bytes.take() {
                     held += source.size;
                     changes.push(Change::Content(source.digest, bytes));
                 }
             }
+            self.add_to_cache(files);
             if held > MAX_HELD_BYTES {
                 store.commit(&std::mem::take(&mut changes))?;
                 held = 0;

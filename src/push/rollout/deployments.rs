@@ -65,6 +65,10 @@ impl Rollouts<'_, '_> {
             let Some(service) = mesh.services.get(name) else {
                 continue;
             };
+            let rejected = &self.inputs.hooks.rejected_hosts;
+            if rejected.blocks(service, &self.state.fleet) {
+                continue;
+            }
             let stored = self.state.deployments.services.get(name);
             if let Some(rollback) = stored
                 .and_then(|stored| stored.rollback)

@@ -97,6 +97,9 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
     };
     let (directory, loaded, state) = (&*reading.folder, &reading.loaded, &reading.state);
     let sources = context.sources_of(directory, loaded, &reading.sealed_for);
+    if arguments.probe {
+        sources.bypass_digest_cache();
+    }
     sources.preload(loaded, &state.fleet);
     let probe = arguments.probe.then(|| {
         let (recipients, gate) = (&reading.sealed_for, Gate::default());
