@@ -26,6 +26,17 @@ grid 0 push box
 expect Welcome greeting
 seen "deployed, and upgraded once the worker is no longer taken for the web process"
 
+# shellcheck disable=SC2016
+sed -i '/^require/a header("X-Seen: $_SERVER[REMOTE_ADDR] " . @$_SERVER["HTTPS"] . ":" . @$_FILES["file"]["size"]);' \
+  "$MESH/site/public/index.php"
+edit "s/^https = false/&\nproxies = [\"$BM_NET.1\"]/"
+grid 0 push box
+head -c 9000000 /dev/zero >"$B/large"
+expect "$BM_NET.1 :" visit / -o /dev/null -w '%header{x-seen}'
+expect "203.0.113.7 on:9000000" visit / -o /dev/null -w '%header{x-seen}' -F "file=@$B/large" \
+  -H 'X-Forwarded-For: 192.0.2.1, 203.0.113.7' -H 'X-Forwarded-Proto: https'
+seen "PHP gets a large upload, the scheme and the visitor's address"
+
 echo 'syntax error here' >>"$MESH/site/public/index.php"
 grid 4 push box
 says "answered with status 500"
