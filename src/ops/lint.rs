@@ -20,6 +20,7 @@ mod logins;
 mod loopback;
 mod missing_file;
 mod not_executable;
+mod open_paths;
 mod open_ports;
 mod persist;
 mod private_source;
@@ -132,6 +133,7 @@ pub(crate) fn hazards(
         .chain(shared_keys::run(directory, loaded, false))
         .chain(queues::shared(loaded))
         .chain(open_ports::run(loaded))
+        .chain(open_paths::run(loaded))
         .chain(certificate_limits::run(loaded))
         .chain(unexpanded_env::run(loaded))
         .chain(hidden_code::run(loaded))

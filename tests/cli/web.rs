@@ -18,7 +18,17 @@ fn invalid_settings_are_reported() {
     let with = |keys: &str| format!("{SITE}, {keys}");
     for (lines, web, message) in [
         (RUN, domain("https://shop.example"), "invalid domain"),
-        (RUN, domain("*.shop.example"), "invalid domain"),
+        (RUN, domain("a.*.example"), "invalid domain"),
+        (RUN, domain("*shop.example"), "invalid domain"),
+        (RUN, domain("*"), "invalid domain"),
+        (
+            RUN,
+            SITE.replace("\"shop", "\"*.shop"),
+            "needs your own certificate",
+        ),
+        (RUN, "https = false".into(), "needs a domain"),
+        (RUN, with("paths = ['/a']"), "need `web.under`"),
+        (RUN, with("strip = true"), "need `web.under`"),
         (RUN, domain("a.example }\nbind :1"), "invalid domain"),
         (RUN, "domains = [], https = false".into(), "needs a domain"),
         (
@@ -204,5 +214,73 @@ fn only_a_lone_web_process_is_watched_on_its_temporary_instance() {
         let apply = bench.read("release/commands/app/apply");
         assert_eq!(apply.contains("watch_overlap"), is_lone, "{keys}");
         assert_eq!(apply.ends_with("\nwatch_start\n"), !is_lone, "{keys}");
+    }
+}
+
+/// The `web` of the service `shop` starts on line 19.
+fn declare_paths(parent: &str, keys: &str) -> Bench {
+    let service = |name: &str| format!("[services.{name}]\nnode = 'box'\n{RUN}");
+    let (blog, shop) = (service("blog"), service("shop"));
+    declare(&format!(
+        "{RUN}\nweb = {{ {parent} }}\n{blog}\nweb = {{ under = 'app', paths = ['/blog'] }}\n\
+         {shop}\n[services.shop.web]\n{keys}\n[services.db]\nnode = 'box'"
+    ))
+}
+
+#[test]
+fn invalid_paths_are_reported_with_their_line() {
+    for (under, paths, more, line, message) in [
+        ("ap", "'/a'", "", 19, "unknown service ap"),
+        ("db", "'/a'", "", 19, "db has no `web`"),
+        ("blog", "'/a'", "", 19, "blog is itself under app"),
+        ("shop", "'/a'", "", 19, "shop is itself under shop"),
+        ("app", "", "", 19, "needs 1 to 40 prefixes"),
+        ("app", "'/a',\n'/blog/'", "", 21, "belongs to blog"),
+        ("app", "'/a', '/a'", "", 20, "belongs to shop"),
+        ("app", "'/'", "", 20, "invalid prefix"),
+        ("app", "'a'", "", 20, "invalid prefix"),
+        ("app", "'/a/*'", "", 20, "invalid prefix"),
+        ("app", "'/a/../b'", "", 20, "invalid prefix"),
+        ("app", "'/a }'", "", 20, "invalid prefix"),
+        ("app", "'/a'", "domains = ['a']", 21, "cannot both be set"),
+        ("app", "'/a'", "on = 'box'", 21, "cannot both be set"),
+    ] {
+        let keys = format!("under = '{under}'\npaths = [{paths}]\n{more}");
+        let result = declare_paths(SITE, &keys).grid(&["check"]);
+        assert_ne!(result.code(), 0, "{keys}");
+        result.prints(message).prints(&format!("mesh.toml:{line}:"));
+    }
+}
+
+#[test]
+fn a_path_without_the_access_rules_of_its_parent_gets_a_warning() {
+    let office = "http-request deny unless { src 192.0.2.0/24 }";
+    let limit = "http-request deny deny_status 413 if { req.body_size gt 9 }";
+    for (parent, own, warns) in [
+        (office, limit, true),
+        ("http-request return status 401", "retries 1", true),
+        (office, "http-request auth", false),
+        (office, "http-request allow", false),
+        (limit, "retries 1", false),
+    ] {
+        let bench = declare_paths(
+            &format!("{SITE}, haproxy = ['{parent}']"),
+            &format!("under = 'app'\npaths = ['/cart']\nhaproxy = ['{own}']"),
+        );
+        let output = bench.grid(&["plan"]).exits(0).all();
+        assert_eq!(output.contains("do not cover /cart"), warns, "{output}");
+    }
+}
+
+#[test]
+fn the_check_of_a_path_has_a_concrete_host_of_its_parent() {
+    for (domains, host) in [
+        ("'*.a.example'", "grid-probe.a.example"),
+        ("'*.a.example', 'b.example'", "b.example"),
+    ] {
+        let parent = format!("domains = [{domains}], https = false");
+        let bench = declare_paths(&parent, "under = 'app'\npaths = ['/cart']");
+        bench.grid(&["compose", "box", "--out", "release"]).exits(0);
+        assert!(bench.read("release/commands/shop/check").contains(host));
     }
 }

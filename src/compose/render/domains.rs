@@ -3,13 +3,13 @@
 use crate::compose::files::Files;
 use crate::compose::replacements::domains::{backend_of, marker};
 use crate::compose::{ComposeError, World};
-use crate::mesh::extensions::web::{Route, Tls};
+use crate::mesh::extensions::web::{Route, Tls, is_wildcard};
 use crate::types::{NodeName, ServiceName};
 
 /// A line of HAProxy's configuration has at most 64 words.
 const MAX_DOMAINS: usize = 50;
 
-/// Returns the route with the domains that it keeps on `node`, and records all of its domains in `files`.
+/// Returns the route with the domains and paths that it keeps on `node`, and records all of its claims in `files`.
 pub(super) fn add_domains(
     world: &World<'_>,
     node: &NodeName,
@@ -17,22 +17,31 @@ pub(super) fn add_domains(
     files: &mut Files<'_>,
 ) -> Result<Route, ComposeError> {
     let mut route = declared.clone();
-    // A declared certificate may no longer cover them.
-    if !matches!(route.tls, Tls::Declared { .. }) {
-        let lingering = world
-            .handovers()
-            .lingering_domains(files.service, node)
-            .into_iter()
-            .flatten();
-        route.domains.extend(
-            lingering
-                .filter(|domain| !declared.domains.contains(domain))
-                .cloned(),
-        );
+    let origin = declared.origin();
+    let has_certificate = |domain: &String| match origin.tls {
+        Tls::Acme { .. } => !is_wildcard(domain),
+        Tls::Declared { .. } => origin.domains.contains(domain),
+        Tls::None => true,
+    };
+    let lingering = world.handovers().lingering_domains(files.service, node);
+    for claim in lingering.into_iter().flatten() {
+        if declared.claims().any(|own| own == claim) {
+            continue;
+        }
+        if claim.contains('/') {
+            route.paths.push(claim.clone());
+        } else if has_certificate(claim) {
+            route.domains.push(claim.clone());
+        }
+    }
+    // A service that moves under the heir of its domains serves them until that heir does.
+    if !route.domains.is_empty() {
+        route.tls.clone_from(&origin.tls);
+        route.proxies.clone_from(&origin.proxies);
     }
     route.domains.truncate(MAX_DOMAINS);
-    for domain in &route.domains {
-        files.command(&marker(domain), domain)?;
+    for claim in route.claims() {
+        files.command(&marker(claim), claim)?;
     }
     Ok(route)
 }

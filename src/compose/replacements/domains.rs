@@ -1,4 +1,4 @@
-//! Follows each declared domain across routes and balancers.
+//! Follows each declared domain and path across routes and balancers.
 //!
 //! A balancer that serves a domain goes on doing so, until another that served it before remains or it is released.
 
@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::Layout;
 use crate::compose::rules::serving::MARKER_PREFIX;
 use crate::mesh::Service;
+use crate::mesh::extensions::web::Route;
 use crate::state::handovers::Handovers;
 use crate::state::manifest::ServiceManifest;
 use crate::state::steps::{BALANCER_FILE, WEB_MARKER};
@@ -31,7 +32,7 @@ pub(crate) fn route_of(service: &ServiceName) -> Option<ServiceName> {
     format!("{service}{ROUTE_SUFFIX}").parse().ok()
 }
 
-/// A declared domain, with the routes that have it on declared machines.
+/// A declared domain or `DOMAIN/PREFIX`, with the routes that have it on declared machines.
 pub(super) struct Claim<'a> {
     domain: &'a String,
     /// The declared route.
@@ -43,13 +44,14 @@ pub(super) struct Claim<'a> {
 pub(super) struct HeldRoute<'a> {
     node: &'a NodeName,
     pub name: &'a ServiceName,
-    has_server: bool,
+    /// Whether the route has a server, or is to have none.
+    is_ready: bool,
 }
 
 impl Claim<'_> {
     fn is_served_on(&self, node: &NodeName) -> bool {
         let mut holders = self.holders.iter();
-        holders.any(|held| held.node == node && *held.name == self.owner.name && held.has_server)
+        holders.any(|held| held.node == node && *held.name == self.owner.name && held.is_ready)
     }
 }
 
@@ -74,7 +76,7 @@ impl<'a> Layout<'a> {
     pub(super) fn claims(&self) -> Vec<Claim<'a>> {
         let mut claims = BTreeMap::new();
         for (name, settings) in &self.extensions.services {
-            for domain in settings.route.iter().flat_map(|route| &route.domains) {
+            for domain in settings.route.iter().flat_map(Route::claims) {
                 if let Some(owner) = self
                     .mesh
                     .services
@@ -104,13 +106,15 @@ impl<'a> Layout<'a> {
                 let Some(files) = route_files(name, held) else {
                     continue;
                 };
-                let has_server = files.iter().any(|file| file.starts_with(MARKER_PREFIX));
+                let backend = backend_of(name).and_then(|name| self.mesh.services.get(&name));
+                let is_ready = files.iter().any(|file| file.starts_with(MARKER_PREFIX))
+                    || backend.is_some_and(|service| service.nodes.is_empty());
                 for marker in self.domain_markers(name, &files) {
                     if let Some(claim) = claims.get_mut(&marker) {
                         claim.holders.push(HeldRoute {
                             node,
                             name,
-                            has_server,
+                            is_ready,
                         });
                     }
                 }
@@ -165,17 +169,22 @@ impl<'a> Layout<'a> {
 
     pub(super) fn add_routes(&self, claims: &[Claim<'_>], handovers: &mut Handovers) {
         for claim in claims {
-            let (owner, retained) = (claim.owner, self.retained_balancers(claim));
+            // A path is on the balancers of its domain.
+            let domain = claim.domain.split('/').next();
+            let parent = claims
+                .iter()
+                .find(|other| Some(other.domain.as_str()) == domain);
+            let parent = parent.unwrap_or(claim);
+            let (owner, retained) = (claim.owner, self.retained_balancers(parent));
+            for node in &retained {
+                let domains = handovers.retained.entry(NodeName::clone(node)).or_default();
+                domains.insert(parent.domain.clone());
+                self.place_route(&owner.name, node, handovers);
+            }
             let has_arrived = owner.nodes.iter().all(|node| claim.is_served_on(node));
             for held in &claim.holders {
                 let node = held.node;
-                if retained.contains(node) {
-                    handovers
-                        .retained
-                        .entry(node.clone())
-                        .or_default()
-                        .insert(claim.domain.clone());
-                } else if has_arrived {
+                if has_arrived && !retained.contains(node) {
                     continue;
                 }
                 self.place_route(&owner.name, node, handovers);

@@ -7,7 +7,7 @@
 select_domain() { record=$state/domains/${key%%.*}/$1; }
 x509() { openssl x509 -noout -in "$@" 2>/dev/null; }
 is_unexpired() { x509 "$1" -checkend 0 >/dev/null; }
-covers() { x509 "$1" -checkhost "$2" | grep -q 'does match'; }
+covers() { select_sample "$2" && x509 "$1" -checkhost "$sample" | grep -q 'does match'; }
 seconds_of() {
 	field=$(x509 "$1" "$2")
 	date -d "${field#*=}" +%s

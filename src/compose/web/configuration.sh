@@ -4,15 +4,18 @@ bind_port() {
 	echo "bind :$*"
 	! read -r _ 2>/dev/null </proc/net/if_inet6 || echo "bind :::$* v6only"
 }
+# HAProxy would prefer a wildcard's ECDSA certificate to the RSA one of an exact name.
+print_exceptions() {
+	case $domain in \**) ;; *) return 0 ;; esac
+	while read -r name _; do
+		[ "$name" = "$domain" ] || [ "*.${name#*.}" != "$domain" ] || printf ' !%s' "$name" "$name."
+	done <"$state/owners"
+}
 print_certificates() {
 	[ "$tls" != none ] || return 0
-	for domain in $(domains_in owners); do select_certificate "$domain" && echo "$served $domain $domain."; done
-}
-print_host_rules() {
-	echo "http-request set-var(txn.host) req.hdr(host),field(1,:),lower,rtrim(.)"
-	while read -r domain owner; do
-		echo "http-request set-var(txn.backend) str($owner) if { var(txn.host) -m str $domain }"
-	done <"$state/owners"
+	for domain in $(domains_in owners); do
+		select_certificate "$domain" && printf %s "$served $domain $domain." && print_exceptions && echo
+	done
 }
 # Every balancer of a mesh has the same account, so each can answer the challenge of another.
 print_challenge_rule() {
@@ -22,8 +25,7 @@ print_challenge_rule() {
 		"lf-string %[path,field(4,/)].$(cat "$route/thumbprint") if challenge acme.$key"
 }
 print_scheme_rules() {
-	is_route="{ var(txn.backend) -m str $key }"
-	[ -z "$proxies" ] || echo "http-request set-var(txn.trusted) bool(1) if $is_route { src $proxies }"
+	is_route="{ var(txn.owner) -m str $key }"
 	[ "$tls" != none ] || return 0
 	echo "http-request redirect scheme https code 308 if $is_route !trusted !{ ssl_fc }"
 	echo "http-request redirect scheme https code 308 if $is_route trusted { req.hdr(x-forwarded-proto,1) -i http }"
@@ -40,7 +42,7 @@ print_dispatch() {
 print_hop_rule() {
 	[ -z "$bind" ] || echo "http-request set-var(txn.backend) str($key) if { req.hdr(x-grid-backend) -m str $key }"
 }
-# The successor looks at the host again, since the domain may have another route by now.
+# The successor looks at the host and the path again, since they may have another route by now.
 print_handover() {
 	cat <<-END
 		backend handover
@@ -52,7 +54,7 @@ print_handover() {
 		timeout client 1h
 		http-request set-var(txn.backend) req.hdr(x-grid-backend)
 	END
-	print_host_rules && each_route print_hop_rule || exit
+	print_host_rules && print_path_rules && each_route print_hop_rule || exit
 	echo "http-request del-header x-grid-backend"
 	print_dispatch
 }
@@ -67,15 +69,18 @@ print_response_marks() {
 	echo "http-response set-nice 1 if { res.hdr(content-type) -i -m beg text/event-stream }"
 	echo "http-response set-nice 2 if { res.comp } { res.hdr(content-length) -m found }"
 }
+print_lines() { sed -E -e "$1" -e "s|@FILES@|$state|" "$route/backend"; }
 print_backend() {
 	[ -z "$bind" ] || print_hop_frontend
 	echo "backend $key"
 	print_response_marks
-	sed "s|@FILES@|$state|" "$route/backend"
+	# HAProxy warns unless the rules stand in the order in which it runs them.
+	print_lines '/^ *(redirect|use-server) /d'
+	[ -z "$breaks_ties" ] || echo "http-request lua.break-tie"
+	print_lines '/^ *(redirect|use-server) /!d'
 	echo "force-persist if { var(txn.fallback) -m found }"
 	echo "use-server %[var(txn.fallback)] if { var(txn.fallback) -m found }"
-	[ -z "$breaks_ties" ] ||
-		printf '%s\n' "http-request lua.break-tie" "use-server %[var(txn.drawn)] if { var(txn.drawn) -m found }"
+	[ -z "$breaks_ties" ] || echo "use-server %[var(txn.drawn)] if { var(txn.drawn) -m found }"
 	while read -r name host port options; do printf '%s\n' "server $name $host:$port $options"; done <"$route/resolved"
 }
 # A client is silent for as long as its server is, or while its request is held.
@@ -85,25 +90,23 @@ print_public_frontend() {
 	bind_port 80
 	[ ! -s "$state/crt-list" ] || bind_port 443 ssl crt-list "$state/crt-list" alpn h2,http/1.1
 	echo "timeout client $(each_route print_client_timeouts | sort -n | tail -n 1)s"
+	echo "log-format 'request %[var(txn.backend)] $visitor %HM %[var(txn.host),json] %HPO %ST %B bytes %Ta ms %s %ts'"
 	cat <<-'END'
 		option dontlognull
-		log-format "request %[var(txn.backend)] %ci %HM %[var(txn.host),json] %HPO %ST %B bytes %Ta ms %s %ts"
-		acl trusted var(txn.trusted) -m found
 		acl challenge path_reg ^/[.]well-known/acme-challenge/[-_A-Za-z0-9]+$
 		acl probe req.hdr(x-grid-probe) -m found
 		http-request del-header x-grid-backend
 	END
-	print_host_rules
+	print_host_rules && print_visitor_rules && print_path_rules || exit
 	cat <<-'END'
-		acl known var(txn.backend) -m found
 		http-request return status 404 content-type text/plain string "unknown host\n" unless known
 		http-request set-log-level silent if probe { src 127.0.0.1 }
 		http-request return content-type text/plain lf-string "route %[var(txn.backend)]\n" if probe { src 127.0.0.1 }
 	END
 	each_route print_challenge_rule && each_route print_scheme_rules || exit
-	cat <<-'END'
-		http-request del-header '^(x[-_]forwarded[-_].*|forwarded|x[-_]real[-_]ip)$' -m reg unless trusted
-		http-request add-header x-forwarded-for %[src]
+	cat <<-END
+		http-request del-header '^(x[-_]forwarded[-_].*|forwarded|x[-_]real[-_]ip)\$' -m reg unless trusted
+		http-request add-header x-forwarded-for $visitor
 		acl has_scheme req.hdr(x-forwarded-proto) -m found
 		http-request set-header x-forwarded-proto %[ssl_fc,iif(https,http)] unless has_scheme
 		http-request set-header x-forwarded-host %[req.hdr(host)] unless { req.hdr(x-forwarded-host) -m found }
@@ -119,9 +122,12 @@ print_configuration() {
 		log stdout len 2048 format raw daemon info
 		stats socket $run/admin.sock mode 600 level admin expose-fd listeners
 		stats socket $run/states.sock user haproxy mode 600 level user
-		server-state-file $base/state
+		server-state-file $state/state
 		tune.bufsize 32768
 		tune.http.maxhdr 256
+		.if version_atleast(3.2)
+		tune.lua.bool-sample-conversion normal
+		.endif
 		lua-load $state/hold.lua
 		hard-stop-after 1h
 		ssl-default-bind-options ssl-min-ver TLSv1.2
@@ -161,6 +167,7 @@ print_identity() {
 print_actions() { print_hold_action && print_tie_action; }
 # Sets $identity.
 write_configuration() {
+	[ -s "$state/state" ] || echo 1 >"$state/state" || exit
 	replace_file "$state/refused.http" printf 'HTTP/1.1 425 Too Early\r\ncontent-length: 0\r\n\r\n' &&
 		replace_file "$state/hold.lua" print_actions &&
 		replace_file "$state/crt-list" each_route print_certificates &&

@@ -37,6 +37,8 @@ fn balancer() -> (String, String) {
     let parts = [
         shell_library::PORTS,
         include_str!("routes.sh"),
+        include_str!("routing.sh"),
+        include_str!("visitors.sh"),
         include_str!("configuration.sh"),
         include_str!("hold.sh"),
         include_str!("ties.sh"),

@@ -1,20 +1,30 @@
 # shellcheck shell=sh disable=SC2015,SC2034,SC2154
-# Visits the route's domains on this machine, and compares the answers with the route. It changes nothing, and does not
-# depend on DNS. The controller reads the lines that start with "certificate", "warning" and "ports".
-print_probe() { printf 'OPTIONS / HTTP/1.1\r\nhost: %s\r\nx-grid-probe: 1\r\nconnection: close\r\n\r\n' "$domain"; }
+# Visits the route's domains and paths on this machine, and compares the answers with the route. It changes nothing, and
+# does not depend on DNS. The controller reads the lines that start with "certificate", "warning" and "ports".
+print_probe() {
+	printf '%s\r\n' "OPTIONS ${prefix:-/} HTTP/1.1" "host: $sample" "x-grid-probe: 1" "connection: close" ""
+}
 # An earlier release's configuration passes the probe on to the application.
 answers_probes() { [ "${probe_rules:=$(grep -c x-grid-probe "$state/haproxy.cfg")}" != 0 ]; }
 require_route() { # PORT ANSWER
 	! has_line "$2" "route $key" || return 0
 	found=$(printf '%s\n' "$2" | tr -d '\r' | grep -E '^(route |HTTP/)' | tail -n 1)
-	fail "port $1 does not lead $domain to its route: ${found:-no answer}"
+	fail "port $1 does not lead $domain$prefix to its route: ${found:-no answer}"
 }
 flatten_chain() {
 	awk '/^-----BEGIN CERTIFICATE-----/, /^-----END CERTIFICATE-----/ { gsub(/[ \t\r]/, ""); printf "%s", $0 }'
 }
-connect_tls() { timeout 10 openssl s_client -connect 127.0.0.1:443 -servername "$domain" -showcerts "$@" 2>/dev/null; }
+connect_tls() { timeout 10 openssl s_client -connect 127.0.0.1:443 -servername "$sample" -showcerts "$@" 2>/dev/null; }
 visit_http() {
 	! answers_probes || require_route 80 "$(print_probe | timeout 10 socat -t 10 - TCP:127.0.0.1:80,shut-none 2>&1)"
+}
+# The parent may still wait for its first server, which a push reports.
+visit_path() {
+	if cut -d' ' -f1 "$state/owners" | grep -qxF "$domain"; then
+		visit_http
+	else
+		echo "warning $domain$prefix is not served until ${under#*.} serves $domain"
+	fi
 }
 visit_https() {
 	select_certificate "$domain"
@@ -63,9 +73,16 @@ read_back() {
 	first_expiry=""
 	answers_probes || echo "warning another mesh has installed an earlier balancer, without fail-open or an access log"
 	[ "$tls" != declared ] || { require_declared_certificate && verify_declared_chain; }
-	for domain in $(domains_in owners); do
-		visit_http
-		[ "$tls" = none ] || visit_https
+	for claim in $(domains_in owners "$domains $paths"); do
+		domain=${claim%%/*}
+		prefix=${claim#"$domain"}
+		select_sample "$domain"
+		if [ "$prefix" ]; then
+			visit_path
+		else
+			visit_http
+			[ "$tls" = none ] || visit_https
+		fi
 	done
 	[ -z "$first_expiry" ] || echo "certificate expires $(format_time "$first_expiry")"
 }

@@ -3,19 +3,21 @@
 //! A server's port and health check follow from the release that its machine has acknowledged, because a balancer is
 //! updated before and during a rollout.
 
+use std::collections::BTreeSet;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 
 use super::{BEFORE_HOPS, CommandFiles, balancer, call, check_marker};
 use crate::compose::World;
 use crate::mesh::Node;
 use crate::mesh::extensions::application::{HttpCheck, is_template};
-use crate::mesh::extensions::web::{Route, Tls, route_key};
+use crate::mesh::extensions::web::{Route, Tls, is_wildcard, route_key};
 use crate::state::manifest::Step;
 use crate::state::steps::{CERTIFICATE, OVERLAP};
 use crate::types::shell::ShellScript;
-use crate::types::{Digest, NodeName};
+use crate::types::{Digest, MeshName, NodeName};
 
 const SERVER_OPTIONS: &str = "check inter 2s fastinter 500ms downinter 500ms rise 1 fall 2";
+const IS_ALLOWED: &str = "{ var(txn.is_allowed) -m found }";
 
 /// The files without secrets, for the balancer `node`. `check` is the declared one, if it tests the web process.
 pub(in crate::compose) fn route_files(
@@ -53,12 +55,17 @@ pub(in crate::compose) fn route_files(
         check = check.filter(|check| held.command(name, &check_marker(check)).is_some());
         has_hop.push(held.command(name, OVERLAP.name).is_some());
     }
-    let weighting = agent
-        .map(|agent| weighting(agent, &servers))
-        .unwrap_or_default();
+    let mut weighting = agent.map(weighting).unwrap_or_default();
+    if agent.is_some() || route.has_directive("default-server") {
+        // `add server` ignores `default-server`, so this comment makes each change of the servers a reload.
+        weighting += &format!("# servers {}\n", Digest::of(servers.as_bytes()).short());
+    }
     let mut files = vec![
         balancer(),
-        ("route".to_owned(), settings(route, agent.is_some())),
+        (
+            "route".to_owned(),
+            settings(&world.mesh.name, route, agent.is_some()),
+        ),
         ("servers".to_owned(), servers),
         (
             "backend".to_owned(),
@@ -89,17 +96,15 @@ fn agent(world: &World<'_>, route: &Route) -> Option<SocketAddr> {
     (!route.has_directive("balance")).then_some(agent)
 }
 
-/// `add server` cannot give a server its agent, so a comment with the servers makes each change of them a reload.
-fn weighting(agent: SocketAddr, servers: &str) -> String {
+fn weighting(agent: SocketAddr) -> String {
     let (address, port) = (agent.ip(), agent.port());
-    let servers = Digest::of(servers.as_bytes()).short();
     format!(
-        "balance leastconn\ndefault-server weight 100 agent-check agent-addr {address} agent-port {port}\n# servers {servers}\n"
+        "balance leastconn\ndefault-server weight 100 agent-check agent-addr {address} agent-port {port}\n"
     )
 }
 
 /// The script of an earlier release ignores the variables that it does not know.
-fn settings(route: &Route, has_agent: bool) -> String {
+fn settings(mesh: &MeshName, route: &Route, has_agent: bool) -> String {
     let mut settings = ShellScript::default();
     settings
         .set("domains", &route.domains.join(" "))
@@ -124,6 +129,17 @@ fn settings(route: &Route, has_agent: bool) -> String {
             settings.set(name, &seconds.to_string());
         }
     }
+    if let Some(under) = &route.under {
+        settings
+            .set("under", &route_key(mesh, &under.parent.service))
+            .set("prefixes", &under.prefixes.join(" "));
+    }
+    if !route.paths.is_empty() || route.domains.iter().any(|domain| is_wildcard(domain)) {
+        settings
+            .set("paths", &route.paths.join(" "))
+            .set("mesh", mesh.as_str())
+            .include(include_str!("earlier_scripts.sh"));
+    }
     settings.finish()
 }
 
@@ -136,16 +152,65 @@ fn backend(route: &Route, check: Option<&HttpCheck>, has_hop: &[bool]) -> String
             backend += "option httpchk\nhttp-check send meth OPTIONS uri /\nhttp-check expect ! status 425\n";
         }
         backend += BEFORE_HOPS;
-        if has_hop.contains(&false) {
-            // During a rollout of `overlap`, a 425 may be the application's own.
-            backend += "http-request disable-l7-retry unless METH_GET\n";
-        }
     }
     if let Some(seconds) = route.silence_seconds {
         backend += &format!("timeout server {seconds}s\n");
     }
-    backend.extend(route.directives.iter().flat_map(|line| [line, "\n"]));
-    backend
+    // HAProxy warns about a `tcp-request` after an `http-request`. The former may use a declared `acl`.
+    let is_tcp_rule = |line: &String| line.trim_start().starts_with("tcp-request");
+    let last_tcp_rule = route.directives.iter().rposition(is_tcp_rule);
+    let mut lines = route.directives.iter().map(|line| format!("{line}\n"));
+    backend.extend(
+        lines
+            .by_ref()
+            .take(last_tcp_rule.map_or(0, |index| index + 1)),
+    );
+    if has_hop.contains(&true) && has_hop.contains(&false) {
+        // During a rollout of `overlap`, a 425 may be the application's own.
+        backend += "http-request disable-l7-retry unless METH_GET\n";
+    }
+    if route.directives.iter().any(|line| tests_path(line)) {
+        backend += "http-request deny status 400 if { var(txn.ambiguous) -m found }\n";
+    }
+    backend.extend(lines.flat_map(|line| strip_before_allow(route, line)));
+    backend + &strip_rules(route, "")
+}
+
+/// Whether a declared line has a condition on the path, which another spelling of that path would evade.
+fn tests_path(line: &str) -> bool {
+    line.split_whitespace().any(|word| {
+        let fetch = word.split(['_', ',']).next();
+        matches!(fetch, Some("path" | "pathq" | "url" | "base" | "baseq"))
+    })
+}
+
+/// `allow` skips the later rules, so the requests that it matches lose their prefix first.
+fn strip_before_allow(route: &Route, line: String) -> Vec<String> {
+    let action = line.trim_start().strip_prefix("http-request");
+    let condition = action.and_then(|action| action.trim_start().strip_prefix("allow"));
+    match condition.filter(|_| route.strips()) {
+        Some(condition) => vec![
+            format!("http-request set-var(txn.is_allowed) bool(1){condition}"),
+            strip_rules(route, IS_ALLOWED),
+            format!("http-request allow if {IS_ALLOWED}\n"),
+        ],
+        None => vec![line],
+    }
+}
+
+/// These rules follow the declared ones, which therefore see the visitor's path.
+fn strip_rules(route: &Route, condition: &str) -> String {
+    if !route.strips() {
+        return String::new();
+    }
+    let paths = route.paths.iter().filter_map(|path| path.split_once('/'));
+    let mut rules = String::new();
+    for prefix in BTreeSet::from_iter(paths.map(|(_, prefix)| prefix)) {
+        let condition = format!("if {{ var(txn.prefix) -m str /{prefix} }} {condition}");
+        rules += &format!("http-request set-header x-forwarded-prefix /{prefix} {condition}\n");
+        rules += &format!("http-request replace-path ^/{prefix}/?(.*) /\\1 {condition}\n");
+    }
+    rules
 }
 
 /// `None` for a check with templates, whose values differ between machines.

@@ -4,12 +4,14 @@
 # Another mesh may install the script of an earlier release, so the files of a route keep their meaning:
 #
 #   route      shell assignments: $domains with $tls (acme, declared or none) and $proxies, or $bind for a local hop
+#              $paths has words DOMAIN/PREFIX, for the $prefixes below the route $under
 #   servers    a line NAME HOST PORT OPTIONS for each server; `resolved` has the same with addresses
 #   backend    the further lines of its backend
 #
-# $state/claims has a line DOMAIN KEY for each claim, the oldest first. $state/owners has the claims that answer.
+# $state/claims has a line DOMAIN[/PREFIX] KEY for each claim, the oldest first. $state/owners has those that answer.
 read_route() {
 	key=${1##*/} domains="" bind="" tls=none proxies="" acme="" email="" silence_seconds=60 drain_seconds="" breaks_ties=""
+	paths="" prefixes="" under=""
 	# shellcheck disable=SC1091
 	. "$1/route"
 }
@@ -21,7 +23,6 @@ each_route() (
 		read_route "$route" && "$@" || exit
 	done
 )
-has_word() { case " $1 " in *" $2 "*) ;; *) return 1 ;; esac }
 has_line() { case $nl$1$nl in *"$nl$2$nl"*) ;; *) return 1 ;; esac }
 # Sets $content to the lines of the short file $1, if it exists, without starting a process.
 read_file() {
@@ -38,7 +39,14 @@ replace_file() (
 
 # --- claims
 
-print_claims() { for domain in $domains; do echo "$domain $key"; done; }
+print_claims() {
+	for claim in $domains $paths; do echo "$claim $key"; done
+	[ "$under" ] && [ -f "$state/routes/$under/route" ] || return 0
+	# The parent may gain a domain before this route does, or lose one later.
+	for domain in $(read_route "$state/routes/$under" && echo "$domains"); do
+		for prefix in $prefixes; do echo "$domain$prefix $key"; done
+	done
+}
 # A claim keeps its place for as long as its route has the domain.
 sort_claims() {
 	current=$(each_route print_claims) || exit
@@ -53,21 +61,28 @@ choose_owners() {
 		has_server($2) || !has_server(owner[$1]) { owner[$1] = $2 }
 		END { for (i = 1; i <= count; i++) print order[i], owner[order[i]] }' "$state/claims"
 }
-# Prints the domains of the route whose last line in $state/$1 names no other route.
+# Prints the domains of the route, or the claims $2, whose last line in $state/$1 names no other route.
 domains_in() {
-	awk -v file="$state/$1" -v key="$key" -v domains="$domains" '
+	awk -v file="$state/$1" -v key="$key" -v domains="${2-$domains}" '
 		BEGIN {
 			while ((getline <file) > 0) last[$1] = $2
 			count = split(domains, name)
 			for (i = 1; i <= count; i++) if (!(name[i] in last) || last[name[i]] == key) print name[i]
 		}'
 }
-refuse_other_mesh() { # DOMAINS
-	[ "${key%%.*}" != "${name_of_route%%.*}" ] || return 0
-	for domain in $domains; do
-		has_word "$1" "$domain" || continue
-		fail "$domain belongs to the service ${key#*.} of the mesh ${key%%.*} on this machine"
-	done
+refuse_other_mesh() {
+	conflict=$(each_route print_claims | awk -v wanted="$domains $paths" -v mesh="${key%%.*}" '
+		function wildcard(name) { sub(/^[^.]+/, "*", name); return name }
+		BEGIN { gsub("/[^ ]*", "", wanted); split(wanted, names); for (i in names) own[names[i]] }
+		{ sub("/.*", "", $1); split($2, owner, ".") }
+		owner[1] != mesh {
+			for (name in own) if (name == $1 || name == wildcard($1) || wildcard(name) == $1) {
+				subject = name == $1 ? name : name " overlaps " $1 ", which"
+				print subject, "belongs to the service", owner[2], "of the mesh", owner[1], "on this machine"
+				exit
+			}
+		}') || exit
+	[ -z "$conflict" ] || fail "$conflict"
 }
 
 # --- changes
@@ -115,6 +130,8 @@ install_route() {
 	read_route "$source"
 	key=$name_of_route
 	prepare_certificate
+	# For earlier_scripts.sh.
+	case $domains$paths in *[*/]*) replace_file "$route/balancer" cat "$0" || exit ;; esac
 	replace_file "$route/route" cat "$source/route" && sync -f "$route" || exit
 }
 print_ports() {
@@ -149,7 +166,7 @@ validate() (
 	for part in routes domains claims; do [ ! -e "$base/$part" ] || cp -a "$base/$part" "$state/" || exit; done
 	install_route
 	test_conditions
-	each_route refuse_other_mesh "$domains" || exit
+	refuse_other_mesh
 	assign_domains
 	write_configuration
 	test_configuration

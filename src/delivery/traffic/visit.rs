@@ -1,4 +1,4 @@
-//! Requests the home page of a site through one of its balancers.
+//! Requests the home page of a web service, or each of its prefixes, through one of its balancers.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use crate::mesh::extensions::web::Route;
 use crate::shell_library;
 use crate::types::shell::ShellScript;
 
-/// Ten requests may take 20 seconds each.
+/// The ten requests for one path may take 20 seconds each.
 const VISIT_TIMEOUT: Duration = Duration::from_secs(220);
 const JOURNAL_TIMEOUT: Duration = Duration::from_secs(30);
 /// The machine that answered is unknown, and a whole fleet's journals would hide the warning.
@@ -26,15 +26,34 @@ pub(crate) struct Visit {
     pub units: Vec<String>,
 }
 
+#[derive(Debug)]
+pub(crate) struct VisitResult {
+    /// The errors that visitors meet.
+    pub problems: Vec<String>,
+    pub error_pages: Vec<ErrorPage>,
+}
+
+/// A path that leads to a status of 400 or more.
+#[derive(Debug)]
+pub(crate) struct ErrorPage {
+    pub path: String,
+    pub status: u16,
+}
+
 impl Visit {
     pub(super) fn request(&self) -> Invocation {
+        let paths = match &self.route.under {
+            Some(under) => under.prefixes.clone(),
+            None => vec!["/".to_owned()],
+        };
         let mut script = ShellScript::default();
         script
-            .set("domains", &self.route.domains.join(" "))
+            .set("paths", &paths.join(" "))
+            .set("domains", &self.route.hosts().join(" "))
             .set("scheme", self.route.scheme())
             .include(shell_library::PAGE)
             .include(include_str!("visit.sh"));
-        Invocation::of(&script, VISIT_TIMEOUT)
+        Invocation::of(&script, paths.iter().map(|_| VISIT_TIMEOUT).sum())
     }
 
     pub(super) fn journal(&self) -> Invocation {
@@ -44,21 +63,29 @@ impl Visit {
 }
 
 impl TrafficControl {
-    /// The error that a visitor of the home page meets, if any.
-    pub fn visit(&self, visit: &Visit) -> Option<String> {
+    pub fn visit(&self, visit: &Visit) -> VisitResult {
+        let error_page = |line: &str| {
+            let (status, path) = line.split_once(' ')?;
+            let (status, path) = (status.parse::<u16>().ok()?, self.printable(path));
+            (status >= 400).then_some(ErrorPage { path, status })
+        };
         let cause = match self.run_on(&visit.balancer, Operation::Visit(visit)) {
             Ok(output) if fields(&output, "end").next().is_some() => {
-                return fields(&output, "problem")
-                    .next()
-                    .map(|text| self.printable(text));
+                let problems = fields(&output, "problem").map(|text| self.printable(text));
+                return VisitResult {
+                    problems: problems.collect(),
+                    error_pages: fields(&output, "status").filter_map(error_page).collect(),
+                };
             }
             Ok(_) => "the answer is incomplete".to_owned(),
             Err(cause) => cause,
         };
         let balancer = &visit.balancer.node.name;
-        Some(format!(
-            "failed to request the home page on {balancer}: {cause}"
-        ))
+        let problem = format!("failed to request the home page on {balancer}: {cause}");
+        VisitResult {
+            problems: vec![problem],
+            error_pages: Vec::new(),
+        }
     }
 
     /// The last lines that the site's servers have logged, each after its machine's name.

@@ -92,7 +92,7 @@ fn review_settings(settings: &Settings, place: &str, draft: &mut Draft) {
         .value("ALLOWED_HOSTS")
         .is_some_and(|hosts| hosts.has_match(r#"['"]\."#))
     {
-        draft.task("ALLOWED_HOSTS has a wildcard, and `web.domains` cannot: if the site uses subdomains, list each in both");
+        draft.task("ALLOWED_HOSTS has a wildcard: list each subdomain there and in `web.domains`, where a wildcard needs `web.certificate`");
     }
 }
 

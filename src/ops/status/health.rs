@@ -69,7 +69,10 @@ pub(crate) fn probe(
         |node: &NodeName, name: &ServiceName| !failures.contains_key(&(node.clone(), name.clone()));
     for visit in visits(extensions, &test, is_healthy) {
         // The balancer may not be among the probed machines.
-        if let Some((problem, server)) = control.visit(&visit).zip(visit.servers.first()) {
+        let Some(server) = visit.servers.first() else {
+            continue;
+        };
+        for problem in control.visit(&visit).problems {
             let found = FindingKind::Route.warning(problem);
             findings.push(found.on(&server.node.name).of(&visit.route.service));
         }

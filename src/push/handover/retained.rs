@@ -22,38 +22,29 @@ pub(in crate::push) fn reach(inputs: &Inputs<'_>, world: &World<'_>, nodes: &BTr
     }
 }
 
-/// The declared balancers of `domain`, once all of them have passed the test of its route.
+/// The declared balancers of `domain`, once all of them have passed the tests of its routes.
 pub(crate) fn proven_balancers<'a>(
     world: &World<'a>,
     extensions: &Extensions,
     domain: &String,
 ) -> Option<Vec<&'a Node>> {
-    let mut routes = extensions.services.iter();
-    let (name, _) = routes.find(|(_, settings)| {
-        settings
-            .route
-            .as_ref()
-            .is_some_and(|route| route.domains.contains(domain))
-    })?;
+    let routes = extensions.services.iter().filter(|(_, settings)| {
+        let route = settings.route.as_ref();
+        route.is_some_and(|route| route.origin().domains.contains(domain))
+    });
+    let names = Vec::from_iter(routes.map(|(name, _)| name));
+    let untested = &world.deployments.health.untested_routes;
     let proven = |node: &NodeName| {
         let machine = world.machine(node);
-        let is_tested = !world
-            .deployments
-            .health
-            .untested_routes
-            .contains(&(node.clone(), name.clone()));
-        let works =
-            machine.surely_holds(name) && is_tested && !machine.unwell.services.contains_key(name);
+        let works = names.iter().all(|&name| {
+            machine.surely_holds(name)
+                && !untested.contains(&(node.clone(), name.clone()))
+                && !machine.unwell.services.contains_key(name)
+        });
         world.mesh.nodes.get(node).filter(|_| works)
     };
-    world
-        .mesh
-        .services
-        .get(name)?
-        .nodes
-        .iter()
-        .map(proven)
-        .collect()
+    let route = world.mesh.services.get(*names.first()?)?;
+    route.nodes.iter().map(proven).collect()
 }
 
 /// The next step for each domain of each retained balancer.

@@ -84,11 +84,15 @@ impl Step for VisitSites {
         run.state.before_contact()?;
         let control = run.inputs.traffic_control(&run.state);
         for visit in self.0.iter().take_while(|_| !run.inputs.gate.is_shut()) {
-            if let Some(problem) = control.visit(visit) {
+            let (name, result) = (&visit.route.service, control.visit(visit));
+            let error_pages = &mut run.progress.health.error_pages;
+            error_pages.insert(name.clone(), result.error_pages);
+            if !result.problems.is_empty() {
                 for line in control.journal_of(visit) {
                     run.inputs.remark(line);
                 }
-                let name = &visit.route.service;
+            }
+            for problem in result.problems {
                 let text = format!("{name} is deployed, but {problem}");
                 run.inputs.note(FindingKind::Route.warning(text).of(name));
             }

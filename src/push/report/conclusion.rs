@@ -14,6 +14,7 @@ use crate::mesh::Mesh;
 use crate::push::accounts::open_accounts::open_accounts;
 use crate::push::cached_state::CachedState;
 use crate::push::handover::{addresses, retained};
+use crate::push::health::address::describe_address;
 use crate::push::inputs::Inputs;
 use crate::push::progress::Progress;
 use crate::push::rollout::status::final_statuses;
@@ -84,6 +85,7 @@ pub(in crate::push) fn conclude(
     }
     let failed_after_move = report_pauses(inputs, &progress);
     let proven_routes = std::mem::take(&mut progress.health.proven_routes);
+    let error_pages = std::mem::take(&mut progress.health.error_pages);
     retained::notes(&world, &inputs.extensions)
         .into_iter()
         .for_each(|note| inputs.note(FindingKind::Route.note(note)));
@@ -140,7 +142,7 @@ pub(in crate::push) fn conclude(
         }
     }
     add_job_waits(&mut report, &world);
-    let address = |(name, expiry)| describe_address(inputs, &report, &name, expiry);
+    let address = |(name, expiry)| describe_address(inputs, &report, &name, expiry, &error_pages);
     PushResult {
         addresses: proven_routes.into_iter().filter_map(address).collect(),
         report,
@@ -149,30 +151,6 @@ pub(in crate::push) fn conclude(
         failed_after_move,
         is_declined,
     }
-}
-
-/// `None` if a machine of the route `name`, or of its service, has failed.
-fn describe_address(
-    inputs: &Inputs<'_>,
-    report: &Report,
-    name: &ServiceName,
-    expiry: Option<String>,
-) -> Option<String> {
-    let route = inputs.extensions.service(name).route.as_ref()?;
-    let services = [name, &route.service]
-        .into_iter()
-        .filter_map(|name| inputs.mesh.services.get(name));
-    let has_failed = services
-        .flat_map(|service| &service.nodes)
-        .any(|node| report.failed.contains_key(node));
-    let urls = Vec::from_iter(
-        route
-            .domains
-            .iter()
-            .map(|domain| format!("{}://{domain}", route.scheme())),
-    );
-    let expiry = expiry.map(|text| format!(" ({text})")).unwrap_or_default();
-    (!has_failed).then(|| format!("{} is at {}{expiry}", route.service, urls.join(" ")))
 }
 
 /// Gives the length of each pause, or says that it goes on. Returns the services whose own failure is the cause.

@@ -48,8 +48,11 @@ pub(crate) struct Route {
     pub service: ServiceName,
     /// Whether `web.process` is unset.
     pub infers_process: bool,
-    /// In lower case, and without characters that need quoting.
+    /// In lower case, and without characters that need quoting, other than the `*` of a wildcard.
     pub domains: Vec<String>,
+    /// `DOMAIN/PREFIX` for each prefix on each domain of the parent.
+    pub paths: Vec<String>,
+    pub under: Option<Under>,
     pub tls: Tls,
     /// The networks whose `X-Forwarded-*` headers are kept.
     pub proxies: Vec<String>,
@@ -61,7 +64,47 @@ pub(crate) struct Route {
     pub drain_seconds: Option<u64>,
 }
 
+/// The place of a service within the domains of another.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Under {
+    pub parent: Box<Route>,
+    /// Without a final slash, or characters that need quoting.
+    pub prefixes: Vec<String>,
+    pub strips: bool,
+}
+
 impl Route {
+    /// The route with the domains, the certificates and the proxies: the parent, or else this one.
+    pub fn origin(&self) -> &Self {
+        self.under.as_ref().map_or(self, |under| &*under.parent)
+    }
+
+    /// The domains and paths, each of which has one route.
+    pub fn claims(&self) -> impl Iterator<Item = &String> {
+        self.domains.iter().chain(&self.paths)
+    }
+
+    pub fn urls(&self) -> Vec<String> {
+        let scheme = self.scheme();
+        self.claims()
+            .map(|claim| format!("{scheme}://{claim}"))
+            .collect()
+    }
+
+    /// The hosts for grid's own requests: the exact names, and then an invented one for each wildcard.
+    pub fn hosts(&self) -> Vec<String> {
+        let mut domains = Vec::from_iter(&self.origin().domains);
+        domains.sort_by_key(|domain| is_wildcard(domain));
+        domains
+            .iter()
+            .map(|domain| domain.replace('*', "grid-probe"))
+            .collect()
+    }
+
+    pub fn strips(&self) -> bool {
+        self.under.as_ref().is_some_and(|under| under.strips)
+    }
+
     pub fn has_directive(&self, keyword: &str) -> bool {
         self.directives
             .iter()
@@ -70,7 +113,8 @@ impl Route {
 
     /// The scheme by which visitors arrive. Another proxy is taken to serve HTTPS.
     pub fn scheme(&self) -> &'static str {
-        match self.tls == Tls::None && self.proxies.is_empty() {
+        let origin = self.origin();
+        match origin.tls == Tls::None && origin.proxies.is_empty() {
             true => "http",
             false => "https",
         }
@@ -89,6 +133,10 @@ pub(crate) enum Tls {
         key: SecretName,
     },
     None,
+}
+
+pub(crate) fn is_wildcard(domain: &str) -> bool {
+    domain.starts_with("*.")
 }
 
 /// The name of a service's route and backend, which is unique on a machine.

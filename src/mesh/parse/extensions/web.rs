@@ -1,5 +1,7 @@
 //! Expands `web` into the service's port, check and drain, and into a service for its balancers.
 
+mod paths;
+
 use std::collections::BTreeMap;
 
 use super::setup::network;
@@ -7,11 +9,12 @@ use crate::mesh::diagnostics::span::{At, Problem, Span};
 use crate::mesh::extensions::application::ProcessName;
 use crate::mesh::extensions::drain::{Drain, DrainMethod};
 use crate::mesh::extensions::web::{
-    DRAIN_SECONDS, Overlap, Pages, Route, Tls, WebProcess, route_key,
+    DRAIN_SECONDS, Overlap, Pages, Route, Tls, WebProcess, is_wildcard, route_key,
 };
 use crate::mesh::parse::raw::web::{ProcessChoice, Web};
 use crate::mesh::parse::read_error::quoted;
 use crate::mesh::parse::service::{Draft, Drafts};
+use crate::mesh::parse::strings::Machines;
 use crate::types::{Digest, MeshName, ScrapeUrl, SecretName, ServiceName};
 
 const LETS_ENCRYPT: &str = "https://acme-v02.api.letsencrypt.org/directory";
@@ -22,6 +25,7 @@ const MAX_PAGES: usize = 16;
 const MAX_PATH_BYTES: usize = 2048;
 /// A line of HAProxy's configuration has at most 64 words.
 const MAX_ENTRIES: usize = 40;
+const DOMAIN_HINT: &str = "write a DNS name in ASCII, like \"shop.example\" or \"*.shop.example\", without a scheme or a port";
 const SECTIONS: [&str; 14] = [
     "global",
     "defaults",
@@ -46,9 +50,18 @@ pub(crate) fn expand(
     is_secret: impl Fn(&SecretName) -> bool,
     problems: &mut Vec<Problem>,
 ) {
+    let (mut routes, mut placements) = (BTreeMap::new(), BTreeMap::new());
+    for (name, draft) in drafts.iter() {
+        if let Some(At { value: web, span }) = &draft.web {
+            routes.insert(name.clone(), route(name, web, *span, &is_secret, problems));
+            placements.insert(name.clone(), balancers(draft, web));
+        }
+    }
+    paths::attach(drafts, &mut routes, problems);
     let (mut generated, mut owners) = (Vec::new(), BTreeMap::new());
     for (name, draft) in drafts.iter_mut() {
-        let Some(At { value: web, span }) = draft.web.take() else {
+        let Some((At { value: web, span }, route)) = draft.web.take().zip(routes.remove(name))
+        else {
             continue;
         };
         let Ok(via) = ServiceName::new(&format!("{name}-web")) else {
@@ -58,7 +71,6 @@ pub(crate) fn expand(
             ));
             continue;
         };
-        let route = route(name, &web, span, &is_secret, problems);
         let result = configure(draft, mesh, &web, &route, &via);
         problems.extend(
             result
@@ -74,23 +86,9 @@ pub(crate) fn expand(
             }
         }
         let mut balancer = Draft::new(via, span, None);
-        balancer.named = match &web.on {
-            Some(on) if !draft.named.is_empty() => on
-                .value
-                .as_slice()
-                .iter()
-                .map(|named| {
-                    (
-                        "on",
-                        At {
-                            value: named.clone(),
-                            span: on.span,
-                        },
-                    )
-                })
-                .collect(),
-            _ => draft.named.clone(),
-        };
+        // The paths of a service without machines keep their route, so that they do not reach the parent.
+        let placement = placements.get(&route.origin().service);
+        balancer.named = placement.cloned().unwrap_or_default();
         let for_tls: &[&str] = match route.tls {
             Tls::Acme { .. } => &["ca-certificates", "dehydrated"],
             Tls::Declared { .. } => &["ca-certificates"],
@@ -114,6 +112,26 @@ pub(crate) fn expand(
                 "rename that service",
             ));
         }
+    }
+}
+
+fn balancers(draft: &Draft<'_>, web: &Web) -> Vec<(&'static str, At<Machines>)> {
+    match &web.on {
+        Some(on) if !draft.named.is_empty() => on
+            .value
+            .as_slice()
+            .iter()
+            .map(|named| {
+                (
+                    "on",
+                    At {
+                        value: named.clone(),
+                        span: on.span,
+                    },
+                )
+            })
+            .collect(),
+        _ => draft.named.clone(),
     }
 }
 
@@ -224,12 +242,9 @@ fn configure(
     }
     if let Some(check) = check {
         check.url.insert_str(0, &format!("http://127.0.0.1:{port}"));
-
+        let hosts = route.hosts();
         for (name, value) in [
-            (
-                "host",
-                route.domains.first().map_or("localhost", String::as_str),
-            ),
+            ("host", hosts.first().map_or("localhost", String::as_str)),
             ("x-forwarded-proto", route.scheme()),
         ] {
             check
@@ -289,7 +304,7 @@ fn pages(web: &Web, route: &Route) -> Result<Option<Pages>, (String, &'static st
     }
     Ok((!web.pages.is_empty()).then(|| Pages {
         paths: web.pages.clone(),
-        domains: route.domains.clone(),
+        domains: route.hosts(),
         scheme: route.scheme().to_owned(),
     }))
 }
@@ -367,6 +382,7 @@ fn route(
     is_secret: &impl Fn(&SecretName) -> bool,
     problems: &mut Vec<Problem>,
 ) -> Route {
+    let domains = domains(web, problems);
     let mut require = |is_valid: bool, text: &At<String>, what: &str, hint: &str| {
         problems.extend((!is_valid).then(|| {
             Problem::new(
@@ -376,13 +392,6 @@ fn route(
             )
         }));
     };
-    for domain in &web.domains.value {
-        let hint = match crate::mesh::corrections::domains(&domain.value) {
-Some(names) => format!("write \"{}\"", names.join("\", \"")),
-None => "write a DNS name in ASCII, like \"shop.example\", without a scheme, a port or a wildcard".to_owned(),
-};
-        require(is_domain(&domain.value), domain, "domain", &hint);
-    }
     let is_plain = |text: &str| {
         text.len() <= 512
             && text
@@ -428,6 +437,7 @@ None => "write a DNS name in ASCII, like \"shop.example\", without a scheme, a p
         &web.key,
         web.https.unwrap_or(true),
     ) {
+        _ if web.under.is_some() || domains.is_empty() => Tls::None,
         (Some(email), None, None, true) => Tls::Acme {
             directory: web
                 .acme
@@ -463,12 +473,17 @@ None => "write a DNS name in ASCII, like \"shop.example\", without a scheme, a p
             Tls::None
         }
     };
-    if !(1..=MAX_ENTRIES).contains(&web.domains.value.len())
-        || web.proxies.len().max(web.haproxy.len()) > MAX_ENTRIES
-    {
+    if domains.is_empty() && web.under.is_none() {
+        problems.push(Problem::new(
+            span,
+            "`web` needs a domain",
+            "set `domains`, or `under` and `paths`",
+        ));
+    }
+    if domains.len().max(web.proxies.len()).max(web.haproxy.len()) > MAX_ENTRIES {
         problems.push(Problem::bare(
             span,
-            format!("`web` needs a domain, and its lists may have at most {MAX_ENTRIES} entries"),
+            format!("the lists of `web` may have at most {MAX_ENTRIES} entries"),
         ));
     }
     Route {
@@ -476,12 +491,9 @@ None => "write a DNS name in ASCII, like \"shop.example\", without a scheme, a p
         drain_seconds: web.drain_timeout.as_ref().map(|limit| limit.0.as_secs()),
         service: service.clone(),
         infers_process: web.process.is_none(),
-        domains: web
-            .domains
-            .value
-            .iter()
-            .map(|domain| domain.value.to_ascii_lowercase())
-            .collect(),
+        domains,
+        paths: Vec::new(),
+        under: None,
         tls,
         proxies: web
             .proxies
@@ -494,6 +506,31 @@ None => "write a DNS name in ASCII, like \"shop.example\", without a scheme, a p
             .collect(),
         directives: web.haproxy.iter().map(|line| line.value.clone()).collect(),
     }
+}
+
+fn domains(web: &Web, problems: &mut Vec<Problem>) -> Vec<String> {
+    let mut domains = Vec::new();
+    for At { value, span } in web.domains.iter().flat_map(|list| &list.value) {
+        if !is_domain(value.strip_prefix("*.").unwrap_or(value)) {
+            let hint = match crate::mesh::corrections::domains(value) {
+                Some(names) => format!("write \"{}\"", names.join("\", \"")),
+                None => DOMAIN_HINT.to_owned(),
+            };
+            problems.push(Problem::new(
+                *span,
+                format!("invalid domain {}", quoted(value)),
+                hint,
+            ));
+        } else if is_wildcard(value) && web.email.is_some() {
+            problems.push(Problem::new(
+                *span,
+                format!("{value} needs your own certificate: an HTTP challenge proves no wildcard"),
+                "replace `email` with `certificate` and `key`, or list each name",
+            ));
+        }
+        domains.push(value.to_ascii_lowercase());
+    }
+    domains
 }
 
 pub(crate) fn is_domain(text: &str) -> bool {

@@ -12,8 +12,16 @@ use crate::types::{SecretName, ServiceName};
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Web {
-    /// The domains, whose DNS records must point to the balancers.
-    pub domains: At<Vec<At<String>>>,
+    /// The domains, whose DNS records must point to the balancers. "*.shop.example" matches one label, and excludes `email`.
+    pub domains: Option<At<Vec<At<String>>>>,
+    /// Instead of `domains`: the service whose domains, certificates, balancers and proxies serve `paths`.
+    pub under: Option<At<ServiceName>>,
+    /// With `under`: the prefixes that lead to this service, like "/api". The longest prefix wins.
+    #[serde(default)]
+    pub paths: Vec<At<String>>,
+    /// Removes the prefix from each request, and sends it in `X-Forwarded-Prefix`.
+    #[serde(default)]
+    pub strip: bool,
     /// The contact address of the ACME account. Setting it accepts the authority's terms.
     pub email: Option<At<String>>,
     /// The directory URL of the ACME authority. Default: Let's Encrypt.

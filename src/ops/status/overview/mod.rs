@@ -82,7 +82,7 @@ pub(crate) struct ServiceOverview {
     pub versions: Vec<VersionOverview>,
     /// The providers that its instances are bound to. Before the first instance, the declared ones.
     pub providers: BTreeSet<ServiceName>,
-    /// One for each declared domain.
+    /// One for each declared domain or path.
     pub urls: Vec<String>,
 }
 
@@ -181,8 +181,7 @@ impl Overview {
     fn add_urls(&mut self, extensions: &Extensions) {
         for route in extensions.services.values().flat_map(|it| &it.route) {
             if let Some(service) = self.services.get_mut(&route.service) {
-                let url = |domain| format!("{}://{domain}", route.scheme());
-                service.urls.extend(route.domains.iter().map(url));
+                service.urls.extend(route.urls());
             }
         }
     }

@@ -1,0 +1,32 @@
+//! The line with which a push ends for each new or changed route.
+
+use std::collections::BTreeMap;
+
+use crate::delivery::traffic::visit::ErrorPage;
+use crate::push::inputs::Inputs;
+use crate::push::report::Report;
+use crate::types::ServiceName;
+
+/// `None` if a machine of the route `name`, of its service or of its parent has failed.
+pub(in crate::push) fn describe_address(
+    inputs: &Inputs<'_>,
+    report: &Report,
+    name: &ServiceName,
+    expiry: Option<String>,
+    error_pages: &BTreeMap<ServiceName, Vec<ErrorPage>>,
+) -> Option<String> {
+    let route = inputs.extensions.service(name).route.as_ref()?;
+    let services = [name, &route.service, &route.origin().service]
+        .into_iter()
+        .filter_map(|name| inputs.mesh.services.get(name));
+    let has_failed = services
+        .flat_map(|service| &service.nodes)
+        .any(|node| report.failed.contains_key(node));
+    let is_assigned = !inputs.mesh.services.get(&route.service)?.nodes.is_empty();
+    let mut line = format!("{} is at {}", route.service, route.urls().join(" "));
+    line.extend(expiry.map(|text| format!(" ({text})")));
+    for ErrorPage { path, status } in error_pages.get(&route.service).into_iter().flatten() {
+        line += &format!("; {path} answers with status {status}");
+    }
+    (is_assigned && !has_failed).then_some(line)
+}
