@@ -1,6 +1,6 @@
 """Sends GETs on new connections and POSTs on a kept one, without retries, until a file exists.
 
-    web_load.py ADDRESS DOMAIN ROOT_CERTIFICATE STOP_FILE
+    web_load.py ADDRESS DOMAIN ROOT_CERTIFICATE STOP_FILE [PATH]
 
 Prints a line for each request: its seconds, and its body or `FAILED` with the cause.
 """
@@ -13,7 +13,8 @@ import sys
 import threading
 import time
 
-address, domain, root, stop = sys.argv[1:]
+address, domain, root, stop = sys.argv[1:5]
+path = sys.argv[5] if sys.argv[5:] else "/"
 context = ssl.create_default_context(cafile=root)
 
 
@@ -27,7 +28,7 @@ def send(method):
     while not os.path.exists(stop):
         started = time.monotonic()
         try:
-            connection.request(method, "/", body="visit" if method == "POST" else None)
+            connection.request(method, path, body="visit" if method == "POST" else None)
             response = connection.getresponse()
             body = response.read().decode().strip()
             result = body if response.status == 200 else f"FAILED {method} {response.status}"
