@@ -1,6 +1,6 @@
 # Runs the scripts of service $svc with a timeout, and forwards their output within a budget.
 
-output_used=0 retry_budget="" run_count=0 is_cancellable=""
+output_used=0 retry_budget="" run_count=0 is_cancellable="" is_expendable=""
 
 # Forwards output until $end_marker or end of file: the first and last lines, within $1 bytes. If the budget is too
 # small, the last lines go to the file "held" instead. Then reports the size on descriptor 5 and keeps draining, so
@@ -82,6 +82,7 @@ run_script() {
 	(
 		trap - HUP PIPE
 		[ -z "$is_cancellable" ] || record_command
+		[ -z "$is_expendable" ] || { say 1000 >/proc/self/oom_score_adj; } 2>/dev/null
 		cd "$3" && GRID_RELEASE=$3 GRID_TIMEOUT=$2 && export GRID_RELEASE GRID_TIMEOUT && exec timeout -k 5 "$2" sh "$1"
 	) <"${4:-/dev/null}" >&4 2>&1 4>&- 5>&- 6>&-
 	status=$?
@@ -136,6 +137,9 @@ retry_script() {
 }
 # run_step STEP SCRIPT TIMEOUT DIRECTORY [INPUT]: announces and runs a step, and records its failure.
 run_step() {
+	local is_expendable=""
+	# When memory runs out, the kernel should kill these before a live service.
+	case $1 in dependencies | build | test) is_expendable=1 ;; esac
 	announce "$1" "$svc" "$3"
 	mark_system_unsynced
 	run_script "$2" "$3" "$4" "${5-}" || fail "$1" "$svc" "$run_error" "$run_code"
