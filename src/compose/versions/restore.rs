@@ -9,6 +9,7 @@ use super::variables;
 use crate::compose::ComposeError;
 use crate::compose::files::locate;
 use crate::compose::sources::{SourceError, SourceFile, Sources};
+use crate::mesh::extensions::application::Application;
 use crate::mesh::{
     FileContent, FileDeclaration, FileMode, FilePath, Limits, Owner, Service, Variables,
 };
@@ -48,7 +49,10 @@ impl Restored {
         }
         let mut extensions = checkout.extensions().as_ref().clone();
         let settings = extensions.services.entry(service.name.clone()).or_default();
-        settings.application = version.definition.application.clone().unwrap_or_default();
+        settings.application = with_singletons(
+            application.cloned().unwrap_or_default(),
+            &settings.application,
+        );
         settings.image_source = None;
         settings.add_overlap_packages();
         settings.add_network_packages();
@@ -64,6 +68,16 @@ impl Restored {
             stored_files,
         })
     }
+}
+
+/// A version from before `everywhere = false` would otherwise start the daemon on every machine.
+fn with_singletons(mut stored: Application, declared: &Application) -> Application {
+    let web = stored.web.as_ref().and_then(|web| web.process.as_ref());
+    for (name, process) in &mut stored.run {
+        let is_declared_single = declared.run.get(name).is_some_and(|it| it.is_single);
+        process.is_single |= is_declared_single && process.schedule.is_none() && web != Some(name);
+    }
+    stored
 }
 
 fn without_files(declared: &Service, stored: &Definition) -> Service {
