@@ -109,6 +109,18 @@ impl ComposeError {
         format!("fix {place}")
     }
 
+    /// The service that fails to render, unless the error makes the declaration invalid.
+    pub(crate) fn service(&self) -> Option<&ServiceName> {
+        match self {
+            _ if self.is_template_limit() => None,
+            Self::Source { service, .. }
+            | Self::Template { service, .. }
+            | Self::Kind { service, .. }
+            | Self::Environment { service, .. } => Some(service),
+            _ => None,
+        }
+    }
+
     pub(crate) fn is_template_limit(&self) -> bool {
         match self {
             Self::Template { source, .. }

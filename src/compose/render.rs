@@ -280,7 +280,9 @@ impl Composer {
                     && world
                         .schedule
                         .is_some_and(|schedule| !schedule.has_wave(name, node));
-                let held = held.filter(|_| awaits_migration || world.is_deferred(name, node));
+                let held = held.filter(|_| {
+                    awaits_migration || world.is_deferred(name, node) || world.is_frozen(name, node)
+                });
                 service.again = held.map_or(*times, |held| held.again);
             }
         }
@@ -317,6 +319,11 @@ impl Composer {
                     .collect();
             }
             release.rolled_back = self.rolled_back(world, node);
+            let frozen = release
+                .services
+                .keys()
+                .filter(|it| world.is_frozen(it, node));
+            release.frozen = frozen.cloned().collect();
             release.set_masks(masks::with_privacy_marker(masks));
         }
         Ok(release)
@@ -339,6 +346,16 @@ impl Composer {
             serving: Arc::default(),
             contents,
         };
+        if world.is_frozen(&name, &node.name) {
+            let manifest = self.kept(world, &node.name, &name, None, &mut files)?;
+            let sent = world.machine(&node.name).sent.as_ref();
+            let site = sent.and_then(|sent| sent.manifest.site.clone());
+            return Ok(site.map(|site| DeliveredSite {
+                service: name.clone(),
+                manifest,
+                site,
+            }));
+        }
         let Some(site) = site::site(world, node, &mut files)? else {
             return Ok(None);
         };

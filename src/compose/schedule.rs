@@ -3,9 +3,11 @@
 //! Without a schedule, composition gives the state after the last round.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use super::tunnel::TunnelSchedule;
 use crate::state::health::BindingId;
+use crate::state::version::Version;
 use crate::types::{NodeName, ServiceName};
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -29,6 +31,16 @@ pub(crate) struct Schedule {
     pub moves_data: bool,
     /// Set for a standby send.
     pub outlook: Option<Outlook>,
+    /// Rule 13: the services that a failure in this push keeps from changing, by machine.
+    pub restrictions: BTreeMap<NodeName, BTreeMap<ServiceName, Restriction>>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Restriction {
+    /// The service keeps this version, with current accounts and secrets.
+    HeldVersion(Arc<Version>),
+    /// The service stays as acknowledged, or absent. Only its grant list changes.
+    Frozen,
 }
 
 /// The waits that a standby send takes to be over.
@@ -111,6 +123,10 @@ impl Schedule {
     pub fn is_deferred(&self, service: &ServiceName, node: &NodeName) -> bool {
         let wave = self.restarts.get(service);
         wave.is_some_and(|wave| wave.deferred.contains(node))
+    }
+
+    pub fn restriction(&self, service: &ServiceName, node: &NodeName) -> Option<&Restriction> {
+        self.restrictions.get(node)?.get(service)
     }
 
     pub fn withholds(

@@ -9,7 +9,7 @@ use super::rules::predecessors::serving_at_former_locations;
 use super::rules::rollouts::Goals;
 use super::rules::serving::{Listings, ServingLists};
 use super::rules::uses::Uses;
-use super::schedule::{Outlook, Schedule};
+use super::schedule::{Outlook, Restriction, Schedule};
 use super::site_files::Shared;
 use super::tunnel::Ends;
 use crate::mesh::{Mesh, Service};
@@ -108,6 +108,18 @@ impl<'a> World<'a> {
     pub(super) fn is_deferred(&self, service: &ServiceName, node: &NodeName) -> bool {
         self.schedule
             .is_some_and(|schedule| schedule.is_deferred(service, node))
+    }
+
+    pub(super) fn restriction(
+        &self,
+        service: &ServiceName,
+        node: &NodeName,
+    ) -> Option<&'a Restriction> {
+        self.schedule?.restriction(service, node)
+    }
+
+    pub(super) fn is_frozen(&self, service: &ServiceName, node: &NodeName) -> bool {
+        self.restriction(service, node) == Some(&Restriction::Frozen)
     }
 
     pub(crate) fn handovers(&self) -> &'a Handovers {

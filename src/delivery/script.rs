@@ -78,6 +78,7 @@ const RECEIVER: &[&str] = &[
     include_str!("receive/holds.sh"),
     include_str!("receive/processes.sh"),
     include_str!("receive/jobs.sh"),
+    include_str!("receive/retries.sh"),
     include_str!("receive/groups.sh"),
     include_str!("receive/runtime.sh"),
     include_str!("receive/build.sh"),

@@ -9,6 +9,7 @@ use super::firewall::FirewallProgress;
 use super::handover::HandoverProgress;
 use super::health::HealthProgress;
 use super::images::ImageProgress;
+use super::isolation::IsolationProgress;
 use super::logins::LoginProgress;
 use super::report::Problem;
 use super::rollout::RolloutProgress;
@@ -37,6 +38,7 @@ pub(super) struct Progress {
     pub handover: HandoverProgress,
     pub health: HealthProgress,
     pub images: ImageProgress,
+    pub isolation: IsolationProgress,
     pub logins: LoginProgress,
     pub rollout: RolloutProgress,
     pub rounds: RoundProgress,

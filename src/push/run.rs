@@ -108,12 +108,14 @@ impl Run<'_> {
         let withheld = &self.state.schedule.withheld_bindings;
         failures.extend(self.progress.logins.failures(withheld));
         failures.extend(outdated_machines(self.inputs, &self.progress.images));
+        self.report_further_failures(&failures);
         self.fail_all(failures);
         let drained = self.drains().finish()?;
         self.fail_all(drained);
         self.minter().prune_accounts()?;
         self.minter().prune_identities()?;
         versions::record_versions(self.inputs, &mut self.state, &self.progress.sent)?;
+        self.end_isolation()?;
         let result = conclude(self.inputs, &self.state, self.progress, &left);
         (self.emit)(Event::Ended(Box::new(result.report.clone())));
         Ok(result)
@@ -159,7 +161,11 @@ impl Run<'_> {
             round: self.progress.round_number(),
             problem: problem.clone(),
         });
-        self.progress.failed.insert(node.clone(), problem);
+        // The first failure stays the cause, unless the machine's state has become unknown.
+        let was_isolated = self.progress.isolation.stop(node);
+        if !was_isolated || problem.is_lost() {
+            self.progress.failed.insert(node.clone(), problem);
+        }
         // A prepared machine that fails no longer lets the old one stop.
         self.state.is_scheduled &= self.progress.handover.prepared.is_empty();
         // A binding that waits for this machine is tested now.
@@ -179,7 +185,9 @@ impl Run<'_> {
     /// Records the first failure of each machine.
     pub(super) fn fail_all(&mut self, failures: Failures) {
         for (node, problem) in failures {
-            if !self.progress.failed.contains_key(&node) {
+            if self.progress.failed.contains_key(&node) {
+                self.progress.isolation.stop(&node);
+            } else {
                 self.fail(&node, problem);
             }
         }

@@ -19,6 +19,7 @@ const PREPARATIONS: &[Stage] = &[
 ];
 
 const STAGES: &[&[Stage]] = &[
+    ISOLATION,
     TUNNELS,
     SAFEGUARDS,
     ROUNDS,
@@ -29,7 +30,10 @@ const STAGES: &[&[Stage]] = &[
     FINAL_TESTS,
 ];
 
-/// These come first, because any other step may connect one machine to another.
+/// This contacts no machine, and changes the releases on which all other steps depend.
+const ISOLATION: &[Stage] = &[|planner| boxed(planner.next_isolation())];
+
+/// These come next, because any later step may connect one machine to another.
 const TUNNELS: &[Stage] = &[
     |planner| boxed(planner.tunnel_preflight()),
     |planner| boxed(planner.tunnel_repairs()),

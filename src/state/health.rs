@@ -106,6 +106,17 @@ pub(crate) struct HealthRecords {
     /// machines that it left unfinished.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub failed_pushes: BTreeMap<NodeName, BTreeMap<Digest, BTreeSet<NodeName>>>,
+    /// For each machine: the services whose pending change has failed there.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub failed_changes: BTreeMap<NodeName, BTreeMap<ServiceName, FailedChange>>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct FailedChange {
+    /// `None` for a removal.
+    pub version: Option<Digest>,
+    /// The other services that had a pending change when this one first failed.
+    pub companions: BTreeSet<ServiceName>,
 }
 
 impl HealthRecords {

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::FileList;
 pub use super::file_list::FileEntry;
-use super::steps::WEB_MARKER;
+use super::steps::{LEADER_MARKER, WEB_MARKER};
 use crate::kinds::{Endpoint, Provider, Wants};
 use crate::mesh::Owner;
 use crate::mesh::extensions::is_network_service;
@@ -220,6 +220,10 @@ impl Manifest {
         let mut left: Vec<(&ServiceName, &ServiceManifest)> = self.services.iter().collect();
         // A port is closed before its server starts, and a route exists before its client does.
         left.sort_by_key(|(name, _)| !is_network_service(name));
+        let leaders = Vec::from_iter(self.services.iter().flat_map(|(name, service)| {
+            let files = service.command_names(name.as_str());
+            files.filter_map(move |file| Some((name, file.strip_prefix(LEADER_MARKER)?)))
+        }));
         let mut order = Vec::with_capacity(left.len());
         while !left.is_empty() {
             let awaits = |service: &ServiceManifest, unwaited_too: bool| {
@@ -228,9 +232,15 @@ impl Manifest {
                         && left.iter().any(|(name, _)| *name == provider)
                 })
             };
+            let awaits_leader = |name: &ServiceName| {
+                leaders.iter().any(|(follower, leader)| {
+                    *follower == name && left.iter().any(|(other, _)| other.as_str() == *leader)
+                })
+            };
             let next = left
                 .iter()
-                .position(|(_, service)| !awaits(service, true))
+                .position(|(name, service)| !awaits(service, true) && !awaits_leader(name))
+                .or_else(|| left.iter().position(|(_, service)| !awaits(service, true)))
                 .or_else(|| left.iter().position(|(_, service)| !awaits(service, false)))
                 .unwrap_or(0); // validation rejects cycles in which every service waits
             order.push(left.remove(next).0);

@@ -26,6 +26,8 @@ pub struct Release {
     pub(crate) foreign: Vec<ServiceName>,
     /// For one send: the services that return to an earlier version.
     pub(crate) rolled_back: Vec<ServiceName>,
+    /// For one send: the services that stay as they are after a failure. Only their grant lists are loaded.
+    pub(crate) frozen: Vec<ServiceName>,
     /// For one send: the services that restart even if a database in a container must be set aside.
     pub(crate) set_aside: Vec<ServiceName>,
     masks: OnceLock<Masks>,
@@ -51,6 +53,7 @@ impl Release {
             tested: Vec::new(),
             foreign: Vec::new(),
             rolled_back: Vec::new(),
+            frozen: Vec::new(),
             set_aside: Vec::new(),
             masks: OnceLock::new(),
         }

@@ -111,6 +111,8 @@ pub(crate) const RUNTIME_INSTALLER_FILE: &str = "runtime.installer";
 pub(crate) const READY_FILE: &str = "ready";
 /// The file that lets a service restart together with others.
 pub(crate) const INDEPENDENT_FILE: &str = "independent";
+/// The start of the name of the file that orders a service after its leader.
+pub(crate) const LEADER_MARKER: &str = "follows.";
 /// The file that lists `units`.
 pub(crate) const UNITS_FILE: &str = "units";
 /// The file that makes a send prepare the service without starting it.
@@ -140,6 +142,7 @@ impl Effect {
             READY_FILE | INDEPENDENT_FILE | STANDBY_FILE | RUNTIME_INSTALLER_FILE => Self::None,
             _ if name == BALANCER_FILE
                 || DEPENDENCY_FILES.contains(&name)
+                || name.starts_with(LEADER_MARKER)
                 || name.starts_with(WEB_MARKER) =>
             {
                 Self::None

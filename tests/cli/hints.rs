@@ -236,11 +236,11 @@ fn a_missing_unit_on_first_push_gets_the_unit_hint_and_no_removal_hint() {
     insta::assert_snapshot!(seen.all(), @"
     $ grid push cygnus
     try  push 2  maria@lap3
-    round 0  cygnus    named    report added, 2 files                 uncertain after apply of report: command exited with 5; and the rollback failed: report: command exited with 1
+    round 0  cygnus    named    report added, 2 files                 failed at apply of report: command exited with 5; and the rollback failed: report: command exited with 1
              report | Unit report.service not found.
              report | [rollback output:]
              report | Unit file report.service does not exist.
-             state unknown; the next push queries the machine first
+             rolled back to the previous release
     incomplete: 0 machines sent, 1 failed, 2 already current
     failed      cygnus  see above
     ! exit 4: a machine failed or is waiting for another

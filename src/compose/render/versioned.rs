@@ -9,11 +9,14 @@ use crate::compose::files::{Files, locate};
 use crate::compose::rules::leaders;
 use crate::compose::rules::rollouts::{Goals, Selected, select};
 use crate::compose::rules::services::{Outline, Placed};
+use crate::compose::schedule::Restriction;
+use crate::compose::serving::Serving;
 use crate::compose::versions::Restored;
 use crate::compose::{ComposeError, World};
 use crate::mesh::extensions::application::Application;
 use crate::mesh::{FileContent, Mesh, Node, Service};
 use crate::state::manifest::{Bound, Grants, ServiceManifest};
+use crate::state::steps::LEADER_MARKER;
 use crate::state::version::Version;
 use crate::types::{Digest, NodeName, ServiceName};
 
@@ -26,6 +29,23 @@ pub(super) type VersionRenderers =
 pub(super) struct VersionRenderer {
     composer: Composer,
     restored: Restored,
+}
+
+impl VersionRenderer {
+    fn render(
+        &self,
+        world: &World<'_>,
+        node: &Node,
+        bound: &BTreeMap<ServiceName, Bound>,
+        grants: Option<&Grants>,
+        files: &mut Files<'_>,
+    ) -> Result<ServiceManifest, ComposeError> {
+        for file in &self.restored.stored_files {
+            files.keep(file.clone());
+        }
+        self.composer
+            .declared(world, node, &self.restored.service, bound, grants, files)
+    }
 }
 
 impl Composer {
@@ -46,7 +66,7 @@ impl Composer {
         })
     }
 
-    /// Renders the version of `service` that rule 6 selects for `node`.
+    /// Renders the version of `service` that rule 6 or 13 selects for `node`.
     pub(super) fn selected_version(
         &self,
         world: &World<'_>,
@@ -56,7 +76,21 @@ impl Composer {
         grants: Option<&Grants>,
         files: &mut Files<'_>,
     ) -> Result<ServiceManifest, ComposeError> {
-        if let Some(goal) = self.goals(world).get(&service.name)
+        let name = &service.name;
+        for leader in leaders::leaders(&self.extensions(), name) {
+            if world.is_assigned(leader, &node.name) {
+                files.command(&format!("{LEADER_MARKER}{leader}"), "")?;
+            }
+        }
+        if let Some(Restriction::HeldVersion(version)) = world.restriction(name, &node.name) {
+            let held = world.machine(&node.name).holds(name);
+            if held.is_some_and(|held| held.command(name, Version::MARKER).is_some()) {
+                add_policy_files(world.mesh, version, files)?;
+            }
+            let renderer = self.renderer(world.mesh, service, version)?;
+            return renderer.render(world, node, bound, grants, files);
+        }
+        if let Some(goal) = self.goals(world).get(name)
             && let Some(Selected { version, is_marked }) = select(world, goal, service, &node.name)
         {
             if is_marked {
@@ -64,22 +98,31 @@ impl Composer {
             }
             if version.id != goal.declared.id {
                 let renderer = self.renderer(world.mesh, service, version)?;
-                let restored = &renderer.restored;
-                restored
-                    .stored_files
-                    .iter()
-                    .for_each(|file| files.keep(file.clone()));
-                return renderer.composer.declared(
-                    world,
-                    node,
-                    &restored.service,
-                    bound,
-                    grants,
-                    files,
-                );
+                return renderer.render(world, node, bound, grants, files);
             }
         }
         self.declared(world, node, service, bound, grants, files)
+    }
+
+    /// Renders `version` with the accounts that `node` has acknowledged. The result lacks
+    /// the files of a deploy policy.
+    pub(crate) fn with_acknowledged_accounts(
+        &self,
+        world: &World<'_>,
+        node: &NodeName,
+        service: &Service,
+        version: &Arc<Version>,
+    ) -> Option<ServiceManifest> {
+        let held = world.machine(node).holds_composed(&service.name)?;
+        let (node, bound, grants) = (
+            world.mesh.nodes.get(node)?,
+            &held.bindings,
+            held.grants.as_ref(),
+        );
+        let mut files = Files::new(&service.name, None);
+        files.serving = Serving::of(world);
+        let renderer = self.renderer(world.mesh, service, version).ok()?;
+        renderer.render(world, node, bound, grants, &mut files).ok()
     }
 
     fn renderer(
@@ -141,6 +184,7 @@ impl Composer {
             let policy = self.goals(world).get(name)?.policy.as_ref()?;
             let runs = wave.migrates
                 && wave.nodes.contains(node)
+                && world.restriction(name, node).is_none()
                 && matches!(placed, Placed::Declared { .. });
             runs.then(|| (name.clone(), policy.migrate_timeout.as_secs()))
         };

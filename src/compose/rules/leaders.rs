@@ -18,7 +18,7 @@ use crate::state::version::Version;
 use crate::types::{Digest, ServiceName};
 
 /// Sources and templates, by content and normalized path.
-type Inputs<'a> = BTreeSet<(Digest, &'a Utf8Path)>;
+pub(crate) type Inputs<'a> = BTreeSet<(Digest, &'a Utf8Path)>;
 
 /// The services that `name` follows, nearest first.
 pub(crate) fn leaders<'a>(
@@ -266,7 +266,7 @@ fn find_sharers(
     members.iter().enumerate().filter_map(sharer).collect()
 }
 
-fn inputs(version: &Version) -> Inputs<'_> {
+pub(crate) fn inputs(version: &Version) -> Inputs<'_> {
     let sources = version.sources().map(|(path, digest, _)| (path, digest));
     let templates = version.templates.iter();
     let templates = templates.map(|(path, text)| (path.as_path(), Digest::of(text.as_bytes())));

@@ -309,7 +309,7 @@ pub(crate) fn identify<'a>(
 }
 
 /// Whether `manifest` has every file of `version` that is not a template.
-fn has_files_of(manifest: &ServiceManifest, version: &Version) -> bool {
+pub(crate) fn has_files_of(manifest: &ServiceManifest, version: &Version) -> bool {
     let present: BTreeSet<Digest> = manifest.files.iter().map(|file| file.sha256).collect();
     version
         .definition

@@ -14,7 +14,7 @@ use super::rollouts::{Goals, select};
 use super::serving::listed_by;
 use super::{bindings, data, predecessors};
 use crate::compose::World;
-use crate::compose::schedule::Outlook;
+use crate::compose::schedule::{Outlook, Restriction};
 use crate::compose::tunnel::awaited_tunnel;
 use crate::mesh::{Extensions, Service};
 use crate::types::{NodeName, ServiceName};
@@ -78,6 +78,10 @@ fn adopted(world: &World<'_>, service: &Service, node: &NodeName) -> Option<Plac
             .is_some()
             .then(|| data::grants_on(world, &service.name, node)),
     })
+}
+
+fn unchanged(world: &World<'_>, service: &Service, node: &NodeName) -> Option<Placed> {
+    kept(world, &service.name, node).or_else(|| adopted(world, service, node))
 }
 
 /// Places `service` on `node`, or returns the reason it must wait. `here` holds the services placed so far.
@@ -171,9 +175,7 @@ pub(crate) fn outline_with(
         }
     }
     for service in todo {
-        if let Some(placed) =
-            kept(world, &service.name, node).or_else(|| adopted(world, service, node))
-        {
+        if let Some(placed) = unchanged(world, service, node) {
             outline.services.insert(service.name.clone(), placed);
         }
     }
@@ -187,7 +189,7 @@ pub(crate) fn outline_with(
             true => BTreeSet::new(),
             false => listed_by(world, name, node),
         };
-        if (stays(world, name, node) || !users.is_empty())
+        if (stays(world, name, node) || !users.is_empty() || world.is_frozen(name, node))
             && let Some(placed) = kept(world, name, node)
         {
             users.extend(world.uses.users(name, node).cloned());
@@ -211,12 +213,19 @@ fn for_version(
     {
         return kept(world, &service.name, node);
     }
-    if let (Some(goal), Placed::Declared { bindings, .. }) = (goals.get(&service.name), &mut placed)
-    {
-        let Some(selected) = select(world, goal, service, node) else {
-            return kept(world, &service.name, node).or_else(|| adopted(world, service, node));
-        };
-        bindings.retain(|provider, _| selected.version.definition.consumes.contains(provider));
+    let version = match (
+        world.restriction(&service.name, node),
+        goals.get(&service.name),
+    ) {
+        (Some(Restriction::HeldVersion(version)), _) => version,
+        (_, Some(goal)) => match select(world, goal, service, node) {
+            Some(selected) => selected.version,
+            None => return unchanged(world, service, node),
+        },
+        (_, None) => return Some(placed),
+    };
+    if let Placed::Declared { bindings, .. } = &mut placed {
+        bindings.retain(|provider, _| version.definition.consumes.contains(provider));
     }
     Some(placed)
 }
@@ -233,7 +242,7 @@ pub(crate) fn keep_until_wave(
         && select(world, goal, service, node).is_some_and(|old| old.version.id != goal.target.id)
         && let Some(placed) = outline.services.get_mut(name)
         && matches!(placed, Placed::Declared { .. })
-        && let Some(unchanged) = kept(world, name, node).or_else(|| adopted(world, service, node))
+        && let Some(unchanged) = unchanged(world, service, node)
     {
         *placed = unchanged;
         return true;
@@ -251,6 +260,11 @@ fn try_place(
     outline: &mut Outline,
 ) -> bool {
     let name = &service.name;
+    if world.is_frozen(name, node) {
+        let placed = unchanged(world, service, node);
+        outline.services.extend(placed.map(|it| (name.clone(), it)));
+        return true;
+    }
     if has_revoked_account(world, service) {
         outline.revoked.insert(name.clone());
         if world.uses.is_machine_in_use(name, node)
@@ -260,7 +274,9 @@ fn try_place(
         }
         return true;
     }
-    let is_early = bindings::logs_in_early(world, goals, extensions, service, node);
+    // The load of a frozen provider may fail, so its consumers need the acknowledgement too.
+    let is_early = bindings::logs_in_early(world, goals, extensions, service, node)
+        || service.consumes.keys().any(|it| world.is_frozen(it, node));
     match start(
         world,
         extensions,

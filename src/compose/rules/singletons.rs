@@ -4,6 +4,9 @@
 
 use std::collections::BTreeSet;
 
+use jiff::civil::Date;
+
+use super::waves::reachable;
 use crate::compose::World;
 use crate::mesh::extensions::application::{Application, ProcessName, unit_prefix};
 use crate::mesh::{Extensions, Service};
@@ -88,8 +91,8 @@ pub(in crate::compose) fn elsewhere(
     others.map(|it| it.process.clone()).collect()
 }
 
-/// A warning for each daemon of a deployed service that no declared machine runs.
-pub(crate) fn stranded(world: &World<'_>, extensions: &Extensions) -> Vec<Finding> {
+/// A warning for each daemon of a deployed service that no declared machine runs, or whose machine is on hold.
+pub(crate) fn stranded(world: &World<'_>, extensions: &Extensions, today: Date) -> Vec<Finding> {
     let services = world
         .mesh
         .services
@@ -99,7 +102,24 @@ pub(crate) fn stranded(world: &World<'_>, extensions: &Extensions) -> Vec<Findin
         services.flat_map(|it| singletons(world, it, &extensions.service(&it.name).application));
     let warning = |it: Singleton<'_>| {
         let (name, process) = (&it.service.name, it.process);
+        let is_on_hold = |node: &NodeName| {
+            let declared = world.mesh.nodes.get(node);
+            declared.is_some_and(|node| node.hold_in_force(today).is_some())
+        };
         let (node, flag) = match it.machine() {
+            Some(node) if is_on_hold(node) && it.may_run_on(node) => {
+                let other = reachable(world, it.service, today).next();
+                let text = format!("{name}.{process} runs only on {node}, which is on hold");
+                let remedy = other.map(|_| {
+                    format!("if it has stopped there for good, run `grid forget {node} --service {name}` and push")
+                });
+                return Some(
+                    FindingKind::Process
+                        .warning(text)
+                        .of(name)
+                        .with_remedy(remedy),
+                );
+            }
             Some(node) if world.mesh.nodes.contains_key(node) => {
                 let is_missing = !it.may_run_on(node) && world.machine(node).holds(name).is_some();
                 let text = format!("{name}.{process} runs on no machine until {node} is current");

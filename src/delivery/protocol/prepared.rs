@@ -194,6 +194,7 @@ impl<'a> PreparedSend<'a> {
                 tested: texts(&manifest.tested),
                 foreign: texts(&manifest.foreign),
                 rolled_back: texts(&manifest.rolled_back),
+                frozen: texts(&manifest.frozen),
                 set_aside: texts(&manifest.set_aside),
                 templates: texts(&manifest.templates),
                 has_no_image,

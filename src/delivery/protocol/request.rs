@@ -72,6 +72,8 @@ pub(super) struct SendFields {
     pub foreign: Vec<String>,
     /// The services that return to an earlier version.
     pub rolled_back: Vec<String>,
+    /// The services that stay as they are after a failure in this push. Only their grant lists are loaded.
+    pub frozen: Vec<String>,
     /// The services that restart even if a database in a container must be set aside.
     pub set_aside: Vec<String>,
     /// The files in service directories that are rendered from templates.
@@ -144,6 +146,7 @@ impl Request {
             ("tested", send.tested.join(" ")),
             ("foreign", send.foreign.join(" ")),
             ("rolled_back", send.rolled_back.join(" ")),
+            ("frozen", send.frozen.join(" ")),
             ("set_aside", send.set_aside.join(" ")),
             ("templates", send.templates.join("\n")),
             ("secrets", send.secrets.join("\n")),

@@ -297,7 +297,10 @@ fn final_outcome(
     received: Received,
 ) -> Option<Outcome> {
     let mut failures = received.failures.into_iter();
-    let (first, second) = (failures.next(), failures.next());
+    let first = match (failures.next(), failures.next()) {
+        (Some(failure), Some(rollback)) => Some(with_rollback(failure, rollback)),
+        (first, _) => first,
+    };
     let manifest = &request.bundle.manifest;
     let provides = |name: &ServiceName| {
         manifest
@@ -320,10 +323,7 @@ fn final_outcome(
             }
         }
         (FinalStatus::RollBackFailed | FinalStatus::Uncertain, Some(failure)) => {
-            Outcome::Uncertain(match second {
-                Some(rollback) => with_rollback(failure, rollback),
-                None => failure,
-            })
+            Outcome::Uncertain(failure)
         }
         (FinalStatus::Fenced, None) => {
             let held = received.fenced?;

@@ -65,7 +65,9 @@ load_changed_list() {
 }
 select_new_steps() {
 	steps=""
-	if [ "$applies_all" ] || has "$changes" apply; then
+	if is_frozen; then
+		! is_list_outdated || steps=load
+	elif [ "$applies_all" ] || has "$changes" apply; then
 		steps="apply check load"
 	elif has "$drifted_services" "$svc"; then
 		report_repair "$svc: one of its files had drifted"
@@ -136,6 +138,7 @@ mark_applied() {
 	}
 	#@ after-applied
 	[ ! -f "$releases/$current/.broken" ] || rm -f "$releases/$current/.broken"
+	[ ! -f "$releases/$current/.down" ] || rm -f "$releases/$current/.down"
 }
 clean_up() {
 	end_overlaps applied

@@ -126,7 +126,7 @@ retry_script() {
 		# An earlier exit status is more informative than the final timeout.
 		[ "$run_code" = timeout ] || exit_error=$run_error exit_code=$run_code
 		read_clock
-		[ "$now" -lt "$deadline" ] || break
+		[ "$now" -lt "$deadline" ] && [ ! -f "$scratch/cancelled" ] || break
 		short_sleep $pause
 		read_clock
 		case $pause in 0.2) pause=0.5 ;; *) pause=1 ;; esac
@@ -139,7 +139,8 @@ retry_script() {
 run_step() {
 	local is_expendable=""
 	# When memory runs out, the kernel should kill these before a live service.
-	case $1 in dependencies | build | test) is_expendable=1 ;; esac
+	# The test of a container may start its sandbox, which would keep that rank.
+	case $1 in dependencies | build | test) has_image "$new" "$new" || is_expendable=1 ;; esac
 	announce "$1" "$svc" "$3"
 	mark_system_unsynced
 	run_script "$2" "$3" "$4" "${5-}" || fail "$1" "$svc" "$run_error" "$run_code"

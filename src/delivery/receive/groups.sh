@@ -11,6 +11,7 @@ is_independent() { [ -f "$releases/$new/commands/$svc/independent" ]; }
 # update_services RELEASE LINES OTHER_LINES FUNCTION: the function sets $steps for each service.
 update_services() {
 	local own_release="$1" own_lines="$2" other_lines="$3" line steps group="" has_failed="" has_restarted=""
+	local concurrent_services="" retries="" retried_services=""
 	for line in $own_lines; do
 		compare_service "$line" "$other_lines"
 		"$4" || return 1
@@ -19,11 +20,16 @@ update_services() {
 		run_group
 		compare_service "$line" "$other_lines"
 		may_go_on || return 1
-		run_alone "$steps" || has_failed=1
+		run_alone "$steps" || give_up_service
 		may_go_on || return 1
 	done
 	run_group
+	await_jobs
 	[ -z "$has_failed" ]
+}
+give_up_service() {
+	has_failed=1
+	[ -z "$rolling_back" ] || down_services="$down_services $svc"
 }
 # A rollback continues after errors.
 may_go_on() { [ "$rolling_back" ] || [ -z "$has_failed" ]; }
@@ -36,8 +42,8 @@ run_alone() {
 	if has "$1" apply && ! is_paused; then
 		! has_new_units || load_units_once "$svc"
 		hold_site && { ! has_step l || hold_consumers; } || return 1
-		if has_workers_to_outrun && ! has_step l && [ -z "${exhausted-}" ]; then
-			start_service && await_jobs
+		if may_outrun_workers && ! has_step l && [ -z "${exhausted-}" ]; then
+			start_service && await_jobs can_pass_jobs
 			return
 		fi
 	fi
@@ -45,6 +51,9 @@ run_alone() {
 	[ -z "$is_first_load" ] || loaded_providers="$loaded_providers $svc"
 	! has "$1" apply || end_turn
 }
+may_outrun_workers() { has_workers_to_outrun || { [ "$rolling_back" ] && [ -f "$releases/$old/commands/$svc/stop" ]; }; }
+# A rollback goes on to the next services while workers finish their jobs.
+can_pass_jobs() { [ "$rolling_back" ] && no_service_is_starting; }
 end_turn() {
 	[ "$rolling_back" ] || report "applied $svc"
 	release_site
@@ -52,7 +61,7 @@ end_turn() {
 
 # Sites that are held go first. New services disturb nothing, and the others may need them.
 run_group() {
-	local line held="" added="" sites="" others="" names=""
+	local line held="" added="" sites="" others="" names="" postpones_retries=""
 	set -- $group
 	group=""
 	for line; do
@@ -65,21 +74,23 @@ run_group() {
 		fi
 	done
 	if [ $# = 1 ]; then
-		run_alone "apply check" || has_failed=1
+		run_alone "apply check" || give_up_service
 		has "$changes" new || has_restarted=1
 		return 0
 	fi
 	load_units_once $names
+	postpones_retries=$rolling_back
 	for line in $held $added $sites $others; do
 		compare_service "$line" "$other_lines"
 		await_turn
 		may_go_on || break
-		hold_site && start_service || has_failed=1
+		hold_site && { allow_retry; start_service; } || give_up_service
 		has "$changes" new || has_restarted=${has_restarted:-first}
 	done
-	await_jobs
+	postpones_retries=""
+	await_jobs can_pass_jobs
 }
-no_site_is_held() { [ -z "$held_sites" ]; }
+no_site_is_held() { [ -z "$held_sites" ] || can_pass_jobs; }
 await_turn() {
 	# A bad change that the services share should disturb only the first. A service with a closed account is down already.
 	if [ "$has_restarted" = first ] && [ -z "$rolling_back" ] && ! has_line "$held_sites" "$svc" &&
@@ -90,6 +101,7 @@ await_turn() {
 	is_site || await_jobs no_site_is_held
 	collect_jobs
 	await_jobs has_room
+	[ "$rolling_back" ] || no_retry_is_pending || await_jobs
 }
 
 # Whether the site may serve again before its `apply` has ended.
@@ -99,39 +111,40 @@ start_service() {
 	export GRID_OVERLAP_STARTED
 	begin_apply "$own_release" || return 1
 	announce apply "$svc" "$apply_timeout"
-	! has_workers_to_outrun || { cat /proc/uptime >"$scratch/applying.$svc" && watch_web_process; }
+	! has_workers_to_outrun || { { cat /proc/uptime && say "$svc_check_timeout"; } >"$scratch/applying.$svc" && watch_web_process; }
 	start_job apply run_script "$releases/$own_release/commands/$svc/apply" "$apply_timeout" "$workdir"
 	#@ in-flight
 }
 watch_web_process() {
 	select_workdir "$own_release" active
-	start_job ready run_script "$releases/$own_release/commands/$svc/ready" 30 "$workdir" "$scratch/applying.$svc"
+	start_job ready run_script "$releases/$own_release/commands/$svc/ready" $((svc_check_timeout > 30 ? svc_check_timeout : 30)) \
+		"$workdir" "$scratch/applying.$svc"
 }
 on_job_end() {
 	local status=0
 	select_service "$own_lines" "$svc"
-	[ "$run_code" = passed ] || [ "$1" = ready ] || fail "$1" "$svc" "$run_error" "$run_code" || status=1
+	[ "$run_code" = passed ] || [ "$1" = ready ] || { status=1 && fail_or_retry "$1" "$run_error" "$run_code"; }
 	case $1 in
-	ready)
-		[ -s "$scratch/applying.$svc" ] || return 0
-		if [ "$run_code" = passed ]; then
-			release_site
-		elif [ "$run_code" = exit-211 ] && [ -z "$rolling_back" ]; then
-			cancel_job apply
-			fail apply "$svc" "the web process exited" exit-1
-		else
-			watch_web_process
-		fi
-		;;
+	ready) [ ! -s "$scratch/applying.$svc" ] || ! may_go_on || on_ready_end ;;
 	apply)
 		[ ! -f "$scratch/applying.$svc" ] || true >"$scratch/applying.$svc"
-		end_apply "$own_release" $status && may_go_on || { has_failed=1 && return; }
-		if begin_check "$own_release"; then
-			start_job check retry_script "$releases/$own_release/commands/$svc/check" "$svc_check_timeout" "$workdir"
-		else
-			end_turn
-		fi
+		end_apply "$own_release" $status && start_check
 		;;
 	check) [ $status = 0 ] && watch_overlap && end_turn ;;
-	esac || has_failed=1
+	esac || awaits_retry || give_up_service
+}
+start_check() {
+	may_go_on && ! awaits_retry || return 1
+	begin_check "$own_release" || { end_turn; return; }
+	start_job check retry_script "$releases/$own_release/commands/$svc/check" "$svc_check_timeout" "$workdir"
+}
+# The codes are those of compose/application/ready.sh. A rollback has no other version to turn to, so it keeps watching.
+on_ready_end() {
+	case $run_code${rolling_back:+ in rollback} in
+	passed*) release_site; return ;;
+	exit-211) fail_or_retry apply "the web process exited" exit-1 ;;
+	exit-212 | timeout) fail_or_retry check "still failing after $svc_check_timeout s" exit-1 ;;
+	*) watch_web_process; return ;;
+	esac
+	cancel_job apply
 }

@@ -1,11 +1,13 @@
 # Runs scripts in the background. Only the script runs there: all state changes stay in the receiver's own process.
 
 # A line "PID STEP SERVICE" for each job.
-jobs="" job_count=0 cores=""
+jobs="" job_count=0 cores="" last_job_start=0
 
 # start_job STEP FUNCTION SCRIPT TIMEOUT DIRECTORY: FUNCTION is run_script or retry_script.
 start_job() {
-	job_count=$((job_count + 1))
+	read_clock
+	job_count=$((job_count + 1)) last_job_start=$now
+	[ ! -f "$scratch/job.$$.$1.$svc/cancelled" ] || rm "$scratch/job.$$.$1.$svc/cancelled"
 	mark_system_unsynced
 	run_job "$@" </dev/null &
 	jobs="$jobs$! $1 $svc$nl"
@@ -25,16 +27,23 @@ run_job() {
 }
 # Ends the script of step $1 of $svc. systemd goes on with the stops that it has begun.
 cancel_job() {
+	true >"$scratch/job.$$.$1.$svc/cancelled"
 	read_line "$scratch/job.$$.$1.$svc/command"
 	[ -z "$first_line" ] || kill "$first_line"
 }
+cancel_jobs() {
+	local job step svc
+	for job in $jobs; do parse_job "$job" && cancel_job "$step"; done
+}
+parse_job() { step=${1#* } && step=${step% *} svc=${1##* }; }
+has_job() { case $jobs in *" $svc$nl"*) ;; *) return 1 ;; esac }
 # Calls on_job_end with the step of each job that has ended. $run_code is "passed" after a success.
 collect_jobs() {
 	local job all="$jobs" step result size svc svc_steps svc_apply_timeout svc_check_timeout svc_remove_timeout changes
 	jobs=""
 	for job in $all; do
 		if kill -0 "${job%% *}"; then jobs=$jobs$job$nl && continue; fi
-		step=${job#* } && step=${step% *} svc=${job##* }
+		parse_job "$job"
 		result=$scratch/job.$$.$step.$svc/result size=0 run_code=root-io run_error="failed to run a job in $scratch"
 		[ ! -s "$result" ] || { IFS=" " read -r size run_code run_error <"$result" && true >"$result"; }
 		output_used=$((output_used + size))
@@ -43,10 +52,19 @@ collect_jobs() {
 }
 # Collects the jobs until the test $1 passes, or none is left. The timeouts of their scripts bound the wait.
 await_jobs() {
-	while [ "$jobs" ] && ! "${1:-false}"; do
+	while supervise_jobs && [ "$jobs" ] && ! "${1:-false}"; do
 		short_sleep 0.05
 		heartbeat apply
 		collect_jobs
+	done
+}
+# Whether the jobs only wait for busy workers. A process that stops promptly has done so after three seconds.
+no_service_is_starting() {
+	local job step svc
+	read_clock
+	for job in $jobs; do
+		parse_job "$job"
+		[ "$step" = apply ] && [ $((now - last_job_start)) -gt 3 ] && is_stopping || return 1
 	done
 }
 

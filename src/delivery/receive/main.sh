@@ -153,7 +153,7 @@ abandon() {
 	leave_servers "$new" "$old_services"
 	discard_new_release
 	[ "$closed_early" ] || finish refused
-	[ -z "$has_unknown_list" ] || finish uncertain
+	report_down "$load_attempts"
 	kept_lists=$loaded_providers
 	report_kept_lists
 	finish rolled-back

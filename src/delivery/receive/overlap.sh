@@ -43,7 +43,10 @@ switch_overlap() {
 	run_overlap switch "$(with_drain_time 90)" /
 }
 # A repair goes ahead without a temporary instance that fails as well.
-overlap_repair() { ! can_overlap || { start_overlap && switch_overlap; } || clear_failure; }
+overlap_repair() {
+	local earlier="$failure_step"
+	! can_overlap || { start_overlap && switch_overlap; } || [ "$earlier" ] || clear_failure
+}
 # Whether the temporary instance may outlast a send that has succeeded. The clean-up deletes a view or a container.
 can_detach() { [ -f "$scratch/overlap.$svc" ] && [ ! -d "$releases/$current/view/$svc" ] && ! has_image "$current" "$current"; }
 # $1 is "applied" after a success.

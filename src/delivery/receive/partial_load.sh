@@ -13,7 +13,13 @@ run_load() {
 	run_script "$list_commands/load" "$svc_load_timeout" "$workdir" "$list" && return
 	# A provider that leaves has no later load to close the remaining accounts.
 	[ "$run_code" = exit-1 ] && [ -f "$scratch/reported" ] && [ "$list" != "$list_commands/empty" ] &&
-		mv -T "$scratch/reported" "$scratch/failed.$svc" || fail load "$svc" "$run_error" "$run_code"
+		mv -T "$scratch/reported" "$scratch/failed.$svc" || tolerate_if_frozen || fail load "$svc" "$run_error" "$run_code"
+}
+# The load of a frozen provider counts as partial whatever its error.
+tolerate_if_frozen() {
+	is_frozen && say "*" >"$scratch/failed.$svc" || return 1
+	announce load "$svc" 20
+	say "out $svc grid-failed: * $run_error"
 }
 is_partly_loaded() { [ -f "$scratch/failed.$svc" ]; }
 

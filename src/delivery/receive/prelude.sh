@@ -69,6 +69,7 @@
 #   closed_early                loaded it before the other services were prepared
 #   kept_lists                  keep it although the send failed
 #   failed_providers            failed to load a list during the rollback
+#   down_services               failed any command during the rollback
 #
 # The disk
 #   unsynced                    the directories outside the root with unsynced changes

@@ -1,6 +1,6 @@
 # Prepares a release while the current one keeps serving. Apart from closing accounts, a failure changes no service.
 
-closed_early="" has_unknown_list="" is_slow="" has_built=""
+closed_early="" is_slow="" has_built=""
 
 prepare() {
 	select_previous_release
@@ -9,22 +9,22 @@ prepare() {
 	each_new_service require_volumes &&
 		each_new_service prepare_directory &&
 		place &&
-		each_new_service secure_server &&
+		each_unfrozen_service secure_server &&
 		each_new_service refuse_database_loss &&
 		each_new_service link_prebuilt_directory &&
 		each_new_service own_unused_data &&
 		free_balancer_ports &&
-		each_new_service connect_containers &&
-		each_new_service provide_runtime &&
-		each_new_service link_dependencies &&
-		each_new_service expire_build &&
-		each_new_service require_units_if_applied &&
-		each_new_service build_service &&
-		each_new_service test_service &&
+		each_unfrozen_service connect_containers &&
+		each_unfrozen_service provide_runtime &&
+		each_unfrozen_service link_dependencies &&
+		each_unfrozen_service expire_build &&
+		each_unfrozen_service require_units_if_applied &&
+		each_unfrozen_service build_service &&
+		each_unfrozen_service test_service &&
 		record_permissions &&
 		each_new_service refuse_late_database_loss &&
 		each_new_service migrate_service &&
-		each_new_service start_overlap_if_applied
+		each_unfrozen_service start_overlap_if_applied
 }
 
 # Calls function $1 for each service of $new, with its $changes.
@@ -35,6 +35,11 @@ each_new_service() {
 		"$1" || return 1
 	done
 }
+each_unfrozen_service() {
+	local unfrozen_step="$1"
+	each_new_service call_unless_frozen
+}
+call_unless_frozen() { is_frozen || "$unfrozen_step"; }
 
 select_previous_release() {
 	applies_all=""
@@ -67,7 +72,7 @@ stage() {
 	add_swaps || return 1
 	each_new_service close_accounts_early && check_claims || return 1
 	# Any service's packages may bring the server.
-	each_new_service mark_missing_server && each_new_service set_up_service || return 1
+	each_unfrozen_service mark_missing_server && each_unfrozen_service set_up_service || return 1
 	[ "$request_has_owners" = 0 ] || set_owners || return 1
 	announce verify - 0
 	add_attribute_drift "$staging"
@@ -80,7 +85,7 @@ stage() {
 # regular load.
 close_accounts_early() {
 	local relative="${svc_list#services/"$svc"/}" status=0
-	has "$request_closing" "$svc" && [ "$request_base" = "$old" ] && [ -z "$applies_all$is_standby" ] &&
+	has "$request_closing" "$svc" && [ "$request_base" = "$old" ] && [ -z "$is_standby" ] &&
 		! has "$closed_early" "$svc" &&
 		[ -f "$staging/swap/$svc_list" ] || return 0
 	# After a crash during the load, the server may have either list.
@@ -96,7 +101,7 @@ close_accounts_early() {
 		loaded_providers="$loaded_providers $svc"
 	else
 		select_list "$old"
-		load_list && record_load "$old" && ! is_partly_loaded || has_unknown_list=1 load_attempts="$load_attempts $svc"
+		load_list && record_load "$old" && ! is_partly_loaded || load_attempts="$load_attempts $svc"
 		clear_failure
 	fi
 }
@@ -235,6 +240,7 @@ print_disturbed() {
 	done
 	for line in $new_services; do
 		compare_service "$line" "$old_services"
+		! is_frozen || continue
 		# One pause precedes all repairs, before it is known which services need one.
 		[ "$new" != "$current" ] && [ -z "$applies_all" ] && ! has "$changes" apply &&
 			! has "$drifted_services" "$svc" || printf " %s" "$svc"

@@ -21,6 +21,11 @@ allow_for_stop() {
 	announce stop "$svc" "$stop_time"
 	stopped_units=$stopped_units$units stops_began=${stops_began:-$now}
 }
+is_stopping() {
+	local units
+	list_processes "$current"
+	[ "$units" ] && [ "$(timeout 20 systemctl list-units --no-legend --state deactivating $units)" ]
+}
 report_kills() {
 	local line name
 	[ "$stopped_units" ] || return 0

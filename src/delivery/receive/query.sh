@@ -12,6 +12,8 @@ report_state() {
 	say "token $held_token"
 	say "current $current"
 	[ ! -f "$releases/$current/.broken" ] || say broken
+	read_line "$releases/$current/.down"
+	report_down "$first_line"
 	send_frame manifest - "$releases/$current/manifest.json"
 	list_directory "$root/lists/$current"
 	for list in $entries; do

@@ -96,21 +96,16 @@ resume_rollback() {
 	roll_back || give_up_rollback
 	append_log "$new" "rolled back again"
 }
-# If only commands fail, a new release must be able to replace them: $old becomes current and is marked broken, and the
-# grant lists that failed to load are marked unknown. While files of the failed version remain, so does "undo".
+# A new release must be able to replace one that stays damaged, so $old is marked broken. While files of the failed
+# version remain, so does "undo".
 give_up_rollback() {
-	local IFS=" " name
 	if [ -z "$files_restored" ]; then
 		failure_text="the rollback of an earlier send is incomplete: $failure_text"
 		report_failure
-		IFS=$nl
 		finish uncertain
 	fi
 	note "the rollback failed again: $failure_step $failure_service $failure_text"
-	for name in $failed_providers; do
-		make_private "$root/lists" && mkdir -p "$root/lists/$old/$name" && true >"$root/lists/$old/$name/unknown"
-	done
-	IFS=$nl
+	mark_down
 	mark_broken
 	finish_rollback
 }

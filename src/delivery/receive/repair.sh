@@ -8,11 +8,11 @@ repair_release() {
 	select_new "$current"
 	select_old "$current"
 	each_new_service replace_kept_list || return 1
-	each_new_service repair_setup && each_new_service secure_server && each_new_service require_units &&
-		free_balancer_ports && each_new_service connect_containers &&
-		each_new_service provide_runtime && each_new_service link_dependencies &&
-		each_new_service expire_build && each_new_service build_service &&
-		repair_installed_files && each_new_service repair_service && store_token || return 1
+	each_unfrozen_service repair_setup && each_unfrozen_service secure_server && each_unfrozen_service require_units &&
+		free_balancer_ports && each_unfrozen_service connect_containers &&
+		each_unfrozen_service provide_runtime && each_unfrozen_service link_dependencies &&
+		each_unfrozen_service expire_build && each_unfrozen_service build_service &&
+		repair_installed_files && repair_services && store_token || return 1
 	[ -z "$applies_all" ] || mark_applied
 }
 repair_files() {
@@ -86,9 +86,21 @@ repair_installed_files() {
 	check_claims && install_files "$current" "$new_installs" "$new_installs" && settle_claims || return 1
 	for path in $install_drift; do report_repair "installed file $path had drifted"; done
 }
+# Continues past a failed service, but spares its consumers a useless restart.
+repair_services() {
+	local line unrepaired="" name
+	for line in $new_services; do
+		compare_service "$line" "$old_services"
+		for name in $unrepaired; do [ ! -d "$root/current/services/$svc/bindings/$name" ] || continue 2; done
+		repair_service || unrepaired=$unrepaired$svc$nl
+		[ -z "$unrepaired" ] || [ "$failure_service" != - ] || break
+	done
+	[ -z "$unrepaired" ]
+}
 repair_service() {
 	local steps=verify
 	! is_paused || return 0
+	! is_frozen || { run_steps "$current" verify; return; }
 	verify_volumes || return 1
 	if [ "$applies_all" ]; then
 		steps="apply check load"

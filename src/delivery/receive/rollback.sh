@@ -1,8 +1,9 @@
 # Returns from $new to $old. Each step continues after errors. The file "undo" lets a later run resume: it has the
 # releases, the cause, and the lists $loaded_providers, $load_attempts and $apply_attempts, in which "*" means unknown.
 
-rolling_back="" kept_lists="" failed_providers="" files_restored=""
+rolling_back="" kept_lists="" failed_providers="" files_restored="" down_services=""
 
+# Succeeds once every file is restored. The services whose commands have failed are then in $down_services.
 roll_back() {
 	local rolling_back=1 status=0 cause_step="$failure_step" cause_service="$failure_service" cause_text="$failure_text"
 	local exhausted="" damaged=""
@@ -13,6 +14,7 @@ roll_back() {
 		[ -f "$root/undo" ] || mv -T "$scratch/undo" "$root/undo" || mark_broken
 	#@ undo
 	clear_failure
+	down_services=""
 	keep_loaded_lists
 	withdraw_new_services || status=1
 	#@ back-left
@@ -21,16 +23,32 @@ roll_back() {
 	[ -z "$damaged" ] || repair_damaged_links "$damaged" || status=1
 	unload_units
 	restarting=$apply_attempts
-	update_services "$old" "$old_services" "$new_services" select_old_steps || status=1
+	update_services "$old" "$old_services" "$new_services" select_old_steps
 	each_new_service own_late_data || status=1
 	#@ back-applied
-	[ $status = 0 ] || return 1
+	[ $status = 0 ] && mark_down || return 1
+	[ -z "$failure_step" ] || [ "$recovering" ] || report_failure
 	failure_step=$cause_step failure_service=$cause_service failure_text=$cause_text
 	finish_rollback
+}
+# The controller may miss the result of this run, and then asks.
+mark_down() {
+	local svc line
+	for line in $old_services; do
+		parse_service "$line"
+		! has "$failed_providers" "$svc" || mark_list_unknown "$old" || return 1
+	done
+	[ -z "$down_services" ] || write_durably "$releases/$old/.down" "$down_services"
+}
+# The controller applies the services $1 again in a later send.
+report_down() {
+	local IFS=" " name
+	for name in $1; do announce down "$name" 20; done
 }
 finish_rollback() {
 	[ -z "$unsynced" ] || sync_disks || stop_unsynced
 	report_kept_lists
+	report_down "$down_services"
 	rm -f "$root/undo"
 	leave_servers "$new" "$old_services"
 	delete_backups "$new_installs" "$old_installs"
@@ -81,12 +99,14 @@ withdraw_new_services() {
 		compare_service "$line" "$old_services"
 		if ! has "$changes" new; then
 			# The service may have become a provider.
-			select_service "$old_services" "$svc" && has_step l || { parse_service "$line" && close_new_accounts; }
-		elif was_attempted "$load_attempts" || was_attempted "$apply_attempts"; then
-			close_new_accounts && remove_service "$new" "$new_installs" "$old_installs"
-		else
-			uninstall_files "$new_installs" "$old_installs" "$line"
-		fi || status=1
+			select_service "$old_services" "$svc" && has_step l || { parse_service "$line" && close_new_accounts; } || status=1
+			continue
+		fi
+		if was_attempted "$load_attempts" || was_attempted "$apply_attempts"; then
+			close_new_accounts || { status=1 && continue; }
+			remove_service "$new" "$new_installs" "$old_installs" && continue
+		fi
+		uninstall_files "$new_installs" "$old_installs" "$line" || status=1
 	done
 	return $status
 }

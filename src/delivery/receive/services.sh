@@ -3,6 +3,8 @@
 # The services whose load or apply has started, and the providers whose new grant list is loaded.
 load_attempts="" apply_attempts="" loaded_providers=""
 
+# After a failure in this push, $svc stays as it is. Only its grant list is loaded.
+is_frozen() { has "$request_frozen" "$svc"; }
 # A transfer has stopped $svc, whose data may be outdated here.
 is_paused() { [ -f "$root/paused/$svc" ]; }
 # The mark of a move has the mode of the directory that it closed. Adopted data may stay in that directory.
@@ -140,7 +142,7 @@ load_list() {
 	#@ loaded
 	[ -f "$list_commands/verify" ] && ! is_partly_loaded && [ ! -f "$scratch/verified.$run_count" ] || return 0
 	announce read-back "$svc" "$svc_load_timeout"
-	retry_script "$list_commands/verify" "$svc_load_timeout" "$workdir" "$list" ||
+	retry_script "$list_commands/verify" "$svc_load_timeout" "$workdir" "$list" || tolerate_if_frozen ||
 		fail check "$svc" "the grant list was loaded, but verification failed: $run_error" "read-back $run_code"
 }
 load_service() {

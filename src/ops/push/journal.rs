@@ -18,6 +18,8 @@ const HELD_BACK_HINT: &str = "correct the server or the declaration";
 pub(crate) struct PushLog {
     push: Option<u64>,
     machines: BTreeMap<NodeName, Touched>,
+    /// The machines that took a send after a failure, which stays their outcome.
+    partly_sent: BTreeSet<NodeName>,
 }
 
 impl PushLog {
@@ -25,6 +27,11 @@ impl PushLog {
     pub fn record(&mut self, event: &Event, describe: fn(&Problem) -> (String, Option<&Failure>)) {
         match event {
             Event::Began { push, .. } => self.push = Some(*push),
+            Event::Sent { node, .. }
+                if self.machines.get(node).is_some_and(|it| it.why.is_some()) =>
+            {
+                self.partly_sent.insert(node.clone());
+            }
             Event::Sent { node, .. } => self.touch(node, Touched::new(Touch::Applied)),
             Event::Contacted { node, applied } => {
                 let how = self.contacted(node);
@@ -85,7 +92,9 @@ impl PushLog {
         entry.push = self.push;
         entry.machines = self.machines;
         for (node, touched) in &mut entry.machines {
-            if matches!(touched.how, Touch::Applied | Touch::Verified) {
+            if matches!(touched.how, Touch::Applied | Touch::Verified)
+                || self.partly_sent.contains(node)
+            {
                 let machine = state.fleet.get(node);
                 let sent = machine.and_then(|machine| machine.sent.as_ref());
                 touched.digest = sent.map(|sent| sent.manifest.digest());

@@ -205,7 +205,9 @@ pub(crate) fn evaluate(
     findings.extend(crate::compose::rules::singletons::stranded(
         &world,
         &extensions,
+        today,
     ));
+    findings.extend(crate::push::lockout_faults(&world, today));
     let mut survey = survey(composer, &world);
     for node in renewals_due(&world, today) {
         if let Some(summary) = survey.get_mut(&node) {

@@ -6,8 +6,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::civil::Date;
 
 use crate::compose::World;
+use crate::compose::rules::services::has_revoked_account;
+use crate::compose::rules::waves::reachable;
 use crate::provision::{Provision, ProvisionId};
-use crate::types::{Generation, NodeName};
+use crate::types::{Finding, FindingKind, Generation, NodeName, Severity};
 
 /// For each machine on hold, the accounts whose older secret stays valid because the machine uses it.
 #[must_use]
@@ -34,6 +36,41 @@ pub fn pending_lockouts(
     held_accounts(world, today, |id, provision, generation| {
         !provision.is_live(generation) && may_be_granted(world, id, generation)
     })
+}
+
+/// A fault for each consumer that should run, and still has an account that its provider has closed. Machines on
+/// hold have their own report.
+pub(crate) fn lockout_faults(world: &World<'_>, today: Date) -> Vec<Finding> {
+    let mut faults = Vec::new();
+    let services = world.mesh.services.values();
+    for service in services.filter(|it| !has_revoked_account(world, it)) {
+        let name = &service.name;
+        for node in reachable(world, service, today).filter(|it| !world.is_uncertain(it)) {
+            let held = world.machine(node).holds_composed(name);
+            for (provider, bound) in held.into_iter().flat_map(|held| &held.bindings) {
+                let provision = world.provisions.get(provider, name);
+                if provision.is_none_or(|it| it.is_live(bound.generation)) {
+                    continue;
+                }
+                let id = ProvisionId {
+                    provider: provider.clone(),
+                    consumer: name.clone(),
+                };
+                if !may_be_granted(world, &id, bound.generation) {
+                    let text = format!(
+                        "{name} on {node} is locked out: it still has a closed account of {provider}"
+                    );
+                    faults.push(
+                        FindingKind::Access
+                            .with(Severity::Fault, text)
+                            .of(name)
+                            .on(node),
+                    );
+                }
+            }
+        }
+    }
+    faults
 }
 
 /// Whether any machine of the provider may have `generation` on its grant list.

@@ -210,6 +210,10 @@ impl Run<'_> {
             grants.retain(|grant| {
                 before.contains(grant) || !has_failed(&self.state, request, provider, grant, load)
             });
+            if load.all_failed && request.bundle.manifest.frozen.contains(provider) {
+                // The load may not have closed any account either.
+                grants = before;
+            }
             let sent = self.state.machine(node).sent.as_mut();
             if let Some(sent) = sent.filter(|sent| sent.grants(provider).is_some()) {
                 sent.lists.insert(provider.clone(), grants);

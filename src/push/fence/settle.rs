@@ -67,6 +67,7 @@ impl Run<'_> {
                     self.inputs
                         .remark(format!("{node}: waiting for an earlier send to end"));
                 }
+                self.progress.isolation.observe(node, &progress);
                 (self.emit)(Event::Progress {
                     node: node.clone(),
                     progress,
@@ -271,6 +272,7 @@ impl Run<'_> {
         let disks = self.progress.data.disks.get(node).copied().flatten();
         let former = former_with_same_token(self.state.machine(node), &remote, declared, disks);
         settle(self.state.machine(node), remote, declared, origin);
+        self.record_down_services(node);
         if let Some(former) = former {
             self.state.machine(node).add_former(former);
             self.health().expect_test_at_new_address(node);

@@ -224,7 +224,8 @@ impl Planner<'_> {
             return None;
         }
         let is_healthy = |node: &NodeName, name: &ServiceName| {
-            !self.has_failed(node) && !self.is_in_doubt(node, name)
+            (!self.has_failed(node) || self.is_delivered_neighbour(node, name))
+                && !self.is_in_doubt(node, name)
         };
         let visits = visits(self.extensions, &self.health_test(&subjects), is_healthy);
         (!visits.is_empty()).then_some(VisitSites(visits))
@@ -242,7 +243,9 @@ impl Planner<'_> {
             return None;
         }
         let mut subjects = self.final_subjects();
-        subjects.retain(|(node, _)| !progress.failed.contains_key(node));
+        subjects.retain(|(node, name)| {
+            !self.has_failed(node) || self.is_delivered_neighbour(node, name)
+        });
         subjects.retain(|subject| !progress.health.unhealthy.contains_key(subject));
         let mut test = self.health_test(&subjects);
         test.orders_certificates = true;

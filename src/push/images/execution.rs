@@ -6,7 +6,7 @@ use super::ImageProgress;
 use super::planning::is_rolled_back;
 use crate::compose::World;
 use crate::delivery::invocation::ScriptError;
-use crate::delivery::{FailedStep, Target, failure};
+use crate::delivery::{FailedStep, Failure, Target, failure};
 use crate::image::{Delivery, ImageError, Images, Lookup, Resolution};
 use crate::mesh::extensions::image::ImageSource;
 use crate::mesh::{Extensions, Service};
@@ -288,11 +288,14 @@ pub(in crate::push) fn deliver_images(
             Ok(notes) => notes
                 .iter()
                 .for_each(|note| inputs.remark(format!("{node}: {note}"))),
-            Err(error) if error.has_started => failures.push((
+            Err((service, error)) if error.has_started => failures.push((
                 node,
-                Problem::Refused(failure(FailedStep::Unpack, error.cause)),
+                Problem::Refused(Failure {
+                    service: Some(service),
+                    ..failure(FailedStep::Unpack, error.cause)
+                }),
             )),
-            Err(error) => failures.push((
+            Err((_, error)) => failures.push((
                 node,
                 Problem::NotReached(failure(FailedStep::Connect, error.cause)),
             )),
@@ -306,13 +309,13 @@ pub(in crate::push) fn deliver_images(
 fn deliver_in_turn(
     images: &dyn Images,
     deliveries: &[Delivery<'_>],
-) -> Result<Vec<String>, ScriptError> {
+) -> Result<Vec<String>, (ServiceName, ScriptError)> {
     let mut notes = Vec::new();
     for delivery in deliveries {
         let name = delivery.service;
-        let sent = images.deliver(delivery).map_err(|error| ScriptError {
-            cause: format!("failed to load the image of {name}: {}", error.cause),
-            ..error
+        let sent = images.deliver(delivery).map_err(|error| {
+            let cause = format!("failed to load the image of {name}: {}", error.cause);
+            (name.clone(), ScriptError { cause, ..error })
         })?;
         notes.extend(sent.map(|bytes| {
             format!(

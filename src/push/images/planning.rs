@@ -86,15 +86,23 @@ impl Planner<'_> {
         is_rolled_back(self.inputs, self.state, name)
     }
 
-    /// The value of [`Send::images`], or the reason to refuse the send.
-    pub fn images_of(&self, send: &Send) -> Result<BTreeMap<ServiceName, Option<Digest>>, String> {
+    /// The value of [`Send::images`], or the service and the reason for which the send is refused.
+    pub fn images_of(
+        &self,
+        send: &Send,
+    ) -> Result<BTreeMap<ServiceName, Option<Digest>>, (ServiceName, String)> {
         let mut images = BTreeMap::new();
         for (name, service) in &send.bundle.manifest.services {
             // Spares the search through the files of other services.
             let may_have_image = self.extensions.service(name).application.image.is_some()
                 || !self.state.deployments.images.of(name).is_empty();
-            if may_have_image && let Some(marker) = marked(name, service) {
-                images.insert(name.clone(), self.usable_image(send, name, marker)?);
+            let is_frozen = send.bundle.manifest.frozen.contains(name);
+            if may_have_image
+                && !is_frozen
+                && let Some(marker) = marked(name, service)
+            {
+                let image = self.usable_image(send, name, marker);
+                images.insert(name.clone(), image.map_err(|cause| (name.clone(), cause))?);
             }
         }
         Ok(images)

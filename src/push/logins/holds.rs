@@ -167,7 +167,9 @@ impl Planner<'_> {
                 .get(node)
                 .and_then(|machine| machine.sent.as_ref());
             let acknowledged = sent.map(|sent| configuration(&sent.manifest, provider));
-            (node.clone(), (acknowledged, self.is_available(node)))
+            let can_change =
+                self.is_available(node) || self.progress.isolation.may_change(node, provider);
+            (node.clone(), (acknowledged, can_change))
         };
         let declared = self.mesh.services.get(provider).into_iter();
         declared

@@ -11,6 +11,7 @@ use crate::compose::rules::services::Wait;
 use crate::compose::rules::singletons;
 use crate::compose::tunnel::{Tunnels, clear_pairs_note};
 use crate::mesh::Mesh;
+use crate::push::accounts::held_credentials::lockout_faults;
 use crate::push::accounts::open_accounts::open_accounts;
 use crate::push::cached_state::CachedState;
 use crate::push::handover::{addresses, retained};
@@ -79,8 +80,13 @@ pub(in crate::push) fn conclude(
     if let Some(note) = clear_pairs_note(&Tunnels::clear_pairs(&world, &inputs.extensions)) {
         inputs.note(FindingKind::Access.note(note));
     }
-    let stranded = singletons::stranded(&world, &inputs.extensions);
-    for finding in crate::push::job_waits(&world).into_iter().chain(stranded) {
+    let stranded = singletons::stranded(&world, &inputs.extensions, inputs.options.today);
+    let lockouts = lockout_faults(&world, inputs.options.today);
+    for finding in crate::push::job_waits(&world)
+        .into_iter()
+        .chain(stranded)
+        .chain(lockouts)
+    {
         inputs.note(finding);
     }
     let failed_after_move = report_pauses(inputs, &progress);

@@ -8,6 +8,7 @@ use camino::Utf8PathBuf;
 use crate::compose::render::MAX_STORED_BYTES;
 use crate::compose::rules::leaders::leaders;
 use crate::compose::rules::rollouts::missing_provider;
+use crate::compose::schedule::{Restriction, Schedule};
 use crate::compose::sources::{SourceError, Sources};
 use crate::compose::{ComposeError, Composer};
 use crate::delivery::{Couriers, Gate, Target};
@@ -17,7 +18,7 @@ use crate::push::versions::{Catalog, CatalogEntry, SizeLimit, store_files};
 use crate::state::deployment::{Deployment, DeploymentUpdate, Rollback};
 use crate::state::version::Version;
 use crate::store::{Change, State, Store, StoreError};
-use crate::types::{Digest, ServiceName};
+use crate::types::{Digest, NodeName, ServiceName};
 
 /// Why a rollback was refused.
 #[derive(Debug, thiserror::Error)]
@@ -300,20 +301,43 @@ impl RollbackBatch<'_> {
         Ok(())
     }
 
+    /// Like the push, this freezes the other services that fail to render.
+    fn compose_without_neighbours(
+        &self,
+        name: &ServiceName,
+        node: &NodeName,
+    ) -> Result<(), ComposeError> {
+        let mut schedule = Schedule::default();
+        schedule.open_wave(name, [node.clone()]);
+        let mut composed = self.composer.release(&self.state.world(self.mesh), node);
+        while let Err(error) = composed {
+            let frozen = schedule.restrictions.entry(node.clone()).or_default();
+            match error
+                .service()
+                .filter(|other| *other != name && !frozen.contains_key(*other))
+            {
+                Some(other) => frozen.insert(other.clone(), Restriction::Frozen),
+                None => return Err(error),
+            };
+            let world = self.state.world(self.mesh).with_schedule(&schedule);
+            composed = self.composer.release(&world, node);
+        }
+        Ok(())
+    }
+
     /// Commits the rollbacks, if the machines of `services` compose with them.
     fn commit<'m>(
         mut self,
         services: &[&'m Service],
     ) -> Result<(), (Option<&'m ServiceName>, RollbackError)> {
-        self.update.catalog = self.catalog.save(&mut self.changes);
+        self.update.catalog = std::mem::take(&mut self.catalog).save(&mut self.changes);
         self.state.deployments.apply(&self.update);
-        let world = self.state.world(self.mesh);
         for service in services {
             for node in &service.nodes {
-                let composed = self.composer.release(&world, node);
-                composed.map_err(|error| {
-                    (Some(&service.name), RollbackError::Compose(Box::new(error)))
-                })?;
+                self.compose_without_neighbours(&service.name, node)
+                    .map_err(|error| {
+                        (Some(&service.name), RollbackError::Compose(Box::new(error)))
+                    })?;
             }
         }
         self.changes.push(Change::Deployments(self.update));

@@ -25,6 +25,7 @@ impl Planner<'_> {
             closed_databases: self.closed_databases(),
             withheld_bindings: self.withheld_bindings(),
             tunnels: self.tunnel_schedule(),
+            restrictions: self.progress.isolation.restrictions(),
             ..Schedule::default()
         };
         if has_deployments {
@@ -33,7 +34,8 @@ impl Planner<'_> {
         if self.has_unbound_consumer()
             || self.state.fleet.values().any(Machine::has_earlier_address)
         {
-            let world = self.state.world(self.mesh).with_schedule(&schedule);
+            let thawed = self.with_thawed_providers(&schedule);
+            let world = self.state.world(self.mesh).with_schedule(&thawed);
             schedule.awaited_files = awaited_files(self.composer, &world);
         }
         self.await_admissions(&mut schedule);
@@ -122,7 +124,9 @@ impl Planner<'_> {
         for (name, pending) in pending_restarts(self.composer, &world, self.options.today) {
             let stored = world.deployments.services.get(&name);
             let halt = stored.and_then(|stored| stored.restart_halt.as_ref());
-            let is_halted = halt.is_some_and(|halt| pending.is_halted_by(halt));
+            let is_halted = halt.is_some_and(|halt| {
+                pending.is_halted_by(halt) || schedule.restriction(&name, &halt.halt.node).is_some()
+            });
             if halt.is_some() && !is_halted {
                 lifted.push(name.clone());
             }

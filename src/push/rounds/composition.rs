@@ -8,7 +8,7 @@ use super::behind::{Reason, evaluate};
 use crate::compose::rules::provider_departure::continuing_providers;
 use crate::compose::rules::services::Wait;
 use crate::compose::{Composition, World};
-use crate::delivery::{FailedStep, failure};
+use crate::delivery::{FailedStep, Failure, failure};
 use crate::push::planner::Planner;
 use crate::push::report::Problem;
 use crate::push::step::{Steps, boxed};
@@ -23,14 +23,16 @@ impl Planner<'_> {
             ..Batch::default()
         };
         let world = self.world();
-        let nodes = pending.iter().filter(|node| {
-            !batch.deferred.contains_key(*node) && !self.progress.failed.contains_key(*node)
-        });
+        let nodes = pending
+            .iter()
+            .filter(|node| !batch.deferred.contains_key(*node) && self.takes_send(node));
         for node in Vec::from_iter(nodes) {
             self.add_send(&world, node, &mut batch);
         }
         for mut send in std::mem::take(&mut batch.sends) {
-            send.is_awaited = self.provides_any(send.node(), &batch.awaited);
+            // `--max-failures` must not leave the neighbours of a failed service on closed accounts.
+            send.is_awaited = self.provides_any(send.node(), &batch.awaited)
+                || (self.has_failed(send.node()) && send.closes_account());
             match self.gate.admits(send.is_awaited) {
                 true => batch.sends.push(send),
                 false => batch.omitted.push((send.node().clone(), Omission::Skipped)),
@@ -148,17 +150,20 @@ impl Planner<'_> {
             .and_then(|()| self.images_of(&send))
         {
             Ok(images) => batch.sends.push(Send { images, ..send }),
-            Err(cause) => {
-                let problem = Problem::Refused(failure(FailedStep::Source, cause));
+            Err((service, cause)) => {
+                let problem = Problem::Refused(Failure {
+                    service: Some(service),
+                    ..failure(FailedStep::Source, cause)
+                });
                 batch.omitted.push((node.clone(), Omission::Fails(problem)));
             }
         }
     }
 
-    fn check_migrations(&self, send: &Send) -> Result<(), String> {
+    fn check_migrations(&self, send: &Send) -> Result<(), (ServiceName, String)> {
         let mut names = send.bundle.manifest.migrations().keys();
-        match names.find_map(|name| self.progress.data.blocked_migrations.get(name)) {
-            Some(cause) => Err(cause.clone()),
+        match names.find_map(|name| self.progress.data.blocked_migrations.get_key_value(name)) {
+            Some((name, cause)) => Err((name.clone(), cause.clone())),
             None => Ok(()),
         }
     }

@@ -37,9 +37,19 @@ impl Run<'_> {
             )
         {
             for name in restarted_services(base, &request.bundle.manifest) {
+                let has_failed = match &outcome {
+                    Outcome::Applied(_) => false,
+                    // A further send repeats the restart without the other service.
+                    Outcome::Refused(failure) | Outcome::RolledBack { failure, .. } => {
+                        failure.service.as_ref().is_none_or(|failed| {
+                            *failed == name || !self.planner().can_isolate(node, failed)
+                        })
+                    }
+                    _ => true,
+                };
                 let progress = self.progress.rollout.service(&name);
                 progress.restarted.insert(node.clone());
-                progress.has_failed_restart |= !matches!(outcome, Outcome::Applied(_));
+                progress.has_failed_restart |= has_failed;
             }
         }
         if let Outcome::Applied(applied) = &outcome {
@@ -61,10 +71,13 @@ impl Run<'_> {
                 let mut failed_checks = std::mem::take(&mut machine.unwell);
                 acknowledge(machine, request);
                 failed_checks.leave(left.unverified.is_empty(), |service| {
-                    left.unverified.contains(service) || left.untouched.contains(service)
+                    left.unverified.contains(service)
+                        || left.untouched.contains(service)
+                        || request.bundle.manifest.frozen.contains(service)
                 });
                 machine.unwell = failed_checks;
                 self.progress.sent.insert(node.clone());
+                self.progress.isolation.record_send(node);
                 self.leave_unverified(node, left.unverified);
                 self.drop_replaced_locations(node, replaced);
                 (self.emit)(Event::Sent {
@@ -108,7 +121,8 @@ impl Run<'_> {
         };
         if let Some(problem) = problem {
             self.rollouts().halt(&request.bundle.manifest, &problem);
-            self.fail(node, problem);
+            self.record_down_services(node);
+            self.fail_send(node, problem);
         }
     }
 
@@ -140,6 +154,10 @@ impl Run<'_> {
                 .health
                 .checked
                 .insert((node.clone(), name.clone()));
+            self.progress
+                .isolation
+                .down
+                .remove(&(node.clone(), name.clone()));
             self.progress.changed.insert(name);
         }
     }

@@ -116,11 +116,11 @@ impl Planner<'_> {
     /// The machines that are behind, not on hold and not failed in this push, and the providers that consumers wait
     /// for. A rolled-back bundle is retried only on request. After too many failures, only awaited providers remain.
     fn behind(&self) -> (BTreeSet<NodeName>, BTreeSet<ServiceName>) {
-        let (failed, is_narrow) = (&self.progress.failed, self.gate.is_narrow());
+        let is_narrow = self.gate.is_narrow();
         let (mut behind, mut awaited) = (BTreeSet::new(), BTreeSet::new());
         let survey = self.state.survey(self.mesh, self.composer);
         for (node, summary) in survey.iter().filter(|(node, _)| !self.is_on_hold(node)) {
-            let has_failed = failed.contains_key(node);
+            let has_failed = !self.takes_send(node);
             if is_narrow || !has_failed {
                 awaited.extend(awaited_by(&summary.waits));
             }
@@ -134,7 +134,9 @@ impl Planner<'_> {
                 behind.insert(node.clone());
             }
         }
-        behind.retain(|node| !is_narrow || self.provides_any(node, &awaited));
+        behind.retain(|node| {
+            !is_narrow || self.provides_any(node, &awaited) || self.has_locked_out_neighbour(node)
+        });
         (behind, awaited)
     }
 

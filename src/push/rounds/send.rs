@@ -62,7 +62,9 @@ impl Run<'_> {
                 .contacted
                 .extend(failures.iter().map(|(node, _)| node.clone()));
         }
-        self.fail_all(failures);
+        for (node, problem) in failures {
+            self.fail_send(&node, problem);
+        }
         if batch.sends.is_empty() {
             return Ok(());
         }
@@ -177,6 +179,7 @@ impl Run<'_> {
                 if let Some(request) = by_node.get(node) {
                     observe_migration(&mut self.state, request, &progress);
                 }
+                self.progress.isolation.observe(node, &progress);
                 (self.emit)(Event::Progress {
                     node: node.clone(),
                     progress,

@@ -109,7 +109,8 @@ impl Drains<'_, '_> {
             let is_applied = matches!(log.outcome, Some(Outcome::Applied(_)));
             for (service, task) in &tasks.drains {
                 let earlier = find(earlier, node, service);
-                let is_healthy = is_healthy(request, &log, service, earlier.is_some());
+                let is_healthy = is_healthy(request, &log, service, earlier.is_some())
+                    && !self.progress.isolation.is_down(node, service);
                 let mut balancers = log.disabled.remove(service).unwrap_or_default();
                 balancers.extend(earlier.into_iter().flat_map(|open| open.balancers));
                 let drain = task.drain.clone();

@@ -85,6 +85,18 @@ impl Catalog {
         entries.rfind(|entry| !entry.is_undone && (entry.is_everywhere || entry.id != declared))
     }
 
+    /// The versions that a machine may run: the last one that reached all machines, and all later ones.
+    pub fn possibly_running(
+        &self,
+        service: &ServiceName,
+    ) -> impl Iterator<Item = &CatalogEntry> + use<'_> {
+        let entries = self.entries(service);
+        let first = entries
+            .iter()
+            .rposition(|entry| entry.is_everywhere && !entry.is_undone);
+        entries.iter().skip(first.unwrap_or(0))
+    }
+
     /// Whether the service has as many versions as are kept, so that older ones may have been dropped.
     pub fn is_full(&self, service: &ServiceName) -> bool {
         let entries = self.entries(service);

@@ -8,6 +8,7 @@ use super::catalog::Catalog;
 use super::files::store_files;
 use crate::mesh::Service;
 use crate::push::inputs::Inputs;
+use crate::push::isolation::planning::current_neighbours;
 use crate::push::rounds::behind::Survey;
 use crate::push::stored_state::StoredState;
 use crate::state::version::Version;
@@ -26,6 +27,11 @@ pub(in crate::push) fn record_versions(
     }
     let mesh = inputs.mesh;
     let survey = &state.survey(mesh, &inputs.composer);
+    let neighbours = current_neighbours(&inputs.composer, &state.scheduled_world(mesh));
+    let runs_declared = |service: &Service, node: &NodeName| match neighbours.get(node) {
+        Some(current) => current.contains(&service.name),
+        None => is_current(survey, service, node),
+    };
     let mut catalog = state.catalog()?;
     catalog.prune(mesh);
     let declared: Vec<(&Service, Arc<Version>)> = mesh
@@ -65,7 +71,7 @@ pub(in crate::push) fn record_versions(
         let running = service
             .nodes
             .iter()
-            .filter(|node| runs_declared(survey, service, node))
+            .filter(|node| runs_declared(service, node))
             .count();
         let is_everywhere = running == service.nodes.len();
         let limit = limit(version);
@@ -89,7 +95,7 @@ pub(in crate::push) fn record_versions(
                 inputs.note_once(FindingKind::General.note(warning).of(name));
             }
             // A send has stored them already.
-            let was_sent = |node| sent.contains(node) && runs_declared(survey, service, node);
+            let was_sent = |node| sent.contains(node) && runs_declared(service, node);
             if !service.nodes.iter().any(was_sent) {
                 changes.append(&mut small_files);
             }
@@ -99,7 +105,7 @@ pub(in crate::push) fn record_versions(
     state.commit_catalog(catalog, changes)
 }
 
-fn runs_declared(survey: &Survey, service: &Service, node: &NodeName) -> bool {
+fn is_current(survey: &Survey, service: &Service, node: &NodeName) -> bool {
     survey.get(node).is_some_and(|summary| {
         !summary.is_behind()
             && !summary.waits.contains_key(&service.name)

@@ -40,7 +40,8 @@ grid 0 rotate broker/billing
 part atlas borealis
 grid 4 push --behind
 # Its old account cannot be tried either, so nobody says that it is well.
-matches ' borealis .*uncertain after check of billing'
+matches ' borealis .*failed at check of billing.*the rollback failed'
+says 'billing on borealis is down'
 [ "$(cat "$(binding borealis billing broker)/password")" = "$old" ] || fail "billing has lost its account"
 [ "$(wc -l <"$B/broker.accounts")" = 2 ] || fail "the provider has not both accounts: $(cat "$B/broker.accounts")"
 seen "apart in a rotation: billing is put back to its old account, which the provider still has"

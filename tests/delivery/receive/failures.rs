@@ -12,7 +12,7 @@ under_every_shell!(
     failed_apply_rolls_back_and_keeps_newer_grant_list,
     load_and_check_failures_are_distinguished,
     failed_first_release_is_removed,
-    failed_rollback_is_uncertain_until_queried,
+    failed_rollback_marks_only_its_service,
 );
 
 fn a_failing_test_changes_nothing(shell: Shell) {
@@ -184,7 +184,7 @@ fn failed_first_release_is_removed(shell: Shell) {
     bed.applied(&[service("app").file("a", "1")]);
 }
 
-fn failed_rollback_is_uncertain_until_queried(shell: Shell) {
+fn failed_rollback_marks_only_its_service(shell: Shell) {
     let mut bed = Bed::new(shell);
     let broken = bed.state().join("broken");
     let check = format!("cat a; echo; [ ! -e '{}' ]", broken.display());
@@ -196,11 +196,10 @@ fn failed_rollback_is_uncertain_until_queried(shell: Shell) {
         .command("check", check.as_str());
     let outcome = bed.send(&[breaks]);
     let (step, _, cause) = failure(&outcome);
-    assert!(matches!(outcome, Outcome::Uncertain(_)), "{outcome:?}");
     assert_eq!(step, FailedStep::Check);
     assert!(cause.contains("the rollback failed: app:"), "{cause}");
     // What either printed is told.
-    let Outcome::Uncertain(told) = &outcome else {
+    let Outcome::RolledBack { failure: told, .. } = &outcome else {
         panic!("{outcome:?}");
     };
     let told: Vec<&str> = told.output.iter().map(String::as_str).collect();
@@ -215,17 +214,9 @@ fn failed_rollback_is_uncertain_until_queried(shell: Shell) {
         back.len() > 1 && back.iter().skip(1).all(|line| *line == "1"),
         "{told:?}"
     );
-    // Asked, it tries again, and then says what there is: a machine must not stay uncertain for ever.
     let holding = bed.ask();
-    assert_eq!(holding.manifest, first);
+    assert_eq!((holding.manifest, holding.damaged), (first, None));
     assert_eq!(holding.token, Some(token(2)));
-    bed.held = holding.token;
-    // The next send applies all of its own.
-    fs::remove_file(broken).unwrap();
-    bed.log();
-    let fine = bed.applied(&[
-        app("1").command("check", check.as_str()),
-        service("new").logged(&bed),
-    ]);
-    assert_eq!(fine.applied, [name("app"), name("new")]);
+    let down = fs::read_to_string(bed.current().join(".down")).unwrap();
+    assert_eq!(down.trim(), "app");
 }

@@ -9,6 +9,7 @@ use crate::support::delivery::{Bed, Service, Shell, failure, service};
 crate::under_every_shell!(
     only_independent_services_overlap,
     timeout_names_its_own_service_and_rolls_all_back,
+    service_that_needs_a_starting_one_gets_a_second_try,
     crash_with_several_in_flight_is_recovered,
     crash_during_a_joint_rollback_resumes_the_rollback,
 );
@@ -57,6 +58,22 @@ fn timeout_names_its_own_service_and_rolls_all_back(shell: Shell) {
     let (step, name, _) = failure(&outcome);
     assert_eq!((step, name.as_deref()), (FailedStep::Apply, Some("c")));
     assert_eq!(versions(&bed), "1111");
+}
+
+fn service_that_needs_a_starting_one_gets_a_second_try(shell: Shell) {
+    let mut bed = Bed::new(shell);
+    // `b` starts only once `c` has failed, and `c` needs the same version of `b`.
+    let rest = "case $name in
+        b) until [ -e failed ]; do sleep 0.1; done; rm failed; cp b started ;;
+        c) cmp c started || { touch failed; exit 1; } ;;
+        d) [ $(cat d) != 3 ] || { until cmp d started; do sleep 0.1; done; exit 1; } ;;
+        esac";
+    bed.applied(&group(&bed, "1", rest));
+    bed.applied(&group(&bed, "2", rest));
+    let (failure, _) = bed.rolled_back(&group(&bed, "3", rest));
+    assert_eq!(failure.service.unwrap().as_str(), "d");
+    assert!(!failure.cause.contains("rollback"), "{}", failure.cause);
+    assert_eq!(versions(&bed), "2222");
 }
 
 fn crash_with_several_in_flight_is_recovered(shell: Shell) {

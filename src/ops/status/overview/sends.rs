@@ -60,7 +60,9 @@ impl<'a> Pushes<'a> {
         let digest = machine.sent.as_ref()?.manifest.digest();
         let journaled = self.0.iter().rev().find_map(|(push, entry)| {
             let touched = entry.machines.get(node)?;
-            (touched.how == Touch::Applied).then_some((*push, touched.digest))
+            // A failure has a digest if the push delivered the other services.
+            let is_partial = touched.how != Touch::Verified && touched.digest.is_some();
+            (touched.how == Touch::Applied || is_partial).then_some((*push, touched.digest))
         });
         match journaled {
             Some((push, applied)) if applied == Some(digest) => Some(push),
@@ -90,7 +92,8 @@ pub(crate) fn has_sent_to(state: &State, entry: &Entry, node: &NodeName) -> bool
             | Touch::Uncertain
             | Touch::Fenced => true,
             Touch::Verified => touched.mended || touched.why.is_some(),
-            Touch::NotReached | Touch::Uncomposed | Touch::Forgotten | Touch::Cleared => false,
+            Touch::Uncomposed => touched.digest.is_some(),
+            Touch::NotReached | Touch::Forgotten | Touch::Cleared => false,
         });
     // A push that is running or was killed has journaled no machine.
     let has_token = state.fleet.get(node).is_some_and(|machine| {

@@ -1,0 +1,201 @@
+//! Compares each service of a machine with its target, apart from its accounts.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use crate::compose::parts::Parts;
+use crate::compose::rules::leaders::{Inputs, inputs};
+use crate::compose::rules::rollouts::{has_files_of, identify, missing_provider};
+use crate::compose::rules::services::has_revoked_account;
+use crate::compose::schedule::Restriction;
+use crate::compose::{Composer, World};
+use crate::mesh::Service;
+use crate::state::manifest::{FileEntry, ServiceManifest, Step};
+use crate::state::persist;
+use crate::state::version::Version;
+use crate::types::{Digest, NodeName, ServiceName};
+
+/// The versions in the catalog that each service may run.
+pub(super) type KeptVersions = BTreeMap<ServiceName, Vec<Arc<Version>>>;
+
+#[derive(Debug, Default)]
+pub(super) struct ServiceChange {
+    /// `None` if the service leaves.
+    pub target: Option<Arc<Version>>,
+    /// `None` if the service arrives or leaves, or its version is not kept.
+    pub running: Option<Arc<Version>>,
+    /// Whether a key outside the version changes, such as `persist` or `provides`. The running version may not fit it.
+    has_new_settings: bool,
+    can_render_running: bool,
+    pub is_rollback: bool,
+    /// Whether the running version would get other files, as it does for a new secret.
+    pub has_new_inputs: bool,
+    /// The providers whose address or settings change in the service's bindings.
+    pub rebound: BTreeSet<ServiceName>,
+}
+
+impl ServiceChange {
+    pub fn version(&self) -> Option<Digest> {
+        self.target.as_ref().map(|version| version.id)
+    }
+
+    /// Whether the service arrives, leaves, or gets another version or other settings.
+    pub fn is_edit(&self) -> bool {
+        self.has_new_settings
+            || self
+                .running
+                .as_ref()
+                .is_none_or(|it| Some(it.id) != self.version())
+    }
+
+    /// The mildest restriction that leaves the change out.
+    pub fn restriction(&self) -> Restriction {
+        let is_usable = self.is_edit() && self.can_render_running && !self.has_new_settings;
+        let running = self.running.clone().filter(|_| is_usable);
+        running.map_or(Restriction::Frozen, Restriction::HeldVersion)
+    }
+
+    pub fn changed_sources(&self) -> Inputs<'_> {
+        let [target, running] =
+            [&self.target, &self.running].map(|it| it.as_deref().map(inputs).unwrap_or_default());
+        &target - &running
+    }
+}
+
+pub(super) struct Comparison<'a> {
+    pub composer: &'a Composer,
+    pub world: &'a World<'a>,
+    pub node: &'a NodeName,
+}
+
+impl Comparison<'_> {
+    /// Omits the services with a revoked account, whose removal waits for no other service.
+    pub fn changes(&self, kept: &KeptVersions) -> BTreeMap<ServiceName, ServiceChange> {
+        let world = self.world;
+        let held = world.machine(self.node).declarable();
+        let mut changes =
+            BTreeMap::from_iter(held.map(|name| (name.clone(), ServiceChange::default())));
+        for service in world.services_on(self.node) {
+            let kept = kept.get(&service.name).map_or(&[][..], Vec::as_slice);
+            changes.insert(service.name.clone(), self.change(service, kept));
+        }
+        changes.retain(|name, _| {
+            let declared = world.mesh.services.get(name);
+            declared.is_none_or(|service| !has_revoked_account(world, service))
+        });
+        changes
+    }
+
+    /// The version that `name` should reach, unless the service leaves the machine.
+    fn target(&self, name: &ServiceName) -> Option<Arc<Version>> {
+        let world = self.world;
+        let service = world.services_on(self.node).find(|it| it.name == *name)?;
+        if let Some(goal) = self.composer.goals(world).get(name) {
+            return Some(Arc::clone(&goal.target));
+        }
+        let declaration = (world.mesh, &world.deployments.images);
+        self.composer.versions.get(declaration, service, None).ok()
+    }
+
+    fn change(&self, service: &Service, kept: &[Arc<Version>]) -> ServiceChange {
+        let name = &service.name;
+        let stored = self.world.deployments.services.get(name);
+        let mut change = ServiceChange {
+            target: self.target(name),
+            is_rollback: stored.is_some_and(|it| it.rollback.is_some()),
+            ..ServiceChange::default()
+        };
+        let Some(held) = self.world.machine(self.node).holds_composed(name) else {
+            return change;
+        };
+        change.running = match (held.command(name, Version::MARKER), stored, &change.target) {
+            (Some(_), Some(stored), _) => {
+                identify(stored, name, held).map(|it| Arc::clone(it.version))
+            }
+            (_, _, Some(target)) => self.closest_version(service, held, target, kept),
+            _ => None,
+        };
+        let Some(running) = &change.running else {
+            return change;
+        };
+        let Some(rendered) = self.render(service, running) else {
+            return change;
+        };
+        // A restart before a repeated migration would meet a database without its tables.
+        change.can_render_running = missing_provider(running, service).is_none()
+            && stored.is_none_or(|it| it.migrates_on.is_none());
+        change.has_new_settings = has_new_settings(service, held, &rendered);
+        change.has_new_inputs =
+            Parts::of(name, held, false).own != Parts::of(name, &rendered, false).own;
+        let is_rebound = |provider: &&ServiceName| {
+            let directory = format!("services/{name}/bindings/{provider}/");
+            new_files(held, &rendered).any(|file| file.path.as_str().starts_with(&directory))
+        };
+        change.rebound = held.bindings.keys().filter(is_rebound).cloned().collect();
+        change
+    }
+
+    fn render(&self, service: &Service, version: &Arc<Version>) -> Option<ServiceManifest> {
+        self.composer
+            .with_acknowledged_accounts(self.world, self.node, service, version)
+    }
+
+    /// Identifies a release without a version marker. Secrets may have changed since, so the files need not all match.
+    fn closest_version(
+        &self,
+        service: &Service,
+        held: &ServiceManifest,
+        target: &Arc<Version>,
+        kept: &[Arc<Version>],
+    ) -> Option<Arc<Version>> {
+        let distance = |version: &Arc<Version>| {
+            self.render(service, version)
+                .map_or(usize::MAX, |rendered| {
+                    new_files(held, &rendered)
+                        .chain(new_files(&rendered, held))
+                        .count()
+                })
+        };
+        let to_target = distance(target);
+        if to_target == 0 {
+            return Some(Arc::clone(target));
+        }
+        let candidates = kept.iter().filter(|it| has_files_of(held, it));
+        let mut ranked = Vec::from_iter(candidates.map(|it| (distance(it), it)));
+        // The target may have been delivered by a push that ended before it wrote the catalog.
+        let least = ranked.iter().map(|(it, _)| *it).fold(to_target, usize::min);
+        ranked.retain(|(distance, _)| *distance == least);
+        let [(_, closest)] = ranked[..] else {
+            return None;
+        };
+        let is_target =
+            self.composer
+                .versions
+                .is_equivalent(self.world.mesh, service, closest, target);
+        Some(Arc::clone(if is_target { target } else { closest }))
+    }
+}
+
+/// The files of `new` that `old` lacks or has in another form.
+fn new_files<'a>(
+    old: &'a ServiceManifest,
+    new: &'a ServiceManifest,
+) -> impl Iterator<Item = &'a FileEntry> {
+    let old = BTreeMap::from_iter(old.files.iter().map(|file| (&file.path, file)));
+    new.files
+        .iter()
+        .filter(move |file| old.get(&file.path) != Some(file))
+}
+
+fn has_new_settings(service: &Service, held: &ServiceManifest, rendered: &ServiceManifest) -> bool {
+    let differs =
+        |file: &str| held.command(&service.name, file) != rendered.command(&service.name, file);
+    let wants_other_account = held.bindings.iter().any(|(provider, bound)| {
+        let declared = service.consumes.get(provider);
+        declared.is_some_and(|it| it.wants != bound.wants)
+    });
+    wants_other_account
+        || differs(persist::FILE)
+        || differs(Step::Load.name())
+        || (&held.provides, &held.endpoint) != (&rendered.provides, &rendered.endpoint)
+}

@@ -1,0 +1,156 @@
+//! Chooses the restriction of a failed service, and finds the services that must wait with it.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::changes::ServiceChange;
+use super::{Cause, Restrictions, ServiceFailure};
+use crate::compose::World;
+use crate::compose::replacements::domains::{backend_of, route_files};
+use crate::compose::rules::closed_accounts::has_closed_account;
+use crate::compose::rules::leaders::leaders;
+use crate::compose::schedule::Restriction;
+use crate::mesh::Extensions;
+use crate::state::health::FailedChange;
+use crate::types::{NodeName, ServiceName};
+
+/// The services of one machine.
+pub(super) struct Neighbours<'a> {
+    pub world: &'a World<'a>,
+    pub extensions: &'a Extensions,
+    pub node: &'a NodeName,
+    pub changes: BTreeMap<ServiceName, ServiceChange>,
+    pub failed_changes: BTreeMap<ServiceName, FailedChange>,
+    pub restrictions: Restrictions,
+}
+
+impl Neighbours<'_> {
+    /// `is_down` says that the service's running version has failed too.
+    pub fn isolate(&mut self, failure: &ServiceFailure, is_down: bool) {
+        let name = &failure.service;
+        self.failed_changes.retain(|name, failed| {
+            let change = self.changes.get(name);
+            change.is_some_and(|it| it.is_edit() && it.version() == failed.version)
+        });
+        let is_first = !self.restrictions.contains_key(name);
+        if let Some(failed) = self.failed_change(name).filter(|_| is_first) {
+            self.failed_changes.entry(name.clone()).or_insert(failed);
+        }
+        // Only a new account can help a version that the rollback failed to start.
+        let may_run = is_first && (!is_down || self.is_locked_out(name));
+        let change = self.changes.get(name).filter(|_| may_run);
+        let restriction = change.map_or(Restriction::Frozen, ServiceChange::restriction);
+        let mut pending = Vec::new();
+        if restriction == Restriction::Frozen && failure.was_sent && !is_down {
+            pending = self.readers_of_same_secret(name);
+        }
+        pending.push((name.clone(), restriction, Cause::Failed));
+        while let Some((name, restriction, cause)) = pending.pop() {
+            let earlier = self.restrictions.get(&name);
+            if earlier
+                .is_none_or(|(it, _)| restriction == Restriction::Frozen && *it != restriction)
+            {
+                pending.extend(self.dependents(&name));
+                self.restrictions.insert(name, (restriction, cause));
+            }
+        }
+    }
+
+    /// The record for a first failure of the edit of `name`.
+    fn failed_change(&self, name: &ServiceName) -> Option<FailedChange> {
+        let own = self.changes.get(name).filter(|it| it.is_edit())?;
+        let companions = self.changes.iter().filter(|(other, change)| {
+            let earlier = self.failed_changes.get(*other);
+            *other != name
+                && change.is_edit()
+                && self.backend(other).is_none()
+                && earlier.is_none_or(|it| it.companions.contains(name))
+        });
+        Some(FailedChange {
+            version: own.version(),
+            companions: companions.map(|(other, _)| other.clone()).collect(),
+        })
+    }
+
+    fn dependents(&self, name: &ServiceName) -> Vec<(ServiceName, Restriction, Cause)> {
+        let Some(own) = self.changes.get(name).filter(|it| it.is_edit()) else {
+            return Vec::new();
+        };
+        let (sources, failed) = (own.changed_sources(), self.failed_changes.get(name));
+        let dependent = |(other, change): (&ServiceName, &ServiceChange)| {
+            if change.rebound.contains(name) || self.backend(other).as_ref() == Some(name) {
+                return Some((
+                    other.clone(),
+                    Restriction::Frozen,
+                    Cause::DependsOn(name.clone()),
+                ));
+            }
+            // A rollback ends an outage, so it waits only for another rollback.
+            let cause: fn(_) -> _ = if !change.is_edit() || (change.is_rollback && !own.is_rollback)
+            {
+                return None;
+            } else if leaders(self.extensions, other).any(|leader| leader == name) {
+                Cause::DependsOn
+            } else if !sources.is_disjoint(&change.changed_sources()) {
+                Cause::SharesSource
+            } else if failed.is_some_and(|it| it.companions.contains(other)) {
+                Cause::ChangedWith
+            } else {
+                return None;
+            };
+            Some((other.clone(), change.restriction(), cause(name.clone())))
+        };
+        let others = self.changes.iter().filter(|(other, _)| *other != name);
+        others.filter_map(dependent).collect()
+    }
+
+    /// The services that may get a new value of a secret, while `name` keeps running with the old one.
+    fn readers_of_same_secret(&self, name: &ServiceName) -> Vec<(ServiceName, Restriction, Cause)> {
+        let secrets = self.possibly_changed_secrets(name);
+        let readers = self.changes.keys().filter(|other| {
+            !self.is_locked_out(other)
+                && !secrets.is_disjoint(&self.possibly_changed_secrets(other))
+        });
+        let freeze = |other: &ServiceName| {
+            (
+                other.clone(),
+                Restriction::Frozen,
+                Cause::SharesSecret(name.clone()),
+            )
+        };
+        readers.map(freeze).collect()
+    }
+
+    /// The store has no earlier values, so these are all that the templates mention, if their output changes.
+    fn possibly_changed_secrets(&self, name: &ServiceName) -> BTreeSet<&str> {
+        let change = self.changes.get(name).filter(|it| it.has_new_inputs);
+        let running = change.into_iter().flat_map(|it| &it.running);
+        running
+            .flat_map(|version| version.templates.values())
+            .flat_map(|text| text.split("secrets").skip(1))
+            .filter_map(|rest| {
+                let mut words = rest.split(|c: char| !c.is_alphanumeric() && !"-_".contains(c));
+                words.find(|word| !word.is_empty() && *word != "get")
+            })
+            .filter(|word| {
+                self.world
+                    .mesh
+                    .secrets
+                    .keys()
+                    .any(|it| it.as_str() == *word)
+            })
+            .collect()
+    }
+
+    fn is_locked_out(&self, name: &ServiceName) -> bool {
+        let held = self.world.machine(self.node).holds(name);
+        held.is_some_and(|held| has_closed_account(self.world, name, held))
+    }
+
+    /// The web service of the route `name`. A route waits only with that service.
+    fn backend(&self, name: &ServiceName) -> Option<ServiceName> {
+        let held = self.world.machine(self.node).holds(name);
+        let is_route = self.extensions.service(name).route.is_some()
+            || held.is_some_and(|held| route_files(name, held).is_some());
+        backend_of(name).filter(|_| is_route)
+    }
+}

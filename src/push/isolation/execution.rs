@@ -1,0 +1,224 @@
+//! Records the failures of services and their restrictions, and reports both at the end of the push.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use super::changes::{Comparison, KeptVersions};
+use super::dependents::Neighbours;
+use super::{Cause, Isolation, ServiceFailure};
+use crate::compose::schedule::Restriction;
+use crate::push::report::event::Event;
+use crate::push::report::{Failures, Problem};
+use crate::push::run::Run;
+use crate::push::versions::Catalog;
+use crate::store::StoreError;
+use crate::types::{Finding, FindingKind, NodeName, ServiceName, Severity};
+
+fn failed_service(problem: &Problem) -> Option<&ServiceName> {
+    match problem {
+        Problem::Uncomposable(error) => error.service(),
+        Problem::Refused(failure)
+        | Problem::RolledBack { failure, .. }
+        | Problem::Unwell(failure) => failure.service.as_ref(),
+        _ => None,
+    }
+}
+
+impl Run<'_> {
+    /// Records that a send has failed, or could not be made.
+    pub fn fail_send(&mut self, node: &NodeName, problem: Problem) {
+        if let Some(service) = failed_service(&problem)
+            && !self.progress.verification.is_running
+            && self.planner().can_isolate(node, service)
+        {
+            let failure = ServiceFailure {
+                service: service.clone(),
+                was_sent: !matches!(problem, Problem::Uncomposable(_)),
+            };
+            self.progress.isolation.due.insert(node.clone(), failure);
+        }
+        self.fail(node, problem);
+    }
+
+    /// Makes the next send apply the services that a rollback has failed to restore.
+    pub fn record_down_services(&mut self, node: &NodeName) {
+        let push = self.state.push;
+        for name in self.progress.isolation.down_on(node) {
+            let machine = self.state.machine(node);
+            let Some(applied) = machine.holds(&name).map(|held| held.again) else {
+                continue;
+            };
+            let due = machine.again.entry(name.clone()).or_default();
+            *due = applied.saturating_add(1).max(*due);
+            machine.unwell.found(Some(name), push);
+        }
+    }
+
+    pub(super) fn isolate(&mut self, nodes: &BTreeSet<NodeName>) -> Result<(), StoreError> {
+        let kept = self.kept_versions(nodes)?;
+        let world = self.state.scheduled_world(self.inputs.mesh);
+        let mut records = world.deployments.health.failed_changes.clone();
+        let progress = &mut self.progress.isolation;
+        for (node, failure) in &std::mem::take(&mut progress.due) {
+            let is_down = progress.is_down(node, &failure.service);
+            let isolation = progress.machines.entry(node.clone()).or_default();
+            let comparison = Comparison {
+                composer: &self.inputs.composer,
+                world: &world,
+                node,
+            };
+            let mut neighbours = Neighbours {
+                world: &world,
+                extensions: &self.inputs.extensions,
+                node,
+                changes: comparison.changes(&kept),
+                failed_changes: records.remove(node).unwrap_or_default(),
+                restrictions: std::mem::take(&mut isolation.services),
+            };
+            neighbours.isolate(failure, is_down);
+            (isolation.services, isolation.continues) = (neighbours.restrictions, true);
+            records.insert(node.clone(), neighbours.failed_changes);
+        }
+        drop(world);
+        if let Some(round) = &mut self.progress.rounds.current {
+            round.pending.extend(nodes.iter().cloned());
+        }
+        self.state.edit_health(|it| it.failed_changes = records);
+        self.state.is_scheduled = false;
+        Ok(())
+    }
+
+    fn kept_versions(&mut self, nodes: &BTreeSet<NodeName>) -> Result<KeptVersions, StoreError> {
+        let (catalog, mut kept) = (self.state.catalog()?, KeptVersions::new());
+        for (name, service) in &self.inputs.mesh.services {
+            if !service.nodes.is_disjoint(nodes) {
+                let versions = Catalog::versions(self.state.store, catalog.possibly_running(name))?;
+                kept.insert(name.clone(), versions.into_values().map(Arc::new).collect());
+            }
+        }
+        Ok(kept)
+    }
+
+    /// The report has one failure for each machine, which must not hide those of the services that were delivered.
+    pub fn report_further_failures(&mut self, failures: &Failures) {
+        let mut reported = BTreeSet::new();
+        for (node, problem) in failures {
+            if let Some(service) = failed_service(problem)
+                && self.planner().is_delivered_neighbour(node, service)
+                && reported.insert((node, service))
+            {
+                (self.emit)(Event::Failed {
+                    node: node.clone(),
+                    round: self.progress.round_number(),
+                    problem: problem.clone(),
+                });
+            }
+        }
+    }
+
+    /// Names the restrictions and lifts them, so that the report compares the machines with the whole declaration.
+    pub fn end_isolation(&mut self) -> Result<(), StoreError> {
+        for (node, name) in &self.progress.isolation.down {
+            if self
+                .state
+                .fleet
+                .get(node)
+                .is_some_and(|it| it.unwell.services.contains_key(name))
+            {
+                let text = format!("{name} on {node} is down: the rollback failed to restore it");
+                self.inputs.note(
+                    FindingKind::Health
+                        .with(Severity::Fault, text)
+                        .of(name)
+                        .on(node),
+                );
+            }
+        }
+        let mut machines = std::mem::take(&mut self.progress.isolation.machines);
+        if !machines.is_empty() {
+            for (node, isolation) in &machines {
+                self.report_restrictions(node, isolation);
+            }
+            machines.retain(|node, _| !self.planner().has_unsent_change(node));
+            self.state.schedule = self.planner().schedule().0;
+            self.state.edit(); // invalidates the survey
+            self.mark_rolled_back(machines.keys());
+        }
+        self.forget_ended_changes();
+        self.state.record_all()?;
+        self.state.commit(Vec::new())
+    }
+
+    fn report_restrictions(&self, node: &NodeName, isolation: &Isolation) {
+        for (name, (restriction, cause)) in &isolation.services {
+            // Without a further send, the failure says it all. A route is part of its web service.
+            let is_implied = match cause {
+                Cause::Failed => !isolation.has_sent,
+                _ => self.inputs.extensions.service(name).route.is_some(),
+            };
+            if !is_implied {
+                let is_present = self
+                    .state
+                    .fleet
+                    .get(node)
+                    .is_some_and(|it| it.holds(name).is_some());
+                let state = match restriction {
+                    Restriction::HeldVersion(_) => "keeps its previous version",
+                    Restriction::Frozen if is_present => "stays unchanged",
+                    Restriction::Frozen => "is left out",
+                };
+                self.inputs.note(
+                    describe(&format!("{name} on {node} {state}"), cause)
+                        .of(name)
+                        .on(node),
+                );
+            }
+        }
+    }
+
+    /// Only the failed changes are left on `nodes`, so a push to other machines must not try them again.
+    fn mark_rolled_back<'n>(&mut self, nodes: impl Iterator<Item = &'n NodeName>) {
+        let world = self.state.scheduled_world(self.inputs.mesh);
+        let mut releases = BTreeMap::new();
+        for node in nodes {
+            if let Some(Problem::RolledBack { .. }) = self.progress.failed.get(node)
+                && let Ok((release, _)) = self.inputs.composer.release(&world, node)
+                && world
+                    .machine(node)
+                    .sent
+                    .as_ref()
+                    .is_some_and(|sent| *sent.manifest != release)
+            {
+                releases.insert(node, release.digest());
+            }
+        }
+        drop(world);
+        for (node, digest) in releases {
+            self.state.machine(node).rolled_back = Some(digest);
+        }
+    }
+
+    /// A change that has succeeded, or was withdrawn, may come again with other companions.
+    fn forget_ended_changes(&mut self) {
+        let mut records = self.state.deployments.health.failed_changes.clone();
+        if records.is_empty() {
+            return;
+        }
+        let survey = self.state.survey(self.inputs.mesh, &self.inputs.composer);
+        records.retain(|node, failed| {
+            !failed.is_empty() && survey.get(node).is_some_and(|it| it.is_behind())
+        });
+        self.state.edit_health(|it| it.failed_changes = records);
+    }
+}
+
+fn describe(state: &str, cause: &Cause) -> Finding {
+    let reason = match cause {
+        Cause::Failed => "it failed".to_owned(),
+        Cause::ChangedWith(other) => format!("it changed together with {other}"),
+        Cause::DependsOn(other) => format!("it depends on the change of {other}"),
+        Cause::SharesSource(other) => format!("it shares a changed source with {other}"),
+        Cause::SharesSecret(other) => format!("it shares a secret with {other}"),
+    };
+    FindingKind::General.warning(format!("{state}, because {reason}"))
+}

@@ -1,0 +1,111 @@
+//! Rule 13, isolation: after a service has failed, its machine gets a further send without that service's change.
+//!
+//! Each further failure restricts more, or ends the machine's sends. The machine counts as failed throughout.
+
+mod changes;
+mod dependents;
+mod execution;
+pub(super) mod planning;
+mod steps;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::health::selection::Subjects;
+use crate::compose::schedule::Restriction;
+use crate::delivery::Progress;
+use crate::types::{NodeName, ServiceName};
+
+/// The step by which a machine names a service that its rollback failed to restore.
+const DOWN_STEP: &str = "down";
+
+#[derive(Debug, Default)]
+pub(super) struct IsolationProgress {
+    machines: BTreeMap<NodeName, Isolation>,
+    /// The failures that have yet to restrict a service.
+    due: BTreeMap<NodeName, ServiceFailure>,
+    /// The services that a rollback has failed to restore.
+    pub down: Subjects,
+}
+
+#[derive(Debug, Clone)]
+struct ServiceFailure {
+    service: ServiceName,
+    /// Whether the service failed on the machine, as opposed to the controller.
+    was_sent: bool,
+}
+
+#[derive(Debug, Default)]
+struct Isolation {
+    services: Restrictions,
+    /// Whether the machine still takes sends.
+    continues: bool,
+    has_sent: bool,
+}
+
+type Restrictions = BTreeMap<ServiceName, (Restriction, Cause)>;
+
+/// The reason for a restriction.
+#[derive(Debug, Clone, PartialEq, Eq)]
+enum Cause {
+    Failed,
+    ChangedWith(ServiceName),
+    DependsOn(ServiceName),
+    SharesSource(ServiceName),
+    SharesSecret(ServiceName),
+}
+
+impl IsolationProgress {
+    pub fn observe(&mut self, node: &NodeName, progress: &Progress) {
+        if let Progress::Step {
+            step,
+            service: Some(name),
+        } = progress
+            && step == DOWN_STEP
+        {
+            self.down.insert((node.clone(), name.clone()));
+        }
+    }
+
+    pub fn is_down(&self, node: &NodeName, service: &ServiceName) -> bool {
+        self.down.contains(&(node.clone(), service.clone()))
+    }
+
+    fn down_on(&self, node: &NodeName) -> BTreeSet<ServiceName> {
+        let down = self.down.iter().filter(|(other, _)| other == node);
+        down.map(|(_, name)| name.clone()).collect()
+    }
+
+    pub fn record_send(&mut self, node: &NodeName) {
+        if let Some(isolation) = self.machines.get_mut(node) {
+            isolation.has_sent = true;
+        }
+    }
+
+    /// Ends the further sends to `node`, and returns whether it has restrictions.
+    pub fn stop(&mut self, node: &NodeName) -> bool {
+        let Some(isolation) = self.machines.get_mut(node) else {
+            return false;
+        };
+        isolation.continues = false;
+        true
+    }
+
+    /// Whether a further send to `node` may change `service`.
+    pub fn may_change(&self, node: &NodeName, service: &ServiceName) -> bool {
+        let isolation = self.machines.get(node);
+        isolation.is_some_and(|it| it.continues && !it.services.contains_key(service))
+    }
+
+    pub fn restrictions(&self) -> BTreeMap<NodeName, BTreeMap<ServiceName, Restriction>> {
+        let without_causes = |isolation: &Isolation| {
+            let services = isolation.services.iter();
+            BTreeMap::from_iter(
+                services.map(|(name, (restriction, _))| (name.clone(), restriction.clone())),
+            )
+        };
+        let machines = self.machines.iter();
+        machines
+            .map(|(node, it)| (node.clone(), without_causes(it)))
+            .collect()
+    }
+}

@@ -1,0 +1,112 @@
+//! Decides which failed machines get a further send.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::steps::Isolate;
+use crate::compose::rules::closed_accounts::has_closed_account;
+use crate::compose::rules::services::Placed;
+use crate::compose::schedule::{Restriction, Schedule};
+use crate::compose::{Composer, World, is_uncertain};
+use crate::mesh::extensions::is_network_service;
+use crate::push::planner::Planner;
+use crate::push::report::diff::Difference;
+use crate::push::rollout::restarts::inputs;
+use crate::push::rounds::behind::Reason;
+use crate::types::{NodeName, ServiceName};
+
+impl Planner<'_> {
+    pub fn next_isolation(&self) -> Option<Isolate> {
+        let due = &self.progress.isolation.due;
+        (!due.is_empty()).then(|| Isolate(due.keys().cloned().collect()))
+    }
+
+    /// Whether a send could do without the change of `service`. A first release, a take-over and a move are
+    /// indivisible, and the firewall and the tunnel belong to the machine.
+    pub fn can_isolate(&self, node: &NodeName, service: &ServiceName) -> bool {
+        let Some(machine) = self.state.fleet.get(node) else {
+            return false;
+        };
+        machine
+            .sent
+            .as_ref()
+            .is_some_and(|sent| !sent.is_foreign && !sent.is_hearsay)
+            && (self.is_assigned(service, node) || machine.holds(service).is_some())
+            && !is_network_service(service)
+            && self.state.schedule.restriction(service, node) != Some(&Restriction::Frozen)
+            && !self.options.takes_over(node)
+            && !self.state.schedule.moves_data
+    }
+
+    /// Whether `node` has not failed, or has a change left that does not depend on its failed services.
+    pub fn takes_send(&self, node: &NodeName) -> bool {
+        let isolation = self.progress.isolation.machines.get(node);
+        !self.has_failed(node)
+            || (isolation.is_some_and(|it| it.continues)
+                && !is_uncertain(self.mesh, &self.state.fleet, node)
+                && self.has_unsent_change(node))
+    }
+
+    /// A grant list that has outlasted a rollback is in force already.
+    pub(super) fn has_unsent_change(&self, node: &NodeName) -> bool {
+        let survey = self.state.survey(self.mesh, self.composer);
+        let mut reasons = survey.get(node).into_iter().flat_map(|it| &it.reasons);
+        reasons.any(|reason| match reason {
+            Reason::Differs(all) => all
+                .iter()
+                .any(|it| !matches!(it, Difference::Stayed { .. })),
+            _ => true,
+        })
+    }
+
+    /// Whether a further send to `node` may replace a closed account.
+    pub fn has_locked_out_neighbour(&self, node: &NodeName) -> bool {
+        let machine = self.state.fleet.get(node).into_iter();
+        machine.flat_map(|it| it.services()).any(|(name, held)| {
+            self.progress.isolation.may_change(node, name)
+                && has_closed_account(&self.world(), name, held)
+        })
+    }
+
+    /// Whether a send after the failure of `node` had the service without a restriction.
+    pub fn is_delivered_neighbour(&self, node: &NodeName, service: &ServiceName) -> bool {
+        let isolation = self.progress.isolation.machines.get(node);
+        isolation.is_some_and(|it| it.has_sent && !it.services.contains_key(service))
+    }
+
+    /// New consumers wait for the files that admit them, also if a frozen provider cannot get those.
+    pub fn with_thawed_providers(&self, schedule: &Schedule) -> Schedule {
+        let mut thawed = schedule.clone();
+        for services in thawed.restrictions.values_mut() {
+            services.retain(|name, restriction| {
+                let declared = self.mesh.services.get(name);
+                *restriction != Restriction::Frozen
+                    || declared.is_none_or(|it| it.provides.is_none())
+            });
+        }
+        thawed
+    }
+}
+
+/// For each machine with restrictions: the other services that it runs as declared.
+pub(in crate::push) fn current_neighbours(
+    composer: &Composer,
+    world: &World<'_>,
+) -> BTreeMap<NodeName, BTreeSet<ServiceName>> {
+    let mut found = BTreeMap::new();
+    for (node, restricted) in world.schedule.iter().flat_map(|it| &it.restrictions) {
+        let current: &mut BTreeSet<_> = found.entry(node.clone()).or_default();
+        let Ok((release, outline)) = composer.release(world, node) else {
+            continue;
+        };
+        for (name, wanted) in &release.services {
+            let held = world.machine(node).holds(name);
+            if !restricted.contains_key(name)
+                && matches!(outline.services.get(name), Some(Placed::Declared { .. }))
+                && held.is_some_and(|held| inputs(name, held) == inputs(name, wanted))
+            {
+                current.insert(name.clone());
+            }
+        }
+    }
+    found
+}
