@@ -12,6 +12,7 @@ mod health;
 mod interrupt;
 mod leaders;
 mod machine_changes;
+mod neighbours;
 mod provider_files;
 mod reapply;
 mod restarts;

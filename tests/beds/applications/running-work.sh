@@ -120,8 +120,23 @@ expect active unit app.worker ActiveState
 edit 's/server:missing/server:application/'
 seen "a web process that crashed was rolled back while the worker was still stopping"
 
-# These names precede `app`.
+close_gate worker
 cp "$MESH/mesh.toml" "$B/alone.toml"
+edit 's/^check.http.*/check = ["false"]\nlimits.check = "2s"/'
+release unhealthy
+begin_grid 4 push --behind
+within 120 is deactivating unit app.worker ActiveState
+expect third visit / --max-time 90
+expect deactivating unit app.worker ActiveState
+open_gate worker
+wait "$command"
+says "check of app"
+silent "was killed"
+cp "$B/alone.toml" "$MESH/mesh.toml"
+release third
+seen "so was one that failed its check"
+
+# These names precede `app`.
 for name in a{0..9}; do
   cat >>"$MESH/mesh.toml" <<END
 [services.$name]
@@ -251,6 +266,43 @@ silent "runs on no machine"
 expect inactive unit tasks.beat ActiveState box
 expect active unit tasks.beat ActiveState added
 seen "a daemon with everywhere = false stayed on its machine, and started elsewhere only after it had stopped"
+
+edit 's/^nodes = .*/nodes = ["added", "box"]/; s/everywhere = false/everywhere = true/'
+grid 0 push --behind
+edit 's/everywhere = true/everywhere = false/'
+grid 0 push --behind
+grid 0 rollback tasks
+expect active unit tasks.beat ActiveState added
+expect inactive unit tasks.beat ActiveState box
+edit 's/^\[nodes.added\]/&\nhold = "repair"/'
+grid 0 push --behind
+says "tasks.beat runs only on added, which is on hold"
+edit /^hold/d
+seen "it stayed single in a rollback to before that key, and its machine on hold was a warning"
+
+# With `apply`, this neighbour restarts alone and before `app`. Its new version is in a job when the rollback begins.
+cp "$MESH/mesh.toml" "$B/before.toml"
+cat >>"$MESH/mesh.toml" <<END
+[services.a0]
+node = "box"
+files = [{ path = ".", source = "app/" }]
+apply = ["sh", "-c", "! grep -q sixth version || touch /srv/gates/worker"]
+run.main = { command = ["sh", "worker.sh"], systemd.Service.TimeoutStopSec = "1h" }
+END
+grid 0 push --behind
+open_gate worker
+release crashing
+edit 's/server:application/server:missing/'
+begin_grid 4 push --behind
+within 120 at box test -e /srv/gates/worker
+expect sixth visit / --max-time 90
+expect deactivating unit a0.main ActiveState
+open_gate worker
+wait "$command"
+silent "was killed"
+cp "$B/before.toml" "$MESH/mesh.toml"
+release sixth
+seen "a rollback restored the web service while a neighbour's worker was still stopping"
 
 start_job
 edit 's/^run.report/# &/'

@@ -4,12 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use grid::delivery::{
-    Answer, Applied, DeliveryEvent, Dispatch, FailedStep, Failure, Outcome, QueryRequest,
+    Answer, Applied, DeliveryEvent, Dispatch, FailedStep, Failure, Outcome, Progress, QueryRequest,
     RemoteState, SendRequest,
 };
 use grid::mesh::{Move, Node};
 use grid::state::bundle::Content;
-use grid::state::manifest::{Grants, Manifest, ServiceManifest};
+use grid::state::manifest::{FileEntry, Grants, Manifest, ServiceManifest};
 use grid::types::{NodeName, ServiceName};
 
 mod parcels;
@@ -60,6 +60,14 @@ fn is_refusing(node: &Node) -> bool {
     node.root.as_str() == REFUSING
 }
 
+/// The marker of a leader only orders the services.
+fn effective_files(service: &ServiceManifest) -> impl Iterator<Item = &FileEntry> {
+    service
+        .files
+        .iter()
+        .filter(|it| !it.path.as_str().contains("/follows."))
+}
+
 pub fn failure(step: FailedStep, cause: &str) -> Failure {
     Failure {
         step,
@@ -93,7 +101,15 @@ impl Dispatch for Courier<'_> {
             let nth = self.sends;
             self.sends += 1;
             self.die_at(|death| matches!(death, Death::BeforeArrival(n) if n == nth));
+            let reported = self.floor.lasting.down.len();
             let outcome = self.arrive(&parcel, nth);
+            for (node, name) in &self.floor.lasting.down[reported..] {
+                let (step, service) = ("down".to_owned(), Some(name.clone()));
+                hear(
+                    node,
+                    DeliveryEvent::Progress(Progress::Step { step, service }),
+                );
+            }
             self.note(&parcel, &outcome);
             self.floor.say(|| {
                 let how = format!("{outcome:?}");
@@ -402,8 +418,9 @@ impl Courier<'_> {
         held.filter(|(name, service)| {
             let new = wanted.services.get(*name);
             let again = |service: &ServiceManifest| (service.again, service.reloads);
-            new.is_some_and(|new| new.files == service.files && again(new) == again(service))
-                && !machine.lists.contains_key(*name)
+            new.is_some_and(|new| {
+                effective_files(new).eq(effective_files(service)) && again(new) == again(service)
+            }) && !machine.lists.contains_key(*name)
         })
         .map(|(name, _)| name.clone())
         .collect()
@@ -427,9 +444,31 @@ impl Courier<'_> {
         mended
     }
 
+    /// The rollback at the first service of `wanted` that fails to start.
+    fn lasting_fault(&self, node: &NodeName, wanted: &Manifest) -> Option<(Fault, ServiceName)> {
+        let steps = self.floor.machines[node].steps_to(wanted);
+        steps
+            .into_iter()
+            .enumerate()
+            .find_map(|(step, it)| match it {
+                Step::Run(name, new) if self.floor.fails_to_start(node, &name, &new) => {
+                    let kind = FaultKind::RolledBack;
+                    Some((Fault { at: 0, kind, step }, name))
+                }
+                _ => None,
+            })
+    }
+
     fn apply(&mut self, node: &NodeName, parcel: &SendRequest, fault: Option<Fault>) -> Outcome {
         let manifest = Arc::clone(&parcel.bundle.manifest);
         self.check_contents(node, parcel);
+        self.floor.check_further_send(&manifest);
+        let lasting = self
+            .lasting_fault(node, &manifest)
+            .filter(|_| fault.is_none());
+        let (lasting, culprit) = lasting.unzip();
+        let fault = fault.or(lasting);
+        self.disturbed |= lasting.is_some();
         self.floor.excuse_who_lets_go(node, &manifest);
         self.check_going_on(node, parcel);
         let left = self.lists_left_alone(node, &manifest);
@@ -458,6 +497,7 @@ impl Courier<'_> {
         });
         // A send that has closed an account ends as rolled back, although it fails before its activation.
         let fails_migration = !manifest.migrations().is_empty()
+            && culprit.is_none()
             && fault.is_some_and(|it| it.kind == FaultKind::RolledBack && it.step % 3 != 0);
         let stop = if fails_migration { Some(0) } else { stop };
         for step in steps.iter().take(stop.unwrap_or(steps.len())) {
@@ -485,6 +525,9 @@ impl Courier<'_> {
             }
             Some(FaultKind::RolledBack) => {
                 let newer = self.go_back(node, &going);
+                if let Some(name) = &culprit {
+                    self.floor.record_service_failure(&manifest, name);
+                }
                 self.floor
                     .rolled_back
                     .insert(node.clone(), parcel.bundle.digest);
@@ -505,7 +548,10 @@ impl Courier<'_> {
                     false => FailedStep::Check,
                 };
                 Outcome::RolledBack {
-                    failure: failure(step, "it is not well"),
+                    failure: Failure {
+                        service: culprit,
+                        ..failure(step, "it is not well")
+                    },
                     lists: newer,
                 }
             }
@@ -576,7 +622,7 @@ impl Courier<'_> {
                 "load", "verify", "test", "check", "remove", "empty", "migrate", "version",
             ];
             let commands = commands.map(|step| format!("commands/{name}/{step}"));
-            let own = service.files.iter().filter(|file| {
+            let own = effective_files(service).filter(|file| {
                 file.path != list.path && !commands.iter().any(|path| file.path.as_str() == path)
             });
             let own: Vec<_> = own.map(|file| (file.path.clone(), file.sha256)).collect();

@@ -11,6 +11,7 @@ use grid::store::MemoryStore;
 use grid::types::{Digest, Era, NodeName, ServiceName, StoreId, Token};
 
 use super::coverage::Coverage;
+use super::lasting_faults::LastingFaults;
 use super::machine::{Machine, Step};
 
 /// Where the machines stand.
@@ -38,6 +39,7 @@ pub struct Floor {
     pub unwell: BTreeMap<NodeName, BTreeMap<Option<ServiceName>, u64>>,
     /// What was last rolled back where.
     pub rolled_back: BTreeMap<NodeName, Digest>,
+    pub lasting: LastingFaults,
     pub coverage: Coverage,
     pub violation: Option<String>,
     pub trace: bool,

@@ -20,7 +20,7 @@ use super::coverage::Coverage;
 use super::declared::{Consumes, Declared, machine, service};
 use super::floor::Floor;
 use super::plan::{Death, Loss, Op, Plan, PushPlan, Whom};
-use super::{invariants, reports, rollouts, waiting};
+use super::{invariants, lasting_faults, reports, rollouts, waiting};
 
 /// Chance from a seed: SplitMix64.
 pub struct Seeded(pub u64);
@@ -112,6 +112,7 @@ impl History {
             outcomes: BTreeMap::new(),
             unwell: BTreeMap::new(),
             rolled_back: BTreeMap::new(),
+            lasting: Default::default(),
             coverage: Coverage::default(),
             violation: None,
             trace,
@@ -268,6 +269,11 @@ impl History {
                 for service in &mut self.declared.services {
                     service.version += u32::from(service.has_shared_source);
                 }
+            }
+            Op::Lasting(fault) => lasting_faults::set(self, *fault),
+            Op::ExpectProgress => {
+                self.floor.lasting.is_only_obstacle = true;
+                self.rollouts.options.keeps_all_versions = true;
             }
             Op::Drift(m) => self.drift(&machine(m % machines)),
         }
@@ -546,6 +552,7 @@ impl History {
             Ended::Died => {
                 self.saw("controller died");
                 rollouts::after_push(self, &mesh, None);
+                lasting_faults::after_push(self, plan, None);
                 self.floor.outcomes.clear();
                 let fleet = self.store.borrow().peek().fleet.clone();
                 // What it did not come to note nobody can know.
@@ -572,6 +579,7 @@ impl History {
                     .say(|| format!("  {:?} after {} rounds", report.verdict(), report.rounds));
                 reports::of_a_report(self, report, &named, &contacted, disturbed);
                 rollouts::after_push(self, &mesh, Some(report));
+                lasting_faults::after_push(self, plan, Some(report));
                 if let Some(pretended) = pretended.filter(|_| !disturbed) {
                     reports::dry_run_agrees(self, &pretended);
                 }
@@ -616,6 +624,7 @@ impl History {
     /// All is repaired: one push converges, but for what waits for a provider that is on no machine or revoked; and the
     /// next one sends nothing.
     fn repair(&mut self) -> Result<(), String> {
+        lasting_faults::set(self, None);
         self.floor.down.clear();
         self.declared.hold.clear();
         self.declared.misrooted.clear();

@@ -13,6 +13,7 @@ mod failed_sends;
 mod floor;
 mod history;
 mod invariants;
+mod lasting_faults;
 mod leaders;
 mod machine;
 pub mod plan;
@@ -116,6 +117,15 @@ fn the_invariants_hold_with_rollouts_and_rollbacks() {
             },
         ),
         (100, rollouts::TO_SEE),
+    );
+}
+
+#[test]
+fn the_neighbours_of_a_lasting_fault_make_progress() {
+    simulate(
+        || lasting_faults::plan().boxed(),
+        by_tier(20, 50, 2 * HISTORIES),
+        (50, lasting_faults::TO_SEE),
     );
 }
 

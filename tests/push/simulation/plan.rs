@@ -6,6 +6,8 @@ use proptest::collection::{btree_map, btree_set, vec};
 use proptest::option::weighted;
 use proptest::prelude::*;
 
+use super::lasting_faults::LastingFault;
+
 /// A mesh and what happens to it.
 #[derive(Debug, Clone)]
 pub struct Plan {
@@ -82,6 +84,10 @@ pub enum Op {
     Share(usize),
     /// The shared source changes.
     EditShared,
+    /// A service gets a fault that lasts until the next such event.
+    Lasting(Option<(usize, LastingFault)>),
+    /// From here on, a lasting fault is the only obstacle to a push.
+    ExpectProgress,
 }
 
 /// How an uncertain machine is out of reach.
@@ -179,7 +185,7 @@ fn fault() -> impl Strategy<Value = Fault> {
     (0..6_usize, kind(), 0..6_usize).prop_map(|(at, kind, step)| Fault { at, kind, step })
 }
 
-fn whom() -> impl Strategy<Value = Whom> {
+pub fn whom() -> impl Strategy<Value = Whom> {
     prop_oneof![
         3 => (0..5_usize).prop_map(Whom::One),
         2 => Just(Whom::Behind),
@@ -327,7 +333,7 @@ fn op() -> impl Strategy<Value = Op> {
     ]
 }
 
-fn service() -> impl Strategy<Value = ServicePlan> {
+pub fn service() -> impl Strategy<Value = ServicePlan> {
     let machines = prop_oneof![
         1 => Just(BTreeSet::new()),
         8 => btree_set(0..5_usize, 1..=1),

@@ -63,7 +63,7 @@ fn cause(state: &State, name: &ServiceName, request: &SendRequest) -> Option<&'s
     )
 }
 
-fn applied_files<'a>(name: &ServiceName, service: &'a ServiceManifest) -> Vec<&'a FileEntry> {
+pub fn applied_files<'a>(name: &ServiceName, service: &'a ServiceManifest) -> Vec<&'a FileEntry> {
     let list = service.grant_file(name);
     let files = service.files.iter().filter(|file| Some(*file) != list);
     files

@@ -102,7 +102,7 @@ impl Sources for WithPolicies {
     }
 }
 
-fn version_of(name: &ServiceName, service: &ServiceManifest) -> Digest {
+pub fn version_of(name: &ServiceName, service: &ServiceManifest) -> Digest {
     let path = format!("services/{name}/version");
     service
         .files
@@ -474,7 +474,13 @@ impl Dispatch for Observer<'_, '_> {
                     }
                 }
                 if !matches!(outcome, Outcome::Applied(_) | Outcome::Fenced { .. }) {
-                    let failed = waves.iter().filter(|(_, wave)| wave.contains(node));
+                    let culprit = match outcome {
+                        Outcome::RolledBack { failure, .. } => failure.service.as_ref(),
+                        _ => None,
+                    };
+                    let failed = waves.iter().filter(|(name, wave)| {
+                        wave.contains(node) && culprit.is_none_or(|it| it == *name)
+                    });
                     self.model
                         .failed
                         .extend(failed.map(|(name, _)| (*name).clone()));

@@ -1,4 +1,7 @@
-"""Runs random histories of accounts. After each push that exits 0, exactly the open credentials must log in."""
+"""Runs random histories of accounts. After each push that exits 0, exactly the open credentials must log in.
+
+After exit 4, closed credentials must not log in, delivered ones must, and no unchanged service may have restarted.
+"""
 
 import argparse
 import contextlib
@@ -27,6 +30,9 @@ class History:
     def __init__(self, program: str, bed: Path, seed: int, counts: Counter[str]) -> None:
         self.program, self.bed, self.counts = program, bed, counts
         self.random = Random(seed)
+        # A generator of its own keeps the other draws of a seed.
+        self.outages = Random(f"outages {seed}")
+        self.dead: set[str] = set()
         self.directory = bed / f"history-{seed}"
         self.directory.mkdir()
         # The histories share the servers, and a database has its consumer's name.
@@ -46,7 +52,7 @@ class History:
         self.output = ""
 
     def command(self, *arguments: str) -> list[str]:
-        (self.directory / "mesh.toml").write_text(self.declaration.render())
+        (self.directory / "mesh.toml").write_text(self.declaration.render(self.directory))
         return [self.program, "--mesh", str(self.directory), *arguments]
 
     def grid(self, *arguments: str, codes: tuple[int, ...] = (0,)) -> subprocess.CompletedProcess[str]:
@@ -89,6 +95,16 @@ class History:
         self.declaration.failing.clear()
         self.log.append("repair the failing steps")
 
+    def toggle_agent(self, node: str) -> None:
+        self.dead ^= {node}
+        if node in self.dead:
+            (self.directory / f"dead-{node}").touch()
+            self.declaration.agents[node] = len(self.log)
+            self.log.append(f"edit the agent on {node}, which can no longer start")
+        else:
+            (self.directory / f"dead-{node}").unlink()
+            self.log.append(f"let the agent on {node} start again")
+
     def change_account(self) -> None:
         newest = self.newest()
         account = self.random.choice(sorted({*newest, *((name, self.outsider) for name in PROVIDERS)}))
@@ -121,12 +137,17 @@ class History:
         self.collect_credentials()
 
     def push(self, target: str) -> None:
-        may_fail = self.declaration.failing or self.declaration.held
+        may_fail = self.declaration.failing or self.declaration.held or self.dead
         result = self.grid("push", target, codes=(0, 4) if may_fail else (0,))
         self.counts[f"pushes with exit {result.returncode}"] += 1
         self.collect_credentials()
         if result.returncode == 0:
             self.check()
+        else:
+            self.check_after_failure()
+        for node in NODES:
+            if (self.directory / f"starts-{node}").read_text() != "\n":
+                raise ViolationError(f"the unchanged admin-{node} has restarted")
 
     def expected_access(self, credential: Credential) -> set[str]:
         """The permitted results. There are several only for an account that a machine on hold may use."""
@@ -147,8 +168,7 @@ class History:
 
     def access_on_hold(self, credential: Credential) -> str:
         release = self.directory / str(self.declaration.held) / "current"
-        password = release / "services" / credential.consumer / "bindings" / credential.provider / "password"
-        if not password.exists() or password.read_text() != credential.password:
+        if not self.has_delivered(str(self.declaration.held), credential):
             return "none"
         service = json.loads((release / "manifest.json").read_text())["services"][credential.consumer]
         return str(service["bindings"][credential.provider]["wants"]["access"])
@@ -157,13 +177,33 @@ class History:
         lines = [line for line in self.output.splitlines() if str(self.declaration.held) in line]
         return any("uncertain" in line or "unknown" in line for line in lines)
 
+    def access(self, credential: Credential) -> str:
+        port = (self.bed / credential.provider / "port").read_text().strip()
+        if credential.provider == "cache":
+            return redis_access(credential, self.declaration.name, port)
+        return postgresql_access(credential, port)
+
+    def check_after_failure(self) -> None:
+        for credential in self.issued:
+            if self.declaration.providers[credential.provider][0] == self.declaration.held:
+                continue
+            subject, is_open = f"{credential.username} on {credential.provider}", self.access(credential) != "none"
+            if is_open and credential in self.closed:
+                raise ViolationError(f"the closed {subject} still logs in")
+            for node in set(self.declaration.consumers.get(credential.consumer, [])) - {self.declaration.held}:
+                is_reported = f"{credential.consumer} on {node} is locked out" in self.output
+                if self.has_delivered(node, credential) and not is_open and not is_reported:
+                    raise ViolationError(f"{node} is left on {subject}, which does not log in")
+            self.counts["logins after exit 4"] += 1
+
+    def has_delivered(self, node: str, credential: Credential) -> bool:
+        service = self.directory / node / "current" / "services" / credential.consumer
+        password = service / "bindings" / credential.provider / "password"
+        return password.exists() and password.read_text() == credential.password
+
     def check(self) -> None:
         for credential in self.issued:
-            port = (self.bed / credential.provider / "port").read_text().strip()
-            if credential.provider == "cache":
-                found = redis_access(credential, self.declaration.name, port)
-            else:
-                found = postgresql_access(credential, port)
+            found = self.access(credential)
             expected = self.expected_access(credential)
             if found not in expected:
                 subject = f"{credential.username} on {credential.provider}"
@@ -175,12 +215,16 @@ class History:
         for _ in range(operations):
             weights = [1, 2, 5, 2] if self.declaration.failing else [5, 4, 1, 0]
             self.random.choices([self.edit, self.change_account, self.undo, self.repair], weights)[0]()
+            if self.outages.random() < 0.2:
+                self.toggle_agent(self.outages.choice(NODES[:2]))
             sequel = self.random.choices(["push", "kill", "nothing"], [6, 2, 2])[0]
             if sequel == "push":
                 self.push(self.random.choice(["--behind", "--behind", "--all", *NODES]))
             elif sequel == "kill":
                 self.kill_push()
         self.repair()
+        for node in sorted(self.dead):
+            self.toggle_agent(node)
         self.declaration.held = None
         self.push("--behind")
 

@@ -2,6 +2,7 @@
 
 import json
 from dataclasses import dataclass, field
+from pathlib import Path
 from random import Random
 
 NODES = ("m0", "m1", "m2")
@@ -19,13 +20,21 @@ class Declaration:
     held: str | None = None
     # The step that fails on each machine.
     failing: dict[str, str] = field(default_factory=dict)
+    # The version of each machine's agent. Its name precedes the providers', and a file keeps it from starting.
+    agents: dict[str, int] = field(default_factory=dict)
 
-    def render(self) -> str:
+    def render(self, directory: Path) -> str:
         lines = ["[mesh]", f'name = "{self.name}"']
         for node in NODES:
             lines += [f"[nodes.{node}]", 'courier = "local"', f'root = "{node}"']
             if node == self.held:
                 lines.append('hold = "maintenance"')
+            scripts = {
+                "agent": f"test ! -e {directory}/dead-{node} # {self.agents.get(node, 0)}",
+                "admin": f"echo >>{directory}/starts-{node}",
+            }
+            for name, script in scripts.items():
+                lines += [f"[services.{name}-{node}]", f'node = "{node}"', f'apply = ["sh", "-c", "{script}"]']
             lines += [f"[services.worker-{node}]", f'node = "{node}"', 'limits.check = "1s"']
             if node in self.failing:
                 lines.append(f'{self.failing[node]} = ["false"]')
