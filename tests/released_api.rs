@@ -10,6 +10,9 @@ mod release_9ff5d30;
 #[path = "released_api/7864271.rs"]
 mod release_7864271;
 
+// The output of generate.py for eb4ae43c adds only this implementation.
+const _: fn() -> grid::cli::view::MachineState = Default::default;
+
 use grid::cli::commands::{Command as _, Shell as _, completions as _, man_pages as _};
 use grid::cli::context::{Context as _, Reading as _, Writing as _};
 use grid::cli::exit::{CommandError as _, Exit as _};

@@ -4,11 +4,13 @@ mod data;
 mod deployments;
 mod handovers;
 mod health;
+mod jobs;
 mod overview;
 mod recovery;
 mod restarts;
 mod runtimes;
 mod tunnels;
+mod uploads;
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};

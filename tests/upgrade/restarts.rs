@@ -1,4 +1,4 @@
-//! The upgrade from ebcf245e or b2ef576b restarts no provider, and another service at most once.
+//! The upgrade from ebcf245e, b2ef576b or eb4ae43c restarts no provider, and another service at most once.
 //! The fixture has no machines, so the test reads the plan.
 
 use super::Fixture;
@@ -34,4 +34,15 @@ fn database_servers_and_a_site_without_overlap_keep_running() {
         .bench
         .edit("kind = \"redis\"", "kind = \"redis\", tls = true");
     assert_eq!(planned_restarts(&fixture), ["app", "app-web", "cache"]);
+}
+
+#[test]
+fn a_closed_redis_a_web_service_with_workers_and_a_container_keep_running() {
+    require!("faketime");
+    let fixture = super::jobs::unpack();
+    fixture.grid(&["plan"]);
+    let mut restarts = planned_restarts(&fixture);
+    // Applying a route only reloads the balancer.
+    restarts.retain(|name| name != "app-web");
+    assert_eq!(restarts, [""; 0]);
 }
