@@ -144,7 +144,7 @@ pub(crate) struct Part {
     pub place: Place,
     pub is_target: bool,
     pub items: Vec<Item>,
-    /// Those of a Redis server are stopped while the place is shut.
+    /// The users of the items, some of which are stopped while the place is shut.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub consumers: Vec<Consumer>,
 }
@@ -292,6 +292,38 @@ impl ServiceData {
         self.former.iter().find(|former| {
             former.database.as_deref() == database && former.place.is_same_disk(place)
         })
+    }
+
+    /// Whether the database or path `name` has left `node`, and is known to be part of a live copy. The records do not
+    /// name a move's target, so no later copy may have been abandoned either.
+    pub fn has_moved_from(&self, node: &NodeName, name: &str) -> bool {
+        let is_own = |database: Option<&str>| database.is_none_or(|database| database == name);
+        let live = self
+            .copies
+            .iter()
+            .filter(|copy| is_own(copy.database.as_deref()));
+        let mut later = Vec::from_iter(live.map(|copy| &copy.place));
+        if later.iter().any(|place| place.node == *node) {
+            return false;
+        }
+        for former in self
+            .former
+            .iter()
+            .rev()
+            .filter(|copy| is_own(copy.database.as_deref()))
+        {
+            let has_stayed = later.iter().any(|place| {
+                place.node == former.place.node || place.is_same_server(&former.place)
+            });
+            if former.shut_by.is_none() && !has_stayed {
+                return false;
+            }
+            if former.place.node == *node {
+                return true;
+            }
+            later.push(&former.place);
+        }
+        false
     }
 
     /// The other names under which the service has or had files.

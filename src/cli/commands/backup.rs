@@ -168,12 +168,12 @@ fn save_mesh(
         let saved = backup.save_mesh(parent, arguments.accept_empty);
         saved.map_err(CommandError::failed)
     })?;
-    let handovers = &state.deployments.data.handovers;
+    let records = &state.deployments.data;
     let pruned = directory.earlier(loaded).and_then(|earlier| {
-        let current_name = |name: &_| handovers.current_name(&loaded.mesh, name).clone();
+        let current_name = |name: &_| records.handovers.current_name(&loaded.mesh, name).clone();
         view.emptied = directory.emptied_parts(&earlier, current_name);
-        view.emptied
-            .extend(directory.omitted_parts(&earlier, current_name));
+        let omitted = directory.omitted_parts(&earlier, &view.emptied, records, current_name);
+        view.emptied.extend(omitted);
         arguments.keep.map_or(Ok(()), |keep| {
             directory.prune(&earlier, keep.into(), &view.emptied, &mut view.removed)
         })

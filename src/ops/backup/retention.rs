@@ -6,6 +6,7 @@ use std::path::PathBuf;
 
 use super::directory::{BackupDirectory, Content, Part, Position};
 use crate::data::{DataError, Result};
+use crate::state::data::DataRecords;
 use crate::types::{NodeName, ServiceName};
 
 /// A part that is empty or omitted, although an earlier backup has content in it.
@@ -19,13 +20,21 @@ pub(crate) struct EmptiedPart {
     pub node: NodeName,
     /// The newest backup with content in this part, which `--keep` does not delete.
     pub last_content: PathBuf,
-    /// Whether the new backup lacks the part altogether.
+    /// Whether the new backup lacks the part, or has only some paths inside it.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub omitted: bool,
+    #[serde(skip)]
+    is_narrowed: bool,
     #[serde(skip)]
     pub archive: PathBuf,
     #[serde(skip)]
     pub position: Position,
+}
+
+impl EmptiedPart {
+    fn is_for(&self, part: &Part) -> bool {
+        (&self.service, &self.name, &self.node) == (&part.service, &part.name, &part.node)
+    }
 }
 
 impl fmt::Display for EmptiedPart {
@@ -37,10 +46,10 @@ impl fmt::Display for EmptiedPart {
             ..
         } = self;
         let earlier = self.last_content.display();
-        let state = if self.omitted {
-            "not backed up"
-        } else {
-            "empty"
+        let state = match (self.omitted, self.is_narrowed) {
+            (false, _) => "empty",
+            (true, false) => "not backed up",
+            (true, true) => "only partly backed up",
         };
         write!(
             f,
@@ -82,37 +91,55 @@ impl BackupDirectory {
         empty.filter_map(emptied).collect()
     }
 
-    /// The parts that have left the backups, for whatever reason. An incomplete backup reports its own gaps.
+    /// The parts of `earlier` that no later backup covers, apart from the `emptied` ones. An incomplete backup reports
+    /// its own gaps.
     pub fn omitted_parts(
         &self,
         earlier: &[Self],
+        emptied: &[EmptiedPart],
+        records: &DataRecords,
         current_name: impl Fn(&ServiceName) -> ServiceName,
     ) -> Vec<EmptiedPart> {
-        let (mut settled, mut omitted) = (Vec::from_iter(self.parts()), Vec::new());
+        let covers = |later: &Part, part: &Part| {
+            let service = current_name(&part.service);
+            let data = records.services.get(&service);
+            current_name(&later.service) == service
+                && contains(&later.name, &part.name)
+                && (later.node == part.node
+                    || data.is_some_and(|data| data.has_moved_from(&part.node, &part.name)))
+        };
+        let (mut settled, mut omitted) = (Vec::from_iter(self.settled_parts()), Vec::new());
         let successors = [self].into_iter().chain(earlier);
         for (backup, _) in earlier
             .iter()
             .zip(successors)
             .take_while(|(_, next)| self.is_complete() && !next.index.accepts_omissions)
         {
-            let parts = backup.parts().filter(|part| {
-                part.content != Content::Empty && backup.archive(&part.service).is_file()
+            let reported = self.parts().filter(|own| {
+                emptied
+                    .iter()
+                    .any(|one| one.last_content == backup.path && one.is_for(own))
             });
-            for part in parts
-                .clone()
-                .filter(|part| part.content == Content::Present)
-            {
-                let is_same = |other: &&Part| {
-                    current_name(&other.service) == current_name(&part.service)
-                        && overlap(&other.name, &part.name)
-                };
-                if !settled.iter().any(is_same) {
-                    omitted.push(backup.last_with(part, &part.service, true));
+            let later = Vec::from_iter(settled.iter().copied().chain(reported));
+            for part in backup.settled_parts() {
+                if part.content == Content::Present && !later.iter().any(|one| covers(one, part)) {
+                    omitted.push(EmptiedPart {
+                        is_narrowed: self
+                            .parts()
+                            .any(|own| own.name != part.name && covers(part, own)),
+                        ..backup.last_with(part, &part.service, true)
+                    });
                 }
             }
-            settled.extend(parts);
+            settled.extend(backup.settled_parts());
         }
         omitted
+    }
+
+    /// The parts that can replace those of an earlier backup.
+    fn settled_parts(&self) -> impl Iterator<Item = &Part> {
+        self.parts()
+            .filter(|part| part.content != Content::Empty && self.archive(&part.service).is_file())
     }
 
     /// `service` is the name in this backup.
@@ -123,6 +150,7 @@ impl BackupDirectory {
             node: part.node.clone(),
             last_content: self.path.clone(),
             omitted,
+            is_narrowed: false,
             archive: self.archive(service),
             position: self.index.position(),
         }
@@ -188,6 +216,9 @@ impl BackupDirectory {
 
 /// Whether two databases are the same, or two paths are after `persist` was widened or narrowed.
 fn overlap(one: &str, other: &str) -> bool {
-    let contains = |outer: &str, inner: &str| outer.ends_with('/') && inner.starts_with(outer);
-    one == other || contains(one, other) || contains(other, one)
+    contains(one, other) || contains(other, one)
+}
+
+fn contains(outer: &str, inner: &str) -> bool {
+    outer == inner || (outer.ends_with('/') && inner.starts_with(outer))
 }

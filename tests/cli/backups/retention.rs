@@ -1,7 +1,7 @@
 //! The backups that `--keep` leaves, and the one that a recovery takes.
 
 use super::mesh::{RECOVER, lose, save};
-use super::{assert_data, json, with_data, wrap, write};
+use super::{assert_data, json, on_two_machines, with_data, wrap, write};
 use crate::support::Bench;
 
 const PHOTO: &str = "m/current/services/app/media/a'b";
@@ -36,6 +36,91 @@ fn the_last_backup_with_content_stays_until_the_loss_is_accepted() {
         .exits(0);
     let seen = bench.grid(&backup).exits(0);
     assert!(!seen.all().contains("warning") && !bench.path(&full).exists());
+}
+
+/// Makes a backup with `--keep 1`, after which `count` backups must be left. Returns the output.
+#[track_caller]
+fn prune_to(bench: &Bench, count: usize, flags: &[&str]) -> String {
+    let command = [&["backup", "--all", "safe", "--keep", "1"], flags].concat();
+    let output = bench.grid(&command).exits(0).all();
+    assert_eq!(
+        std::fs::read_dir(bench.path("safe")).unwrap().count(),
+        count,
+        "{output}"
+    );
+    assert_eq!(output.contains("--keep leaves"), count > 1, "{output}");
+    output
+}
+
+fn push_edit(bench: &Bench, from: &str, to: &str) {
+    bench.edit(from, to);
+    bench.grid(&["push", "--all"]).exits(0);
+}
+
+#[test]
+fn a_narrower_path_does_not_replace_a_backup_and_a_wider_one_does() {
+    let bench = with_data("");
+    bench.file("m/current/services/app/media/uploads/a", "upload");
+    prune_to(&bench, 1, &[]);
+    push_edit(&bench, "'var/my db'", "'var/'");
+    prune_to(&bench, 1, &[]);
+    let whole = save(&bench, 0);
+    push_edit(&bench, "'media/'", "'media/uploads/'");
+    for _ in 0..2 {
+        let output = prune_to(&bench, 2, &[]);
+        assert!(
+            output.contains("media/ of app on m is only partly backed up"),
+            "{output}"
+        );
+        assert!(bench.path(&whole).exists());
+    }
+    prune_to(&bench, 1, &["--accept-empty"]);
+}
+
+#[test]
+fn an_empty_directory_replaces_no_backup_of_a_path_inside_it() {
+    let bench = with_data("");
+    let first = save(&bench, 0);
+    push_edit(&bench, "'var/my db'", "'var/other/'");
+    bench.file("m/current/services/app/var/other/a", "upload");
+    prune_to(&bench, 2, &[]);
+    push_edit(&bench, "'var/other/'", "'var/'");
+    lose(&bench, &["m/current/services/app/var/other"]);
+    prune_to(&bench, 3, &[]);
+    assert!(bench.path(&first).exists());
+}
+
+#[test]
+fn another_machine_does_not_replace_the_backup_of_one_that_left() {
+    let bench = on_two_machines();
+    let both = save(&bench, 0);
+    bench.grid(&["assign", "app", "m"]).exits(0);
+    bench
+        .grid(&["push", "--all", "--accept-data", "app"])
+        .exits(0);
+    let output = prune_to(&bench, 2, &[]);
+    assert!(
+        output.contains("media/ of app on n is not backed up"),
+        "{output}"
+    );
+    assert!(bench.path(&both).exists());
+    prune_to(&bench, 1, &["--accept-empty"]);
+}
+
+#[test]
+fn moved_data_replaces_its_backup_unless_it_was_abandoned_later() {
+    let bench = with_data("[nodes.o]\ncourier = 'local'\nroot = 'o'");
+    save(&bench, 0);
+    bench.grid(&["move", "app", "n", "--yes"]).exits(0);
+    prune_to(&bench, 1, &[]);
+
+    bench.grid(&["move", "app", "m", "--yes"]).exits(0);
+    bench.grid(&["assign", "app", "o"]).exits(0);
+    bench
+        .grid(&["push", "--all", "--accept-data", "app"])
+        .exits(0);
+    write(&bench, "o", "unrelated");
+    prune_to(&bench, 2, &[]);
 }
 
 #[test]
