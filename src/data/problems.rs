@@ -22,6 +22,9 @@ pub(crate) struct DataProblem {
     /// Whether the place only awaits its inspection, and so may have intact data.
     #[serde(skip)]
     pub is_unconfirmed: bool,
+    /// For `unmigrated`: the push whose version matches the data, if that is known.
+    #[serde(skip)]
+    pub matching_push: Option<u64>,
 }
 
 impl DataProblem {
@@ -37,6 +40,7 @@ impl DataProblem {
             state,
             message,
             is_unconfirmed: false,
+            matching_push: None,
         }
     }
 }
@@ -176,7 +180,11 @@ fn unmigrated(
         ),
     };
     let message = format!("the schema may not match the code of {user}: {cause}");
-    Some(DataProblem::new(user, DataState::Unmigrated, message))
+    Some(DataProblem {
+        // A backup may precede the store's first push.
+        matching_push: schema.last_push.filter(|push| *push > 0),
+        ..DataProblem::new(user, DataState::Unmigrated, message)
+    })
 }
 
 fn awaited(name: &ServiceName, copy: &LiveCopy, place: &Place) -> DataProblem {

@@ -173,9 +173,15 @@ pub(super) fn hints(problems: &[DataProblem]) -> BTreeSet<String> {
             DataState::Elsewhere => format!(
                 "run `grid move {service}` to carry the data along; if its old place is lost, run `grid restore {service} FILE` with a backup; {accept}"
             ),
-            DataState::Unmigrated => format!(
-                "run `grid push --behind --migrate {service}` to migrate the data, or `grid rollback {service}` to return to its version"
-            ),
+            DataState::Unmigrated => {
+                let rollback = problem.matching_push.map(|push| {
+                    format!(", or `grid rollback {service} --to {push}` to return to its version")
+                });
+                format!(
+                    "run `grid push --behind --migrate {service}` to migrate the data{}",
+                    rollback.unwrap_or_default()
+                )
+            }
             DataState::Lost => format!("run `grid restore {service} FILE` with a backup; {accept}"),
         }
     };

@@ -29,6 +29,8 @@ pub(crate) struct OpenProblem {
     pub cause: Option<String>,
     #[serde(skip)]
     pub is_unconfirmed: bool,
+    #[serde(skip)]
+    pub matching_push: Option<u64>,
     /// Whether a plan has the problem only because it assumes that recorded data exists. The exit code ignores it.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub assumed: bool,
@@ -84,6 +86,7 @@ impl OpenProblem {
             message,
             cause: None,
             is_unconfirmed: false,
+            matching_push: None,
             assumed: false,
         }
     }
@@ -125,6 +128,7 @@ impl OpenProblem {
             data_node: problem.node,
             state: Some(problem.state),
             is_unconfirmed: problem.is_unconfirmed,
+            matching_push: problem.matching_push,
             ..Self::new(
                 ProblemKind::Data,
                 None,
@@ -144,6 +148,7 @@ pub(crate) fn data_problems(problems: &[OpenProblem]) -> Vec<DataProblem> {
             state: problem.state?,
             message: problem.message.clone(),
             is_unconfirmed: problem.is_unconfirmed,
+            matching_push: problem.matching_push,
         })
     };
     problems.iter().filter_map(convert).collect()

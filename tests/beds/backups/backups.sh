@@ -175,7 +175,7 @@ seen "a migration waited for a running dump"
 grid 4 restore db "$B/db.age" --yes
 says 'the schema may not match the code of shop'
 grid 4 push --all
-says 'grid rollback shop'
+says 'grid rollback shop --to '
 [ ! -e "$B/migrated" ] || fail "a restore caused a migration"
 grid 0 push --behind --migrate shop
 rm "$B/migrated"

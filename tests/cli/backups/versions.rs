@@ -48,7 +48,7 @@ fn an_older_backup_is_named_until_a_migration_or_a_rollback() {
             .exits(4)
             .prints(MISMATCH)
             .prints("--migrate app")
-            .prints("grid rollback app");
+            .prints("`grid rollback app --to 1`");
     }
     let status = json(
         "status",
@@ -71,6 +71,28 @@ fn an_older_backup_is_named_until_a_migration_or_a_rollback() {
 }
 
 #[test]
+fn the_advised_rollback_delivers_the_version_of_the_backup() {
+    let bench = deployed();
+    upgrade(&bench, "v1", "v2");
+    bench.grid(&["backup", "app", "app.age"]).exits(0);
+    let follow_advice = || {
+        bench
+            .grid(&RESTORE)
+            .exits(4)
+            .prints("`grid rollback app --to 2`");
+        bench.grid(&["rollback", "app", "--to", "2"]).exits(0);
+        assert_eq!(bench.read("m/current/services/app/version"), "v2");
+    };
+    // A plain rollback would pass over the undone version, and then stop short of it.
+    bench.grid(&["rollback", "app"]).exits(0);
+    upgrade(&bench, "v2", "v3");
+    follow_advice();
+    upgrade(&bench, "v3", "v4");
+    upgrade(&bench, "v4", "v5");
+    follow_advice();
+}
+
+#[test]
 fn another_environment_compares_the_code() {
     slow!();
     let bench = deployed();
@@ -81,7 +103,9 @@ fn another_environment_compares_the_code() {
     staging(&RESTORE).exits(0);
     bench.edit("'v1'", "'v2'");
     staging(&["push", "--all"]).exits(0);
-    staging(&RESTORE).exits(4).prints(MISMATCH);
+    // No push of this environment is known to match.
+    let output = staging(&RESTORE).exits(4).prints(MISMATCH).all();
+    assert!(!output.contains("grid rollback"), "{output}");
 }
 
 #[test]
