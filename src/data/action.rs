@@ -43,6 +43,8 @@ pub(crate) enum Action {
     Preflight,
     /// Stops the processes of [`Call::consumer`].
     StopConsumer,
+    /// Stops only its workers and schedules.
+    StopWorkers,
     /// Starts them again, if this transfer has stopped them.
     StartConsumer,
     /// Makes health tests ignore the failures of those processes so far.
@@ -90,6 +92,7 @@ impl Action {
             Self::Count => "count",
             Self::Preflight => "preflight",
             Self::StopConsumer => "stop-consumer",
+            Self::StopWorkers => "stop-workers",
             Self::StartConsumer => "start-consumer",
             Self::ResetFailures => "reset-failures",
             Self::ReviewFiles => "review-files",
@@ -119,7 +122,7 @@ impl Action {
             Self::DumpSchema => "dump the schema for",
             Self::Summarize => "verify",
             Self::Preflight => "prepare for",
-            Self::StopConsumer => "stop a consumer of",
+            Self::StopConsumer | Self::StopWorkers => "stop a consumer of",
             Self::StartConsumer => "start a consumer of",
             Self::ResetFailures => "reset the failure count of a consumer of",
             Self::ReviewFiles => "search for files outside",

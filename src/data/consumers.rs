@@ -1,7 +1,8 @@
 //! Stops the consumers of a Redis server during a transfer. A worker that only lost its account could neither finish
 //! the jobs that it has taken, nor return them to the queue.
 //!
-//! A move of a database also stops the consumers with background work, which it restarts anyway.
+//! A move of a database also stops the consumers with background work, which it restarts anyway. A restore
+//! stops only that work, since a job would write results from the replaced data into the restored data.
 //!
 //! Other consumers keep running. Their processes may exit while they are shut out, so their count of
 //! failures starts again afterwards.
@@ -12,15 +13,22 @@ use jiff::tz::Offset;
 use super::action::{Action, Call};
 use super::control::DataControl;
 use super::transfer::Ledger;
-use super::{DataError, Result};
+use super::{DataError, Result, restore};
+use crate::mesh::extensions::application::unit_prefix;
+use crate::mesh::{Extensions, Mesh};
 use crate::state::data::{Consumer, Part, Place};
 use crate::state::manifest::ServiceManifest;
 use crate::state::sent::Fleet;
 use crate::state::steps::UNITS_FILE;
 use crate::types::{FindingKind, ServiceName, Severity, is_loopback};
 
-/// The instances whose binding leads to `provider` at `place`.
-pub(super) fn bound_to(fleet: &Fleet, provider: &ServiceName, place: &Place) -> Vec<Consumer> {
+/// The instances whose binding leads to `provider` at `place`, and to `database` if one is given.
+pub(super) fn bound_to(
+    fleet: &Fleet,
+    provider: &ServiceName,
+    place: &Place,
+    database: Option<&str>,
+) -> Vec<Consumer> {
     let Some(server) = &place.server else {
         return Vec::new();
     };
@@ -35,7 +43,11 @@ pub(super) fn bound_to(fleet: &Fleet, provider: &ServiceName, place: &Place) -> 
                 continue;
             };
             let services = sent.manifest.services.iter();
-            let bound = services.filter(|(name, held)| held.is_told(name, provider, server));
+            let bound = services.filter(|(name, held)| {
+                let binding = held.bindings.get(provider);
+                let used = binding.and_then(|binding| binding.wants.database_of(name));
+                held.is_told(name, provider, server) && (database.is_none() || used == database)
+            });
             consumers.extend(bound.map(|(name, held)| Consumer {
                 has_background_work: has_background_work(name, held),
                 service: name.clone(),
@@ -65,10 +77,22 @@ fn has_background_work(name: &ServiceName, held: &ServiceManifest) -> bool {
     processes.count() > usize::from(has_web_process)
 }
 
-fn stopped_consumers(part: &Part) -> impl Iterator<Item = &Consumer> {
-    part.consumers.iter().filter(move |consumer| {
-        stops_all_consumers(part) || (!part.is_target && consumer.has_background_work)
-    })
+/// The unit of the web process of `name`.
+pub(crate) fn web_unit(mesh: &Mesh, extensions: &Extensions, name: &ServiceName) -> Option<String> {
+    let web = extensions.service(name).application.web.as_ref()?;
+    let process = web.process.as_ref()?;
+    Some(format!(
+        "{}{process}.service",
+        unit_prefix(&mesh.name, name)
+    ))
+}
+
+/// The action with which the transfer of `command` stops `consumer`, unless that keeps running.
+fn stop_action(command: &str, part: &Part, consumer: &Consumer) -> Option<Action> {
+    if stops_all_consumers(part) || (!part.is_target && consumer.has_background_work) {
+        return Some(Action::StopConsumer);
+    }
+    (command == restore::COMMAND && consumer.has_background_work).then_some(Action::StopWorkers)
 }
 
 fn stops_all_consumers(part: &Part) -> bool {
@@ -77,9 +101,12 @@ fn stops_all_consumers(part: &Part) -> bool {
 
 impl DataControl<'_> {
     /// A dead machine must not block a restore. Its consumers still lose their accounts.
-    pub(super) fn stop_consumers(&self, part: &Part, tag: &str) -> Result<()> {
-        for consumer in stopped_consumers(part) {
-            let cause = match self.control_consumer(Action::StopConsumer, consumer, tag) {
+    pub(super) fn stop_consumers(&self, command: &str, part: &Part, tag: &str) -> Result<()> {
+        for consumer in &part.consumers {
+            let Some(action) = stop_action(command, part, consumer) else {
+                continue;
+            };
+            let cause = match self.control_consumer(action, consumer, tag) {
                 Ok(true) => continue,
                 Ok(false) => "grid runs no commands there now".to_owned(),
                 Err(DataError::Action { source, .. })
@@ -97,12 +124,20 @@ impl DataControl<'_> {
         Ok(())
     }
 
-    pub(super) fn start_consumers(&self, ledger: &mut Ledger<'_>, part: &Part, tag: &str) {
+    pub(super) fn start_consumers(
+        &self,
+        ledger: &mut Ledger<'_>,
+        command: &str,
+        part: &Part,
+        tag: &str,
+    ) {
         if !stops_all_consumers(part) {
             self.reset_failures(part, tag);
         }
-        for consumer in stopped_consumers(part) {
-            if let Err(error) = self.control_consumer(Action::StartConsumer, consumer, tag) {
+        for consumer in &part.consumers {
+            if stop_action(command, part, consumer).is_some()
+                && let Err(error) = self.control_consumer(Action::StartConsumer, consumer, tag)
+            {
                 self.report(Severity::Warning, &consumer.place, error);
                 ledger
                     .unfinished

@@ -41,17 +41,21 @@ confirm_stop() {
 	[ -f "$root/stopping/$service" ] || return 0
 	GRID_ACTION=end timeout -k 5 $((120 + stop_time)) sh "$root/stopping/$service" </dev/null >&2 8>&-
 }
-stop_service() {
+# Stops the units "$@" with the function $1, and warns of the work that this ends.
+stop_units() {
+	stop_function=$1
+	shift
 	IFS=. read -r stop_began _ </proc/uptime
-	# shellcheck disable=SC2046
-	set -- $(print_processes)
 	read_stop_time "$@"
 	running_jobs=$(print_running_jobs "$@")
-	confirm_stop && on_containers set-aside && run_step stop || fail "failed to stop the processes of $service"
+	$stop_function "$@" || fail "failed to stop the processes of $service"
 	for job in $running_jobs; do note "warning: the current run of $job was stopped"; done
 	[ $# = 0 ] || journalctl --sync 2>/dev/null
 	print_kills "$stop_began" "$@" >&2
 }
+stop_all() { confirm_stop && on_containers set-aside && run_step stop; }
+# shellcheck disable=SC2046
+stop_service() { stop_units stop_all $(print_processes); }
 
 write_stamp() {
 	[ -f "$root/token" ] || fail "$root has no release"
@@ -84,7 +88,7 @@ reach)
 	;;
 stamp) write_stamp "$root/.stamp" ;;
 stamp-migration) write_stamp "$root/.stamp.$service" ;;
-shut | load | merge | undo | finish | retire | preflight | *-consumer)
+shut | load | merge | undo | finish | retire | preflight | *-consumer | stop-workers)
 	lock_directory "$root" || fail "another transfer still runs in $root"
 	;;
 # A rehearsal removes the leftovers of others, and must not delay a restore.

@@ -7,7 +7,7 @@ pub(crate) mod action;
 pub(crate) mod archive;
 pub(crate) mod backup;
 mod compression;
-mod consumers;
+pub(crate) mod consumers;
 mod control;
 pub(crate) mod decision;
 pub(crate) mod empty_databases;

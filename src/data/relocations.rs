@@ -80,7 +80,7 @@ pub(crate) fn relocations(
             continue;
         }
         if let Some(to) = destination(world.mesh, service, data, copy) {
-            let consumers = |place: &Place| bound_to(world.fleet, &service.name, place);
+            let consumers = |place: &Place| bound_to(world.fleet, &service.name, place, None);
             let relocation = Relocation {
                 source_consumers: consumers(&copy.place),
                 target_consumers: consumers(&to),

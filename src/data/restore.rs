@@ -14,6 +14,9 @@ use crate::compose::rules::data::destination;
 use crate::kinds::DatabaseTraits;
 use crate::state::data::{LiveCopy, Part, ServiceData};
 
+/// The `command` of a restore's transfer.
+pub(super) const COMMAND: &str = "restore";
+
 impl DataControl<'_> {
     pub fn restore(
         &self,
@@ -37,7 +40,7 @@ impl DataControl<'_> {
                 self.preflight(place, std::slice::from_ref(item), &entry.description)?;
             }
         }
-        self.transfer(ledger, "restore", &parts, |ledger, tag| {
+        self.transfer(ledger, COMMAND, &parts, |ledger, tag| {
             for replacement in replacements {
                 self.load_entry(archive, replacement, tag)?;
             }
@@ -132,7 +135,10 @@ fn parts(replacements: &[Replacement]) -> Vec<Part> {
         Some(Part {
             place: same_place.first()?.place.clone(),
             is_target: true,
-            consumers: same_place.first()?.consumers.clone(),
+            consumers: same_place
+                .iter()
+                .flat_map(|one| one.consumers.clone())
+                .collect(),
             items: same_place.iter().map(|one| one.item.clone()).collect(),
         })
     };

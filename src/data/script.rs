@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use super::action::{Action, DataMachines, InputQueue, Request};
 use super::compression::{self, Compression};
+use super::consumers::web_unit;
 use super::streams::QueuedInput;
 use super::{DataError, Result};
 use crate::delivery::invocation::ScriptExit;
@@ -51,12 +52,15 @@ impl DataMachines for Couriers {
             _ if matches!(
                 call.action,
                 Action::StopConsumer
+                    | Action::StopWorkers
                     | Action::StartConsumer
                     | Action::ResetFailures
                     | Action::ReviewFiles
             ) =>
             {
+                let web_unit = web_unit(request.mesh, &request.sources.extensions(), service);
                 container_data::define_in(&mut script)
+                    .set("web_unit", &web_unit.unwrap_or_default())
                     .set("prefix", &unit_prefix(&request.mesh.name, service))
                     .include(shell_library::BASICS)
                     .include(shell_library::CACHES)

@@ -110,7 +110,7 @@ impl DataControl<'_> {
         self.record(ledger, |data| data.transfer = Some(transfer))?;
         let shut = |part: &Part| {
             self.announce(Phase::Pause, &part.place, &part.items);
-            self.stop_consumers(part, tag)?;
+            self.stop_consumers(command, part, tag)?;
             self.ask(Call {
                 tag,
                 ..Call::new(Action::Shut, &part.place, &part.items)
@@ -240,7 +240,7 @@ impl DataControl<'_> {
             }
             // The consumers of a closed copy start with their new binding.
             if action != Action::Retire && !stays_closed {
-                self.start_consumers(ledger, part, &transfer.tag);
+                self.start_consumers(ledger, &transfer.command, part, &transfer.tag);
             }
             self.record(ledger, |data| data.end_parts(|other| other == part))?;
         }

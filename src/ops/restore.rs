@@ -1,16 +1,16 @@
 //! `grid restore`. Nothing changes before the whole archive is verified and has its targets.
 
+mod health;
 pub(crate) mod recovery;
 pub(crate) mod sequence;
 
+use std::collections::BTreeMap;
 use std::fs::File;
 use std::path::Path;
-use std::sync::Arc;
-use std::time::{Duration, Instant};
 
 use jiff::Timestamp;
-use jiff::civil::Date;
 
+use self::health::EarlierFault;
 use super::data::DataFailure;
 use crate::compose::rules::data::is_data_server;
 use crate::data::archive::Archive;
@@ -18,15 +18,9 @@ use crate::data::inventory::Inventory;
 use crate::data::problems::{DataProblem, DataState, problems};
 use crate::data::restore::{Mapping, Plan, Selection};
 use crate::data::{DataControl, DataError, Ledger, Result, tracking};
-use crate::delivery::Couriers;
-use crate::delivery::traffic::TrafficControl;
 use crate::mesh::Service;
-use crate::push::health_test;
 use crate::store::{Identity, JournalRecord, State, Store};
 use crate::types::{EnvironmentName, MeshName, NodeName, ServiceName};
-
-/// A process that crashed while it was shut out counts as unhealthy for 10 seconds after its restart.
-const RECOVERY_TIME: Duration = Duration::from_secs(30);
 
 /// An archive that was restored.
 #[derive(Debug, serde::Serialize, schemars::JsonSchema)]
@@ -92,6 +86,7 @@ pub(crate) struct Restore<'a> {
     archive: &'a Archive,
     state: State,
     plan: Plan,
+    earlier_faults: BTreeMap<(NodeName, ServiceName), EarlierFault>,
 }
 
 impl<'a> Restore<'a> {
@@ -124,10 +119,10 @@ impl<'a> Restore<'a> {
         store.idle();
         Ok(Self {
             control,
-
             archive,
             state,
             plan,
+            earlier_faults: BTreeMap::new(),
         })
     }
 
@@ -226,47 +221,6 @@ impl<'a> Restore<'a> {
                 && self.users().any(|user| user.name == problem.service)
         });
         found
-    }
-
-    /// Tests the service and its consumers, gives them time to reconnect, and describes the unhealthy ones.
-    pub fn test_users(&self, couriers: &Couriers, today: Date) -> Vec<DataFailure> {
-        let DataControl {
-            mesh,
-            sources,
-            secrets,
-            gate,
-            ..
-        } = self.control;
-        let subjects = self.users().flat_map(|user| {
-            user.nodes
-                .iter()
-                .map(|node| (node.clone(), user.name.clone()))
-        });
-        let is_reachable = |node: &_| {
-            mesh.nodes
-                .get(node)
-                .is_some_and(|node| node.hold_in_force(today).is_none())
-        };
-        let test = health_test(
-            &self.state.world(mesh),
-            &sources.extensions(),
-            &subjects.collect(),
-            is_reachable,
-        );
-        let machines = TrafficControl {
-            machines: Arc::new(couriers.clone()),
-            secrets: secrets.clone(),
-        };
-        let deadline = Instant::now() + RECOVERY_TIME;
-        let mut findings = machines.test_health(&test);
-        while !findings.is_empty() && Instant::now() < deadline && !gate.is_shut() {
-            std::thread::sleep(Duration::from_secs(1));
-            findings = machines.test_health(&test);
-        }
-        Vec::from_iter(findings.iter().map(|((node, user), failure)| {
-            DataFailure::new(Some(user), failure.message())
-                .during(format!("{user} is unhealthy on {node}"))
-        }))
     }
 }
 

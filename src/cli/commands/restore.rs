@@ -164,6 +164,9 @@ fn restore_locked(
         confirm_stopped(context, &writing.loaded, service)?;
     }
     let needs_push = restore.is_awaited();
+    if !needs_push {
+        restore.observe_users(&access.couriers, context.today);
+    }
     match restore.run(store, arguments.force) {
         Ok(problems) => report(context, &restore, &access.couriers, needs_push, problems),
         Err(cause) if restore.is_unfinished() => {

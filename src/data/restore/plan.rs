@@ -201,7 +201,7 @@ impl Mapping<'_> {
             plan.replacements.push(Replacement {
                 index,
                 place: place.clone(),
-                consumers: self.active_consumers(place),
+                consumers: self.active_consumers(place, &item),
                 item,
                 parent: parent(entry, dataset).map(str::to_owned),
                 subpath: subpath(entry, dataset).map(str::to_owned),
@@ -212,13 +212,13 @@ impl Mapping<'_> {
     }
 
     /// The consumers of a server that has no accounts run no jobs, and could not start again before a push.
-    fn active_consumers(&self, place: &Place) -> Vec<Consumer> {
+    fn active_consumers(&self, place: &Place, item: &Item) -> Vec<Consumer> {
         let (fleet, name) = (&self.inventory.state.fleet, &self.control.service.name);
         let grants = fleet
             .get(&place.node)
             .and_then(|machine| machine.sent.as_ref()?.grants(name));
         match grants.is_some_and(|grants| !grants.is_empty()) {
-            true => consumers::bound_to(fleet, name, place),
+            true => consumers::bound_to(fleet, name, place, item.database()),
             false => Vec::new(),
         }
     }

@@ -21,12 +21,14 @@ prefix=grid at_risk="" data_directories="" code_directories=""
 print_volumes() { cut -s -f3 "$1/commands/$service/persist" 2>/dev/null; }
 
 # Calls function $1 for each container, after `find_written_files`. A job's files never outlast its run.
+# $GRID_UNITS, if set, lists the only units to look at.
 for_each_container() {
 	local mesh copy
 	mesh=$(head -qc 300 "$running/manifest.json" "$next/manifest.json" 2>/dev/null |
 		sed -n 's/.*"mesh":"\([^"]*\)".*/\1/p' | head -n 1)
 	for copy in "$copies/$prefix.$mesh.$service".*/; do
 		container=$(basename "$copy")
+		case " ${GRID_UNITS-$container.service} " in *" $container.service "*) ;; *) continue ;; esac
 		[ -d "$copy" ] && [ "$(unit_property Type)" != oneshot ] || continue
 		read -r engine <"$root/engine" || exit
 		if ! select_container "$container"; then

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# bed: RQ runs every job that was queued at a kill of Redis, a move or a backup
+# bed: RQ runs every job that was queued at a kill of Redis, a move or a backup, and no job spans a restore
 # needs: root ip nsenter cgroup2 bare
 # needs@valkey: root ip nsenter cgroup2 bare conda:valkey-9
 # slow
@@ -115,12 +115,87 @@ main() {
   expect queued admin two -n 3 HGET bed:app:job state
   seen "the dump of b2ef576b was restored"
 
+  restores
+
   edit 's/, data = true//'
   grid 0 push --behind
   grid 0 backup --all "$B/backups" --keep 1
   says "(keys) of queue on two is not backed up"
   ls "$B"/backups/*/queue.age >/dev/null
   seen "without data = true, the last backup with the keys stayed"
+}
+
+unit() { at one systemctl show --value --property "$2" "grid.bed.$1"; }
+query() { at one runuser -u postgres -- env -C / psql -Atqd shop -c "$1"; }
+untouched_processes() { unit shop.web.service InvocationID && unit blog.worker.service InvocationID; }
+restores() {
+  local before
+  # This worker is always in a job, and writes the result when it is asked to stop.
+  cat >"$MESH/worker.sh" <<'END'
+psql "$DATABASE_URL" -c 'CREATE TABLE IF NOT EXISTS results (n int)'
+trap 'sleep 1; psql "$DATABASE_URL" -c "INSERT INTO results VALUES (1)" && echo >>/srv/finished; exit' TERM
+sleep infinity &
+wait
+END
+  cat >>"$MESH/mesh.toml" <<'END'
+[services.db]
+node = "one"
+packages = ["postgresql"]
+provides = { kind = "postgresql", host = "127.0.0.1" }
+[services.shop]
+node = "one"
+consumes = ["db", "queue"]
+files = [{ path = "worker.sh", source = "worker.sh" }]
+run.web = ["sh", "-c", "exec python3 -m http.server $PORT"]
+run.worker = ["sh", "worker.sh"]
+run.mailer = ["sh", "-c", "test -e /srv/broken || exec sleep infinity"]
+run.report = { command = ["sleep", "infinity"], schedule = "2099-01-01" }
+web = { domains = ["shop.example"], https = false }
+[services.blog]
+node = "one"
+consumes = ["db"]
+run.worker = ["sleep", "infinity"]
+check = ["test", "!", "-e", "/srv/broken"]
+END
+  grid 0 push --all
+  within 30 is 0 query 'SELECT count(*) FROM results'
+  grid 0 backup db "$B/db.age"
+  before=$(untouched_processes)
+  at one sh -ec ': >/srv/finished; touch /srv/broken
+    systemctl stop grid.bed.shop.mailer; systemctl start --no-block grid.bed.shop.report'
+  grid 0 restore db "$B/db.age" --only shop --yes
+  says "the current run of grid.bed.shop.report.service was stopped"
+  says "as it was before the restore: grid.bed.shop.mailer.service is not running"
+  says "blog is unhealthy on one, as it was before"
+  expect 1 at one grep -c '' /srv/finished
+  expect 0 query 'SELECT count(*) FROM results'
+  expect "$before" untouched_processes
+  for name in worker.service report.timer; do expect active unit "shop.$name" ActiveState; done
+  for name in mailer report; do expect inactive unit "shop.$name.service" ActiveState; done
+  seen "a worker finished its job before an SQL restore, which left the web process and a neighbour running"
+
+  grid 0 backup queue "$B/queue.age"
+  grid 0 restore queue "$B/queue.age" --yes
+  says "as it was before the restore: grid.bed.shop.mailer.service"
+  expect active unit shop.report.timer ActiveState
+  at one sh -c 'rm /srv/broken && systemctl restart grid.bed.shop.mailer'
+  seen "a worker that was already down failed neither that restore nor one of Redis"
+
+  [ "${GRID_TEST_TIER:-}" = all ] || return 0
+  rm -f "$B/stopped"
+  GRID_STOP_AT=copying GRID_STOP_FILE=$B/stopped "$GRID" --mesh "$MESH" restore db "$B/db.age" --yes >"$OUT" 2>&1 &
+  within 120 test -e "$B/stopped"
+  kill -KILL $!
+  wait $! 2>/dev/null || :
+  for name in shop blog; do expect inactive unit "$name.worker.service" ActiveState; done
+  grid 0 push --behind
+  for name in shop blog; do expect active unit "$name.worker.service" ActiveState; done
+  at one touch /srv/broken
+  grid 4 restore db "$B/db.age" --only shop --yes
+  says "shop is unhealthy on one: grid.bed.shop.mailer.service"
+  at one rm /srv/broken
+  grid 0 restart shop
+  seen "a push started the workers after a killed restore, and a worker that did not return failed a restore"
 }
 
 kills() {
