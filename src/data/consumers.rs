@@ -69,7 +69,7 @@ fn has_background_work(name: &ServiceName, held: &ServiceManifest) -> bool {
     let processes = installed
         .map(|path| path.as_str())
         .filter(|path| path.contains("/grid.") && path.ends_with(".service"));
-    // With `units`, a packaged daemon may serve the site.
+    // With `units`, a packaged daemon may serve the web service.
     let has_units = held
         .command_names(name.as_str())
         .any(|file| file == UNITS_FILE);

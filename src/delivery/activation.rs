@@ -43,16 +43,16 @@ pub(crate) trait SendHook: ActivationHook {
     fn observe_assets(&self, request: &SendRequest, reports: AssetReports);
 
     /// The services that [`ActivationHook::before_disturbing`] leaves to [`Self::hold`].
-    fn sites(&self, request: &SendRequest) -> Vec<ServiceName>;
+    fn web_services(&self, request: &SendRequest) -> Vec<ServiceName>;
 
-    /// Drains a site whose turn has come, also in a rollback. An error becomes the cause of a failed send.
-    fn hold(&self, request: &SendRequest, site: &ServiceName) -> Result<(), String>;
+    /// Drains a web service whose turn has come, also in a rollback. An error becomes the cause of a failed send.
+    fn hold(&self, request: &SendRequest, web_service: &ServiceName) -> Result<(), String>;
 
     /// Runs once a web service has passed its check. An error becomes the cause of a rollback.
     fn confirm_reach(&self, request: &SendRequest, service: &ServiceName) -> Result<(), String>;
 
-    /// Runs on the send's thread once `site` serves again, or else all services have passed their checks.
-    fn after_activation(&self, request: &SendRequest, site: Option<&ServiceName>);
+    /// Runs on the send's thread once `web_service` serves again, or else all services have passed their checks.
+    fn after_activation(&self, request: &SendRequest, web_service: Option<&ServiceName>);
 
     /// The machines on which the hook is likely to run scripts, the most urgent first.
     fn expected_targets(&self) -> Vec<Target>;

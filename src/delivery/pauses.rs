@@ -9,7 +9,7 @@ use super::traffic::assets::AssetReports;
 use super::{ActivationHook, SendHook, SendRequest};
 use crate::types::ServiceName;
 
-/// The machine then attends to its other sites, and asks again.
+/// The machine then attends to its other web services, and asks again.
 const PATIENCE: Duration = Duration::from_millis(500);
 
 pub(super) struct Pauses<'scope, 'env> {
@@ -36,11 +36,12 @@ impl Pauses<'_, '_> {
     }
 
     /// `None` while the drain goes on.
-    pub fn on_hold(&mut self, site: ServiceName) -> Option<Result<(), String>> {
+    pub fn on_hold(&mut self, web_service: ServiceName) -> Option<Result<(), String>> {
         let (request, hook) = (self.request, self.send_hook);
         let drain = self.drain.take().unwrap_or_else(|| {
             let (sender, receiver) = mpsc::channel();
-            let hold = move || sender.send(hook.map_or(Ok(()), |hook| hook.hold(request, &site)));
+            let hold =
+                move || sender.send(hook.map_or(Ok(()), |hook| hook.hold(request, &web_service)));
             // A failure closes the channel.
             let _ = Builder::new().spawn_scoped(self.scope, hold);
             receiver
@@ -55,8 +56,8 @@ impl Pauses<'_, '_> {
         None
     }
 
-    pub fn on_started(&self, site: &ServiceName) -> Result<(), String> {
+    pub fn on_started(&self, web_service: &ServiceName) -> Result<(), String> {
         self.send_hook
-            .map_or(Ok(()), |hook| hook.confirm_reach(self.request, site))
+            .map_or(Ok(()), |hook| hook.confirm_reach(self.request, web_service))
     }
 }

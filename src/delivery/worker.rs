@@ -397,7 +397,7 @@ impl Worker {
 
     fn exchange(&self, target: &Target, lock_wait: Duration) -> Exchange {
         Exchange {
-            sites: Vec::new(),
+            web_services: Vec::new(),
             id: random_suffix(),
             lock_wait,
             sync_timeout: self.extensions.node(&target.node.name).sync_timeout,
@@ -426,10 +426,10 @@ impl Worker {
                 .as_ref()
                 .map(|hook| hook.asset_script(request))
                 .unwrap_or_default(),
-            sites: self
+            web_services: self
                 .send_hook
                 .iter()
-                .flat_map(|hook| hook.sites(request))
+                .flat_map(|hook| hook.web_services(request))
                 .collect(),
             ..self.exchange(&request.target, SEND_LOCK_TIMEOUT)
         };

@@ -214,7 +214,7 @@ fn prefers_image(root: &Project, image: &Image, survey: &Survey, draft: &mut Dra
     let cause = if file.contains('/') {
         "it is in a subdirectory"
     } else if survey.django.is_some() && !reads_url {
-        // The site could keep its data inside the container.
+        // The web service could keep its data inside the container.
         "the settings ignore DATABASE_URL"
     } else if survey.django.is_some() && !has_server {
         "it has no start command"

@@ -87,7 +87,7 @@ const FINAL_TESTS: &[Stage] = &[
     |planner| boxed(planner.login_test()),
     |planner| boxed(planner.stranger_logins()),
     |planner| boxed(planner.address_test()),
-    |planner| boxed(planner.site_visits()),
+    |planner| boxed(planner.web_visits()),
     |planner| boxed(planner.daemon_faults()),
     |planner| boxed(planner.possible_clones()),
     |planner| boxed(planner.last_counts()),

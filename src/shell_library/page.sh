@@ -12,14 +12,14 @@ print_page_request() {
 		${cookies:+"Cookie: $cookies"} ""
 }
 print_header() { printf '%s\n' "$page_head" | grep -i "^$1:" | sed 's/^[^:]*: *//'; }
-# A site may redirect until its cookie comes back. The last value of each name counts.
+# A web service may redirect until its cookie comes back. The last value of each name counts.
 keep_cookies() {
 	cookies=$({ printf '%s\n' "$cookies" | tr ';' '\n' && print_header set-cookie; } | awk '
 		{ sub(/^ +/, ""); sub(/;.*/, "") }
 		index($0, "=") > 1 { jar[substr($0, 1, index($0, "="))] = $0 }
 		END { for (name in jar) { printf "%s%s", separator, jar[name]; separator = "; " } }')
 }
-# Sets $page_host and $page_path from the redirect to $1, and fails if that leaves the site.
+# Sets $page_host and $page_path from the redirect to $1, and fails if that leaves the web service.
 follow_redirect() {
 	target=${1%%#*} base=${page_path%%\?*}
 	case $target in

@@ -107,7 +107,7 @@ pub(crate) const USER_FILE: &str = "user";
 pub(crate) const DEPENDENCY_FILES: [&str; 2] = ["dependencies.key", "dependencies.env"];
 /// The functions and mirrors of the step `runtime`, whose change must restart nothing.
 pub(crate) const RUNTIME_INSTALLER_FILE: &str = "runtime.installer";
-/// The script that tells whether a site can serve, while `apply` still waits for its workers.
+/// The script that tells whether a web service can serve, while `apply` still waits for its workers.
 pub(crate) const READY_FILE: &str = "ready";
 /// The file that lets a service restart together with others.
 pub(crate) const INDEPENDENT_FILE: &str = "independent";

@@ -1,5 +1,5 @@
 # shellcheck shell=sh disable=SC2154
-# The action for a request whose backend has no healthy server. Health checks and agents never take a site down.
+# The action for a request whose backend has no healthy server. Health checks and agents never take a web service down.
 #
 # While grid has drained the last server, the request waits for as long as the mark holding.KEY says. Otherwise it goes
 # to a server that accepts connections and is not drained, or waits 5 s for a crashed process to return.

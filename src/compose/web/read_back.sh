@@ -52,7 +52,7 @@ verify_declared_chain() {
 	"error 20 at 0 "*)
 		published=$(x509 "$chain" -ext authorityInfoAccess | sed -n 's/.*CA Issuers - URI:http/http/p' | head -n 1)
 		[ -z "$published" ] || [ "$proxies" ] || fail "$lack; append it from $published"
-		printf 'warning %s\n' "$lack, so clients without it refuse the site"
+		printf 'warning %s\n' "$lack, so clients without it refuse the certificate"
 		;;
 	"error 2 at "* | "error 20 at "*)
 		echo "warning the declared chain leads to no root that this machine trusts; an intermediate may be missing"

@@ -114,7 +114,7 @@ pub(super) enum Message {
     Prepared(Vec<ServiceName>),
     /// The machine waits to hear whether the balancers reach the new version of this service.
     Started(ServiceName),
-    /// A site is about to restart, and waits for its drain.
+    /// A web service is about to restart, and waits for its drain.
     Hold(ServiceName),
     /// A rollback to the current release failed.
     Broken,

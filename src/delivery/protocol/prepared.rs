@@ -48,7 +48,7 @@ pub(in crate::delivery) struct Exchange {
     pub pause: Duration,
     pub early_build: Option<EarlyAction>,
     pub assets: AssetScript,
-    pub sites: Vec<crate::types::ServiceName>,
+    pub web_services: Vec<crate::types::ServiceName>,
     /// Whether a send may leave unchanged services and unchanged large files unverified.
     pub skips_unchanged: bool,
     /// Shared with the sends to other machines.
@@ -190,7 +190,7 @@ impl<'a> PreparedSend<'a> {
                 early,
                 declared_modes: texts(manifest.declared_modes()),
                 migrations: texts(migrations.map(|(name, limit)| format!("{name}:{limit}"))),
-                sites: texts(&exchange.sites),
+                web_services: texts(&exchange.web_services),
                 tested: texts(&manifest.tested),
                 foreign: texts(&manifest.foreign),
                 rolled_back: texts(&manifest.rolled_back),

@@ -67,7 +67,7 @@ pub(super) struct SendFields {
     /// The services whose `test` runs a command of the user.
     pub tested: Vec<String>,
     /// The services that the controller drains when the machine asks for that.
-    pub sites: Vec<String>,
+    pub web_services: Vec<String>,
     /// The services whose private files are set aside before they are replaced.
     pub foreign: Vec<String>,
     /// The services that return to an earlier version.
@@ -142,7 +142,7 @@ impl Request {
             ("early", send.early.to_owned()),
             ("declared_modes", send.declared_modes.join("\n")),
             ("migrations", send.migrations.join("\n")),
-            ("sites", send.sites.join(" ")),
+            ("web_services", send.web_services.join(" ")),
             ("tested", send.tested.join(" ")),
             ("foreign", send.foreign.join(" ")),
             ("rolled_back", send.rolled_back.join(" ")),

@@ -144,8 +144,8 @@ pub(in crate::delivery) fn send(
                 // After a failed write, the next read reports how the script ended.
                 let _ = reader.link.write(word.as_bytes(), Instant::now() + timeout);
             }
-            Message::Hold(site) => {
-                let word = match pauses.on_hold(site) {
+            Message::Hold(web_service) => {
+                let word = match pauses.on_hold(web_service) {
                     None => "wait\n",
                     Some(Ok(())) => "activate\n",
                     Some(Err(cause)) => {

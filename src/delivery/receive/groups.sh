@@ -41,7 +41,7 @@ run_alone() {
 	[ "$rolling_back" ] || ! is_list_outdated || is_first_load=1
 	if has "$1" apply && ! is_paused; then
 		! has_new_units || load_units_once "$svc"
-		hold_site && { ! has_step l || hold_consumers; } || return 1
+		hold_requests && { ! has_step l || hold_consumers; } || return 1
 		if may_outrun_workers && ! has_step l && [ -z "${exhausted-}" ]; then
 			start_service && await_jobs can_pass_jobs
 			return
@@ -56,20 +56,20 @@ may_outrun_workers() { has_workers_to_outrun || { [ "$rolling_back" ] && [ -f "$
 can_pass_jobs() { [ "$rolling_back" ] && no_service_is_starting; }
 end_turn() {
 	[ "$rolling_back" ] || report "applied $svc"
-	release_site
+	release_requests
 }
 
-# Sites that are held go first. New services disturb nothing, and the others may need them.
+# Web services that are drained go first. New services disturb nothing, and the others may need them.
 run_group() {
-	local line held="" added="" sites="" others="" names="" postpones_retries=""
+	local line held="" added="" web_services="" others="" names="" postpones_retries=""
 	set -- $group
 	group=""
 	for line; do
 		compare_service "$line" "$other_lines"
 		names=$names$svc$nl
-		if has_line "$held_sites" "$svc"; then held=$held$line$nl
+		if has_line "$drained_services" "$svc"; then held=$held$line$nl
 		elif has "$changes" new; then added=$added$line$nl
-		elif is_site; then sites=$sites$line$nl
+		elif is_web_service; then web_services=$web_services$line$nl
 		else others=$others$line$nl
 		fi
 	done
@@ -80,32 +80,32 @@ run_group() {
 	fi
 	load_units_once $names
 	postpones_retries=$rolling_back
-	for line in $held $added $sites $others; do
+	for line in $held $added $web_services $others; do
 		compare_service "$line" "$other_lines"
 		await_turn
 		may_go_on || break
-		hold_site && { allow_retry; start_service; } || give_up_service
+		hold_requests && { allow_retry; start_service; } || give_up_service
 		has "$changes" new || has_restarted=${has_restarted:-first}
 	done
 	postpones_retries=""
 	await_jobs can_pass_jobs
 }
-no_site_is_held() { [ -z "$held_sites" ] || can_pass_jobs; }
+no_request_is_held() { [ -z "$drained_services" ] || can_pass_jobs; }
 await_turn() {
 	# A bad change that the services share should disturb only the first. A service with a closed account is down already.
-	if [ "$has_restarted" = first ] && [ -z "$rolling_back" ] && ! has_line "$held_sites" "$svc" &&
+	if [ "$has_restarted" = first ] && [ -z "$rolling_back" ] && ! has_line "$drained_services" "$svc" &&
 		! is_listed shut-out "$old/$svc"; then
 		await_jobs
 		has_restarted=1
 	fi
-	is_site || await_jobs no_site_is_held
+	is_web_service || await_jobs no_request_is_held
 	collect_jobs
 	await_jobs has_room
 	[ "$rolling_back" ] || no_retry_is_pending || await_jobs
 }
 
-# Whether the site may serve again before its `apply` has ended.
-has_workers_to_outrun() { has_line "$held_sites" "$svc" && [ -f "$releases/$own_release/commands/$svc/ready" ]; }
+# Whether the web service may serve again before its `apply` has ended.
+has_workers_to_outrun() { has_line "$drained_services" "$svc" && [ -f "$releases/$own_release/commands/$svc/ready" ]; }
 start_service() {
 	local GRID_OVERLAP_STARTED
 	export GRID_OVERLAP_STARTED
@@ -141,7 +141,7 @@ start_check() {
 # The codes are those of compose/application/ready.sh. A rollback has no other version to turn to, so it keeps watching.
 on_ready_end() {
 	case $run_code${rolling_back:+ in rollback} in
-	passed*) release_site; return ;;
+	passed*) release_requests; return ;;
 	exit-211) fail_or_retry apply "the web process exited" exit-1 ;;
 	exit-212 | timeout) fail_or_retry check "still failing after $svc_check_timeout s" exit-1 ;;
 	*) watch_web_process; return ;;

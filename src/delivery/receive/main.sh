@@ -31,7 +31,7 @@ deploy_release() {
 	prepare || abandon
 	await_controller || abandon
 	each_new_service switch_overlap || abandon
-	hold_first_site && commit || abandon
+	hold_first_requests && commit || abandon
 
 	activate || roll_back_and_finish
 	announce activated - 0

@@ -21,6 +21,7 @@
 #   nl, tab                     a newline and a tab
 #   root                        the directory of this mesh on the machine
 #   releases, dependencies      its directories of releases and of built dependencies
+#   unit_directory, origins     the directories of the units, and of the records of written files
 #   scratch, staging            this run's temporary files, and the release that is being unpacked
 #
 # The machine and this run
@@ -63,6 +64,9 @@
 #   drifted_services            had files repaired, and must be applied
 #   removed_services            have begun their removal
 #   skipped                     are unchanged, and their files are not verified
+#   restarting                  are applied by this activation or rollback
+#   services_with_new_units     need a reload of systemd
+#   bridged_services            as RELEASE/NAME: reach their data through the other version during `apply`
 #   load_attempts               have begun to load a grant list; "*" if unknown
 #   apply_attempts              have begun `apply`; "*" if unknown
 #   loaded_providers            have loaded their new grant list
@@ -71,7 +75,22 @@
 #   failed_providers            failed to load a list during the rollback
 #   down_services               failed any command during the rollback
 #
+# Services, one on each line
+#   drained_services            are out of their managed balancers, which may hold their requests
+#   exposed_services            can get requests from the start of their first `apply`
+#
+# Scripts and their order
+#   own_release, own_lines      the release whose services start, and its service lines (update_services)
+#   other_lines                 the service lines of the release that it replaces (update_services)
+#   steps, has_failed           the steps that are due for $svc, and a flag: a service has failed (update_services)
+#   jobs                        the scripts that run in the background
+#   is_cancellable              flag: this process is such a job
+#   concurrent_services         started beside another service, and so may get a second try
+#   retries, retried_services   the services that await that try, and those that have had it
+#   run_count, output_used      the number of the last script, and the bytes of output so far
+#
 # The disk
+#   exhausted                   flag: a rollback has found the file system full
 #   unsynced                    the directories outside the root with unsynced changes
 #   token_stored                flag: the token is written, so the run must end with a sync
 #   trash, late_trash           the paths to delete before the result is reported, and a directory to delete after

@@ -15,7 +15,7 @@ allow_retry() {
 	for job in $jobs; do concurrent_services="$concurrent_services $svc ${job##* }"; done
 }
 has_held_requests_for() {
-	[ -z "$rolling_back" ] && has_line "$held_sites" "$svc" || return 1
+	[ -z "$rolling_back" ] && has_line "$drained_services" "$svc" || return 1
 	read_line "$scratch/first-try.$svc"
 	read_clock
 	[ $((now - ${first_line:-0})) -ge "$1" ]

@@ -159,7 +159,7 @@ select_old_steps() {
 	elif was_attempted "$load_attempts" && ! has "$kept_lists" "$svc"; then
 		steps=load
 	else
-		# The site was held, but its turn never came.
-		release_site
+		# The web service was drained, but its turn never came.
+		release_requests
 	fi
 }

@@ -110,7 +110,7 @@ begin_deployment() {
 }
 # Only a managed balancer keeps requests from the processes of `run`, and it learns of a new service later.
 is_reached_at_start() {
-	[ -f "$releases/$new/commands/$svc/stop" ] && ! has_line "$held_sites" "$svc" || return 1
+	[ -f "$releases/$new/commands/$svc/stop" ] && ! has_line "$drained_services" "$svc" || return 1
 	! has "$changes" new || ! has_balancers "$new"
 }
 expose_service() {

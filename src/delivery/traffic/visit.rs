@@ -88,7 +88,7 @@ impl TrafficControl {
         }
     }
 
-    /// The last lines that the site's servers have logged, each after its machine's name.
+    /// The last lines that the web service's servers have logged, each after its machine's name.
     pub fn journal_of(&self, visit: &Visit) -> Vec<String> {
         let servers = visit.servers.get(..MAX_JOURNALS).unwrap_or(&visit.servers);
         let mut lines = Vec::new();

@@ -139,7 +139,7 @@ fn doubt(name: &str, variable: &Variable, source: &Source, domain: &str) -> Opti
     {
         Some("the default suggests development")
     } else if is_site_address(name) && value.has_match(r"\w\.[a-z]{2}") && !value.contains(domain) {
-        Some("the default names another site")
+        Some("the default names another deployment")
     } else if name.contains("TRUST_PROXY") && value.has_match("(?i)^(?:false|0)$") {
         Some("the application runs behind a proxy")
     } else {

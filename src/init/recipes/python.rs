@@ -8,7 +8,7 @@ use crate::init::pattern::Search as _;
 use crate::init::survey::Survey;
 use crate::init::variables::Role;
 
-/// Threads keep slow uploads from stalling the site. An idle connection could close just as the balancer reuses it.
+/// Threads keep slow uploads from stalling the web service. An idle connection could close just as the balancer reuses it.
 pub(super) const GUNICORN_OPTIONS: &str = "--workers=2 --threads=16 --keep-alive=0";
 const PROGRAM: &str = r"^(?:python3?|gunicorn|uvicorn|hypercorn|daphne|celery|rq|flask|fastapi|alembic|django-admin) ";
 const APPLICATION_FILES: &str =

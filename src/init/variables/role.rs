@@ -37,7 +37,7 @@ const SIGNING_KEY: &str = r"(?x) ^(?:
         |SESSIONS?|SIGNING|TOKEN|TRANSFER|API_TOKEN|CONFIRM_EMAIL|FORGOT|HONEYPOT)_)*
     (?:SECRETS?|SECRET_KEY|SECRET_KEY_BASE|SECRET_TOKEN|SIGNING_KEY|SALT)
     | (?:JWT|SESSION|COOKIE)_(?:KEY|PASSWORD) | APP_KEYS )$";
-const SITE: &str = r"(?x) ^(?:
+const OWN_ADDRESS: &str = r"(?x) ^(?:
     (?:(?:APP|APPLICATION|AUTH|BACKEND|BASE|BETTER|CANONICAL|DEFAULT|EXTERNAL|FRONTEND|NEXTAUTH
         |PHX|PUBLIC|ROOT|SERVER|SITE|WEB|WEBSITE)_)+
     (?:URL|ORIGIN|DOMAIN|HOST|HOSTNAME)
@@ -56,8 +56,8 @@ impl Role {
         let value = variable.values().next().unwrap_or_default();
         if name.has_match(IRRELEVANT) {
             Self::Irrelevant
-        } else if short.has_match(SITE) {
-            site(
+        } else if short.has_match(OWN_ADDRESS) {
+            own_address(
                 short,
                 variable
                     .values()
@@ -83,7 +83,7 @@ impl Role {
     }
 }
 
-fn site(name: &str, value: &str) -> Role {
+fn own_address(name: &str, value: &str) -> Role {
     let is_placeholder = value.is_empty()
         || value.has_match(
             r"(?i)localhost|127\.0|example|your|my|domain|\.test\b|\.local\b|fly\.dev|herokuapp",
@@ -161,9 +161,9 @@ pub(crate) fn is_confidential(name: &str) -> bool {
     name.has_match(CONFIDENTIAL) && !name.has_match("PUBLIC|PUBLISHABLE")
 }
 
-/// Whether the name is usual for the address of the site itself.
+/// Whether the name is usual for the address of the web service itself.
 pub(crate) fn is_site_address(name: &str) -> bool {
     name.capture(FRAMEWORK_PREFIX)
         .unwrap_or(name)
-        .has_match(SITE)
+        .has_match(OWN_ADDRESS)
 }

@@ -112,13 +112,13 @@ pub(super) fn restored_default_sites(loaded: &Loaded) -> Vec<String> {
         let route = extensions.service(&balancer.name).route.as_ref()?;
         services
             .get(&route.service)
-            .filter(|site| !site.nodes.is_disjoint(&balancer.nodes))
+            .filter(|service| !service.nodes.is_disjoint(&balancer.nodes))
     });
     beside_balancer
-        .filter(|site| site.files.iter().any(|file| is_default_site(&file.path)))
-        .map(|site| format!(
+        .filter(|service| service.files.iter().any(|file| is_default_site(&file.path)))
+        .map(|service| format!(
             "if {} moves, nginx gets its default site back, which needs the balancer's port 80: \
-             leave that site out of `files`, and add `setup = [\"rm\", \"-f\", \"{LINK}\"]`", site.name
+             leave that site out of `files`, and add `setup = [\"rm\", \"-f\", \"{LINK}\"]`", service.name
         ))
         .collect()
 }

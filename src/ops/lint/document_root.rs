@@ -33,7 +33,7 @@ pub(super) fn run(directory: &Utf8Path, loaded: &Loaded) -> Vec<String> {
             (serves(&text, service, server.name == *name) && !text.contains("bindings")).then_some(path)
         })?;
         Some(format!(
-            "{path} serves the whole directory of {name}, so anyone can download /{name}.env and /bindings/: deliver the site with \
+            "{path} serves the whole directory of {name}, so anyone can download /{name}.env and /bindings/: deliver the pages with \
              `path = \"public\"`, and set the document root to `{{{{ service.directory }}}}/public`"
         ))
     });

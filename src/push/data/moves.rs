@@ -95,7 +95,9 @@ impl<'a> Planner<'a> {
     /// The routes of `arrivals` whose balancer has a new host. They need their certificates before the pause.
     fn routes_on_new_hosts(&self, arrivals: &Arrivals<'_>) -> Subjects {
         let (world, mut subjects) = (self.world(), Subjects::new());
-        let names = arrivals.iter().filter_map(|(site, _)| route_of(&site.name));
+        let names = arrivals
+            .iter()
+            .filter_map(|(web_service, _)| route_of(&web_service.name));
         for name in names.filter(|name| self.extensions.service(name).route.is_some()) {
             let nodes =
                 self.mesh.nodes.keys().filter(|node| {

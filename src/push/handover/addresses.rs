@@ -17,7 +17,7 @@ struct DnsChange<'a> {
     domains: Vec<&'a str>,
     balancers: Vec<&'a Node>,
     route: &'a Service,
-    site: &'a Service,
+    web_service: &'a Service,
 }
 
 impl DnsChange<'_> {
@@ -26,15 +26,15 @@ impl DnsChange<'_> {
         let mut copies = records.flat_map(|data| &data.copies);
         let has_live_copy = copies.any(|copy| copy.place.address == self.old);
         let serves = |node| {
-            has_acknowledged(world, &self.site.name, node)
-                && (!has_live_copy || awaited(world, self.site, node).is_empty())
+            has_acknowledged(world, &self.web_service.name, node)
+                && (!has_live_copy || awaited(world, self.web_service, node).is_empty())
         };
         let has_route = |node: &&Node| has_acknowledged(world, &self.route.name, &node.name);
-        self.site.nodes.iter().any(serves) && self.balancers.iter().all(has_route)
+        self.web_service.nodes.iter().any(serves) && self.balancers.iter().all(has_route)
     }
 
     fn note(&self, world: &World<'_>) -> Finding {
-        let (node, old, site) = (&self.node.name, self.old, &self.site.name);
+        let (node, old, web_service) = (&self.node.name, self.old, &self.web_service.name);
         let domains = self.domains.join(", ");
         let address = |node: &&Node| match world.machine(&node.name).has_earlier_address() {
             true => format!("the public address of {}", node.name),
@@ -49,7 +49,7 @@ impl DnsChange<'_> {
             ));
         }
         FindingKind::Route.note(format!(
-            "{}the DNS record of {domains} must change from {old} to {new} as soon as {site} is served there. To keep \
+            "{}the DNS record of {domains} must change from {old} to {new} as soon as {web_service} is served there. To keep \
              the old balancer serving until DNS has changed, leave {node} at {old}, and declare the new host as another \
              machine",
             condition(world, self.node)
@@ -90,7 +90,7 @@ fn dns_changes<'a>(world: &World<'a>, extensions: &'a Extensions) -> Vec<DnsChan
                     domains,
                     balancers: balancers.collect(),
                     route,
-                    site: mesh.services.get(&settings.service)?,
+                    web_service: mesh.services.get(&settings.service)?,
                 })
             }));
         }

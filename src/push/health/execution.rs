@@ -136,12 +136,12 @@ impl HealthTests<'_, '_> {
             });
     }
 
-    /// Notes the sites that `sends` change. Routes are stored, so that the next push tests them if this one ends early.
+    /// Notes the web services that `sends` change. Routes are stored, so that the next push tests them if this one ends early.
     pub fn expect_tests(&mut self, sends: &[Send]) {
         for send in sends {
             for name in send.bundle.manifest.services.keys() {
                 let settings = self.inputs.extensions.service(name);
-                let site = match &settings.route {
+                let web_service = match &settings.route {
                     Some(route) => &route.service,
                     None if settings.application.web.is_some() => name,
                     None => continue,
@@ -151,8 +151,8 @@ impl HealthTests<'_, '_> {
                 }
                 self.progress
                     .health
-                    .changed_sites
-                    .insert((send.node().clone(), site.clone()));
+                    .changed_web_services
+                    .insert((send.node().clone(), web_service.clone()));
                 if settings.route.is_some() {
                     let route = (send.node().clone(), name.clone());
                     self.state

@@ -20,7 +20,7 @@ pub(super) struct HealthProgress {
     /// The services whose check has passed since the last batch began.
     pub checked: Subjects,
     /// The services with `web` that a send to the machine changes, or whose route it changes.
-    pub changed_sites: Subjects,
+    pub changed_web_services: Subjects,
     /// The new and changed routes that have passed their test, with the earliest expiry of their certificates.
     pub proven_routes: BTreeMap<ServiceName, Option<String>>,
     /// By visited web service.

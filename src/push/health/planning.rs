@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::scope::Scope;
 use super::selection::{Subjects, health_test, visits};
-use super::steps::{FinalTest, VisitSites, Watch};
+use super::steps::{FinalTest, VisitWebServices, Watch};
 use crate::compose::rules::rollouts::updated;
 use crate::delivery::traffic::health::HealthTest;
 use crate::push::Named;
@@ -195,15 +195,15 @@ impl Planner<'_> {
             .collect()
     }
 
-    /// The visit of the sites that the push has changed or repaired.
-    pub fn site_visits(&self) -> Option<VisitSites> {
+    /// The visit of the web services that the push has changed or repaired.
+    pub fn web_visits(&self) -> Option<VisitWebServices> {
         let progress = self.progress;
         if !self.tests_health || self.gate.is_shut() {
             return None;
         }
         let sent = progress
             .health
-            .changed_sites
+            .changed_web_services
             .iter()
             .filter(|(node, _)| progress.sent.contains(node));
         let mut names = BTreeSet::from_iter(sent.map(|(_, name)| name).chain(&progress.changed));
@@ -228,7 +228,7 @@ impl Planner<'_> {
                 && !self.is_in_doubt(node, name)
         };
         let visits = visits(self.extensions, &self.health_test(&subjects), is_healthy);
-        (!visits.is_empty()).then_some(VisitSites(visits))
+        (!visits.is_empty()).then_some(VisitWebServices(visits))
     }
 
     /// Whether a send may have watched the temporary instance of the service, instead of the main one.

@@ -143,7 +143,7 @@ pub(crate) fn health_test(
     test
 }
 
-/// The visit of each site in `test` that has a healthy server and balancer. Any other has a finding already.
+/// The visit of each web service in `test` that has a healthy server and balancer. Any other has a finding already.
 pub(crate) fn visits(
     extensions: &Extensions,
     test: &HealthTest,

@@ -61,22 +61,22 @@ impl Step for FinalTest {
     }
 }
 
-const VISIT_SITE: ActionKind = ActionKind {
+const VISIT: ActionKind = ActionKind {
     name: "visit-site",
     verb: "request the home page of",
 };
 
 /// An error is only a warning, since a maintenance page is legitimate.
-pub(in crate::push) struct VisitSites(pub Vec<Visit>);
+pub(in crate::push) struct VisitWebServices(pub Vec<Visit>);
 
-impl Step for VisitSites {
+impl Step for VisitWebServices {
     fn key(&self) -> StepKey {
         StepKey::once(())
     }
 
     fn describe(&self) -> Description<'_> {
         let action =
-            |visit: &Visit| VISIT_SITE.of(&visit.route.service, Some(&visit.balancer.node.name));
+            |visit: &Visit| VISIT.of(&visit.route.service, Some(&visit.balancer.node.name));
         Description::Actions(self.0.iter().map(action).collect())
     }
 

@@ -1,4 +1,4 @@
-//! Holds the visitors of sites that a move cannot stop. Their daemons keep answering, with errors or from the old copy.
+//! Holds the visitors of web services that a move cannot stop. Their daemons keep answering, with errors or from the old copy.
 //!
 //! A hold is a stored drain. It ends with the send that restarts or removes the instance.
 
@@ -43,36 +43,37 @@ fn uses_moved_database(moves: &Moves, name: &ServiceName, held: &ServiceManifest
 impl Planner<'_> {
     pub fn request_holds(&self, moves: &Moves) -> Vec<RequestHold> {
         let (world, mut holds) = (self.world(), Vec::new());
-        for site in users(self.mesh, &moves.keys().cloned().collect()) {
-            let settings = self.extensions.service(&site.name);
+        for web_service in users(self.mesh, &moves.keys().cloned().collect()) {
+            let settings = self.extensions.service(&web_service.name);
             // With `overlap`, no send ends a drain.
             let web = settings.application.web.as_ref();
             if settings.can_be_stopped() || web.is_none_or(|web| web.overlap.is_some()) {
                 continue;
             }
-            let succession = world.handovers().successions.get(&site.name);
+            let succession = world.handovers().successions.get(&web_service.name);
             let predecessors = succession.into_iter().flat_map(|one| &one.predecessors);
-            for name in predecessors.chain([&site.name]) {
+            for name in predecessors.chain([&web_service.name]) {
                 let nodes = world.uses.holders(name);
-                holds.extend(
-                    nodes.filter_map(|node| self.request_hold(moves, &site.name, name, node)),
-                );
+                holds
+                    .extend(nodes.filter_map(|node| {
+                        self.request_hold(moves, &web_service.name, name, node)
+                    }));
             }
         }
         holds
     }
 
-    /// The hold of `site`, which runs as `name` on `node`. `None` if `moves` leaves that instance alone.
+    /// The hold of `web_service`, which runs as `name` on `node`. `None` if `moves` leaves that instance alone.
     fn request_hold(
         &self,
         moves: &Moves,
-        site: &ServiceName,
+        web_service: &ServiceName,
         name: &ServiceName,
         node: &NodeName,
     ) -> Option<RequestHold> {
         let held = self.state.fleet.get(node)?.holds(name)?;
-        let is_own = |place: &Place| place.node == *node && place.holder(site) == name;
-        let relocations = || moves.get(site).into_iter().flatten();
+        let is_own = |place: &Place| place.node == *node && place.holder(web_service) == name;
+        let relocations = || moves.get(web_service).into_iter().flatten();
         let loses_files = relocations().any(|one| {
             (one.from != one.to && is_own(&one.from))
                 || one.merged.iter().any(|copy| is_own(&copy.place))
@@ -89,7 +90,7 @@ impl Planner<'_> {
             },
             timeout_seconds: self
                 .extensions
-                .service(site)
+                .service(web_service)
                 .drain
                 .as_ref()?
                 .timeout_seconds,
@@ -105,7 +106,7 @@ impl Planner<'_> {
 }
 
 impl RequestHold {
-    /// Holds new requests, and waits for the open ones. Returns warnings: the operator may have stopped the site
+    /// Holds new requests, and waits for the open ones. Returns warnings: the operator may have stopped the web service
     /// already, so a failure does not stop the move.
     pub fn begin(&self, control: &TrafficControl) -> Vec<Finding> {
         let member = Member {

@@ -249,13 +249,14 @@ impl SendHook for BatchHook {
         self.log(&request.target.node.name, |log| log.assets = reports);
     }
 
-    fn sites(&self, request: &SendRequest) -> Vec<ServiceName> {
-        let sites = self.drains(request).filter(|(_, task)| task.is_in_turn());
-        sites.map(|(name, _)| name.clone()).collect()
+    fn web_services(&self, request: &SendRequest) -> Vec<ServiceName> {
+        let web_services = self.drains(request).filter(|(_, task)| task.is_in_turn());
+        web_services.map(|(name, _)| name.clone()).collect()
     }
 
-    fn hold(&self, request: &SendRequest, site: &ServiceName) -> Result<(), String> {
-        let Some((service, task)) = self.drains(request).find(|(name, _)| *name == site) else {
+    fn hold(&self, request: &SendRequest, web_service: &ServiceName) -> Result<(), String> {
+        let Some((service, task)) = self.drains(request).find(|(name, _)| *name == web_service)
+        else {
             return Ok(());
         };
         let member = Member {
@@ -267,10 +268,10 @@ impl SendHook for BatchHook {
         let result = self.drain(member, task, &mut own);
         self.log(&request.target.node.name, |log| {
             // A second drain belongs to a rollback, which has another cause.
-            log.is_vetoed |= result.is_err() && !log.disabled.contains_key(site);
+            log.is_vetoed |= result.is_err() && !log.disabled.contains_key(web_service);
             log.notes.append(&mut own.notes);
             log.warnings.append(&mut own.warnings);
-            let disabled = log.disabled.entry(site.clone()).or_default();
+            let disabled = log.disabled.entry(web_service.clone()).or_default();
             disabled.extend(own.disabled.into_values().flatten());
         });
         result
@@ -340,12 +341,14 @@ impl SendHook for BatchHook {
     }
 
     /// A failure is left to the end of the batch, which tries again. So is the wait for the balancer's own health check.
-    fn after_activation(&self, request: &SendRequest, site: Option<&ServiceName>) {
+    fn after_activation(&self, request: &SendRequest, web_service: Option<&ServiceName>) {
         let node = &request.target.node.name;
-        let drains = self.drains(request).filter(|(name, task)| match site {
-            Some(site) => *name == site,
-            None => !task.is_leaving && !task.is_in_turn(),
-        });
+        let drains = self
+            .drains(request)
+            .filter(|(name, task)| match web_service {
+                Some(web_service) => *name == web_service,
+                None => !task.is_leaving && !task.is_in_turn(),
+            });
         for (service, task) in drains {
             let mut disabled =
                 self.log(node, |log| log.disabled.remove(service).unwrap_or_default());

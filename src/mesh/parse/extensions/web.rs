@@ -189,7 +189,7 @@ fn configure(
     if is_outside_run && fixed.is_none() {
         return error(
             "`web.process = false` needs `web.port`",
-            "set it to the port of the daemon that serves the site",
+            "set it to the port of the daemon that answers the requests",
         );
     }
     if is_outside_run && application.container_port().is_some() {
