@@ -233,7 +233,7 @@ started=$(at box systemctl show --property InvocationID grid.bed.app.web)
 grid 4 push box
 says 'the machine has no /srv/in $box *'
 at box install -d -m 1777 '/srv/in $box *'
-grid 4 push box
+grid 4 push --resume
 says "$engine refuses \`image.options\`"
 expect "$started" at box systemctl show --property InvocationID grid.bed.app.web
 edit_mesh 's/, "--unknown=1"//'
