@@ -196,7 +196,7 @@ fn a_doubtful_default_is_a_task_and_is_not_overridden() {
         ),
         ("APP_ENV", "'dev'", "suggests development"),
         ("LINKS", "'http://localhost:3000'", "suggests development"),
-        ("DOMAIN", "'notes.blog'", "names another site"),
+        ("DOMAIN", "'notes.blog'", "names another deployment"),
         ("APP_ENV", "Stage.live", "is an expression"),
         ("ALLOWED_HOSTS", "hosts()", "is an expression"),
     ] {
