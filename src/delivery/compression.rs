@@ -45,13 +45,23 @@ impl Codec {
 pub(crate) struct Compressor {
     codec: Codec,
     zstd: zstd::bulk::Compressor<'static>,
+    gzip_level: Compression,
 }
 
 impl Compressor {
     pub fn new(codec: Codec) -> io::Result<Self> {
         let mut zstd = zstd::bulk::Compressor::new(ZSTD_LEVEL)?;
         zstd.include_checksum(true)?;
-        Ok(Self { codec, zstd })
+        Ok(Self {
+            codec,
+            zstd,
+            gzip_level: Compression::new(GZIP_LEVEL),
+        })
+    }
+
+    /// For a frame that is compressed once, and sent often.
+    pub fn favour_size(&mut self) {
+        self.gzip_level = Compression::best();
     }
 
     /// Selects the effort for the following frames.
@@ -70,7 +80,7 @@ impl Compressor {
             Codec::Zstd => out.extend_from_slice(&frame),
             Codec::Gzip if frame.len() > input.len() - input.len() / 32 => self.store(input, out),
             Codec::Gzip => {
-                let mut gzip = GzEncoder::new(out, Compression::new(GZIP_LEVEL));
+                let mut gzip = GzEncoder::new(out, self.gzip_level);
                 gzip.write_all(input)?;
                 gzip.finish()?;
             }

@@ -4,7 +4,7 @@
 //! bytes.
 
 use std::io;
-use std::sync::{LazyLock, OnceLock};
+use std::sync::OnceLock;
 
 use super::compression::{Codec, Compressor};
 use crate::mesh::Become;
@@ -33,7 +33,7 @@ pub(super) const LOADER: &str = concat!(
     r#"else head -c "$n" || dd bs=1 count="$n"; fi)""#,
 );
 
-/// The files of the receiver. Only the last one runs anything but assignments.
+/// The files of the receiver. Only the last one runs anything but assignments, and only queries use the two before it.
 const RECEIVER: &[&str] = &[
     include_str!("receive/prelude.sh"),
     shell_library::BASICS,
@@ -106,11 +106,17 @@ pub(super) fn resumable_script() -> ShellScript {
     script
 }
 
-/// The receiver, without comments and indentation.
-fn receive_script() -> &'static str {
-    static STRIPPED: LazyLock<String> =
-        LazyLock::new(|| resumable_script().include(&RECEIVER.concat()).finish());
-    &STRIPPED
+/// The receiver, without comments and indentation. It makes up most of a small send, which needs no query.
+fn receive_script(is_send: bool) -> &'static str {
+    static STRIPPED: [OnceLock<String>; 2] = [OnceLock::new(), OnceLock::new()];
+    let [for_send, whole] = &STRIPPED;
+    let strip = |files: String| resumable_script().include(&files).finish();
+    match RECEIVER {
+        [shared @ .., _query, _inspect, main] if is_send => {
+            for_send.get_or_init(|| strip(shared.concat() + main))
+        }
+        _ => whole.get_or_init(|| strip(RECEIVER.concat())),
+    }
 }
 
 /// The braces make a truncated script a syntax error, so that no part of it runs.
@@ -120,22 +126,28 @@ pub(super) fn framed(script: &str) -> String {
 }
 
 /// The loader's input for the receiver, preceded by the assignments `request`.
-pub(super) fn framed_receiver(request: &str, codec: Option<Codec>) -> io::Result<Vec<u8>> {
-    static ZSTD: OnceLock<Vec<u8>> = OnceLock::new();
-    static GZIP: OnceLock<Vec<u8>> = OnceLock::new();
+pub(super) fn framed_receiver(
+    request: &str,
+    is_send: bool,
+    codec: Option<Codec>,
+) -> io::Result<Vec<u8>> {
+    static ZSTD: [OnceLock<Vec<u8>>; 2] = [OnceLock::new(), OnceLock::new()];
+    static GZIP: [OnceLock<Vec<u8>>; 2] = [OnceLock::new(), OnceLock::new()];
     let Some(codec) = codec else {
-        return Ok(framed(&[request, receive_script()].concat()).into_bytes());
+        return Ok(framed(&[request, receive_script(is_send)].concat()).into_bytes());
     };
     let (mut compressor, mut frames) = (Compressor::new(codec)?, Vec::new());
     compressor.compress(format!("{{\n{request}").as_bytes(), &mut frames)?;
-    let cached = match codec {
+    let [for_send, whole] = match codec {
         Codec::Zstd => &ZSTD,
         Codec::Gzip => &GZIP,
     };
+    let cached = if is_send { for_send } else { whole };
     let mut receiver = cached.get().cloned().unwrap_or_default();
     if receiver.is_empty() {
+        compressor.favour_size();
         compressor.compress(
-            format!("{}\n}}", receive_script()).as_bytes(),
+            format!("{}\n}}", receive_script(is_send)).as_bytes(),
             &mut receiver,
         )?;
         cached.get_or_init(|| receiver.clone());
@@ -242,8 +254,8 @@ mod tests {
 
     #[test]
     fn the_script_has_no_trace_of_test_hooks() {
-        assert!(!receive_script().contains("#@"));
-        assert!(!receive_script().contains("GRID_TEST"));
+        assert!(!receive_script(false).contains("#@"));
+        assert!(!receive_script(false).contains("GRID_TEST"));
         assert!(RECEIVER.concat().contains("#@ switched"));
     }
 

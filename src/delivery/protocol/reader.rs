@@ -151,7 +151,8 @@ impl<'a> MessageReader<'a> {
 
     fn upload(&mut self, request: &str) -> Result<(), ReadError> {
         let deadline = self.end.min(Instant::now() + self.idle_timeout);
-        let script = framed_receiver(request, self.codec).map_err(ReadError::Link)?;
+        let script =
+            framed_receiver(request, self.wanted.is_some(), self.codec).map_err(ReadError::Link)?;
         upload_framed(self.link, &script, deadline).map_err(|_| ReadError::TimedOut)?;
         let Some(tar) = self.early.filter(|_| self.codec.is_some()) else {
             return Ok(());
