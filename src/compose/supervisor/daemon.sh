@@ -11,9 +11,17 @@ try_program() {
 }
 main_process() { echo "/proc/$(systemctl show --value --property MainPID "$1")"; }
 is_current() { cmp -s "$file" "$started_file" && cmp -s "$(main_process "$unit")/exe" "$program"; }
+packaged_property() { systemctl show --value --property "$1" grid-site.service; }
+# The unit may have no process, since the new files can make its daemon restart.
+has_packaged_unit() {
+	! grep -qsF "$config" "$(main_process grid-site.service)/cmdline" || return 0
+	[ "$(packaged_property UnitFileState)" = enabled ] || return 1
+	mesh=$(packaged_property Environment | sed -n 's/.*GRID_SITE_MESH=\([-a-z0-9]*\).*/\1/p')
+	packaged_property ExecStart | sed "s/[$]{GRID_SITE_MESH}/$mesh/" | grep -qF "$config"
+}
 start_daemon() {
 	# The packaged unit may have run this site so far. A rollback starts it again.
-	! grep -qsF "$config" "$(main_process grid-site.service)/cmdline" || systemctl disable --quiet --now grid-site.service || exit
+	! has_packaged_unit || systemctl disable --quiet --now grid-site.service || exit
 	(umask 022 && mkdir -p "$state") || exit
 	systemctl is-enabled --quiet "$unit" && cmp -s "$file" "$started_file" || systemctl enable --quiet "$unit" || exit
 	! is_current || return 0

@@ -221,7 +221,9 @@ change_supervisor() {
   grid 0 push --behind
   expect $'inactive\nactive' at atlas systemctl is-active $UNIT grid-site
   edit 's|^apply.*|managed = true\nstate = "/srv/site state"|'
+  at borealis systemctl stop grid-site
   grid 0 push --behind
+  expect disabled at borealis systemctl is-enabled grid-site
   expect $'active\ninactive' at atlas systemctl is-active $UNIT grid-site
   daemon=$(daemon_id atlas)
   echo >>"$MESH/grid"
