@@ -49,7 +49,7 @@ fn instructions_are_read_in_all_their_forms() {
             ["to do  $HOME/data is not kept", "!persist ="],
         ),
         (
-            "ENV HOME /home/a\nVOLUME $HOME/data",
+            "EXPOSE 80\nENV HOME /home/a\nVOLUME $HOME/data",
             ["[\"/home/a/data/\"]", "!to do"],
         ),
         (
