@@ -200,6 +200,7 @@ impl Run<'_> {
             .keys()
             .map(|provider| acknowledged(&self.state, node, provider))
             .collect();
+        let earlier = self.state.fleet.get(node).and_then(|it| it.sent.clone());
         record(self, node, request, outcome);
         for warning in warnings {
             self.inputs.note(warning.on(node).with_subject());
@@ -212,7 +213,8 @@ impl Run<'_> {
             });
             if load.all_failed && request.bundle.manifest.frozen.contains(provider) {
                 // The load may not have closed any account either.
-                grants = before;
+                let listed = earlier.as_ref().and_then(|sent| sent.grants(provider));
+                grants = listed.cloned().unwrap_or_default();
             }
             let sent = self.state.machine(node).sent.as_mut();
             if let Some(sent) = sent.filter(|sent| sent.grants(provider).is_some()) {
