@@ -551,14 +551,10 @@ fn step_timeout_hint_names_limit_and_not_accounts() {
 #[test]
 fn status_reports_consumer_that_keeps_previous_account() {
     slow!();
-    let bench = all_current();
+    let mut bench = all_current();
     // The provider cannot load what is asked of it.
     bench.grid(&["rotate", "accounts/billing"]).exits(0);
-    let script = bench.read("accounts.sh");
-    bench.file(
-        "accounts.sh",
-        &script.replacen("load)", "load) echo full; exit 1;;\nloaded)", 1),
-    );
+    bench.add_program("mktemp", "exit 1");
     bench.grid(&["push", "--behind"]).exits(4);
     let status = bench.grid(&["status", "borealis"]).exits(0);
     let json = bench.grid(&["status", "borealis", "--json"]).exits(0);
@@ -567,7 +563,7 @@ fn status_reports_consumer_that_keeps_previous_account() {
         view["machines"][0]["outdated"],
         serde_json::json!({"billing": ["accounts"]})
     );
-    bench.file("accounts.sh", &script);
+    std::fs::remove_file(bench.path("programs/mktemp")).unwrap();
     bench.grid(&["push", "--behind"]).exits(0);
     let after = bench.grid(&["status", "borealis"]).exits(0);
     insta::assert_snapshot!(told(&[status, after]), @"

@@ -89,11 +89,11 @@ fn status_points_to_history_after_failed_rollback() {
     insta::assert_snapshot!(status, @"
     $ grid status cygnus
     try  last push 3
-    NODE    STATE      DETAILS
-    cygnus  uncertain  push 3: uncertain after apply of notice: command exited with 1; and the rollback failed: notice: command exited with 1; 1 file of notice changed
-    1 machine: 1 uncertain
-    ! next: `grid history 3` shows the output from cygnus
-    ! next: `grid push --behind` sends to every machine that is behind
+    NODE    STATE        DETAILS
+    cygnus  rolled back  push 3: failed at apply of notice: command exited with 1; and the rollback failed: notice: command exited with 1; 1 file of notice changed
+    1 machine: 1 rolled back
+    ! next: `grid history 3` shows why cygnus was rolled back
+    ! next: fix the cause, then retry with `grid push --behind`
     ");
     std::fs::remove_file(&broken).unwrap();
     bench.grid(&["push", "--behind"]).exits(0);

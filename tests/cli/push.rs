@@ -99,41 +99,41 @@ fn push_of_held_machine_exits_4_and_tag_skips_it() {
 
 #[test]
 fn failed_push_reports_failure_rollback_and_waiting_services() {
-    let bench = three_machines();
+    let mut bench = three_machines();
     bench.grid(&["push", "--all"]).exits(0);
     bench.grid(&["assign", "billing", "borealis"]).exits(0);
-    let script = bench.read("accounts.sh");
-    bench.file(
-        "accounts.sh",
-        &script.replace("load)", "load)\n\techo \"disk full\"\n\texit 1"),
-    );
+    bench.add_program("mktemp", "echo disk full >&2; exit 1");
     let failed = bench.grid(&["push", "borealis"]).exits(4);
     let status = bench.grid(&["status"]).exits(0);
     insta::assert_snapshot!(failed.all() + &status.all(), @"
     $ grid push borealis
     try  push 2  maria@lap3
     round 0  borealis  named    billing waits for accounts on atlas
-    round 1  atlas     flushed  grants of accounts: +billing; 1 file of accounts changed  failed at load of accounts: command exited with 1
+    round 1  atlas     flushed  grants of accounts: +billing          failed at load of accounts: command exited with 1; and the rollback failed: accounts: command exited with 1
+             accounts | disk full
+             accounts | [rollback output:]
              accounts | disk full
              rolled back to the previous release
     contact  borealis  named    verified, nothing to repair
+    warning: accounts on atlas is down: the rollback failed to restore it
     incomplete: 0 machines sent, 1 failed, 1 already current, 1 waits
     failed      atlas     see above
     waits       borealis  billing waits for accounts on atlas: atlas failed
+    ! warning: accounts on atlas is down: the rollback failed to restore it
     ! exit 4: a machine failed or is waiting for another
     ! next: fix `load` of accounts (it receives the grant list on stdin) or the error it reported on atlas, then run `grid push --behind`
     [exit 4]
     $ grid status
     try  last push 2
     NODE      STATE        DETAILS
-    atlas     rolled back  push 2: failed at load of accounts: command exited with 1; grants of accounts: +billing; 1 file of accounts changed
+    atlas     rolled back  push 2: failed at load of accounts: command exited with 1; and the rollback failed: accounts: command exited with 1; grants of accounts: +billing
     borealis  waits        billing waits for accounts on atlas: atlas failed
     cygnus    current
     3 machines: 1 current, 1 waits, 1 rolled back
     ! next: `grid history 2` shows why atlas was rolled back
     ! next: fix the cause, then retry with `grid push --behind`
     ");
-    bench.file("accounts.sh", &script);
+    std::fs::remove_file(bench.path("programs/mktemp")).unwrap();
     bench.grid(&["push", "--behind"]).exits(0);
     assert_eq!(bench.read("machines/atlas/accounts").lines().count(), 1);
 }

@@ -152,7 +152,7 @@ load_service() {
 	select_workdir "$1" active
 	load_list || { [ -z "$rolling_back" ] || failed_providers="$failed_providers $svc"; return 1; }
 	record_load "$1" || return 1
-	[ "$rolling_back" ] || has "$loaded_providers" "$svc" || report "loaded $svc"
+	[ "$rolling_back" ] || has "$loaded_providers" "$svc" || { is_frozen && is_partly_loaded; } || report "loaded $svc"
 }
 # Loads the grant list only if the provider differs from it.
 verify_service() {

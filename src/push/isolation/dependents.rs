@@ -9,6 +9,7 @@ use crate::compose::replacements::domains::{backend_of, route_files};
 use crate::compose::rules::closed_accounts::has_closed_account;
 use crate::compose::rules::leaders::leaders;
 use crate::compose::schedule::Restriction;
+use crate::delivery::FailedStep;
 use crate::mesh::Extensions;
 use crate::state::health::FailedChange;
 use crate::types::{NodeName, ServiceName};
@@ -40,7 +41,7 @@ impl Neighbours<'_> {
         let change = self.changes.get(name).filter(|_| may_run);
         let restriction = change.map_or(Restriction::Frozen, ServiceChange::restriction);
         let mut pending = Vec::new();
-        if restriction == Restriction::Frozen && failure.was_sent && !is_down {
+        if restriction == Restriction::Frozen && failure.step != FailedStep::Source && !is_down {
             pending = self.readers_of_same_secret(name);
         }
         pending.push((name.clone(), restriction, Cause::Failed));

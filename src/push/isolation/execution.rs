@@ -7,6 +7,7 @@ use super::changes::{Comparison, KeptVersions};
 use super::dependents::Neighbours;
 use super::{Cause, Isolation, ServiceFailure};
 use crate::compose::schedule::Restriction;
+use crate::delivery::FailedStep;
 use crate::push::report::event::Event;
 use crate::push::report::{Failures, Problem};
 use crate::push::run::Run;
@@ -14,27 +15,24 @@ use crate::push::versions::Catalog;
 use crate::store::StoreError;
 use crate::types::{Finding, FindingKind, NodeName, ServiceName, Severity};
 
-fn failed_service(problem: &Problem) -> Option<&ServiceName> {
-    match problem {
-        Problem::Uncomposable(error) => error.service(),
+fn service_failure(problem: &Problem) -> Option<ServiceFailure> {
+    let (service, step) = match problem {
+        Problem::Uncomposable(error) => (error.service()?.clone(), FailedStep::Source),
         Problem::Refused(failure)
         | Problem::RolledBack { failure, .. }
-        | Problem::Unwell(failure) => failure.service.as_ref(),
-        _ => None,
-    }
+        | Problem::Unwell(failure) => (failure.service.clone()?, failure.step),
+        _ => return None,
+    };
+    Some(ServiceFailure { service, step })
 }
 
 impl Run<'_> {
     /// Records that a send has failed, or could not be made.
     pub fn fail_send(&mut self, node: &NodeName, problem: Problem) {
-        if let Some(service) = failed_service(&problem)
+        if let Some(failure) = service_failure(&problem)
             && !self.progress.verification.is_running
-            && self.planner().can_isolate(node, service)
+            && self.planner().can_isolate(node, &failure.service)
         {
-            let failure = ServiceFailure {
-                service: service.clone(),
-                was_sent: !matches!(problem, Problem::Uncomposable(_)),
-            };
             self.progress.isolation.due.insert(node.clone(), failure);
         }
         self.fail(node, problem);
@@ -62,6 +60,9 @@ impl Run<'_> {
         for (node, failure) in &std::mem::take(&mut progress.due) {
             let is_down = progress.is_down(node, &failure.service);
             let isolation = progress.machines.entry(node.clone()).or_default();
+            if is_down && failure.step == FailedStep::Load {
+                isolation.dead_providers.insert(failure.service.clone());
+            }
             let comparison = Comparison {
                 composer: &self.inputs.composer,
                 world: &world,
@@ -103,8 +104,8 @@ impl Run<'_> {
     pub fn report_further_failures(&mut self, failures: &Failures) {
         let mut reported = BTreeSet::new();
         for (node, problem) in failures {
-            if let Some(service) = failed_service(problem)
-                && self.planner().is_delivered_neighbour(node, service)
+            if let Some(ServiceFailure { service, .. }) = service_failure(problem)
+                && self.planner().is_delivered_neighbour(node, &service)
                 && reported.insert((node, service))
             {
                 (self.emit)(Event::Failed {
@@ -134,15 +135,17 @@ impl Run<'_> {
                 );
             }
         }
-        let mut machines = std::mem::take(&mut self.progress.isolation.machines);
+        let machines = &self.progress.isolation.machines;
         if !machines.is_empty() {
-            for (node, isolation) in &machines {
+            for (node, isolation) in machines {
                 self.report_restrictions(node, isolation);
             }
-            machines.retain(|node, _| !self.planner().has_unsent_change(node));
+            let mut finished = Vec::from_iter(machines.keys().cloned());
+            finished.retain(|node| !self.planner().has_unsent_change(node));
+            self.progress.isolation.machines.clear();
             self.state.schedule = self.planner().schedule().0;
             self.state.edit(); // invalidates the survey
-            self.mark_rolled_back(machines.keys());
+            self.mark_rolled_back(&finished);
         }
         self.forget_ended_changes();
         self.state.record_all()?;
@@ -177,7 +180,7 @@ impl Run<'_> {
     }
 
     /// Only the failed changes are left on `nodes`, so a push to other machines must not try them again.
-    fn mark_rolled_back<'n>(&mut self, nodes: impl Iterator<Item = &'n NodeName>) {
+    fn mark_rolled_back(&mut self, nodes: &[NodeName]) {
         let world = self.state.scheduled_world(self.inputs.mesh);
         let mut releases = BTreeMap::new();
         for node in nodes {

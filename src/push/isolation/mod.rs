@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::health::selection::Subjects;
 use crate::compose::schedule::Restriction;
-use crate::delivery::Progress;
+use crate::delivery::{FailedStep, Progress};
 use crate::types::{NodeName, ServiceName};
 
 /// The step by which a machine names a service that its rollback failed to restore.
@@ -30,8 +30,8 @@ pub(super) struct IsolationProgress {
 #[derive(Debug, Clone)]
 struct ServiceFailure {
     service: ServiceName,
-    /// Whether the service failed on the machine, as opposed to the controller.
-    was_sent: bool,
+    /// `Source` stands for any failure on the controller.
+    step: FailedStep,
 }
 
 #[derive(Debug, Default)]
@@ -40,6 +40,8 @@ struct Isolation {
     /// Whether the machine still takes sends.
     continues: bool,
     has_sent: bool,
+    /// The providers that have failed to load both their new and their old list.
+    dead_providers: BTreeSet<ServiceName>,
 }
 
 type Restrictions = BTreeMap<ServiceName, (Restriction, Cause)>;

@@ -46,14 +46,20 @@ impl Planner<'_> {
                 && self.has_unsent_change(node))
     }
 
-    /// A grant list that has outlasted a rollback is in force already.
+    /// A grant list that has outlasted a rollback is in force already, and that of a dead provider would fail again.
     pub(super) fn has_unsent_change(&self, node: &NodeName) -> bool {
+        let isolation = self.progress.isolation.machines.get(node);
+        let is_deliverable = |difference: &Difference| match difference {
+            Difference::Stayed { .. } => false,
+            Difference::Grants { provider, .. } => {
+                isolation.is_none_or(|it| !it.dead_providers.contains(provider))
+            }
+            _ => true,
+        };
         let survey = self.state.survey(self.mesh, self.composer);
         let mut reasons = survey.get(node).into_iter().flat_map(|it| &it.reasons);
         reasons.any(|reason| match reason {
-            Reason::Differs(all) => all
-                .iter()
-                .any(|it| !matches!(it, Difference::Stayed { .. })),
+            Reason::Differs(all) => all.iter().any(is_deliverable),
             _ => true,
         })
     }
