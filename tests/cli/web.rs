@@ -256,7 +256,12 @@ fn invalid_paths_are_reported_with_their_line() {
 fn a_path_without_the_access_rules_of_its_parent_gets_a_warning() {
     let office = "http-request deny unless { src 192.0.2.0/24 }";
     let limit = "http-request deny deny_status 413 if { req.body_size gt 9 }";
+    let admin = "http-request deny if { path_beg /cart/admin }";
+    let named = "acl old path_end .bak', 'http-request deny if old";
     for (parent, own, warns) in [
+        (office, admin, true),
+        (office, named, true),
+        (named, admin, false),
         (office, limit, true),
         ("http-request return status 401", "retries 1", true),
         (office, "http-request auth", false),
@@ -264,7 +269,7 @@ fn a_path_without_the_access_rules_of_its_parent_gets_a_warning() {
         (limit, "retries 1", false),
     ] {
         let bench = declare_paths(
-            &format!("{SITE}, haproxy = ['{parent}']"),
+            &format!("domains = ['a.example'], https = false, haproxy = ['{parent}']"),
             &format!("under = 'app'\npaths = ['/cart']\nhaproxy = ['{own}']"),
         );
         let output = bench.grid(&["plan"]).exits(0).all();

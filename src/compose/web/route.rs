@@ -10,7 +10,7 @@ use super::{BEFORE_HOPS, CommandFiles, balancer, call, check_marker};
 use crate::compose::World;
 use crate::mesh::Node;
 use crate::mesh::extensions::application::{HttpCheck, is_template};
-use crate::mesh::extensions::web::{Route, Tls, is_wildcard, route_key};
+use crate::mesh::extensions::web::{Route, Tls, is_wildcard, route_key, tests_path};
 use crate::state::manifest::Step;
 use crate::state::steps::{CERTIFICATE, OVERLAP};
 use crate::types::shell::ShellScript;
@@ -170,18 +170,11 @@ fn backend(route: &Route, check: Option<&HttpCheck>, has_hop: &[bool]) -> String
         backend += "http-request disable-l7-retry unless METH_GET\n";
     }
     if route.directives.iter().any(|line| tests_path(line)) {
+        // Another spelling of the path would evade the condition.
         backend += "http-request deny status 400 if { var(txn.ambiguous) -m found }\n";
     }
     backend.extend(lines.flat_map(|line| strip_before_allow(route, line)));
     backend + &strip_rules(route, "")
-}
-
-/// Whether a declared line has a condition on the path, which another spelling of that path would evade.
-fn tests_path(line: &str) -> bool {
-    line.split_whitespace().any(|word| {
-        let fetch = word.split(['_', ',']).next();
-        matches!(fetch, Some("path" | "pathq" | "url" | "base" | "baseq"))
-    })
 }
 
 /// `allow` skips the later rules, so the requests that it matches lose their prefix first.

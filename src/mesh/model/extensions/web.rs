@@ -135,6 +135,14 @@ pub(crate) enum Tls {
     None,
 }
 
+/// Whether a line of `haproxy` has a condition on the path.
+pub(crate) fn tests_path(line: &str) -> bool {
+    line.split_whitespace().any(|word| {
+        let fetch = word.split(['_', ',']).next();
+        matches!(fetch, Some("path" | "pathq" | "url" | "base" | "baseq"))
+    })
+}
+
 pub(crate) fn is_wildcard(domain: &str) -> bool {
     domain.starts_with("*.")
 }

@@ -79,9 +79,10 @@ pub(crate) fn expand(
         );
         for claim in &route.domains {
             if let Some(other) = owners.insert(claim.clone(), name.clone()) {
-                problems.push(Problem::bare(
+                problems.push(Problem::new(
                     span,
                     format!("{claim} belongs to {other} already"),
+                    "to share a domain, give one service `under` and `paths` instead of `domains`",
                 ));
             }
         }
