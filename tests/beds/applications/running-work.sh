@@ -252,7 +252,9 @@ edit 's/^nodes = .*/nodes = ["added", "box"]/'
 grid 0 push --behind
 expect active unit tasks.beat ActiveState box
 expect inactive unit tasks.beat ActiveState added
-edit 's/^nodes = .*/nodes = ["added"]/; /^run.beat/s/worker.sh/missing.sh/'
+edit 's/^nodes = .*/nodes = ["added"]/'
+drop_ins=/etc/systemd/system/grid.bed.tasks.beat.service.d
+at added sh -c "mkdir $drop_ins && printf '[Service]\nExecStartPre=/bin/false\n' >$drop_ins/fault.conf"
 begin_grid 4 push --behind
 within 120 is deactivating unit tasks.beat ActiveState box
 sleep 3
@@ -260,7 +262,7 @@ expect "" at added journalctl --quiet --unit grid.bed.tasks.beat
 open_gate worker
 wait "$command"
 says "tasks.beat runs on no machine"
-edit s/missing.sh/worker.sh/
+at added rm -r "$drop_ins"
 grid 0 push --behind
 silent "runs on no machine"
 expect inactive unit tasks.beat ActiveState box
