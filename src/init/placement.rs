@@ -50,14 +50,10 @@ pub(crate) fn is_login(text: &str) -> bool {
 impl Placement {
     /// The result may be incomplete: see [`Self::missing_flags`].
     pub(super) fn new(flags: Flags<'_>, kamal: Option<&Kamal>) -> Self {
-        let mut placement = match flags.login.map(split_login) {
-            Some((user, host)) => Self {
-                user: user.to_owned(),
-                hosts: vec![host.to_owned()],
-                ..Self::default()
-            },
-            None => kamal.map(Self::of_kamal).unwrap_or_default(),
-        };
+        let mut placement = kamal.map(Self::of_kamal).unwrap_or_default();
+        if let Some(login) = flags.login {
+            placement.replace_hosts(login);
+        }
         let stated = kamal.into_iter().flat_map(Kamal::domains);
         placement.domains = match flags.domain {
             Some(domain) => vec![domain.to_owned()],
@@ -95,6 +91,18 @@ impl Placement {
             providers,
             domains: Vec::new(),
         }
+    }
+
+    /// Kamal's SSH settings stay for one of its hosts, and for the host that its file lacks.
+    fn replace_hosts(&mut self, login: &str) {
+        let (user, host) = split_login(login);
+        let is_known = self.hosts.is_empty() || self.hosts.iter().any(|known| known == host);
+        if !is_known || login.contains('@') || !is_login(&format!("{}@{host}", self.user)) {
+            self.user = user.to_owned();
+        }
+        self.port = self.port.filter(|_| is_known);
+        self.hosts = vec![host.to_owned()];
+        self.providers.clear();
     }
 
     pub fn missing_flags(&self) -> Option<&'static str> {

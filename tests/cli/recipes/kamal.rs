@@ -236,3 +236,11 @@ fn a_live_server_is_replaced_or_named() {
         ],
     );
 }
+
+#[test]
+fn a_host_of_kamal_keeps_its_ssh_settings() {
+    for host in ["203.0.113.10", "<%= host %>"] {
+        let text = SMALL.replace("192.0.2.1", host) + "ssh: { user: deploy, port: 2222 }";
+        init(&[IMAGE, (FILE, &text)], &["port = 2222\nuser = \"deploy\""]);
+    }
+}
