@@ -257,12 +257,12 @@ END
   edit_mesh 's/email = "[^"]*"/https = false/; s/^web\|^check/#&/; s/port = 80/&, publish = 8099/'
   grid 0 push --all
   local rows='CREATE TABLE notes (id serial); INSERT INTO notes DEFAULT VALUES' line
-  at box su - postgres -c "createdb old && psql -qc '$rows' old && pg_dump -Fc old" >"$B/dump"
+  at box su - postgres -c "createdb old && psql -qc '$rows' old && pg_dump -Fc old" >"$HOME/dump"
   at box "$engine" run --name old --volume storage:/rails/storage "$(deployed_image grid.shop.app.web)" \
     sh -c 'echo upload >/rails/storage/file'
-  at box "$engine" cp old:/rails/storage/. - >"$B/files.tar"
+  at box "$engine" cp old:/rails/storage/. - >"$HOME/files.tar"
   while read -r -u 3 line; do
-    (cd "$B" && eval "\"\$GRID\" --mesh \"\$MESH\" $line")
+    eval "\"\$GRID\" --mesh \"\$MESH\" $line"
   done 3< <(sed -n '/^## Moving from Kamal/,$s/^   grid //p' "$REPOSITORY/docs/tasks/recipes.md")
   edit_mesh 's/^#\(web\|check\)/\1/; s/, publish = 8099//'
   grid 0 push --all
