@@ -288,22 +288,23 @@ cat >>"$MESH/mesh.toml" <<END
 [services.a0]
 node = "box"
 files = [{ path = ".", source = "app/" }]
-apply = ["sh", "-c", "! grep -q sixth version || touch /srv/gates/worker"]
+apply = ["sh", "-c", "! grep -q steady version || touch /srv/gates/worker"]
 run.main = { command = ["sh", "worker.sh"], systemd.Service.TimeoutStopSec = "1h" }
 END
+release steady
 grid 0 push --behind
 open_gate worker
 release crashing
 edit 's/server:application/server:missing/'
 begin_grid 4 push --behind
 within 120 at box test -e /srv/gates/worker
-expect sixth visit / --max-time 90
+expect steady visit / --max-time 90
 expect deactivating unit a0.main ActiveState
 open_gate worker
 wait "$command"
 silent "was killed"
 cp "$B/before.toml" "$MESH/mesh.toml"
-release sixth
+release steady
 seen "a rollback restored the web service while a neighbour's worker was still stopping"
 
 start_job

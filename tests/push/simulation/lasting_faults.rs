@@ -95,6 +95,12 @@ impl Floor {
             .iter()
             .filter(|(name, it)| declared_version(self, name) != Some(version_of(name, it)));
         let mut blocked = BTreeSet::from_iter(pending.map(|(name, _)| name.clone()));
+        // A version that has failed by itself is no companion of a later one.
+        blocked.retain(|other| {
+            let version = declared_version(self, other);
+            let earlier = version.and_then(|it| self.lasting.companions.get(&(node.clone(), it)));
+            earlier.is_none_or(|it| it.contains(name))
+        });
         if blocked.contains(name) {
             let key = (node.clone(), version_of(name, &sent.services[name]));
             blocked = self
@@ -105,6 +111,19 @@ impl Floor {
                 .clone();
         } else {
             blocked = [name.clone()].into();
+        }
+        // A companion that has failed before has companions of its own.
+        for _ in running {
+            for other in blocked.clone() {
+                let version = declared_version(self, &other).filter(|it| {
+                    running
+                        .get(&other)
+                        .is_some_and(|now| version_of(&other, now) != *it)
+                });
+                let earlier =
+                    version.and_then(|it| self.lasting.companions.get(&(node.clone(), it)));
+                blocked.extend(earlier.into_iter().flatten().cloned());
+            }
         }
         self.lasting
             .blocked
@@ -130,12 +149,7 @@ impl Floor {
             else {
                 continue;
             };
-            // A version that has failed by itself is no companion of a later one.
-            let has_failed = self
-                .lasting
-                .companions
-                .contains_key(&(sent.node.clone(), version_of(name, new)));
-            if version_of(name, old) != version_of(name, new) && !has_failed {
+            if version_of(name, old) != version_of(name, new) {
                 self.violate(format!("{name} is parted from the others of {blocked:?}"));
             } else if blocked.len() > 1 {
                 self.coverage.saw("version kept with a failed one");
