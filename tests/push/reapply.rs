@@ -158,9 +158,9 @@ fn uncertain_machine_with_damaged_manifest_gets_full_resend() {
         let bench = pushed();
         let text = std::fs::read_to_string(bench.path("mesh.toml")).unwrap();
         let fails = bench.path("fails");
-        // Neither the new release can be put in force, nor the old one again: nobody knows what is in force.
+        // The check kills the receiver, which is the parent of its `timeout`.
         let check = format!(
-            "check = [\"test\", \"!\", \"-e\", {fails:?}]\nlimits = {{ check = \"1s\" }}\nremove"
+            "check = ['sh', '-c', 'test ! -e {fails:?} || kill -9 $(cut -d\" \" -f4 /proc/$PPID/stat)']\nremove"
         );
         let text = text.replacen("remove", &check, 1);
         bench.file("mesh.toml", &text);
@@ -176,8 +176,8 @@ fn uncertain_machine_with_damaged_manifest_gets_full_resend() {
         }
         applied(&bench);
         bench.grid(&["push", "--behind"]).exits(0);
-        // First the machine itself finishes what could not be put back.
-        assert_eq!(applied(&bench), ["api", "api", "web"], "{damage}");
+        // First the machine itself finishes the interrupted send.
+        assert_eq!(applied(&bench), ["api", "web", "api", "web"], "{damage}");
         nothing_is_left(&bench);
         // The same where it is to be taken over.
         std::fs::write(&manifest, "").unwrap();
