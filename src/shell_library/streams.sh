@@ -7,7 +7,7 @@
 ask_master() { echo "$1" | socat -t 10 - UNIX-CONNECT:/run/grid-balancer/master.sock; }
 # Workers that a reload has replaced have requests too.
 print_workers() { ask_master "show proc" | awk '$2 == "worker" { print $1 }'; }
-# close_responses BACKEND SERVER CLASS: prints the number of the responses of the class "stream" or "chunked".
+# close_responses BACKEND SERVER CLASS: prints their number. The classes are "stream", "chunked" and "finite".
 # compose/web/configuration.sh sets the nice values. The lowest bit of rsp.f means Content-Length.
 close_responses() {
 	local worker

@@ -8,6 +8,7 @@ use crate::delivery::Target;
 use crate::delivery::invocation::Invocation;
 use crate::delivery::protocol::message::sanitize;
 use crate::mesh::extensions::drain::{Drain, DrainMethod};
+use crate::types::shell::ShellScript;
 use crate::types::{Command, Finding, ServiceName};
 
 const HAPROXY: &str = include_str!("haproxy.sh");
@@ -107,7 +108,16 @@ pub(super) fn haproxy(
     let mut arguments = vec![action.word(), via, backend, node, address, &limit];
     arguments.extend(endpoint.iter().map(String::as_str));
     let source = match is_managed {
-        true => [HAPROXY, crate::shell_library::STREAMS, MANAGED, "main"].concat(),
+        true => {
+            let streams = ShellScript::default()
+                .include(crate::shell_library::STREAMS)
+                .finish();
+            // A transient unit runs these functions too.
+            let copy = ShellScript::default()
+                .set("streams_source", &streams)
+                .finish();
+            [HAPROXY, &streams, &copy, MANAGED, "main"].concat()
+        }
         false => [HAPROXY, "main"].concat(),
     };
     Some(Invocation::new(&source, &arguments, time_limit(drain)))

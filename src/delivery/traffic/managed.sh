@@ -5,6 +5,7 @@
 # The action `reach` has two more arguments: the port of the new version, and "true" if its health check is unchanged.
 tool=/var/lib/grid-balancer/balancer run=/run/grid-balancer all_marks=/var/lib/grid-balancer/drained
 holding=$run/holding.$declared baseline=$run/reached.$declared.$node new_port=${7-} has_same_check=${8-}
+late_cuts=$run/cut.$declared.$node
 
 # The action `hold` is a `disable` for the pause of a move, after which the server may have outdated data.
 is_pause=""
@@ -28,7 +29,7 @@ read_config() {
 	has_line "$(ask "show backend")" "$declared" || exit 0
 	case $action in
 	disable) record_baseline ;;
-	enable) report_cut_responses note "$declared" "$node" ;;
+	enable) report_late_cuts && report_cut_responses note "$declared" "$node" ;;
 	wait) [ ! -f "$holding" ] || set_limit "$(last_drain_seconds)" ;;
 	reach) compare_with_baseline; exit ;;
 	esac
@@ -47,6 +48,21 @@ end_streams() {
 	is_held=""
 	[ ! -f "$holding" ] || is_held=1
 	for server in $own; do end_expired_drain note "$backend" "$server" $is_held; done
+	[ -z "$is_held" ] || cut_downloads_later
+}
+# Held requests time out 45 s after the drain. A download gets 30 of those, which leaves time for the restart.
+cut_downloads_later() {
+	IFS=" " read -r token _ <"$holding" || return 0
+	printf '%s\n' "$streams_source" \
+		"for _ in \$(seq 30); do sleep 1 && grep -qsw ^$token $holding || exit 0; done" \
+		"close_responses $backend $node finite >$late_cuts" >"$late_cuts.sh" &&
+		systemd-run --quiet --collect sh "$late_cuts.sh" || :
+}
+report_late_cuts() {
+	[ -f "$late_cuts.sh" ] || return 0
+	! count=$(grep -svx 0 "$late_cuts") ||
+		print_drain_note "note warning(route): cut the remaining downloads ($count), because visitors were waiting"
+	rm -f "$late_cuts" "$late_cuts.sh"
 }
 # When the balancer fails open, a server that is down takes requests too.
 takes_requests() {

@@ -217,6 +217,15 @@ wait "$command"
 says "warning: app on box: cut the responses of unknown length (1)"
 says "warning: app on box: the process ended before a response"
 seen "a chunked response that kept visitors waiting, and a download whose process was killed, were warnings"
+begin_download
+release patient
+edit 's/^run.web = \(.*\)/run.web = { command = \1, systemd.Service.TimeoutStopSec = "2h" }/'
+begin_grid 0 push --behind
+within 120 is deactivating unit app.web ActiveState
+expect patient visit / --max-time 90
+wait "$command"
+says "cut the remaining downloads (1)"
+seen "an endless download was cut before a held request timed out"
 edit 's/overlap = false/overlap = true/'
 grid 0 push --behind
 deploy_with_streams sixth

@@ -25,13 +25,13 @@ async def application(scope, receive, send):
     if scope["path"] == "/":
         await send({"type": "http.response.body", "body": VERSION})
         return
+    departure = asyncio.ensure_future(receive())
     if scope["path"] == "/download":
         await send(tick)
-        while Path("/srv/gates/download").exists():
+        while Path("/srv/gates/download").exists() and not departure.done():
             await asyncio.sleep(0.1)
         await send({"type": "http.response.body", "body": b"end"})
         return
-    departure = asyncio.ensure_future(receive())
     while not departure.done():
         await send(tick)
         await asyncio.sleep(0.5)
