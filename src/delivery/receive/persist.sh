@@ -199,10 +199,11 @@ adopt_live_data() {
 	for other in $live $twins; do ! exists "$stored" || link_outdated "$other" || return 1; done
 	# A directory that returns to `persist` has just been set aside, with the files that were written meanwhile.
 	other=$root/set-aside/$svc/$run_name/$path
-	[ "$source" ] || ! is_directory "$other" || was_persistent || has_child_entry || {
+	[ -z "$source" ] && is_directory "$other" && ! was_persistent || return 0
+	if ! has_child_entry || can_merge "${other%/"$path"}"; then
 		note "$path of $svc has its earlier data again"
 		add_to_data "$other" || warn "$svc" "failed to add some later files to $path of $svc: they are in $other"
-	}
+	fi
 }
 # Gives $data the files that it lacks at the relative path $1 below $top.
 add_if_missing() {

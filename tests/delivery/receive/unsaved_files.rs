@@ -297,3 +297,18 @@ fn process_without_a_balancer_keeps_its_earliest_writes(shell: Shell) {
     assert_eq!(fs::read_dir(&directory).unwrap().count(), 3);
     assert_eq!(bed.mode(&directory), 0o700);
 }
+
+#[test]
+fn entry_that_widens_again_keeps_the_uploads_from_meanwhile() {
+    let bench = deployed();
+    write(&bench, "kept/a/1", "upload");
+    write(&bench, "kept/b/2", "upload");
+    bench.edit("'kept/'", "'kept/a/'");
+    release(&bench, "2");
+    write(&bench, "kept/b/3", "upload");
+    bench.edit("'kept/a/'", "'kept/'");
+    release(&bench, "2");
+    for path in ["kept/a/1", "kept/b/2", "kept/b/3"] {
+        assert_eq!(read(&bench, path).as_deref(), Some("upload"), "{path}");
+    }
+}
