@@ -13,7 +13,7 @@ use crate::push::report::{Failures, Problem};
 use crate::push::run::Run;
 use crate::push::versions::Catalog;
 use crate::store::StoreError;
-use crate::types::{Finding, FindingKind, NodeName, ServiceName, Severity};
+use crate::types::{Finding, FindingKind, NodeName, Severity};
 
 fn service_failure(problem: &Problem) -> Option<ServiceFailure> {
     let (service, step) = match problem {

@@ -2,7 +2,8 @@
 # bed: after random edits, failures and kills, exit 0 means that exactly the open accounts log in, with their access
 # needs: root python3 postgresql redis-server
 #
-# SEEDS="N..." and OPERATIONS=N select the histories. Seed 4 undoes an edit whose push failed after opening an account.
+# SEEDS="N..." and OPERATIONS=N select the histories. Seed 4 undoes an edit whose push failed after opening an account,
+# and cuts an account beside a service that cannot start.
 . "$(dirname "$0")/../support/bed.sh"
 # shellcheck source=tests/beds/support/database-servers.sh
 . "$BEDS/support/database-servers.sh"

@@ -33,6 +33,8 @@ class History:
         # A generator of its own keeps the other draws of a seed.
         self.outages = Random(f"outages {seed}")
         self.dead: set[str] = set()
+        # These may have rolled back their current release, which a push to another machine does not retry.
+        self.revived: set[str] = set()
         self.directory = bed / f"history-{seed}"
         self.directory.mkdir()
         # The histories share the servers, and a database has its consumer's name.
@@ -103,6 +105,7 @@ class History:
             self.log.append(f"edit the agent on {node}, which can no longer start")
         else:
             (self.directory / f"dead-{node}").unlink()
+            self.revived.add(node)
             self.log.append(f"let the agent on {node} start again")
 
     def change_account(self) -> None:
@@ -137,11 +140,13 @@ class History:
         self.collect_credentials()
 
     def push(self, target: str) -> None:
-        may_fail = self.declaration.failing or self.declaration.held or self.dead
+        may_fail = bool(self.declaration.failing or self.declaration.held or self.dead)
+        may_fail = may_fail or (target in NODES and bool(self.revived - {target}))
         result = self.grid("push", target, codes=(0, 4) if may_fail else (0,))
         self.counts[f"pushes with exit {result.returncode}"] += 1
         self.collect_credentials()
         if result.returncode == 0:
+            self.revived &= {self.declaration.held}
             self.check()
         else:
             self.check_after_failure()
