@@ -44,8 +44,13 @@ pub fn check(data: &[u8]) {
                 begun = true;
             }
             Message::Frame(_, bytes) => framed += bytes.len(),
+            // One tab precedes the remedy of a note.
+            Message::Out { line, .. } if line.starts_with("grid-note: ") => {
+                assert_printable(&line.replacen(";\t", "; ", 1));
+            }
             Message::Out { line: text, .. }
             | Message::Repaired(text)
+            | Message::Restored(text)
             | Message::Note(text)
             | Message::Log(text)
             | Message::Fail { cause: text, .. }

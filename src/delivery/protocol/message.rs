@@ -128,6 +128,8 @@ pub(super) enum Message {
         line: String,
     },
     Repaired(String),
+    /// A file whose drift was repaired.
+    Restored(String),
     Note(String),
     Loaded(ServiceName),
     Applied(ServiceName),
@@ -165,6 +167,7 @@ impl Message {
             | Self::Out { line: text, .. }
             | Self::Assets(_, text)
             | Self::Repaired(text)
+            | Self::Restored(text)
             | Self::Note(text)
             | Self::Fail { cause: text, .. }
             | Self::InvalidCurrent(text)
@@ -242,6 +245,7 @@ pub(super) fn message(line: &str) -> Option<Message> {
             }
         }
         "mended" => Message::Repaired(sanitize(rest)),
+        "restored" => Message::Restored(sanitize(rest)),
         "note" => Message::Note(sanitize(rest)),
         "loaded" => Message::Loaded(service(rest)?),
         "applied" => Message::Applied(service(rest)?),
@@ -309,8 +313,9 @@ pub(crate) fn sanitize(text: &str) -> String {
 
 /// Like [`sanitize`], but keeps the separator of a remedy.
 pub(crate) fn sanitize_finding(line: &str) -> String {
+    let line = String::from_iter(line.chars().take(MAX_TEXT_CHARS));
     match line.rsplit_once(";\t") {
         Some((message, remedy)) => [sanitize(message), sanitize(remedy)].join(";\t"),
-        None => sanitize(line),
+        None => sanitize(&line),
     }
 }

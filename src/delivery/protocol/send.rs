@@ -28,6 +28,7 @@ const MAX_LINES_PER_FAILURE: usize = 9;
 #[derive(Default)]
 struct Received {
     applied: Applied,
+    restored: Vec<String>,
     kept: BTreeSet<ServiceName>,
     failures: Vec<Failure>,
     fenced: Option<Option<String>>,
@@ -162,6 +163,10 @@ pub(in crate::delivery) fn send(
                 let _ = reader.link.write(word.as_bytes(), Instant::now() + timeout);
             }
             Message::Repaired(line) => received.applied.mended.push(line),
+            Message::Restored(file) => {
+                received.applied.mended.push(format!("{file} had drifted"));
+                received.restored.push(file);
+            }
             Message::Note(line) => received.applied.notes.push(line),
             Message::Loaded(name) => received.applied.loaded.push(name),
             Message::Applied(name) => received.applied.applied.push(name),
@@ -274,10 +279,8 @@ fn stopped(
 }
 
 /// A repair that fails does not undo its earlier steps, which may have replaced an operator's edit.
-fn with_restored_files(mut failure: Failure, repairs: &[String]) -> Failure {
-    let mut files = repairs
-        .iter()
-        .filter_map(|line| line.strip_suffix(" had drifted"));
+fn with_restored_files(mut failure: Failure, files: &[String]) -> Failure {
+    let mut files = files.iter();
     if let Some(first) = files.next() {
         let others = if files.next().is_some() {
             " and others"
@@ -311,7 +314,7 @@ fn final_outcome(
     Some(match (ending, first) {
         (FinalStatus::Applied, None) => Outcome::Applied(received.applied),
         (FinalStatus::Refused, Some(failure)) => {
-            Outcome::Refused(with_restored_files(failure, &received.applied.mended))
+            Outcome::Refused(with_restored_files(failure, &received.restored))
         }
         (FinalStatus::RolledBack, Some(failure)) => {
             if !received.kept.iter().all(provides) {

@@ -19,8 +19,9 @@ heartbeat() {
 report() { [ "$recovering" ] || say "$1" || :; }
 report_repair() {
 	repair_count=$((repair_count + 1))
-	[ $repair_count -gt 100 ] || printf "mended %.1000s\n" "$1"
+	[ $repair_count -gt 100 ] || printf "%s %.1000s\n" "${2:-mended}" "$1"
 }
+report_restored() { report_repair "$1" restored; }
 
 # Records the first failure, and fails: STEP SERVICE CAUSE [CODES].
 fail() {

@@ -76,7 +76,7 @@ replace_drifted_files() {
 				rename "$staging/$path" "$release/$path"
 			;;
 		esac 2>&6 || read_error || fail verify - "failed to restore $path: $error" root-io || return
-		report_repair "$path had drifted"
+		report_restored "$path"
 		case $path in services/* | commands/* | installs/*) drifted_services="$drifted_services $svc" ;; esac
 	done
 }
@@ -84,7 +84,7 @@ repair_installed_files() {
 	local path
 	[ ! -f "$releases/$current/.permissions" ] || record_permissions || return 1
 	check_claims && install_files "$current" "$new_installs" "$new_installs" && settle_claims || return 1
-	for path in $install_drift; do report_repair "installed file $path had drifted"; done
+	for path in $install_drift; do report_restored "installed file $path"; done
 }
 # Continues past a failed service, but spares its consumers a useless restart.
 repair_services() {
