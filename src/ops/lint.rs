@@ -80,6 +80,11 @@ pub(crate) fn run(
             list(nodes)
         ));
     }
+    notes.extend(
+        secret_commands(mesh)
+            .iter()
+            .filter_map(shell_expansion::run),
+    );
     let services = mesh.services.values();
     notes.extend(
         services
@@ -198,11 +203,13 @@ fn all_commands<'a>(
 }
 
 /// The notes that may explain a failure of a service's commands, grouped by lint.
-fn lint_service(loaded: &Loaded, service: &Service) -> [Vec<String>; 5] {
+fn lint_service(loaded: &Loaded, service: &Service) -> [Vec<String>; 6] {
     let extensions = loaded.extensions();
     let settings = extensions.service(&service.name);
     let all = all_commands(loaded, &extensions, service);
     [
+        // A literal `$` may be intended, so no push warns of one beforehand.
+        all.iter().filter_map(shell_expansion::run).collect(),
         engines::run(&all),
         // A build creates files that the declaration does not list.
         match settings.application.build.is_some()
@@ -341,11 +348,10 @@ fn program(argument: &str) -> &str {
 /// Commands that use shell syntax although they run without a shell.
 fn shell_syntax(commands: &[DeclaredCommand<'_>]) -> Vec<String> {
     let unsplit_command = commands.iter().filter_map(unsplit_command);
-    let expansions = commands.iter().filter_map(shell_expansion::run);
     let foreign = commands
         .iter()
         .filter_map(foreign_commands::without_program);
-    unsplit_command.chain(expansions).chain(foreign).collect()
+    unsplit_command.chain(foreign).collect()
 }
 
 /// Detects several arguments in one string, and shell operators.
