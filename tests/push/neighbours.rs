@@ -297,6 +297,15 @@ fn a_dead_consumer_on_a_cut_account_is_a_fault_until_it_starts() {
 }
 
 #[test]
+fn a_rollback_restarts_no_neighbour_on_its_cut_account() {
+    let host = Host::deployed();
+    host.release("shop", "bad");
+    push_after(&host, "rotate queue/billing --cut").exits(4);
+    assert_eq!(host.starts(), "billing shop shop billing");
+    assert_eq!(host.running("billing"), "1 prod.billing.2");
+}
+
+#[test]
 fn a_dead_provider_blocks_only_its_accounts() {
     let host = Host::deployed();
     host.0.file("queue.dead", "");

@@ -3,8 +3,8 @@
 # Independent services that follow each other form a group, and restart together. Any other service with work to do
 # runs alone, after all that precede it.
 
-# The services that this activation or rollback applies.
-restarting=""
+# The services that this activation or rollback applies, and those that have passed their check in this send.
+restarting="" activated_services=""
 
 is_independent() { [ -f "$releases/$new/commands/$svc/independent" ]; }
 
@@ -56,7 +56,8 @@ may_outrun_workers() { has_workers_to_outrun || { [ "$rolling_back" ] && [ -f "$
 can_pass_jobs() { [ "$rolling_back" ] && no_service_is_starting; }
 end_turn() {
 	[ "$rolling_back" ] || report "applied $svc"
-	release_requests
+	release_requests || return 1
+	[ "$rolling_back$recovering" ] || activated_services="$activated_services $svc"
 }
 
 # Web services that are drained go first. New services disturb nothing, and the others may need them.

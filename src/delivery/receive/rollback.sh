@@ -152,9 +152,20 @@ repair_damaged_links() {
 		[ -z "$(print_modified "$staging" "$staging/sums" "$1")" ] && replace_drifted_files ||
 		fail verify - "the failed version modified ${1%%"$nl"*}, which it shared with the previous one"
 }
+print_command_sums() { grep -E "  ./(commands|installs)/$svc/" "$releases/$1/sums"; }
+# Whether $svc works with a new account, in the same directory and with the same commands, while its old one is closed.
+has_left_closed_account() {
+	local sums
+	has "$activated_services" "$svc" && has "$kept_services" "$svc" && ! has_step l &&
+		is_listed shut-out "$old/$svc" && ! is_listed shut-out "$new/$svc" &&
+		sums=$(print_command_sums "$old") && [ "$sums" = "$(print_command_sums "$new")" ]
+}
 select_old_steps() {
 	steps=""
-	if was_attempted "$apply_attempts"; then
+	if has_left_closed_account; then
+		# A restart would lock the service out until the next send.
+		release_requests
+	elif was_attempted "$apply_attempts"; then
 		steps="apply check load"
 	elif was_attempted "$load_attempts" && ! has "$kept_lists" "$svc"; then
 		steps=load

@@ -223,5 +223,11 @@ fn describe(state: &str, cause: &Cause) -> Finding {
         Cause::SharesSource(other) => format!("it shares a changed source with {other}"),
         Cause::SharesSecret(other) => format!("it shares a secret with {other}"),
     };
-    FindingKind::General.warning(format!("{state}, because {reason}"))
+    let remedy = match cause {
+        Cause::ChangedWith(other) => Some(format!("fix or revert the change of {other}")),
+        _ => None,
+    };
+    FindingKind::General
+        .warning(format!("{state}, because {reason}"))
+        .with_remedy(remedy)
 }
