@@ -92,6 +92,11 @@ pub(crate) fn run(
             .flatten(),
     );
     notes.extend(hazards(directory, loaded, sources));
+    notes.extend(
+        ineffective_settings(directory, loaded)
+            .into_iter()
+            .flatten(),
+    );
     notes.extend(missing_file::processes(loaded));
     notes.extend(follows::missing(loaded));
     notes.extend(daemons::untested_backends(directory, loaded));
@@ -117,11 +122,21 @@ pub(crate) fn run(
 }
 
 /// The notes that every push and its previews print before anything is sent.
-pub(crate) fn hazards(
+pub(crate) fn push_warnings(
     directory: &Utf8Path,
     loaded: &Loaded,
     sources: &Arc<dyn Sources>,
 ) -> Vec<String> {
+    let mut notes = hazards(directory, loaded, sources);
+    notes.extend(
+        ineffective_settings(directory, loaded)
+            .into_iter()
+            .filter_map(fold),
+    );
+    notes
+}
+
+fn hazards(directory: &Utf8Path, loaded: &Loaded, sources: &Arc<dyn Sources>) -> Vec<String> {
     let notes = [
         environment::run(directory, loaded),
         private_source::run(directory, loaded, sources),
@@ -148,31 +163,32 @@ pub(crate) fn hazards(
         .chain(schedulers::run(loaded))
         .chain(missing_file::placeholders(loaded))
         .chain(foreign_commands::release_processes(loaded))
-        .chain(ineffective_settings(directory, loaded))
         .collect()
 }
 
-/// The declared settings that will not do what they say, although no step need fail.
-fn ineffective_settings(directory: &Utf8Path, loaded: &Loaded) -> Vec<String> {
+/// The declared settings that will not do what they say, although no step need fail. A push folds each group.
+fn ineffective_settings(directory: &Utf8Path, loaded: &Loaded) -> Vec<Vec<String>> {
     let (mesh, extensions) = (&loaded.mesh, loaded.extensions());
-    let mut notes = shell_syntax(&secret_commands(mesh));
+    let mut groups = vec![shell_syntax(&secret_commands(mesh))];
     for service in mesh.services.values() {
         let commands = all_commands(loaded, &extensions, service);
-        notes.extend(not_rendered(directory, loaded, service));
-        notes.extend(templated_commands(&commands));
-        notes.extend(shell_syntax(&commands));
-        notes.extend(scripts::run(directory, service).into_iter().flatten());
+        groups.push(not_rendered(directory, loaded, service));
+        groups.push(templated_commands(&commands));
+        groups.push(shell_syntax(&commands));
+        groups.extend(scripts::run(directory, service));
     }
-    notes.extend(unrendered::run(directory, loaded));
-    notes.extend(ignored_files::run(directory, loaded));
-    notes.extend(signals::missing_from_manifests(mesh));
-    notes.extend(signals::unread_metrics(mesh));
-    notes.extend(drain::run(directory, loaded));
-    notes.extend(agent_weight::run(directory, mesh));
-    notes.extend(clear_text::outside_tunnels(loaded));
-    notes.extend(unused_tags(loaded));
-    notes.extend(misspelt(loaded).into_values());
-    notes
+    let others = unrendered::run(directory, loaded)
+        .into_iter()
+        .chain(ignored_files::run(directory, loaded))
+        .chain(signals::missing_from_manifests(mesh))
+        .chain(signals::unread_metrics(mesh))
+        .chain(drain::run(directory, loaded))
+        .chain(agent_weight::run(directory, mesh))
+        .chain(clear_text::outside_tunnels(loaded))
+        .chain(unused_tags(loaded))
+        .chain(misspelt(loaded).into_values());
+    groups.extend(others.map(|note| vec![note]));
+    groups
 }
 
 /// The content of a text file that is small enough to be a template.
@@ -228,7 +244,7 @@ fn lint_service(loaded: &Loaded, service: &Service) -> [Vec<String>; 6] {
     ]
 }
 
-/// One line per lint for these services: its first note, and the number of further ones.
+/// One line per lint for these services.
 pub(crate) fn summarize<'a>(
     loaded: &Loaded,
     services: impl Iterator<Item = &'a Service>,
@@ -239,14 +255,17 @@ pub(crate) fn summarize<'a>(
             by_lint.entry(lint).or_default().extend(notes);
         }
     }
-    let fold = |mut notes: BTreeSet<String>| {
-        let first = notes.pop_first()?;
-        Some(match notes.len() {
-            0 => first,
-            more => format!("{first} (and {more} more; `grid check` lists all)"),
-        })
-    };
     by_lint.into_values().filter_map(fold).collect()
+}
+
+/// The first note, and the number of further ones.
+fn fold(notes: impl IntoIterator<Item = String>) -> Option<String> {
+    let mut notes = notes.into_iter();
+    let first = notes.next()?;
+    Some(match notes.count() {
+        0 => first,
+        more => format!("{first} (and {more} more; `grid check` lists all)"),
+    })
 }
 
 /// Variables of tags that no machine has. This is no error, because an environment may add or remove the machines.

@@ -35,7 +35,7 @@ fn history_keeps_failure_output_and_status_notes_changed_declaration() {
 }
 
 #[test]
-fn push_shows_lint_notes_only_for_failed_service() {
+fn push_warns_of_a_script_that_cannot_work() {
     let bench = all_current();
     bench.edit(
         NOTICE,
@@ -55,18 +55,19 @@ fn push_shows_lint_notes_only_for_failed_service() {
     round 0  cygnus    named    1 file of notice changed; command of notice changed: apply  failed at apply of notice: command exited with 2
              notice | [DIR]/mesh/machines/cygnus/grid/current/services/notice/look.sh: 1: Syntax error: word unexpected (expecting "in")
              rolled back to the previous release
+    warning: look.sh has Windows line endings (CRLF), which break shell scripts: convert them with `sed -i 's/\r$//' look.sh`
+    warning: look.sh contains {release}, which is only substituted in declared commands: use `$GRID_RELEASE` in scripts
     incomplete: 0 machines sent, 1 failed, 2 already current
     failed      cygnus  see above
-    ! note: look.sh has Windows line endings (CRLF), which break shell scripts: convert them with `sed -i 's/\r$//' look.sh`
-    ! note: look.sh contains {release}, which is only substituted in declared commands: use `$GRID_RELEASE` in scripts
+    ! warning: look.sh has Windows line endings (CRLF), which break shell scripts: convert them with `sed -i 's/\r$//' look.sh`
+    ! warning: look.sh contains {release}, which is only substituted in declared commands: use `$GRID_RELEASE` in scripts
     ! exit 4: a machine failed or is waiting for another
     ! next: fix `apply` of notice or the error it reported on cygnus, then run `grid push --behind`
     [exit 4]
     "#);
-    // Nothing is said where nothing failed.
     bench.file("look.sh", "true # {release}\n");
     let said = bench.grid(&["push", "cygnus"]).exits(0).all();
-    assert!(!said.contains("note:"), "{said}");
+    assert!(!said.contains("note:") && !said.contains("CRLF"), "{said}");
 }
 
 #[test]

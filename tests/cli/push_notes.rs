@@ -42,8 +42,9 @@ fn a_failed_push_folds_lint_notes_and_ends_with_the_failure() {
     }
     bench.file("mesh.toml", &mesh);
     let output = bench.on_a_terminal(400, "maria", &["push", "cygnus"]);
-    assert_eq!(output.matches("note: ").count(), 1, "{output}");
-    let (_, end) = output.split_once("and 53 more").unwrap();
+    // Before the first send, and in the summary.
+    assert_eq!(output.matches("to render it").count(), 2, "{output}");
+    let (_, end) = output.rsplit_once("and 53 more").unwrap();
     assert!(end.contains("failed at apply of web"), "{output}");
     assert_eq!(
         bench

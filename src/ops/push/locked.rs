@@ -14,7 +14,7 @@ use crate::compose::firewall::open_brokers;
 use crate::compose::sources::Sources;
 use crate::delivery::FailedStep;
 use crate::mesh::{Loaded, Mesh};
-use crate::ops::lint::{hazards, servers_left_open};
+use crate::ops::lint::{push_warnings, servers_left_open};
 use crate::ops::persist::{data_left_behind, keys_left};
 use crate::ops::store::{Writing, record_checkout};
 use crate::ops::swim_keys;
@@ -165,7 +165,7 @@ pub(super) fn warnings(
     let (mesh, extensions, fleet) = (&loaded.mesh, loaded.extensions(), &state.fleet);
     add(
         FindingKind::Declaration,
-        hazards(directory, loaded, sources),
+        push_warnings(directory, loaded, sources),
     );
     add(FindingKind::Access, open_brokers(mesh, &extensions, fleet));
     warnings.extend(servers_left_open(loaded, fleet));

@@ -56,11 +56,11 @@ fn command_referring_to_undelivered_file_is_noted() {
     insta::assert_snapshot!(told(&[right, noted]), @r#"
     $ grid check
     try: 3 machines and 3 services in 1 file, no errors
-    ! note: `test` of notice uses "{release}/a && {release}/b" as one file name, including the whitespace: commands run without a shell, so write one string per argument or use ["sh", "-c", "…"]
     ! note: billing is not assigned to a machine: run `grid assign billing NODE`
     $ grid check
     try: 3 machines and 3 services in 1 file, no errors
     ! note: `load` of [services.accounts.provides] refers to {release}/bin/accounts.sh, but no file in `files` of accounts has `path = "bin/accounts.sh"`: did you mean {release}/accounts.sh?
+    ! note: `test` of notice uses "{release}/a && {release}/b" as one file name, including the whitespace: commands run without a shell, so write one string per argument or use ["sh", "-c", "…"]
     ! note: `check` of billing refers to {release}/logn.sh, but no file in `files` of billing has `path = "logn.sh"`: did you mean {release}/login.sh?
     ! note: `test` of notice uses "{release}/a && {release}/b" as one file name, including the whitespace: commands run without a shell, so write one string per argument or use ["sh", "-c", "…"]
     ! note: `test` of notice refers to {release}/binding/accounts, but no file in `files` of notice has `path = "binding/accounts"`: did you mean {release}/bindings/accounts?
@@ -304,9 +304,9 @@ fn crlf_script_and_script_run_by_bare_name_are_noted() {
     insta::assert_snapshot!(bench.grid(&["check"]).exits(0).all(), @r#"
     $ grid check
     try: 3 machines and 3 services in 1 file, no errors
-    ! note: login.sh has Windows line endings (CRLF), which break shell scripts: convert them with `sed -i 's/\r$//' login.sh`
     ! note: `apply` of notice runs a.sh, which is looked up in the machine's PATH: to run the service's file, use `apply = ["sh", "{release}/a.sh"]`
     ! note: `check` of notice runs b, which is looked up in the machine's PATH: to run the service's file, use `check = ["{release}/b"]`
+    ! note: login.sh has Windows line endings (CRLF), which break shell scripts: convert them with `sed -i 's/\r$//' login.sh`
     ! note: `content` of a.sh of notice has Windows line endings (CRLF), which break shell scripts: save the declaration with Unix line endings
     ! note: billing is not assigned to a machine: run `grid assign billing NODE`
     "#);
