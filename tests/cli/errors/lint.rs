@@ -56,17 +56,17 @@ fn command_referring_to_undelivered_file_is_noted() {
     insta::assert_snapshot!(told(&[right, noted]), @r#"
     $ grid check
     try: 3 machines and 3 services in 1 file, no errors
+    ! note: `test` of notice uses "{release}/a && {release}/b" as one file name, including the whitespace: commands run without a shell, so write one string per argument or use ["sh", "-c", "…"]
     ! note: billing is not assigned to a machine: run `grid assign billing NODE`
     $ grid check
     try: 3 machines and 3 services in 1 file, no errors
     ! note: `load` of [services.accounts.provides] refers to {release}/bin/accounts.sh, but no file in `files` of accounts has `path = "bin/accounts.sh"`: did you mean {release}/accounts.sh?
-    ! note: `test` of notice uses "{release}/a && {release}/b" as one file name, including the whitespace: commands run without a shell, so write one string per argument or use ["sh", "-c", "…"]
     ! note: `check` of billing refers to {release}/logn.sh, but no file in `files` of billing has `path = "logn.sh"`: did you mean {release}/login.sh?
-    ! note: `test` of notice uses "{release}/a && {release}/b" as one file name, including the whitespace: commands run without a shell, so write one string per argument or use ["sh", "-c", "…"]
     ! note: `test` of notice refers to {release}/binding/accounts, but no file in `files` of notice has `path = "binding/accounts"`: did you mean {release}/bindings/accounts?
     ! note: `test` of notice refers to {release}/bindings/acounts/host, but no file in `files` of notice has `path = "bindings/acounts/host"`: did you mean {release}/bindings/accounts/host?
     ! note: `test` of notice refers to {release}/fonts/all, but no file in `files` of notice has `path = "fonts/all"`: add it to `[[services.notice.files]]`, unless the command creates it
     ! note: `test` of notice refers to {release}/rng.sh, but no file in `files` of notice has `path = "rng.sh"`: did you mean /opt/notice/ring.sh?
+    ! note: `test` of notice uses "{release}/a && {release}/b" as one file name, including the whitespace: commands run without a shell, so write one string per argument or use ["sh", "-c", "…"]
     ! note: billing is not assigned to a machine: run `grid assign billing NODE`
     "#);
 }
