@@ -8,15 +8,15 @@ use crate::types::{Finding, FindingKind, is_loopback};
 pub(crate) fn servers_left_open(loaded: &Loaded, fleet: &Fleet) -> Vec<Finding> {
     let (extensions, mut warnings) = (loaded.extensions(), Vec::new());
     for (name, service) in &loaded.mesh.services {
-        let host = service.provides.as_ref().and_then(|it| it.host.as_deref());
-        if !host.is_some_and(is_loopback) || extensions.service(name).setup.listener.is_none() {
+        if extensions.service(name).setup.loopback_server.is_none() {
             continue;
         }
         for node in &service.nodes {
-            let sent = fleet
-                .get(node)
-                .and_then(|machine| machine.holds(name)?.endpoint.as_ref());
-            if sent.is_some_and(|endpoint| !is_loopback(&endpoint.host)) {
+            let sent_host = || match &fleet.get(node)?.holds(name)?.endpoint {
+                Some(endpoint) => Some(endpoint.host.as_str()),
+                None => Some(loaded.mesh.nodes.get(node)?.host()),
+            };
+            if sent_host().is_some_and(|host| !is_loopback(host)) {
                 let text = format!(
                     "the server of {name} on {node} keeps listening on every address, despite its loopback `host`"
                 );
