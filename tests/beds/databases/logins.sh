@@ -152,7 +152,8 @@ undone_edit() {
   local kept
   grid 0 issue db/report --outside
   printf '[services.worker]\nnode = "atlas"\napply = ["false"]\n' >>"$MESH/mesh.toml"
-  grid 4 push atlas
+  # A take-over gets no second send, which would replace the kept list with a release.
+  grid 4 push atlas --take-over
   says "stays loaded"
   kept=$B/machines/atlas/lists
   cp -a "$kept" "$B/kept"
