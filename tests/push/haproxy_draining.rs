@@ -91,7 +91,8 @@ fn serve(bench: &Bench, name: &'static str) {
                     std::fs::write(directory.join("slow"), "").unwrap();
                     wait_until(|| !directory.join("slow").exists());
                 }
-                write!(stream, "HTTP/1.0 200 OK\r\ncontent-length: 4\r\n\r\n{name}").unwrap();
+                // A health check does not wait for the body.
+                _ = write!(stream, "HTTP/1.0 200 OK\r\ncontent-length: 4\r\n\r\n{name}");
             });
         }
     });
@@ -566,9 +567,11 @@ fn a_push_and_the_probe_fail_while_the_balancers_own_health_check_does() {
         "balance first",
         "balance first\noption httpchk\nhttp-check expect status 204",
     );
-    push(bench)
-        .exits(4)
-        .prints("web/web1 is down: its health check fails (L7STS 200)");
+    let output = push(bench).exits(4).all();
+    // The status is unknown while the next check runs.
+    let causes = ["L7STS 200", "L7STS"]
+        .map(|check| format!("web/web1 is down: its health check fails ({check})"));
+    assert!(causes.iter().any(|it| output.contains(it)), "{output}");
     bench
         .grid(&["status", "--probe", "--exit-code"])
         .exits(6)

@@ -202,6 +202,8 @@ find_row() {
 set_row() {
 	[ $# -gt 37 ] && is_number "0$3$5" || return 1
 	row_open=$((${3:-0} + ${5:-0})) row_status=${18} row_tracked=${32} row_check=${37} row_code=${38}
+	# HAProxy resets the code while a check runs.
+	[ "$row_code" != 0 ] || row_code=""
 }
 
 # --- processes

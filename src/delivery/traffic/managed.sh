@@ -129,7 +129,7 @@ await_health() {
 	until read_servers && server_is "$node" is_healthy; do
 		pause && continue
 		read_statistics && find_row "$node"
-		echo "unreached $host:$new_port: its health check fails ($row_check $row_code)"
+		echo "unreached $host:$new_port: its health check fails ($row_check${row_code:+ $row_code})"
 		return
 	done
 }
