@@ -59,6 +59,7 @@ is_dropped_by_ufw() {
 }
 check_network() {
 	select_network && select_subnet || return 0
-	! is_dropped_by_ufw || say "grid-note: ufw keeps its containers from other hosts;${tab}run \`ufw route allow from $subnet\`"
+	! is_dropped_by_ufw ||
+		say "grid-note: ufw keeps its containers from other hosts;${tab}run \`ufw route allow from $subnet\`"
 	has_nat_rule || fail "its containers reach no other host, because the NAT rule for $subnet is missing"
 }

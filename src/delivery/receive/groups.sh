@@ -112,7 +112,9 @@ start_service() {
 	export GRID_OVERLAP_STARTED
 	begin_apply "$own_release" || return 1
 	announce apply "$svc" "$apply_timeout"
-	! has_workers_to_outrun || { { cat /proc/uptime && say "$svc_check_timeout"; } >"$scratch/applying.$svc" && watch_web_process; }
+	if has_workers_to_outrun; then
+		{ cat /proc/uptime && say "$svc_check_timeout"; } >"$scratch/applying.$svc" && watch_web_process
+	fi
 	start_job apply run_script "$releases/$own_release/commands/$svc/apply" "$apply_timeout" "$workdir"
 	#@ in-flight
 }

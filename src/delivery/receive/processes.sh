@@ -41,7 +41,9 @@ report_kills() {
 warn_of_running_jobs() {
 	local units unit
 	list_processes "$1"
-	for unit in $(print_running_jobs $units); do say "out $svc grid-note: warning(process): $unit was stopped before its end"; done
+	for unit in $(print_running_jobs $units); do
+		say "out $svc grid-note: warning(process): $unit was stopped before its end"
+	done
 }
 
 # Sets $units to those that $svc loses, other than a web process. Fails if there is none.
