@@ -7,6 +7,8 @@ use std::process::{Command, Stdio};
 use grid::kinds::{NAMES, Owner, Provider};
 use grid::types::{MeshName, ServiceName};
 
+use crate::support::requirements::conda_program;
+
 /// Settings of a kind, with what is hardest to quote.
 fn settings(name: &str) -> &'static str {
     match name {
@@ -78,8 +80,10 @@ fn every_script_passes(tool: &[&str]) {
 
 #[test]
 fn every_script_is_clean_under_shellcheck() {
+    let shellcheck = conda_program("shellcheck");
     // SC2016: that a `$` in single quotes does not expand is what the quoting of commands is for.
-    every_script_passes(&["shellcheck", "-s", "sh", "-e", "SC2016", "-"]);
+    // SC2329: some functions are called through a variable.
+    every_script_passes(&[&shellcheck, "-s", "sh", "-e", "SC2016,SC2329", "-"]);
 }
 
 #[test]

@@ -1,8 +1,9 @@
 """Runs shellcheck on the scripts that mod.rs has saved in a directory: check.py DIRECTORY.
 
-tests/run checks the style of each fragment. Only a whole script shows whether its variables are set.
+tests/run checks the style and the data flow of each fragment. Only a whole script shows whether its variables are set.
 """
 
+import os
 import re
 import subprocess
 import sys
@@ -10,6 +11,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 SOURCE = Path(__file__).resolve().parents[2] / "src"
+SHELLCHECK = [os.environ.get("SHELLCHECK", "shellcheck"), "--extended-analysis=false"]
 UNSET_VARIABLE = "SC2154"
 # Generated lines assign empty values, also to PATH. A script need not use every variable of a shared fragment.
 INTENDED = {"SC1007", "SC2123", "SC2034"}
@@ -50,7 +52,7 @@ def is_clean(script: str, fragments: tuple[Path, ...]) -> bool:
     waived = INTENDED | {code for path in fragments for code in re.findall(r"SC\d{4}", path.read_text())}
     options = ["--norc", "--shell=sh", "--severity=warning", "--exclude", ",".join(waived - {UNSET_VARIABLE})]
     result = subprocess.run(
-        ["shellcheck", *options, "-"], input=strip(script), text=True, capture_output=True, timeout=300, check=False
+        [*SHELLCHECK, *options, "-"], input=strip(script), text=True, capture_output=True, timeout=300, check=False
     )
     if result.returncode:
         print("The script of", *(path.relative_to(SOURCE) for path in fragments), result.stdout, result.stderr)

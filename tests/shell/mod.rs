@@ -212,7 +212,8 @@ fn record_image_query(couriers: &Couriers, target: &Target) {
 
 #[test]
 fn assembled_scripts_are_clean_under_shellcheck() {
-    if !requirements::are_met(&["shellcheck", "python3"]) {
+    let shellcheck = requirements::conda_program("shellcheck");
+    if !requirements::are_met(&[&shellcheck, "python3"]) {
         return;
     }
     let here = Utf8Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/shell");
@@ -247,6 +248,7 @@ fn assembled_scripts_are_clean_under_shellcheck() {
     let status = Command::new("python3")
         .arg(here.join("check.py"))
         .arg(output.path())
+        .env("SHELLCHECK", shellcheck)
         .status();
     assert!(status.unwrap().success());
 }

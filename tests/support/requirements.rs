@@ -7,7 +7,7 @@ use std::process::Command;
 /// The one reason that `tests/run` accepts with `CI=true`.
 const LONGER_TIER: &str = "in a longer tier";
 
-/// Returns from the test in `tests/run quick` and `tests/run`. `tests/run all` and a plain `cargo test` run it.
+/// Returns from the test, except in `tests/run all` and a plain `cargo test`.
 macro_rules! slow {
     () => {
         if $crate::support::requirements::skip_slow_test() {
@@ -30,7 +30,7 @@ pub fn exhaustive() -> bool {
     tier_is("all")
 }
 
-/// Chooses the size of a test for `tests/run quick`, `tests/run` and `tests/run all`.
+/// Chooses the size of a test for `tests/run quick`, CI and `tests/run all`.
 pub fn by_tier<T>(quick: T, default: T, all: T) -> T {
     if exhaustive() {
         all
@@ -39,6 +39,13 @@ pub fn by_tier<T>(quick: T, default: T, all: T) -> T {
     } else {
         default
     }
+}
+
+/// The path of a program that `tests/setup` installs from conda-forge.
+pub fn conda_program(name: &str) -> String {
+    let default = concat!(env!("CARGO_MANIFEST_DIR"), "/target/tools");
+    let tools = std::env::var("GRID_TEST_TOOLS").unwrap_or(default.to_owned());
+    format!("{tools}/{name}/bin/{name}")
 }
 
 fn tier_is(tier: &str) -> bool {

@@ -1,4 +1,4 @@
-# shellcheck shell=sh disable=SC2015,SC2016,SC2030,SC2031,SC2034,SC2154,SC3013,SC3043
+# shellcheck shell=sh disable=SC2015,SC2016,SC2030,SC2031,SC2034,SC2154,SC3013,SC3043,SC3067
 # Finds, copies and checks SQLite databases.
 #
 # A copy counts as consistent only if SQLite made it in one transaction, or if neither the database nor its journals

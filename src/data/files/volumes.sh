@@ -1,4 +1,4 @@
-# shellcheck shell=sh disable=SC2015,SC2016,SC2030,SC2031,SC2034,SC2154,SC3013,SC3043
+# shellcheck shell=sh disable=SC2015,SC2016,SC2030,SC2031,SC2034,SC2154,SC3013,SC3043,SC3067
 # Chooses the disk for a copy, and watches its free space.
 #
 # No rename crosses a mount or moves a mount point. So data on a volume is replaced inside its directory, from a

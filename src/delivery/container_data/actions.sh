@@ -200,7 +200,7 @@ end_overlap() {
 early_copies=$root/set-aside/$service/$run_name/before-stop
 copy_path_early() (
 	# The status 1 means that a file changed meanwhile.
-	# shellcheck disable=SC2317 # copy_from_container calls it
+	# shellcheck disable=SC2329 # copy_from_container calls it
 	tar() { command tar "$@" || [ $? = 1 ]; }
 	copy_from_container "$1" "$early_copies/$container/$1"
 )

@@ -134,7 +134,7 @@
 #   stop_time, apply_timeout    the seconds for stopping a service (allow_for_stop), and for its `apply` (begin_apply)
 #   now                         the seconds since the machine started (read_clock)
 #
-# shellcheck shell=sh disable=SC2015,SC2030,SC2031,SC2086,SC2119,SC2120,SC2317,SC3013,SC3043
+# shellcheck shell=sh disable=SC2015,SC2030,SC2031,SC2086,SC2119,SC2120,SC2317,SC3013,SC3043,SC3067
 set -uf
 umask 022
 IFS="

@@ -160,9 +160,7 @@ services:
 
 #[test]
 fn declarations_agree_with_docker_compose_config() {
-    let tools = std::env::var("GRID_TEST_TOOLS")
-        .unwrap_or(concat!(env!("CARGO_MANIFEST_DIR"), "/target/tools").to_owned());
-    let program = format!("{tools}/docker-compose/bin/docker-compose");
+    let program = crate::support::requirements::conda_program("docker-compose");
     require!(&program);
     for production in [
         "restart: always",

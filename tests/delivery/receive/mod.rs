@@ -17,7 +17,7 @@ mod steps;
 mod trees;
 mod unsaved_files;
 
-use std::path::Path;
+use crate::support::requirements::conda_program;
 
 /// An assignment for each field of a request, so that shellcheck reports any other variable that is never set.
 fn request_assignments() -> String {
@@ -29,27 +29,24 @@ fn request_assignments() -> String {
         .collect()
 }
 
+/// The lint has checked the style and the data flow of each file. Only the whole script shows its variables.
 #[test]
 fn the_scripts_are_clean_under_shellcheck() {
-    require!("shellcheck");
+    let shellcheck = conda_program("shellcheck");
+    require!(&shellcheck);
     let directory = tempfile::tempdir().unwrap();
     let receiver = directory.path().join("receiver.sh");
     // The fields come last, because the receiver's directive applies to the whole file only at its start.
     let source = crate::support::delivery::receiver_source() + &request_assignments();
-    std::fs::write(&receiver, source).unwrap();
-    let sshd = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/beds/support/sshd.sh");
-    for path in [receiver, sshd] {
-        match std::process::Command::new("shellcheck")
-            .args(["--shell=sh", "--severity=style"])
-            .arg(path)
-            .output()
-        {
-            Ok(output) => assert!(
-                output.status.success(),
-                "{}",
-                String::from_utf8_lossy(&output.stdout)
-            ),
-            Err(error) => assert!(std::env::var_os("CI").is_none(), "{error}"),
-        }
-    }
+    std::fs::write(&receiver, source + "echo \"$never_set\"\n").unwrap();
+    let output = std::process::Command::new(shellcheck)
+        .args(["--shell=sh", "--extended-analysis=false", "--format=gcc"])
+        .arg(receiver)
+        .output()
+        .unwrap();
+    let findings = String::from_utf8_lossy(&output.stdout);
+    assert!(
+        findings.lines().count() == 1 && findings.contains("never_set"),
+        "{findings}"
+    );
 }

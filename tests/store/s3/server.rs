@@ -12,11 +12,8 @@ pub const SECRET: &str = "grid-test-secret";
 
 /// The path of the server, for `require!`.
 pub fn minio() -> &'static str {
-    static PROGRAM: LazyLock<String> = LazyLock::new(|| {
-        let default = concat!(env!("CARGO_MANIFEST_DIR"), "/target/tools");
-        let tools = std::env::var("GRID_TEST_TOOLS").unwrap_or(default.to_owned());
-        format!("{tools}/minio/bin/minio")
-    });
+    static PROGRAM: LazyLock<String> =
+        LazyLock::new(|| crate::support::requirements::conda_program("minio"));
     &PROGRAM
 }
 
