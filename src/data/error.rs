@@ -8,7 +8,7 @@ use crate::compose::sources::SourceError;
 use crate::delivery::invocation::ScriptError;
 use crate::state::data::Place;
 use crate::store::StoreError;
-use crate::types::ServiceName;
+use crate::types::{NodeName, ServiceName};
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum DataError {
@@ -98,6 +98,18 @@ impl DataError {
             verb,
             path: path.to_owned(),
             source,
+        }
+    }
+
+    /// The machine on which an action failed first.
+    pub fn node(&self) -> Option<&NodeName> {
+        match self {
+            Self::Action { place, .. } => Some(&place.node),
+            Self::Interrupted(Some(source))
+            | Self::Undone(source)
+            | Self::NotResumed { source, .. }
+            | Self::Unsettled { source, .. } => source.node(),
+            _ => None,
         }
     }
 

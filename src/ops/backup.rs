@@ -127,9 +127,9 @@ impl Backup<'_> {
         let mesh = &access.loaded.mesh;
         self.store.idle();
         for (name, service) in &mesh.services {
-            if service.nodes.iter().any(|node| is_selected(name, node)) {
+            if let Some(node) = service.nodes.iter().find(|node| is_selected(name, node)) {
                 for message in super::lint::unsaved_mounts(access.loaded, name) {
-                    (access.note)(FindingKind::Backup.warning(message).of(name));
+                    (access.note)(FindingKind::Data.warning(message).of(name).on(node));
                 }
             }
         }

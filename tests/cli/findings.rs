@@ -2,6 +2,7 @@
 
 use serde_json::Value;
 
+use crate::support::findings::{assert_data_warning, finding};
 use crate::support::schema::hold;
 use crate::support::{Bench, events};
 
@@ -9,13 +10,6 @@ fn bench(keys: &str) -> Bench {
     Bench::new(&format!(
         "[mesh]\nname = 'shop'\n[nodes.box]\ncourier = 'local'\nroot = 'box'\n[services.app]\nnode = 'box'\n{keys}\n"
     ))
-}
-
-#[track_caller]
-fn finding<'a>(document: &'a Value, kind: &str, text: &str) -> &'a Value {
-    let mut all = document["findings"].as_array().into_iter().flatten();
-    all.find(|it| it["kind"] == kind && it["message"].as_str().unwrap().contains(text))
-        .unwrap_or_else(|| panic!("no {kind} with {text} in {document:#}"))
 }
 
 fn json(bench: &Bench, arguments: &[&str]) -> Value {
@@ -153,14 +147,7 @@ fn last_event(bench: &Bench, arguments: &[&str]) -> Value {
 #[test]
 fn each_loss_of_data_is_a_warning_with_its_machine() {
     let bench = bench("persist = ['uploads/', 'old/']\napply = ['true']");
-    let warns = |document: &Value, text| {
-        let found = finding(document, "data", text);
-        assert_eq!(
-            [&found["severity"], &found["node"]],
-            ["warning", "box"],
-            "{found}"
-        );
-    };
+    let warns = |document: &Value, text| assert_data_warning(document, "box", text);
     let shell = |script| {
         assert!(
             bench

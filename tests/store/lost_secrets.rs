@@ -2,6 +2,8 @@
 
 use super::contract::{Fixture, says};
 use super::ownership::with_secret;
+use crate::support::events;
+use crate::support::findings::assert_data_warning;
 
 const KEY: &str = "m/current/services/app/key";
 const PREVIEW: &str = "push --all --take-over --dry-run";
@@ -33,7 +35,9 @@ fn an_import_names_the_secrets_that_it_loses() {
     ] {
         let output = f.grid(line).exits(code).all();
         for (secret, is_lost) in [("session", true), ("later", true), ("stable", false)] {
-            let note = format!("lacks the current value of the generated secret {secret}");
+            let note = format!(
+                "warning: the export lacks the current value of the generated secret {secret}"
+            );
             assert_eq!(output.contains(&note), is_lost, "{output}");
         }
     }
@@ -66,6 +70,10 @@ fn the_dry_run_of_a_take_over_names_the_secret_and_changes_nothing() {
             .prints("1 machine to send")
             .prints("replaces a release that this store never sent on m")
             .prints("the generated secret session would get this store's value");
+        let preview = events(&f.grid(&format!("{PREVIEW} --json")).exits(0));
+        for loss in ["never sent", "generated secret session"] {
+            assert_data_warning(preview.last().unwrap(), "m", loss);
+        }
         assert_eq!(machine(), before);
 
         f.grid("push --all --take-over").exits(0);

@@ -6,6 +6,7 @@ pub mod requirements;
 
 pub mod clock;
 pub mod delivery;
+pub mod findings;
 pub mod schema;
 pub mod secret_search;
 pub mod site;

@@ -282,7 +282,7 @@ fn report_gaps(ui: &Ui, arguments: &Arguments, view: &BackupView) {
     }
     for part in &view.emptied {
         let remedy = "--keep leaves that backup, until you accept the loss with --accept-empty";
-        ui.report(kind.warning(part).with_remedy(remedy.to_owned()));
+        ui.report(part.warning().with_remedy(remedy.to_owned()));
     }
 }
 

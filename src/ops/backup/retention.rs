@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use super::directory::{BackupDirectory, Content, Part, Position};
 use crate::data::{DataError, Result};
 use crate::state::data::DataRecords;
-use crate::types::{NodeName, ServiceName};
+use crate::types::{Finding, FindingKind, NodeName, ServiceName};
 
 /// A part that is empty or omitted, although an earlier backup has content in it.
 #[derive(Debug, Clone, serde::Serialize, schemars::JsonSchema)]
@@ -32,6 +32,13 @@ pub(crate) struct EmptiedPart {
 }
 
 impl EmptiedPart {
+    pub fn warning(&self) -> Finding {
+        FindingKind::Data
+            .warning(self)
+            .of(&self.service)
+            .on(&self.node)
+    }
+
     fn is_for(&self, part: &Part) -> bool {
         (&self.service, &self.name, &self.node) == (&part.service, &part.name, &part.node)
     }

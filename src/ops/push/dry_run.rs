@@ -102,17 +102,17 @@ impl<'a> DryRun<'a> {
         let mut take_over = inspectors
             .as_mut()
             .map(|couriers| TakeOverPreview::new(couriers, &reading.state.fleet));
-        let couriers: &mut dyn Dispatch = match &mut take_over {
-            Some(take_over) => take_over,
-            None => &mut DryRunDispatch,
-        };
         let presentation = Presentation {
             loaded: &reading.loaded,
             git: reading.git.as_ref(),
             is_dry_run: true,
             send_time: &|_| None,
         };
-        let result = frontend.present(presentation, |observer| {
+        frontend.present(presentation, |observer| {
+            let couriers: &mut dyn Dispatch = match &mut take_over {
+                Some(take_over) => take_over,
+                None => &mut DryRunDispatch,
+            };
             let ports = Ports {
                 store: &mut self.store,
                 couriers,
@@ -125,11 +125,11 @@ impl<'a> DryRun<'a> {
                 keeps_image_names: true,
                 ..request.hooks(observer.note, observer.remark, self.has_small_store)
             };
-            preview(mesh, &self.options, request.deploy_options(), ports, hooks)
-        })?;
-        for loss in take_over.iter().flat_map(|found| found.losses(mesh)) {
-            frontend.notify(Notice::Finding(FindingKind::Data.warning(loss)));
-        }
-        Ok(result)
+            let result = preview(mesh, &self.options, request.deploy_options(), ports, hooks)?;
+            for loss in take_over.iter().flat_map(|found| found.losses(mesh)) {
+                (observer.note)(loss);
+            }
+            Ok(result)
+        })
     }
 }

@@ -9,7 +9,7 @@ use crate::mesh::{Mesh, SecretSource};
 use crate::ops::text::short_list;
 use crate::push::DryRunDispatch;
 use crate::state::sent::{Fleet, Machine};
-use crate::types::{NodeName, SecretName};
+use crate::types::{Finding, FindingKind, NodeName};
 
 /// Simulates sends, and answers queries from a read-only inspection of each machine.
 pub(crate) struct TakeOverPreview<'a> {
@@ -31,40 +31,39 @@ impl<'a> TakeOverPreview<'a> {
         }
     }
 
-    /// Names the releases and secrets that the take-over would replace.
-    pub fn losses(&self, mesh: &Mesh) -> Vec<String> {
-        let mut notes = Vec::new();
-        if !self.foreign.is_empty() {
-            notes.push(format!(
+    /// Names the releases and secrets that the take-over would replace. Each warning has the first of its machines.
+    pub fn losses(&self, mesh: &Mesh) -> Vec<Finding> {
+        let mut warnings = Vec::new();
+        let mut warn = |node: Option<&NodeName>, message: String| {
+            warnings.extend(node.map(|node| FindingKind::Data.warning(message).on(node)));
+        };
+        let (foreign, unreached) = (&self.foreign, &self.unreached);
+        warn(
+            foreign.first(),
+            format!(
                 "the take-over replaces a release that this store never sent on {}",
-                short_list(&self.foreign)
-            ));
+                short_list(foreign)
+            ),
+        );
+        warn(
+            unreached.first(),
+            format!(
+                "failed to inspect {}, so the take-over may send more than is shown; `grid status --probe` gives the cause",
+                short_list(unreached)
+            ),
+        );
+        for (secret, source) in &mesh.secrets {
+            if matches!(source, SecretSource::Generated(_)) {
+                warn(
+                    foreign.first().or(unreached.first()),
+                    format!(
+                        "the generated secret {secret} would get this store's value; if it was created or rotated \
+                         elsewhere, that value is lost, so copy it from a machine first"
+                    ),
+                );
+            }
         }
-        if !self.unreached.is_empty() {
-            notes.push(format!(
-            "failed to inspect {}, so the take-over may send more than is shown; `grid status --probe` gives the cause",
-            short_list(&self.unreached)
-        ));
-        }
-        notes.extend(self.secrets_at_risk(mesh).into_iter().map(|secret| {
-        format!(
-            "the generated secret {secret} would get this store's value; if it was created or rotated elsewhere, that \
-             value is lost, so copy it from a machine first"
-        )
-    }));
-        notes
-    }
-
-    /// The generated secrets that may have another value on a machine than in the store.
-    fn secrets_at_risk<'m>(&self, mesh: &'m Mesh) -> Vec<&'m SecretName> {
-        if self.foreign.is_empty() && self.unreached.is_empty() {
-            return Vec::new();
-        }
-        let secrets = mesh.secrets.iter();
-        secrets
-            .filter(|(_, source)| matches!(source, SecretSource::Generated(_)))
-            .map(|(name, _)| name)
-            .collect()
+        warnings
     }
 }
 

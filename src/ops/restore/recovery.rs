@@ -21,7 +21,7 @@ use crate::ops::text::quoted;
 use crate::push::PushResult;
 use crate::state::data::CopyState;
 use crate::store::{Identity, Store};
-use crate::types::{Finding, FindingKind, ServiceName};
+use crate::types::{Finding, ServiceName};
 
 #[derive(Debug, Default)]
 pub(crate) struct RecoveryReport {
@@ -163,11 +163,14 @@ fn choose_archive(
 fn describe_emptied(part: &EmptiedPart, chosen: &Path) -> Finding {
     let name = &part.service;
     if part.archive == chosen {
-        return FindingKind::Backup.note(format!("{part}, so that backup is used for {name}"));
+        return Finding {
+            message: format!("{part}, so that backup is used for {name}"),
+            ..part.warning()
+        };
     }
     let (archive, only) = (quoted(&part.archive.to_string_lossy()), quoted(&part.name));
     let remedy = format!("`grid restore {name} {archive} --only {only}` brings that content back");
-    FindingKind::Backup.warning(part).with_remedy(remedy)
+    part.warning().with_remedy(remedy)
 }
 
 /// The treatment of one database or path.

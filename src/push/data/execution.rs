@@ -21,7 +21,7 @@ use crate::push::run::Run;
 use crate::push::stored_state::StoredState;
 use crate::state::data::Place;
 use crate::store::StoreError;
-use crate::types::{FindingKind, ServiceName};
+use crate::types::{Finding, FindingKind, ServiceName};
 
 const DUMP_INTERVAL: Duration = Duration::from_secs(2);
 
@@ -98,8 +98,7 @@ impl DataSteps<'_, '_> {
     /// Finishes or undoes the transfer that an earlier command left.
     pub fn resume_transfer(&mut self) -> Result<Failures, StoreError> {
         if let Err(error) = self.act(|control, ledger| control.settle(ledger))? {
-            self.inputs
-                .note(FindingKind::Data.warning(&error).of(self.name));
+            self.report_failure(&error, self.transfer_places(self.name).next());
         }
         let failures = self.unfinished_places(self.name);
         if self.inputs.hooks.data.intent(self.name) == Intent::Accept {
@@ -150,7 +149,8 @@ impl DataSteps<'_, '_> {
         let begin = || begin_pause(inputs, &traffic, step);
         let moved = self.act(|control, ledger| control.move_copies(ledger, moves, begin))?;
         let start = moved.unwrap_or_else(|error| {
-            inputs.note(FindingKind::Data.warning(&error).of(self.name));
+            let source = moves.values().flatten().map(|it| &it.from).next();
+            self.report_failure(&error, source);
             self.progress.data.is_declined |= matches!(error, DataError::Declined(_));
             for name in moves.keys() {
                 let errors = &mut self.progress.data.failed_moves;
@@ -164,22 +164,27 @@ impl DataSteps<'_, '_> {
         Ok((start.is_some(), failures.collect()))
     }
 
+    /// The warning is about the machine that failed, or else about that of `place`.
+    fn report_failure(&self, error: &DataError, place: Option<&Place>) {
+        self.inputs.note(Finding {
+            node: error.node().or(place.map(|it| &it.node)).cloned(),
+            ..FindingKind::Data.warning(error).of(self.name)
+        });
+    }
+
+    fn transfer_places(&self, name: &ServiceName) -> impl Iterator<Item = &Place> {
+        let data = self.state.deployments.data.services.get(name);
+        data.into_iter()
+            .flat_map(|data| &data.transfer)
+            .flat_map(|transfer| &transfer.parts)
+            .map(|part| &part.place)
+    }
+
     /// The machines on which the transfer of `name` is unfinished.
     fn unfinished_places(&self, name: &ServiceName) -> Failures {
-        let transfer = self
-            .state
-            .deployments
-            .data
-            .services
-            .get(name)
-            .and_then(|data| data.transfer.as_ref());
-        let places = transfer
-            .into_iter()
-            .flat_map(|transfer| &transfer.parts)
-            .map(|part| &part.place);
         let cause = format!("a transfer of the data of {name} is unfinished here");
         let problem = Problem::NotReached(failure(FailedStep::Start, cause));
-        places
+        self.transfer_places(name)
             .filter(|place| is_declared(self.inputs, place))
             .map(|place| (place.node.clone(), problem.clone()))
             .collect()

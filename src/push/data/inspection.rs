@@ -96,7 +96,7 @@ impl DataSteps<'_, '_> {
                 Observations::new()
             });
         for note in ownership_notes(&self.state.world(self.inputs.mesh), self.name, &found) {
-            self.inputs.note_once(note);
+            self.inputs.note_once(note.on(&place.node));
         }
         Ok(found)
     }

@@ -32,10 +32,11 @@ pub(super) fn ownership_notes(
 fn note(own: Owner<'_>, database: &str, owner: &str, grants: &[Grant]) -> Option<Finding> {
     let grant = grants.first().filter(|_| owner != own.mark())?;
     if DatabaseTraits::of(Some(database)).is_whole_server {
-        return Some(FindingKind::Backup.warning(format!(
+        let text = format!(
             "{} shares its server with {owner}, so backups and moves leave it out; each application needs a `database` of its own there",
             own.provider
-        )));
+        );
+        return Some(FindingKind::Data.warning(text).of(own.provider));
     }
     let (consumer, mesh) = (&grant.consumer, own.mesh);
     let subject = format!("database {database} on {}", own.provider);

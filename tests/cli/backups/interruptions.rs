@@ -6,6 +6,7 @@ use std::time::Duration;
 use rustix::process::{Pid, Signal, kill_process};
 
 use super::{SECOND_MACHINE, assert_data, on_two_machines, with_data, wrap, write};
+use crate::support::findings::assert_data_warning;
 use crate::support::{Bench, Seen, events, one_service, schema};
 
 const MOVE: [&str; 4] = ["move", "app", "n", "--yes"];
@@ -120,6 +121,18 @@ fn a_push_brings_back_the_data_of_a_killed_move_that_was_reverted() {
 }
 
 #[test]
+fn a_transfer_that_ends_early_or_cannot_resume_is_a_warning_with_its_machine() {
+    let mut bench = with_data("");
+    let seen = interrupt_at(&bench, &[&MOVE[..], &["--json"]].concat(), "verifying").exits(130);
+    assert_data_warning(events(&seen).last().unwrap(), "m", "interrupted");
+
+    kill_at(&bench, &MOVE, "switching");
+    wrap(&mut bench, "mv", "exit 1");
+    let seen = bench.grid(&["push", "--behind", "--json"]).exits(4);
+    assert_data_warning(events(&seen).last().unwrap(), "n", "failed to");
+}
+
+#[test]
 fn the_previous_version_starts_if_the_new_one_fails_after_the_switch() {
     let bench = one_service(&format!(
         "persist = ['media/', 'var/my db']\nfiles = [{{ path = 'version', content = 'good' }}]\n\
@@ -173,7 +186,9 @@ fn a_move_keeps_a_machine_whose_files_it_cannot_read() {
     let seen = bench
         .grid(&["move", "app", "m", "--yes", "--json"])
         .exits(4);
-    let problem = &events(&seen).pop().unwrap()["problems"][0];
+    let report = events(&seen).pop().unwrap();
+    assert_data_warning(&report, "n", "failed to list");
+    let problem = &report["problems"][0];
     assert!(
         problem["cause"]
             .as_str()

@@ -3,6 +3,7 @@
 use super::mesh::{RECOVER, lose, save};
 use super::{assert_data, json, on_two_machines, with_data, wrap, write};
 use crate::support::Bench;
+use crate::support::findings::assert_data_warning;
 
 const PHOTO: &str = "m/current/services/app/media/a'b";
 
@@ -23,6 +24,7 @@ fn the_last_backup_with_content_stays_until_the_loss_is_accepted() {
         );
         assert_eq!(saved["emptied"].as_array().unwrap().len(), 1);
         assert_eq!(saved["emptied"][0]["name"], "media/");
+        assert_data_warning(&saved, "m", "media/ of app on m is empty");
         assert_eq!(saved["emptied"][0]["last_content"], full.as_str());
         assert!(bench.path(&full).exists() && !bench.path(&older).exists());
     }

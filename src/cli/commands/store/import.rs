@@ -13,6 +13,7 @@ use crate::mesh;
 use crate::ops::store::import::{Comparison, Import, ImportedAccess};
 use crate::ops::store::ownership;
 use crate::store::{Export, StoreError, StoreLocation};
+use crate::types::FindingKind;
 
 pub(super) fn run(
     context: &mut Context,
@@ -69,7 +70,7 @@ fn confirm(
     force: bool,
 ) -> Result<(), CommandError> {
     for secret in &comparison.lost_secrets {
-        context.ui.note(&Line::note(format!(
+        context.ui.report(FindingKind::Data.warning(format!(
             "the export lacks the current value of the generated secret {secret}, so the import loses that value; \
              data encrypted with it becomes unreadable unless you keep an export of the current store"
         )));
