@@ -113,7 +113,7 @@ restore() {
 }
 backup() {
   [ -z "${SERVER_BIN:-}" ] || admin 'GRANT SHOW_ROUTINE ON *.* TO operator WITH GRANT OPTION'
-  CONSUMERS+=([ledger]='' [copy]='')
+  CONSUMERS+=(['ledger']='' ['copy']='')
   push
   client ledger "CREATE TABLE t (n int, remark text); CREATE VIEW t_view AS SELECT MAX(n) AS n FROM t;
     CREATE TRIGGER doubling BEFORE INSERT ON t FOR EACH ROW SET NEW.n = NEW.n * 2;

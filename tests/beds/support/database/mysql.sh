@@ -56,7 +56,7 @@ kind_steps() {
 napping() { [ "$(admin "SELECT COUNT(*) FROM information_schema.PROCESSLIST WHERE DB = 'jobs' AND STATE = 'User sleep'")" = "$1" ]; }
 # The process list shows these sessions under the routine's definer.
 sessions_in_routines() {
-  CONSUMERS+=([jobs]='' [caller]='database = "jobs"')
+  CONSUMERS+=(['jobs']='' [caller]='database = "jobs"')
   push
   client jobs 'CREATE PROCEDURE nap() DO SLEEP(900)'
   client caller 'CREATE PROCEDURE doze() DO SLEEP(2)'

@@ -78,7 +78,7 @@ restore() {
     --single-transaction -d "$(entry "$1" uri)" "$B/dump"
 }
 backup() {
-  CONSUMERS+=([ledger]='extensions = ["citext"]' [dumper]='database = "ledger", access = "backup"' [copy]='extensions = ["citext"]')
+  CONSUMERS+=(['ledger']='extensions = ["citext"]' ['dumper']='database = "ledger", access = "backup"' ['copy']='extensions = ["citext"]')
   push
   client ledger "CREATE SCHEMA extra; CREATE TABLE extra.t (id serial, n int, name citext); CREATE VIEW t_view AS SELECT max(n) AS n FROM extra.t;
     CREATE FUNCTION double() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN NEW.n := NEW.n * 2; RETURN NEW; END';

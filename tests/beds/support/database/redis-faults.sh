@@ -5,7 +5,7 @@ KIND_CASES='unknown_command lost_mark_with_prefix saved_accounts included_users 
 remove_mark() { admin ACL SETUSER "$1" clearselectors; }
 
 unknown_command() {
-  CONSUMERS+=([typo]='commands = ["scna"]' [correct]='commands = ["scan"]')
+  CONSUMERS+=(['typo']='commands = ["scna"]' ['correct']='commands = ["scan"]')
   push 4
   matches 'the server rejected the permissions of bed.typo.1: .*Unknown command'
   client correct SCAN 0 >/dev/null
@@ -22,7 +22,7 @@ restart() {
 }
 
 lost_mark_with_prefix() {
-  CONSUMERS+=([web]='prefix = "web:"' [whole]='prefix = "", access = "read"')
+  CONSUMERS+=(['web']='prefix = "web:"' ['whole']='prefix = "", access = "read"')
   push
   remove_mark bed.web.1
   remove_mark bed.whole.1
