@@ -62,17 +62,17 @@ seen "the probe finds stopped and disabled daemons and a removed package, and a 
 grid 0 restart site
 upload=$(visit / --data-binary kept)
 grid 0 backup --all "$B/backups"
-# Delays the restore until the worker, which is shut out, has exited three times.
+# The delay would make a running worker exit, since its database is closed.
 at box install /dev/stdin /usr/local/bin/flock <<'END'
 #!/bin/sh
-restarts() { systemctl show --value --property NRestarts grid.php.site.worker; }
 sleep 4
-for _ in $(seq 60); do case $(restarts) in 1 | 2) sleep 1 ;; *) break ;; esac done
+systemctl is-active grid.php.site.worker >>/run/worker-states
 exec /usr/bin/flock "$@"
 END
 grid 0 restore db "$B"/backups/*/db.age --yes
 at box rm /usr/local/bin/flock
-[ "$(at box systemctl show --value --property NRestarts grid.php.site.worker)" -ge 3 ] || fail "the worker kept running"
+at box grep -qx inactive /run/worker-states || fail "the worker was not stopped: $(at box cat /run/worker-states)"
+expect 0 at box systemctl show --value --property NRestarts grid.php.site.worker
 grid 0 status --probe --exit-code
 for _ in 1 2; do
   within 30 at box systemctl is-active --quiet grid.php.site.worker
@@ -82,7 +82,7 @@ done
 grid 6 status --probe --exit-code
 says "failed twice in ten minutes"
 grid 0 restart site
-seen "the worker's exits during a restore did not count as crashes, and later ones did"
+seen "a restore stopped the worker and started it again, and its later exits counted as crashes"
 
 cat >>"$MESH/mesh.toml" <<'END'
 [services.second]
