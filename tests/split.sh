@@ -9,5 +9,8 @@ CORE_BEDS=(django three-sites sites-gossip built-store-cross-node)
 REST_MODULES=(
   cli::backups::{interruptions,layouts,retention,snapshots,versions}::
   cli::errors::
-  delivery::{receive,receive_crash}::
+  cli::runtime::failures::
+  delivery::{receive,receive_crash,manifests_crash}::
+  push::{controller_faults,data_simulation}::
+  store::{s3,etcd,restore}::
 )
