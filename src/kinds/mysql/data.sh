@@ -5,8 +5,15 @@
 marked_name() { echo "IF(@@lower_case_table_names, LOWER('$db'), '$db')"; }
 database_exists() { echo "EXISTS (SELECT 1 FROM information_schema.SCHEMATA WHERE SCHEMA_NAME = '$db')"; }
 
+# Building a query starts several subshells, so one query serves as the template for all databases.
+batch_inspect() {
+	template=$(db='<db>' && print_inspection)
+	queries=$(each_database print_name | template=$template awk '
+		{ query = ENVIRON["template"]; gsub(/<db>/, $0, query); print query }') && sql "$queries"
+}
+print_name() { echo "$db"; }
 # A database that no mesh created counts as that of another mesh which writes to it.
-on_inspect() {
+print_inspection() {
 	number=NULL owner=NULL
 	if [ "$has_marks" != 0 ]; then
 		number="(SELECT mark FROM _grid.marks WHERE type = 'copy' AND name = $(key))"
@@ -14,7 +21,7 @@ on_inspect() {
 (SELECT MIN(mark) FROM _grid.marks, mysql.db JOIN ($open) o USING (User, Host)
 WHERE type = 'account' AND name = CAST(User AS BINARY) AND mark <> '$mark' AND '$db' LIKE Db AND Insert_priv = 'Y')"
 	fi
-	sql "SELECT CONCAT_WS(' ', 'found $db', COALESCE($number, '-'),
+	printf '%s;\n' "SELECT CONCAT_WS(' ', 'found $db', COALESCE($number, '-'),
 IF($(database_exists), COALESCE($owner, 'none'), '-'),
 EXISTS (SELECT 1 FROM information_schema.TABLES WHERE TABLE_SCHEMA = '$db')
 OR EXISTS (SELECT 1 FROM information_schema.ROUTINES WHERE ROUTINE_SCHEMA = '$db'))"

@@ -11,7 +11,7 @@ origin_sql="SELECT
 			AND oid IN (SELECT roleid FROM pg_auth_members WHERE pg_get_userbyid(member) <> current_user)))
 		ORDER BY oid <> datdba LIMIT 1), 'none') FROM pg_database WHERE datname = :'db'), '-') AS creator"
 
-# A database that is missing or unreadable ends the batch, and each one then gets sessions of its own.
+# An unreadable database ends the batch, and each one then gets sessions of its own.
 batch_inspect() {
 	if found=$(each_database print_inspection | batch_session 2>/dev/null) && [ "$found" ]; then
 		printf '%s\n' "$found"
@@ -22,7 +22,9 @@ batch_inspect() {
 # The catalogs of roles and databases are the same in every database.
 print_inspection() {
 	print_selection
-	printf '%s\n' '\connect :"db"' "$session_settings" "SELECT 'found', :'db', *, ($has_content) FROM ($origin_sql) origin;"
+	printf '%s\n' "SELECT EXISTS (SELECT FROM pg_database WHERE datname = :'db') AS is_present \\gset" \
+		'\if :is_present' '\connect :"db"' "$session_settings" '\endif' \
+		"SELECT 'found', :'db', *, CASE WHEN :'is_present' THEN ($has_content) ELSE 0 END FROM ($origin_sql) origin;"
 }
 on_inspect() {
 	found=$(sql "$origin_sql") || return
