@@ -5,6 +5,10 @@ use std::collections::BTreeMap;
 use crate::state::manifest::{FileEntry, ServiceManifest, Step};
 use crate::types::{ReleasePath, ServiceName};
 
+/// The addresses that an opened server admits.
+/// A file and not part of the script, because a consumer's new machine waits for the provider's files that name it.
+pub(crate) const CLIENTS_FILE: &str = "grid-clients";
+
 /// Files by path.
 pub type FilesByPath<'a> = BTreeMap<&'a ReleasePath, &'a FileEntry>;
 

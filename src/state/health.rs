@@ -100,6 +100,9 @@ pub(crate) struct HealthRecords {
     /// The bindings that have not logged in since their last change or failure.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub unproven_logins: BTreeSet<BindingId>,
+    /// The providers that may have changed since their consumers' logins were tested.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub changed_providers: BTreeSet<ServiceName>,
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub job_bindings: BTreeSet<JobBinding>,
     /// For each unhealthy machine: the pushes that it has failed, by the digest of their targets, each with the

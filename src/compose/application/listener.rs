@@ -4,14 +4,12 @@ use std::collections::BTreeSet;
 
 use super::ShellScript;
 use crate::compose::World;
+use crate::compose::parts::CLIENTS_FILE;
 use crate::kinds::{Owner, Provider};
 use crate::mesh::extensions::setup::Setup;
 use crate::mesh::{Node, Provides, Service};
 use crate::shell_library;
 use crate::types::is_loopback;
-
-/// A file and not part of the script, because a consumer's new machine waits for the provider's files that name it.
-const CLIENTS_FILE: &str = "grid-clients";
 
 pub(in crate::compose) struct OpenServer<'a> {
     host: &'a str,

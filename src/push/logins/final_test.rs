@@ -1,9 +1,11 @@
-//! The logins at the end of a push: with every binding on a named machine, and with those that have yet to log in.
+//! The logins at the end of a push: with every binding on a named machine, with those that have yet to log in, and
+//! with those to a changed provider.
 
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::explanation::Explanation;
+use super::retests::Retests;
 use super::subject::{Subject, held_on, is_testable};
 use crate::compose::World;
 use crate::delivery::Dispatch;
@@ -32,6 +34,7 @@ pub(in crate::push) struct TestLogins {
     passed: BTreeSet<BindingId>,
     /// The unproven logins whose binding is gone, or is no longer tested.
     obsolete: BTreeSet<BindingId>,
+    retests: Retests,
 }
 
 impl Planner<'_> {
@@ -60,7 +63,10 @@ impl Planner<'_> {
                 && Subject::held(&world, &sent.id).is_none_or(|held| held.entries != sent.entries)
         });
         step.undelivered.extend(undelivered.cloned());
-        (!due.is_empty() || !step.obsolete.is_empty()).then_some(step)
+        let tested = step.held.iter().map(|held| &held.id).chain(&step.passed);
+        step.retests = self.retests(&world, &tested.collect());
+        (!due.is_empty() || !step.obsolete.is_empty() || !step.retests.providers.is_empty())
+            .then_some(step)
     }
 
     fn unproven_in_scope(&self) -> BTreeSet<BindingId> {
@@ -110,22 +116,40 @@ impl Step for TestLogins {
         Description::Actions(
             self.held
                 .iter()
+                .chain(&self.retests.selected)
                 .map(|held| held.action(&TEST_LOGIN))
                 .collect(),
         )
     }
 
     fn execute(mut self: Box<Self>, run: &mut Run<'_>, _: &mut dyn Dispatch) -> StepResult {
+        self.retests.notes().for_each(|note| run.inputs.note(note));
         // Like a health test, a plan assumes that an earlier failure lasts.
         if run.inputs.remote.machines.is_dry_run() {
             return Ok(());
         }
         explain_failed_sends(run, &self.undelivered)?;
         let (mut settled, mut refused) = (self.obsolete, BTreeMap::new());
-        for (id, outcome) in run.log_in(&self.held)? {
+        let required = BTreeSet::from_iter(self.held.iter().map(|held| held.id.clone()));
+        self.held.append(&mut self.retests.selected);
+        let mut outcomes = run.log_in(&self.held)?;
+        let uncovered = self.retests.uncovered(&outcomes);
+        outcomes.append(&mut run.log_in(&uncovered)?);
+        let changed = self.retests.providers;
+        for (id, outcome) in outcomes {
             match Explanation::of(run.inputs.mesh, &run.inputs.extensions, &id, &outcome) {
                 None => _ = self.passed.insert(id),
-                Some(found) if found.is_fault() => _ = refused.insert(id, found),
+                // The consumers' own connections may fill the server.
+                Some(found) if found.kind == LoginErrorKind::Busy && !required.contains(&id) => {
+                    run.inputs.note(found.note());
+                }
+                Some(mut found) if found.is_fault() => {
+                    if changed.contains(&id.provider) && found.kind != LoginErrorKind::Busy {
+                        found.finding.message +=
+                            &format!("; the likely cause is the change of {}", id.provider);
+                    }
+                    refused.insert(id, found);
+                }
                 Some(found) => {
                     run.inputs.note(found.note());
                     settled.insert(id);
@@ -135,6 +159,8 @@ impl Step for TestLogins {
         announce(run, &self.passed);
         settled.append(&mut self.passed);
         settle(run, &settled);
+        run.state
+            .edit_health(|records| records.changed_providers.retain(|it| !changed.contains(it)));
         Ok(record_refusals(run, refused)?)
     }
 }
@@ -163,12 +189,15 @@ fn explain_failed_sends(run: &mut Run<'_>, subjects: &[Subject]) -> Result<(), S
 /// Names the bindings that have logged in for the first time since a change or a failure.
 fn announce(run: &Run<'_>, passed: &BTreeSet<BindingId>) {
     let mut accounts = BTreeMap::<_, Vec<_>>::new();
-    let unproven = &run.state.deployments.health.unproven_logins;
+    let records = &run.state.deployments.health;
+    let is_news = |id: &&BindingId| {
+        records.unproven_logins.contains(*id) || records.changed_providers.contains(&id.provider)
+    };
     // After a failed send, that would be the old binding.
     let delivered = passed
         .iter()
         .filter(|id| !run.progress.failed.contains_key(&id.node));
-    for id in delivered.filter(|id| unproven.contains(*id)) {
+    for id in delivered.filter(is_news) {
         accounts
             .entry((&id.consumer, &id.provider))
             .or_default()

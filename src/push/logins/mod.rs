@@ -1,6 +1,7 @@
 //! Logins: uses each account from its consumer's machine.
 //!
 //! [`holds`] tests a changed binding before its send, [`moves`] before a pause, and [`final_test`] at the end of a push.
+//! After [`provider_changes`], that test includes [`retests`] of unchanged bindings.
 
 mod custom;
 mod explanation;
@@ -8,16 +9,20 @@ mod final_test;
 mod holds;
 mod moves;
 pub(super) mod probe;
+mod provider_changes;
+mod retests;
 mod strangers;
 mod subject;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use self::holds::Trial;
-use self::subject::{Subject, is_testable};
+use self::provider_changes::ProviderUpdate;
+use self::subject::{Subject, held_on, is_testable};
 use super::rounds::batch::Send;
 use super::run::Run;
 use crate::state::health::BindingId;
+use crate::store::Contents;
 
 #[derive(Debug, Default)]
 pub(super) struct LoginProgress {
@@ -50,5 +55,38 @@ impl Run<'_> {
         }
         self.state
             .edit_health(|records| records.unproven_logins.extend(due));
+        self.expect_retests(sends);
+    }
+
+    /// Stores the providers that `sends` change, and warns of the consumers that they may stop admitting.
+    fn expect_retests(&mut self, sends: &[Send]) {
+        let inputs = self.inputs;
+        let (mesh, extensions) = (inputs.mesh, &*inputs.extensions);
+        let updates = sends
+            .iter()
+            .flat_map(|send| ProviderUpdate::all(mesh, extensions, send));
+        let mut updates = Vec::from_iter(updates);
+        let wanted = BTreeSet::from_iter(updates.iter().flat_map(|it| it.replaced_contents()));
+        let stored = match wanted.is_empty() {
+            true => Contents::new(),
+            // An unreadable script counts as changed, which only costs a test.
+            false => self.state.contents(&wanted).unwrap_or_default(),
+        };
+        updates.retain(|update| update.is_declared_change(&stored));
+        if updates.is_empty() {
+            return;
+        }
+        let world = self.state.world(mesh);
+        for warning in updates.iter().flat_map(|it| it.exclusions(&world, &stored)) {
+            inputs.note_once(warning);
+        }
+        let names = BTreeSet::from_iter(updates.iter().map(|update| &update.service.name));
+        let held = mesh.nodes.keys().flat_map(|node| held_on(&world, node));
+        let due =
+            held.filter(|id| names.contains(&id.provider) && is_testable(mesh, extensions, id));
+        let changed = BTreeSet::from_iter(due.map(|id| id.provider));
+        drop(world);
+        self.state
+            .edit_health(|records| records.changed_providers.extend(changed));
     }
 }

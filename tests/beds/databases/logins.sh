@@ -51,6 +51,68 @@ refusals() {
   seen "a deleted account failed every push until its repair, and the probe found a read-only server"
 }
 
+# Runs a command of the provider, which leaves its accounts and the binding as they are.
+change_server() { # EXIT COMMAND
+  TABLES="apply = ['sh', '-c', '''$2''']" declare_mesh
+  grid "$1" push --behind
+}
+changed_server() {
+  local lock unlock cause reload
+  case $KIND in
+  postgresql)
+    reload="$SERVER/data/pg_hba.conf && kill -HUP $(<"$SERVER.pid") && sleep 0.5"
+    lock="sed -i '1i host all all all reject' $reload" unlock="sed -i /reject\$/d $reload" cause='pg_hba.conf rejects'
+    ;;
+  mysql)
+    # An anonymous user takes precedence over accounts for any host.
+    lock="$SERVER/bin/mariadb -e \"CREATE USER ''@'127.0.0.1'\"" unlock=${lock/CREATE/DROP} cause='Access denied'
+    ;;
+  esac
+  change_server 4 "$lock"
+  matches "shop is unhealthy: cannot log in to db .*$cause.*the likely cause is the change of db"
+  refused "$cause" get shop first
+  grid 6 status --exit-code
+  grid 4 push --behind
+  change_server 0 "$unlock"
+  returns 1 get shop first
+  grid 0 status --exit-code
+  cut_off borealis
+  declare_mesh
+  grid 0 push --behind
+  says "shop on borealis: has an untested login to db"
+  start_sshd borealis
+  seen "a changed server that refused its consumer failed each push until its cure, and an absent machine failed none"
+}
+
+# Prints the number of database clients that the push starts on the server.
+count_clients() {
+  : >"$B/clients"
+  declare_mesh
+  grid 0 push --behind
+  wc -l <"$B/clients"
+}
+new_neighbours() {
+  local few program
+  program=$(echo "$SERVER"/bin/*)
+  mv "$program" "$B/"
+  install -m 666 /dev/null "$B/clients"
+  printf '#!/bin/sh\necho >>%s\nexec %s "$@"\n' "$B/clients" "$B/${program##*/}" | install /dev/stdin "$program"
+  CONSUMERS[first]=''
+  few=$(count_clients)
+  CONSUMERS[second]=''
+  [ "$(count_clients)" -le "$few" ] || fail "each unchanged database costs a client of its own"
+  silent "as shop"
+  admin 'DROP DATABASE first'
+  CONSUMERS[third]=''
+  declare_mesh
+  grid 4 push --behind
+  says "database first of db is empty"
+  CONSUMERS=([shop]='')
+  push
+  mv "$B/${program##*/}" "$program"
+  seen "a new consumer started no client for an unchanged database, and its push noticed a dropped one"
+}
+
 ca_files() {
   local query="['sh', '-c', '$SERVER/bin/psql -w \"\$DATABASE_URL\" -c \"SELECT 1\"']"
   edit "s|^consumes = .*|consumes.db.query.sslrootcert = '$B/other-ca.pem'|"
@@ -229,6 +291,10 @@ push
 says "logged in to db as shop from borealis"
 put shop first 1
 refusals
+if [ "$KIND" != redis ]; then
+  changed_server
+  new_neighbours
+fi
 certificates_of_server
 case $KIND in
 postgresql) recreated_cluster ;;
