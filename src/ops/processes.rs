@@ -196,7 +196,14 @@ fn units(prefix: &str, release: &Release) -> Vec<Unit> {
             stem: path.rsplit('/').next()?.to_owned(),
         })
     };
-    paths.filter_map(unit).collect()
+    let is_stopped = |unit: &Unit| {
+        let held = release.services.get(&unit.service);
+        held.is_some_and(|held| held.stops_process(&unit.service, &unit.process))
+    };
+    paths
+        .filter_map(unit)
+        .filter(|unit| !is_stopped(unit))
+        .collect()
 }
 
 impl Unit {

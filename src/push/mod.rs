@@ -90,6 +90,7 @@ use inputs::Inputs;
 pub(crate) use logins::probe::probe_logins;
 pub(crate) use remote::Remote;
 pub(crate) use report::conclusion::PushResult;
+pub(crate) use report::stopped::StoppedProcess;
 pub(crate) use report::{plan, problems, report};
 use run::Run;
 pub(crate) use sites::diagnosis as site_diagnosis;

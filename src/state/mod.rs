@@ -15,6 +15,7 @@ pub mod manifest;
 pub(crate) mod masks;
 mod packed_files;
 pub(crate) mod persist;
+mod processes;
 pub mod release;
 pub mod sent;
 pub(crate) mod steps;

@@ -113,6 +113,8 @@ pub(crate) const READY_FILE: &str = "ready";
 pub(crate) const INDEPENDENT_FILE: &str = "independent";
 /// The start of the name of the file that orders a service after its leader.
 pub(crate) const LEADER_MARKER: &str = "follows.";
+/// The start of the name of the file for each process that `stopped` keeps from running.
+pub(crate) const STOPPED_MARKER: &str = "stopped.";
 /// The file that lists `units`.
 pub(crate) const UNITS_FILE: &str = "units";
 /// The file that makes a send prepare the service without starting it.

@@ -55,6 +55,7 @@ mod special_files;
 mod sqlite;
 mod stale_checkouts;
 mod status;
+mod stopped;
 mod undefined;
 mod variables;
 mod web;

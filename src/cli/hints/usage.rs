@@ -60,6 +60,10 @@ pub(crate) fn format_error(mut error: Error, arguments: &[OsString]) -> Result<U
         ErrorKind::InvalidSubcommand if name == "grid" && words.contains(&"deploy") => {
             Some("`grid push --all` deploys every machine".to_owned())
         }
+        ErrorKind::InvalidSubcommand if name == "grid" && words.contains(&"stop") => Some(
+            "give the service `stopped = [\"PROCESS\"]` and push; see docs/tasks/maintenance.md"
+                .to_owned(),
+        ),
         ErrorKind::ArgumentConflict => duration::wait_syntax_hint(words.iter().copied()),
         _ => None,
     };

@@ -134,6 +134,11 @@ impl Commands<'_> {
         }
         if let Some(units) = self.units {
             units.check(&mut script);
+            let has_other_server =
+                self.packaged.is_some() || self.web.is_some() || self.service.provides.is_some();
+            if units.are_stopped() && !has_other_server {
+                return end(script, None);
+            }
         }
         if let Some((container, units)) = self.container.zip(self.units) {
             container.check(units, &mut script);

@@ -1,6 +1,6 @@
 //! The systemd units of `run`, and the scripts that control them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::path::Path;
 
@@ -47,7 +47,9 @@ pub(in crate::compose) struct Units<'a> {
     /// The units of the providers on the same machine.
     pub after: Vec<String>,
     /// The daemons that only another machine runs.
-    pub elsewhere: std::collections::BTreeSet<ProcessName>,
+    pub elsewhere: BTreeSet<ProcessName>,
+    /// A stopped daemon has no unit. A stopped schedule loses only its timer, so that its current run finishes.
+    pub stopped: BTreeSet<ProcessName>,
     pub sockets: BTreeMap<&'a ProcessName, SocketAddress>,
 }
 
@@ -63,6 +65,17 @@ impl Units<'_> {
     pub(super) fn processes(&self) -> impl Iterator<Item = (&ProcessName, &Process)> {
         let all = self.context.application.run.iter();
         all.filter(|(name, _)| !self.elsewhere.contains(*name))
+            .filter(|(name, process)| process.schedule.is_some() || !self.stopped.contains(*name))
+    }
+
+    /// Whether `stopped` has taken the last daemon of this machine, or else every schedule.
+    pub(super) fn are_stopped(&self) -> bool {
+        let application = self.context.application;
+        let is_stopped = |name: &ProcessName| self.stopped.contains(name);
+        if application.daemons().any(|(name, _)| is_stopped(name)) {
+            return self.processes().all(|(_, it)| it.schedule.is_some());
+        }
+        application.run.keys().all(is_stopped)
     }
 
     fn prefix(&self) -> String {
@@ -74,10 +87,10 @@ impl Units<'_> {
     }
 
     /// The calendar event, if this machine has the process's timer.
-    fn calendar<'p>(&self, process: &'p Process) -> Option<&'p str> {
+    fn calendar<'p>(&self, name: &ProcessName, process: &'p Process) -> Option<&'p str> {
         let schedule = process.schedule.as_ref()?;
         let is_here = schedule.is_everywhere || self.service.nodes.first() == Some(&self.node.name);
-        is_here.then_some(schedule.calendar.as_str())
+        (is_here && !self.stopped.contains(name)).then_some(schedule.calendar.as_str())
     }
 
     fn files_of(&self, name: &ProcessName, process: &Process) -> Vec<(String, String)> {
@@ -98,7 +111,7 @@ impl Units<'_> {
             );
             files.push((self.unit(name, "socket"), text));
         }
-        if let Some(calendar) = self.calendar(process) {
+        if let Some(calendar) = self.calendar(name, process) {
             let text = format!(
                 "{head}\n[Timer]\nOnCalendar={calendar}\nAccuracySec=1s\nPersistent=yes\n{}\n\
                  [Install]\nWantedBy=timers.target\n",
@@ -352,8 +365,10 @@ impl Units<'_> {
     }
 
     /// The units of one kind whose processes match, separated by spaces.
-    fn list(&self, kind: &str, matches: impl Fn(&Process) -> bool) -> String {
-        let processes = self.processes().filter(|(_, process)| matches(process));
+    fn list(&self, kind: &str, matches: impl Fn(&ProcessName, &Process) -> bool) -> String {
+        let processes = self
+            .processes()
+            .filter(|(name, process)| matches(name, process));
         Vec::from_iter(processes.map(|(name, _)| self.unit(name, kind))).join(" ")
     }
 
@@ -362,19 +377,21 @@ impl Units<'_> {
             .set("prefix", &self.prefix())
             .set(
                 "daemons",
-                &self.list("service", |process| process.schedule.is_none()),
+                &self.list("service", |_, process| process.schedule.is_none()),
             )
             .set(
                 "jobs",
-                &self.list("service", |process| process.schedule.is_some()),
+                &self.list("service", |_, process| process.schedule.is_some()),
             )
             .set(
                 "sockets",
-                &self.list("socket", |process| process.socket.is_some()),
+                &self.list("socket", |_, process| process.socket.is_some()),
             )
             .set(
                 "timers",
-                &self.list("timer", |process| self.calendar(process).is_some()),
+                &self.list("timer", |name, process| {
+                    self.calendar(name, process).is_some()
+                }),
             )
             .include(include_str!("unit_state.sh"))
             .include(include_str!("systemd.sh"));

@@ -34,7 +34,7 @@ use crate::state::images;
 use crate::state::manifest::default_mode;
 use crate::state::steps::{BUILD, RELEASE, REQUIRE, SECURE, SETUP, STOP, UNITS_FILE, USER_FILE};
 use crate::state::steps::{DEPENDENCIES, DEPENDENCY_FILES, RUNTIME, RUNTIME_INSTALLER_FILE};
-use crate::state::steps::{INDEPENDENT_FILE, OVERLAP, READY_FILE};
+use crate::state::steps::{INDEPENDENT_FILE, OVERLAP, READY_FILE, STOPPED_MARKER};
 use crate::types::{AbsolutePath, Digest, ServiceName};
 
 /// Renders the values of one service on one machine.
@@ -88,7 +88,7 @@ impl Composer {
         let user = application.user.as_deref();
         let long_variables = renderer.environment_file(application, files)?;
         let container = renderer.container(settings, &long_variables, files)?;
-        let units = renderer.units(&context, container.as_ref(), files)?;
+        let units = renderer.units(settings, &context, container.as_ref(), files)?;
         let request = application
             .http_check
             .as_ref()
@@ -455,6 +455,7 @@ impl Renderer<'_> {
     /// Adds the unit files. They belong to the login, never to the service's user.
     fn units<'a>(
         &'a self,
+        settings: &ServiceExtensions,
         context: &'a Context<'a>,
         container: Option<&'a Container<'a>>,
         files: &mut Files<'_>,
@@ -485,8 +486,12 @@ impl Renderer<'_> {
                 context.application,
                 &self.node.name,
             ),
+            stopped: settings.stopped_processes(self.service),
             after: self.local_provider_units(),
         };
+        for name in &units.stopped {
+            files.command(&format!("{STOPPED_MARKER}{name}"), "")?;
+        }
         for (name, text) in units.files() {
             let path = format!("/etc/systemd/system/{name}");
             let path = AbsolutePath::new(&path).map_err(|source| ComposeError::Path {

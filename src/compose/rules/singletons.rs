@@ -8,7 +8,7 @@ use jiff::civil::Date;
 
 use super::waves::reachable;
 use crate::compose::World;
-use crate::mesh::extensions::application::{Application, ProcessName, unit_prefix};
+use crate::mesh::extensions::application::{Application, ProcessName};
 use crate::mesh::{Extensions, Service};
 use crate::state::manifest::ServiceManifest;
 use crate::types::{Finding, FindingKind, NodeName};
@@ -17,7 +17,6 @@ struct Singleton<'a> {
     world: &'a World<'a>,
     service: &'a Service,
     process: &'a ProcessName,
-    unit_file: String,
 }
 
 fn singletons<'a>(
@@ -30,17 +29,12 @@ fn singletons<'a>(
         world,
         service,
         process,
-        unit_file: format!(
-            "/{}{process}.service",
-            unit_prefix(&world.mesh.name, &service.name)
-        ),
     })
 }
 
 impl Singleton<'_> {
     fn is_in(&self, held: &ServiceManifest) -> bool {
-        let mut installed = held.files.iter().flat_map(|file| &file.install);
-        installed.any(|path| path.as_str().ends_with(&self.unit_file))
+        held.has_process(&self.world.mesh.name, &self.service.name, self.process)
     }
 
     fn may_run_on(&self, node: &NodeName) -> bool {
@@ -139,5 +133,12 @@ pub(crate) fn stranded(world: &World<'_>, extensions: &Extensions, today: Date) 
                 .with_remedy(remedy),
         )
     };
-    all.filter_map(warning).collect()
+    all.filter(|it| {
+        !extensions
+            .service(&it.service.name)
+            .stopped
+            .contains(it.process)
+    })
+    .filter_map(warning)
+    .collect()
 }

@@ -202,6 +202,10 @@ pub(crate) fn evaluate(
     findings.extend(balancers.iter().map(|text| FindingKind::Route.note(text)));
     findings.extend(crate::push::addresses::notes(&world, &extensions));
     findings.extend(crate::push::job_waits(&world));
+    for process in crate::push::StoppedProcess::all(&world, &extensions) {
+        findings.extend(process.note());
+        findings.extend(process.problems(|_| false));
+    }
     findings.extend(crate::compose::rules::singletons::stranded(
         &world,
         &extensions,

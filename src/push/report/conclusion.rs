@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::problems::{OpenProblem, ProblemKind, open_problems, verdict};
+use super::stopped::StoppedProcess;
 use super::{Problem, Report, Verdict, Waiting, report};
 use crate::compose::World;
 use crate::compose::rules::jobs::outlives_release;
@@ -88,6 +89,13 @@ pub(in crate::push) fn conclude(
         .chain(lockouts)
     {
         inputs.note(finding);
+    }
+    let is_rolled_back =
+        |node: &NodeName| matches!(progress.failed.get(node), Some(Problem::RolledBack { .. }));
+    for process in StoppedProcess::all(&world, &inputs.extensions) {
+        for finding in process.problems(is_rolled_back) {
+            inputs.note(finding);
+        }
     }
     let failed_after_move = report_pauses(inputs, &progress);
     let proven_routes = std::mem::take(&mut progress.health.proven_routes);

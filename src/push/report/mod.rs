@@ -6,6 +6,7 @@ pub(super) mod diff;
 pub(super) mod event;
 pub(crate) mod plan;
 pub(crate) mod problems;
+pub(super) mod stopped;
 
 use std::collections::{BTreeMap, BTreeSet};
 

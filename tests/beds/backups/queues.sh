@@ -116,6 +116,7 @@ main() {
   seen "the dump of b2ef576b was restored"
 
   restores
+  stopped_processes
 
   edit 's/, data = true//'
   grid 0 push --behind
@@ -127,6 +128,79 @@ main() {
 
 unit() { at one systemctl show --value --property "$2" "grid.bed.$1"; }
 query() { at one runuser -u postgres -- env -C / psql -Atqd shop -c "$1"; }
+takes_no_job() { # EVENT
+  local name
+  for name in app.worker.service shop.worker.service shop.report.timer; do expect inactive unit $name ActiveState; done
+  expect 2 admin two -n 3 LLEN rq:queue:default
+  seen "the stopped processes took no job after $1"
+}
+visit() { get one / -H 'Host: shop.example' --max-time 90 --output /dev/null; }
+push_under_load() {
+  local visitor
+  rm -f "$B/stop"
+  while [ ! -e "$B/stop" ]; do visit && echo ok; sleep 0.2; done >"$B/visits" 2>&1 &
+  visitor=$!
+  grid 0 push --behind
+  touch "$B/stop"
+  wait $visitor
+  expect ok sort -u "$B/visits"
+}
+stopped_processes() {
+  local needs_worker='check = ["systemctl", "is-active", "grid.bed.NAME.worker"]\nlimits.check = "10s"'
+  local counter='["sh", "-c", "echo >>/srv/steps"]'
+  edit "/^.services.app.$/a ${needs_worker/NAME/app}\nbuild = $counter\nmigrate = $counter"
+  edit "/^.services.blog.$/a run.mailer = ['sleep', 'infinity']"
+  edit "/^check.*broken/c ${needs_worker/NAME/blog}"
+  grid 0 push --behind
+
+  at one systemctl start --no-block grid.bed.shop.report
+  edit '/^.services.app.$/a stopped = ["worker"]'
+  edit '/^.services.shop.$/a stopped = ["worker", "report"]'
+  grid 0 status
+  says "app.worker is in \`stopped\`, but the release on one still runs it"
+  push_under_load
+  silent "in \`stopped\`"
+  expect 2 at one grep -c '' /srv/steps
+  expect activating unit shop.report.service ActiveState
+  # This leaves a failed run, which the probe must ignore.
+  at one systemctl kill --signal KILL grid.bed.shop.report
+  enqueue default 0 2
+  grid 0 status --probe --exit-code
+  says "shop.report is stopped on one"
+  grid 0 exec --service app -- test -s bindings/queue/uri
+
+  bare reboot one
+  within 90 visit
+  takes_no_job "a boot"
+  at one systemctl stop grid.bed.shop.mailer
+  grid 0 push one
+  expect active unit shop.mailer.service ActiveState
+  takes_no_job "a repair"
+  grid 0 rotate queue/app
+  grid 0 push --behind
+  takes_no_job "a rotation"
+  grid 0 backup queue "$B/waiting.age"
+  grid 0 restore queue "$B/waiting.age" --yes
+  takes_no_job "a restore"
+  grid 0 rollback app
+  takes_no_job "a rollback"
+
+  edit '/^.services.blog.$/a stopped = ["worker"]'
+  grid 4 push --behind
+  says "blog.worker is in \`stopped\`, but runs again on one"
+  expect active unit blog.worker.service ActiveState
+  edit '/^.services.blog.$/{n;s/worker/mailer/}'
+  grid 0 rollback blog
+  says "blog.mailer is in \`stopped\`, but the version on one has no process of that name"
+  seen "a check that undid the stop, and a version without the process, were named"
+
+  edit /^stopped/d
+  push_under_load
+  all_jobs_run
+  expect active unit shop.report.timer ActiveState
+  ! at one test -e $APP/../../commands/app/build || fail "the change of stopped has ended the rollback"
+  seen "the worker took the waiting jobs, and no request failed"
+}
 untouched_processes() { unit shop.web.service InvocationID && unit blog.worker.service InvocationID; }
 restores() {
   local before

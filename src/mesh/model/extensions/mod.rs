@@ -11,6 +11,7 @@ pub(crate) mod persist;
 mod redis;
 pub(crate) mod runtime;
 pub(crate) mod setup;
+mod stopped;
 pub(crate) mod supervisor;
 pub(crate) mod tunnel;
 pub(crate) mod web;
@@ -83,6 +84,8 @@ pub(crate) struct ServiceExtensions {
     /// Whether the only balancer of `web` is on the service's only machine. Placement is no part of a version.
     pub has_local_balancer: bool,
     pub caches: Vec<CachePattern>,
+    /// Names in `run` of the declared version.
+    pub stopped: BTreeSet<application::ProcessName>,
     pub gitignore_sources: Vec<crate::mesh::GitignoreSource>,
     /// A declared service. Following these never leads to a cycle.
     pub follows: Option<ServiceName>,

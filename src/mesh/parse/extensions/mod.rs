@@ -15,6 +15,7 @@ mod persist;
 pub(crate) mod renamed;
 mod runtime;
 pub(crate) mod setup;
+mod stopped;
 pub(crate) mod tunnel;
 pub(crate) mod web;
 
@@ -56,6 +57,7 @@ pub(crate) fn service(raw: &raw::Service, problems: &mut Vec<Problem>) -> Servic
         setup,
         persist,
         caches,
+        stopped: raw.stopped.iter().cloned().collect(),
         gitignore_sources: Vec::new(),
         assets,
         drain: (raw.drain.as_ref()).and_then(|table| drain::read(table, problems)),
@@ -97,6 +99,7 @@ pub(crate) fn validate(drafts: &Drafts<'_>, problems: &mut Vec<Problem>) {
         application::validate(draft, problems);
         container::validate(draft, problems);
         persist::validate(draft, problems);
+        stopped::validate(draft, problems);
         setup::validate_redis_data(draft, problems);
     }
     follows::validate(drafts, problems);

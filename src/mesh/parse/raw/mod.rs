@@ -394,6 +394,9 @@ pub(crate) struct Service {
     #[serde(default)]
     #[schemars(with = "Option<BTreeMap<ProcessName, OrTable<Command, Process>>>")]
     pub run: BTreeMap<ProcessName, At<OrTable<Command, Process>>>,
+    /// The processes and schedules in `run` that must not run, like ["worker"]. A rollback keeps them stopped.
+    #[serde(default)]
+    pub stopped: Vec<ProcessName>,
     /// The owner of the bindings and the default owner of the files, as `user` or `user:group`. By default, files that
     /// contain secrets are readable only by their owner and group.
     pub owner: Option<OwnerAndGroup>,
