@@ -49,7 +49,7 @@ use crate::state::manifest::{
     Bound, FORMAT, FileEntry, Grants, Manifest, ServiceManifest, SiteManifest, Step, default_mode,
 };
 use crate::state::masks::{self, Masks};
-use crate::state::steps::UNITS_FILE;
+use crate::state::steps::{CALLEE_MARKER, UNITS_FILE};
 use crate::state::{FileList, Release};
 use crate::types::{AbsolutePath, Digest, NodeName, ServiceName};
 
@@ -391,6 +391,10 @@ impl Composer {
         if let (Some(provides), Some(grants)) = (&service.provides, grants) {
             let provider = &provides.provider;
             kind_change::refuse_list(world, &node.name, &service.name, provider, grants)?;
+            if provider.traits().is_callee {
+                kind_change::refuse_callee(world, &service.name, &service.name)?;
+                files.command(&format!("{CALLEE_MARKER}{}", provides.port), "")?;
+            }
             self.list(world, provider, &service.name, grants, files)?;
             let empty = self.list_bytes(world, &provides.provider, &service.name, None)?;
             files.command("empty", empty.content.expose())?;
@@ -463,6 +467,9 @@ impl Composer {
             let declared = world.mesh.services.get(provider);
             if let Some(provides) = declared.and_then(|declared| declared.provides.as_ref()) {
                 kind_change::refuse_binding(provider, &provides.provider, &service.name, bound)?;
+                if provides.provider.traits().is_callee {
+                    kind_change::refuse_callee(world, provider, &service.name)?;
+                }
             }
             let Some(binding) = binding(
                 world.mesh,

@@ -56,7 +56,9 @@ pub fn templates(mesh: &Mesh, sources: &Arc<dyn Sources>) -> TemplateReport {
     let mut report = TemplateReport::default();
     let mut wrong = ErrorSet::default();
     for (name, service) in &mesh.services {
-        if let Some(provides) = &service.provides {
+        if let Some(provides) = &service.provides
+            && !service.traits().is_callee
+        {
             match validate_list(mesh, &secret, name, &provides.provider, sources) {
                 Ok(list) => {
                     report.unreached.extend(list.unreached);

@@ -1,5 +1,6 @@
 //! The `custom` kind: a grant list template, and load and check commands that read the list from standard input.
 
+mod callee;
 mod names;
 mod template;
 mod wants;
@@ -20,7 +21,7 @@ use super::kind::{
 use crate::template::blocks::loop_variables;
 use crate::template::error::TemplateError;
 use crate::template::missing::{NameKind, UndefinedName};
-use crate::types::{Command, Digest, Hasher, ReleasePath, nearest};
+use crate::types::{Command, Digest, Hasher, ReleasePath, Secret, nearest};
 
 /// The kind's name in the declaration.
 const NAME: &str = "custom";
@@ -113,10 +114,14 @@ impl Custom {
         let env = env.map(|(name, entry)| (format!("env.{}", name.as_str()), entry));
         let all = uri.chain(entries).chain(env);
         all.flat_map(|(key, template)| {
-            let unknown = template.unknown(&BINDING_NAMES).into_iter();
+            let unknown = template.unknown(&self.binding_names()).into_iter();
             unknown.map(move |unknown| (key.clone(), unknown.name))
         })
         .collect()
+    }
+
+    fn binding_names(&self) -> Vec<&'static str> {
+        Vec::from_iter(BINDING_NAMES.into_iter().filter(|name| self.binds(name)))
     }
 }
 
@@ -163,7 +168,7 @@ impl ProviderKind for Custom {
     }
 
     fn sources(&self) -> Vec<&ReleasePath> {
-        vec![&self.template]
+        Vec::from_iter((!self.is_callee()).then_some(&self.template))
     }
 
     fn declared_commands(&self) -> Vec<(&'static str, &Command)> {
@@ -174,9 +179,9 @@ impl ProviderKind for Custom {
         let error = |(key, name): (String, String)| SettingError {
             key,
             message: format!("unknown variable {{{{ {name} }}}}"),
-            hint: match nearest(&name, BINDING_NAMES.into_iter()) {
+            hint: match nearest(&name, self.binding_names().into_iter()) {
                 Some(suggestion) => format!("did you mean `{suggestion}`?"),
-                None => format!("available variables: {}", BINDING_NAMES.join(", ")),
+                None => format!("available variables: {}", self.binding_names().join(", ")),
             },
         };
         self.unknown_names().into_iter().map(error).collect()
@@ -193,6 +198,12 @@ impl ProviderKind for Custom {
         accounts: &[Account<'_>],
         templates: Templates<'_>,
     ) -> Result<GrantList, KindError> {
+        if self.is_callee() {
+            return Ok(GrantList {
+                extension: self.extension.as_str().to_owned(),
+                content: Secret::new(String::new()),
+            });
+        }
         let mut sorted: Vec<&Account<'_>> = accounts.iter().collect();
         sorted.sort_by_key(|a| (a.consumer, a.generation, a.wants));
         sorted.dedup_by_key(|a| (a.consumer, a.generation, a.wants));
@@ -246,6 +257,7 @@ impl ProviderKind for Custom {
             Entry::plain("username", username.as_str()),
             Entry::secret("password", account.secret.expose()),
         ];
+        entries.retain(|entry| self.binds(&entry.name));
         let mut errors = Vec::new();
         // Any template may include the password, so every rendered entry is secret.
         let mut entry = |name: &str, key: String, inline: &Inline| {
@@ -278,7 +290,7 @@ impl ProviderKind for Custom {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::types::{Era, Generation, MeshName, Salt, Secret, ServiceName};
+    use crate::types::{Era, Generation, MeshName, Salt, ServiceName};
 
     #[test]
     fn unknown_names_in_binding_templates_are_detected() {

@@ -28,6 +28,8 @@ pub(crate) struct Traits {
     pub loads_dumps_in_place: bool,
     /// A transfer shuts the writers out with an empty grant list.
     pub shuts_by_list: bool,
+    /// The provider has no accounts, and its consumers get only its address.
+    pub is_callee: bool,
 }
 
 /// Whether grid speaks the protocol of the kind with this name, also over TLS, and knows its client.
@@ -73,7 +75,10 @@ impl Provider {
                 contents: Some("queues and messages"),
                 ..Traits::default()
             },
-            Self::Custom(_) => Traits::default(),
+            Self::Custom(custom) => Traits {
+                is_callee: custom.is_callee(),
+                ..Traits::default()
+            },
             Self::Tls(tls) => tls.inner().traits(),
         }
     }

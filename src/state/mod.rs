@@ -1,6 +1,7 @@
 //! The data that composition, the store and delivery share: releases and the recorded state of each machine.
 
 pub mod bundle;
+mod callees;
 pub(crate) mod chunk_list;
 pub(crate) mod data;
 pub mod deployment;

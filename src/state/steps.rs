@@ -115,6 +115,8 @@ pub(crate) const INDEPENDENT_FILE: &str = "independent";
 pub(crate) const LEADER_MARKER: &str = "follows.";
 /// The start of the name of the file for each process that `stopped` keeps from running.
 pub(crate) const STOPPED_MARKER: &str = "stopped.";
+/// The start of the name of the file that has the port of a provider without accounts.
+pub(crate) const CALLEE_MARKER: &str = "port.tcp.";
 /// The file that lists `units`.
 pub(crate) const UNITS_FILE: &str = "units";
 /// The file that makes a send prepare the service without starting it.
@@ -144,6 +146,7 @@ impl Effect {
             READY_FILE | INDEPENDENT_FILE | STANDBY_FILE | RUNTIME_INSTALLER_FILE => Self::None,
             _ if name == BALANCER_FILE
                 || DEPENDENCY_FILES.contains(&name)
+                || name.starts_with(CALLEE_MARKER)
                 || name.starts_with(LEADER_MARKER)
                 || name.starts_with(WEB_MARKER) =>
             {

@@ -4,6 +4,7 @@ mod account_warnings;
 mod ansible_templates;
 mod applications;
 mod backups;
+mod callees;
 mod commands;
 mod completions;
 mod copied_secrets;

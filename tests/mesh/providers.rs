@@ -83,7 +83,7 @@ provides = "rabbitmq"
 [services.d]
 provides = { kind = "rabbitmq", prot = 5672, host = "a b", port = 70000, via = "atlas" }
 [services.e]
-provides = { kind = "custom" }
+provides = { kind = "custom", check = ["b"] }
 [services.f]
 nodes = ["@eu"]
 provides = { kind = "rabbitmq" }
@@ -101,7 +101,7 @@ consumes = ["a", "g"]
     mesh.toml:11:1: missing key `kind`
       11 | provides = { port = 5672 }
          | ^^^^^^^^
-         = add `kind`: "rabbitmq", "custom", "postgresql", "redis" or "mysql"
+         = add `kind`: "rabbitmq", "custom", "postgresql", "redis" or "mysql"; a server without accounts needs only `provides = { kind = "custom", port = PORT }`
 
     mesh.toml:13:12: `provides` must be a table
       13 | provides = "rabbitmq"
@@ -126,20 +126,15 @@ consumes = ["a", "g"]
          |                                                                                ^^^^^^^
          = write `via = ["atlas"]`
 
-    mesh.toml:17:1: missing key `check`
-      17 | provides = { kind = "custom" }
-         | ^^^^^^^^
-         = add `check = ["sh", "{release}/x.sh", "check"]`: a command that reads the grant list from standard input
-
     mesh.toml:17:1: missing key `load`
-      17 | provides = { kind = "custom" }
+      17 | provides = { kind = "custom", check = ["b"] }
          | ^^^^^^^^
          = add `load = ["sh", "{release}/x.sh", "load"]`: a command that reads the grant list from standard input
 
     mesh.toml:17:1: missing key `template`
-      17 | provides = { kind = "custom" }
+      17 | provides = { kind = "custom", check = ["b"] }
          | ^^^^^^^^
-         = add `template = "x.j2"`: the grant list template, relative to mesh.toml
+         = add `template = "x.j2"`: the grant list template, relative to mesh.toml; a server without accounts needs only `provides = { kind = "custom", port = PORT }`
 
     mesh.toml:20:1: provider f runs on 2 machines but has no `host` for consumers to connect to
       20 | provides = { kind = "rabbitmq" }

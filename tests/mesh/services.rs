@@ -59,7 +59,7 @@ node = 3
     mesh.toml:14:27: plain is not a provider
       14 | consumes = ["brokr", "a", "plain", "broker", "broker"]
          |                           ^^^^^^^
-         = add `provides = { kind = "…" }` to plain, or remove it from a's `consumes`
+         = add `provides` to plain; a server without accounts needs only `provides = { kind = "custom", port = PORT }`
 
     mesh.toml:14:46: broker is consumed twice
       14 | consumes = ["brokr", "a", "plain", "broker", "broker"]

@@ -371,7 +371,7 @@ fn errors_of_all_files_are_reported_together_in_order() {
     mesh.toml:6:13: b is not a provider
       6 | consumes = ["b"]
         |             ^^^
-        = add `provides = { kind = "…" }` to b, or remove it from a's `consumes`
+        = add `provides` to b; a server without accounts needs only `provides = { kind = "custom", port = PORT }`
 
     mesh.d/10.toml:2:8: `port` must be a port from 1 to 65535, not -1
       2 | port = -1

@@ -79,7 +79,10 @@ pub(super) fn assign(context: &mut Context, arguments: &AssignArguments) -> crat
         },
     }];
     let changes = accounts::changes(&writing.state, minted.iter());
-    changed.extend(minted.into_iter().map(|id| Changed::Minted {
+    let accounts = minted
+        .into_iter()
+        .filter(|id| !mesh.is_callee(&id.provider));
+    changed.extend(accounts.map(|id| Changed::Minted {
         by_hand: false,
         generation: accounts::generation(&writing.state, &id),
         provider: id.provider,

@@ -23,6 +23,8 @@ pub(super) enum PortKind {
     Web,
     /// Only the machines of one broker connect to it.
     Cluster,
+    /// The port of a provider without accounts.
+    Callee,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -46,6 +48,7 @@ impl Port {
             PortKind::Database => "database",
             PortKind::Web => "web",
             PortKind::Cluster => "cluster",
+            PortKind::Callee => "callee",
         };
         format!("port.{kind}.{}.{}", self.number, self.service)
     }
@@ -56,6 +59,7 @@ impl Port {
             "database" => PortKind::Database,
             "web" => PortKind::Web,
             "cluster" => PortKind::Cluster,
+            "callee" => PortKind::Callee,
             _ => return None,
         };
         let number = words.next()?.parse().ok()?;
@@ -79,8 +83,12 @@ pub(super) fn recorded(machine: &Machine) -> impl Iterator<Item = Port> {
 
 /// Whether a recorded port may still have a listener that the declaration does not show.
 fn may_listen(port: &Port, machine: &Machine, extensions: &Extensions) -> bool {
-    if port.kind != PortKind::Web {
-        return true; // removing a provider does not stop its server
+    match port.kind {
+        // Removing a provider does not stop its server.
+        PortKind::Database | PortKind::Cluster => return true,
+        // The service's own release names the port.
+        PortKind::Callee => return false,
+        PortKind::Web => {}
     }
     let declared = extensions.service(&port.service).web_ports().pop();
     let mut versions = machine
@@ -140,6 +148,10 @@ pub(super) fn select(world: &World<'_>, extensions: &Extensions, node: &Node) ->
     for (name, held) in machine.possible() {
         names.insert(name);
         ports.extend(
+            held.callee_port(name)
+                .map(|port| Port::new(port, PortKind::Callee, name)),
+        );
+        ports.extend(
             held.web_port(name)
                 .map(|port| Port::new(port, PortKind::Web, name)),
         );
@@ -167,8 +179,12 @@ pub(super) fn select(world: &World<'_>, extensions: &Extensions, node: &Node) ->
                 false => ports.remove(&port),
             };
         }
-        // A provider may take over a closed port without `listen`, and its consumers need the port too.
         let provided = service.provides.as_ref().map(|provides| provides.port);
+        if service.traits().is_callee {
+            ports.extend(provided.map(|port| Port::new(port, PortKind::Callee, name)));
+            continue;
+        }
+        // A provider may take over a closed port without `listen`, and its consumers need the port too.
         let inherited = provided.filter(|number| {
             ports
                 .iter()

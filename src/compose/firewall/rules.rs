@@ -123,7 +123,7 @@ impl<'a> Rules<'a> {
                 self.extensions.service(&port.service).web_ports().pop()?,
             ),
             PortKind::Cluster => return None,
-            PortKind::Database => {
+            PortKind::Database | PortKind::Callee => {
                 let provides = service.provides.as_ref()?;
                 let is_assigned = service.nodes.contains(&self.node.name);
                 (
@@ -165,7 +165,7 @@ impl<'a> Rules<'a> {
         if port.kind == PortKind::Cluster {
             nodes.extend(self.machines(&port.service).into_iter().cloned());
         }
-        if port.kind == PortKind::Database {
+        if matches!(port.kind, PortKind::Database | PortKind::Callee) {
             // The machines of one provider replicate from each other, or administer one server.
             let declared = self.world.mesh.services.get(&port.service).into_iter();
             nodes.extend(declared.flat_map(|service| &service.nodes).cloned());

@@ -166,7 +166,14 @@ pub fn acknowledged_on<'a>(
     if world.is_elsewhere(machine) {
         return Some(AcknowledgedGrants::Nothing);
     }
-    world.machine(machine).admits(provider)
+    let machine = world.machine(machine);
+    // The grants of a callee are no accounts, so a provider that gains accounts has yet to load them.
+    let gains_accounts = machine.holds(provider).is_some_and(|held| held.is_callee())
+        && !world.mesh.is_callee(provider);
+    if gains_accounts {
+        return Some(AcknowledgedGrants::Nothing);
+    }
+    machine.admits(provider)
 }
 
 /// Whether every machine of the provider has acknowledged `grant`. For `node` itself, the list in this bundle must have

@@ -4,9 +4,11 @@
 use std::collections::BTreeSet;
 
 pub use crate::compose::error::KindChange;
+use crate::compose::sources::SourceError;
 use crate::compose::{ComposeError, World};
 use crate::kinds::{Provider, Wants};
 use crate::state::manifest::{Bound, Grants};
+use crate::types::text::short_list;
 use crate::types::{NodeName, ServiceName};
 
 /// Fails if `grants`, or a grant list that may be loaded on `node`, has accounts of another kind.
@@ -52,6 +54,47 @@ pub(crate) fn refuse_binding(
             unused_on: None,
         })),
     }
+}
+
+/// Fails `service` if `provider`, which is declared without accounts, may still have some on a machine.
+pub(crate) fn refuse_callee(
+    world: &World<'_>,
+    provider: &ServiceName,
+    service: &ServiceName,
+) -> Result<(), ComposeError> {
+    let mut consumers = BTreeSet::new();
+    for node in world.uses.holders(provider) {
+        let machine = world.machine(node);
+        let with_accounts = machine
+            .possible()
+            .filter(|(name, held)| *name == provider && !held.is_callee());
+        let lists = with_accounts.filter_map(|(_, held)| held.grants.as_ref());
+        // A list may have stayed loaded after a rollback.
+        let is_callee = machine.holds(provider).is_some_and(|held| held.is_callee());
+        let loaded = machine
+            .sent
+            .iter()
+            .filter(|_| !is_callee)
+            .filter_map(|sent| sent.grants(provider));
+        consumers.extend(lists.chain(loaded).flatten().map(|grant| &grant.consumer));
+    }
+    if consumers.is_empty() {
+        return Ok(());
+    }
+    let consumers = short_list(consumers);
+    Err(ComposeError::Source {
+        service: service.clone(),
+        source: SourceError {
+            what: format!("`provides` of {provider}"),
+            why: format!(
+                "without `template`, `load` and `check`, the accounts of {consumers} would never be closed"
+            ),
+            remedy: Some(format!(
+                "restore these keys until a push has closed the accounts; to close them, remove {provider} from every \
+                 `consumes` and revoke any outside account"
+            )),
+        },
+    })
 }
 
 /// The first kind in `accounts` that differs from the provider's, with its consumers.

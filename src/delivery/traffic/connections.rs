@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::{Operation, TrafficControl, fields};
-use crate::delivery::Target;
+use super::{Machines, Operation, TrafficControl, fields};
 use crate::delivery::invocation::Invocation;
 use crate::delivery::protocol::message::sanitize;
+use crate::delivery::{Secrets, Target};
 use crate::shell_library;
 use crate::types::NodeName;
 
@@ -59,23 +59,32 @@ fn parse(output: &str, endpoints: &BTreeSet<(String, u16)>) -> ConnectErrors {
 }
 
 impl TrafficControl {
-    /// The failed connections of each machine, or the reason that it could not make the test.
     pub fn connect(
         &self,
         clients: &[Target],
         destinations: &Destinations,
     ) -> BTreeMap<NodeName, Result<ConnectErrors, String>> {
-        let mut answers = self.run(clients, Operation::Connect(destinations), str::to_owned);
-        let result = |(node, endpoints): (&NodeName, _)| {
-            let result = match answers.remove(node) {
-                Some(Ok(output)) if fields(&output, "end").next().is_some() => {
-                    Ok(parse(&output, endpoints))
-                }
-                Some(Err(error)) => Err(error.cause),
-                _ => Err("the answer is incomplete".to_owned()),
-            };
-            (node.clone(), result)
-        };
-        destinations.iter().map(result).collect()
+        connect(&*self.machines, &self.secrets, clients, destinations)
     }
+}
+
+/// The failed connections of each machine, or the reason that it could not make the test.
+pub(crate) fn connect(
+    machines: &dyn Machines,
+    secrets: &Secrets,
+    clients: &[Target],
+    destinations: &Destinations,
+) -> BTreeMap<NodeName, Result<ConnectErrors, String>> {
+    let mut answers = machines.run(Operation::Connect(destinations), clients, secrets);
+    let result = |(node, endpoints): (&NodeName, _)| {
+        let result = match answers.remove(node) {
+            Some(Ok(output)) if fields(&output, "end").next().is_some() => {
+                Ok(parse(&output, endpoints))
+            }
+            Some(Err(error)) => Err(error.cause),
+            _ => Err("the answer is incomplete".to_owned()),
+        };
+        (node.clone(), result)
+    };
+    destinations.iter().map(result).collect()
 }

@@ -56,9 +56,10 @@ pub(crate) fn report(root: &Project, survey: &Survey, draft: &mut Draft) {
     for service in &stack.foreign {
         let volumes = data_mounts(root, service).map(|paths| format!(", with data in {paths}"));
         draft.task(format!(
-            "Compose also runs {}{}: declare it if it is a further service that production needs",
+            "Compose also runs {}{}: declare it if it is a further service that production needs, with {} if others call it",
             service.name,
-            volumes.unwrap_or_default()
+            volumes.unwrap_or_default(),
+            crate::kinds::Custom::CALLEE_EXAMPLE
         ));
     }
 }

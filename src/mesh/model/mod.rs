@@ -336,6 +336,13 @@ impl Mesh {
         })
     }
 
+    /// Whether `provider` is declared as a provider without accounts.
+    pub(crate) fn is_callee(&self, provider: &ServiceName) -> bool {
+        self.services
+            .get(provider)
+            .is_some_and(|service| service.traits().is_callee)
+    }
+
     /// The dependency of `consumer` on `provider`. `None` if there is none or `consumer` is unassigned.
     #[must_use]
     pub fn consumption(

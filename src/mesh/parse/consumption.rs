@@ -9,6 +9,7 @@ use super::raw;
 use super::read_error::nearest_of_many;
 use super::reader::{read, read_table_with};
 use super::service::{Draft, Drafts};
+use crate::kinds::Custom;
 use crate::mesh::diagnostics::span::{At, Problem, Span};
 use crate::mesh::model::{Consumption, Provides};
 use crate::types::ServiceName;
@@ -177,7 +178,8 @@ fn provider<'d>(
             match near {
                 Some(near) => format!("did you mean \"{near}\"?"),
                 None => format!(
-                    "add `provides = {{ kind = \"…\" }}` to {name}, or remove it from {consumer}'s `consumes`"
+                    "add `provides` to {name}; a server without accounts needs only {}",
+                    Custom::CALLEE_EXAMPLE
                 ),
             },
         ));

@@ -217,8 +217,11 @@ pub(crate) fn missing_key(span: Span, key: &str) -> Problem {
                  standard input"
             ),
             "template" => {
-                "add `template = \"x.j2\"`: the grant list template, relative to mesh.toml"
-                    .to_owned()
+                format!(
+                    "add `template = \"x.j2\"`: the grant list template, relative to mesh.toml; a server without accounts \
+                 needs only {}",
+                    crate::kinds::Custom::CALLEE_EXAMPLE
+                )
             }
             _ => format!("add `{key} = …`"),
         },

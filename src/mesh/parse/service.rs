@@ -17,7 +17,7 @@ use super::strings::MetricsSource;
 use super::strings::{Limit, Machines as Named, MachinesRef};
 use super::{extensions, provider_tls, raw, service_signals};
 use crate::kinds;
-use crate::kinds::{ExecOptions, Provider};
+use crate::kinds::{Custom, ExecOptions, Provider};
 use crate::mesh::diagnostics::span::{At, Problem, Span};
 use crate::mesh::model::extensions::ServiceExtensions;
 use crate::mesh::model::{Limits, Move, Owner, Provides, Service};
@@ -273,7 +273,7 @@ fn provides(
             problems.push(Problem::new(
                 table.key,
                 "missing key `kind`",
-                format!("add `kind`: {}", kind_names()),
+                format!("add `kind`: {}", kind_choices()),
             ));
         }
         return;
@@ -285,13 +285,20 @@ fn provides(
     let provider = match kinds::NAMES.contains(&kind.value.as_str()) {
         true => {
             let read = problems.len();
+            let is_callee = !kinds::is_built_in(&kind.value)
+                && Custom::ACCOUNT_KEYS
+                    .iter()
+                    .all(|key| table.get(key).is_none());
             let provider = read_table_with(rest, problems, |reader| {
+                if is_callee {
+                    return Custom::read_callee(reader).map(Provider::Custom);
+                }
                 Provider::read(&kind.value, reader)
                     .unwrap_or_else(|| Err(serde::de::Error::custom("unknown provider kind")))
             });
             let found = problems.iter_mut().skip(read);
             add_kind_hints(rest, &kind.value, found);
-            if provider.is_none() {
+            if provider.is_none() && !is_callee {
                 // serde stops at the first missing key; report them all.
                 let keys = required_keys(&kind.value);
                 let missing = keys.iter().filter(|key| table.get(key).is_none());
@@ -305,10 +312,7 @@ fn provides(
                 format!("unknown provider kind {}", quoted(&kind.value)),
                 match nearest(&kind.value, kinds::NAMES.iter().copied()) {
                     Some(near) => format!("did you mean \"{near}\"?"),
-                    None => format!(
-                        "expected {}; use \"custom\" to supply your own template and commands",
-                        kind_names()
-                    ),
+                    None => format!("expected {}", kind_choices()),
                 },
             ));
             None
@@ -364,9 +368,13 @@ fn add_kind_hints<'p>(
     }
 }
 
-fn kind_names() -> String {
+fn kind_choices() -> String {
     let names = kinds::NAMES.iter().map(|name| format!("\"{name}\""));
-    listed(names.collect(), "or")
+    format!(
+        "{}; a server without accounts needs only {}",
+        listed(names.collect(), "or"),
+        Custom::CALLEE_EXAMPLE
+    )
 }
 
 /// The span of the first string value equal to `text`.

@@ -17,8 +17,12 @@ use crate::types::{NodeName, ServiceName};
 
 type Outcomes<T> = Result<Vec<(ProvisionId, T)>, AccountError>;
 
-pub(crate) fn existing(provisions: &Provisions) -> BTreeSet<ProvisionId> {
-    provisions.iter().map(|(id, _)| id).collect()
+/// A callee has no accounts. One that was revoked earlier still counts, since only `grid issue` lets its consumer start.
+pub(crate) fn existing(mesh: &Mesh, provisions: &Provisions) -> BTreeSet<ProvisionId> {
+    let accounts = provisions
+        .iter()
+        .filter(|(id, it)| !mesh.is_callee(&id.provider) || it.is_revoked());
+    accounts.map(|(id, _)| id).collect()
 }
 
 /// The number of the account's newest generation, or 0 if it has none.
@@ -65,13 +69,14 @@ pub(crate) fn issue(
     patterns: &[String],
     outside: bool,
 ) -> Outcomes<Issued> {
-    let known = existing(&state.provisions);
+    let known = existing(mesh, &state.provisions);
     let declared = mesh.services.values().flat_map(|service| {
         service.consumes.keys().map(|provider| ProvisionId {
             provider: provider.clone(),
             consumer: service.name.clone(),
         })
     });
+    let declared = declared.filter(|id| !mesh.is_callee(&id.provider));
     let candidates = declared.chain(known.iter().cloned()).collect();
     let check = |id: &ProvisionId| check_issuable(mesh, &known, id, outside);
     let ids = select(patterns, &candidates, check)?;
@@ -88,7 +93,7 @@ pub(crate) fn issue(
 
 /// Revokes accounts. Returns for each whether it was already revoked.
 pub(crate) fn revoke(mesh: &Mesh, state: &mut State, patterns: &[String]) -> Outcomes<bool> {
-    let known = existing(&state.provisions);
+    let known = existing(mesh, &state.provisions);
     let ids = select(patterns, &known, |id| check_plausible(mesh, &known, id))?;
     let revoke = |id| {
         let was_revoked = is_revoked(state, &id);
@@ -107,7 +112,7 @@ pub(crate) fn rotate(
     cut: bool,
     min_age: Option<Duration>,
 ) -> Outcomes<bool> {
-    let known = existing(&state.provisions);
+    let known = existing(mesh, &state.provisions);
     let mut ids = match patterns {
         [] => known,
         _ => select(patterns, &known, |id| check_plausible(mesh, &known, id))?,

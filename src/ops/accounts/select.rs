@@ -28,6 +28,8 @@ pub(crate) enum AccountError {
     NotConsumed(ProvisionId),
     #[error("cannot use --outside: {} is a service of this mesh that consumes {}", .0.consumer, .0.provider)]
     NotOutside(ProvisionId),
+    #[error("{0} is a provider without accounts")]
+    NoAccounts(ServiceName),
     #[error(transparent)]
     Provision(#[from] ProvisionError),
 }
@@ -44,6 +46,7 @@ pub(crate) fn check_plausible(
     id: &ProvisionId,
 ) -> Result<(), AccountError> {
     check_provider(mesh, known, id)?;
+    refuse_callee(mesh, known, id)?;
     check_consumer(mesh, known, id)?;
     let consumer = mesh.services.get(&id.consumer);
     if !known.contains(id)
@@ -62,6 +65,7 @@ pub(super) fn check_issuable(
     outside: bool,
 ) -> Result<(), AccountError> {
     check_provider(mesh, &Accounts::new(), id)?;
+    refuse_callee(mesh, known, id)?;
     if !outside {
         check_consumer(mesh, &Accounts::new(), id)?;
     }
@@ -70,6 +74,13 @@ pub(super) fn check_issuable(
         (false, false) if !known.contains(id) => Err(AccountError::NotConsumed(id.clone())),
         _ => Ok(()),
     }
+}
+
+fn refuse_callee(mesh: &Mesh, known: &Accounts, id: &ProvisionId) -> Result<(), AccountError> {
+    if mesh.is_callee(&id.provider) && !known.contains(id) {
+        return Err(AccountError::NoAccounts(id.provider.clone()));
+    }
+    Ok(())
 }
 
 fn check_provider(mesh: &Mesh, known: &Accounts, id: &ProvisionId) -> Result<(), AccountError> {

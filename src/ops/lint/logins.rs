@@ -63,14 +63,15 @@ pub(super) fn beyond_loopback(mesh: &Mesh) -> Vec<String> {
     let host = |node: &NodeName| Some(mesh.nodes.get(node)?.host());
     let note = |consumer: &Service, provider: &Service| {
         let endpoint = provider.declared_endpoint()?;
-        // A custom provider may have a part on each machine.
-        let is_built_in = is_built_in(provider.provides.as_ref()?.provider.name());
+        // Any other custom provider may have a part on each machine.
+        let is_one_server =
+            is_built_in(provider.provides.as_ref()?.provider.name()) || provider.traits().is_callee;
         let is_elsewhere = |node: &&NodeName| {
             let own = host(node).filter(|own| !is_loopback(own));
             own.is_some() && provider.nodes.iter().all(|other| host(other) != own)
         };
         let nodes = Vec::from_iter(consumer.nodes.iter().filter(is_elsewhere));
-        (is_built_in && is_loopback(&endpoint.host) && !nodes.is_empty()).then(|| {
+        (is_one_server && is_loopback(&endpoint.host) && !nodes.is_empty()).then(|| {
             format!(
                 "{} on {} cannot reach {name} on another machine at {}: remove `host` from `provides` of {name}",
                 consumer.name,

@@ -4,6 +4,7 @@ pub(crate) mod backups;
 pub(crate) mod health;
 mod journal;
 mod machine;
+mod open_ports;
 pub(crate) mod overview;
 pub(crate) mod probe;
 mod report;

@@ -152,7 +152,7 @@ impl<E: From<StoreError>> StatusRequest<'_, E> {
                 records.read_older_entries(&mut (self.open_store)()?)?;
                 overview = Overview::of(&self.composer, mesh, state, &records, nodes);
             }
-            overview.accounts = Some(MachineAccounts::of(&state.fleet, node));
+            overview.accounts = Some(MachineAccounts::of(mesh, &state.fleet, node));
         }
         Ok(overview)
     }

@@ -103,7 +103,7 @@ impl Minter<'_, '_> {
         Ok(())
     }
 
-    pub fn mint_accounts(&mut self, wanted: Vec<ProvisionId>) -> Result<(), PushError> {
+    pub fn mint_accounts(&mut self, mut wanted: Vec<ProvisionId>) -> Result<(), PushError> {
         let state = self.state.edit();
         provision::mint(&mut state.provisions, &wanted, state.era, self.random);
         let midnight = jiff::tz::Offset::UTC.to_timestamp(self.inputs.options.today.into());
@@ -118,6 +118,7 @@ impl Minter<'_, '_> {
             })
             .collect();
         self.state.commit_in_batches(changes)?;
+        wanted.retain(|id| !self.inputs.mesh.is_callee(&id.provider));
         *self.minted = self.minted.saturating_add(wanted.len());
         for id in wanted {
             let minted = self.state.provisions.get(&id.provider, &id.consumer);

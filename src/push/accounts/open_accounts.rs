@@ -36,7 +36,9 @@ pub(in crate::push) fn open_accounts<'a>(
     node: &'a NodeName,
 ) -> Vec<OpenAccounts<'a>> {
     let machine = world.machine(node);
-    let providers = machine.possible().filter(|(_, held)| held.grants.is_some());
+    let providers = machine
+        .possible()
+        .filter(|(_, held)| held.grants.is_some() && !held.is_callee());
     let providers: BTreeSet<&ServiceName> = providers.map(|(name, _)| name).collect();
     let open = providers.into_iter().map(|provider| {
         let wanted = grants::list(world, provider);

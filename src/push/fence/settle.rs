@@ -187,7 +187,10 @@ impl Run<'_> {
         for (id, provision) in recovered.provisions {
             let newest = provision.newest().generation;
             let old = self.state.provisions.get(&id.provider, &id.consumer);
-            if !provision.is_revoked() && old.is_none_or(|old| old.newest().generation != newest) {
+            if !provision.is_revoked()
+                && !self.inputs.mesh.is_callee(&id.provider)
+                && old.is_none_or(|old| old.newest().generation != newest)
+            {
                 self.progress.accounts.minted = self.progress.accounts.minted.saturating_add(1);
                 (self.emit)(Event::Minted {
                     provider: id.provider.clone(),

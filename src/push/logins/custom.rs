@@ -1,9 +1,10 @@
-//! grid does not know the protocol of a custom provider, so it only connects to a new address. A failure is a warning.
+//! grid does not know the protocol of a custom provider with accounts, so it only connects to a new address.
+//! A failure is a warning.
 
+use super::callees::{Calls, connect};
 use super::explanation::Explanation;
-use super::subject::{BindingChange, Outcome};
+use super::subject::BindingChange;
 use crate::delivery::Dispatch;
-use crate::delivery::traffic::connections::{ConnectError, Destinations};
 use crate::kinds::{Endpoint, Wants};
 use crate::login::LoginErrorKind;
 use crate::mesh::CourierKind;
@@ -29,6 +30,7 @@ pub(super) fn is_due(inputs: &Inputs<'_>, change: &BindingChange<'_>) -> bool {
                 .is_none_or(|old| !old.is_told(consumer, provider, &endpoint))
     };
     matches!(wants, Some(Wants::Custom(_)))
+        && !inputs.mesh.is_callee(provider)
         && matches!(courier, Some(CourierKind::Ssh | CourierKind::Openssh))
         && inputs
             .mesh
@@ -41,14 +43,14 @@ pub(super) fn is_due(inputs: &Inputs<'_>, change: &BindingChange<'_>) -> bool {
             .contains(provider)
 }
 
-pub(in crate::push) struct TestAddresses(Vec<(BindingId, Endpoint)>);
+pub(in crate::push) struct TestAddresses(Calls);
 
 impl Planner<'_> {
     pub fn address_test(&self) -> Option<TestAddresses> {
         let due = self.progress.logins.custom.iter();
         let due = due.filter(|id| self.is_reachable(&id.node));
         let with_endpoint = |id: &BindingId| Some((id.clone(), self.mesh.endpoint(&id.provider)?));
-        let bindings = Vec::from_iter(due.filter_map(with_endpoint));
+        let bindings = Calls::from_iter(due.filter_map(with_endpoint));
         (!bindings.is_empty() && !self.gate.is_shut()).then_some(TestAddresses(bindings))
     }
 }
@@ -64,35 +66,12 @@ impl Step for TestAddresses {
     }
 
     fn execute(self: Box<Self>, run: &mut Run<'_>, _: &mut dyn Dispatch) -> StepResult {
-        let (inputs, mut destinations) = (run.inputs, Destinations::new());
-        for (id, endpoint) in &self.0 {
-            let endpoints = destinations.entry(id.node.clone()).or_default();
-            endpoints.insert((endpoint.host.clone(), endpoint.port));
-        }
-        let clients = Vec::from_iter(destinations.keys().filter_map(|node| inputs.target(node)));
+        let inputs = run.inputs;
         run.state.before_contact()?;
-        let results = inputs
-            .traffic_control(&run.state)
-            .connect(&clients, &destinations);
-        for (id, endpoint) in self.0 {
-            let address = (endpoint.host.clone(), endpoint.port);
-            let found = results
-                .get(&id.node)
-                .map(|result| result.as_ref().map(|errors| errors.get(&address)));
-            let error = match found {
-                Some(Err(cause)) => LoginErrorKind::Untested.with(cause),
-                Some(Ok(Some(ConnectError::Blocked(cause)))) => LoginErrorKind::Blocked.with(cause),
-                Some(Ok(Some(ConnectError::Unresolved))) => {
-                    LoginErrorKind::Unresolved.with("the name does not resolve")
-                }
-                // The provider need not use TCP, so a refused connection passes too.
-                _ => continue,
-            };
-            let outcome = Outcome {
-                endpoint: Some(endpoint),
-                is_in_clear: false,
-                result: Err(error),
-            };
+        let mut outcomes = connect(&*inputs.remote.machines, inputs.mesh, self.0);
+        // The provider need not use TCP, so a refused connection passes too.
+        outcomes.retain(|_, outcome| !outcome.has_failed_with(LoginErrorKind::NoListener));
+        for (id, outcome) in outcomes {
             if let Some(found) = Explanation::of(inputs.mesh, &inputs.extensions, &id, &outcome) {
                 inputs.note(found.note());
             }

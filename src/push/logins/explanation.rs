@@ -45,7 +45,10 @@ impl Explanation {
             is_in_clear: outcome.is_in_clear,
         });
         let mut remedy = route.and_then(|route| route.remedy(error.kind));
-        if let Some(remedy) = remedy.as_mut().filter(|_| !error.kind.is_refusal()) {
+        if let Some(remedy) = remedy
+            .as_mut()
+            .filter(|_| !error.kind.is_refusal() && !mesh.is_callee(&id.provider))
+        {
             remedy.push_str(
                 "; if the client itself connects, set `test_login = false` in its `consumes`",
             );
@@ -102,6 +105,11 @@ impl Route<'_> {
             }
             LoginErrorKind::NoListener if self.ends_on_wrong_machine() => {
                 format!("{name} is on another machine, so remove `host` from its `provides`")
+            }
+            LoginErrorKind::NoListener
+                if self.provider.traits().is_callee && !self.stays_on_machine() =>
+            {
+                format!("make {name} listen on {}", endpoint.authority())
             }
             LoginErrorKind::NoListener => format!(
                 "start the server of {name}, or set `host` and `port` in its `provides` to an address on which it listens"

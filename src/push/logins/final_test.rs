@@ -4,6 +4,7 @@
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::callees::undeployed_warning;
 use super::explanation::Explanation;
 use super::retests::Retests;
 use super::subject::{Subject, held_on, is_testable};
@@ -18,7 +19,7 @@ use crate::push::run::Run;
 use crate::push::step::{Description, Step, StepKey, StepResult};
 use crate::state::health::BindingId;
 use crate::store::StoreError;
-use crate::types::FindingKind;
+use crate::types::{Finding, FindingKind};
 
 pub(super) const TEST_LOGIN: ActionKind = ActionKind {
     name: "test-login",
@@ -28,6 +29,7 @@ pub(super) const TEST_LOGIN: ActionKind = ActionKind {
 #[derive(Default)]
 pub(in crate::push) struct TestLogins {
     held: Vec<Subject>,
+    undeployed_callees: Vec<Finding>,
     /// The bindings of failed sends, which may be the cause.
     undelivered: Vec<Subject>,
     /// The bindings that logged in before their send.
@@ -48,8 +50,11 @@ impl Planner<'_> {
             !is_testable(self.mesh, self.extensions, id)
                 || !(world.is_uncertain(&id.node) || held_on(&world, &id.node).contains(id))
         }));
+        due.extend(self.changed_callers(&world));
         due.retain(|id| self.is_reachable(&id.node));
         self.add_named(&world, &mut due);
+        step.undeployed_callees
+            .extend(due.iter().filter_map(|id| undeployed_warning(&world, id)));
         for subject in due.iter().filter_map(|id| Subject::held(&world, id)) {
             match self.has_passed_trial(&subject) {
                 true => _ = step.passed.insert(subject.id),
@@ -127,6 +132,9 @@ impl Step for TestLogins {
         // Like a health test, a plan assumes that an earlier failure lasts.
         if run.inputs.remote.machines.is_dry_run() {
             return Ok(());
+        }
+        for warning in self.undeployed_callees {
+            run.inputs.note(warning.with_subject());
         }
         explain_failed_sends(run, &self.undelivered)?;
         let (mut settled, mut refused) = (self.obsolete, BTreeMap::new());
@@ -208,13 +216,11 @@ fn announce(run: &Run<'_>, passed: &BTreeSet<BindingId>) {
             [node] => node.to_string(),
             _ => format!("{} machines", nodes.len()),
         };
-        run.inputs.note(
-            FindingKind::Login
-                .note(format!(
-                    "logged in to {provider} as {consumer} from {place}"
-                ))
-                .of(consumer),
-        );
+        let text = match run.inputs.mesh.is_callee(provider) {
+            true => format!("connected to {provider} for {consumer} from {place}"),
+            false => format!("logged in to {provider} as {consumer} from {place}"),
+        };
+        run.inputs.note(FindingKind::Login.note(text).of(consumer));
     }
 }
 

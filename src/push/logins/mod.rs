@@ -3,6 +3,7 @@
 //! [`holds`] tests a changed binding before its send, [`moves`] before a pause, and [`final_test`] at the end of a push.
 //! After [`provider_changes`], that test includes [`retests`] of unchanged bindings.
 
+mod callees;
 mod custom;
 mod explanation;
 mod final_test;
@@ -34,6 +35,8 @@ pub(super) struct LoginProgress {
     custom: BTreeSet<BindingId>,
     /// Whether each connection that a move needs has passed its test.
     move_connections: BTreeMap<BindingId, bool>,
+    /// The time for which the push has waited for each callee to accept connections.
+    callee_waits: BTreeMap<crate::types::ServiceName, std::time::Duration>,
 }
 
 impl Run<'_> {

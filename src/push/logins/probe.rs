@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use super::callees::undeployed_warning;
 use super::explanation::Explanation;
 use super::strangers::StrangerLogins;
 use super::subject::{Subject, held_on, is_testable, log_in, stored_values};
@@ -20,8 +21,8 @@ pub(crate) fn probe_logins(
     read: impl FnOnce(&BTreeSet<Digest>) -> Contents,
 ) -> Vec<Finding> {
     let held = nodes.iter().flat_map(|node| held_on(world, node));
-    let testable = held.filter(|id| is_testable(world.mesh, extensions, id));
-    let mut subjects = Vec::from_iter(testable.filter_map(|id| Subject::held(world, &id)));
+    let testable = Vec::from_iter(held.filter(|id| is_testable(world.mesh, extensions, id)));
+    let mut subjects = Vec::from_iter(testable.iter().filter_map(|id| Subject::held(world, id)));
     for subject in &mut subjects {
         subject.tests_writes = subject
             .bound
@@ -35,6 +36,11 @@ pub(crate) fn probe_logins(
         read(&wanted)
     };
     let mut findings = StrangerLogins::on(world, extensions, nodes).run(machines, world.mesh);
+    findings.extend(
+        testable
+            .iter()
+            .filter_map(|id| undeployed_warning(world, id)),
+    );
     for (id, outcome) in log_in(machines, world.mesh, extensions, &subjects, &stored) {
         let found = Explanation::of(world.mesh, extensions, &id, &outcome);
         findings.extend(found.map(|found| found.finding));

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use zeroize::Zeroizing;
 
+use super::callees::{self, Calls};
 use crate::compose::World;
 use crate::compose::render::binding;
 use crate::compose::rules::bindings::acknowledged_on;
@@ -80,8 +81,9 @@ pub(super) fn is_testable(mesh: &Mesh, extensions: &Extensions, id: &BindingId) 
         .get(&id.provider)
         .and_then(|it| it.provides.as_ref());
     let way = mesh.nodes.get(&id.node).zip(mesh.endpoint(&id.provider));
-    provides.is_some_and(|provides| Protocol::of_kind(provides.provider.name()).is_some())
-        && way.is_some_and(|(node, endpoint)| can_connect(node, &endpoint.host))
+    provides.is_some_and(|it| {
+        Protocol::of_kind(it.provider.name()).is_some() || it.provider.traits().is_callee
+    }) && way.is_some_and(|(node, endpoint)| can_connect(node, &endpoint.host))
         && !extensions
             .service(&id.consumer)
             .untested_providers
@@ -158,9 +160,21 @@ impl Subject {
         let held = world.machine(&id.node).holds_composed(&id.consumer)?;
         let subject = Self::of(world.mesh, world.provisions, id, held);
         let is_usable = !world.is_uncertain(&id.node)
-            && subject.is_granted(world)
+            && (subject.is_granted(world) || subject.has_running_callee(world))
             && !uses_closed_database(world, &id.consumer, &id.node);
         is_usable.then_some(subject)
+    }
+
+    /// A callee needs no grant to accept a connection.
+    fn has_running_callee(&self, world: &World<'_>) -> bool {
+        let provider = &self.id.provider;
+        let mut nodes = self.bound.iter().flat_map(|bound| &bound.nodes);
+        nodes.any(|node| {
+            world
+                .machine(node)
+                .holds(provider)
+                .is_some_and(|it| it.is_callee())
+        })
     }
 
     /// Whether the account is open, and a machine of the provider has acknowledged it.
@@ -193,12 +207,27 @@ impl Subject {
         action
     }
 
+    fn value<'a>(&'a self, name: &str, stored: &'a Contents) -> Option<&'a str> {
+        let digest = self.entries.get(name)?;
+        let bytes = self.declared.get(digest).or(stored.get(digest))?;
+        std::str::from_utf8(bytes).ok()
+    }
+
+    /// `None` unless the binding leads to a callee, at an address that its machine may test.
+    fn callee_endpoint(&self, mesh: &Mesh, stored: &Contents) -> Option<Endpoint> {
+        let (node, host) = (mesh.nodes.get(&self.id.node)?, self.value("host", stored)?);
+        let port = self.value("port", stored)?.parse().ok()?;
+        (mesh.is_callee(&self.id.provider) && can_connect(node, host)).then(|| Endpoint {
+            host: host.to_owned(),
+            port,
+        })
+    }
+
     fn login(&self, mesh: &Mesh, extensions: &Extensions, stored: &Contents) -> LoginResult<Login> {
         let untested = |cause: String| LoginErrorKind::Untested.with(cause);
         let mut values = BTreeMap::new();
-        for (name, digest) in &self.entries {
-            let bytes = self.declared.get(digest).or(stored.get(digest));
-            let value = bytes.and_then(|bytes| std::str::from_utf8(bytes).ok());
+        for name in self.entries.keys() {
+            let value = self.value(name, stored);
             let value =
                 value.ok_or_else(|| untested(format!("the store lacks its entry `{name}`")))?;
             values.insert(name.as_str(), value);
@@ -244,6 +273,12 @@ pub(super) struct Outcome {
     pub result: LoginResult,
 }
 
+impl Outcome {
+    pub fn has_failed_with(&self, kind: LoginErrorKind) -> bool {
+        self.result.as_ref().is_err_and(|error| error.kind == kind)
+    }
+}
+
 pub(super) type Outcomes = BTreeMap<BindingId, Outcome>;
 
 pub(super) fn log_in(
@@ -253,10 +288,16 @@ pub(super) fn log_in(
     subjects: &[Subject],
     stored: &Contents,
 ) -> Outcomes {
-    let logins = subjects
-        .iter()
-        .map(|subject| (&subject.id, subject.login(mesh, extensions, stored)));
-    attempt(machines, mesh, logins.collect())
+    let (mut logins, mut calls) = (Vec::new(), Calls::new());
+    for subject in subjects {
+        match subject.callee_endpoint(mesh, stored) {
+            Some(endpoint) => _ = calls.insert(subject.id.clone(), endpoint),
+            None => logins.push((&subject.id, subject.login(mesh, extensions, stored))),
+        }
+    }
+    let mut outcomes = attempt(machines, mesh, logins);
+    outcomes.extend(callees::connect(machines, mesh, calls));
+    outcomes
 }
 
 /// Makes each login from the machine of its ID.
@@ -316,12 +357,14 @@ impl Run<'_> {
             false => self.state.contents(&wanted)?,
         };
         self.state.before_contact()?;
-        Ok(log_in(
+        let mut outcomes = log_in(
             &*self.inputs.remote.machines,
             self.inputs.mesh,
             &self.inputs.extensions,
             subjects,
             &stored,
-        ))
+        );
+        self.await_callees(&mut outcomes);
+        Ok(outcomes)
     }
 }

@@ -295,9 +295,12 @@ pub fn owes(world: &World<'_>, node: &NodeName, evaluation: &NodeSummary) -> BTr
     let machine = world.machine(node);
     let held = machine
         .possible()
-        .filter(|(_, held)| held.grants.is_some())
+        .filter(|(_, held)| held.grants.is_some() && !held.is_callee())
         .map(|(name, _)| name);
-    let declared = evaluation.lists.iter();
+    let declared = evaluation
+        .lists
+        .iter()
+        .filter(|name| !world.mesh.is_callee(name));
     declared
         .chain(held)
         .filter(|provider| {

@@ -4,7 +4,7 @@
 # slow
 # all: growing neighbours
 #
-# The default has one application and its balancer. `growing` has PostgreSQL, a new machine, a move and reboots.
+# The default has one application, its balancer and a callee. `growing` has PostgreSQL, a new machine, a move and reboots.
 # `neighbours` closes the ports of a running mesh beside ufw, Docker and a second mesh.
 # shellcheck source=tests/beds/support/bed.sh
 . "$(dirname "$0")/../support/bed.sh"
@@ -109,6 +109,8 @@ one_application() {
   expect 22 scan a
   seen "the rules return after a reboot, after nftables.service and with a repair"
 
+  callee
+
   firewall="{ allow = ['$BM_NET.201/30'] }" push 0
   connect_from b a "$BM_NET.200"
   connects b "$(address a)" "$port" || fail "the allowed network is shut out"
@@ -122,6 +124,54 @@ one_application() {
   firewall=false push 0
   expect "22 $port" scan a
   expect "" at a sh -c 'nft list tables; find /etc -name "grid-firewall*"'
+}
+
+# The server takes 4 s to listen, which outlasts the watch of its start.
+push_callee() { # STATUS MACHINE ADDRESS [none]
+  declare_site
+  cat >>"$MESH/mesh.toml" <<END
+[services.search]
+node = "$2"
+files = [{ path = "server.pl", source = "server.pl" }]
+run.server = ["sh", "-c", "sleep 4 && PORT=7700 HOST=$3 exec perl server.pl"]
+limits.check = "15s"
+END
+  [ "${4:-}" = none ] || cat >>"$MESH/mesh.toml" <<'END'
+provides = { kind = "custom", port = 7700 }
+[services.caller]
+node = "a"
+consumes = ["search"]
+env.SEARCH = "{{ bindings.search.host }}:{{ bindings.search.port }}"
+run.main = ["sh", "-c", "echo $SEARCH >/srv/search && exec sleep infinity"]
+END
+  grid "$1" push --behind
+}
+call() { inside a curl --noproxy '*' -fsS --max-time 10 "http://$(at a cat /srv/search)/"; }
+callee() {
+  push_callee 0 b ::
+  expect ok call
+  expect "22 80 443" scan b
+  grid 0 status --probe --exit-code
+  silent "open to every network"
+  seen "a callee admits its caller, and no stranger"
+
+  push_callee 4 b 127.0.0.1
+  says "cannot connect to search at $(address b):7700: connection refused"
+  grid 6 status --probe --exit-code
+  seen "a callee on the loopback address fails the push and the probe"
+
+  push_callee 0 a ::
+  expect "$(address a):7700" at a cat /srv/search
+  expect ok call
+  expect 22 scan a
+  expect "" at b nft list tables
+  seen "the caller follows a move"
+
+  push_callee 0 a :: none
+  within 30 is "22 7700" scan a
+  grid 0 status --probe --exit-code
+  says "leaves these ports open to every network: 7700 (search);"
+  seen "the port reopens without provides, and the probe names it"
 }
 
 growing() {
@@ -251,7 +301,7 @@ cat >"$MESH/server.pl" <<'END'
 # Each request needs a new connection from the balancer, and one to the database.
 use IO::Socket::IP;
 $SIG{CHLD} = "IGNORE";
-my $listener = IO::Socket::IP->new(LocalHost => "::", LocalPort => $ENV{PORT}, Listen => 64, ReuseAddr => 1) or die $!;
+my $listener = IO::Socket::IP->new(LocalHost => $ENV{HOST} // "::", LocalPort => $ENV{PORT}, Listen => 64, ReuseAddr => 1) or die $!;
 my ($database) = $ENV{DATABASE_URL} =~ m{@([^/]+)};
 while (my $client = $listener->accept) {
   next if fork;

@@ -47,14 +47,16 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
         let view = view(&writing.loaded.mesh, &writing.state, true, context.today);
         // Journal the access before printing any secret.
         context.commit(&mut writing, Vec::new(), [])?;
-        let known = existing(&writing.state.provisions);
+        let known = existing(&writing.loaded.mesh, &writing.state.provisions);
         (view, writing.loaded.mesh, known)
     } else {
         let reading = context.reading()?;
         let view = view(&reading.loaded.mesh, &reading.state, false, context.today);
-        let known = existing(&reading.state.provisions);
+        let known = existing(&reading.loaded.mesh, &reading.state.provisions);
         (view, reading.loaded.mesh, known)
     };
+    view.provisions
+        .retain(|provision| known.contains(&account(provision)));
     if !arguments.accounts.is_empty() {
         let selected = select(&arguments.accounts, &known, |id| {
             check_plausible(&mesh, &known, id)?;

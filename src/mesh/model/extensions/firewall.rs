@@ -31,12 +31,13 @@ pub(crate) fn is_closable(port: u16, node: &Node) -> bool {
 }
 
 impl ServiceExtensions {
-    /// The port on which grid makes the service's database server listen to the network.
+    /// The port of a callee, or the one on which grid makes the service's database server listen to the network.
     pub fn server_port(&self, service: &Service, node: &Node) -> Option<u16> {
         let provides = service.provides.as_ref()?;
         let host = provides.host.as_deref().unwrap_or(node.host());
-        let is_opened =
-            self.setup.listener.is_some() || self.application.container_port().is_some();
+        let is_opened = self.setup.listener.is_some()
+            || self.application.container_port().is_some()
+            || service.traits().is_callee;
         (is_opened && !is_loopback(host)).then_some(provides.port)
     }
 

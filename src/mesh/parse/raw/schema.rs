@@ -150,6 +150,9 @@ impl JsonSchema for Provides {
                     "kind",
                     json!({ "const": name, "description": description }),
                 );
+                if !kinds::is_built_in(name) {
+                    require_together(&mut kind, &kinds::Custom::ACCOUNT_KEYS);
+                }
                 require(&mut kind, "kind");
                 Value::Object(kind)
             })
@@ -232,6 +235,16 @@ fn property(object: &mut Map<String, Value>, name: &str, schema: Value) {
     if let Value::Object(properties) = properties {
         properties.insert(name.to_owned(), schema);
     }
+}
+
+/// Replaces the required keys with `keys`, of which a table has all or none.
+fn require_together(object: &mut Map<String, Value>, keys: &[&str]) {
+    let dependencies = keys.iter().map(|key| ((*key).to_owned(), json!(keys)));
+    object.remove("required");
+    object.insert(
+        "dependentRequired".into(),
+        Value::Object(dependencies.collect()),
+    );
 }
 
 fn require(object: &mut Map<String, Value>, name: &str) {

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use crate::mesh::Mesh;
 use crate::ops::accounts::inspect::{AccountIndex, Machines};
 use crate::state::sent::Fleet;
 use crate::types::{NodeName, ServiceName};
@@ -33,10 +34,12 @@ pub(crate) struct MachineAccount {
 }
 
 impl MachineAccounts {
-    pub fn of(fleet: &Fleet, node: &NodeName) -> Self {
+    pub fn of(mesh: &Mesh, fleet: &Fleet, node: &NodeName) -> Self {
         let index = AccountIndex::of(fleet);
         let on_node = |machines: &Machines<'_>| {
-            let found = machines.iter().filter(|(_, nodes)| nodes.contains(node));
+            let found = machines.iter().filter(|((provider, ..), nodes)| {
+                nodes.contains(node) && !mesh.is_callee(provider)
+            });
             found
                 .map(
                     |(key @ &(provider, consumer, generation), _)| MachineAccount {
