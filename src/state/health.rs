@@ -112,6 +112,9 @@ pub(crate) struct HealthRecords {
     /// For each machine: the services whose pending change has failed there.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub failed_changes: BTreeMap<NodeName, BTreeMap<ServiceName, FailedChange>>,
+    /// For each machine, by the digest of a release: the versions that a failure has left in that release.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub held_versions: BTreeMap<NodeName, BTreeMap<Digest, HeldVersions>>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -120,9 +123,23 @@ pub(crate) struct FailedChange {
     pub version: Option<Digest>,
     /// The other services that had a pending change when this one first failed.
     pub companions: BTreeSet<ServiceName>,
+    /// The push to which a rollback would end the failure, if the version itself is the cause.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rollback_to: Option<u64>,
 }
 
+/// The version of each service, or `None` if the store does not keep it.
+pub(crate) type HeldVersions = BTreeMap<ServiceName, Option<Digest>>;
+
 impl HealthRecords {
+    /// The held versions in the release that `machine` has acknowledged.
+    pub fn held_on(&self, machine: &super::sent::Machine) -> Option<&HeldVersions> {
+        let release = &machine.sent.as_ref()?.manifest;
+        self.held_versions
+            .get(&release.node)?
+            .get(&release.digest())
+    }
+
     /// The untested routes that are still assigned to their balancers.
     pub fn due_routes(&self, mesh: &Mesh) -> impl Iterator<Item = &(NodeName, ServiceName)> {
         self.untested_routes.iter().filter(|(node, name)| {

@@ -1,5 +1,9 @@
 //! A broken service beside healthy ones and their provider.
 
+mod held;
+mod mocked;
+mod random;
+
 use crate::support::{Bench, Seen};
 
 /// A service fails to start with the version "bad", with a file `NAME.dead`, or with an account that is not loaded.
@@ -94,6 +98,17 @@ impl Host {
     /// The version and the account.
     fn running(&self, name: &str) -> String {
         self.0.read(&format!("{name}.running")).trim().to_owned()
+    }
+
+    /// The push that `status` gives as the version of each service.
+    fn versions<const N: usize>(&self, names: [&str; N]) -> [u64; N] {
+        let status: serde_json::Value =
+            serde_json::from_slice(self.grid("status --json").raw()).unwrap();
+        names.map(|name| {
+            status["releases"]["m"]["services"][name]["push"]
+                .as_u64()
+                .unwrap_or(0)
+        })
     }
 
     fn starts(&self) -> String {

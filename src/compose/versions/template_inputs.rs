@@ -1,4 +1,4 @@
-//! Finds the templates and variables that a service's templates read, without fetching a secret.
+//! Finds the templates, variables and secrets that a service's templates read, without fetching a secret.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -8,6 +8,7 @@ use camino::{Utf8Path, Utf8PathBuf};
 use crate::compose::sources::{SourceError, SourceFile, Sources};
 use crate::compose::validate::render_with_placeholders;
 use crate::mesh::{FileContent, Mesh, Service, Variables};
+use crate::state::version::Version;
 use crate::types::{Secret, SecretName};
 
 type Texts = BTreeMap<Utf8PathBuf, String>;
@@ -68,10 +69,24 @@ pub(in crate::compose) fn templates(
 pub(super) fn variable_names<'a>(
     templates: impl Iterator<Item = &'a String>,
 ) -> Option<BTreeSet<String>> {
+    keys_of("vars", templates)
+}
+
+/// The declared secrets that `version` may read. A template that computes a name may read any.
+pub(crate) fn secrets_read_by<'a>(mesh: &'a Mesh, version: &Version) -> BTreeSet<&'a SecretName> {
+    let names = keys_of("secrets", version.templates.values());
+    let is_read = |name: &&SecretName| names.as_ref().is_none_or(|it| it.contains(name.as_str()));
+    mesh.secrets.keys().filter(is_read).collect()
+}
+
+fn keys_of<'a>(
+    object: &str,
+    templates: impl Iterator<Item = &'a String>,
+) -> Option<BTreeSet<String>> {
     let is_word = |c: char| c.is_alphanumeric() || c == '_';
     let mut names = BTreeSet::new();
     for text in templates {
-        for (at, word) in text.match_indices("vars") {
+        for (at, word) in text.match_indices(object) {
             let (before, after) = (text.get(..at)?, text.get(at + word.len()..)?);
             if before.ends_with(is_word) || after.starts_with(is_word) {
                 continue;

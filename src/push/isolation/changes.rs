@@ -12,8 +12,11 @@ use crate::compose::{Composer, World};
 use crate::mesh::Service;
 use crate::state::manifest::{FileEntry, ServiceManifest, Step};
 use crate::state::persist;
+use crate::state::steps::STEPS;
 use crate::state::version::Version;
 use crate::types::{Digest, NodeName, ServiceName};
+
+const BACKEND_FILE: &str = "backend";
 
 /// The versions in the catalog that each service may run.
 pub(super) type KeptVersions = BTreeMap<ServiceName, Vec<Arc<Version>>>;
@@ -24,8 +27,14 @@ pub(super) struct ServiceChange {
     pub target: Option<Arc<Version>>,
     /// `None` if the service arrives or leaves, or its version is not kept.
     pub running: Option<Arc<Version>>,
+    /// The id under which the running version is kept.
+    pub running_id: Option<Digest>,
     /// Whether a key outside the version changes, such as `persist` or `provides`. The running version may not fit it.
     has_new_settings: bool,
+    /// Whether the running version would get other scripts, as it does for `setup`, `packages` or `listen`.
+    pub has_new_steps: bool,
+    /// Whether a route's backend changes, which names the agent of the site daemon.
+    pub has_new_backend: bool,
     can_render_running: bool,
     pub is_rollback: bool,
     /// Whether the running version would get other files, as it does for a new secret.
@@ -46,6 +55,13 @@ impl ServiceChange {
                 .running
                 .as_ref()
                 .is_none_or(|it| Some(it.id) != self.version())
+    }
+
+    /// Whether the target needs another route than the running version.
+    pub fn changes_web(&self) -> bool {
+        let [target, running] = [&self.target, &self.running]
+            .map(|it| it.as_ref()?.definition.application.as_ref()?.web.as_ref());
+        target != running
     }
 
     /// The mildest restriction that leaves the change out.
@@ -115,9 +131,18 @@ impl Comparison<'_> {
             (_, _, Some(target)) => self.closest_version(service, held, target, kept),
             _ => None,
         };
+        if let Some(backend) = held.command(name, BACKEND_FILE) {
+            let wanted = change
+                .target
+                .as_ref()
+                .and_then(|it| self.render(service, it));
+            change.has_new_backend =
+                wanted.is_some_and(|it| it.command(name, BACKEND_FILE) != Some(backend));
+        }
         let Some(running) = &change.running else {
             return change;
         };
+        change.running_id = Some(self.kept_id(service, running, kept));
         let Some(rendered) = self.render(service, running) else {
             return change;
         };
@@ -125,6 +150,10 @@ impl Comparison<'_> {
         change.can_render_running = missing_provider(running, service).is_none()
             && stored.is_none_or(|it| it.migrates_on.is_none());
         change.has_new_settings = has_new_settings(service, held, &rendered);
+        change.has_new_steps = STEPS.iter().any(|step| {
+            step.name != Version::MIGRATE
+                && held.command(name, step.name) != rendered.command(name, step.name)
+        });
         change.has_new_inputs =
             Parts::of(name, held, false).own != Parts::of(name, &rendered, false).own;
         let is_rebound = |provider: &&ServiceName| {
@@ -133,6 +162,17 @@ impl Comparison<'_> {
         };
         change.rebound = held.bindings.keys().filter(is_rebound).cloned().collect();
         change
+    }
+
+    /// The id of the declared version changes when the service gains or loses a machine.
+    fn kept_id(&self, service: &Service, version: &Version, kept: &[Arc<Version>]) -> Digest {
+        let (versions, mesh) = (&self.composer.versions, self.world.mesh);
+        let same = kept.iter().find(|it| it.id == version.id);
+        let equivalent = || {
+            kept.iter()
+                .find(|it| versions.is_equivalent(mesh, service, it, version))
+        };
+        same.or_else(equivalent).map_or(version.id, |it| it.id)
     }
 
     fn render(&self, service: &Service, version: &Arc<Version>) -> Option<ServiceManifest> {

@@ -4,15 +4,15 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::changes::ServiceChange;
 use super::{Cause, Restrictions, ServiceFailure};
-use crate::compose::World;
 use crate::compose::replacements::domains::{backend_of, route_files};
 use crate::compose::rules::closed_accounts::has_closed_account;
 use crate::compose::rules::leaders::leaders;
 use crate::compose::schedule::Restriction;
+use crate::compose::{World, secrets_read_by};
 use crate::delivery::FailedStep;
-use crate::mesh::Extensions;
+use crate::mesh::{Extensions, SITE_SERVICE};
 use crate::state::health::FailedChange;
-use crate::types::{NodeName, ServiceName};
+use crate::types::{NodeName, SecretName, ServiceName};
 
 /// The services of one machine.
 pub(super) struct Neighbours<'a> {
@@ -69,16 +69,21 @@ impl Neighbours<'_> {
         Some(FailedChange {
             version: own.version(),
             companions: companions.map(|(other, _)| other.clone()).collect(),
+            rollback_to: None,
         })
     }
 
     fn dependents(&self, name: &ServiceName) -> Vec<(ServiceName, Restriction, Cause)> {
-        let Some(own) = self.changes.get(name).filter(|it| it.is_edit()) else {
-            return Vec::new();
+        let own = match self.changes.get(name) {
+            Some(own) if own.is_edit() || own.has_new_steps => own,
+            None if name.as_str() == SITE_SERVICE => return self.dependents_of_daemon(name),
+            _ => return Vec::new(),
         };
         let (sources, failed) = (own.changed_sources(), self.failed_changes.get(name));
         let dependent = |(other, change): (&ServiceName, &ServiceChange)| {
-            if change.rebound.contains(name) || self.backend(other).as_ref() == Some(name) {
+            let is_bound =
+                change.rebound.contains(name) || self.backend(other).as_ref() == Some(name);
+            if is_bound && own.is_edit() {
                 return Some((
                     other.clone(),
                     Restriction::Frozen,
@@ -104,6 +109,29 @@ impl Neighbours<'_> {
         others.filter_map(dependent).collect()
     }
 
+    /// The routes that change with the site daemon, and the versions that their old form could not reach.
+    fn dependents_of_daemon(&self, daemon: &ServiceName) -> Vec<(ServiceName, Restriction, Cause)> {
+        let mut found = Vec::new();
+        for (route, _) in self.changes.iter().filter(|(_, it)| it.has_new_backend) {
+            let Some(backend) = self.backend(route) else {
+                continue;
+            };
+            if let Some(change) = self.changes.get(&backend).filter(|it| it.changes_web()) {
+                found.push((
+                    backend,
+                    change.restriction(),
+                    Cause::DependsOn(route.clone()),
+                ));
+            }
+            found.push((
+                route.clone(),
+                Restriction::Frozen,
+                Cause::DependsOn(daemon.clone()),
+            ));
+        }
+        found
+    }
+
     /// The services that may get a new value of a secret, while `name` keeps running with the old one.
     fn readers_of_same_secret(&self, name: &ServiceName) -> Vec<(ServiceName, Restriction, Cause)> {
         let secrets = self.possibly_changed_secrets(name);
@@ -121,24 +149,12 @@ impl Neighbours<'_> {
         readers.map(freeze).collect()
     }
 
-    /// The store has no earlier values, so these are all that the templates mention, if their output changes.
-    fn possibly_changed_secrets(&self, name: &ServiceName) -> BTreeSet<&str> {
+    /// The store has no earlier values, so these are all that the templates may read, if their output changes.
+    fn possibly_changed_secrets(&self, name: &ServiceName) -> BTreeSet<&SecretName> {
         let change = self.changes.get(name).filter(|it| it.has_new_inputs);
         let running = change.into_iter().flat_map(|it| &it.running);
         running
-            .flat_map(|version| version.templates.values())
-            .flat_map(|text| text.split("secrets").skip(1))
-            .filter_map(|rest| {
-                let mut words = rest.split(|c: char| !c.is_alphanumeric() && !"-_".contains(c));
-                words.find(|word| !word.is_empty() && *word != "get")
-            })
-            .filter(|word| {
-                self.world
-                    .mesh
-                    .secrets
-                    .keys()
-                    .any(|it| it.as_str() == *word)
-            })
+            .flat_map(|version| secrets_read_by(self.world.mesh, version))
             .collect()
     }
 
@@ -147,7 +163,7 @@ impl Neighbours<'_> {
         held.is_some_and(|held| has_closed_account(self.world, name, held))
     }
 
-    /// The web service of the route `name`. A route waits only with that service.
+    /// The web service of the route `name`. A route is no companion of other services.
     fn backend(&self, name: &ServiceName) -> Option<ServiceName> {
         let held = self.world.machine(self.node).holds(name);
         let is_route = self.extensions.service(name).route.is_some()

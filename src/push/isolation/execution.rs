@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use super::changes::{Comparison, KeptVersions};
 use super::dependents::Neighbours;
+use super::held_versions::record_running_versions;
 use super::{Cause, Isolation, ServiceFailure};
 use crate::compose::schedule::Restriction;
 use crate::delivery::FailedStep;
@@ -55,7 +56,7 @@ impl Run<'_> {
     pub(super) fn isolate(&mut self, nodes: &BTreeSet<NodeName>) -> Result<(), StoreError> {
         let kept = self.kept_versions(nodes)?;
         let world = self.state.scheduled_world(self.inputs.mesh);
-        let mut records = world.deployments.health.failed_changes.clone();
+        let mut records = world.deployments.health.clone();
         let progress = &mut self.progress.isolation;
         for (node, failure) in &std::mem::take(&mut progress.due) {
             let is_down = progress.is_down(node, &failure.service);
@@ -73,18 +74,21 @@ impl Run<'_> {
                 extensions: &self.inputs.extensions,
                 node,
                 changes: comparison.changes(&kept),
-                failed_changes: records.remove(node).unwrap_or_default(),
+                failed_changes: records.failed_changes.remove(node).unwrap_or_default(),
                 restrictions: std::mem::take(&mut isolation.services),
             };
             neighbours.isolate(failure, is_down);
             (isolation.services, isolation.continues) = (neighbours.restrictions, true);
-            records.insert(node.clone(), neighbours.failed_changes);
+            record_running_versions(&mut records, world.machine(node), &neighbours.changes);
+            records
+                .failed_changes
+                .insert(node.clone(), neighbours.failed_changes);
         }
         drop(world);
         if let Some(round) = &mut self.progress.rounds.current {
             round.pending.extend(nodes.iter().cloned());
         }
-        self.state.edit_health(|it| it.failed_changes = records);
+        self.state.edit_health(|it| *it = records);
         self.state.is_scheduled = false;
         Ok(())
     }
@@ -148,6 +152,7 @@ impl Run<'_> {
             self.mark_rolled_back(&finished);
         }
         self.forget_ended_changes();
+        self.forget_held_versions();
         self.state.record_all()?;
         self.state.commit(Vec::new())
     }

@@ -5,6 +5,7 @@
 mod changes;
 mod dependents;
 mod execution;
+mod held_versions;
 pub(super) mod planning;
 mod steps;
 

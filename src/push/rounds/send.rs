@@ -76,6 +76,7 @@ impl Run<'_> {
         self.health().expect_tests(&batch.sends);
         self.expect_logins(&batch.sends);
         self.expect_runs(&batch.sends);
+        self.record_held_versions(&batch.sends);
         self.health().expect_firewall_tests(&batch.sends);
         load_kept_contents(&mut self.state, &mut batch.sends)?;
         let hook = batch_hook(self.inputs, &self.state, &self.assets, &mut batch.sends);

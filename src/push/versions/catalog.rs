@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::chunks::{read_documents, write_document};
 use crate::mesh::Mesh;
+use crate::state::deployment::Deployment;
 use crate::state::version::{Chunks, Version};
 use crate::store::{Change, State, Store, StoreError};
 use crate::types::{Digest, ServiceName};
@@ -70,6 +71,22 @@ impl Catalog {
 
     pub fn entries(&self, service: &ServiceName) -> &[CatalogEntry] {
         self.services.get(service).map_or(&[], Vec::as_slice)
+    }
+
+    /// The push by which operators know the version `id`.
+    pub fn number(
+        &self,
+        service: &ServiceName,
+        id: Digest,
+        stored: Option<&Deployment>,
+    ) -> Option<u64> {
+        let deployment = stored.filter(|it| it.target == id);
+        // A version that is declared again keeps its number, since some machines may never have left it.
+        let first = self.entries(service).iter().find(|entry| entry.id == id);
+        deployment
+            .and_then(|it| Some(it.rollback?.to))
+            .or(first.map(|entry| entry.since))
+            .or(deployment.map(|it| it.since))
     }
 
     /// The last entry, unless a push has started replacing its version.

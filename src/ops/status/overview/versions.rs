@@ -1,7 +1,7 @@
 //! Identifies the version of a service on a machine.
 //!
 //! Only a service with a deploy policy has its version in the release. For the others, it follows from the push that
-//! rendered the service and from the periods in the catalog.
+//! rendered the service and from the periods in the catalog, unless a failure has held the version.
 
 use super::sends::{Pushes, last_accepted};
 use crate::compose::Composer;
@@ -59,6 +59,12 @@ impl Versions<'_> {
         (name, manifest): (&ServiceName, &ServiceManifest),
         rendered_in: Option<u64>,
     ) -> DeployedVersion {
+        let records = &self.state.deployments.health;
+        let held = records.held_on(machine).and_then(|it| it.get(name));
+        if let Some(Some(id)) = held {
+            return self.recorded(name, *id);
+        }
+        let rendered_in = rendered_in.filter(|_| held.is_none());
         let deployment = self.state.deployments.services.get(name);
         if let Some(id) = deployment.and_then(|it| id_in(it, (name, manifest), rendered_in)) {
             return self.recorded(name, id);
@@ -84,22 +90,8 @@ impl Versions<'_> {
     }
 
     fn recorded(&self, name: &ServiceName, id: Digest) -> DeployedVersion {
-        let deployment = self
-            .state
-            .deployments
-            .services
-            .get(name)
-            .filter(|it| it.target == id);
-        // A version that is declared again keeps its number, since some machines may never have left it.
-        let first = self
-            .catalog
-            .entries(name)
-            .iter()
-            .find(|entry| entry.id == id);
-        let push = deployment
-            .and_then(|it| Some(it.rollback?.to))
-            .or(first.map(|entry| entry.since))
-            .or(deployment.map(|it| it.since));
+        let deployment = self.state.deployments.services.get(name);
+        let push = self.catalog.number(name, id, deployment);
         DeployedVersion { push, id: Some(id) }
     }
 

@@ -1,0 +1,76 @@
+//! Records the versions that a failure leaves in a release, since most releases do not name their versions.
+//!
+//! A record belongs to the digest of its release and precedes the send, so it stays true whatever the outcome is.
+
+use std::collections::BTreeMap;
+
+use super::changes::ServiceChange;
+use crate::push::rounds::batch::Send;
+use crate::push::run::Run;
+use crate::state::health::HealthRecords;
+use crate::state::sent::Machine;
+use crate::types::ServiceName;
+
+/// Records the known versions in the acknowledged release.
+pub(super) fn record_running_versions(
+    records: &mut HealthRecords,
+    machine: &Machine,
+    changes: &BTreeMap<ServiceName, ServiceChange>,
+) {
+    let Some(release) = machine.sent.as_ref().map(|sent| &sent.manifest) else {
+        return;
+    };
+    for (name, change) in changes.iter().filter(|(_, it)| it.running_id.is_some()) {
+        let releases = records
+            .held_versions
+            .entry(release.node.clone())
+            .or_default();
+        let held = releases.entry(release.digest()).or_default();
+        held.insert(name.clone(), change.running_id);
+    }
+}
+
+impl Run<'_> {
+    /// Passes the versions of the restricted services on to the releases of `sends`.
+    pub fn record_held_versions(&mut self, sends: &[Send]) {
+        let restrictions = &self.state.schedule.restrictions;
+        if restrictions.is_empty() {
+            return;
+        }
+        let mut records = self.state.deployments.health.clone();
+        for send in sends {
+            let Some(restricted) = restrictions.get(send.node()) else {
+                continue;
+            };
+            let earlier = self
+                .state
+                .fleet
+                .get(send.node())
+                .and_then(|it| records.held_on(it));
+            let version = |name: &ServiceName| *earlier?.get(name)?;
+            let held = restricted
+                .keys()
+                .map(|name| (name.clone(), version(name)))
+                .collect();
+            let releases = records
+                .held_versions
+                .entry(send.node().clone())
+                .or_default();
+            releases.insert(send.bundle.manifest.digest(), held);
+        }
+        self.state.edit_health(|it| *it = records);
+    }
+
+    /// Drops the records of the releases that no machine has any longer.
+    pub(super) fn forget_held_versions(&mut self) {
+        let mut records = self.state.deployments.health.held_versions.clone();
+        records.retain(|node, releases| {
+            let machine = self.state.fleet.get(node);
+            releases.retain(|digest, _| {
+                machine.is_some_and(|it| it.releases().any(|release| release.digest() == *digest))
+            });
+            !releases.is_empty()
+        });
+        self.state.edit_health(|it| it.held_versions = records);
+    }
+}

@@ -1,0 +1,59 @@
+//! The services that a failure holds, and their versions in `status`.
+
+use super::{Host, push_after};
+
+#[test]
+fn a_failed_setup_holds_followers_and_freezes_no_other_service() {
+    let key = "setup = ['false']";
+    let mut host = Host::declared("follows = 'audit'\nmigrate = ['cp', 'version', 'DIR/schema']");
+    host.give_key(&["billing"]);
+    host.push().exits(0);
+    host.0
+        .edit("[services.audit]", &format!("[services.audit]\n{key}"));
+    host.release("billing", "2");
+    host.release("shop", "2");
+    host.0.variables.insert("KEY".into(), "second-key".into());
+    push_after(&host, "rotate --all")
+        .exits(4)
+        .prints("setup of audit");
+    assert_eq!(host.running("billing"), "1 prod.billing.2");
+    assert_eq!(host.0.read("schema"), "1\n");
+    assert_eq!(host.0.read("m/current/services/billing/key"), "second-key");
+    assert_eq!(host.running("shop"), "2 prod.shop.2");
+    host.0.edit(key, "");
+    host.push().exits(0);
+    assert_eq!(host.0.read("schema"), "2\n");
+}
+
+#[test]
+fn status_names_the_held_version_and_a_rollback_accepts_its_number() {
+    let host = Host::deployed();
+    host.release("billing", "bad");
+    host.release("audit", "2");
+    host.push().exits(4);
+    host.release("shop", "3");
+    host.push().exits(4);
+    assert_eq!(host.versions(["audit", "billing", "shop"]), [1, 1, 3]);
+    host.grid("rollback billing --to 1").exits(0);
+    assert_eq!(host.versions(["audit", "billing", "shop"]), [4, 1, 3]);
+}
+
+#[test]
+fn a_secret_with_a_computed_name_counts_as_shared() {
+    for template in [
+        "{{ secrets[vars.name] }}",
+        "{% set all = secrets %}{{ all.get('k' ~ 'ey') }}",
+    ] {
+        let mut host = Host::declared("");
+        host.append("[vars]\nname = 'key'\n");
+        host.0.file("key.j2", template);
+        host.give_key(&["audit", "billing"]);
+        host.push().exits(0);
+        host.0.file("billing.key", "first-key");
+        host.0.variables.insert("KEY".into(), "second-key".into());
+        host.release("shop", "2");
+        host.push().exits(4);
+        assert_eq!(host.0.read("m/current/services/audit/key"), "first-key");
+        assert_eq!(host.running("shop"), "2 prod.shop.1");
+    }
+}
