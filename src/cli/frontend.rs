@@ -163,7 +163,12 @@ impl Frontend for Terminal<'_> {
             result
         };
         match &mut self.listener {
-            Some(listener) => Ok(run(*listener, &print_progress)?),
+            Some(listener) => {
+                let result = run(*listener, &print_progress)?;
+                // No summary follows that would replace them.
+                result.services.findings.iter().cloned().for_each(&report);
+                Ok(result)
+            }
             None if self.context.ui.json => print_json(&mut self.context.ui, &presentation, run),
             None => narrate(self.context, &presentation, |print| {
                 run(print, &print_progress)
@@ -230,7 +235,8 @@ fn print_json(
             presentation.is_dry_run,
         ))),
         problems: problems_with_causes(&result),
-        findings: ui.borrow().findings(),
+        findings: [ui.borrow().findings(), result.services.findings.clone()].concat(),
+        services: result.services.outcomes.clone(),
     };
     ui.borrow_mut().json(&last, true)?;
     output_error.into_inner().map_or(Ok(result), Err)

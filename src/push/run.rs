@@ -115,8 +115,8 @@ impl Run<'_> {
         self.minter().prune_accounts()?;
         self.minter().prune_identities()?;
         versions::record_versions(self.inputs, &mut self.state, &self.progress.sent)?;
-        self.end_isolation()?;
-        let result = conclude(self.inputs, &self.state, self.progress, &left);
+        let services = self.end_isolation()?;
+        let result = conclude(self.inputs, &self.state, self.progress, &left, services);
         (self.emit)(Event::Ended(Box::new(result.report.clone())));
         Ok(result)
     }

@@ -97,6 +97,9 @@ pub(crate) struct Deployment {
     /// The version that the service had before it got a deploy policy. Its releases have no marker.
     pub unmarked: Option<Digest>,
     pub halt: Option<Halt>,
+    /// The push of the last halt whose cause a rollback would keep, such as `setup` or a secret.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub halted_outside_version: Option<u64>,
     /// The failure that halted the restarts for an input outside the version, such as a secret.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub restart_halt: Option<RestartHalt>,
@@ -131,6 +134,7 @@ impl Deployment {
             stable,
             unmarked: previous.and_then(|previous| previous.unmarked),
             halt: None,
+            halted_outside_version: None,
             restart_halt: None,
             soaked: BTreeSet::new(),
             is_reverted: false,

@@ -531,9 +531,11 @@ fn step_timeout_hint_names_limit_and_not_accounts() {
              rolled back to the previous release
     incomplete: 0 machines sent, 1 failed, 2 already current
     failed      borealis  see above
+    billing on borealis runs the version of push 1: its change did not arrive, because it failed
     ! exit 4: a machine failed or is waiting for another
     ! next: borealis: to allow more time, set `limits = { apply = "…" }` in [services.billing]; `apply` must exit, so start a daemon in the background, for example with `["sh", "-c", "… &"]`
     ! next: fix the error on borealis, then run `grid push --behind`
+    ! next: to withdraw the failed version of billing and end its retries, run `grid rollback billing --to 1`
     [exit 4]
     $ grid push borealis
     try  push 3  maria@lap3
@@ -541,9 +543,11 @@ fn step_timeout_hint_names_limit_and_not_accounts() {
              the machine is unchanged
     incomplete: 0 machines sent, 1 failed, 2 already current
     failed      borealis  see above
+    billing on borealis runs the version of push 1: its change did not arrive, because it failed
     ! exit 4: a machine failed or is waiting for another
     ! next: borealis: to allow more time, set `limits = { test = "…" }` in [services.billing]
     ! next: fix the error on borealis, then run `grid push --behind`
+    ! next: to withdraw the failed version of billing and end its retries, run `grid rollback billing --to 1`
     [exit 4]
     "#);
 }

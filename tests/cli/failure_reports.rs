@@ -59,10 +59,12 @@ fn push_warns_of_a_script_that_cannot_work() {
     warning: look.sh contains {release}, which is only substituted in declared commands: use `$GRID_RELEASE` in scripts
     incomplete: 0 machines sent, 1 failed, 2 already current
     failed      cygnus  see above
+    notice on cygnus runs the version of push 1: its change did not arrive, because it failed
     ! warning: look.sh has Windows line endings (CRLF), which break shell scripts: convert them with `sed -i 's/\r$//' look.sh`
     ! warning: look.sh contains {release}, which is only substituted in declared commands: use `$GRID_RELEASE` in scripts
     ! exit 4: a machine failed or is waiting for another
     ! next: fix `apply` of notice or the error it reported on cygnus, then run `grid push --behind`
+    ! next: to withdraw the failed version of notice and end its retries, run `grid rollback notice --to 1`
     [exit 4]
     "#);
     bench.file("look.sh", "true # {release}\n");

@@ -114,9 +114,11 @@ fn a_json_push_prints_its_failure_summary_on_stderr() {
     insta::assert_snapshot!(seen.stderr(), @"
     incomplete: 0 machines sent, 1 failed, 2 already current
     failed      cygnus  failed at apply of notice: command exited with 3
+    notice on cygnus runs the version of push 1: its change did not arrive, because it failed
     next: run `grid history 3` to see the output of the failed step
     exit 4: a machine failed or is waiting for another
     next: fix `apply` of notice or the error it reported on cygnus, then run `grid push --behind`
+    next: to withdraw the failed version of notice and end its retries, run `grid rollback notice --to 1`
     ");
     assert!(seen.stdout().lines().all(|line| line.starts_with('{')));
 }
@@ -243,6 +245,7 @@ fn a_missing_unit_on_first_push_gets_the_unit_hint_and_no_removal_hint() {
              rolled back to the previous release
     incomplete: 0 machines sent, 1 failed, 2 already current
     failed      cygnus  see above
+    report on cygnus is not installed: its change did not arrive, because it failed
     ! exit 4: a machine failed or is waiting for another
     ! next: cygnus: systemd unit not found: install it, or add it to the service's `files` under /etc/systemd/system and run `systemctl daemon-reload` first in `apply`
     ! next: fix the error on cygnus, then run `grid push --behind`

@@ -119,6 +119,7 @@ fn failed_push_reports_failure_rollback_and_waiting_services() {
     incomplete: 0 machines sent, 1 failed, 1 already current, 1 waits
     failed      atlas     see above
     waits       borealis  billing waits for accounts on atlas: atlas failed
+    accounts on atlas is down, with the version of push 1: its change did not arrive, because it failed
     ! warning: accounts on atlas is down: the rollback failed to restore it
     ! exit 4: a machine failed or is waiting for another
     ! next: fix `load` of accounts (it receives the grant list on stdin) or the error it reported on atlas, then run `grid push --behind`
@@ -200,8 +201,10 @@ fn failed_apply_rolls_back_and_shows_prefixed_output() {
              rolled back to the previous release
     incomplete: 0 machines sent, 1 failed, 2 already current
     failed      cygnus  see above
+    notice on cygnus runs the version of push 1: its change did not arrive, because it failed
     ! exit 4: a machine failed or is waiting for another
     ! next: fix `apply` of notice or the error it reported on cygnus, then run `grid push --behind`
+    ! next: to withdraw the failed version of notice and end its retries, run `grid rollback notice --to 1`
     [exit 4]
     ");
 }

@@ -340,6 +340,9 @@ fn max_failures_stops_sends_except_to_awaited_providers() {
     failed      borealis   failed at test of fails-on-borealis: command exited with 1
     behind      cygnus     never sent; skipped because --max-failures was reached
     behind      delphinus  never sent; skipped because --max-failures was reached
+    billing on atlas is not installed: its change did not arrive, because a failure ended the sends to this machine
+    fails-on-atlas on atlas is not installed: its change did not arrive, because it failed
+    fails-on-borealis on borealis is not installed: its change did not arrive, because it failed
     ! exit 4: a machine failed or is waiting for another
     ! next: atlas: `test` of [services.fails-on-atlas] printed nothing: make it print the cause of the failure
     ! next: borealis: `test` of [services.fails-on-borealis] printed nothing: make it print the cause of the failure

@@ -2,7 +2,9 @@
 
 mod held;
 mod mocked;
+mod output;
 mod random;
+mod retries;
 
 use crate::support::{Bench, Seen};
 
@@ -123,8 +125,18 @@ impl Host {
 /// A name, further keys of `billing`, the fault, and the exit code of every push beside it.
 type Fault = (&'static str, &'static str, fn(&mut Host), i32);
 
-const FAULTS: [Fault; 10] = [
-    ("bad version", "", |it| it.release("billing", "bad"), 4),
+const FAULTS: [Fault; 11] = [
+    // This service starts after `shop`, so its rollback would include `shop`.
+    (
+        "bad version",
+        "",
+        |it| {
+            it.add("worker", "consumes = ['queue']");
+            it.push().exits(0);
+            it.release("worker", "bad");
+        },
+        4,
+    ),
     (
         "dead, then edited",
         "",
@@ -135,6 +147,12 @@ const FAULTS: [Fault; 10] = [
         4,
     ),
     ("missing secret", "", |it| it.0.variables.clear(), 4),
+    (
+        "bad version that starts first",
+        "",
+        |it| it.release("billing", "bad"),
+        4,
+    ),
     (
         "bad version of the provider",
         "",
@@ -236,9 +254,12 @@ fn assert_actions_are_delivered(faults: &[Fault]) {
         begin(&mut host);
         host.push().exits(*code);
         for (action, act, is_delivered) in ACTIONS {
+            host.0.file("starts", "");
             let seen = act(&host);
-            let is_right =
-                seen.code() == *code && is_delivered(&host) && !host.starts().contains("idle");
+            let is_right = host.starts().matches("shop").count() <= 1
+                && seen.code() == *code
+                && is_delivered(&host)
+                && !host.starts().contains("idle");
             assert!(
                 is_right,
                 "{action} beside \"{fault}\" started {}:\n{}",
@@ -275,7 +296,7 @@ fn versions_that_first_failed_together_stay_together_and_get_new_accounts() {
     host.release("shop", "2");
     host.push()
         .exits(4)
-        .prints("shop on m keeps its previous version, because it changed together with billing");
+        .prints("shop on m runs the version of push 1: its change did not arrive, because it changed together with billing");
     host.release("shop", "3");
     host.release("audit", "2");
     push_after(&host, "rotate --all --cut").exits(4);
@@ -345,7 +366,7 @@ fn a_secret_that_one_running_reader_rejects_reaches_no_other() {
     host.release("shop", "2");
     host.push()
         .exits(4)
-        .prints("audit on m stays unchanged, because it shares a secret with billing");
+        .prints("audit on m runs the version of push 1: its change did not arrive, because it shares a secret with billing");
     assert_eq!(host.0.read("m/current/services/audit/key"), "first-key");
     assert_eq!(host.running("shop"), "2 prod.shop.1");
 }
@@ -357,7 +378,7 @@ fn consumers_keep_the_address_of_a_provider_whose_change_fails() {
     host.release("queue", "bad");
     host.push()
         .exits(4)
-        .prints("shop on m stays unchanged, because it depends on the change of queue");
+        .prints("shop on m runs the version of push 1: its change did not arrive, because it depends on the change of queue");
     assert_eq!(
         host.0.read("m/current/services/shop/bindings/queue/port"),
         "1"

@@ -269,6 +269,7 @@ pub(super) fn causes(result: &PushResult) -> StoredCauses {
     StoredCauses {
         blocking_holds: blocking_holds(&result.problems).collect(),
         data_hints,
+        failed_service_hints: result.services.hints.clone(),
         has_stopped_move: !unmoved.is_empty(),
         ..StoredCauses::default()
     }

@@ -64,7 +64,7 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
     let print_note = context.ui.stderr_printer();
     let prepare: Preparation<'_, CommandError> = &|mesh, store, sources| {
         let named = services(mesh, arguments)?;
-        let unchanged = roll_back_services(
+        let notes = roll_back_services(
             mesh,
             &named,
             arguments.to,
@@ -78,10 +78,8 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
             (Some(service), error) => refusal(service, &error, arguments),
             (None, error) => CommandError::usage(format!("cannot roll back: {error}")),
         })?;
-        for follower in unchanged {
-            print_note(&Line::note(format!(
-                "{follower} is not rolled back: it had no version at the push that its leader returns to"
-            )));
+        for note in notes {
+            print_note(&Line::note(note));
         }
         Ok(())
     };

@@ -20,6 +20,7 @@ pub(crate) struct StoredCauses {
     /// The machines that are needed, but on hold.
     pub blocking_holds: BTreeSet<NodeName>,
     pub data_hints: BTreeSet<String>,
+    pub failed_service_hints: BTreeSet<String>,
     /// Whether the operator has stopped a move, which only another move continues.
     pub has_stopped_move: bool,
 }
@@ -59,6 +60,7 @@ pub(crate) fn after_push(
             hints.extend(unverified_provider_hints(mesh, report));
             hints.extend(earlier_rollback_hint(report));
             hints.extend(repair_hints(mesh, report));
+            hints.extend(stored.failed_service_hints.iter().cloned());
             if hints.is_empty() {
                 hints.push("run `grid push --behind` to finish".to_owned());
             }

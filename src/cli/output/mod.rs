@@ -9,6 +9,7 @@ pub(super) mod phrases;
 pub(super) mod progress;
 pub(super) mod redact;
 pub(super) mod rollouts;
+mod services;
 pub(super) mod set_aside;
 pub(super) mod summary;
 pub mod ui;

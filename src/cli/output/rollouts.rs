@@ -87,7 +87,7 @@ pub(crate) fn ending_rollbacks(
 
 fn rollback_ends(service: &ServiceName, to: u64) -> String {
     format!(
-        "the rollback of {service} to push {to} ends: the declaration changed, so its declared version is delivered, \
+        "the rollback of {service} to push {to} ends: the declaration changed, so its declared version is due again, \
          including any rolled-back changes"
     )
 }

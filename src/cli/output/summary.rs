@@ -58,6 +58,7 @@ pub(crate) fn print(
         report,
         &std::mem::take(&mut ui.recent_failures),
     ));
+    lines.extend(super::services::lines(&result.services.outcomes));
     let mut rollouts = report.rollouts.clone();
     for status in rollouts
         .values_mut()
@@ -150,9 +151,19 @@ fn headline(mesh: &Mesh, result: &PushResult, dry_run: bool) -> Line {
     };
     let sent = if dry_run { "to send" } else { "sent" };
     let halted = skipped_by_halts(report);
+    let (partly_sent, fully_sent): (Vec<_>, Vec<_>) = report
+        .sent
+        .iter()
+        .partition(|node| report.failed.contains_key(*node));
+    let mut failed = format!("{} failed", report.failed.len());
+    if !partly_sent.is_empty() {
+        let arrived = if dry_run { "would arrive" } else { "arrived" };
+        let nodes = phrases::short_list(partly_sent);
+        failed += &format!(" (changes {arrived} on {nodes})");
+    }
     let mut parts = vec![
-        format!("{} {sent}", count(report.sent.len(), "machine")),
-        format!("{} failed", report.failed.len()),
+        format!("{} {sent}", count(fully_sent.len(), "machine")),
+        failed,
         format!(
             "{} already current",
             already_current(report).saturating_sub(halted)

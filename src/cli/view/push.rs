@@ -22,6 +22,9 @@ pub(crate) struct PushOutput {
     /// The warnings and notes.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub findings: Vec<Finding>,
+    /// In the last event: the services that were due on the machines on which a service has failed.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub services: Vec<crate::push::outcomes::ServiceOutcome>,
 }
 
 /// One event of a push. A dry run reports planned actions as `would-…` events.

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use camino::Utf8Path;
 
 use crate::delivery::Failure;
+use crate::mesh::extensions::is_network_service;
 use crate::mesh::extensions::tunnel::TUNNEL_SERVICE;
 use crate::ops::git;
 use crate::push::{Event, FenceOwner, Problem, Report, retained_contents};
@@ -18,7 +19,7 @@ const HELD_BACK_HINT: &str = "correct the server or the declaration";
 pub(crate) struct PushLog {
     push: Option<u64>,
     machines: BTreeMap<NodeName, Touched>,
-    /// The machines that took a send after a failure, which stays their outcome.
+    /// The machines that took a send beside the failure of a service, which stays their outcome.
     partly_sent: BTreeSet<NodeName>,
 }
 
@@ -52,6 +53,15 @@ impl PushLog {
                     Problem::Fenced { .. } => Touch::Fenced,
                 };
                 let (message, failure) = describe(problem);
+                let service = match problem {
+                    Problem::Uncomposable(error) => error.service(),
+                    _ => failure.and_then(|it| it.service.as_ref()),
+                };
+                if self.contacted(node) == Touch::Applied
+                    && service.is_some_and(|it| !is_network_service(it))
+                {
+                    self.partly_sent.insert(node.clone());
+                }
                 let mut touched = Touched {
                     why: Some(message),
                     fence: fence(problem),

@@ -213,6 +213,11 @@ pub(crate) fn evaluate(
         today,
     ));
     findings.extend(crate::push::lockout_faults(&world, today));
+    findings.extend(crate::push::migrations_ahead(
+        &world,
+        crate::types::Severity::Note,
+    ));
+    let rollback_hints = crate::push::rollback_hints(composer, &world);
     let mut survey = survey(composer, &world);
     for node in renewals_due(&world, today) {
         if let Some(summary) = survey.get_mut(&node) {
@@ -235,6 +240,7 @@ pub(crate) fn evaluate(
         clear_pairs,
         problems,
         findings,
+        rollback_hints,
         ..StatusReport::default()
     }
 }

@@ -44,6 +44,7 @@ pub(crate) struct StatusReport {
     pub clear_pairs: Vec<[NodeName; 2]>,
     /// Those that are in no machine's health.
     pub findings: Vec<Finding>,
+    pub rollback_hints: Vec<String>,
     pub overview: Overview,
     /// The holder of the mesh lock.
     pub running: Option<Holder>,

@@ -57,6 +57,12 @@ impl ServiceChange {
                 .is_none_or(|it| Some(it.id) != self.version())
     }
 
+    /// Whether the machine is known to run another version than the target.
+    pub fn has_new_version(&self) -> bool {
+        let running = self.running.as_ref();
+        running.is_some_and(|it| Some(it.id) != self.version())
+    }
+
     /// Whether the target needs another route than the running version.
     pub fn changes_web(&self) -> bool {
         let [target, running] = [&self.target, &self.running]
@@ -103,7 +109,7 @@ impl Comparison<'_> {
     }
 
     /// The version that `name` should reach, unless the service leaves the machine.
-    fn target(&self, name: &ServiceName) -> Option<Arc<Version>> {
+    pub fn target(&self, name: &ServiceName) -> Option<Arc<Version>> {
         let world = self.world;
         let service = world.services_on(self.node).find(|it| it.name == *name)?;
         if let Some(goal) = self.composer.goals(world).get(name) {
@@ -214,6 +220,25 @@ impl Comparison<'_> {
                 .is_equivalent(self.world.mesh, service, closest, target);
         Some(Arc::clone(if is_target { target } else { closest }))
     }
+}
+
+/// Whether the service arrives, leaves or changes, apart from its grant list.
+pub(super) fn differs(
+    name: &ServiceName,
+    old: Option<&ServiceManifest>,
+    new: Option<&ServiceManifest>,
+) -> bool {
+    let Some((old, new)) = old.zip(new).filter(|(old, new)| old != new) else {
+        return old.is_some() != new.is_some();
+    };
+    let list = [old, new].map(|it| it.grant_file(name).map(|file| &file.path));
+    let is_own = |file: &&FileEntry| !list.contains(&Some(&file.path));
+    old.again != new.again
+        || !old
+            .files
+            .iter()
+            .filter(is_own)
+            .eq(new.files.iter().filter(is_own))
 }
 
 /// The files of `new` that `old` lacks or has in another form.

@@ -3,33 +3,44 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use super::ServiceFailure;
 use super::changes::{Comparison, KeptVersions};
 use super::dependents::Neighbours;
 use super::held_versions::record_running_versions;
-use super::{Cause, Isolation, ServiceFailure};
-use crate::compose::schedule::Restriction;
+use super::outcomes::ServiceReport;
 use crate::delivery::FailedStep;
 use crate::push::report::event::Event;
 use crate::push::report::{Failures, Problem};
 use crate::push::run::Run;
 use crate::push::versions::Catalog;
 use crate::store::StoreError;
-use crate::types::{Finding, FindingKind, NodeName, Severity};
+use crate::types::{FindingKind, NodeName, Severity};
 
-fn service_failure(problem: &Problem) -> Option<ServiceFailure> {
-    let (service, step) = match problem {
-        Problem::Uncomposable(error) => (error.service()?.clone(), FailedStep::Source),
+pub(super) fn service_failure(problem: &Problem) -> Option<ServiceFailure> {
+    let (service, step, is_of_setup) = match problem {
+        Problem::Uncomposable(error) => (error.service()?.clone(), FailedStep::Source, false),
         Problem::Refused(failure)
         | Problem::RolledBack { failure, .. }
-        | Problem::Unwell(failure) => (failure.service.clone()?, failure.step),
+        | Problem::Unwell(failure) => (
+            failure.service.clone()?,
+            failure.step,
+            failure.is_of_setup(),
+        ),
         _ => return None,
     };
-    Some(ServiceFailure { service, step })
+    Some(ServiceFailure {
+        service,
+        step,
+        is_of_setup,
+    })
 }
 
 impl Run<'_> {
     /// Records that a send has failed, or could not be made.
     pub fn fail_send(&mut self, node: &NodeName, problem: Problem) {
+        if !problem.is_lost() && self.planner().is_tentative(node) {
+            return self.abandon_first_send(node, &problem);
+        }
         if let Some(failure) = service_failure(&problem)
             && !self.progress.verification.is_running
             && self.planner().can_isolate(node, &failure.service)
@@ -61,6 +72,14 @@ impl Run<'_> {
         for (node, failure) in &std::mem::take(&mut progress.due) {
             let is_down = progress.is_down(node, &failure.service);
             let isolation = progress.machines.entry(node.clone()).or_default();
+            isolation
+                .services
+                .extend(progress.postponed.remove(node).into_iter().flatten());
+            isolation.has_sent |= progress.sent_first.contains(node);
+            isolation
+                .failures
+                .entry(failure.service.clone())
+                .or_insert_with(|| failure.clone());
             if is_down && failure.step == FailedStep::Load {
                 isolation.dead_providers.insert(failure.service.clone());
             }
@@ -93,7 +112,10 @@ impl Run<'_> {
         Ok(())
     }
 
-    fn kept_versions(&mut self, nodes: &BTreeSet<NodeName>) -> Result<KeptVersions, StoreError> {
+    pub(super) fn kept_versions(
+        &mut self,
+        nodes: &BTreeSet<NodeName>,
+    ) -> Result<KeptVersions, StoreError> {
         let (catalog, mut kept) = (self.state.catalog()?, KeptVersions::new());
         for (name, service) in &self.inputs.mesh.services {
             if !service.nodes.is_disjoint(nodes) {
@@ -121,8 +143,8 @@ impl Run<'_> {
         }
     }
 
-    /// Names the restrictions and lifts them, so that the report compares the machines with the whole declaration.
-    pub fn end_isolation(&mut self) -> Result<(), StoreError> {
+    /// Describes the restrictions and lifts them, so that the report compares the machines with the whole declaration.
+    pub fn end_isolation(&mut self) -> Result<ServiceReport, StoreError> {
         for (node, name) in &self.progress.isolation.down {
             if self
                 .state
@@ -139,14 +161,13 @@ impl Run<'_> {
                 );
             }
         }
+        let report = self.service_report()?;
         let machines = &self.progress.isolation.machines;
-        if !machines.is_empty() {
-            for (node, isolation) in machines {
-                self.report_restrictions(node, isolation);
-            }
+        if !machines.is_empty() || !self.progress.isolation.postponed.is_empty() {
             let mut finished = Vec::from_iter(machines.keys().cloned());
             finished.retain(|node| !self.planner().has_unsent_change(node));
             self.progress.isolation.machines.clear();
+            self.progress.isolation.postponed.clear();
             self.state.schedule = self.planner().schedule().0;
             self.state.edit(); // invalidates the survey
             self.mark_rolled_back(&finished);
@@ -154,34 +175,8 @@ impl Run<'_> {
         self.forget_ended_changes();
         self.forget_held_versions();
         self.state.record_all()?;
-        self.state.commit(Vec::new())
-    }
-
-    fn report_restrictions(&self, node: &NodeName, isolation: &Isolation) {
-        for (name, (restriction, cause)) in &isolation.services {
-            // Without a further send, the failure says it all. A route is part of its web service.
-            let is_implied = match cause {
-                Cause::Failed => !isolation.has_sent,
-                _ => self.inputs.extensions.service(name).route.is_some(),
-            };
-            if !is_implied {
-                let is_present = self
-                    .state
-                    .fleet
-                    .get(node)
-                    .is_some_and(|it| it.holds(name).is_some());
-                let state = match restriction {
-                    Restriction::HeldVersion(_) => "keeps its previous version",
-                    Restriction::Frozen if is_present => "stays unchanged",
-                    Restriction::Frozen => "is left out",
-                };
-                self.inputs.note(
-                    describe(&format!("{name} on {node} {state}"), cause)
-                        .of(name)
-                        .on(node),
-                );
-            }
-        }
+        self.state.commit(Vec::new())?;
+        Ok(report)
     }
 
     /// Only the failed changes are left on `nodes`, so a push to other machines must not try them again.
@@ -218,21 +213,4 @@ impl Run<'_> {
         });
         self.state.edit_health(|it| it.failed_changes = records);
     }
-}
-
-fn describe(state: &str, cause: &Cause) -> Finding {
-    let reason = match cause {
-        Cause::Failed => "it failed".to_owned(),
-        Cause::ChangedWith(other) => format!("it changed together with {other}"),
-        Cause::DependsOn(other) => format!("it depends on the change of {other}"),
-        Cause::SharesSource(other) => format!("it shares a changed source with {other}"),
-        Cause::SharesSecret(other) => format!("it shares a secret with {other}"),
-    };
-    let remedy = match cause {
-        Cause::ChangedWith(other) => Some(format!("fix or revert the change of {other}")),
-        _ => None,
-    };
-    FindingKind::General
-        .warning(format!("{state}, because {reason}"))
-        .with_remedy(remedy)
 }

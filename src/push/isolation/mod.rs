@@ -1,19 +1,23 @@
 //! Rule 13, isolation: after a service has failed, its machine gets a further send without that service's change.
 //!
 //! Each further failure restricts more, or ends the machine's sends. The machine counts as failed throughout.
+//! For a change that has failed before, [`retries`] reverses the order of the sends.
 
 mod changes;
 mod dependents;
 mod execution;
 mod held_versions;
+pub(crate) mod outcomes;
 pub(super) mod planning;
+pub(super) mod remedies;
+mod retries;
 mod steps;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::health::selection::Subjects;
 use crate::compose::schedule::Restriction;
-use crate::delivery::{FailedStep, Progress};
+use crate::delivery::{FailedStep, Progress, SendRequest};
 use crate::types::{NodeName, ServiceName};
 
 /// The step by which a machine names a service that its rollback failed to restore.
@@ -26,6 +30,20 @@ pub(super) struct IsolationProgress {
     due: BTreeMap<NodeName, ServiceFailure>,
     /// The services that a rollback has failed to restore.
     pub down: Subjects,
+    /// The machines for which the order of the sends is decided.
+    ordered: BTreeSet<NodeName>,
+    /// The services that wait for the retry of a failed change, while their neighbours are delivered.
+    postponed: BTreeMap<NodeName, Restrictions>,
+    /// The machines that have taken a send before their retry.
+    sent_first: BTreeSet<NodeName>,
+    /// The services that a send was to change, by machine.
+    attempts: BTreeMap<NodeName, BTreeMap<ServiceName, Attempts>>,
+}
+
+#[derive(Debug, Default, Clone, Copy)]
+struct Attempts {
+    has_any_arrived: bool,
+    has_last_failed: bool,
 }
 
 #[derive(Debug, Clone)]
@@ -33,6 +51,7 @@ struct ServiceFailure {
     service: ServiceName,
     /// `Source` stands for any failure on the controller.
     step: FailedStep,
+    is_of_setup: bool,
 }
 
 #[derive(Debug, Default)]
@@ -41,6 +60,8 @@ struct Isolation {
     /// Whether the machine still takes sends.
     continues: bool,
     has_sent: bool,
+    /// The first failure of each service.
+    failures: BTreeMap<ServiceName, ServiceFailure>,
     /// The providers that have failed to load both their new and their old list.
     dead_providers: BTreeSet<ServiceName>,
 }
@@ -55,6 +76,25 @@ enum Cause {
     DependsOn(ServiceName),
     SharesSource(ServiceName),
     SharesSecret(ServiceName),
+}
+
+impl std::fmt::Display for Cause {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Self::Failed => write!(f, "it failed"),
+            Self::ChangedWith(other) => write!(f, "it changed together with {other}"),
+            Self::DependsOn(other) => write!(f, "it depends on the change of {other}"),
+            Self::SharesSource(other) => write!(f, "it shares a changed source with {other}"),
+            Self::SharesSecret(other) => write!(f, "it shares a secret with {other}"),
+        }
+    }
+}
+
+fn without_causes(services: &Restrictions) -> BTreeMap<ServiceName, Restriction> {
+    let services = services.iter();
+    services
+        .map(|(name, (restriction, _))| (name.clone(), restriction.clone()))
+        .collect()
 }
 
 impl IsolationProgress {
@@ -82,6 +122,24 @@ impl IsolationProgress {
         if let Some(isolation) = self.machines.get_mut(node) {
             isolation.has_sent = true;
         }
+        if self.postponed.contains_key(node) {
+            self.sent_first.insert(node.clone());
+        }
+    }
+
+    /// Notes the services that `request` changes, apart from their grant lists.
+    pub fn record_attempt(&mut self, request: &SendRequest, has_arrived: bool) {
+        let (old, new) = (request.base.as_ref(), &request.bundle.manifest);
+        let attempts = self.attempts.entry(new.node.clone()).or_default();
+        let earlier = old.into_iter().flat_map(|old| old.services.keys());
+        for name in BTreeSet::from_iter(earlier.chain(new.services.keys())) {
+            let before = old.and_then(|old| old.services.get(name));
+            if changes::differs(name, before, new.services.get(name)) {
+                let attempts = attempts.entry(name.clone()).or_default();
+                attempts.has_any_arrived |= has_arrived;
+                attempts.has_last_failed = !has_arrived;
+            }
+        }
     }
 
     /// Ends the further sends to `node`, and returns whether it has restrictions.
@@ -100,15 +158,10 @@ impl IsolationProgress {
     }
 
     pub fn restrictions(&self) -> BTreeMap<NodeName, BTreeMap<ServiceName, Restriction>> {
-        let without_causes = |isolation: &Isolation| {
-            let services = isolation.services.iter();
-            BTreeMap::from_iter(
-                services.map(|(name, (restriction, _))| (name.clone(), restriction.clone())),
-            )
-        };
-        let machines = self.machines.iter();
+        let machines = self.machines.iter().map(|(node, it)| (node, &it.services));
         machines
-            .map(|(node, it)| (node.clone(), without_causes(it)))
+            .chain(&self.postponed)
+            .map(|(node, services)| (node.clone(), without_causes(services)))
             .collect()
     }
 }

@@ -18,10 +18,12 @@ use crate::push::cached_state::CachedState;
 use crate::push::handover::{addresses, retained};
 use crate::push::health::address::describe_address;
 use crate::push::inputs::Inputs;
+use crate::push::outcomes::ServiceReport;
 use crate::push::progress::Progress;
+use crate::push::rollout::migrations::migrations_ahead;
 use crate::push::rollout::status::final_statuses;
 use crate::state::health::JobBinding;
-use crate::types::{FindingKind, NodeName, ServiceName};
+use crate::types::{FindingKind, NodeName, ServiceName, Severity};
 
 #[derive(Debug, Clone)]
 pub(crate) struct PushResult {
@@ -36,6 +38,7 @@ pub(crate) struct PushResult {
     pub is_declined: bool,
     /// A line for each route that the push has created or changed, and that works.
     pub addresses: Vec<String>,
+    pub services: ServiceReport,
 }
 
 impl PushResult {
@@ -69,6 +72,7 @@ pub(in crate::push) fn conclude(
     state: &CachedState,
     mut progress: Progress,
     left: &BTreeSet<NodeName>,
+    services: ServiceReport,
 ) -> PushResult {
     let world = state.scheduled_world(inputs.mesh);
     for accounts in state
@@ -87,6 +91,7 @@ pub(in crate::push) fn conclude(
         .into_iter()
         .chain(stranded)
         .chain(lockouts)
+        .chain(migrations_ahead(&world, Severity::Warning))
     {
         inputs.note(finding);
     }
@@ -164,6 +169,7 @@ pub(in crate::push) fn conclude(
         has_found_empty_machine,
         failed_after_move,
         is_declined,
+        services,
     }
 }
 

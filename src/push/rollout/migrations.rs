@@ -1,12 +1,14 @@
 //! Records the migrations that have run, and repeats one for a database that is not the one on which it ran.
 
+use crate::compose::World;
+use crate::compose::rules::rollouts::updated;
 use crate::compose::rules::waves::reachable;
 use crate::delivery::{Progress, SendRequest};
 use crate::push::inputs::Inputs;
 use crate::push::rounds::batch::Send;
 use crate::push::stored_state::StoredState;
 use crate::store::{State, StoreError};
-use crate::types::{FindingKind, ServiceName};
+use crate::types::{Finding, FindingKind, ServiceName, Severity};
 
 /// Applies `--migrate`, and chooses the machine again for the migrations that an earlier push left.
 pub(in crate::push) fn start_migrations(
@@ -125,4 +127,26 @@ pub(in crate::push) fn note_skipped_migrations(inputs: &Inputs<'_>, state: &Stat
                 )).of(name).on(node));
         }
     }
+}
+
+/// Names each migration that has run for a version which no machine runs.
+pub(crate) fn migrations_ahead(world: &World<'_>, severity: Severity) -> Vec<Finding> {
+    let deployments = world.deployments.services.iter();
+    let migrated = deployments.filter(|(_, it)| it.is_migrated && it.is_on_trial());
+    let findings = migrated.filter_map(|(name, stored)| {
+        let (service, target) = (world.mesh.services.get(name)?, stored.versions.get(&stored.target)?);
+        if target.definition.migrate.is_none() || !updated(world, service, target.id).is_empty() {
+            return None;
+        }
+        let consequence = match world.uses.holders(name).next() {
+            Some(_) => ": its previous version runs on the migrated data",
+            None => "",
+        };
+        let text = format!(
+            "the migration of {name} has run for the version of push {}, which is not running{consequence}",
+            stored.since
+        );
+        Some(FindingKind::General.with(severity, text).of(name))
+    });
+    findings.collect()
 }

@@ -10,7 +10,7 @@ use crate::compose::rules::leaders::leaders;
 use crate::compose::rules::rollouts::missing_provider;
 use crate::compose::schedule::{Restriction, Schedule};
 use crate::compose::sources::{SourceError, Sources};
-use crate::compose::{ComposeError, Composer};
+use crate::compose::{ComposeError, Composer, secrets_read_by};
 use crate::delivery::{Couriers, Gate, Target};
 use crate::image::{Delivery, Engines};
 use crate::mesh::{Extensions, Mesh, Service};
@@ -86,8 +86,8 @@ pub fn roll_back(
     }
 }
 
-/// Like [`roll_back`], for all of `named` or none. Returns the followers that stay as they are, because they had no
-/// version at their leader's push. An error comes with the service that caused it, if any.
+/// Like [`roll_back`], for all of `named` or none. Returns notes on the parts that the rollback leaves as they are.
+/// An error comes with the service that caused it, if any.
 /// With `couriers`, a version whose image is lost is refused.
 pub(crate) fn roll_back_services<'a>(
     mesh: &'a Mesh,
@@ -97,7 +97,7 @@ pub(crate) fn roll_back_services<'a>(
     sources: &Arc<dyn Sources>,
     couriers: Option<&Couriers>,
     has_small_store: bool,
-) -> Result<Vec<&'a ServiceName>, (Option<&'a ServiceName>, RollbackError)> {
+) -> Result<Vec<String>, (Option<&'a ServiceName>, RollbackError)> {
     let store_error = |error: StoreError| (None, error.into());
     let state = store.load().map_err(store_error)?;
     let mut batch = RollbackBatch {
@@ -111,11 +111,11 @@ pub(crate) fn roll_back_services<'a>(
         has_small_store,
         update: DeploymentUpdate::default(),
         changes: Vec::new(),
+        notes: Vec::new(),
     };
     let extensions = sources.extensions();
     let services = with_followers(mesh, &extensions, named);
     let mut pushes: BTreeMap<&ServiceName, u64> = BTreeMap::new();
-    let mut unchanged = Vec::new();
     for service in &services {
         let name = &service.name;
         let is_named = named.iter().any(|other| other.name == *name);
@@ -130,7 +130,9 @@ pub(crate) fn roll_back_services<'a>(
             None if is_named => batch.entry(name, to),
             None if batch.catalog.is_full(name) => Err(batch.not_kept(name, leader_push)),
             None => {
-                unchanged.push(name);
+                batch.notes.push(format!(
+                    "{name} is not rolled back: it had no version at the push that its leader returns to"
+                ));
                 continue;
             }
         };
@@ -140,8 +142,9 @@ pub(crate) fn roll_back_services<'a>(
             .add(service, &entry, follows_leader)
             .map_err(|error| (Some(name), error))?;
     }
+    let notes = std::mem::take(&mut batch.notes);
     batch.commit(&services)?;
-    Ok(unchanged)
+    Ok(notes)
 }
 
 /// The push that delivered the last kept version of `name` before the push `before`.
@@ -183,6 +186,7 @@ struct RollbackBatch<'a> {
     catalog: Catalog,
     update: DeploymentUpdate,
     changes: Vec<Change>,
+    notes: Vec<String>,
 }
 
 impl RollbackBatch<'_> {
@@ -202,9 +206,10 @@ impl RollbackBatch<'_> {
     fn entry(&self, name: &ServiceName, to: Option<u64>) -> Result<CatalogEntry, RollbackError> {
         let entries = self.catalog.entries(name);
         let entry = match to {
-            Some(push) => entries.iter().rfind(|entry| {
-                (entry.since..entry.until.unwrap_or(self.next_push())).contains(&push)
-            }),
+            Some(push) => self
+                .catalog
+                .deployed_at(name, push)
+                .filter(|_| push < self.next_push()),
             None => previous(entries, self.state.deployments.services.get(name)),
         };
         entry.cloned().ok_or_else(|| self.not_kept(name, to))
@@ -295,10 +300,34 @@ impl RollbackBatch<'_> {
             declared: declared.id,
             follows_leader,
         });
+        let mut versions = [id, declared.id]
+            .into_iter()
+            .filter_map(|it| next.versions.get(&it));
+        if versions.any(|version| !secrets_read_by(self.mesh, version).is_empty()) {
+            self.notes.push(self.secrets_note(name, entry));
+        }
         self.catalog.undo_after(name, id, entry.since);
         self.catalog.supersede(name, id, next_push);
         self.update.services.insert(name.clone(), Some(next));
         Ok(())
+    }
+
+    /// After a push that changed only a secret, an operator may expect the rollback to undo that push.
+    fn secrets_note(&self, name: &ServiceName, target: &CatalogEntry) -> String {
+        let stored = self.state.deployments.services.get(name);
+        let last = stored
+            .map(|it| it.target)
+            .or(self.catalog.current(name).map(|it| it.id));
+        let withdrawn = match last.and_then(|id| self.catalog.number(name, id, stored)) {
+            _ if last == Some(target.id) => "no delivered version".to_owned(),
+            Some(push) => format!("the version of push {push}"),
+            None => "its last pushed version".to_owned(),
+        };
+        format!(
+            "the rollback of {name} withdraws {withdrawn}, and returns to that of push {}. Secrets stay current: to undo \
+             the change of a secret, restore its value and push",
+            target.since
+        )
     }
 
     /// Like the push, this freezes the other services that fail to render.
@@ -364,7 +393,7 @@ fn previous<'a>(
         .rfind(|entry| !entry.is_undone && entry.since < before && Some(entry.id) != last_pushed)
 }
 
-fn check_available(
+pub(in crate::push) fn check_available(
     version: &Version,
     service: &Service,
     sources: &dyn Sources,

@@ -154,6 +154,10 @@ fn version_status(world: &World<'_>, goal: &Goal, service: &Service, today: Date
                 reachable().filter(|node| goal.policy.is_some() && !status.updated.contains(*node));
             status.remaining = remaining.cloned().collect();
             status.reverted = stored.is_reverted && status.can_roll_back;
+            // The machines that have the version may need the rollback, whatever has caused the halt.
+            if let Some(halt) = status.halted.as_ref().filter(|_| status.updated.is_empty()) {
+                status.can_roll_back &= stored.halted_outside_version != Some(halt.push);
+            }
             if stored.is_on_trial()
                 && !goal.is_halted
                 && goal

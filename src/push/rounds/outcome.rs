@@ -22,6 +22,11 @@ use crate::types::{NodeName, ServiceName, Token};
 impl Run<'_> {
     /// Records the outcome of a send. A crash before the next commit only leaves the machine uncertain.
     pub fn record(&mut self, node: &NodeName, request: &SendRequest, outcome: Outcome) {
+        let is_tentative = self.planner().is_tentative(node)
+            && matches!(outcome, Outcome::Refused(_) | Outcome::RolledBack { .. });
+        self.progress
+            .isolation
+            .record_attempt(request, matches!(outcome, Outcome::Applied(_)));
         if matches!(outcome, Outcome::Applied(_) | Outcome::RolledBack { .. }) {
             let bundle = &request.bundle;
             self.reload_elsewhere(node, &bundle.manifest, &bundle.goes_on);
@@ -49,7 +54,7 @@ impl Run<'_> {
                 };
                 let progress = self.progress.rollout.service(&name);
                 progress.restarted.insert(node.clone());
-                progress.has_failed_restart |= has_failed;
+                progress.has_failed_restart |= has_failed && !is_tentative;
             }
         }
         if let Outcome::Applied(applied) = &outcome {
@@ -120,7 +125,9 @@ impl Run<'_> {
             }
         };
         if let Some(problem) = problem {
-            self.rollouts().halt(&request.bundle.manifest, &problem);
+            if !is_tentative {
+                self.rollouts().halt(&request.bundle.manifest, &problem);
+            }
             self.record_down_services(node);
             self.fail_send(node, problem);
         }

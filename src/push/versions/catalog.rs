@@ -89,6 +89,12 @@ impl Catalog {
             .or(deployment.map(|it| it.since))
     }
 
+    /// The entry whose period includes `push`.
+    pub fn deployed_at(&self, service: &ServiceName, push: u64) -> Option<&CatalogEntry> {
+        let mut entries = self.entries(service).iter();
+        entries.rfind(|entry| entry.since <= push && entry.until.is_none_or(|until| push < until))
+    }
+
     /// The last entry, unless a push has started replacing its version.
     pub fn current(&self, service: &ServiceName) -> Option<&CatalogEntry> {
         self.entries(service)

@@ -42,6 +42,7 @@ fn empty_secret_variable_is_rejected() {
     round 0  cygnus    cannot be composed: notice: notice.j2:1: secret tok: $TOK is empty
     incomplete: 0 machines sent, 1 failed, 2 already current
     failed      cygnus  see above
+    notice on cygnus runs the version of push 1: its change did not arrive, because it failed
     ! exit 4: a machine failed or is waiting for another
     ! next: set $TOK (secrets cannot be empty; write an empty value directly in the template), then run `grid push --behind`
     [exit 4]

@@ -32,6 +32,7 @@ fn outside_includes_are_rejected_and_check_parses_templates() {
     round 0  cygnus    cannot be composed: notice: notice.j2:1: invalid operation: ../outside.txt: templates can only include files below the declaration's directory
     incomplete: 0 machines sent, 1 failed, 2 already current
     failed      cygnus  see above
+    notice on cygnus runs the version of push 1: its change did not arrive, because it failed
     ! exit 4: a machine failed or is waiting for another
     ! next: fix notice.j2 (line 1), then run `grid push --behind`
     [exit 4]
@@ -81,6 +82,7 @@ fn render_error_hint_names_template_and_line() {
     round 0  cygnus    cannot be composed: notice: notice.j2:2: undefined value: `nod` is not defined; available: mesh, node, vars, service, bindings, secrets; did you mean `node`?
     incomplete: 0 machines sent, 1 failed, 2 already current
     failed      cygnus  see above
+    notice on cygnus runs the version of push 1: its change did not arrive, because it failed
     ! exit 4: a machine failed or is waiting for another
     ! next: fix notice.j2 (line 2), then run `grid push --behind`
     [exit 4]
@@ -359,6 +361,9 @@ fn printing_map_or_list_is_an_error() {
     incomplete: 1 machine sent, 2 failed, 0 already current
     failed      atlas   cannot be composed: accounts: accounts.list.j2:1: `accounts` is a list and cannot be printed; use `accounts | join(", ")` or `accounts | tojson`
     failed      cygnus  cannot be composed: notice: notice.j2:1: `node` is a map and cannot be printed; available: name, address, tags; did you mean `node.name`?
+    accounts on atlas is not installed: its change did not arrive, because it failed
+    billing on atlas is not installed: its change did not arrive, because a failure ended the sends to this machine
+    notice on cygnus is not installed: its change did not arrive, because it failed
     ! exit 4: a machine failed or is waiting for another
     ! next: fix accounts.list.j2 (line 1); fix notice.j2 (line 1), then run `grid push --behind`
     [exit 4]
@@ -508,6 +513,7 @@ fn undefined_value_error_names_value_and_setting() {
     round 0  cygnus    cannot be composed: notice: notice.j2:1: undefined value: `node` has no `adress`; available: name, address, tags; did you mean `address`?
     incomplete: 0 machines sent, 1 failed, 2 already current
     failed      cygnus  see above
+    notice on cygnus runs the version of push 1: its change did not arrive, because it failed
     ! exit 4: a machine failed or is waiting for another
     ! next: fix notice.j2 (line 1), then run `grid push --behind`
     [exit 4]

@@ -109,6 +109,13 @@ impl History {
                 .checked_sub(1)
                 .map(|it| &self.declared[it][index]);
             let name = SERVICES[index];
+            if let Some((_, line)) = seen.stdout().split_once(&format!("\n{name} on m ")) {
+                assert!(
+                    line.starts_with(&format!("runs the version of push {push}:")),
+                    "{name}: {}",
+                    self.log
+                );
+            }
             assert_eq!(
                 named,
                 Some(&running[index]),

@@ -188,7 +188,7 @@ fn conclude(
             message: problem.message,
         }));
         let view = RestoreView {
-            findings: context.ui.findings(),
+            findings: [context.ui.findings(), pushed.services.findings.clone()].concat(),
             directory: Some(directory.path.clone()),
             archives: report.archives,
             kept: report.kept,

@@ -53,6 +53,9 @@ pub(super) fn print(context: &mut Context, reading: &Reading, report: &StatusRep
     }
     if let Some(hint) = push_hint(rows, report) {
         context.ui.hint(hint);
+        for hint in &report.rollback_hints {
+            context.ui.hint(hint);
+        }
         // A fresh clone has no store, and machines deployed from another store would refuse its push.
         if !reading.has_store && reading.git.is_some() {
             context.ui.hint(

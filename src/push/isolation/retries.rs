@@ -1,0 +1,171 @@
+//! Reverses the order of the sends for a change that has failed before: its neighbours go first, and the retry follows
+//! their last round. Its rollback then restarts none of them.
+
+use std::collections::BTreeSet;
+
+use super::changes::{Comparison, differs};
+use super::dependents::Neighbours;
+use super::held_versions::record_running_versions;
+use super::planning::is_deliverable;
+use super::steps::{OrderSends, Retry};
+use super::{Restrictions, without_causes};
+use crate::push::planner::Planner;
+use crate::push::report::Problem;
+use crate::push::report::event::Event;
+use crate::push::rollout::deployments::describe;
+use crate::push::rounds::behind::summarize;
+use crate::push::run::Run;
+use crate::store::StoreError;
+use crate::types::{FindingKind, NodeName, ServiceName};
+
+impl Planner<'_> {
+    /// Precedes the first send to a machine with a failed change.
+    pub fn next_ordering(&self) -> Option<OrderSends> {
+        let round = self.progress.rounds.current.as_ref()?;
+        let nodes = self.state.deployments.health.failed_changes.keys();
+        let due = nodes.filter(|node| {
+            round.pending.contains(*node)
+                && !self.has_failed(node)
+                && !self.progress.isolation.ordered.contains(*node)
+        });
+        let due = BTreeSet::from_iter(due.cloned());
+        (!due.is_empty()).then_some(OrderSends(due))
+    }
+
+    pub fn next_retry(&self) -> Option<Retry> {
+        let nodes = self.progress.isolation.postponed.keys();
+        let due = BTreeSet::from_iter(nodes.filter(|node| !self.has_failed(node)).cloned());
+        (!due.is_empty() && !self.gate.is_shut()).then_some(Retry(due))
+    }
+
+    /// Whether a failure of the send to `node` would only restore the usual order.
+    pub fn is_tentative(&self, node: &NodeName) -> bool {
+        self.progress.isolation.postponed.contains_key(node) && self.gate.admits(false)
+    }
+
+    /// Whether a neighbour has a change, and the restricted services can stay untouched until it has arrived.
+    fn sends_neighbours_first(&self, neighbours: &Neighbours<'_>) -> bool {
+        let (node, restricted) = (neighbours.node, &neighbours.restrictions);
+        if restricted.is_empty() || !self.may_postpone(node, restricted) {
+            return false;
+        }
+        let mut schedule = self.state.schedule.clone();
+        schedule
+            .restrictions
+            .insert(node.clone(), without_causes(restricted));
+        let world = self.state.world(self.mesh).with_schedule(&schedule);
+        let Ok((release, _)) = self.composer.release(&world, node) else {
+            return false;
+        };
+        let summary = summarize(self.composer, &world, node);
+        let restarts = |name: &ServiceName| {
+            summary.outdated.contains_key(name)
+                || differs(
+                    name,
+                    world.machine(node).holds(name),
+                    release.services.get(name),
+                )
+        };
+        let edited = neighbours
+            .changes
+            .iter()
+            .filter(|(_, it)| it.has_new_version());
+        let mut later = edited
+            .map(|(name, _)| name)
+            .chain(summary.outdated.keys())
+            .chain(summary.waits.keys());
+        !restricted.keys().any(restarts)
+            && (is_deliverable(&summary, |_| false)
+                || later.any(|name| !restricted.contains_key(name)))
+    }
+
+    /// The reverse order takes more rounds, which the operator's limit may not allow.
+    fn may_postpone(&self, node: &NodeName, restricted: &Restrictions) -> bool {
+        let may_resume = |name: &ServiceName| {
+            self.inputs.deploy.resume && self.composer.policies.contains_key(name)
+        };
+        let is_moving = |name: &ServiceName| {
+            let mut holders = self
+                .state
+                .fleet
+                .iter()
+                .filter(|(_, it)| it.holds(name).is_some());
+            self.mesh.services.contains_key(name)
+                && holders.any(|(other, _)| !self.is_assigned(name, other))
+        };
+        self.options.max_rounds.is_none()
+            && restricted
+                .keys()
+                .all(|name| self.can_isolate(node, name) && !may_resume(name) && !is_moving(name))
+    }
+}
+
+impl Run<'_> {
+    pub(super) fn order_sends(&mut self, nodes: &BTreeSet<NodeName>) -> Result<(), StoreError> {
+        let kept = self.kept_versions(nodes)?;
+        let world = self.state.scheduled_world(self.inputs.mesh);
+        let mut records = world.deployments.health.clone();
+        for node in nodes {
+            let comparison = Comparison {
+                composer: &self.inputs.composer,
+                world: &world,
+                node,
+            };
+            let mut neighbours = Neighbours {
+                world: &world,
+                extensions: &self.inputs.extensions,
+                node,
+                changes: comparison.changes(&kept),
+                failed_changes: records
+                    .failed_changes
+                    .get(node)
+                    .cloned()
+                    .unwrap_or_default(),
+                restrictions: Restrictions::new(),
+            };
+            neighbours.anticipate_failures();
+            if self.planner().sends_neighbours_first(&neighbours) {
+                record_running_versions(&mut records, world.machine(node), &neighbours.changes);
+                self.progress
+                    .isolation
+                    .postponed
+                    .insert(node.clone(), neighbours.restrictions);
+            }
+            self.progress.isolation.ordered.insert(node.clone());
+        }
+        drop(world);
+        self.state.edit_health(|it| *it = records);
+        self.state.is_scheduled = false;
+        Ok(())
+    }
+
+    /// Lifts the restrictions of `node`, and returns it to the round. A retry that succeeds may need all rounds again.
+    pub(super) fn retry(&mut self, node: &NodeName) {
+        let rounds = self.planner().max_rounds();
+        self.progress.isolation.postponed.remove(node);
+        if let Some(round) = &mut self.progress.rounds.current {
+            round.pending.insert(node.clone());
+            round.remaining = rounds;
+        }
+        self.state.is_scheduled = false;
+    }
+
+    /// A neighbour may need the change that its send has left out, so the machine gets all changes before it fails.
+    pub(super) fn abandon_first_send(&mut self, node: &NodeName, problem: &Problem) {
+        let cause = match problem {
+            Problem::Refused(failure) | Problem::RolledBack { failure, .. } => {
+                match &failure.service {
+                    Some(service) => format!("{service} failed at {}", describe(failure)),
+                    None => format!("the send failed at {}", describe(failure)),
+                }
+            }
+            _ => "the release cannot be composed".to_owned(),
+        };
+        (self.emit)(Event::KeptBack { node: node.clone() });
+        let text = format!(
+            "{node} now gets all changes together: without the change that has failed before, {cause}"
+        );
+        self.inputs.note(FindingKind::General.note(text).on(node));
+        self.retry(node);
+    }
+}

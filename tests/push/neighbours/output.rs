@@ -1,0 +1,137 @@
+//! The output after a failure names the running versions, and its hints work.
+
+use serde_json::json;
+
+use super::Host;
+use crate::support::{events, schema};
+
+const MIGRATE: &str = "migrate = ['grep', '-v', 'bad', 'version']";
+
+#[test]
+fn a_push_names_each_due_service_and_a_migration_without_its_version() {
+    let host = Host::declared(MIGRATE);
+    host.push().exits(0);
+    host.release("billing", "2");
+    host.release("shop", "bad");
+    let migration =
+        "the migration of billing has run for the version of push 2, which is not running";
+    host.push().exits(4).prints(migration);
+    host.release("audit", "3");
+    let seen = host.push().exits(4);
+    let summary = "\
+incomplete: 0 machines sent, 1 failed (changes arrived on m), 1 already current
+failed      m  see above
+audit on m runs the version of push 3: its change arrived
+billing on m runs the version of push 1: its change did not arrive, because it changed together with shop
+shop on m runs the version of push 1: its change did not arrive, because it failed
+";
+    assert!(
+        !seen
+            .prints(summary)
+            .all()
+            .contains("keeps its previous version")
+    );
+
+    let all = events(&host.grid("push --behind --json").exits(4));
+    schema::hold("push", &all);
+    let last = all.last().unwrap();
+    assert_eq!(
+        last["services"][1],
+        json!({"node": "m", "service": "shop", "state": "running", "push": 1, "arrived": "none", "cause": "it failed"})
+    );
+    assert!(last["findings"].to_string().contains(
+        "billing on m keeps its previous version, because it changed together with shop"
+    ));
+
+    host.grid("status")
+        .prints(migration)
+        .prints("`grid rollback shop --to 1`");
+    host.grid("rollback shop --to 1").exits(0);
+    assert_eq!(host.running("billing"), "2 prod.billing.1");
+    assert!(!host.grid("status").all().contains("migration"));
+}
+
+#[test]
+fn an_edit_that_ends_a_rollback_and_fails_is_not_called_delivered() {
+    let host = Host::deployed();
+    host.release("shop", "2");
+    host.push().exits(0);
+    assert!(
+        !host
+            .grid("rollback shop")
+            .exits(0)
+            .all()
+            .contains("Secrets")
+    );
+    host.release("shop", "bad");
+    let seen = host
+        .push()
+        .exits(4)
+        .prints("the rollback of shop to push 1 ends")
+        .prints("shop on m runs the version of push 1");
+    assert!(!seen.all().contains("is delivered"));
+}
+
+#[test]
+fn the_suggested_rollback_keeps_the_later_version_of_a_follower() {
+    let host = Host::declared("follows = 'audit'");
+    host.push().exits(0);
+    host.release("billing", "2");
+    host.push().exits(0);
+    host.release("audit", "bad");
+    host.push().exits(4).prints("`grid rollback audit --to 2`");
+    host.grid("rollback audit --to 2").exits(0);
+    host.push().exits(0);
+    assert_eq!(host.versions(["audit", "billing"]), [1, 2]);
+}
+
+#[test]
+fn no_rollback_is_suggested_after_a_failed_setup_or_secret() {
+    for policy in ["", MIGRATE] {
+        let mut host = Host::declared(&format!("setup = ['true']\n{policy}"));
+        host.give_key(&["billing"]);
+        host.push().exits(0);
+        host.release("billing", "2");
+        host.0.edit("['true']", "['false']");
+        let mut output = host.push().exits(4).all() + &host.grid("status").all();
+        host.0.edit("['false']", "['true']");
+        host.release("billing", "3");
+        host.0.file("billing.key", "first-key");
+        host.0.variables.insert("KEY".into(), "second-key".into());
+        output += &(host.push().exits(4).all() + &host.grid("status").all());
+        assert!(!output.contains("grid rollback"), "{output}");
+    }
+}
+
+#[test]
+fn the_companion_of_a_halted_migration_is_announced_for_the_next_push() {
+    let host = Host::declared(MIGRATE);
+    host.push().exits(0);
+    host.release("billing", "bad");
+    host.release("shop", "2");
+    let seen = host
+        .push()
+        .exits(4)
+        .prints("the next push delivers shop")
+        .prints("grid push --resume");
+    assert!(!seen.all().contains("has run"));
+    assert_eq!(host.running("shop"), "1 prod.shop.1");
+    host.push().exits(4);
+    assert_eq!(host.starts(), "shop");
+}
+
+#[test]
+fn a_rollback_after_a_new_secret_names_the_version_that_it_withdraws() {
+    let mut host = Host::declared("env.TOKEN = '{{ secrets.key }}'");
+    host.give_key(&[]);
+    host.push().exits(0);
+    host.release("billing", "2");
+    host.push().exits(0);
+    host.0.variables.insert("KEY".into(), "second-key".into());
+    host.push().exits(0);
+    for command in ["rollback billing --dry-run", "rollback billing"] {
+        host.grid(command).exits(0).prints(
+            "withdraws the version of push 2, and returns to that of push 1. Secrets stay current",
+        );
+    }
+}

@@ -1,0 +1,73 @@
+//! The order of the sends beside a version that has failed before.
+
+use super::{Host, push_after};
+
+#[test]
+fn a_rollback_precedes_the_retry_and_companions_restart_with_it() {
+    let host = Host::deployed();
+    host.release("audit", "2");
+    host.push().exits(0);
+    host.release("billing", "3");
+    host.release("shop", "bad");
+    host.push().exits(4);
+    host.0.file("starts", "");
+    let plan = host.grid("rollback audit --dry-run").exits(0).stdout();
+    assert_eq!(plan.matches("would be sent").count(), 2, "{plan}");
+    host.grid("rollback audit").exits(4);
+    assert_eq!(host.starts(), "audit billing shop billing shop");
+    assert_eq!(host.versions(["audit", "billing", "shop"]), [1, 1, 1]);
+    host.grid("status").prints("failed at apply of shop");
+}
+
+#[test]
+fn the_retry_follows_the_last_round_of_a_rotation() {
+    let host = Host::deployed();
+    host.release("shop", "bad");
+    host.push().exits(4);
+    let output = push_after(&host, "rotate queue/billing").exits(4).stdout();
+    assert_eq!(host.starts(), "billing shop shop");
+    assert!(!host.is_open("prod.billing.1"), "{output}");
+}
+
+#[test]
+fn a_neighbour_that_needs_the_failed_version_arrives_with_it() {
+    let host =
+        Host::declared("rollout = { waves = [1] }\ntest = ['cmp', 'version', '../audit/version']");
+    host.0.edit(
+        "[services.audit]",
+        &host.expand("[services.audit]\ntest = ['test', '!', '-e', 'DIR/outage']"),
+    );
+    host.push().exits(0);
+    host.0.file("outage", "");
+    host.release("audit", "2");
+    host.push().exits(4);
+    host.remove("outage");
+    host.release("billing", "2");
+    let seen = host
+        .grid("push --behind --json --max-failures 1")
+        .exits(0)
+        .prints("billing failed at test");
+    assert!(
+        crate::support::events(&seen)
+            .iter()
+            .all(|it| it["event"] != "failed")
+    );
+    assert_eq!(
+        ["audit", "billing"].map(|it| host.running(it)),
+        ["2", "2 prod.billing.1"]
+    );
+    host.grid("status --exit-code").exits(0);
+}
+
+#[test]
+fn a_corrected_secret_arrives_with_the_failed_version_in_one_send() {
+    let mut host = Host::declared("test = ['sh', '-c', 'grep -q 1 version || grep -q second key']");
+    host.give_key(&["billing"]);
+    host.push().exits(0);
+    host.release("billing", "2");
+    host.push().exits(4);
+    host.0.variables.insert("KEY".into(), "second-key".into());
+    host.release("shop", "2");
+    host.push().exits(0);
+    assert_eq!(host.starts(), "billing shop");
+}
