@@ -103,5 +103,12 @@ run_raw() {
 }
 run_on_terminal() {
 	command -v script >/dev/null || refuse "a terminal requires the program script, from util-linux"
+	export GRID_LAUNCHER=""
+	if [ "$launcher" ] && [ -f .container ]; then
+		# The image may lack `script`, so the launcher starts on the machine's terminal, and passes $GRID_LIMITS to the
+		# engine. The engine's default keys would hold back Ctrl-P.
+		export GRID_LAUNCHER="$launcher" GRID_LIMITS="--env=TERM --detach-keys=ctrl-^,ctrl-],ctrl-^"
+		launcher=""
+	fi
 	run_with_input "$@"
 }

@@ -19,7 +19,8 @@ impl Terminal<'_> {
     pub(super) fn wrap(&self, mark: &str, command: &Command) -> String {
         let WindowSize { rows, columns } = self.size;
         let inner = format!(
-            "stty rows {rows} cols {columns}; echo \"{mark} terminal $(tty)\"; exec {}",
+            "stty rows {rows} cols {columns}; echo \"{mark} terminal $(tty)\"; \
+             exec ${{GRID_LAUNCHER:+sh \"$GRID_LAUNCHER\"}} {}",
             command.to_shell()
         );
         format!(
