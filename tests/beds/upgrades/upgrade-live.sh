@@ -82,6 +82,16 @@ run.second = ["python3", "shop.py"]
 check.http = "/health"
 web = { domains = ["shop.example"], https = false, overlap = true }
 END
+at web mkdir /srv/album
+cat >>"$MESH/mesh.toml" <<'END'
+[services.album]
+node = "web"
+image = { path = "oci", options = ["--user=app", "--cap-drop=ALL", "--volume=/srv/album:/photos"] }
+persist = ["/data/"]
+run.server = ["sleep", "1d"]
+END
+# Releases before 095922ea have no `image.options`.
+"${GRID_BASELINE:-$GRID}" --mesh "$MESH" check >/dev/null 2>&1 || edit_mesh 's/, options = .*/ }/'
 GRID=${GRID_BASELINE:-$GRID} grid 0 push --all
 sleep 1
 deployed=$EPOCHSECONDS
@@ -102,7 +112,7 @@ grid 0 push --behind
 grid 0 backup queue "$B/queue.age" --verify
 touch "$B/stop"
 wait $visitor
-for unit in data:redis-server web:grid.bed.counter.server web:grid-balancer; do
+for unit in data:redis-server web:grid.bed.{counter,album}.server web:grid-balancer; do
   expect active at "${unit%:*}" systemctl is-active "${unit#*:}"
   expect 0 restarts "${unit%:*}" "${unit#*:}"
 done

@@ -5,6 +5,7 @@
 pub(crate) mod limits;
 pub(in crate::compose) mod mounts;
 pub(in crate::compose) mod ports;
+mod trial;
 
 use std::net::SocketAddr;
 
@@ -109,6 +110,14 @@ impl Container<'_> {
 
     /// The text of [`LAUNCHER`].
     pub fn launcher(&self, mounts: &[String], long_variables: &[String]) -> String {
+        let mut script = self.launcher_functions(mounts, long_variables);
+        if self.needs_options_script() {
+            script.line("add_declared_options");
+        }
+        script.include(include_str!("start.sh")).with_prelude()
+    }
+
+    fn launcher_functions(&self, mounts: &[String], long_variables: &[String]) -> ShellScript {
         let init = self.image.init.map(|init| init.to_string());
         let entrypoint = self.image.entrypoint.as_ref();
         let program = entrypoint.and_then(|words| Command::new(words.clone()).ok());
@@ -134,9 +143,8 @@ impl Container<'_> {
             .line("require_image");
         if self.needs_options_script() {
             self.include_options(&mut script);
-            script.line("add_declared_options");
         }
-        script.include(include_str!("start.sh")).with_prelude()
+        script
     }
 
     /// The text of [`CONTROL_FILE`].
@@ -196,7 +204,11 @@ impl Container<'_> {
                 }
             });
         }
-        script.line(call("prepare"));
+        if self.image.declared_options.is_empty() {
+            script.line(call("prepare"));
+        } else {
+            self.prepare_after_trial(script);
+        }
     }
 
     pub(super) fn before_restart(&self, script: &mut ShellScript) {
