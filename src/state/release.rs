@@ -30,6 +30,8 @@ pub struct Release {
     pub(crate) frozen: Vec<ServiceName>,
     /// For one send: the services that restart even if a database in a container must be set aside.
     pub(crate) set_aside: Vec<ServiceName>,
+    /// For one send: the services of `--accept-data`.
+    pub(crate) accepted: Vec<ServiceName>,
     masks: OnceLock<Masks>,
 }
 
@@ -55,6 +57,7 @@ impl Release {
             rolled_back: Vec::new(),
             frozen: Vec::new(),
             set_aside: Vec::new(),
+            accepted: Vec::new(),
             masks: OnceLock::new(),
         }
     }

@@ -3,22 +3,25 @@
 # RUNNING and NEXT are the release directories before and after a restart, and RUN is a name in set-aside/.
 #
 #   check       fails if a container has an SQLite database that a restart would delete, or files that find no room
-#   review      fails for such a database, and warns of the other written directories
+#   review      fails for such a database, and warns of the other written directories and of unwritable volumes
 #   check-room  fails if the databases could not be set aside
 #   set-aside   stops each container that has written files, and saves those
 #   end-overlap does the same for the temporary instance of the web process
 #   copy-early  sets aside a copy of the paths that become persistent, while the container runs
 #   drop-early  deletes that copy, unless the container's own files are gone and never reached their volume
+#   mounts      copies the mounts that become persistent, through `copy-mounts` and `end-copy` in a unit. It needs this
+#               script in $GRID_SCRIPT, and "accept", "roll-back" or "deploy" in $GRID_INTENT
+#   end-mounts  clears the records of that copy
 #   connect     restores the containers' connections to other hosts
 #   check-net   fails without those connections
 #
 # The last line of a failure is its cause. The status 3 means that the cause ends with a `persist` line.
 set -u
 umask 022
-running=$4 next=${5:-/dev/null} run_name=${6-} GRID_RELEASE=$current
+next=${5:-/dev/null} run_name=${6-} GRID_RELEASE=$current
 prefix=grid at_risk="" data_directories="" code_directories=""
 
-print_volumes() { cut -s -f3 "$1/commands/$service/persist" 2>/dev/null; }
+print_volumes() { cut -s -f3 "$1/commands/$service/persist" 2>/dev/null | sed 1d; }
 
 # Calls function $1 for each container, after `find_written_files`. A job's files never outlast its run.
 # $GRID_UNITS, if set, lists the only units to look at.
@@ -34,6 +37,8 @@ for_each_container() {
 		if ! select_container "$container"; then
 			[ "$(unit_property ActiveState)" != active ] || output=$($engine ps 2>&1) || fail_to_list "$output"
 		elif find_written_files; then
+			# A named volume outlasts the container, as a directory of the machine does.
+			mounted=$(say "$mounted" | sed -E '\,/[0-9a-f]{64}/_data:,!s/^volume:/bind:/')
 			"$1"
 		else
 			has_stopped || fail_to_list "\`${engine%% *} diff\` failed"
@@ -75,7 +80,7 @@ report_databases() {
 	say "$text;${tab}to keep $rest, set: $(print_persist_line)"
 	exit 3
 }
-review() { collect_databases && collect_directories; }
+review() { collect_databases && collect_directories && collect_unwritable_volumes && warn_of_hidden_volumes; }
 
 # --- setting aside
 
@@ -168,7 +173,7 @@ stop_and_set_aside() {
 	hold_container
 	stop_processes
 	insist copy_databases
-	say "grid-note: set aside $(name_databases) of $container in $aside"
+	[ -z "$databases" ] || say "grid-note: set aside $(name_databases) of $container in $aside"
 	! prepare_plain_copy || copy_plain_files
 	# `apply` will find no container from which to fill a new volume.
 	insist find_written_paths
@@ -176,13 +181,14 @@ stop_and_set_aside() {
 	exec 7<&- 8<&-
 	kill $!
 	rm -rf "$scratch"
+	rmdir "$aside" "${aside%/*}" "$root/set-aside/$service" 2>/dev/null
 	trap - EXIT
 	control_unit stop
 }
 set_aside() {
 	aside=""
 	collect_directories
-	if [ "$databases" ]; then stop_and_set_aside; else set_aside_plain_files; fi
+	if [ "$databases" ] || is_marked_as_current; then stop_and_set_aside; else set_aside_plain_files; fi
 }
 # The requests return to the main instance first, as in the script of `overlap`.
 end_overlap() {
@@ -257,6 +263,10 @@ set-aside) for_each_container set_aside; remember_directories ;;
 end-overlap) prefix=grid-overlap && for_each_container end_overlap ;;
 copy-early) for_each_container copy_early ;;
 drop-early) drop_early ;;
+mounts) replace_mounts ;;
+copy-mounts) copy_mounts ;;
+end-copy) end_copy ;;
+end-mounts) end_redirection ;;
 esac
-[ "$action" != review ] || warn_of_directories
+[ "$action" != review ] || { warn_of_directories; warn_of_unwritable_volumes; warn_of_stranded_files; }
 report_databases

@@ -2,10 +2,11 @@
 # The connections from a service's private network to other hosts. They need the engine's rule for NAT, which
 # `nft flush ruleset` deletes, as every start of nftables.service does. network.sh describes the sandbox.
 
+print_key() { sed -n "s/^key='\(.*\)'\$/\1/p" "$running/services/$service/.container" | head -n 1; }
 # Sets $key to MESH.SERVICE, and $network to the engine's name for it. Fails without a private network.
 select_network() {
 	grep -qsx "is_private='1'" "$running/services/$service/.container" && read -r engine <"$root/engine" || return 1
-	key=$(sed -n "s/^key='\(.*\)'\$/\1/p" "$running/services/$service/.container" | head -n 1)
+	key=$(print_key)
 	network=grid.$key
 }
 # Sets $sandbox, $sandbox_address and $subnet. Fails unless the main sandbox is running.

@@ -9,7 +9,7 @@ use crate::types::shell::ShellScript;
 /// Sets the variable `container_script` in `script`. `actions.sh` describes its arguments.
 pub(crate) fn define_in(script: &mut ShellScript) -> &mut ShellScript {
     let text = ShellScript::default()
-        .line("action=$1 root=$2 service=$3 svc=$3 repository= id=")
+        .line("action=$1 root=$2 service=$3 svc=$3 running=$4 repository= id=")
         .line("PATH=${PATH:-/usr/bin:/bin}:/usr/local/sbin")
         .include(shell_library::BASICS)
         .include(shell_library::CACHES)
@@ -20,6 +20,8 @@ pub(crate) fn define_in(script: &mut ShellScript) -> &mut ShellScript {
         .include(include_str!("files.sh"))
         .include(include_str!("warnings.sh"))
         .include(include_str!("egress.sh"))
+        .include(include_str!("mounts.sh"))
+        .include(include_str!("mount_copies.sh"))
         .include(include_str!("actions.sh"))
         .with_prelude();
     script.set("container_script", &text)

@@ -1,5 +1,5 @@
 # shellcheck shell=sh disable=SC2015,SC2016,SC2030,SC2031,SC2034,SC2086,SC2154,SC3043
-# Warns of the directories that a service writes in outside `persist` and `caches`.
+# Warns of the directories that a service writes in outside `persist` and `caches`, and of unwritable volumes.
 
 # A new container has yet to write, so this file keeps the lines of `list_written_directories` for those before it.
 known_directories=$records/.written
@@ -44,4 +44,40 @@ warn_of_directories() {
 	paths=$(printf %s "$unsaved_beside_code" | cut -f2- | sed 's,^,/,' | sort -u | head -n 3)
 	printf '%s %s\n' "grid-note: $risk $(printf %s "$unsaved_beside_code" | cut -f1 | sort -u | print_first 3), where" \
 		"a volume would hide code;${tab}store them elsewhere, or add $(with_lines print_toml_items "$paths") to \`caches\`"
+}
+
+# "PATH<tab>OWNER" for each volume in which root cannot write, for lack of CAP_DAC_OVERRIDE.
+unwritable_volumes=""
+
+print_status() { sed -n "s/^$1:[[:space:]]*//p" "/proc/${2:-$pid}/status" 2>/dev/null; } # FIELD [PROCESS]
+# A database starts as root, and then writes as the owner of its files.
+has_process_of() {
+	local process
+	for process in /proc/[0-9]*; do
+		# shellcheck disable=SC3013
+		[ "$process/ns/mnt" -ef "/proc/$pid/ns/mnt" ] || continue
+		[ "$(print_status Uid "${process##*/}" | cut -f2)" != "$1" ] || return 0
+	done
+	return 1
+}
+collect_if_unwritable() {
+	local owner group
+	group=$(print_status Gid | cut -f2)
+	owner=$(cd "$current/$1" && setpriv --bounding-set -dac_override --inh-caps -dac_override --regid "$group" \
+		--groups "$(say "$group $(print_status Groups)" | xargs | tr ' ' ,)" \
+		find . -maxdepth 2 ! -type l ! -uid 0 -perm -200 ! -writable -printf %U -quit)
+	[ -z "$owner" ] || has_process_of "$owner" || unwritable_volumes=$unwritable_volumes$1$tab$owner$nl
+} 2>/dev/null
+collect_unwritable_volumes() {
+	case $(print_status Uid | cut -f2),$(print_status CapBnd) in
+	0,*[014589cd]) for_each collect_if_unwritable "$(print_volumes "$running")" ;;
+	esac
+}
+warn_of_unwritable_volumes() {
+	local path owner
+	printf %s "$unwritable_volumes" | sort -u | while IFS=$tab read -r path owner; do
+		printf '%s %s;\t%s\n' "grid-note: warning(data): $service cannot write the files of user $owner in /$path/," \
+			"because it runs as root without the capability DAC_OVERRIDE" \
+			"add \"--user=$owner\" or \"--cap-add=DAC_OVERRIDE\" to \`image.options\`"
+	done
 }

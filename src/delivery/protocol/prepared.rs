@@ -196,6 +196,7 @@ impl<'a> PreparedSend<'a> {
                 rolled_back: texts(&manifest.rolled_back),
                 frozen: texts(&manifest.frozen),
                 set_aside: texts(&manifest.set_aside),
+                accepted: texts(&manifest.accepted),
                 templates: texts(&manifest.templates),
                 has_no_image,
                 secrets: changes.build_secrets(&request.secrets),

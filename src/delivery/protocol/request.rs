@@ -76,6 +76,8 @@ pub(super) struct SendFields {
     pub frozen: Vec<String>,
     /// The services that restart even if a database in a container must be set aside.
     pub set_aside: Vec<String>,
+    /// The services of `--accept-data`.
+    pub accepted: Vec<String>,
     /// The files in service directories that are rendered from templates.
     pub templates: Vec<String>,
     /// `SERVICE OFFSET LENGTH PATH` for each secret that a build can read.
@@ -148,6 +150,7 @@ impl Request {
             ("rolled_back", send.rolled_back.join(" ")),
             ("frozen", send.frozen.join(" ")),
             ("set_aside", send.set_aside.join(" ")),
+            ("accepted", send.accepted.join(" ")),
             ("templates", send.templates.join("\n")),
             ("secrets", send.secrets.join("\n")),
             ("has_owners", u8::from(send.has_owners).to_string()),

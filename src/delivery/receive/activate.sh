@@ -145,6 +145,7 @@ clean_up() {
 	each_new_service own_late_data || { note "$failure_service: $failure_text" && clear_failure; }
 	leave_servers "$old" "$new_services"
 	delete_backups "$old_installs" "$new_installs"
+	each_new_service end_mount_copies
 	each_new_service report_dropped_paths
 	each_new_service report_stray_data
 	[ ! -d "$releases/$current/view" ] || discard "$releases/$current/view"

@@ -50,6 +50,48 @@ drop_early_copies() {
 	local svc
 	for svc in $copied_early; do run_on_containers drop-early 300 "$old" "$old" || clear_failure; done
 }
+print_mount_options() {
+	grep -sE "^(declared_options=')?--(volume|mount|tmpfs)=" "$releases/$1/services/$svc/.container"
+}
+# Precedes `test`, which may need the files.
+copy_replaced_mounts() {
+	local GRID_SCRIPT="${container_script-}" GRID_INTENT=deploy
+	has_image "$new" "$new" && [ -f "$releases/$new/commands/$svc/persist" ] && is_changed && ! is_paused &&
+		[ "$(print_mount_options "$old")" ] || return 0
+	[ "$(print_mount_options "$old")" != "$(print_mount_options "$new")" ] ||
+		[ "$(print_persistent_in "$old")" != "$(print_persistent_in "$new")" ] || return 0
+	try_options || return 1
+	! has "$request_rolled_back" "$svc" || GRID_INTENT="roll-back"
+	! has "$request_accepted" "$svc" || GRID_INTENT=accept
+	export GRID_SCRIPT GRID_INTENT
+	is_slow=1
+	run_on_containers mounts 7500 "$old" "$new"
+}
+# No container may stop for a version that the engine refuses.
+try_options() {
+	local GRID_ACTION=trial
+	grep -qs '^try_process ' "$releases/$new/commands/$svc/test" || return 0
+	export GRID_ACTION
+	run_incoming test "$svc_test_timeout"
+}
+end_mount_copies() {
+	[ -f "$root/images/$svc/.redirected" ] && has_image "$old" "$old" && has "$changes" apply || return 0
+	run_on_containers end-mounts 60 "$old" "$new" || clear_failure
+}
+# Runs the step `remove` of release $1, which deletes every image that has a record. A revoked service returns with the
+# image of its rollback, which may exist nowhere else.
+run_remove() {
+	local marker kept="" status=0
+	entries=""
+	! has "$request_rolled_back" "$svc" || list_directory "$releases/$1/commands/$svc"
+	for marker in $entries; do
+		case ${marker##*/} in image.*) kept=$root/images/$svc/${marker##*.} ;; esac
+	done
+	[ -f "$kept" ] && mv -T "$kept" "$scratch/image" || kept=""
+	run_step remove "$releases/$1/commands/$svc/remove" $((svc_remove_timeout + stop_time)) "$workdir" || status=1
+	[ -z "$kept" ] || { mkdir -p "${kept%/*}" && mv -T "$scratch/image" "$kept"; }
+	return $status
+}
 # By now it is also known whether drift causes a restart.
 refuse_late_container_loss() {
 	has_image "$old" "$new" || return 0

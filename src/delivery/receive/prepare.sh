@@ -20,6 +20,7 @@ prepare() {
 		each_unfrozen_service expire_build &&
 		each_unfrozen_service require_units_if_applied &&
 		each_unfrozen_service build_service &&
+		each_unfrozen_service copy_replaced_mounts &&
 		each_unfrozen_service test_service &&
 		record_permissions &&
 		each_new_service refuse_late_database_loss &&

@@ -30,7 +30,9 @@ impl Planner<'_> {
                 .cloned(),
         );
         if !names.is_empty() {
-            Arc::make_mut(release).set_aside = names;
+            let release = Arc::make_mut(release);
+            release.set_aside = names;
+            release.accepted = accepted.iter().cloned().collect();
         }
     }
 

@@ -247,3 +247,19 @@ expect "0:600 0:1777 " at box stat --printf '%u:%a ' /dev/plain '/srv/in $box *'
 grid 0 backup app "$B/app.age"
 says 'app can write to /srv/in $box * on its machine, which grid does not back up or move'
 seen "wrong options stopped nothing, and the right ones applied to the process and to a command"
+
+at box sh -c 'cd /srv/in* && echo photo >photo'
+edit_mesh 's|options = [^]]*|options = ["--cap-drop=all", "--user=0", "--pid=host"|; s|^persist = \[|&"/in/", |'
+if [ "$engine" = podman ]; then
+  started=$(at box systemctl show --property InvocationID grid.bed.app.web)
+  grid 4 push box
+  says 'together with `image.init`'
+  expect "$started" at box systemctl show --property InvocationID grid.bed.app.web
+fi
+edit_mesh 's/, "--pid=host"//; /^migrate/d'
+grid 0 push box
+says '/srv/in $box * is no longer used for /in/'
+says "app cannot write the files of user 4400 in /app/media/"
+python3 "$REPOSITORY/tests/terminal.py" -- "$GRID" --mesh "$MESH" exec -t box --service app -- cat /in/photo >"$OUT"
+says photo
+seen "a mount became a volume with its files, which a console read in an image without \`script\`"

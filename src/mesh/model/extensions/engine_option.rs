@@ -98,6 +98,19 @@ fn is_listed(names: &str, name: &str) -> bool {
     names.split(' ').any(|listed| listed == name)
 }
 
+/// The names in a container's path, which an engine normalizes without regard to links.
+fn components(path: &str) -> Vec<&str> {
+    let mut names = Vec::new();
+    for name in path.split('/') {
+        match name {
+            "" | "." => {}
+            ".." => _ = names.pop(),
+            _ => names.push(name),
+        }
+    }
+    names
+}
+
 impl EngineOption {
     pub fn takes_value(name: &str) -> bool {
         !is_listed(SWITCHES, name)
@@ -228,9 +241,14 @@ impl<'a> Mount<'a> {
         self.target.starts_with('/') && (is_name || self.source.starts_with('/'))
     }
 
-    /// Whether the target is `path`, with or without its outer slashes.
+    /// Whether the target is `path`, in any spelling.
     pub fn is_at(&self, path: &str) -> bool {
-        self.target.trim_matches('/') == path.trim_matches('/')
+        components(self.target) == components(path)
+    }
+
+    /// Whether the target is `path`, or lies inside it.
+    pub fn is_within(&self, path: &str) -> bool {
+        components(self.target).starts_with(&components(path))
     }
 
     /// Whether the container can leave lasting files in the source.
