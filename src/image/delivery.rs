@@ -66,7 +66,7 @@ pub(crate) trait Images: Send + Sync {
 
     fn deliver(&self, delivery: &Delivery<'_>) -> Delivered;
 
-    /// Whether this computer has an engine, and that engine lacks the image of `delivery`.
+    /// Whether this computer lacks the image of `delivery`, and could provide the declared one.
     fn is_missing_here(&self, _delivery: &Delivery<'_>) -> bool {
         false
     }
@@ -240,6 +240,9 @@ impl Images for Engines {
     }
 
     fn is_missing_here(&self, delivery: &Delivery<'_>) -> bool {
+        if matches!(delivery.source, Some(ImageSource::Path(_))) {
+            return !self.is_here(delivery);
+        }
         let (is_open, tag) = (
             self.archive(delivery.id).get().is_some(),
             self.transfer(delivery).tag(),

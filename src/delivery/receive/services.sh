@@ -199,8 +199,7 @@ remove_service() {
 	if has_step r; then
 		select_workdir "$1"
 		#@ remove
-		run_step remove "$releases/$1/commands/$svc/remove" $((svc_remove_timeout + stop_time)) "$workdir" ||
-			ignore_if_forgotten "its remove command" || ignore_if_site_never_ran || return 1
+		run_remove "$1" || ignore_if_forgotten "its remove command" || ignore_if_site_never_ran || return 1
 		#@ removed
 	elif has_step a && [ ! -f "$releases/$1/commands/$svc/release" ]; then
 		note "$svc has no remove command: its processes may still be running"

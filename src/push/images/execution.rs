@@ -172,7 +172,7 @@ fn is_lost(inputs: &Inputs<'_>, state: &StoredState<'_>, name: &ServiceName, id:
         target,
         service: name,
         id,
-        source: None,
+        source: inputs.extensions.service(name).image_source.as_ref(),
         holders: &[],
         store: state.id,
         takes_over: false,

@@ -33,17 +33,16 @@ impl Planner<'_> {
         steps
     }
 
-    /// The image of the service's target, if a machine may need it and the push could build or pull another one.
+    /// The image of the service's target, if a machine may need it and the push could get another one.
     fn replaceable_image(&self, service: &Service) -> Option<Digest> {
         let name = &service.name;
-        let source = &self.extensions.service(name).image_source;
-        if !matches!(source, Some(ImageSource::Build(_) | ImageSource::Name(_)))
-            || self.inputs.hooks.keeps_image_names
-        {
+        let source = self.extensions.service(name).image_source.as_ref()?;
+        if self.inputs.hooks.keeps_image_names {
             return None;
         }
         let image = match self.is_rolled_back(name) {
             true => self.rollback_image(name)?,
+            false if matches!(source, ImageSource::Path(_)) => return None,
             false => self.declared_image(name)?,
         };
         let id = image.to_string();
