@@ -35,7 +35,28 @@ pub(crate) fn ignored_tracked_files(directory: &Utf8Path) -> Vec<String> {
         "--ignored",
         "--exclude-per-directory=.gitignore",
     ];
-    let output = run(directory, &arguments, LIST_TIMEOUT, MAX_LIST_BYTES).unwrap_or_default();
+    list(directory, &arguments).unwrap_or_default()
+}
+
+/// Those of `paths` that no clone has, because of any ignore rule. `None` without git or a repository.
+pub(crate) fn ignored_untracked_files(
+    directory: &Utf8Path,
+    paths: &[String],
+) -> Option<Vec<String>> {
+    let mut arguments = vec![
+        "ls-files",
+        "-z",
+        "--others",
+        "--ignored",
+        "--exclude-standard",
+        "--",
+    ];
+    arguments.extend(paths.iter().map(String::as_str));
+    list(directory, &arguments)
+}
+
+fn list(directory: &Utf8Path, arguments: &[&str]) -> Option<Vec<String>> {
+    let output = run(directory, arguments, LIST_TIMEOUT, MAX_LIST_BYTES)?;
     let text = String::from_utf8_lossy(&output);
-    text.split_terminator('\0').map(str::to_owned).collect()
+    Some(text.split_terminator('\0').map(str::to_owned).collect())
 }

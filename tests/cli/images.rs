@@ -372,3 +372,40 @@ fn only_a_writable_mount_is_named_as_not_backed_up() {
         );
     }
 }
+
+#[test]
+fn a_build_warns_of_ignored_secrets_in_its_context() {
+    require!("git");
+    let bench = with_context("");
+    bench.file(".gitignore", ".env.local\n*.key\nsecrets*");
+    for path in [
+        ".env.example",
+        ".kamal/secrets-common",
+        "config/credentials/a.key",
+        "log/.env.local",
+        "ui/.env.local",
+    ] {
+        bench.file(&format!("app/{path}"), "");
+    }
+    let warning = "secrets: .kamal/secrets-common, config/credentials/a.key, ui/.env.local;";
+    bench
+        .grid_with(("GRID_ENGINE", "missing"), &["push", "m"])
+        .prints(warning);
+    for arguments in [&["init"][..], &["add", "--force", "app/.kamal"]] {
+        let mut git = std::process::Command::new("git");
+        git.current_dir(bench.path("")).args(arguments);
+        assert!(git.output().unwrap().status.success());
+    }
+    bench
+        .grid(&["check"])
+        .exits(0)
+        .prints("secrets: config/credentials/a.key, ui/.env.local;");
+}
+
+#[test]
+fn a_mount_at_a_persistent_path_is_refused_in_any_spelling() {
+    one_service("image = { name = 'a', options = ['-v', '/srv:/www//old/../photos/.'] }\npersist = ['/www/photos/']")
+        .grid(&["check"])
+        .exits(3)
+        .prints("both `image.options` and `persist`");
+}

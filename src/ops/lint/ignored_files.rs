@@ -1,26 +1,44 @@
 //! Names the committed files that `gitignore = true` skips. They are not sent unasked, since one may be a database or
 //! a secret.
 
+mod build_context;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use camino::Utf8Path;
 
+use crate::mesh::extensions::image::ImageSource;
 use crate::mesh::{IgnoredFile, Loaded};
 use crate::ops::git::ignored_tracked_files;
 use crate::ops::text::{list, short_list};
 
 /// For more files, the patterns name their directories.
 const MAX_EXACT_FILES: usize = 50;
+const EDITOR_DIRECTORIES: [&str; 8] = [
+    ".cursor",
+    ".fleet",
+    ".idea",
+    ".settings",
+    ".vs",
+    ".vscode",
+    ".zed",
+    "nbproject",
+];
 
 pub(super) fn run(directory: &Utf8Path, loaded: &Loaded) -> Vec<String> {
     let (extensions, mut tracked, mut warnings) =
         (loaded.extensions(), BTreeMap::new(), Vec::new());
     for (name, settings) in &extensions.services {
+        if let Some(ImageSource::Build(context)) = &settings.image_source {
+            warnings.extend(build_context::exposed_secrets(directory, name, context));
+            warnings.extend(build_context::missed_files(name, context));
+        }
         for source in &settings.gitignore_sources {
             let paths = tracked
                 .entry(&source.path)
                 .or_insert_with(|| ignored_tracked_files(&directory.join(&source.path)));
-            let files = source.ignored(directory, paths).unwrap_or_default();
+            let mut files = source.ignored(directory, paths).unwrap_or_default();
+            files.retain(|file| !belongs_to_editor(file.path));
             if !files.is_empty() {
                 warnings.push(format!(
                     "`gitignore` keeps committed files in \"{}\" from {name}: {}; {}",
@@ -32,6 +50,10 @@ pub(super) fn run(directory: &Utf8Path, loaded: &Loaded) -> Vec<String> {
         }
     }
     warnings
+}
+
+fn belongs_to_editor(path: &Utf8Path) -> bool {
+    path.iter().any(|name| EDITOR_DIRECTORIES.contains(&name))
 }
 
 fn remedy(files: &[IgnoredFile<'_>]) -> String {

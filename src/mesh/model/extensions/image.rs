@@ -186,6 +186,11 @@ pub(crate) struct BuildContext {
     #[serde(skip)]
     pub directory: Utf8PathBuf,
     pub files: BTreeMap<String, ContextFile>,
+    /// The text of `.dockerignore`.
+    #[serde(skip)]
+    pub ignore_patterns: String,
+    #[serde(skip)]
+    pub uses_gitignore: bool,
     /// The text of the Containerfile.
     pub instructions: String,
     pub platform: Option<String>,

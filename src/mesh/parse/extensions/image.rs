@@ -256,8 +256,9 @@ fn context(
         .into_iter()
         .find(|path| path.exists())
         .map(|path| read(&path))
-        .transpose()?;
-    let ignored = DockerIgnore::parse(&patterns.unwrap_or_default())?;
+        .transpose()?
+        .unwrap_or_default();
+    let ignored = DockerIgnore::parse(&patterns)?;
     let filter = Filter {
         exclusions: Exclusions::new(),
         build_context: Some(&ignored),
@@ -287,6 +288,8 @@ fn context(
     }
     Ok(BuildContext {
         files: files.collect::<Result<_, String>>()?,
+        ignore_patterns: patterns,
+        uses_gitignore: table.gitignore,
         needs_healthcheck: is_private && instructions.to_uppercase().contains("HEALTHCHECK"),
         instructions,
         arguments: build_arguments(table)?,
