@@ -99,6 +99,8 @@ pub(crate) struct Draft {
     pub is_exclusive: bool,
     secrets: BTreeMap<String, Secret>,
     env: Vec<(String, String)>,
+    /// The variables whose value in the image must stay.
+    from_image: BTreeSet<String>,
     findings: Vec<RecipeOutput>,
     tasks: BTreeSet<String>,
     comments: Vec<String>,
@@ -151,7 +153,11 @@ impl Draft {
     }
 
     pub fn is_set(&self, variable: &str) -> bool {
-        self.env.iter().any(|(name, _)| name == variable)
+        self.from_image.contains(variable) || self.env.iter().any(|(name, _)| name == variable)
+    }
+
+    pub fn leave_to_image(&mut self, variable: &str) {
+        self.from_image.insert(variable.to_owned());
     }
 
     /// Sets a variable to literal text. The first value of a variable stays.

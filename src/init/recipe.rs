@@ -5,7 +5,9 @@ use camino::Utf8Path;
 use super::draft::{Command, Draft};
 use super::formats::kamal::{FILE as KAMAL_FILE, Kamal};
 use super::kamal;
-use super::needs::{build_gaps, compose_gaps, environment, health, processes, redis, storage};
+use super::needs::{
+    build_arguments, build_gaps, compose_gaps, environment, health, processes, redis, storage,
+};
 use super::placement::{Flags, Placement};
 use super::project::Project;
 use super::recipes::{django, example, image, node, python, rails, static_site};
@@ -138,7 +140,10 @@ fn draft<'a>(
     let builds = image::candidates(root, &survey);
     let image = match builds.first() {
         _ if !is_allowed("dockerfile") => None,
-        Some(build) => Some(Image::read(root, build.clone())),
+        Some(build) => {
+            let arguments = build_arguments::values(root, &survey, build);
+            Some(Image::read(root, build.clone(), arguments))
+        }
         None => stack::published_image(root, &survey.compose).map(Image::named),
     };
     let image = image.filter(|image| {
@@ -154,6 +159,7 @@ fn draft<'a>(
         kamal::declare_variables(kamal, &survey, placement.domain(), &mut draft);
     }
     if survey.image.is_some() {
+        build_arguments::protect_variables(root, &survey, placement.domain(), &mut draft);
         image::declare(root, &survey, &builds, &mut draft);
     } else if let Some(recipe) = native {
         (recipe.declare)(&survey, placement.domain(), &mut draft);
@@ -180,6 +186,7 @@ fn draft<'a>(
         redis::declare(&survey, &mut draft);
         storage::declare(&survey, &mut draft);
     }
+    build_arguments::declare(root, &survey, &mut draft);
     if let Some(kamal) = &survey.kamal {
         kamal::declare(kamal, root, &survey, placement, &mut draft);
     }
@@ -188,6 +195,9 @@ fn draft<'a>(
     }
     if survey.image.is_some() || native.is_some() {
         build_gaps::report(root, &survey, &mut draft);
+    }
+    if let Some(kamal) = &survey.outranked_kamal {
+        kamal::report_outranked(kamal, &mut draft);
     }
     compose_gaps::report(root, &survey, &mut draft);
     for failure in root.take_failures() {

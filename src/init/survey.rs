@@ -14,7 +14,7 @@ use super::formats::prisma::Schema;
 use super::formats::requirements::Requirements;
 use super::pattern::Search as _;
 use super::project::{Project, parent};
-use super::stack::Stack;
+use super::stack::{self, Stack};
 use super::variables::{self, Role, Variable};
 
 const MANIFESTS: &str = "package.json requirements* pyproject.toml Pipfile Gemfile";
@@ -27,6 +27,8 @@ pub(crate) struct Survey {
     pub image: Option<Image>,
     pub hosting: Hosting,
     pub kamal: Option<Kamal>,
+    /// A file of Kamal that was never deployed, beside those of another platform.
+    pub outranked_kamal: Option<Kamal>,
     pub compose: Compose,
     pub stack: Stack,
     pub package: Package,
@@ -77,10 +79,10 @@ impl Image {
                 .is_some_and(|web| !web.command_line().is_empty())
     }
 
-    pub fn read(root: &Project, mut build: Build) -> Self {
+    pub fn read(root: &Project, mut build: Build, arguments: BTreeMap<String, String>) -> Self {
         let dockerfile = Dockerfile::parse(&root.read(&build.file));
         build.target = build.target.or(dockerfile.production_target());
-        let stage = dockerfile.stage(build.target.as_deref());
+        let stage = dockerfile.stage_with(build.target.as_deref(), arguments);
         let stage = stage
             .inspect_err(|cause| root.fail(&build.file, cause))
             .unwrap_or_default();
@@ -96,7 +98,9 @@ impl Survey {
     /// With `image`, the application runs in it.
     pub fn new(root: &Project, image: Option<Image>) -> Self {
         let project = application_directory(root, image.as_ref().and_then(Image::build));
-        let kamal = Kamal::read(root);
+        let mut kamal = Kamal::read(root);
+        let outranked_kamal =
+            kamal.take_if(|kamal| kamal.lacks_host() && has_other_platform(root, image.as_ref()));
         let compose = match kamal {
             Some(_) => Compose::default(),
             None => Compose::read(root),
@@ -122,6 +126,7 @@ impl Survey {
         let mut survey = Self {
             image,
             kamal,
+            outranked_kamal,
             compose,
             stack,
             package: Package::read(&project),
@@ -194,6 +199,23 @@ impl Survey {
             None => super::project::join("", path),
         }
     }
+}
+
+/// Whether `fly.toml` or Compose runs the application. Compose often has only the servers for development.
+fn has_other_platform(root: &Project, image: Option<&Image>) -> bool {
+    let compose = Compose::read(root);
+    let runs_application = match image {
+        Some(_) => Stack::new(root, &compose, image)
+            .followed()
+            .next()
+            .is_some(),
+        None => {
+            let mut built = compose.services.iter().filter(|it| it.build.is_some());
+            built.any(|service| !service.has_profile && !service.is_for_development(root))
+                || stack::published_image(root, &compose).is_some()
+        }
+    };
+    runs_application || root.shares("fly.toml")
 }
 
 fn application_directory(root: &Project, build: Option<&Build>) -> Project {

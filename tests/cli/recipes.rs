@@ -8,6 +8,7 @@ mod kamal;
 mod libraries;
 mod limits;
 mod services;
+mod statements;
 mod static_sites;
 mod variables;
 mod versions;

@@ -7,6 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::init::pattern::Search as _;
 
 const MAX_EXPANSION_MIB: usize = 1;
+/// A variable, a URL, or the result of a build outside the image.
+const UNCLEAR_SOURCE: &str = r"[$:]|\.(?:[jw]ar|whl|gem|phar|zip|tar|t?gz|xz)$|(?:^|/)(?:dist|_?build|target|out|publish|\.next|\.output)(?:/|$)";
 
 #[derive(Debug, thiserror::Error)]
 #[error("its variables and paths expand to more than {MAX_EXPANSION_MIB} MiB")]
@@ -25,6 +27,8 @@ pub(crate) struct Stage {
     pub environment: BTreeMap<String, String>,
     pub entrypoint: Vec<String>,
     pub command: Vec<String>,
+    /// The values that the build gives to `ARG`.
+    arguments: BTreeMap<String, String>,
     expanded_bytes: usize,
 }
 
@@ -89,7 +93,18 @@ impl Dockerfile {
 
     /// The stage named `target`, or else the last.
     pub fn stage(&self, target: Option<&str>) -> Result<Stage, ExpansionError> {
-        let mut stage = Stage::default();
+        self.stage_with(target, BTreeMap::new())
+    }
+
+    pub fn stage_with(
+        &self,
+        target: Option<&str>,
+        arguments: BTreeMap<String, String>,
+    ) -> Result<Stage, ExpansionError> {
+        let mut stage = Stage {
+            arguments,
+            ..Stage::default()
+        };
         self.preamble
             .iter()
             .try_for_each(|instruction| stage.apply(instruction))?;
@@ -107,6 +122,54 @@ impl Dockerfile {
             .flatten()
             .try_for_each(|instruction| stage.apply(instruction))?;
         Ok(stage)
+    }
+
+    /// The variables of `ENV` whose values depend on one of the build's `arguments`.
+    pub fn variables_from<'a>(
+        &self,
+        target: Option<&str>,
+        arguments: impl Iterator<Item = &'a String>,
+    ) -> BTreeSet<String> {
+        // The text of a project's file has no NUL.
+        let marked = arguments.map(|name| (name.clone(), "\0".to_owned()));
+        let mut stage = self
+            .stage_with(target, marked.collect())
+            .unwrap_or_default();
+        stage.environment.retain(|_, value| value.contains('\0'));
+        stage.environment.into_keys().collect()
+    }
+
+    /// The patterns of all files that any stage takes from the context. `None` if they are unknown, or if the build may
+    /// get the project's code in another way.
+    pub fn copied_patterns(&self) -> Option<Vec<String>> {
+        let mut patterns = Vec::new();
+        for instruction in self
+            .sections
+            .iter()
+            .flat_map(|section| &section.instructions)
+        {
+            let text = &instruction.arguments;
+            match instruction.keyword.as_str() {
+                "ONBUILD" => return None,
+                "RUN" if may_fetch_code(text) => return None,
+                "COPY" if text.contains("--from=") => {}
+                "COPY" | "ADD" if text.has_match(r"[\\`]") || instruction.sources().is_empty() => {
+                    return None;
+                }
+                _ => patterns.extend(instruction.sources()),
+            }
+        }
+        let is_unclear = patterns.is_empty()
+            || patterns.iter().any(|path| path.has_match(UNCLEAR_SOURCE))
+            || self
+                .sections
+                .iter()
+                .any(|section| section.base.contains("onbuild"));
+        let pattern = |path: &String| match resolve("", path) {
+            path if path.is_empty() => "*".to_owned(),
+            path => path,
+        };
+        (!is_unclear).then(|| patterns.iter().map(pattern).collect())
     }
 
     /// The files from which any stage installs Python libraries.
@@ -135,6 +198,15 @@ impl Dockerfile {
             .filter(|path| !path.contains(['$', '*', '?', '[', ':', '<']))
             .collect()
     }
+}
+
+/// A mount without a type is one of the context.
+fn may_fetch_code(command: &str) -> bool {
+    let mounts = command.captures(r"--mount=\S+");
+    command.has_match(r"\bgit(?: clone|\+)")
+        || mounts
+            .iter()
+            .any(|mount| !mount.has_match("type=(?:cache|secret|ssh|tmpfs)"))
 }
 
 /// Joins continued lines, and drops comments and here-documents.
@@ -196,9 +268,14 @@ impl Stage {
     fn apply(&mut self, instruction: &Instruction) -> Result<(), ExpansionError> {
         match instruction.keyword.as_str() {
             keyword @ ("ARG" | "ENV") => {
-                let pairs = assignments(&self.expanded_words(instruction)?);
+                let words = self.expanded_words(instruction)?;
+                let mut pairs = assignments(&words);
                 if keyword == "ENV" {
                     self.environment.extend(pairs.clone());
+                } else {
+                    let names = words.iter().filter_map(|word| word.split('=').next());
+                    let stated = names.filter_map(|name| self.arguments.get_key_value(name));
+                    pairs.extend(stated.map(|(name, value)| (name.clone(), value.clone())));
                 }
                 self.variables.extend(pairs);
             }

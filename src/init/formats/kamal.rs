@@ -23,6 +23,7 @@ pub(crate) struct Kamal {
     pub document: Value,
     /// Whether ERB may add or remove lines.
     pub has_logic: bool,
+    has_placeholder_host: bool,
     /// The primary role.
     pub web: Container,
     pub other_roles: Vec<Container>,
@@ -118,7 +119,8 @@ impl Kamal {
                 ),
             ),
         };
-        if web.hosts == [PLACEHOLDER_HOST] {
+        let has_placeholder_host = web.hosts == [PLACEHOLDER_HOST];
+        if has_placeholder_host {
             web.hosts.clear();
         }
         let mut proxy = document.get("proxy").cloned().unwrap_or_default();
@@ -130,6 +132,7 @@ impl Kamal {
             files,
             document,
             has_logic,
+            has_placeholder_host,
             web,
             other_roles,
             accessories,
@@ -159,6 +162,23 @@ impl Kamal {
         !self.web.hosts.is_empty()
             || !self.domains().is_empty()
             || self.document.get("servers").is_none()
+    }
+
+    /// Whether the file may have a domain, but no machine to deploy to.
+    pub fn lacks_host(&self) -> bool {
+        self.has_placeholder_host || !self.is_deployed()
+    }
+
+    /// Without a context, Kamal builds from a clean clone.
+    pub fn builds_from_clone(&self) -> bool {
+        self.is_deployed() && self.document.text("/builder/context").is_none()
+    }
+
+    /// The first domain, if `--domain` is none of the file's.
+    pub fn domain_replaced_by(&self, domain: &str) -> Option<String> {
+        let stated = self.domains();
+        let is_kept = stated.iter().any(|name| name == domain);
+        stated.into_iter().next().filter(|_| !is_kept)
     }
 
     pub fn literal(&self, pointer: &str) -> Option<String> {

@@ -1,4 +1,4 @@
-//! Declares the arguments, secrets and platform of Kamal's build, and the image's assets.
+//! Declares the secrets and platform of Kamal's build, and the image's assets.
 
 use camino::Utf8Path;
 
@@ -6,34 +6,12 @@ use super::report_all;
 use crate::init::draft::{Draft, Secret, string_table};
 use crate::init::formats::document::Document as _;
 use crate::init::formats::dotenv::is_variable_name;
-use crate::init::formats::kamal::{Kamal, is_literal};
+use crate::init::formats::kamal::Kamal;
 use crate::init::pattern::Search as _;
-use crate::init::variables::is_confidential;
 use crate::mesh::corrections::string;
-use crate::mesh::extensions::application::is_template;
 
 pub(super) fn declare(kamal: &Kamal, draft: &mut Draft) {
     let has_image = !draft.image.is_empty();
-    let entries = kamal.document.text_entries("/builder/args");
-    let (arguments, others): (Vec<_>, Vec<_>) = entries
-        .iter()
-        .map(|(name, value)| (name.as_str(), value))
-        .partition(|(name, value)| {
-            has_image
-                && is_variable_name(name)
-                && !is_confidential(name)
-                && !value.is_empty()
-                && is_literal(value)
-                && !is_template(value)
-        });
-    report_all(
-        draft,
-        "these build arguments of Kamal are not copied, so set any that the build needs in `image.args`",
-        others.iter().map(|(name, _)| name),
-    );
-    if !arguments.is_empty() {
-        draft.image.push(("args", string_table(&arguments)));
-    }
     let names = std::collections::BTreeSet::from_iter(kamal.document.texts("/builder/secrets"));
     let (names, others): (Vec<_>, Vec<_>) = names
         .iter()

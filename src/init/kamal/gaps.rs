@@ -7,10 +7,11 @@ use serde_json::Value;
 use super::report_all;
 use crate::init::draft::{Draft, label};
 use crate::init::formats::document::Document as _;
-use crate::init::formats::kamal::{Kamal, is_literal};
+use crate::init::formats::kamal::{AccessoryKind, FILE, Kamal, is_literal};
+use crate::init::needs::database::Engine;
 use crate::init::needs::listed;
 use crate::init::placement::Placement;
-use crate::init::project::Project;
+use crate::init::project::{Project, file_name};
 
 /// The keys of each table that are declared, have a task of their own, or concern only Kamal's way of deploying.
 const COVERED: [(&str, &str); 4] = [
@@ -60,7 +61,13 @@ pub(super) fn report_hosts(kamal: &Kamal, placement: &Placement, draft: &mut Dra
         hosts => hosts,
     };
     draft.task(format!("kamal-proxy has ports 80 and 443 of {hosts}, and accessories may have others: stop them before a push there"));
-    draft.task("the new database and volumes start empty: copy the data as in docs/tasks/recipes.md, \"Moving from Kamal\"");
+    if draft.database.and_then(Engine::server).is_some()
+        || draft.redis.is_some()
+        || kamal.has_accessory(AccessoryKind::Rabbitmq)
+        || !draft.persist.is_empty()
+    {
+        draft.task("the new database and volumes start empty: copy the data as in docs/tasks/recipes.md, \"Moving from Kamal\"");
+    }
     // With another machine in --host, Kamal's layout does not apply.
     if placement
         .hosts
@@ -89,7 +96,7 @@ pub(super) fn report(kamal: &Kamal, root: &Project, placement: &Placement, draft
     }
     let hooks = root
         .shared(".kamal/hooks/*")
-        .filter(|file| !file.ends_with(".sample"));
+        .filter(|file| !file.ends_with(".sample") && !file_name(file).starts_with('.'));
     report_all(
         draft,
         "Kamal's hooks are not run, so move their work to `setup`, `migrate` or your CI",
@@ -107,6 +114,28 @@ pub(super) fn report(kamal: &Kamal, root: &Project, placement: &Placement, draft
         "these files are not read, so add any of their settings that production needs",
         unread,
     );
+}
+
+/// Names the contents of a file that gave way to Compose or `fly.toml`.
+pub(crate) fn report_outranked(kamal: &Kamal, draft: &mut Draft) {
+    let text = format!(
+        "Kamal's {FILE} has no host yet, so add any of these settings that production needs"
+    );
+    let roles = kamal
+        .other_roles
+        .iter()
+        .map(|role| format!("servers.{}", role.name));
+    let accessories = kamal
+        .accessories
+        .iter()
+        .map(|it| format!("accessories.{}", it.name));
+    let variables = kamal
+        .variables()
+        .into_keys()
+        .filter(|name| !draft.is_set(name));
+    let mut settings = Vec::from_iter(roles.chain(accessories).chain(variables));
+    settings.extend(kamal.document.texts("/volumes"));
+    report_all(draft, &text, settings);
 }
 
 fn report_roles(kamal: &Kamal, draft: &mut Draft) {

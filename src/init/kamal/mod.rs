@@ -7,6 +7,7 @@ mod options;
 mod variables;
 mod volumes;
 
+pub(super) use self::gaps::report_outranked;
 pub(super) use self::variables::declare as declare_variables;
 use super::draft::Draft;
 use super::formats::kamal::Kamal;

@@ -19,13 +19,10 @@ const MASTER_KEY: &str = "RAILS_MASTER_KEY";
 /// Precedes the recipe, so that these values win over its defaults.
 pub(crate) fn declare(kamal: &Kamal, survey: &Survey, domain: &str, draft: &mut Draft) {
     draft.found(format!("Kamal's {}", kamal.files.join(" and ")));
-    let stated = kamal.domains();
-    let replaced = stated
-        .first()
-        .filter(|_| !stated.iter().any(|name| name == domain));
+    let replaced = kamal.domain_replaced_by(domain);
     let mut unusable = Vec::new();
     for (name, mut value) in kamal.variables() {
-        if let (Assignment::Clear(text), Some(old)) = (&mut value, replaced)
+        if let (Assignment::Clear(text), Some(old)) = (&mut value, &replaced)
             && is_site_address(&name)
         {
             *text = text.replace(old, domain);

@@ -69,7 +69,13 @@ fn report_keys(root: &Project, service: &Service, draft: &mut Draft) {
     if !service.build_arguments.is_empty() {
         draft.task(format!(
             "Compose builds {name} with the arguments {}: set them in `image.args`",
-            listed(&service.build_arguments)
+            listed(service.build_arguments.keys())
+        ));
+    }
+    if let Some(count) = service.replicas.as_ref().filter(|count| *count != "1") {
+        draft.task(format!(
+            "Compose runs {count} `replicas` of {name}, and grid one on each machine: \
+             adjust its concurrency, `run` or `nodes`"
         ));
     }
     if service.has_truncated_command {

@@ -252,7 +252,11 @@ fn place_sqlite(name: &str, variable: &Variable, survey: &Survey, draft: &mut Dr
         .find(|value| variable.role != URL || Engine::of(value) == Some(Engine::Sqlite));
     let value = known.unwrap_or(if survey.prisma.is_some() { "file:" } else { "" });
     let (scheme, path) = split_sqlite_url(value);
-    if survey.image.is_some() && path.starts_with('/') && storage::can_keep(parent(path), survey) {
+    let is_stated = path.starts_with('/')
+        || (relative_base(survey).is_empty()
+            && storage::is_in_stated_volume(parent(path), survey)
+            && storage::stated_volume(parent(path), survey).is_none());
+    if survey.image.is_some() && is_stated && storage::can_keep(parent(path), survey) {
         draft.found(format!("its SQLite database at {path}"));
         storage::keep(parent(path), survey, draft);
         return draft.set(name, value);

@@ -1,5 +1,6 @@
 //! Decisions that are the same in every language. Each module answers one question from the survey.
 
+pub(super) mod build_arguments;
 pub(super) mod build_gaps;
 pub(super) mod compose_gaps;
 pub(super) mod database;

@@ -1,10 +1,14 @@
 //! Finds the directories in which the application stores files.
 
+use camino::Utf8Path;
+
 use super::listed;
 use crate::init::draft::Draft;
+use crate::init::formats::document::Document as _;
 use crate::init::pattern::Search as _;
 use crate::init::survey::Survey;
 use crate::init::variables::Role;
+use crate::mesh::extensions::engine_option::Mount;
 
 /// The limits of `persist`.
 const MAX_PATHS: usize = 64;
@@ -33,6 +37,9 @@ pub(crate) fn declare(survey: &Survey, draft: &mut Draft) {
     }
     for (name, variable) in survey.with_role(Role::DataDirectory) {
         if draft.is_set(name) {
+            if let Some(path) = variable.deployed().filter(|path| can_keep(path, survey)) {
+                guess(path, survey, draft);
+            }
             continue;
         }
         let own = variable
@@ -68,7 +75,7 @@ pub(crate) fn declare(survey: &Survey, draft: &mut Draft) {
         .project
         .on_disk("uploads storage public/uploads static/uploads");
     for path in usual.iter().filter(|path| can_keep(path, survey)) {
-        keep(path, survey, draft);
+        guess(path, survey, draft);
     }
     summarize(survey, draft);
 }
@@ -84,19 +91,46 @@ pub(crate) fn keep(directory: &str, survey: &Survey, draft: &mut Draft) {
     }
 }
 
+/// Keeps a conventional directory, unless the project names the parts that have data, or mounts it in another way.
+pub(crate) fn guess(directory: &str, survey: &Survey, draft: &mut Draft) {
+    let path = survey.locate(directory).unwrap_or_default();
+    let is_part = |volume: &String| {
+        volume
+            .trim_end_matches('/')
+            .starts_with(&format!("{path}/"))
+            && can_keep(volume, survey)
+    };
+    let mut of_kamal = survey
+        .kamal
+        .iter()
+        .flat_map(|kamal| kamal.document.texts("/volumes"));
+    let is_mounted =
+        of_kamal.any(|volume| Utf8Path::new(&path).starts_with(Mount::of_volume(&volume).target));
+    if survey.image.is_none() || !(is_mounted || stated_volumes(survey).any(is_part)) {
+        keep(directory, survey, draft);
+    }
+}
+
+fn stated_volumes(survey: &Survey) -> impl Iterator<Item = &String> {
+    let mounts = survey.stack.followed().flat_map(|service| &service.mounts);
+    mounts
+        .filter(|mount| mount.is_writable && !mount.is_tmpfs)
+        .map(|mount| &mount.target)
+        .chain(survey.stage().into_iter().flat_map(|stage| &stage.volumes))
+        .chain(&survey.hosting.volumes)
+}
+
+/// Whether the project has a volume for `directory` of its image.
+pub(crate) fn is_in_stated_volume(directory: &str, survey: &Survey) -> bool {
+    let path = survey.locate(directory).unwrap_or_default();
+    stated_volumes(survey).any(|volume| Utf8Path::new(&path).starts_with(volume))
+}
+
 /// The only volume whose path ends like a relative one. A start script may leave the image's working directory.
 pub(crate) fn stated_volume<'a>(relative: &str, survey: &'a Survey) -> Option<&'a str> {
     let suffix = format!("/{}", relative.capture(r"^(?:\.\.?/)*([^/].*?)/?$")?);
-    let mounts = survey
-        .stack
-        .followed()
-        .flat_map(|service| &service.mounts)
-        .filter(|mount| mount.is_writable);
-    let volumes = mounts
-        .map(|mount| &mount.target)
-        .chain(&survey.stage()?.volumes)
-        .chain(&survey.hosting.volumes);
-    let mut matches = volumes.filter(|volume| volume.ends_with(&suffix));
+    survey.stage()?;
+    let mut matches = stated_volumes(survey).filter(|volume| volume.ends_with(&suffix));
     let first = matches.next()?;
     matches
         .all(|other| other == first)
@@ -112,7 +146,7 @@ fn persistent_path(directory: &str, survey: &Survey) -> Result<String, &'static 
         .locate(directory)
         .ok_or("it is outside the project")?;
     let in_project = match survey.stage() {
-        Some(stage) => camino::Utf8Path::new(&path)
+        Some(stage) => Utf8Path::new(&path)
             .strip_prefix(&stage.workdir)
             .ok()
             .map(|path| path.as_str()),

@@ -62,7 +62,7 @@ pub(super) fn declare_in_image(settings: &Settings, survey: &Survey, draft: &mut
     database::declare(survey, draft);
     set_scheme(settings, draft);
     match (settings.value("MEDIA_ROOT"), settings.directory("MEDIA_ROOT")) {
- (None, _) => storage::keep("media", survey, draft),
+ (None, _) => storage::guess("media", survey, draft),
  (_, Some(directory)) => storage::keep(&directory, survey, draft),
  (_, None) => draft.task("MEDIA_ROOT cannot be evaluated: make sure that `persist` has the directory of the uploads"),
 }

@@ -13,6 +13,7 @@ use super::{django, node, python, rails};
 use crate::init::draft::{Check, Draft};
 use crate::init::formats::compose::Build;
 use crate::init::formats::dockerfile::Stage;
+use crate::init::formats::kamal::Kamal;
 use crate::init::needs::{database, listed};
 use crate::init::pattern::Search as _;
 use crate::init::project::Project;
@@ -30,7 +31,11 @@ pub(crate) fn declare(root: &Project, survey: &Survey, candidates: &[Build], dra
                 false => format!("a {}", build.file),
             });
             source::declare(root, build, draft);
-            source::inspect_context(root, build, &image.dockerfile, draft);
+            let is_clone = survey.kamal.as_ref().is_some_and(Kamal::builds_from_clone);
+            if is_clone {
+                draft.image.push(("gitignore", "true".to_owned()));
+            }
+            source::inspect_context(root, build, &image.dockerfile, is_clone, draft);
         }
         ImageSource::Name(name) => {
             draft.found(format!("the image {name} in Compose"));

@@ -178,7 +178,7 @@ pub(super) fn configure(survey: &Survey, draft: &mut Draft) {
         .iter()
         .any(|name| name.has_match("multer|formidable|busboy|fileupload|multipart"));
     if takes_uploads && storage::can_keep("uploads", survey) {
-        storage::keep("uploads", survey, draft);
+        storage::guess("uploads", survey, draft);
     }
 }
 

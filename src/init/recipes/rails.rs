@@ -5,6 +5,7 @@ use crate::init::draft::{Check, Command, Dependencies, Draft, Secret};
 use crate::init::needs::database::{self, Engine};
 use crate::init::needs::{listed, storage};
 use crate::init::pattern::Search as _;
+use crate::init::project::parent;
 use crate::init::survey::Survey;
 
 /// Not `BUNDLE_DEPLOYMENT`, which refuses a lock file from another platform. Bundler keeps the locked versions anyway.
@@ -135,9 +136,9 @@ pub(super) fn configure(survey: &Survey, draft: &mut Draft) {
             draft.set("SOLID_QUEUE_IN_PUMA", "true");
         }
     }
-    storage::keep("storage", survey, draft);
+    storage::guess("storage", survey, draft);
     if survey.uses("carrierwave") || survey.uses("shrine") {
-        storage::keep("public/uploads", survey, draft);
+        storage::guess("public/uploads", survey, draft);
     }
     if let Some(route) = project
         .code("config/routes.rb")
@@ -181,10 +182,20 @@ fn declare_database(survey: &Survey, draft: &mut Draft) {
     for name in &others {
         let variable = format!("{}_DATABASE_URL", name.to_uppercase());
         match engine {
-            Engine::Sqlite => draft.set(
-                &variable,
-                &format!("sqlite3:storage/production_{name}.sqlite3"),
-            ),
+            Engine::Sqlite => {
+                let rest = production
+                    .split(&format!("  {name}:"))
+                    .nth(1)
+                    .unwrap_or_default();
+                let section = rest.capture(r"\A.*(?:\n+   .*)*").unwrap_or_default();
+                place_sqlite(
+                    &variable,
+                    section,
+                    &format!("production_{name}"),
+                    survey,
+                    draft,
+                );
+            }
             Engine::Postgresql => draft.set_template(
                 &variable,
                 &format!("{{{{ bindings.db.uri }}}}?schema_search_path={name}"),
@@ -200,10 +211,7 @@ fn declare_database(survey: &Survey, draft: &mut Draft) {
             .first()
             .and_then(|name| production.split(&format!("  {name}:")).next())
             .unwrap_or(production);
-        let path = primary
-            .capture(r"database: *(storage/[\w./-]+) *$")
-            .unwrap_or("storage/production.sqlite3");
-        draft.set("DATABASE_URL", &format!("sqlite3:{path}"));
+        place_sqlite("DATABASE_URL", primary, "production", survey, draft);
     } else {
         draft
             .database_options
@@ -225,6 +233,29 @@ fn declare_database(survey: &Survey, draft: &mut Draft) {
         ));
     }
     draft.migrate.push(command("rails db:prepare"));
+}
+
+/// The file stays where the deployment or its `section` of database.yml has it, if that directory can be kept.
+fn place_sqlite(variable: &str, section: &str, stem: &str, survey: &Survey, draft: &mut Draft) {
+    let url = survey.variables.get(variable).and_then(|it| it.deployed());
+    let deployed = url.and_then(|url| url.capture(r"\Asqlite3:(?://)?([\w./-]+)"));
+    let configured = section.capture(r#"database: *['"]?([\w./-]+)['"]? *$"#);
+    let is_usable = |path: &&str| {
+        let directory = parent(path);
+        let is_data = path.starts_with('/') || storage::is_in_stated_volume(directory, survey);
+        path.starts_with("storage/") || (is_data && storage::can_keep(directory, survey))
+    };
+    let usual = format!("storage/{stem}.sqlite3");
+    let path = deployed
+        .into_iter()
+        .chain(configured)
+        .find(is_usable)
+        .unwrap_or(&usual);
+    storage::keep(parent(path), survey, draft);
+    match url.filter(|_| deployed == Some(path)) {
+        Some(url) => draft.set(variable, url),
+        None => draft.set(variable, &format!("sqlite3:{path}")),
+    }
 }
 
 pub(crate) fn command(line: &str) -> Command {

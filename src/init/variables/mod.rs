@@ -1,5 +1,6 @@
 //! The environment variables of a project, merged from every file that names them.
 
+mod image_files;
 mod role;
 mod side_scripts;
 
@@ -75,7 +76,7 @@ struct Variables(BTreeMap<String, Variable>);
 
 pub(super) fn collect(root: &Project, survey: &Survey) -> BTreeMap<String, Variable> {
     let mut all = Variables::default();
-    all.add_code(survey);
+    all.add_code(root, survey);
     all.add_libraries(survey);
     all.add_environment_files(&survey.project);
     all.add_environment_files(root);
@@ -122,9 +123,14 @@ impl Variables {
         self.0.entry(name.to_owned()).or_default()
     }
 
-    fn add_code(&mut self, survey: &Survey) {
+    fn add_code(&mut self, root: &Project, survey: &Survey) {
         let scripts = side_scripts::find(survey);
-        let reads = survey.sources.iter().flat_map(|file| {
+        let absent = image_files::absent(root, survey).unwrap_or_default();
+        let files = survey
+            .sources
+            .iter()
+            .filter(|file| !absent.contains(file.path.as_str()));
+        let reads = files.flat_map(|file| {
             let is_script = scripts.contains(file.path.as_str());
             variable_reads::find(file)
                 .into_iter()

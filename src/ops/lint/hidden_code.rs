@@ -35,9 +35,14 @@ pub(super) fn run(loaded: &Loaded) -> Vec<String> {
 /// A file of code that a usual `COPY` puts below `volume`.
 fn code_below<'a>(context: &'a BuildContext, workdir: &str, volume: &str) -> Option<&'a Utf8Path> {
     let is_working_directory = workdir.strip_prefix('/') == Some(volume);
+    // If the project has storage/app/, a volume at that path does not hide app/.
+    let mut suffixes = volume
+        .match_indices('/')
+        .filter_map(|(index, _)| volume.get(index + 1..));
+    let own = suffixes.find(|suffix| context.directory.join(suffix).is_dir());
     let is_volume = |parent: &Utf8Path| match parent.as_str() {
         "" => is_working_directory,
-        _ => Utf8Path::new(volume).ends_with(parent),
+        _ => Utf8Path::new(volume).ends_with(parent) && own.is_none_or(|own| parent.ends_with(own)),
     };
     let is_code = |file: &&Utf8Path| {
         file.extension()

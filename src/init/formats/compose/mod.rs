@@ -6,12 +6,14 @@ mod words;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use camino::Utf8PathBuf;
 use serde_json::Value;
 
 use super::dockerfile::resolve;
 use super::document::Document as _;
 use crate::init::pattern::Search as _;
 use crate::init::project::{Project, join};
+use crate::mesh::DockerIgnore;
 
 /// In Compose's order of preference.
 const BASE_FILES: &str = "compose.yaml compose.yml docker-compose.yml docker-compose.yaml";
@@ -44,7 +46,8 @@ pub(crate) struct Service {
     pub is_job: bool,
     pub image: String,
     pub build: Option<Build>,
-    pub build_arguments: Vec<String>,
+    pub build_arguments: BTreeMap<String, String>,
+    pub replicas: Option<String>,
     pub entrypoint: Option<Vec<String>>,
     pub command: Option<Vec<String>>,
     /// Compose drops the rest of a command line after a shell operator.
@@ -108,6 +111,18 @@ impl Compose {
     }
 }
 
+impl Build {
+    /// The file whose patterns filter the context. It need not exist.
+    pub fn ignore_file(&self, root: &Project) -> Utf8PathBuf {
+        let [own, container, usual] =
+            DockerIgnore::files(self.context.as_str().into(), self.file.as_str().into());
+        let mut files = [own, container].into_iter();
+        files
+            .find(|path| root.exists(path.as_str()))
+            .unwrap_or(usual)
+    }
+}
+
 impl Service {
     fn read(name: &str, table: &Value) -> Self {
         let (mut table, mut unresolved) = (table.clone(), BTreeMap::new());
@@ -144,7 +159,6 @@ impl Service {
             list => list.is_array().then(|| list.texts("")),
         });
         let files = table.items("/env_file").iter();
-        let arguments = table.entries("/build/args").into_iter();
         Self {
             name: name.to_owned(),
             has_profile: !table.items("/profiles").is_empty(),
@@ -153,7 +167,8 @@ impl Service {
             is_job: table.text("/restart").as_deref() == Some("no"),
             image: table.text("/image").unwrap_or_default(),
             build: table.get("build").and_then(build),
-            build_arguments: arguments.map(|(name, _)| name.clone()).collect(),
+            build_arguments: table.text_entries("/build/args").into_iter().collect(),
+            replicas: table.text("/deploy/replicas").or(table.text("/scale")),
             entrypoint,
             command,
             has_truncated_command,

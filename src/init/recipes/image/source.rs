@@ -121,20 +121,17 @@ pub(super) fn inspect_context(
     root: &Project,
     build: &Build,
     dockerfile: &Dockerfile,
+    uses_gitignore: bool,
     draft: &mut Draft,
 ) {
     let Build { context, file, .. } = build;
-    let [own, container, usual] =
-        DockerIgnore::files(context.as_str().into(), file.as_str().into());
-    let name = [own, container]
-        .into_iter()
-        .find(|path| root.exists(path.as_str()))
-        .unwrap_or(usual);
+    let name = build.ignore_file(root);
     let ignored = match DockerIgnore::parse(&root.read_on_disk(name.as_str())) {
         Ok(ignored) => ignored,
         Err(cause) => return root.fail(name.as_str(), cause),
     };
     let context = root.below(context);
+    let is_sent = |path: &str| context.exists(path) && (!uses_gitignore || context.has(path));
     let copied = Vec::from_iter(
         dockerfile
             .context_paths()
@@ -142,17 +139,18 @@ pub(super) fn inspect_context(
             .filter_map(|path| join("", path.trim_start_matches('/'))),
     );
     let mut private = context.on_disk(".env .env.local .env.production .env.*.local */.env");
-    private.retain(|path| !ignored.skips(path, false));
+    private.retain(|path| !ignored.skips(path, false) && is_sent(path));
     if !private.is_empty() {
         draft.task(format!(
             "the build context has {}: list private files in {name}, to keep them out of the image",
             listed(private)
         ));
     }
-    let missing =
-        Vec::from_iter(copied.iter().filter(|path| {
-            !path.is_empty() && (!context.exists(path) || ignored.skips(path, true))
-        }));
+    let missing = Vec::from_iter(
+        copied
+            .iter()
+            .filter(|path| !path.is_empty() && (!is_sent(path) || ignored.skips(path, true))),
+    );
     if !missing.is_empty() {
         draft.task(format!(
             "{file} copies {}, which the build context lacks: create it before each push",
