@@ -244,7 +244,9 @@ from_kamal() {
   new_mesh shop </dev/null
   rm "$MESH/mesh.toml"
   dockerfile 'RUN mkdir -p /rails/storage && chown app /rails/storage' 'USER app' \
-    'CMD ["httpd", "-f", "-h", "/rails/storage"]' 'RUN touch /rails/storage/up' >"$MESH/Dockerfile"
+    'CMD ["httpd", "-f", "-h", "/rails/storage"]' 'RUN touch /rails/storage/up' 'COPY . /project' >"$MESH/Dockerfile"
+  printf '%s\n' .kamal/secrets '*.csv' >"$MESH/.gitignore"
+  for file in .kamal/secrets public/{export.csv,index.html}; do install -D /dev/null "$MESH/$file"; done
   install -D /dev/stdin "$MESH/config/deploy.yml" <<END
 service: shop
 servers: { web: [$(address box)], job: { hosts: [$(address box)], cmd: sleep 1d } }
@@ -256,17 +258,18 @@ END
   grid 0 init "$MESH"
   edit_mesh 's/email = "[^"]*"/https = false/; s/^web\|^check/#&/; s/port = 80/&, publish = 8099/'
   grid 0 push --all
-  local rows='CREATE TABLE notes (id serial); INSERT INTO notes DEFAULT VALUES' line
+  local rows='CREATE TABLE notes (id serial); INSERT INTO notes DEFAULT VALUES'
   at box su - postgres -c "createdb old && psql -qc '$rows' old && pg_dump -Fc old" >"$HOME/dump"
   at box "$engine" run --name old --volume storage:/rails/storage "$(deployed_image grid.shop.app.web)" \
     sh -c 'echo upload >/rails/storage/file'
   at box "$engine" cp old:/rails/storage/. - >"$HOME/files.tar"
-  while read -r -u 3 line; do
-    eval "\"\$GRID\" --mesh \"\$MESH\" $line"
-  done 3< <(sed -n '/^## Moving from Kamal/,$s/^   grid //p' "$REPOSITORY/docs/tasks/recipes.md")
+  sed -n '/^## Moving from Kamal/,$p' "$REPOSITORY/docs/tasks/recipes.md" | sed -n '/^   grid /,/```/ { /```/!p; }' |
+    sed 's/^   grid /"$0" --mesh "$1" /' >"$B/cut-over"
+  bash -ec "$(cat "$B/cut-over")" "$GRID" "$MESH"
   edit_mesh 's/^#\(web\|check\)/\1/; s/, publish = 8099//'
   grid 0 push --all
   expect upload get box /file -H 'Host: shop.example'
+  expect /project/public/index.html in_container grid.shop.app.web 'find /project -name secrets -o -path "*/public/*"'
   expect written in_container grid.shop.app.job 'touch /rails/storage/file && echo written'
   expect "1 2" at box sh -c 'psql -qAt "$(cat /var/lib/grid/shop/current/services/app/bindings/db/uri)" \
     -c "ALTER TABLE notes ADD title text; INSERT INTO notes DEFAULT VALUES; SELECT id FROM notes" | xargs'
