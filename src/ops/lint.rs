@@ -14,6 +14,8 @@ mod engines;
 mod environment;
 mod follows;
 mod foreign_commands;
+mod forwarded_for;
+mod haproxy_rules;
 mod hidden_code;
 mod ignored_files;
 mod logins;
@@ -154,6 +156,7 @@ fn hazards(directory: &Utf8Path, loaded: &Loaded, sources: &Arc<dyn Sources>) ->
         .chain(queues::shared(loaded))
         .chain(open_ports::run(loaded))
         .chain(open_paths::run(loaded))
+        .chain(forwarded_for::run(loaded))
         .chain(certificate_limits::run(loaded))
         .chain(unexpanded_env::run(loaded))
         .chain(hidden_code::run(loaded))

@@ -258,10 +258,30 @@ fn a_path_without_the_access_rules_of_its_parent_gets_a_warning() {
     let limit = "http-request deny deny_status 413 if { req.body_size gt 9 }";
     let admin = "http-request deny if { path_beg /cart/admin }";
     let named = "acl old path_end .bak', 'http-request deny if old";
+    let password = "http-request auth unless { req.fhdr(authorization) -m str a }";
+    let preflight = "http-request allow if METH_OPTIONS";
+    let blocklist = "http-request deny if { src 192.0.2.1 }";
+    let both = format!("{blocklist}', '{admin}");
+    let guarded = format!("{preflight}', '{password}");
     for (parent, own, warns) in [
+        (password, preflight, true),
+        (password, guarded.as_str(), false),
+        (password, blocklist, true),
+        (password, "http-request deny unless METH_GET", true),
+        (password, "http-request deny unless ! LOCALHOST", true),
+        (password, "http-request deny if METH_POST !LOCALHOST", true),
+        (
+            password,
+            "http-request deny if METH_POST || !{ src ::1 }",
+            false,
+        ),
+        (password, "http-request allow # if in doubt, ask", false),
+        (blocklist, both.as_str(), false),
+        (both.as_str(), blocklist, true),
+        (named, named, false),
         (office, admin, true),
         (office, named, true),
-        (named, admin, false),
+        (named, admin, true),
         (office, limit, true),
         ("http-request return status 401", "retries 1", true),
         (office, "http-request auth", false),
@@ -274,6 +294,56 @@ fn a_path_without_the_access_rules_of_its_parent_gets_a_warning() {
         );
         let output = bench.grid(&["plan"]).exits(0).all();
         assert_eq!(output.contains("do not cover /cart"), warns, "{output}");
+    }
+}
+
+#[test]
+fn a_rule_that_admits_a_claimed_address_gets_a_warning() {
+    let any = "req.hdr_ip(x-forwarded-for)";
+    let proxies = "'10.0.0.0/8'";
+    for (proxies, rule, fetch, warns) in [
+        (proxies, "deny unless { TEST }", any, true),
+        ("", "deny unless { TEST }", any, false),
+        (
+            proxies,
+            "deny unless office",
+            "req.hdr_ip(x-forwarded-for,-1)",
+            false,
+        ),
+        (
+            proxies,
+            "deny unless office",
+            "req.hdr_ip(x-forwarded-for,1)",
+            true,
+        ),
+        (
+            proxies,
+            "auth if METH_POST !office",
+            "hdr_ip(X-Forwarded-For)",
+            true,
+        ),
+        (
+            proxies,
+            "allow if LOCALHOST or office",
+            "hdr_beg(x-forwarded-for)",
+            true,
+        ),
+        (proxies, "return status 503 if ! { TEST }", any, true),
+        (proxies, "deny if office", any, false),
+        (proxies, "allow unless office", any, false),
+        (proxies, "set-log-level silent if office", any, false),
+    ] {
+        let lines = format!("haproxy = ['acl office TEST', 'http-request {rule}']");
+        let lines = lines.replace("TEST", &format!("{fetch} 192.0.2.1"));
+        let bench = declare_paths(
+            &format!("domains = ['a.example'], https = false, proxies = [{proxies}], {lines}"),
+            &format!("under = 'app'\npaths = ['/cart']\n{lines}"),
+        );
+        let output = bench.grid(&["plan"]).exits(0).all();
+        for service in ["app", "shop"] {
+            let warning = format!("of {service} admits visitors by `{fetch}`");
+            assert_eq!(output.contains(&warning), warns, "{lines}: {output}");
+        }
     }
 }
 

@@ -1,0 +1,131 @@
+//! Reads the request rules in `web.haproxy`, as far as the lints of access rules need.
+
+use crate::mesh::extensions::web::Route;
+
+/// A line of the form `ACTION [if|unless CONDITION]`.
+#[derive(PartialEq, Eq)]
+pub(super) struct Rule<'a> {
+    action: Vec<&'a str>,
+    is_unless: bool,
+    /// The condition holds if all terms of one alternative do. Without a condition, the only alternative is empty.
+    alternatives: Vec<Vec<Term<'a>>>,
+}
+
+#[derive(PartialEq, Eq)]
+struct Term<'a> {
+    is_negated: bool,
+    /// The words between braces, those of each `acl` line with the term's name, or else the name of a predefined ACL.
+    tests: Vec<Vec<&'a str>>,
+}
+
+pub(super) fn rules(route: &Route) -> impl Iterator<Item = Rule<'_>> {
+    route.directives.iter().map(|line| Rule::parse(route, line))
+}
+
+fn words(line: &str) -> impl Iterator<Item = &str> {
+    let words = line.split_whitespace();
+    words.take_while(|word| !word.starts_with('#'))
+}
+
+fn named_tests<'a>(route: &'a Route, name: &'a str) -> Vec<Vec<&'a str>> {
+    let lines = route.directives.iter();
+    let definitions = lines.filter(|line| words(line).take(2).eq(["acl", name]));
+    let tests = Vec::from_iter(definitions.map(|line| Vec::from_iter(words(line).skip(2))));
+    match tests.is_empty() {
+        true => vec![vec![name]],
+        false => tests,
+    }
+}
+
+fn parse_terms<'a>(route: &'a Route, words: &[&'a str]) -> Vec<Term<'a>> {
+    let (mut terms, mut is_negated) = (Vec::new(), false);
+    let mut words = words.iter().copied();
+    while let Some(word) = words.next() {
+        let name = word.trim_start_matches('!');
+        is_negated ^= (word.len() - name.len()) % 2 == 1;
+        let tests = match name {
+            "" => continue,
+            "{" => vec![words.by_ref().take_while(|word| *word != "}").collect()],
+            _ => named_tests(route, name),
+        };
+        terms.push(Term { is_negated, tests });
+        is_negated = false;
+    }
+    terms
+}
+
+impl<'a> Rule<'a> {
+    fn parse(route: &'a Route, line: &'a str) -> Self {
+        let words = Vec::from_iter(words(line));
+        let keyword = words
+            .iter()
+            .rposition(|word| matches!(*word, "if" | "unless"));
+        let (action, condition) = words.split_at(keyword.unwrap_or(words.len()));
+        let terms = condition.get(1..).unwrap_or_default();
+        let alternatives = terms.split(|word| matches!(*word, "||" | "or" | "OR"));
+        Self {
+            action: action.to_vec(),
+            is_unless: condition.first() == Some(&"unless"),
+            alternatives: alternatives
+                .map(|words| parse_terms(route, words))
+                .collect(),
+        }
+    }
+
+    pub fn allows(&self) -> bool {
+        matches!(self.action.as_slice(), ["http-request", "allow", ..])
+    }
+
+    /// A body limit, a rate limit or a maintenance answer has another status.
+    pub fn refuses(&self) -> bool {
+        let words = self.action.iter();
+        let mut options = words.skip_while(|word| !matches!(**word, "status" | "deny_status"));
+        let forbids = options
+            .nth(1)
+            .map(|status| matches!(*status, "401" | "403" | "404"));
+        match self.action.as_slice() {
+            ["http-request", "auth" | "reject" | "silent-drop", ..]
+            | ["tcp-request", "content", "reject" | "silent-drop", ..] => true,
+            ["http-request", "deny" | "tarpit", ..] => forbids != Some(false),
+            ["http-request", "return", ..] => forbids == Some(true),
+            _ => false,
+        }
+    }
+
+    pub fn is_unconditional(&self) -> bool {
+        self.alternatives.iter().all(Vec::is_empty)
+    }
+
+    /// Whether the rule applies to a GET over HTTPS that has none of the addresses, paths or headers that it tests.
+    pub fn applies_by_default(&self) -> bool {
+        let is_ordinary =
+            |word: &&str| ["TRUE", "HTTP", "METH_GET", "GET", "ssl_fc"].contains(word);
+        let holds =
+            |term: &Term<'_>| term.tests.iter().flatten().any(is_ordinary) != term.is_negated;
+        self.alternatives
+            .iter()
+            .any(|terms| terms.iter().all(holds))
+            != self.is_unless
+    }
+
+    /// The tests whose match helps a request to reach the application.
+    pub fn admitting_tests(&self) -> Vec<&[&'a str]> {
+        let stops = match self.action.as_slice() {
+            ["http-request", "allow", ..] | ["tcp-request", "content", "accept", ..] => false,
+            [
+                "http-request",
+                "deny" | "tarpit" | "return" | "redirect",
+                ..,
+            ]
+            | ["redirect", ..] => true,
+            _ if self.refuses() => true,
+            _ => return Vec::new(),
+        };
+        let terms = self.alternatives.iter().flatten();
+        let admitting = terms.filter(|term| (term.is_negated != self.is_unless) == stops);
+        admitting
+            .flat_map(|term| &term.tests)
+            .map(Vec::as_slice)
+            .collect()
+    }
+}
