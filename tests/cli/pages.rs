@@ -4,11 +4,17 @@ use std::io::{BufRead, BufReader, Write};
 use std::net::TcpListener;
 use std::process::Command;
 
-fn respond(head: &[String]) -> &'static str {
+fn respond(head: &[String]) -> String {
     let has = |line: &str| head.iter().any(|other| other == line);
-    match head[0].split(' ').nth(1).unwrap() {
+    let path = head[0].split(' ').nth(1).unwrap();
+    if let Some(target) = path.strip_prefix("/go?") {
+        return format!("302 Found\r\nLocation: {target}");
+    }
+    let response = match path {
+        "/?v2" if has("X-Forwarded-Prefix: /v2") => "200 OK",
+        "/prefixed" if has("X-Forwarded-Prefix: /api") => "200 OK",
         "/ok" if has("Host: shop.example") && has("X-Forwarded-Proto: https") => "200 OK",
-        "/missing" => "404 Not Found",
+        "/missing" | "/api/broken" => "404 Not Found",
         "/hints" => "103 Early Hints\r\n\r\nHTTP/1.1 502 Bad Gateway",
         "/absolute" => "302 Found\r\nlocation: https://WWW.shop.example:443/error?token=secret#top",
         "/a/b/relative" => "303 See Other\r\nLocation: .././../ok",
@@ -19,11 +25,12 @@ fn respond(head: &[String]) -> &'static str {
         "/session" => "302 Found\r\nSet-Cookie: id=1; Path=/\r\nLocation: /session",
         "/silent" => "",
         _ => "500 Internal Server Error",
-    }
+    };
+    response.to_owned()
 }
 
-#[test]
-fn a_page_passes_if_its_redirects_end_below_status_500() {
+/// Each case has a page and its problem, which is empty if the page passes.
+fn assert_pages(variables: &[(&str, &str)], cases: &[(&str, &str)]) {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let port = listener.local_addr().unwrap().port();
     std::thread::spawn(move || {
@@ -41,7 +48,30 @@ fn a_page_passes_if_its_redirects_end_below_status_500() {
         include_str!("../../src/compose/web/pages.sh"),
         "check_pages '' /ok \"$0\" 2>&1"
     );
-    for (path, problem) in [
+    for (path, problem) in cases.iter().copied() {
+        let output = Command::new("sh")
+            .args(["-c", script, path])
+            .env("port", port.to_string())
+            .env("domains", "shop.example www.shop.example")
+            .env("scheme", "https")
+            .envs(variables.iter().copied())
+            .output()
+            .unwrap();
+        assert_eq!(
+            output.status.success(),
+            problem.is_empty(),
+            "{path}: {output:?}"
+        );
+        assert!(
+            String::from_utf8_lossy(&output.stdout).contains(problem),
+            "{path}: {output:?}"
+        );
+    }
+}
+
+#[test]
+fn a_page_passes_if_its_redirects_end_below_status_500() {
+    let cases = [
         ("/missing", ""),
         ("/away", ""),
         ("/session", ""),
@@ -55,22 +85,47 @@ fn a_page_passes_if_its_redirects_end_below_status_500() {
         ("/a/sibling", "to https://shop.example/a/error, which"),
         ("/loop", "still redirects after 10 requests"),
         ("/silent", "gave no HTTP response"),
-    ] {
-        let output = Command::new("sh")
-            .args(["-c", script, path])
-            .env("port", port.to_string())
-            .env("domains", "shop.example www.shop.example")
-            .env("scheme", "https")
-            .output()
-            .unwrap();
-        assert_eq!(
-            output.status.success(),
-            problem.is_empty(),
-            "{path}: {output:?}"
-        );
-        assert!(
-            String::from_utf8_lossy(&output.stdout).contains(problem),
-            "{path}: {output:?}"
-        );
-    }
+    ];
+    assert_pages(&[], &cases);
+}
+
+#[test]
+fn a_redirect_to_the_path_of_another_service_passes() {
+    let of_parent = [
+        ("/go?/api/error", ""),
+        ("/go?https://www.shop.example/api?a", ""),
+        ("/go?/apiary", "status 500"),
+        ("/go?/api/../error", "status 500"),
+        ("/api/error", "status 500"),
+    ];
+    assert_pages(&[("other_prefixes", "/blog /api")], &of_parent);
+    let of_path = [
+        ("/go?/error", ""),
+        ("/go?/api/staff/error", ""),
+        ("/go?/api/broken", ""),
+        ("/go?/api/ok", "status 500"),
+        ("/go?/api/staff/own", "status 500"),
+    ];
+    let prefixes = [
+        ("own_prefixes", "/api/staff/own /api"),
+        ("other_prefixes", "/api/staff"),
+    ];
+    assert_pages(&prefixes, &of_path);
+}
+
+#[test]
+fn a_redirect_loses_the_prefix_that_the_balancer_strips() {
+    let cases = [
+        ("/prefixed", ""),
+        ("/go?/api/ok", ""),
+        ("/go?/v2?v2", ""),
+        ("/go?/error", ""),
+        ("/go?../error", ""),
+        (
+            "/go?/api/broken",
+            "/api/broken, which answered with status 500",
+        ),
+        ("/go?broken", "/api/broken, which answered with status 500"),
+    ];
+    assert_pages(&[("own_prefixes", "/api /v2"), ("strips", "1")], &cases);
 }

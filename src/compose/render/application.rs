@@ -115,6 +115,7 @@ impl Composer {
             mesh: &world.mesh.name,
             service: &service.name,
             web,
+            extensions: &extensions,
         });
         for (name, text) in web.iter().flat_map(|web| {
             web.files(

@@ -6,6 +6,7 @@
 mod route;
 
 pub(super) use self::route::route_files;
+use crate::mesh::Extensions;
 use crate::mesh::extensions::application::HttpCheck;
 use crate::mesh::extensions::web::{DRAIN_SECONDS, Overlap, WebProcess, route_key};
 use crate::shell_library;
@@ -73,6 +74,7 @@ pub(super) struct WebService<'a> {
     pub mesh: &'a MeshName,
     pub service: &'a ServiceName,
     pub web: &'a WebProcess,
+    pub extensions: &'a Extensions,
 }
 
 impl WebService<'_> {
@@ -119,6 +121,7 @@ impl WebService<'_> {
             return;
         };
         let paths = Vec::from_iter(pages.paths.iter().map(|path| quote(path))).join(" ");
+        self.set_prefixes(script);
         script
             .set("port", &port.to_string())
             .set("domains", &pages.domains.join(" "))
@@ -126,6 +129,25 @@ impl WebService<'_> {
             .include(shell_library::PAGE)
             .include(include_str!("pages.sh"))
             .line(format!("check_pages \"{units}\" {paths}"));
+    }
+
+    /// Routes are no part of a version, so an earlier version is checked with the declared prefixes too.
+    fn set_prefixes(&self, script: &mut ShellScript) {
+        let routes = || self.extensions.services.values().flat_map(|it| &it.route);
+        let route = routes().find(|route| route.service == *self.service);
+        let place = route.and_then(|route| route.under.as_ref());
+        let parent = place.map_or(self.service, |under| &under.parent.service);
+        let others = routes()
+            .filter(|route| route.service != *self.service)
+            .flat_map(|route| &route.under)
+            .filter(|under| under.parent.service == *parent)
+            .map(|under| under.prefixes.join(" "));
+        let own = place.map(|under| under.prefixes.join(" "));
+        let strips = place.is_some_and(|under| under.strips);
+        script
+            .set("own_prefixes", &own.unwrap_or_default())
+            .set("other_prefixes", &Vec::from_iter(others).join(" "))
+            .set("strips", if strips { "1" } else { "" });
     }
 
     /// The hop outlives `overlap`, because the balancers use it until they have the next list.

@@ -28,6 +28,8 @@ while (my $client = $listener->accept) {
   my $path = join " ", (split " ", $head)[1], $head =~ /x-forwarded-prefix: (\S*)/;
   my $peers = join ", ", $head =~ /x-forwarded-for: (.*)\r/g;
   my $status = $path eq "/missing" || $head =~ /^GET \/ .*host: blog/si ? 404 : 200;
+  $status = 500 if $path =~ m{^(/api/staff/login|/error)};
+  print($client "HTTP/1.1 302 -\r\nlocation: $1\r\n\r\n"), next if $path =~ m{^/go[?](\S+)};
   print $client "HTTP/1.1 $status -\r\nx-path: $path\r\nx-peers: $peers\r\ncontent-type: text/html\r\n",
     "content-length: ", length $page, "\r\n\r\n$page";
 }
@@ -96,10 +98,11 @@ balancer_files() { at edge sh -c 'cd /var/lib/grid-balancer && sha256sum balance
 
 deploy() {
   service front edge front1 "$domains, proxies = ['$BM_NET.1', '198.51.100.0/24', '2001:db8:1::/48'], haproxy = [
-    $(rules Compression HSTS 'The www' 'A body')]"
+    $(rules Compression HSTS 'The www' 'A body')], pages = ['/go?/api/staff/login']"
   service api back api1 "under = 'front', paths = ['/api', '/files/', '/missing']"
   service staff edge staff "under = 'front', paths = ['/api/staff'], strip = true, overlap = true, haproxy = [
-    'http-request allow unless { path_beg /api/staff/private }', $(rules 'A password')]"
+    'http-request allow unless { path_beg /api/staff/private }', $(rules 'A password')
+    ], pages = ['/go?/api/staff/login', '/go?/error']"
   service blog edge blog "domains = ['blog.shop.example'], certificate = 'blog', key = 'blog-key'"
   cat >"$MESH/mesh.d/rpc.toml" <<END
 [services.rpc]
@@ -107,12 +110,13 @@ node = "edge"
 packages = ["haproxy"]
 files = [{ path = "h2.cfg", source = "h2.cfg" }]
 run.web = ["/usr/sbin/haproxy", "-f", "h2.cfg"]
-web = { under = "front", paths = ["/shop.Cart"], haproxy = [$(rules gRPC)] }
+web = { under = "front", paths = ["/shop.Cart"], haproxy = [$(rules gRPC 'An allowlist')] }
 END
   grid 0 push --all
   matches '^api is at .* https://shop.example/files .*; /missing answers with status 404$'
   matches '^blog is at https://blog.shop.example .*; / answers with status 404$'
   matches '^front is at [^;]*$'
+  silent 'admits visitors'
   at edge /usr/sbin/haproxy -c -dW -f /var/lib/grid-balancer/haproxy.cfg >"$OUT" 2>&1 || fail "HAProxy has warnings"
 }
 
@@ -167,7 +171,12 @@ test_recipes() {
   expect 401 status /api/staff/private
   expect 401 status /api/staff/private --user USER:wrong
   expect '/private /api/staff' header x-path /api/staff/private --user USER:PASSWORD
-  expect HTTP/2.0 fetch /shop.Cart/Add
+  for list in 203.0.113.7 '192.0.2.66, 2001:db8:7::1, 198.51.100.1'; do
+    expect HTTP/2.0 fetch /shop.Cart/Add -H "X-Forwarded-For: $list"
+  done
+  for list in '' 192.0.2.66 '203.0.113.7, '{192.0.2.66,unknown}; do
+    expect 403 status /shop.Cart/Add -H "X-Forwarded-For: $list"
+  done
   host=blog.shop.example expect "Back soon 503" fetch / -w ' %{http_code}'
   seen "the rules of the manual work"
 }
@@ -215,6 +224,15 @@ test_other_meshes() {
   fi
   expect "$before" balancer_files
   seen "an overlapping domain and an earlier release are refused before the balancer changes"
+}
+
+test_hidden_error() {
+  cp "$MESH/mesh.d/staff.toml" "$B"
+  edit staff 's|staff/login|staff/error|; /^check/a limits.check = "5s"'
+  grid 4 push --behind
+  says "redirects to https://shop.example/api/staff/error, which answered with status 500"
+  cp "$B/staff.toml" "$MESH/mesh.d"
+  seen "the check of pages finds an error behind a stripped prefix"
 }
 
 test_faults() {
@@ -295,5 +313,6 @@ else
   test_changes
   test_recipes
   test_other_meshes
+  test_hidden_error
   test_faults
 fi
