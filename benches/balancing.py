@@ -6,7 +6,8 @@ The route comes from a push to a bare machine, which needs root and `tests/setup
 Each trial has three sites on loopback addresses. A site has HAProxy, a daemon with default settings, and one backend per
 setup, which serves a fixed number of requests at once and queues the rest. All setups of a trial get the same requests at
 the same time, and all trials run concurrently.
-Exits with 1 if a target is missed, a request fails or the machine is too busy.
+The scenarios with faults have two sites, and compare the share of successful requests instead.
+Exits with 1 if a target is missed, a request fails without a fault, or the machine is too busy.
 """
 
 import argparse
@@ -38,12 +39,17 @@ SIGMA = 0.45
 REQUEST_TIMEOUT = 120
 # Late timers lengthen the service times, and so raise the utilization.
 MAX_LAG = 0.05
+# The share of the requests that a recovered backend must get in the last fifth of the measurement.
+MIN_RECOVERED_SHARE = 0.35
+# Keeps a looping client whose requests fail at once from taking a whole core.
+LOOP_PAUSE = 0.02
 
 
 @dataclass(frozen=True)
 class Scenario:
     name: str
-    slots: tuple[int, int, int]
+    slots: tuple[int, ...]
+    # The highest ratio of the p99 latencies or, with a fault, the lowest share of successful requests.
     target: float
     # The share of requests that reach the last backend without a balancer.
     direct: float = 0
@@ -58,6 +64,16 @@ class Scenario:
     setups: tuple[str, ...] = SETUPS[:2]
     # The setup to which the target refers.
     baseline: str = "leastconn"
+    # The share of the measurement, from its start, for which the last backend answers 500 at once.
+    outage: float = 0
+    # The clients that send each request as soon as their last one has ended.
+    looping_clients: int = 0
+    # The requests a second that fail on every backend. They are not measured.
+    bad_rate: float = 0
+
+    @property
+    def has_fault(self) -> bool:
+        return bool(self.outage or self.bad_rate)
 
 
 SCENARIOS = (
@@ -68,20 +84,29 @@ SCENARIOS = (
     Scenario("equal-killed", (8, 8, 8), 1.1, kills_daemon=True),
     Scenario("capacity-loss", (4, 8, 16), 0.9, lost_slots=8, utilization=0.9, setups=SETUPS, baseline="capacities"),
     Scenario("light", (8, 8, 8), 0.5, outside_clients=64, utilization=0.125),
+    Scenario("failing", (8, 8), 0.75, outage=1, utilization=0.25),
+    Scenario("failing-loops", (8, 8), 0.75, outage=1, looping_clients=4, utilization=0),
+    Scenario("recovery", (8, 8), 0.75, outage=0.3, utilization=0.25),
+    Scenario("bad-client", (8, 8), 1, bad_rate=10, utilization=0.25),
 )
 
 
 class Backend:
-    """Serves `GET /SECONDS` in a free slot, and its queue depth at `/metrics`."""
+    """Serves `GET /SECONDS` in a free slot, and its queue depth at `/metrics`. A negative time fails."""
 
     def __init__(self, slots: int) -> None:
         self.free = slots
+        self.is_broken = False
+        self.accepted = 0
         self.queue: deque[tuple[asyncio.Transport, float]] = deque()
 
     def handle(self, transport: asyncio.Transport, path: bytes) -> None:
         if path == b"/metrics":
             respond(transport, f"vllm:num_requests_waiting {len(self.queue)}\n")
+        elif self.is_broken or path.startswith(b"/-"):
+            respond(transport, "", "500 Internal Server Error")
         else:
+            self.accepted += 1
             self.queue.append((transport, float(path[1:])))
             self.start_next()
 
@@ -101,8 +126,8 @@ class Backend:
         self.start_next()
 
 
-def respond(transport: asyncio.Transport, body: str) -> None:
-    transport.write(f"HTTP/1.1 200 OK\r\nContent-Length: {len(body)}\r\n\r\n{body}".encode())
+def respond(transport: asyncio.Transport, body: str, status: str = "200 OK") -> None:
+    transport.write(f"HTTP/1.1 {status}\r\nContent-Length: {len(body)}\r\n\r\n{body}".encode())
 
 
 class HeadReader(asyncio.Protocol):
@@ -142,12 +167,11 @@ class Client:
                 transport, _ = await loop.create_connection(partial(HeadReader, self.receive), *self.address)
             self.pending[transport] = status = loop.create_future()
             transport.write(f"GET /{seconds:.4f} HTTP/1.1\r\nHost: llm\r\n\r\n".encode())
-            if await asyncio.wait_for(status, REQUEST_TIMEOUT) != b"200":
-                return False
+            code: bytes = await asyncio.wait_for(status, REQUEST_TIMEOUT)
         except (OSError, TimeoutError):
             return False
         self.idle.append(transport)
-        return True
+        return code == b"200"
 
 
 @cache
@@ -190,6 +214,8 @@ class Trial:
     options: argparse.Namespace
     latencies: dict[str, list[float]] = field(default_factory=lambda: {setup: [] for setup in SETUPS})
     failures: int = 0
+    # With a fault: the start and the success of each measured request.
+    outcomes: dict[str, list[tuple[float, bool]]] = field(default_factory=lambda: {setup: [] for setup in SETUPS})
     # How late each request was sent.
     lags: list[float] = field(default_factory=list)
     daemons: list[subprocess.Popen[bytes]] = field(default_factory=list)
@@ -207,7 +233,7 @@ class Trial:
                 lines += [f" balance {self.options.balance}"] if self.options.balance else []
                 continue
             lines.append(" balance leastconn")
-            for site, slots in zip(SITES, self.scenario.slots, strict=True):
+            for site, slots in zip(self.hosts, self.scenario.slots, strict=True):
                 weight = slots if setup == "capacities" else 1
                 lines.append(f" server {site} {self.hosts[site]}:{port} check weight {weight}")
         return "\n".join(lines) + "\n"
@@ -223,20 +249,20 @@ class Trial:
             f"[[scrape]]\nprovider = 'llm'\nurl = 'http://{host}:{BACKEND_PORT + SETUPS.index('grid')}/metrics'\n",
             "peers.toml": f"format = 1\n{peers}",
             "providers.toml": f"format = 1\nrouting.agent = '{host}:{AGENT_PORT}'\n"
-            f"[[backend]]\nprovider = 'llm'\nsites = {list(SITES)}\n",
+            f"[[backend]]\nprovider = 'llm'\nsites = {list(self.hosts)}\n",
             "swim.toml": f"[settings]\nport = {SWIM_PORT}\n",
             "swim.key": key,
         }
 
     async def start(self, stack: contextlib.ExitStack) -> None:
         key = base64.b64encode(os.urandom(32)).decode()
-        for site, slots in zip(SITES, self.scenario.slots, strict=True):
+        for site, slots in zip(self.hosts, self.scenario.slots, strict=True):
             self.backends[site] = [Backend(slots) for _ in self.scenario.setups]
             for index, backend in enumerate(self.backends[site]):
                 factory = partial(HeadReader, backend.handle)
                 server = await asyncio.get_running_loop().create_server(factory, self.hosts[site], BACKEND_PORT + index)
                 stack.callback(server.close)
-        for site in SITES:
+        for site in self.hosts:
             directory = Path(stack.enter_context(tempfile.TemporaryDirectory()))
             for name, text in self.site_files(site, directory, key).items():
                 (directory / name).write_text(text)
@@ -250,6 +276,9 @@ class Trial:
         client = cache(Client)
         due = loop.time()
         measured = due + self.options.warm_up
+        if self.scenario.has_fault:
+            await asyncio.gather(*(self.run_with_fault(index, measured) for index in range(len(self.scenario.setups))))
+            return
         if self.scenario.kills_daemon:
             loop.call_at(measured, self.daemons[(self.seed - 1) % len(SITES)].kill)
         for backend in self.backends[SITES[-1]]:
@@ -269,6 +298,44 @@ class Trial:
                 for index, setup in enumerate(self.scenario.setups):
                     latencies = self.latencies[setup] if due >= measured else []
                     requests.create_task(self.send(client(self.hosts[site], port + index), seconds, due, latencies))
+
+    async def run_with_fault(self, index: int, measured: float) -> None:
+        """All requests go through the first site's balancer."""
+        loop, scenario, seconds = asyncio.get_running_loop(), self.scenario, self.options.seconds
+        client = Client(self.hosts[SITES[0]], FRONTEND_PORT + index)
+        backends = [of_site[index] for of_site in self.backends.values()]
+        if scenario.outage:
+            loop.call_at(measured, setattr, backends[-1], "is_broken", True)
+            loop.call_at(measured + scenario.outage * seconds, setattr, backends[-1], "is_broken", False)
+        for backend in backends:
+            loop.call_at(measured + 0.8 * seconds, setattr, backend, "accepted", 0)
+
+        async def send(duration: float) -> None:
+            start = loop.time()
+            has_succeeded = await client.request(duration)
+            if start >= measured and duration >= 0:
+                self.outcomes[scenario.setups[index]].append((start, has_succeeded))
+
+        async def send_in_loop(rng: random.Random) -> None:
+            while loop.time() < measured + seconds:
+                await send(service_time(rng))
+                await asyncio.sleep(LOOP_PAUSE)
+
+        async def send_at_rate(rate: float, duration: Callable[[random.Random], float]) -> None:
+            rng = random.Random(self.seed)
+            while rate and loop.time() < measured + seconds:
+                requests.create_task(send(duration(rng)))
+                await asyncio.sleep(rng.expovariate(rate))
+
+        async with asyncio.TaskGroup() as requests:
+            requests.create_task(send_at_rate(scenario.utilization * sum(scenario.slots), service_time))
+            requests.create_task(send_at_rate(scenario.bad_rate, lambda _: -1))
+            for number in range(scenario.looping_clients):
+                requests.create_task(send_in_loop(random.Random(f"{self.seed}/{number}")))
+
+    def success_share(self, setup: str, count: int | None = None) -> float:
+        outcomes = sorted(self.outcomes[setup])[:count]
+        return sum(has_succeeded for _, has_succeeded in outcomes) / len(outcomes)
 
     async def fill(self, client: Client, rng: random.Random, end: float) -> None:
         while (now := asyncio.get_running_loop().time()) < end:
@@ -322,6 +389,23 @@ def report(trials: list[Trial]) -> bool:
     return has_passed and lag <= MAX_LAG
 
 
+def report_faults(trials: list[Trial]) -> bool:
+    columns = ["Scenario", "Seed", "leastconn", "grid", "grid, first 100", "Target", "Final share of the last backend"]
+    print("\n| " + " | ".join(columns) + " |\n" + "|---" * len(columns) + "|")
+    has_passed = True
+    for trial in trials:
+        scenario = trial.scenario
+        successes = [trial.success_share("grid"), trial.success_share("grid", 100)]
+        accepted = [backends[SETUPS.index("grid")].accepted for backends in trial.backends.values()]
+        final_share = accepted[-1] / max(sum(accepted), 1)
+        shares = [trial.success_share("leastconn"), *successes, scenario.target, final_share]
+        print("| " + " | ".join([scenario.name, str(trial.seed), *(f"{share:.1%}" for share in shares)]) + " |")
+        has_passed &= min(successes) >= scenario.target
+        if 0 < scenario.outage < 1:
+            has_passed &= final_share >= MIN_RECOVERED_SHARE
+    return has_passed
+
+
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("grid", type=lambda path: Path(path).resolve(), help="the grid binary")
@@ -338,10 +422,13 @@ def main() -> int:
             # The integration tests use 127.1 to 127.250.
             network = f"127.{251 + os.getpid() % 4}.{len(trials)}"
             first = 1 + 3 * (os.getpid() // 4 % 84)
-            hosts = {site: f"{network}.{first + index}" for index, site in enumerate(SITES)}
+            hosts = {site: f"{network}.{first + index}" for index, site in enumerate(SITES[: len(scenario.slots)])}
             trials.append(Trial(scenario, seed, hosts, options))
     asyncio.run(run(trials))
-    return 0 if report(trials) else 1
+    timed = [trial for trial in trials if not trial.scenario.has_fault]
+    faulty = [trial for trial in trials if trial.scenario.has_fault]
+    results = [not timed or report(timed), not faulty or report_faults(faulty)]
+    return 0 if all(results) else 1
 
 
 if __name__ == "__main__":

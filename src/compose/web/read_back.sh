@@ -69,6 +69,20 @@ print_firewall() {
 }
 # shellcheck disable=SC2046 # words
 report_ports() { echo ports $(print_ports && print_firewall); }
+# A failing server gets few requests, so its last ones in the access log count, instead of a rate.
+report_failing_servers() {
+	timeout 10 journalctl --quiet --output cat --reverse --since -10min --unit "$unit" 2>/dev/null | awk -v key="$key" '
+		NR > 10000 { exit }
+		$1 != "request" || $2 != key || NF < 13 { next }
+		{ server = $(NF - 1); status = $(NF - 6) }
+		server ~ /^</ || requests[server] == 10 { next }
+		{ requests[server]++; failures[server] += status >= 500 }
+		END {
+			for (server in failures) if (failures[server] >= 3)
+				printf "warning warning(route): %s failed %d of its last %d requests with a status of 500 or more\n",
+					server, failures[server], requests[server]
+		}' | sort | head -n 5
+}
 read_back() {
 	first_expiry=""
 	answers_probes || echo "warning another mesh has installed an earlier balancer, without fail-open or an access log"
@@ -84,5 +98,7 @@ read_back() {
 			[ "$tls" = none ] || visit_https
 		fi
 	done
+	# A push may just have repaired the server.
+	[ -z "$breaks_ties" ] || [ "${GRID_ORDER-}" ] || report_failing_servers
 	[ -z "$first_expiry" ] || echo "certificate expires $(format_time "$first_expiry")"
 }

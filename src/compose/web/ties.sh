@@ -5,23 +5,74 @@
 # While a server has no request, this action draws among all servers by the fourth power of that quotient. Similar
 # servers then share sequential requests, and a full one gets too few to affect the p99 in benches/balancing.py.
 # Weights differ at most tenfold, so `leastconn` is right beyond ten requests for each server.
+#
+# A server that fails requests at once looks idle too, so the action also draws while failures are uneven. A server's
+# recent success rate scales its weight. That rate falls slowly after many successes, so the failures that the best
+# server would have avoided also count as open requests. Requests that fail everywhere favour no server.
+# HAProxy's `observe` would let such requests mark all servers down.
 print_tie_action() {
 	cat <<-'END'
-		core.register_action("break-tie", { "http-req" }, function(txn)
-			local backend = txn.f:be_name()
-			if txn.f:be_conn(backend) > 10 * txn.f:nbsrv(backend) then return end
-			local total, drawn, has_idle = 0, nil, false
+		local half_life_seconds, histories = 30, {}
+
+		local function count_recent(key, stats, now)
+			-- `eresp` has the timeouts and closed connections.
+			local failed = (stats.hrsp_5xx or 0) + (stats.eresp or 0)
+			local served = (stats.hrsp_2xx or 0) + (stats.hrsp_3xx or 0)
+			local last = histories[key] or { time = now, failed = 0, served = 0, failures = 0, successes = 0 }
+			local decay = 0.5 ^ (math.max(now - last.time, 0) / half_life_seconds)
+			-- An operator may have cleared the counters.
+			local failures = (last.failures + math.max(failed - last.failed, 0)) * decay
+			local successes = (last.successes + math.max(served - last.served, 0)) * decay
+			histories[key] = {
+				time = now, failed = failed, served = served, failures = failures, successes = successes,
+			}
+			return failures, successes
+		end
+
+		local function list_candidates(backend)
+			local candidates, now = {}, core.now().sec
 			for name, server in pairs(core.backends[backend].servers) do
 				local stats = server:get_stats()
-				local has_room = stats.scur < (stats.slim or math.huge)
-				if stats.status == "UP" and stats.bck == 0 and stats.weight > 0 and has_room then
-					local odds = (stats.weight / (stats.scur + 1)) ^ 4
-					total = total + odds
-					if math.random() * total < odds then drawn = name end
-					has_idle = has_idle or stats.scur == 0
+				local failures, successes = count_recent(backend .. "/" .. name, stats, now)
+				-- One assumed success restores the rate of a server that gets no requests.
+				local responses = failures + successes + 1
+				if stats.status == "UP" and stats.bck == 0 and stats.weight > 0 then
+					table.insert(candidates, {
+						name = name,
+						weight = stats.weight,
+						requests = stats.scur + stats.qcur,
+						has_room = stats.scur < (stats.slim or math.huge),
+						failures = failures,
+						responses = responses,
+						success_rate = 1 - failures / responses,
+					})
 				end
 			end
-			if has_idle then txn:set_var("txn.drawn", drawn) end
+			return candidates
+		end
+
+		core.register_action("break-tie", { "http-req" }, function(txn)
+			local backend = txn.f:be_name()
+			local candidates = list_candidates(backend)
+			local has_idle, fewest, most, best_rate = false, math.huge, 0, 0
+			for _, server in ipairs(candidates) do
+				has_idle = has_idle or server.requests == 0
+				fewest, most = math.min(fewest, server.failures), math.max(most, server.failures)
+				best_rate = math.max(best_rate, server.success_rate)
+			end
+			local is_uneven = most > 2 * fewest + 3
+			local is_tied = has_idle and txn.f:be_conn(backend) <= 10 * txn.f:nbsrv(backend)
+			if not is_uneven and not is_tied then return end
+			local total = 0
+			for _, server in ipairs(candidates) do
+				-- A wait for a server at its `maxconn` is better than a failure.
+				if server.has_room or is_uneven then
+					local avoidable = server.responses * (best_rate - server.success_rate)
+					local odds = (server.weight * server.success_rate / (server.requests + avoidable + 1)) ^ 4
+					total = total + odds
+					if math.random() * total < odds then txn:set_var("txn.drawn", server.name) end
+				end
+			end
 		end)
 	END
 }

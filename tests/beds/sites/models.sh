@@ -133,6 +133,38 @@ avoid_filled_server() {
   seen "the server that outside load had filled got $count of 100 requests"
 }
 
+count_completions() { # TOKENS: the successes among 100 sequential requests
+  visit --json "{\"max_tokens\": $1}" "https://llm.example/v1/completions?[1-100]" 2>/dev/null | grep -c DONE || :
+}
+has_returned() {
+  local earlier
+  earlier=$(statistic borealis 8)
+  is 100 count_completions 1 && (($(statistic borealis 8) - earlier >= 10))
+}
+# With four streams on atlas, the failing server looks like the better one.
+avoid_failing_server() {
+  local count
+  set_weight borealis 0
+  set_weight atlas 100
+  for total in 1 2 3 4; do open_stream $total; done
+  set_weight borealis 100
+  at borealis touch /srv/broken
+  count=$(count_completions 1)
+  seen "with one failing server, $count of 100 requests succeeded"
+  ((count >= 75)) || fail "expected at least 75"
+  at atlas journalctl --sync
+  grid 0 status --probe --exit-code
+  matches 'borealis failed [0-9]+ of its last 10 requests'
+  silent "atlas failed"
+  at borealis rm /srv/broken
+  within 120 has_returned
+  close_streams
+  expect 0 count_completions -1
+  expect 100 count_completions 1
+  order "enable agent models.llm/atlas; enable agent models.llm/borealis" >/dev/null
+  seen "the recovered server got requests again, and those that fail everywhere cost the others none"
+}
+
 deploy_under_load() {
   local daemon
   daemon=$(daemon_id borealis)
@@ -306,6 +338,7 @@ draw_by_weight
 avoid_filled_server
 deploy_under_load
 if ! is_real; then
+  avoid_failing_server
   reject_bad_files
   survive_zero_weights
 fi
