@@ -6,7 +6,7 @@ use jiff::civil::Date;
 
 use super::store::Reading;
 use super::text::short_list;
-use crate::compose::rules::identities::{blocking, needs, needs_authority};
+use crate::compose::rules::identities::{blocking, needs, needs_authority, overdue};
 use crate::compose::rules::swim_keys::KeyUsage;
 use crate::compose::site as composed;
 use crate::compose::site::DesiredSite;
@@ -154,6 +154,11 @@ fn mint_in_memory(
     for (site, need) in &wanted {
         let identities = &mut state.identities;
         identities.mint(&mesh.name, site, *need, today, &mut SystemRandom)?;
+    }
+    let forced = overdue(&state.world(mesh), today);
+    for (site, need) in forced {
+        let identities = &mut state.identities;
+        identities.mint(&mesh.name, &site, need, today, &mut SystemRandom)?;
     }
     Ok(wanted.into_iter().collect())
 }

@@ -187,6 +187,11 @@ impl Authorities {
         issuer.map_or(identity.until, |issuer| issuer.until.min(identity.until))
     }
 
+    /// A certificate ends at the start of its last date.
+    pub(crate) fn has_expired(&self, identity: &Identity, today: Date) -> bool {
+        self.end_of(identity) <= today
+    }
+
     fn next_serial(&mut self) -> u64 {
         self.given = self.given.saturating_add(1);
         self.given
@@ -264,6 +269,7 @@ impl Identities {
         let used = in_use.and_then(|number| identity.get(number));
         if let Some(used) = used
             && used.number != newest.number
+            && !self.authorities.has_expired(newest, today)
         {
             let end = self.authorities.end_of(used);
             let is_due = days_left(end, today) < FORCED_RENEWAL_DAYS && !newest.goes_on;

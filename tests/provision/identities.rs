@@ -84,10 +84,18 @@ impl Bed {
 
     /// Pushes whoever is behind; the machines that were sent to, by round.
     fn push(&mut self, today: Date) -> (Vec<BTreeSet<String>>, Report) {
+        self.push_rounds(today, None)
+    }
+
+    fn push_rounds(
+        &mut self,
+        today: Date,
+        max_rounds: Option<usize>,
+    ) -> (Vec<BTreeSet<String>>, Report) {
         let mesh = self.mesh();
         let orders = PushOptions {
             named: Named::Behind,
-            max_rounds: None,
+            max_rounds,
             max_failures: None,
             take_over: false,
             sender: "test".to_owned(),
@@ -235,6 +243,40 @@ fn held_peer_blocks_renewal_until_14_days_before_expiry() {
     assert_eq!(bed.identity("cygnus"), 1);
     assert_eq!(bed.pins("atlas", "cygnus"), 2);
     assert_eq!(days_left(at(0), at(13)), 13);
+}
+
+#[test]
+fn an_expired_certificate_is_replaced_before_the_first_send() {
+    // The CA has expired too after 4,000 days. The day before the expiry, the pins still go first.
+    for (trust, days, number) in [
+        ("pin", 364, 1),
+        ("pin", 365, 2),
+        ("pin", 4000, 2),
+        ("spiffe", 4000, 2),
+    ] {
+        let mut bed = Bed::new(&format!("{POLL}\ntrust = '{trust}'"));
+        bed.push(TODAY);
+        let later = TODAY.checked_add(days.days()).unwrap();
+        assert_eq!(bed.push_rounds(later, Some(0)).0, [all()]);
+        assert_eq!(bed.identity("atlas"), number, "{trust} {days}");
+        assert_eq!(bed.push(later).1.verdict(), Verdict::Done);
+    }
+}
+
+#[test]
+fn a_renewal_that_expired_while_it_waited_is_never_sent() {
+    for courier in ["", "courier = 'manifests'\nfolder = 'cygnus'"] {
+        let mut bed = Bed::new(POLL);
+        bed.declare(POLL, courier);
+        bed.push(TODAY);
+        bed.declare(POLL, &format!("{courier}\nhold = 'in the rack'"));
+        bed.push(TODAY.checked_add(300.days()).unwrap());
+        bed.declare(POLL, courier);
+        let later = TODAY.checked_add(700.days()).unwrap();
+        assert_eq!(bed.push_rounds(later, Some(0)).0, [all()]);
+        assert_eq!((bed.identity("atlas"), bed.identity("cygnus")), (3, 3));
+        assert_eq!(bed.push(later).1.verdict(), Verdict::Done);
+    }
 }
 
 #[test]

@@ -119,6 +119,15 @@ pub fn needs(world: &World<'_>, today: Date) -> Vec<(NodeName, Need)> {
         .collect()
 }
 
+/// The renewals that cannot wait even for one round, because a daemon fails its check with an expired certificate.
+/// They become due once the [`needs`] are minted.
+pub(crate) fn overdue(world: &World<'_>, today: Date) -> Vec<(NodeName, Need)> {
+    let has_expired = |one: &Identity| world.identities.authorities().has_expired(one, today);
+    let mut due = needs(world, today);
+    due.retain(|(site, _)| identity(world, site).is_some_and(has_expired));
+    due
+}
+
 /// Whether a push on `today` must mint a new CA: the current one expires soon and issues for at least one site. The new
 /// CA starts issuing once all sites trust it.
 #[must_use]
@@ -300,7 +309,11 @@ pub fn needed(
 ) -> BTreeSet<u32> {
     let mut needed = in_use(machine);
     let declared = mesh.nodes.get(site);
-    if declared.is_some_and(|declared| !declared.is_observed()) {
+    // Before the switch, the previous identity is the one in use. A later one may have expired without being written.
+    let has_switched = needed
+        .iter()
+        .all(|number| *number == identity.newest().number);
+    if has_switched && declared.is_some_and(|declared| !declared.is_observed()) {
         needed.extend(identity.before_newest().map(|before| before.number));
     }
     needed

@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 
 use super::mint::Minter;
-use crate::compose::rules::identities::{in_use, needed, needs, needs_authority};
+use crate::compose::rules::identities::{in_use, needed, needs, needs_authority, overdue};
 use crate::compose::rules::swim_keys::KeyUsage;
 use crate::provision::Need;
 use crate::push::PushError;
@@ -50,10 +50,14 @@ impl Minter<'_, '_> {
         }
         self.update_swim_keys()?;
         self.mint_authority()?;
-        let wanted = needs(
-            &self.state.scheduled_world(self.inputs.mesh),
-            self.inputs.options.today,
-        );
+        let (mesh, today) = (self.inputs.mesh, self.inputs.options.today);
+        let wanted = needs(&self.state.scheduled_world(mesh), today);
+        self.mint_site_identities(wanted)?;
+        let wanted = overdue(&self.state.scheduled_world(mesh), today);
+        self.mint_site_identities(wanted)
+    }
+
+    fn mint_site_identities(&mut self, wanted: Vec<(NodeName, Need)>) -> Result<(), PushError> {
         if wanted.is_empty() {
             return Ok(());
         }

@@ -31,8 +31,8 @@ pub(crate) fn identity(site: &NodeName, number: u32, need: Need) -> String {
         Need::First => format!("identity of the site {site}"),
         Need::Renewal => format!("identity of the site {site}, number {number}"),
         Need::GoesOn => format!(
-            "identity of the site {site}, number {number}: the current one expires soon, so renewal proceeds \
-             without the remaining acknowledgements"
+            "identity of the site {site}, number {number}: the current one expires soon or has expired, so renewal \
+             proceeds without the remaining acknowledgements"
         ),
     }
 }
