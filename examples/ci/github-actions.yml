@@ -5,6 +5,9 @@ on:
   pull_request:
   push:
     branches: [main]
+  # A weekly push renews the certificates of sites. It also deploys everything that is pending on the default branch.
+  # schedule:
+  #   - cron: "17 9 * * 2"
 
 permissions:
   contents: read
@@ -17,7 +20,7 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 45
     # Lets you restrict the SSH key and the role with write access to the main branch.
-    environment: ${{ github.event_name == 'push' && 'production' || 'plan' }}
+    environment: ${{ github.event_name != 'pull_request' && 'production' || 'plan' }}
     concurrency:
       group: grid-${{ github.ref }}
       cancel-in-progress: ${{ github.event_name == 'pull_request' }}
@@ -38,7 +41,7 @@ jobs:
 
       - uses: aws-actions/configure-aws-credentials@v5
         # Pull requests from forks get neither an OIDC token nor secrets.
-        if: github.event_name == 'push' || github.event.pull_request.head.repo.full_name == github.repository
+        if: github.event_name != 'pull_request' || github.event.pull_request.head.repo.full_name == github.repository
         with:
           role-to-assume: ${{ vars.AWS_ROLE_ARN }}
           aws-region: ${{ vars.AWS_REGION }}
@@ -50,7 +53,7 @@ jobs:
         run: grid plan
 
       - name: Push
-        if: github.event_name == 'push'
+        if: github.event_name != 'pull_request'
         env:
           GRID_IDENTITY: ${{ secrets.GRID_IDENTITY }}
           SSH_PRIVATE_KEY: ${{ secrets.SSH_PRIVATE_KEY }}

@@ -25,6 +25,9 @@ push:
   stage: deploy
   rules:
     - if: $CI_PIPELINE_SOURCE == "push" && $CI_COMMIT_BRANCH == $CI_DEFAULT_BRANCH
+    # A weekly push renews the certificates of sites. It also deploys everything that is pending on the default branch.
+    # Besides this rule, it needs a pipeline schedule with an interval like "17 9 * * 2".
+    # - if: $CI_PIPELINE_SOURCE == "schedule" && $CI_COMMIT_BRANCH == $CI_DEFAULT_BRANCH
   # Protect the SSH key and the role with write access, and scope them to this environment.
   environment: production
   resource_group: production

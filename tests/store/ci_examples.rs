@@ -92,3 +92,25 @@ fn the_examples_plan_and_push_from_an_empty_home() {
         }
     }
 }
+
+#[test]
+fn the_weekly_push_runs_the_deploy_job_once_it_is_uncommented() {
+    let parse = |text: &str| serde_yaml_ng::from_str::<Value>(text).unwrap();
+    let text = include_str!("../../examples/ci/github-actions.yml");
+    assert!(parse(text)["on"]["schedule"].is_null());
+    let github = parse(&text.replace("# schedule:\n  # ", "schedule:\n  "));
+    assert_eq!(github["on"]["schedule"][0]["cron"], "17 9 * * 2");
+    // No condition tells a schedule from a merge, so both have the same steps, environment and concurrency group.
+    for comparison in text.split("github.event_name ").skip(1) {
+        assert!(
+            comparison[1..].starts_with("= 'pull_request'"),
+            "{comparison}"
+        );
+    }
+
+    let text = include_str!("../../examples/ci/gitlab-ci.yml");
+    assert!(parse(text)["push"]["rules"][1].is_null());
+    let gitlab = parse(&text.replace("# - if:", "- if:"));
+    let rule = |index: usize| gitlab["push"]["rules"][index]["if"].as_str().unwrap();
+    assert_eq!(rule(1), rule(0).replace("push", "schedule"));
+}
