@@ -115,6 +115,45 @@ fn push_writes_resources_and_reports_them_as_not_observed() {
     assert!(probed.stdout().contains(told), "{}", probed.all());
 }
 
+/// Whether a push warns that the files must be applied.
+fn push_warns(bench: &Bench) -> bool {
+    let output = bench.grid(&["push", "--all"]).exits(0).all();
+    output.contains(&format!("{FOLDER} now"))
+}
+
+fn edit(bench: &Bench, old: &str, new: &str) {
+    bench.file("mesh.toml", &bench.read("mesh.toml").replace(old, new));
+}
+
+#[test]
+fn a_push_that_changes_pins_warns_that_the_files_must_be_applied() {
+    let bench = bench();
+    let [old, new] = ["a", "b"].map(|digit| digit.repeat(64));
+    let peer = format!(
+        "[nodes.draco]\ncourier = 'local'\nroot = 'draco'\naddress = '192.0.2.3'\npins = ['{old}']\n"
+    );
+    bench.file("mesh.toml", &(bench.read("mesh.toml") + &peer));
+    assert!(!push_warns(&bench));
+    bench.grid(&["rotate", "--site", "atlas"]).exits(0);
+    bench.grid(&["plan"]).prints("right after the push");
+    assert!(push_warns(&bench));
+    edit(&bench, "[nodes.draco]", "[nodes.draco]\nregion = 'eu'");
+    assert!(!push_warns(&bench));
+    edit(&bench, &old, &new);
+    assert!(push_warns(&bench));
+}
+
+#[test]
+fn under_spiffe_only_a_new_ca_must_be_applied_at_once() {
+    let bench = bench();
+    edit(&bench, "[signals]", "[signals]\ntrust = 'spiffe'");
+    assert!(!push_warns(&bench));
+    bench.grid(&["rotate", "--site", "atlas"]).exits(0);
+    assert!(!push_warns(&bench));
+    bench.grid(&["rotate", "--ca"]).exits(0);
+    assert!(push_warns(&bench));
+}
+
 #[test]
 fn push_refuses_to_overwrite_foreign_file() {
     let bench = bench();

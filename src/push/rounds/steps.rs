@@ -56,7 +56,9 @@ impl Step for Batch {
         run.progress.traffic.servers.clear();
         run.progress.health.checked.clear();
         run.progress.sites.record(run.inputs.mesh, &self.sends);
+        let trust_changes = run.trust_changes(&self.sends)?;
         run.run_batch(*self, couriers)?;
+        run.report_trust_changes(trust_changes);
         // A new authority issues once all have acknowledged it.
         run.minter().mint_identities()
     }

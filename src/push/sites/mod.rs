@@ -2,6 +2,7 @@
 
 pub(crate) mod diagnosis;
 mod steps;
+mod trust;
 
 use std::collections::BTreeSet;
 
