@@ -55,8 +55,7 @@ fn names_fit_across_polls_and_signals_come_first() {
     let (site, provider) = start(&first);
     let before = poll(&site, QUEUE);
     assert!(before.starts_with(QUEUE));
-    assert_eq!(before.matches("vendor_").count(), 20);
-    assert!(!names(&before).contains("go_9"));
+    assert_eq!(names(&before), BTreeSet::from([QUEUE]));
     assert_eq!(names(&read(&site, "?target=llm")), names(&before));
     assert_eq!(read(&site, "?full=true").lines().count(), 65);
     assert_eq!(read(&site, "?collect[]=go_9").lines().count(), 1);
@@ -72,6 +71,23 @@ fn names_fit_across_polls_and_signals_come_first() {
     assert!(names(&(all + &after)).len() <= 64);
     assert_eq!(site.counter(LEFT_OUT), 0);
     assert_eq!(site.log().matches("over 64 metric names").count(), 1);
+}
+
+#[test]
+fn names_fit_across_a_restart_of_the_daemon() {
+    for count in [10, 40] {
+        let first = gauges("go", 44) + &gauges("vendor", count) + &series(QUEUE, 1);
+        let later = gauges("added", 37) + &first + &series(CACHE, 1);
+        let (site, provider) = start(&first);
+        let mut all = poll(&site, QUEUE);
+        provider.shows(&later);
+        all += &poll(&site, CACHE);
+        // A daemon stores no names, so a new one stands for the restarted one.
+        let (restarted, _provider) = start(&later);
+        let after = poll(&restarted, CACHE);
+        assert_eq!(names(&after), BTreeSet::from([QUEUE, CACHE]));
+        assert!(names(&(all + &after)).len() <= 64);
+    }
 }
 
 #[test]

@@ -2,6 +2,9 @@
 //!
 //! A gateway drops all load of a provider that exceeds a limit, and does not report that. It counts metric names across
 //! polls, so a name that was served keeps its place even while the provider does not export it.
+//!
+//! A provider with too many names gets places only for its signals. Any choice among its other names would depend on
+//! the order in which they appeared, which a restarted daemon does not know.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,16 +16,13 @@ use crate::signals::{EpochMs, MetricName, Row};
 const MAX_NAMES: usize = 64;
 const MAX_ROWS: usize = 4095;
 
-/// The places that a provider with too many names leaves for signals that appear later, as after a first request.
-const RESERVED_NAMES: usize = 16;
-
 /// Longer than the life of a cached response, which ends when its rows expire.
 const AGE_MARGIN_MS: i64 = 5 * 60 * 1000;
 
 /// These metrics describe the exporter's process instead of its load.
 const RUNTIME_PREFIXES: [&str; 4] = ["go_", "process_", "controller_runtime_", "workqueue_"];
 
-/// The order in which names get a place.
+/// The order in which names get a place. The last one loses its place first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Priority {
     Signal,
@@ -68,19 +68,14 @@ impl ServedNames {
             .collect();
         if !self.has_overflowed && self.names.len() + new.len() > MAX_NAMES {
             self.has_overflowed = true;
-            tracing::info!(%site, %provider, "provider has over {MAX_NAMES} metric names: gateways get its signals and some others");
+            tracing::info!(%site, %provider, "provider has over {MAX_NAMES} metric names: gateways get its signals, and no further names");
         }
         for (priority, name) in new {
             if priority == Priority::Signal && self.names.len() == MAX_NAMES {
                 self.evict(accepted);
             }
-            let limit = match priority {
-                Priority::Other | Priority::Runtime if self.has_overflowed => {
-                    MAX_NAMES - RESERVED_NAMES
-                }
-                _ => MAX_NAMES,
-            };
-            if self.names.len() < limit {
+            let is_wanted = priority < Priority::Other || !self.has_overflowed;
+            if is_wanted && self.names.len() < MAX_NAMES {
                 self.names.insert(name.clone());
             }
         }
