@@ -215,7 +215,8 @@ test_other_meshes() {
   says "*.example overlaps shop.example, which belongs to"
   refuses_other_mesh <(released_balancer) other.example
   says "upgrade grid"
-  if [ "${GRID_BASELINE-}" ]; then
+  # A release that accepts this declaration knows paths, and may share the balancer.
+  if [ "${GRID_BASELINE-}" ] && ! "$GRID_BASELINE" --mesh "$MESH" check &>/dev/null; then
     for change in "" s/other.example/new.example/ d; do
       MESH=$B/other edit app "$change"
       MESH=$B/other GRID=$GRID_BASELINE grid 4 push edge
