@@ -19,7 +19,7 @@ use crate::push::run::Run;
 use crate::push::step::{Description, Step, StepKey, StepResult};
 use crate::state::health::BindingId;
 use crate::store::StoreError;
-use crate::types::{Finding, FindingKind};
+use crate::types::{Finding, FindingKind, ServiceName};
 
 pub(super) const TEST_LOGIN: ActionKind = ActionKind {
     name: "test-login",
@@ -152,9 +152,8 @@ impl Step for TestLogins {
                     run.inputs.note(found.note());
                 }
                 Some(mut found) if found.is_fault() => {
-                    if changed.contains(&id.provider) && found.kind != LoginErrorKind::Busy {
-                        found.finding.message +=
-                            &format!("; the likely cause is the change of {}", id.provider);
+                    if changed.contains(&id.provider) {
+                        blame_change(&mut found, &id.provider);
                     }
                     refused.insert(id, found);
                 }
@@ -170,6 +169,16 @@ impl Step for TestLogins {
         run.state
             .edit_health(|records| records.changed_providers.retain(|it| !changed.contains(it)));
         Ok(record_refusals(run, refused)?)
+    }
+}
+
+fn blame_change(found: &mut Explanation, provider: &ServiceName) {
+    if found.kind != LoginErrorKind::Busy {
+        found.finding.message += &format!("; the likely cause is the change of {provider}");
+    }
+    // The usual remedy repairs the accounts, which leaves the cause in place.
+    if found.kind == LoginErrorKind::Account {
+        found.finding.remedy = Some(format!("correct the change of {provider}, and push again"));
     }
 }
 

@@ -13,6 +13,7 @@ use crate::push::rounds::batch::Send;
 use crate::state::manifest::{FileEntry, ServiceManifest, Step};
 use crate::state::steps::{Effect, SETUP};
 use crate::store::Contents;
+use crate::types::text::short_list;
 use crate::types::{Command, Digest, Finding, FindingKind};
 
 /// A provider before and after a send.
@@ -78,7 +79,7 @@ impl<'a> ProviderUpdate<'a> {
             let is_excluded = old.lines().any(|line| admits(line, address))
                 && !networks.iter().any(|network| admits(network, address));
             (is_excluded && !consumers.is_empty()).then(|| {
-                let (node, consumers) = (&node.name, Vec::from_iter(consumers).join(", "));
+                let (node, consumers) = (&node.name, short_list(&consumers));
                 let text = format!(
                     "`listen.from` of {name} excludes {address}, the address of {consumers} on {node}"
                 );

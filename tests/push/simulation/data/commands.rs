@@ -71,6 +71,8 @@ impl Store for CrashingStore {
 }
 
 pub struct Controller {
+    /// The warnings and notes of the last push.
+    pub findings: RefCell<String>,
     pub network: Network,
     store: CrashingStore,
     loaded: Loaded,
@@ -117,6 +119,7 @@ impl Controller {
         let (network, (loaded, sources)) = (Network::default(), load(declaration));
         let store = CrashingStore(MemoryStore::new(STORE, Era(1)), network.clone());
         Self {
+            findings: RefCell::default(),
             network,
             store,
             loaded,
@@ -153,6 +156,7 @@ impl Controller {
             gate: Gate::default(),
             hear: &mut drop,
         };
+        self.findings.take();
         let hooks = Hooks {
             remote: Some(Remote {
                 machines: network.clone(),
@@ -160,7 +164,10 @@ impl Controller {
                 images: network,
             }),
             data,
-            note: Some(&|note| trace(format_args!("    note: {note}"))),
+            note: Some(&|note| {
+                trace(format_args!("    note: {note}"));
+                self.findings.borrow_mut().push_str(&format!("{note}\n"));
+            }),
             ..Hooks::default()
         };
         let result =
