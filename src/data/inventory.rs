@@ -221,6 +221,7 @@ fn all_grants(state: &State, control: &DataControl<'_>) -> Grants {
     let acknowledged = sent
         .filter_map(|sent| sent.grants(provider))
         .flatten()
+        .filter(|grant| !grants::is_sharing(control.mesh, &state.provisions, provider, grant))
         .cloned();
     let declared = state
         .provisions
@@ -238,7 +239,7 @@ fn all_grants(state: &State, control: &DataControl<'_>) -> Grants {
                 wants: consumption.wants.clone(),
             })
         });
-    let next = grants::list(&state.world(control.mesh), provider);
+    let next = grants::owners(&state.world(control.mesh), provider);
     let written = BTreeSet::from_iter(next.iter().filter(|grant| writes(grant)).map(database_of));
     let others = acknowledged
         .chain(declared)

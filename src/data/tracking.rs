@@ -93,6 +93,7 @@ fn add_databases(mesh: &Mesh, service: &Service, state: &State, data: &mut Servi
         for grant in grants.into_iter().flatten() {
             if let Some(database) = database_of(grant)
                 && !known.contains(database)
+                && !grants::is_sharing(mesh, &state.provisions, name, grant)
                 && (service.nodes.contains(node) || may_be_used_on(mesh, state, name, grant, node))
             {
                 known.insert(database.to_owned());
@@ -295,7 +296,7 @@ fn flag_destination(
 /// The grants for each database of `provider`: those of its writers, or all if it has none.
 pub(crate) fn databases(world: &World<'_>, provider: &ServiceName) -> BTreeMap<String, Vec<Grant>> {
     let mut all = BTreeMap::<_, Vec<_>>::new();
-    for grant in grants::list(world, provider) {
+    for grant in grants::owners(world, provider) {
         if let Some(database) = database_of(&grant) {
             all.entry(database.to_owned()).or_default().push(grant);
         }

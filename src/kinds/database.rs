@@ -18,6 +18,7 @@ pub(super) use admin::{AdminLogin, AdminUser};
 pub(crate) use data::{KEYSPACE, data_argument};
 pub(super) use hash_cache::HashCache;
 pub use wants::SqlWants;
+pub(crate) use wants::{Access, DatabaseAccess};
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -28,7 +28,7 @@ pub use custom::{
     WantName, WantValue,
 };
 pub use database::SqlWants;
-pub(crate) use database::data_argument;
+pub(crate) use database::{Access, DatabaseAccess, data_argument};
 pub use exec::{ExecOptions, UserName};
 pub use kind::{
     Account, Binding, Connection, Endpoint, Entry, GrantList, KindError, Owner, ProviderKind,

@@ -8,6 +8,7 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::secrets::GeneratedSecrets;
+use crate::kinds::DatabaseAccess;
 use crate::mesh::Mesh;
 use crate::types::{Era, Generation, RandomSource, Salt, Secret, ServiceName};
 
@@ -95,6 +96,8 @@ pub struct Provision {
     newest: Credential,
     /// When the newest generation was minted. Version 0.1.0 did not record it.
     pub(crate) minted: Option<Timestamp>,
+    /// The database of a service that a manually issued account uses, instead of one of its own.
+    pub(crate) shared_database: Option<DatabaseAccess>,
 }
 
 impl Provision {
@@ -106,6 +109,7 @@ impl Provision {
             older: Vec::new(),
             newest: Credential::draw(1, era, rng),
             minted: None,
+            shared_database: None,
         }
     }
 
@@ -119,6 +123,7 @@ impl Provision {
             older: generations,
             newest,
             minted: None,
+            shared_database: None,
         })
     }
 
@@ -262,6 +267,13 @@ impl Provisions {
             if let Ok(provision) = self.get_mut(id) {
                 provision.minted = Some(time);
             }
+        }
+    }
+
+    /// Sets the shared database of a manually issued account. Any other account has none.
+    pub(crate) fn share_database(&mut self, id: &ProvisionId, shared: Option<DatabaseAccess>) {
+        if let Ok(provision) = self.get_mut(id) {
+            provision.shared_database = shared.filter(|_| provision.by_hand);
         }
     }
 

@@ -23,6 +23,7 @@ pub(super) mod secret;
 use self::checkout::CheckoutRecord;
 use super::StoreError;
 use super::journal::{Head, JournalRecord};
+use crate::kinds::DatabaseAccess;
 use crate::provision::{Credential, Provision, ProvisionId, State};
 use crate::state::manifest::Manifest;
 use crate::types::{Digest, Era, FormatHeader, Generation, NodeName, Salt, Secret, StoreId};
@@ -253,6 +254,8 @@ pub(super) struct ProvisionRecord {
     /// When the newest generation was minted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub minted: Option<Timestamp>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub shared_database: Option<DatabaseAccess>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -270,6 +273,7 @@ impl From<&Provision> for ProvisionRecord {
             format: FORMAT,
             by_hand: provision.by_hand,
             minted: provision.minted,
+            shared_database: provision.shared_database.clone(),
             generations: provision
                 .generations()
                 .map(|credential| CredentialRecord {
@@ -298,6 +302,7 @@ impl ProvisionRecord {
             .collect();
         let mut provision = Provision::from_stored(self.by_hand, credentials)?;
         provision.minted = self.minted;
+        provision.shared_database = self.shared_database;
         Some(provision)
     }
 }

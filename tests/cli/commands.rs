@@ -452,6 +452,7 @@ fn issue_rotate_and_revoke_are_deployed_by_next_push() {
     insta::assert_snapshot!(all, @"
     $ grid issue accounts/billing
     minted accounts/billing, generation 1
+    ! next: accounts/billing opens once billing is assigned to a machine: `grid assign billing NODE`
     $ grid issue accounts/report --outside
     minted accounts/report, generation 1; the next push grants access, and `grid provisions accounts/report --show-secrets` prints the credentials
     behind now: atlas

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use clap::Args;
+use clap::builder::{PossibleValuesParser, TypedValueParser};
 
 use super::change::commit;
 use crate::cli::context::Context;
@@ -12,15 +13,17 @@ use crate::cli::hints::mesh::issue_command;
 use crate::cli::output::phrases::short_list;
 use crate::cli::ui::Line;
 use crate::cli::view::{Changed, ConsumerRelation};
+use crate::kinds::Access;
 use crate::mesh::Mesh;
-use crate::ops::accounts::{self, select::AccountError};
+use crate::ops::accounts::{self, databases::IssueOptions, select::AccountError};
 use crate::provision::{Issued, ProvisionError, ProvisionId};
 
 /// Arguments of `grid issue`.
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  \
         grid issue broker/billing              an account before the first push, or a new one after a revocation\n  \
-        grid issue broker/report --outside     for a consumer outside the mesh\n\n\
+        grid issue broker/report --outside     for a consumer outside the mesh\n  \
+        grid issue db/analyst --outside --database app --access read\n\n\
         A push mints the accounts it needs automatically. This command saves the account in the store, and the next push \
         creates it on the provider. An account that no declared service needs stays active until `grid revoke`.")]
 pub struct IssueArguments {
@@ -30,6 +33,19 @@ pub struct IssueArguments {
     /// Issue the account for a consumer that is not in the declaration
     #[arg(long)]
     outside: bool,
+    /// Give the account this SQL database of a service, instead of an empty one
+    #[arg(long, value_name = "NAME", requires = "access", requires = "outside")]
+    database: Option<String>,
+    /// The access to that database
+    #[arg(long, requires = "outside", value_parser = access_parser())]
+    access: Option<Access>,
+}
+
+fn access_parser() -> impl TypedValueParser<Value = Access> {
+    PossibleValuesParser::new(Access::ALL.map(Access::name)).try_map(|name| {
+        let mut all = Access::ALL.into_iter();
+        all.find(|it| it.name() == name).ok_or("unknown access")
+    })
 }
 
 /// Arguments of `grid revoke`.
@@ -96,7 +112,12 @@ pub struct RotateArguments {
 pub(super) fn issue(context: &mut Context, arguments: &IssueArguments) -> crate::cli::Result {
     let mut writing = context.writing("issue", Duration::ZERO)?;
     let (mesh, state) = (&writing.loaded.mesh, &mut writing.state);
-    let outcomes = accounts::issue(mesh, state, &arguments.accounts, arguments.outside)
+    let options = IssueOptions {
+        outside: arguments.outside,
+        database: arguments.database.as_deref(),
+        access: arguments.access,
+    };
+    let outcomes = accounts::issue(mesh, state, &arguments.accounts, &options)
         .map_err(|error| issue_error(mesh, error))?;
     let changes = accounts::changes(state, outcomes.iter().map(|(id, _)| id));
     let mut changed = Vec::new();
@@ -211,6 +232,12 @@ fn issue_error(mesh: &Mesh, error: AccountError) -> CommandError {
             "`grid assign {} NODE` mints its account; for an outside consumer, choose an unused name",
             id.consumer
         ),
+        AccountError::UnusedDatabase(_, _, used) if !used.is_empty() => {
+            format!("the databases in use: {}", short_list(used))
+        }
+        AccountError::NotSql(_) | AccountError::NoDatabase(_) | AccountError::UnusedDatabase(..) => {
+            return CommandError::usage(&error);
+        }
         _ => return usage_error(mesh, error),
     })
 }

@@ -12,9 +12,11 @@ use crate::cli::output::phrases;
 use crate::cli::output::phrases::list;
 use crate::cli::ui::Line;
 use crate::cli::view::{ChangeView, Changed};
+use crate::compose::rules::grants::shared_database;
 use crate::compose::rules::services::revoked_accounts;
 use crate::compose::{Composer, World};
 use crate::mesh::{Loaded, Mesh};
+use crate::ops::accounts::databases::closed_account_note;
 use crate::ops::push::{previous_name, rename_warning};
 use crate::provision::ProvisionId;
 use crate::push::{Reason, Survey, pending_lockouts, survey};
@@ -65,6 +67,15 @@ pub(super) fn report(
     hints.extend(downtime_hints(loaded, &changed));
     hints.extend(revoked_hints(&world, &changed));
     hints.extend(moved_provider_hints(&world, &changed));
+    let closed =
+        issued(&changed).filter_map(|id| closed_account_note(mesh, &state.provisions, &id));
+    let closed = Vec::from_iter(closed);
+    let opens_nothing = !closed.is_empty() && closed.len() == changed.len();
+    hints.extend(closed);
+    let shared = Vec::from_iter(issued(&changed).filter_map(|id| {
+        let shared = shared_database(mesh, &state.provisions, &id.provider, &id.consumer)?;
+        Some(Line::note(format!("{id} gets {shared}")))
+    }));
     let comes = deferred(&survey, &changed, &behind);
     let uncertain = survey.iter().filter(|(node, summary)| {
         behind.contains(*node) && summary.reasons.contains(&Reason::Uncertain)
@@ -85,14 +96,17 @@ pub(super) fn report(
             }
             Exit::Done
         }
-        // The usual hint would lead to a fence.
-        _ if !forgotten.is_empty() && !context.ui.json => {
+        // The usual hint would lead to a fence, or to a push that leaves the accounts closed.
+        _ if (!forgotten.is_empty() || opens_nothing) && !context.ui.json => {
             show(context, &view)?;
             Exit::Done
         }
         _ => finish(context, view)?,
     };
     if !context.ui.json {
+        for note in &shared {
+            context.ui.note(note);
+        }
         if !uncertain.is_empty() && forgotten.is_empty() {
             context.ui.hint(&format!(
                 "`grid status {}` shows the last failure on {}, which may need fixing first",
@@ -255,6 +269,24 @@ pub(super) fn name<N>(
     parse: impl Fn(&str) -> Result<N, crate::types::NameError>,
 ) -> Result<N, CommandError> {
     parse(text).map_err(|error| CommandError::usage(format!("invalid name {text:?}: {error}")))
+}
+
+fn issued(changed: &[Changed]) -> impl Iterator<Item = ProvisionId> {
+    changed.iter().filter_map(|changed| match changed {
+        Changed::Minted {
+            provider, consumer, ..
+        }
+        | Changed::ByHand {
+            provider, consumer, ..
+        }
+        | Changed::AlreadyIssued {
+            provider, consumer, ..
+        } => Some(ProvisionId {
+            provider: provider.clone(),
+            consumer: consumer.clone(),
+        }),
+        _ => None,
+    })
 }
 
 fn assigned(changed: &[Changed]) -> impl Iterator<Item = (&ServiceName, &BTreeSet<NodeName>)> {

@@ -36,6 +36,7 @@ pub(crate) use history::HistoryOutput;
 pub use history::{HistoryEntry, HistoryView, UnfinishedPush};
 pub use problem::{FailureView, FenceView, ProblemView};
 pub use provisions::{GenerationView, ProvisionView, ProvisionsView};
+pub(crate) use provisions::{ProvisionOutput, ProvisionsOutput};
 pub(crate) use push::PushOutput;
 pub use push::{AppliedView, PushEvent};
 pub use signals::{SignalView, SignalsView, SiteDiffView, SiteEffect, SitesDiffView};
@@ -85,7 +86,7 @@ pub fn schemas() -> Vec<(&'static str, schemars::Schema)> {
         ("graph", output_schema::<graph::GraphView>()),
         ("history", output_schema::<HistoryOutput>()),
         ("plan", output_schema::<plan::PlanView>()),
-        ("provisions", output_schema::<ProvisionsView>()),
+        ("provisions", output_schema::<ProvisionsOutput>()),
         ("push", output_schema::<PushOutput>()),
         ("restore", output_schema::<backup::RestoreView>()),
         ("set-aside", output_schema::<set_aside::SetAsideView>()),

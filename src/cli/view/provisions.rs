@@ -2,8 +2,30 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::kinds::DatabaseAccess;
 use crate::provision::State;
 use crate::types::{Era, NodeName, ServiceName};
+
+/// All accounts.
+#[derive(Debug, serde::Serialize, schemars::JsonSchema)]
+#[schemars(rename = "ProvisionsView")]
+pub(crate) struct ProvisionsOutput {
+    /// The accounts, sorted by provider and consumer.
+    pub provisions: Vec<ProvisionOutput>,
+}
+
+/// One consumer's account on one provider.
+#[derive(Debug, serde::Serialize, schemars::JsonSchema)]
+#[schemars(rename = "ProvisionView")]
+pub(crate) struct ProvisionOutput {
+    #[serde(flatten)]
+    pub account: ProvisionView,
+    #[serde(flatten)]
+    pub shared_database: Option<DatabaseAccess>,
+    /// The reason that a push leaves such an account closed.
+    #[serde(skip)]
+    pub note: Option<String>,
+}
 
 /// All accounts.
 #[derive(Debug, Clone, serde::Serialize, schemars::JsonSchema)]

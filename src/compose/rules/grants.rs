@@ -3,6 +3,9 @@
 //! The list contains (a) the newest generation of each provision that has an assigned consumer or was issued manually,
 //! and (b) every generation in use. Revoked and cut generations are never listed. Computing the list mints nothing.
 
+mod sharing;
+
+pub(crate) use self::sharing::{is_sharing, shared_database};
 use crate::compose::World;
 use crate::kinds::Wants;
 use crate::mesh::Mesh;
@@ -13,10 +16,21 @@ use crate::types::ServiceName;
 /// The grant list of `provider`.
 #[must_use]
 pub fn list(world: &World<'_>, provider: &ServiceName) -> Grants {
+    let mut grants = owners(world, provider);
+    let mut outside = sharing::beside(world, provider, &grants);
+    grants.append(&mut outside);
+    grants
+}
+
+/// The grant list without the outside accounts that share a database.
+pub(crate) fn owners(world: &World<'_>, provider: &ServiceName) -> Grants {
     let mut grants = Grants::new();
     for (consumer, provision) in world.provisions.of(provider) {
         let newest = provision.newest();
         if newest.state != State::Live {
+            continue;
+        }
+        if shared_database(world.mesh, world.provisions, provider, consumer).is_some() {
             continue;
         }
         // The account would create an empty database under the new name of a service that waits for its old one.

@@ -10,7 +10,7 @@ use super::clients::SqlClient;
 use super::url::{Query, Scheme, UrlForm};
 use crate::kinds::name::{NameError, all, text};
 use crate::kinds::variables::{self, Variables};
-use crate::kinds::{Account, Binding, ClientOptions, Connection, Entry, KindError};
+use crate::kinds::{Account, Binding, ClientOptions, Connection, Entry, KindError, Wants};
 use crate::types::ServiceName;
 
 text!(
@@ -35,7 +35,7 @@ text!(
 )]
 #[serde(rename_all = "lowercase")]
 #[schemars(rename = "SqlAccess")]
-enum Access {
+pub(crate) enum Access {
     /// Read only.
     Read,
     /// Read, write and change the schema.
@@ -43,6 +43,60 @@ enum Access {
     Write,
     /// Read, and dump every object, including the triggers, routines and events of MySQL.
     Backup,
+}
+
+impl Access {
+    pub const ALL: [Self; 3] = [Self::Read, Self::Write, Self::Backup];
+
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Read => "read",
+            Self::Write => "write",
+            Self::Backup => "backup",
+        }
+    }
+}
+
+/// An outside account's access to the database of a service.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct DatabaseAccess {
+    /// The database of a service, to which this outside account has access.
+    database: DatabaseName,
+    /// The access to `database`.
+    pub access: Access,
+}
+
+impl DatabaseAccess {
+    /// `None` if the name is invalid.
+    pub fn new(database: &str, access: Access) -> Option<Self> {
+        let database = DatabaseName::new(database).ok()?;
+        Some(Self { database, access })
+    }
+
+    pub fn database(&self) -> &str {
+        self.database.as_str()
+    }
+
+    /// The options of the account, beside a service with the options `owner`. `None` for a kind without SQL.
+    pub fn wants(&self, owner: &Wants) -> Option<Wants> {
+        let wants = SqlWants(Arc::new(Options {
+            database: Some(self.database.clone()),
+            access: self.access,
+            existing: owner.sql()?.is_existing(),
+            ..Options::default()
+        }));
+        Some(match owner {
+            Wants::Mysql(_) => Wants::Mysql(wants),
+            _ => Wants::Postgresql(wants),
+        })
+    }
+}
+
+impl std::fmt::Display for DatabaseAccess {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let (access, database) = (self.access.name(), self.database());
+        write!(f, "{access} access to database {database}")
+    }
 }
 
 /// A consumer's options for an SQL server.
@@ -114,11 +168,7 @@ impl SqlWants {
 
     /// The grant list fields `DATABASE read|write|backup existing|own`.
     pub(crate) fn fields(&self, account: &Account<'_>) -> String {
-        let access = match self.0.access {
-            Access::Read => "read",
-            Access::Write => "write",
-            Access::Backup => "backup",
-        };
+        let access = self.0.access.name();
         let origin = if self.0.existing { "existing" } else { "own" };
         format!("{} {access} {origin}", self.database(account))
     }
@@ -154,7 +204,7 @@ impl SqlWants {
             why: format!("this kind of server needs {valid}"),
         })?;
         let form = form.customized(self.0.scheme.as_ref(), &self.0.query, to);
-        if matches!(account.wants, crate::kinds::Wants::Postgresql(_)) {
+        if matches!(account.wants, Wants::Postgresql(_)) {
             super::clients::check_sslmode(self.0.client, &form).map_err(|why| {
                 KindError::Value {
                     consumer: account.consumer.clone(),

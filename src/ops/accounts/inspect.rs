@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::compose::rules::grants::wanted;
 use crate::kinds;
 use crate::mesh::Mesh;
-use crate::provision::{Credential, ProvisionId};
+use crate::provision::{Credential, Provision, ProvisionId};
 use crate::state::manifest::Grant;
 use crate::state::sent::{AcknowledgedGrants, Fleet};
 use crate::types::{Generation, NodeName, ServiceName};
@@ -30,8 +30,19 @@ fn account<'a>(
 }
 
 /// The account's grant settings. If it is on no grant list, the settings it gets once its consumer is assigned.
-fn wants(mesh: &Mesh, id: &ProvisionId, by_hand: bool, provider: &kinds::Provider) -> kinds::Wants {
-    wanted(mesh, &id.provider, &id.consumer, by_hand).unwrap_or_else(|| {
+fn wants(
+    mesh: &Mesh,
+    id: &ProvisionId,
+    provision: &Provision,
+    provider: &kinds::Provider,
+) -> kinds::Wants {
+    if let Some(shared) = &provision.shared_database
+        && mesh.consumption(&id.provider, &id.consumer).is_none()
+        && let Some(wants) = shared.wants(&provider.default_wants())
+    {
+        return wants;
+    }
+    wanted(mesh, &id.provider, &id.consumer, provision.by_hand).unwrap_or_else(|| {
         let consumer = mesh.services.get(&id.consumer);
         let declared = consumer.and_then(|consumer| consumer.consumes.get(&id.provider));
         let declared = declared.map(|consumption| consumption.wants.clone());
@@ -42,11 +53,11 @@ fn wants(mesh: &Mesh, id: &ProvisionId, by_hand: bool, provider: &kinds::Provide
 pub(crate) fn username(
     mesh: &Mesh,
     id: &ProvisionId,
-    by_hand: bool,
+    provision: &Provision,
     credential: &Credential,
 ) -> Option<String> {
     let provides = mesh.services.get(&id.provider)?.provides.as_ref()?;
-    let wants = wants(mesh, id, by_hand, &provides.provider);
+    let wants = wants(mesh, id, provision, &provides.provider);
     let account = account(mesh, id, credential, &wants);
     Some(provides.provider.kind().username(&account))
 }
@@ -55,12 +66,12 @@ pub(crate) fn username(
 pub(crate) fn binding(
     mesh: &Mesh,
     id: &ProvisionId,
-    by_hand: bool,
+    provision: &Provision,
     credential: &Credential,
 ) -> Option<BTreeMap<String, String>> {
     let provides = mesh.services.get(&id.provider)?.provides.as_ref()?;
     let endpoint = mesh.endpoint(&id.provider)?;
-    let wants = wants(mesh, id, by_hand, &provides.provider);
+    let wants = wants(mesh, id, provision, &provides.provider);
     let account = account(mesh, id, credential, &wants);
     let kind = provides.provider.kind();
     let binding = kind.binding(&endpoint, &account).ok()?;

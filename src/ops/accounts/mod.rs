@@ -1,5 +1,6 @@
 //! Issues, revokes and rotates accounts in a loaded state. The caller commits the resulting [`changes`].
 
+pub(crate) mod databases;
 pub(crate) mod inspect;
 pub(crate) mod select;
 
@@ -8,6 +9,7 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 
+use self::databases::IssueOptions;
 use self::select::{AccountError, check_issuable, check_plausible, select};
 use crate::compose::rules::uses::Uses;
 use crate::mesh::Mesh;
@@ -67,7 +69,7 @@ pub(crate) fn issue(
     mesh: &Mesh,
     state: &mut State,
     patterns: &[String],
-    outside: bool,
+    options: &IssueOptions<'_>,
 ) -> Outcomes<Issued> {
     let known = existing(mesh, &state.provisions);
     let declared = mesh.services.values().flat_map(|service| {
@@ -78,17 +80,19 @@ pub(crate) fn issue(
     });
     let declared = declared.filter(|id| !mesh.is_callee(&id.provider));
     let candidates = declared.chain(known.iter().cloned()).collect();
-    let check = |id: &ProvisionId| check_issuable(mesh, &known, id, outside);
+    let check = |id: &ProvisionId| check_issuable(mesh, &known, id, options.outside);
     let ids = select(patterns, &candidates, check)?;
     let issue = |id| {
         let provisions = &mut state.provisions;
+        let shared = options.resolve(mesh, provisions, &id)?;
         let issued = provisions.issue(mesh, &id, state.era, &mut SystemRandom);
         if issued == Issued::Minted {
             provisions.date([&id], Timestamp::now());
         }
-        (id, issued)
+        provisions.share_database(&id, shared);
+        Ok((id, issued))
     };
-    Ok(ids.into_iter().map(issue).collect())
+    ids.into_iter().map(issue).collect()
 }
 
 /// Revokes accounts. Returns for each whether it was already revoked.

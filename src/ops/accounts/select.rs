@@ -30,6 +30,13 @@ pub(crate) enum AccountError {
     NotOutside(ProvisionId),
     #[error("{0} is a provider without accounts")]
     NoAccounts(ServiceName),
+    #[error("cannot use --database or --access: {0} is not a PostgreSQL or MySQL provider")]
+    NotSql(ServiceName),
+    #[error("--access needs --database, because {0} shares no database yet")]
+    NoDatabase(ProvisionId),
+    /// Carries the databases that services use.
+    #[error("no service uses database {1:?} on {0}")]
+    UnusedDatabase(ServiceName, String, BTreeSet<String>),
     #[error(transparent)]
     Provision(#[from] ProvisionError),
 }

@@ -362,7 +362,11 @@ impl Recovery<'_> {
     }
 
     fn set(&mut self, id: &ProvisionId, provision: Option<Provision>) {
-        if let Some(provision) = provision.filter(|new| self.get(id) != Some(new)) {
+        let Some(mut provision) = provision else {
+            return;
+        };
+        provision.shared_database = self.get(id).and_then(|old| old.shared_database.clone());
+        if self.get(id) != Some(&provision) {
             self.result.provisions.insert(id.clone(), provision);
         }
     }

@@ -12,8 +12,26 @@
 . "$BEDS/support/database/two-servers.sh"
 start_server db1
 start_server db2
+# Gives `as` the credentials of an outside account.
+hand_over() { # ACCOUNT
+  local name value directory=$B/machines/laptop-web/current/services/$1/bindings/db
+  mkdir -p "$directory"
+  grid 0 provisions "db/$1" --show-secrets
+  grep '^    [a-z]' "$OUT" | while read -r name value; do echo "$value" >"$directory/$name"; done
+}
+outside_accounts_work() { # TOTAL
+  hand_over analyst
+  hand_over admin
+  expect "$1" as laptop/analyst 'SELECT n FROM sums'
+  ! order laptop/analyst 0 2>/dev/null || fail "an account with read access wrote"
+  order laptop/admin 0
+}
+# Both names sort before that of the owner.
+grid 0 issue db/analyst --outside --database shop --access read
+grid 0 issue db/admin --outside --database shop --access write
 grid 0 push --all
 create_schema
+outside_accounts_work 2
 cp "$MESH/mesh.toml" "$B/mesh.toml"
 sed -i '/services.shop/,$d' "$MESH/mesh.toml"
 grid 0 backup db "$B/db.age" --verify
@@ -42,6 +60,7 @@ says 'replaced copy of shop is kept'
 grid 0 status --probe
 says 'replaced copy of db on db1'
 has_total shop 2
+outside_accounts_work 2
 seen "a damaged archive changed nothing, and the next push finished a killed restore after a rotation"
 
 sed 's/services.shop/services.store/; /services.reports/,$d' -i.before "$MESH/mesh.toml"
@@ -91,6 +110,21 @@ order shop 4
 has_total shop 20
 has_total staging/shop 202
 seen "a plain push waited, a killed move was undone, and a move carried the data"
+
+outside_accounts_work 20
+[ "$KIND" != mysql ] || expect bed.shop.2@% as shop 'SELECT DEFINER FROM information_schema.TRIGGERS'
+grid 0 issue db/admin --outside --access read
+grid 0 rotate db/analyst
+grid 0 push --behind
+! order laptop/admin 0 2>/dev/null || fail "an account kept its write access"
+expect 20 as laptop/admin 'SELECT n FROM sums'
+is_refused laptop/analyst || fail "the old generation is open"
+hand_over analyst
+expect 20 as laptop/analyst 'SELECT n FROM sums'
+grid 0 revoke db/admin
+grid 0 push --behind
+is_refused laptop/admin || fail "a revoked account is open"
+seen "outside accounts kept their access through the restore and the move, and were reduced, rotated and revoked"
 
 [ "${GRID_TEST_TIER:-}" = all ] || exit 0
 

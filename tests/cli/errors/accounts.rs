@@ -170,3 +170,118 @@ fn revoked_outside_account_can_be_reissued_as_hinted() {
     ! next: deploy the change with `grid push --behind`
     ");
 }
+
+fn with_database() -> Bench {
+    crate::support::one_service(
+        "consumes = ['db']\n\
+         [services.db]\nnode = 'm'\nprovides = { kind = 'postgresql', host = '127.0.0.1' }\n\
+         [services.cache]\nnode = 'm'\nprovides = { kind = 'redis', host = '127.0.0.1' }\n\
+         [services.idle]\nconsumes = ['db']\n",
+    )
+}
+
+fn run(bench: &Bench, line: &str) -> crate::support::Seen {
+    bench.grid(&Vec::from_iter(line.split(' ')))
+}
+
+#[test]
+fn invalid_database_options_issue_nothing() {
+    let bench = with_database();
+    for (arguments, message) in [
+        ("db/ann --outside --database app", "--access"),
+        ("db/app --database app --access read", "--outside"),
+        ("db/ann --outside --access read", "needs --database"),
+        (
+            "db/ann --outside --database app --access all",
+            "read, write, backup",
+        ),
+        (
+            "db/ann --outside --database ap --access read",
+            "in use: app",
+        ),
+        (
+            "db/ann --outside --database a'b --access read",
+            "no service uses",
+        ),
+        (
+            "db/ann --outside --database idle --access read",
+            "no service uses",
+        ),
+        (
+            "db/ann db/* --outside --database app --access read",
+            "app is a service",
+        ),
+        (
+            "cache/ann --outside --database app --access read",
+            "not a PostgreSQL or MySQL",
+        ),
+    ] {
+        let error = run(&bench, &format!("issue {arguments}")).exits(2).stderr();
+        assert!(error.contains(message), "{arguments}: {error}");
+    }
+    run(&bench, "provisions").prints("no accounts yet");
+}
+
+#[test]
+fn an_outside_account_keeps_its_database_until_other_options_are_given() {
+    let bench = with_database();
+    bench.edit("[services.idle]", "[services.idle]\nnode = 'm'");
+    for (command, database, access) in [
+        (
+            "issue db/ann --outside --database app --access read",
+            "app",
+            "read",
+        ),
+        ("issue db/ann --outside", "app", "read"),
+        ("rotate db/ann", "app", "read"),
+        ("revoke db/ann", "app", "read"),
+        ("issue db/ann --outside", "app", "read"),
+        ("issue db/ann --outside --access backup", "app", "backup"),
+        (
+            "issue db/ann --outside --database idle --access write",
+            "idle",
+            "write",
+        ),
+    ] {
+        run(&bench, command).exits(0);
+        let shown = run(&bench, "provisions db/ann --json").exits(0);
+        let shown: serde_json::Value = serde_json::from_slice(shown.raw()).unwrap();
+        let account = &shown["provisions"][0];
+        assert_eq!(
+            [&account["database"], &account["access"]],
+            [database, access],
+            "{command}"
+        );
+    }
+    run(&bench, "provisions").prints("write access to database idle");
+}
+
+#[test]
+fn an_outside_account_is_granted_only_beside_an_owner_of_its_database() {
+    let bench = with_database();
+    run(
+        &bench,
+        "issue db/ann --outside --database app --access write",
+    )
+    .exits(0);
+    run(&bench, "plan").prints("ann");
+    bench.edit("[services.idle]\nconsumes = ['db']", "");
+    bench.edit("consumes = ['db']", "consumes.db.database = 'other'");
+    assert!(!run(&bench, "plan").exits(0).all().contains("ann"));
+    run(&bench, "provisions").prints("open only while a service uses database app");
+}
+
+#[test]
+fn issuing_for_an_unassigned_service_advises_no_push() {
+    let bench = with_database();
+    for _ in ["new", "existing"] {
+        let issued = run(&bench, "issue db/idle").exits(0);
+        let text = issued.prints("db/idle opens once idle is assigned").all();
+        assert!(!text.contains("grid push"), "{text}");
+    }
+    let text = run(&bench, "issue db/*").prints("db/idle opens once").all();
+    assert!(
+        text.contains("grid push") && !text.contains("db/app opens"),
+        "{text}"
+    );
+}

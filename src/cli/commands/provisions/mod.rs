@@ -14,8 +14,9 @@ use crate::cli::context::Context;
 use crate::cli::exit::Exit;
 use crate::cli::hints::mesh as mesh_hints;
 use crate::cli::ui::Line;
-use crate::cli::view::{GenerationView, ProvisionView, ProvisionsView};
+use crate::cli::view::{GenerationView, ProvisionOutput, ProvisionView, ProvisionsOutput};
 use crate::mesh::Mesh;
+use crate::ops::accounts::databases::closed_account_note;
 use crate::ops::accounts::existing;
 use crate::ops::accounts::inspect::{AccountIndex, Machines, binding, username};
 use crate::ops::accounts::select::{AccountError, check_plausible, select};
@@ -56,7 +57,7 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
         (view, reading.loaded.mesh, known)
     };
     view.provisions
-        .retain(|provision| known.contains(&account(provision)));
+        .retain(|provision| known.contains(&account(&provision.account)));
     if !arguments.accounts.is_empty() {
         let selected = select(&arguments.accounts, &known, |id| {
             check_plausible(&mesh, &known, id)?;
@@ -67,7 +68,7 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
         })
         .map_err(|error| usage_error(&mesh, error))?;
         view.provisions
-            .retain(|provision| selected.contains(&account(provision)));
+            .retain(|provision| selected.contains(&account(&provision.account)));
     }
     if context.ui.json {
         context.ui.json(&view, false)?;
@@ -79,7 +80,8 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
     let lines = table(&context.ui, &view);
     context.ui.results(&lines)?;
     let mut kept: BTreeMap<NodeName, BTreeSet<ProvisionId>> = BTreeMap::new();
-    for provision in &view.provisions {
+    let accounts = || view.provisions.iter().map(|one| &one.account);
+    for provision in accounts() {
         for node in provision.generations.iter().flat_map(|g| &g.kept_for) {
             kept.entry(node.clone())
                 .or_default()
@@ -92,7 +94,10 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
                 .ui
                 .hint(&mesh_hints::retire_old_secrets(&node, &ids));
         }
-        let pending = view.provisions.iter().filter(|one| is_grant_pending(one));
+        for note in view.provisions.iter().flat_map(|one| &one.note) {
+            context.ui.note(&Line::note(note.clone()));
+        }
+        let pending = accounts().filter(|one| is_grant_pending(one));
         let providers: BTreeSet<&ServiceName> = pending.map(|one| &one.provider).collect();
         if !providers.is_empty() {
             let on_hold = on_hold(&mesh, &providers, context.today);
@@ -134,7 +139,7 @@ fn is_grant_pending(provision: &ProvisionView) -> bool {
         })
 }
 
-fn view(mesh: &Mesh, state: &State, show_secrets: bool, today: Date) -> ProvisionsView {
+fn view(mesh: &Mesh, state: &State, show_secrets: bool, today: Date) -> ProvisionsOutput {
     let kept = still_granted(&state.world(mesh), today);
     let index = AccountIndex::of(&state.fleet);
     let provisions = state
@@ -151,7 +156,7 @@ fn view(mesh: &Mesh, state: &State, show_secrets: bool, today: Date) -> Provisio
                 number: credential.generation.number,
                 era: credential.generation.era,
                 state: credential.state,
-                username: username(mesh, &id, provision.by_hand, credential),
+                username: username(mesh, &id, provision, credential),
                 kept_for: match (credential.state, credential.generation == newest) {
                     (Stage::Live, false) => of(&index.used, credential.generation)
                         .iter()
@@ -168,19 +173,28 @@ fn view(mesh: &Mesh, state: &State, show_secrets: bool, today: Date) -> Provisio
                 secret: (show_secrets && credential.generation == newest)
                     .then(|| credential.secret.expose().to_owned()),
                 binding: (show_secrets && credential.generation == newest)
-                    .then(|| binding(mesh, &id, provision.by_hand, credential))
+                    .then(|| binding(mesh, &id, provision, credential))
                     .flatten(),
             });
-            ProvisionView {
+            let account = ProvisionView {
                 by_hand: provision.by_hand,
                 declared: mesh.consumption(&id.provider, &id.consumer).is_some(),
                 generations: generations.collect(),
-                provider: id.provider,
-                consumer: id.consumer,
+                provider: id.provider.clone(),
+                consumer: id.consumer.clone(),
+            };
+            let shared = provision
+                .shared_database
+                .as_ref()
+                .filter(|_| !account.declared);
+            ProvisionOutput {
+                account,
+                shared_database: shared.cloned(),
+                note: shared.and_then(|_| closed_account_note(mesh, &state.provisions, &id)),
             }
         })
         .collect();
-    ProvisionsView { provisions }
+    ProvisionsOutput { provisions }
 }
 
 fn account(view: &ProvisionView) -> ProvisionId {
@@ -208,7 +222,7 @@ mod tests {
             let mut state = State::new(StoreId([1; 8]), Era(1));
             state.provisions = sample.provisions.clone();
             let shown = view(&sample.mesh, &state, true, sample_day());
-            let generation = shown.provisions[0].generations[0].binding.clone();
+            let generation = shown.provisions[0].account.generations[0].binding.clone();
             generation.unwrap()["virtual-host"].clone()
         };
         assert_eq!(vhost("billing@m1<broker"), "orders");
