@@ -5,7 +5,9 @@ mod deployments;
 mod handovers;
 mod health;
 mod jobs;
+mod neighbours;
 mod overview;
+mod paths;
 mod recovery;
 mod restarts;
 mod runtimes;
@@ -17,6 +19,7 @@ use std::fs::{self, File};
 use std::path::PathBuf;
 use std::process::{Child, Command};
 
+use grid::store::{Holder, Identity, SledStore, Store as _, StoreDir};
 use serde_json::Value;
 
 use crate::support::delivery::sshd::runs;
@@ -93,6 +96,21 @@ impl Fixture {
 
     fn json_file(&self, path: &str) -> Value {
         serde_json::from_str(&self.bench.read(path)).unwrap()
+    }
+
+    /// Matches patterns against the loaded state, for the fields that no command prints.
+    fn assert_stored(&self, fields: &[&str]) {
+        let identity = Identity::read(&self.bench.path("identity.txt")).unwrap();
+        let holder = Holder::here("maria", "read", jiff::Timestamp::now());
+        let directory = StoreDir::beside(&self.bench.mesh);
+        let mut store = SledStore::open_reading(directory, identity, holder);
+        let state = format!("{:?}", store.load().unwrap());
+        for field in fields {
+            assert!(
+                regex::Regex::new(field).unwrap().is_match(&state),
+                "{field}"
+            );
+        }
     }
 
     /// The files of every service on every machine: bindings, grant lists and site keys among them.

@@ -6,8 +6,6 @@
 use std::fs;
 use std::process::Command;
 
-use grid::store::{Holder, Identity, SledStore, Store as _, StoreDir};
-
 use super::Fixture;
 
 pub(super) fn unpack() -> Fixture {
@@ -31,23 +29,13 @@ fn the_store_keeps_its_optional_fields() {
     fs::remove_dir_all(bench.path(".grid")).unwrap();
     fs::rename(bench.path("interrupted"), bench.path(".grid")).unwrap();
     fixture.grid(&["store", "check"]);
-    // No command prints these fields.
-    let identity = Identity::read(&bench.path("identity.txt")).unwrap();
-    let holder = Holder::here("maria", "read", jiff::Timestamp::now());
-    let mut store = SledStore::open_reading(StoreDir::beside(&bench.mesh), identity, holder);
-    let state = format!("{:?}", store.load().unwrap());
-    for field in [
+    fixture.assert_stored(&[
         r#"job_bindings: \{JobBinding .*runs: \{"[0-9a-f]{32}": "report""#,
         "has_background_work: true",
         "is_single: true",
         r"options: \[[^\]]*/dev/null",
         r"options: \[[^\]]*shm-size=134217728",
-    ] {
-        assert!(
-            regex::Regex::new(field).unwrap().is_match(&state),
-            "{field}"
-        );
-    }
+    ]);
 }
 
 /// Runs `script` among the machine's records, after the functions for package records.

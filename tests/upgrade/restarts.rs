@@ -1,4 +1,4 @@
-//! The upgrade from ebcf245e, b2ef576b or eb4ae43c restarts no provider, and another service at most once.
+//! The upgrade from ebcf245e or a later release restarts no provider, and another service at most once.
 //! The fixture has no machines, so the test reads the plan.
 
 use super::Fixture;
@@ -44,5 +44,15 @@ fn a_closed_redis_a_web_service_with_workers_and_a_container_keep_running() {
     let mut restarts = planned_restarts(&fixture);
     // Applying a route only reloads the balancer.
     restarts.retain(|name| name != "app-web");
+    assert_eq!(restarts, [""; 0]);
+}
+
+#[test]
+fn services_with_overlap_paths_or_image_options_keep_running() {
+    require!("faketime");
+    let fixture = super::paths::unpack();
+    fixture.grid(&["plan"]);
+    let mut restarts = planned_restarts(&fixture);
+    restarts.retain(|name| !name.ends_with("-web"));
     assert_eq!(restarts, [""; 0]);
 }
