@@ -60,6 +60,6 @@ release_requests() {
 	confirm_reach || return 1
 	for web_service in $drained_services; do [ "$web_service" = "$svc" ] || others=$others$web_service$nl; done
 	drained_services=$others
-	end_deployment
+	expose_held_service
 	announce activated "$svc" 20
 }

@@ -21,7 +21,8 @@ print_written_databases() {
 	listing=$(print_listing /dev/null)
 	has_line "$listing" "*" || return 0
 	candidates=$(for path in $(print_written "$listing" ""); do
-		is_from_start "$path" || say "${path%-wal}"
+		# A held web process had started before the deployment ended, so its later rows come from requests.
+		is_from_start "$path" && [ ! -s "$record.started" ] || say "${path%-wal}"
 	done | LC_ALL=C sort -u)
 	read_caches "$releases/$new" "$releases/$old"
 	for path in $(in_chunks print_paged_files "$candidates"); do

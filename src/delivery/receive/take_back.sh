@@ -18,16 +18,16 @@ record_origins() {
 	own=$(print_difference "$1" "$excluded")
 	for path in $own; do is_journal "$directory/$path" || say "././$path"; done >>"$origins/$svc.$run_name"
 	! is_live "$directory" && [ -d "$root/current/services/$svc" ] || return 0
-	unsaved=$(print_outside_persist "$own" | summarize_unsaved)
+	unsaved=$(print_lacking_files "$own" | summarize_unsaved)
 	[ -z "$unsaved" ] || say "warning $svc the new version lacks the files in $unsaved, which are in $aside;${tab}add each to \`persist\`, which takes them back, or to \`caches\`" \
 		>>"$root/set-aside/.unreported"
 }
-print_outside_persist() {
+print_lacking_files() {
 	local file entry persistent
 	persistent=$(each_persistent "$root/current" print_persistent)
 	for file in $1; do
 		for entry in $persistent; do case $file/ in "$entry"/*) continue 2 ;; esac done
-		say "$file"
+		is_recreated "$file" || say "$file"
 	done
 }
 

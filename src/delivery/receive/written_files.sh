@@ -98,8 +98,9 @@ print_written() {
 # --- the end of a deployment
 # The files of a first `apply` belong to the deployment until requests can reach the service.
 
-# Lines with the names of the services that have yet to reach that point, and of those that start after it.
-deploying_services="" exposed_services=""
+# Lines with the names of the services that have yet to reach that point, of those that start after it, and of those
+# whose workers may.
+deploying_services="" exposed_services="" exposed_held_services=""
 
 begin_deployment() {
 	has "$fresh_services" "$svc" && ! has_line "$exposed_services" "$svc" && locate_directory "$releases/$new" || return 0
@@ -115,6 +116,11 @@ is_reached_at_start() {
 }
 expose_service() {
 	exposed_services=$exposed_services$svc$nl
+	end_deployment
+}
+expose_held_service() {
+	has_line "$deploying_services" "$svc" || return 0
+	exposed_held_services=$exposed_held_services$svc$nl
 	end_deployment
 }
 # A temporary instance serves from the new directory before the commit.
@@ -134,13 +140,16 @@ end_deployment() {
 end_first_apply() {
 	end_deployment
 	! has_line "$exposed_services" "$svc" || ! locate_directory "$releases/$new" || true >"$record.started"
+	! has_line "$exposed_held_services" "$svc" || ! locate_directory "$releases/$new" || say held >"$record.started"
 }
-# Whether the file $1 of the selected directory may be the output of its first start. That is kept, but blocks nothing.
+# Whether the file $1 of the selected directory may be the output of its first start.
 is_from_start() { [ -f "$record.started" ] && ! [ "$directory/$1" -nt "$record.started" ]; }
-# Prints the files $1, except for such output that the live version has written again.
+# Whether the live version has its own copy of such output.
+is_recreated() { is_from_start "$1" && is_file "$releases/$current/services/$svc/$1"; }
+# Prints the files $1, except for those that were recreated with the same content.
 print_without_recreated() {
 	local path early side copies="" live="$releases/$current/services/$svc"
-	early=$(for path in $1; do ! is_from_start "$path" || ! is_file "$live/$path" || say "./$path"; done)
+	early=$(for path in $1; do ! is_recreated "$path" || say "./$path"; done)
 	if [ "$early" ] && ! is_live "$directory"; then
 		copies=$(for side in "$directory" "$live"; do cd "$side" && in_chunks print_sums "$early"; done |
 			select_lines -d | cut -b69-)

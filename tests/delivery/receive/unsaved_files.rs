@@ -6,7 +6,10 @@ use std::os::unix::fs::PermissionsExt;
 use crate::support::delivery::{Bed, Shell, service};
 use crate::support::{Bench, Seen, one_service};
 
-crate::under_every_shell!(process_without_a_balancer_keeps_its_earliest_writes);
+crate::under_every_shell!(
+    process_without_a_balancer_keeps_its_earliest_writes,
+    recreated_start_up_files_are_set_aside_without_a_warning
+);
 
 const LIVE: &str = "m/current/services/app";
 
@@ -310,5 +313,31 @@ fn entry_that_widens_again_keeps_the_uploads_from_meanwhile() {
     release(&bench, "2");
     for path in ["kept/a/1", "kept/b/2", "kept/b/3"] {
         assert_eq!(read(&bench, path).as_deref(), Some("upload"), "{path}");
+    }
+}
+
+fn recreated_start_up_files_are_set_aside_without_a_warning(shell: Shell) {
+    let mut bed = Bed::new(shell);
+    let start = "mkdir cache
+        for file in state.json worker.log cache/index orders.json only-$(cat version); do cp version $file; done";
+    let version = |number: &str| {
+        let app = service("app").file("version", number);
+        app.command("stop", "true").command("apply", start)
+    };
+    bed.applied(&[version("1")]);
+    // BusyBox compares whole seconds.
+    std::thread::sleep(std::time::Duration::from_millis(1100));
+    fs::write(bed.current().join("services/app/orders.json"), "order").unwrap();
+    let notes = bed.applied(&[version("2")]).notes.concat();
+    assert!(notes.contains("set aside cache/index"), "{notes}");
+    let output = format!("{:?}", bed.progress).replace('\\', "");
+    assert!(
+        output.contains(r#"lacks the files in "only-1", "orders.json", which"#),
+        "{output}"
+    );
+    let mut runs = fs::read_dir(bed.current().with_file_name("set-aside/app")).unwrap();
+    let run = runs.next().unwrap().unwrap().path();
+    for path in ["state.json", "worker.log", "cache/index"] {
+        assert_eq!(fs::read_to_string(run.join(path)).unwrap(), "1");
     }
 }
