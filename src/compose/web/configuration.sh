@@ -83,8 +83,8 @@ print_backend() {
 	[ -z "$breaks_ties" ] || echo "use-server %[var(txn.drawn)] if { var(txn.drawn) -m found }"
 	while read -r name host port options; do printf '%s\n' "server $name $host:$port $options"; done <"$route/resolved"
 }
-# A client is silent for as long as its server is, or while its request is held.
-print_client_timeouts() { printf '%s\n' $((silence_seconds + 5)) $((${drain_seconds:-10} + 55)); }
+# A client is silent for as long as its server is, or while its request is held: for a drain, downloads and a restart.
+print_client_timeouts() { printf '%s\n' $((silence_seconds + 5)) $((${drain_seconds:-10} + 85)); }
 print_public_frontend() {
 	echo "frontend public"
 	bind_port 80

@@ -183,10 +183,15 @@ await_idle() { # SERVER SECONDS
 watch_hold() {
 	holding=$run/holding.$name_of_route
 	read -r token seconds <"$holding" || return 0
-	for _ in $(seq $((${seconds:-60} - 5))); do sleep 1 && grep -qsw "^$token" "$holding" || return 0; done
+	waited=0
+	# An expired drain extends the hold.
+	while [ $((waited += 1)) -le $((${seconds:-60} - 5)) ]; do
+		sleep 1 && read -r holder seconds 2>/dev/null <"$holding" && [ "$holder" = "$token" ] || return 0
+	done
 	lock
 	for mark in "$base/drained/$name_of_route"/*; do
 		grep -qsx last "$mark" || continue
+		true >"$run/expired-hold.$name_of_route.${mark##*/}"
 		order_server "set server $name_of_route/${mark##*/} state ready" && rm "$mark"
 	done
 	rm -f "$holding"

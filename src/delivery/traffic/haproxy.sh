@@ -373,6 +373,7 @@ await_requests() {
 }
 # An operator's own balancer has its own rules for these.
 end_streams() { :; }
+report_drain() { :; }
 return_servers() {
 	returned=""
 	correct_ports
@@ -465,7 +466,10 @@ declare_backends() { declared_backends=$*; }
 main() {
 	set_limit "$limit"
 	with_fields declare_backends " " "$declared"
-	[ "$action" != enable ] || [ "$(find "$all_marks" -mindepth 2 2>/dev/null)" ] || exit 0
+	if [ "$action" = enable ]; then
+		report_drain
+		[ "$(find "$all_marks" -mindepth 2 2>/dev/null)" ] || exit 0
+	fi
 	read_config
 	case $action in
 	before-reload) [ -S "$socket" ] && read_pid && mkdir -p "$all_marks" && echo "$pid" >"$reloading" || exit 0 ;;

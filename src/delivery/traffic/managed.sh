@@ -5,7 +5,9 @@
 # The action `reach` has two more arguments: the port of the new version, and "true" if its health check is unchanged.
 tool=/var/lib/grid-balancer/balancer run=/run/grid-balancer all_marks=/var/lib/grid-balancer/drained
 holding=$run/holding.$declared baseline=$run/reached.$declared.$node new_port=${7-} has_same_check=${8-}
-late_cuts=$run/cut.$declared.$node
+late_cuts=$run/cut.$declared.$node expired_hold=$run/expired-hold.$declared.$node
+# The client timeout in compose/web/configuration.sh allows for both.
+download_seconds=30 restart_seconds=50
 
 # The action `hold` is a `disable` for the pause of a move, after which the server may have outdated data.
 is_pause=""
@@ -29,7 +31,6 @@ read_config() {
 	has_line "$(ask "show backend")" "$declared" || exit 0
 	case $action in
 	disable) record_baseline ;;
-	enable) report_late_cuts && report_cut_responses note "$declared" "$node" ;;
 	wait) [ ! -f "$holding" ] || set_limit "$(last_drain_seconds)" ;;
 	reach) compare_with_baseline; exit ;;
 	esac
@@ -50,11 +51,12 @@ end_streams() {
 	for server in $own; do end_expired_drain note "$backend" "$server" $is_held; done
 	[ -z "$is_held" ] || cut_downloads_later
 }
-# Held requests time out 45 s after the drain. A download gets 30 of those, which leaves time for the restart.
+# The process may wait for its downloads, so the hold grows by their time.
 cut_downloads_later() {
 	IFS=" " read -r token _ <"$holding" || return 0
+	sed -i "s/ .*/ $((limit + download_seconds + restart_seconds))/" "$holding"
 	printf '%s\n' "$streams_source" \
-		"for _ in \$(seq 30); do sleep 1 && grep -qsw ^$token $holding || exit 0; done" \
+		"for _ in \$(seq $download_seconds); do sleep 1 && grep -qsw ^$token $holding || exit 0; done" \
 		"close_responses $backend $node finite >$late_cuts" >"$late_cuts.sh" &&
 		systemd-run --quiet --collect sh "$late_cuts.sh" || :
 }
@@ -64,6 +66,17 @@ report_late_cuts() {
 		print_drain_note "note warning(route): cut the remaining downloads ($count), because visitors were waiting"
 	rm -f "$late_cuts" "$late_cuts.sh"
 }
+report_expired_hold() {
+	[ -f "$expired_hold" ] || return 0
+	printf '%s;\t%s\n' "note warning(route): the hold of requests expired during the restart, so some may have failed" \
+		'`web.overlap` keeps the old version serving'
+	rm -f "$expired_hold"
+}
+report_drain() {
+	report_late_cuts
+	report_cut_responses note "$declared" "$node"
+	report_expired_hold
+}
 # When the balancer fails open, a server that is down takes requests too.
 takes_requests() {
 	! select_servers is_active || return 0
@@ -71,7 +84,8 @@ takes_requests() {
 }
 hold_requests() {
 	[ "$action" = disable ] && mkdir -p "$marks" || return 1
-	(umask 022 && echo "$$ $(($(last_drain_seconds) + 50))" >"$holding") || return
+	[ ! -f "$expired_hold" ] || rm -f "$expired_hold"
+	(umask 022 && echo "$$ $(($(last_drain_seconds) + restart_seconds))" >"$holding") || return
 	[ -z "$is_pause" ] || { watch_pause; return; }
 	for server in $own; do
 		write_mark "$server" "$(cat "$marks/$server" 2>/dev/null; echo last)$nl" || { rm -f "$holding" && return 1; }

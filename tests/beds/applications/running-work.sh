@@ -212,22 +212,41 @@ begin_download
 release killed
 begin_grid 0 push --behind
 within 120 is deactivating unit app.web ActiveState
+# This shortens the hold.
+at box sh -c 'sed -i "s/ .*/ 1/" /run/grid-balancer/holding.*'
+within 30 is "" at box find /run/grid-balancer -name 'holding.*'
 at box systemctl kill --kill-whom main --signal KILL grid.bed.app.web
 wait "$command"
 says "warning: app on box: cut the responses of unknown length (1)"
 says "warning: app on box: the process ended before a response"
-seen "a chunked response that kept visitors waiting, and a download whose process was killed, were warnings"
+says "warning: app on box: the hold of requests expired"
+seen "a cut chunked response, a download whose process was killed and an expired hold were warnings"
 begin_download
 release patient
 edit 's/^run.web = \(.*\)/run.web = { command = \1, systemd.Service.TimeoutStopSec = "2h" }/'
+edit 's/^check.http.*/&\nlimits.check = "2m"/'
+close_gate start
+close_gate worker
 begin_grid 0 push --behind
 within 120 is deactivating unit app.web ActiveState
-expect patient visit / --max-time 90
+visit / --max-time 120 >"$B/held" 2>&1 &
+visitor=$!
+wait "$download" || :
+sleep 25
+open_gate start
+wait "$visitor" || :
+expect patient cat "$B/held"
+open_gate worker
 wait "$command"
-says "cut the remaining downloads (1)"
-seen "an endless download was cut before a held request timed out"
+says "warning: app on box: cut the remaining downloads (1)"
+silent "hold of requests expired"
+seen "a held request outlasted an endless download and a slow start"
 edit 's/overlap = false/overlap = true/'
+release overlapping
 grid 0 push --behind
+says "set aside state.json"
+silent "lacks the files"
+seen "the start-up file of a worker that had started after the hold was only a note"
 deploy_with_streams sixth
 seen "an event stream and a WebSocket were closed, and uvicorn finished a download, with and without overlap"
 

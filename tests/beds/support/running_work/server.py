@@ -4,12 +4,15 @@ Its streams last until the client leaves, and its download until the gate opens.
 """
 
 import asyncio
+import time
 from pathlib import Path
 
 VERSION = Path("version").read_bytes()
 HEADERS = {"/events": [(b"content-type", b"text/event-stream")], "/download": [(b"content-length", b"15")]}
 
 Path("from-start").write_text("the same in each version")
+while Path("/srv/gates/start").exists():
+    time.sleep(0.1)
 
 
 async def application(scope, receive, send):
