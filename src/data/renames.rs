@@ -2,13 +2,17 @@
 //!
 //! A service's files stay under their former name, which their place then has, until a move copies them.
 
+use std::collections::BTreeSet;
+
 use crate::mesh::{Extensions, Mesh};
 use crate::state::data::{DataRecords, Place, ServiceData};
 use crate::state::sent::Fleet;
-use crate::types::ServiceName;
+use crate::types::{NodeName, ServiceName};
 
 /// Gives the data on a forgotten machine the name under which its location is declared now.
 pub(super) fn follow_machines(mesh: &Mesh, fleet: &Fleet, records: &mut DataRecords) {
+    let abandoned = abandoned_nodes(records);
+    let renamed = &mut records.renamed_nodes;
     let places = records.services.values_mut().flat_map(places_mut);
     for place in places
         .filter(|place| !mesh.nodes.contains_key(&place.node) && !fleet.contains_key(&place.node))
@@ -17,9 +21,30 @@ pub(super) fn follow_machines(mesh: &Mesh, fleet: &Fleet, records: &mut DataReco
         if let Some(node) =
             nodes.find(|node| node.host() == place.address && node.root == place.root)
         {
-            place.node = node.name.clone();
+            let former = std::mem::replace(&mut place.node, node.name.clone());
+            if abandoned.contains(&former) {
+                continue;
+            }
+            for current in renamed.values_mut().filter(|name| **name == former) {
+                current.clone_from(&node.name);
+            }
+            renamed.insert(former, node.name.clone());
         }
     }
+    // In later backups, a name that is in use again means another machine.
+    renamed.retain(|former, _| !mesh.nodes.contains_key(former));
+}
+
+/// The machines without a live copy, whose data no move has carried away. A new machine at such a location must not
+/// pass for the one that had the data.
+fn abandoned_nodes(records: &DataRecords) -> BTreeSet<NodeName> {
+    let former = records.services.values().flat_map(|data| &data.former);
+    let unmoved = former.filter(|copy| copy.shut_by.is_none());
+    let mut nodes = BTreeSet::from_iter(unmoved.map(|copy| copy.place.node.clone()));
+    for copy in records.services.values().flat_map(|data| &data.copies) {
+        nodes.remove(&copy.place.node);
+    }
+    nodes
 }
 
 fn places_mut(data: &mut ServiceData) -> impl Iterator<Item = &mut Place> {

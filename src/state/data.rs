@@ -26,6 +26,9 @@ pub(crate) struct DataRecords {
     /// The position of the last `grid backup --all` among the backups.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub backup_order: Option<Timestamp>,
+    /// The current name of each renamed machine with data, by the former name, which earlier backups still have.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub renamed_nodes: BTreeMap<NodeName, NodeName>,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -169,7 +169,10 @@ fn save_mesh(
         saved.map_err(CommandError::failed)
     })?;
     let records = &state.deployments.data;
-    let pruned = directory.earlier(loaded).and_then(|earlier| {
+    let pruned = directory.earlier(loaded).and_then(|mut earlier| {
+        for backup in &mut earlier {
+            backup.follow_renamed_nodes(records);
+        }
         let current_name = |name: &_| records.handovers.current_name(&loaded.mesh, name).clone();
         view.emptied = directory.emptied_parts(&earlier, current_name);
         let omitted = directory.omitted_parts(&earlier, &view.emptied, records, current_name);

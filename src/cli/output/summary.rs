@@ -48,7 +48,8 @@ pub(crate) fn print(
     }
     let mut lines = vec![headline(mesh, result, dry_run)];
     // The output of a build may have scrolled them away.
-    let (mut warnings, mut seen) = (ui.findings(), BTreeSet::from_iter(ui.findings_in_view()));
+    let mut warnings = ui.printed_findings();
+    let mut seen = BTreeSet::from_iter(ui.findings_in_view());
     warnings.retain(|it| it.severity != Severity::Note && !dry_run && seen.insert(it.clone()));
     // A subject's warnings keep their order, since a later count replaces an earlier one.
     warnings.sort_by_key(|it| (it.severity, it.kind, it.node.clone(), it.service.clone()));

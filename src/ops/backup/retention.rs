@@ -35,6 +35,7 @@ impl EmptiedPart {
     pub fn warning(&self) -> Finding {
         FindingKind::Data
             .warning(self)
+            .also_as(FindingKind::Backup)
             .of(&self.service)
             .on(&self.node)
     }
@@ -68,6 +69,15 @@ impl fmt::Display for EmptiedPart {
 impl BackupDirectory {
     fn parts(&self) -> impl Iterator<Item = &Part> + Clone {
         self.index.parts.iter().flatten()
+    }
+
+    /// Gives the parts the current names of their machines. The index on disk stays as it is.
+    pub fn follow_renamed_nodes(&mut self, records: &DataRecords) {
+        for part in self.index.parts.iter_mut().flatten() {
+            if let Some(current) = records.renamed_nodes.get(&part.node) {
+                part.node.clone_from(current);
+            }
+        }
     }
 
     /// Whether this backup has parts of `service`, and none has content.

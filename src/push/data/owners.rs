@@ -36,7 +36,8 @@ fn note(own: Owner<'_>, database: &str, owner: &str, grants: &[Grant]) -> Option
             "{} shares its server with {owner}, so backups and moves leave it out; each application needs a `database` of its own there",
             own.provider
         );
-        return Some(FindingKind::Data.warning(text).of(own.provider));
+        let warning = FindingKind::Data.warning(text).of(own.provider);
+        return Some(warning.also_as(FindingKind::Backup));
     }
     let (consumer, mesh) = (&grant.consumer, own.mesh);
     let subject = format!("database {database} on {}", own.provider);

@@ -358,8 +358,9 @@ shared() {
   sed -i 's/"bed"/"other"/; s/database = 3/database = 4/' "$B/other/mesh.toml"
   grid 0 push --all
   grid 0 backup queue "$B/queue.age"
-  MESH=$B/other grid 0 push --all
+  MESH=$B/other grid 0 push --all --json
   says "shares its server with grid.bed.queue"
+  matches '"kind":"data"[^}]*shares its server.*"kind":"backup"[^}]*shares its server'
   grid 0 push --all
   grid 0 backup --all "$B/backups"
   says "because grid.other.queue also uses its server"

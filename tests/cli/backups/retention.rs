@@ -1,9 +1,9 @@
 //! The backups that `--keep` leaves, and the one that a recovery takes.
 
 use super::mesh::{RECOVER, lose, save};
-use super::{assert_data, json, on_two_machines, with_data, wrap, write};
-use crate::support::Bench;
+use super::{SECOND_MACHINE, assert_data, json, on_two_machines, with_data, wrap, write};
 use crate::support::findings::assert_data_warning;
+use crate::support::{Bench, one_service};
 
 const PHOTO: &str = "m/current/services/app/media/a'b";
 
@@ -25,14 +25,19 @@ fn the_last_backup_with_content_stays_until_the_loss_is_accepted() {
         assert_eq!(saved["emptied"].as_array().unwrap().len(), 1);
         assert_eq!(saved["emptied"][0]["name"], "media/");
         assert_data_warning(&saved, "m", "media/ of app on m is empty");
+        let findings = saved["findings"].as_array().unwrap().iter();
+        let warnings = findings.filter(|it| it["severity"] == "warning");
+        assert_eq!(
+            Vec::from_iter(warnings.map(|it| &it["kind"])),
+            ["data", "backup"]
+        );
         assert_eq!(saved["emptied"][0]["last_content"], full.as_str());
         assert!(bench.path(&full).exists() && !bench.path(&older).exists());
     }
     bench.grid(&["push", "--all"]).exits(0);
-    bench
-        .grid(&backup)
-        .exits(0)
-        .prints("warning: media/ of app on m is empty");
+    let output = bench.grid(&backup).exits(0).all();
+    let warnings = output.matches("warning: media/ of app on m is empty");
+    assert_eq!(warnings.count(), 1, "{output}");
     bench
         .grid(&["backup", "--all", "safe", "--accept-empty"])
         .exits(0);
@@ -123,6 +128,62 @@ fn moved_data_replaces_its_backup_unless_it_was_abandoned_later() {
         .exits(0);
     write(&bench, "o", "unrelated");
     prune_to(&bench, 2, &[]);
+}
+
+/// Follows the manual. `others` are the further machines of the service.
+fn rename_machine(bench: &Bench, old: &str, new: &str, others: &[&str]) {
+    let assignment = regex::Regex::new("(?m)^nodes? = .*").unwrap();
+    let nodes = format!("nodes = {:?}", [&[new], others].concat());
+    bench.file(
+        "mesh.toml",
+        &assignment.replace(&bench.read("mesh.toml"), nodes),
+    );
+    bench.edit(&format!("[nodes.{old}]"), &format!("[nodes.{new}]"));
+    bench.grid(&["forget", old, "--yes"]).exits(0);
+    bench.grid(&["push", new, "--take-over", "--yes"]).exits(0);
+}
+
+/// Without an address, a local machine's location depends on its name.
+fn with_addresses() -> Bench {
+    let bench = one_service(&format!(
+        "persist = ['media/', 'var/my db']\napply = ['true']\n{SECOND_MACHINE}\naddress = '127.0.0.2'"
+    ));
+    bench.edit("[nodes.m]", "[nodes.m]\naddress = '127.0.0.1'");
+    bench.grid(&["assign", "app", "m", "n"]).exits(0);
+    bench.grid(&["push", "--all"]).exits(0);
+    write(&bench, "m", "first");
+    bench
+}
+
+#[test]
+fn a_renamed_machine_replaces_its_own_backups() {
+    let bench = with_addresses();
+    save(&bench, 0);
+    rename_machine(&bench, "m", "k", &["n"]);
+    rename_machine(&bench, "k", "l", &["n"]);
+    prune_to(&bench, 1, &[]);
+
+    rename_machine(&bench, "l", "m", &["n"]);
+    delete(&bench, PHOTO);
+    let output = prune_to(&bench, 2, &[]);
+    assert_eq!(output.matches("unlike in").count(), 1, "{output}");
+    assert!(output.contains("media/ of app on m is empty"), "{output}");
+}
+
+#[test]
+fn a_new_machine_at_the_location_of_abandoned_data_replaces_no_backup() {
+    let bench = with_addresses();
+    let first = save(&bench, 0);
+    bench.grid(&["assign", "app", "n"]).exits(0);
+    bench
+        .grid(&["push", "--all", "--accept-data", "app"])
+        .exits(0);
+    lose(&bench, &["m"]);
+    rename_machine(&bench, "m", "k", &["n"]);
+    write(&bench, "m", "unrelated");
+    write(&bench, "n", "other");
+    prune_to(&bench, 2, &[]);
+    assert!(bench.path(&first).exists());
 }
 
 #[test]
