@@ -162,6 +162,8 @@ sub run_job {
 
 sub work {
   $SIG{TERM} = sub { $is_stopping = 1 };
+  # Like a generated key. With `user`, the directory may be read-only.
+  eval { spew "state.json", rand } unless $is_image || -e "state.json";
   run_job worker => 4 until $is_stopping;
 }
 

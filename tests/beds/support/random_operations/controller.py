@@ -9,10 +9,12 @@ import time
 from dataclasses import dataclass
 from pathlib import Path
 
+from data_warnings import parse_warnings
 from hosts import bare, limit_disk, run_on
 from operations import DATABASE_CRASH, Action
 
 COMMAND_SECONDS = 900
+COMMANDS_WITH_FINDINGS = ("push", "move", "rollback", "restart", "backup", "restore")
 
 
 @dataclass
@@ -89,12 +91,15 @@ class Controller:
         self.fault: Fault | None = None
         self.transcript: list[str] = []
         self.injected: list[str] = []
+        self.data_warnings: list[str] = []
 
     def run(self, arguments: list[str], exposed: bool = True) -> Result:
         fault = self.fault if exposed and self.fault and self.fault.applies_to(arguments) else None
         self.transcript.append(f"$ grid {' '.join(arguments)}    # {time.strftime('%X')}\n")
         start = len(self.transcript)
-        code = self.watch(arguments, fault)
+        # A fault counts lines of text, and only JSON has the kind of a warning.
+        is_text = fault or arguments[0] not in COMMANDS_WITH_FINDINGS
+        code = self.watch(arguments, fault) if is_text else self.collect_warnings(arguments)
         result = Result(arguments, code, "".join(self.transcript[start:]), None)
         self.transcript.append(f"exit {code}\n")
         if fault and fault.kind == "power-cut" and code == 0 and not (fault.has_started or fault.word):
@@ -105,6 +110,19 @@ class Controller:
             self.injected.append(fault.kind)
             self.fault, result.fault = None, fault.kind
         return result
+
+    def collect_warnings(self, arguments: list[str]) -> int | None:
+        try:
+            process = subprocess.run(
+                [self.program, "--yes", "--verbose", "--json", *arguments],
+                cwd=self.directory, input="", capture_output=True, text=True, timeout=COMMAND_SECONDS, check=False,
+            )
+        except subprocess.TimeoutExpired as timeout:
+            self.transcript += [(output or b"").decode(errors="replace") for output in (timeout.stdout, timeout.stderr)]
+            return None
+        self.transcript += [process.stdout, process.stderr]
+        self.data_warnings += parse_warnings(process.stdout)
+        return process.returncode
 
     def watch(self, arguments: list[str], fault: Fault | None) -> int | None:
         if fault:

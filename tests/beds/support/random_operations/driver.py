@@ -13,6 +13,7 @@ from archives import complete_backups, saved_writes
 from checker import Checker, Violation
 from clients import Clients, scan_ports
 from controller import Controller, Fault, Result
+from data_warnings import has_cause
 from events import Command, Discard, Disruption, Pruning, Restore, Routine, Saved, Store
 from hosts import Hosts, run_on
 from jobs import Jobs
@@ -59,6 +60,7 @@ class Driver:
         self.controller = Controller(program, project.directory)
         self.before = self.mesh = Mesh()
         self.operation = Operation(())
+        self.history: list[Operation] = []
         self.backups: list[Backup] = []
         self.backup_parent = project.directory / "backups"
         self.backup_parent.mkdir()
@@ -70,6 +72,8 @@ class Driver:
 
     def perform(self, operation: Operation) -> None:
         self.controller.transcript.clear()
+        self.controller.data_warnings.clear()
+        self.history.append(operation)
         if operation.kinds & {"remove-machine", "rename-machine", "readdress", "reinstall"}:
             self.move_dns()
         self.operation, self.before, self.mesh = operation, self.mesh, self.mesh.after(operation)
@@ -88,6 +92,7 @@ class Driver:
             self.move_dns()
         self.retire_hosts()
         self.observe()
+        self.audit_warnings()
         self.audit_jobs(start, had_fault=len(self.controller.injected) > faults)
         if operation.kinds <= ROUTINE_KINDS and not self.cuts_account():
             for service in self.mesh.services:
@@ -392,6 +397,11 @@ class Driver:
             self.pursue(["push", "--release", machine])
 
     # --- observations
+
+    def audit_warnings(self) -> None:
+        for warning in self.controller.data_warnings:
+            if not has_cause(warning, self.history):
+                raise Violation(f"no operation explains the warning: {warning}")
 
     def audit_jobs(self, start: float, had_fault: bool) -> None:
         end = time.monotonic()
