@@ -27,18 +27,20 @@ LAUNCHER = """
 import resource, subprocess, sys, time
 started = time.monotonic()
 subprocess.run(sys.argv[1:], stdout=sys.stderr, check=True)
-print(time.monotonic() - started, resource.getrusage(resource.RUSAGE_CHILDREN).ru_maxrss)
+usage = resource.getrusage(resource.RUSAGE_CHILDREN)
+print(time.monotonic() - started, usage.ru_utime + usage.ru_stime, usage.ru_maxrss)
 """
 
 
 @dataclass
 class Usage:
     seconds: float
+    cpu_seconds: float
     megabytes: float
     mebibytes: float
 
     def __str__(self) -> str:
-        return f"{self.seconds:6.2f} s {self.megabytes:8.3f} MB {self.mebibytes:5.0f} MiB"
+        return f"{self.seconds:6.2f} s {self.cpu_seconds:6.2f} CPU s {self.megabytes:8.3f} MB {self.mebibytes:5.0f} MiB"
 
 
 class Bed:
@@ -77,8 +79,8 @@ class Bed:
         result = subprocess.run(launcher, cwd=self.mesh, env=self.environment, input=b"", capture_output=True, check=False)
         if result.returncode != 0:
             sys.exit(f"{command} failed: {result.stderr.decode()}")
-        seconds, kibibytes = map(float, result.stdout.split())
-        return Usage(seconds, (self.link.bytes - before) / 1e6, kibibytes / 1024)
+        seconds, cpu_seconds, kibibytes = map(float, result.stdout.split())
+        return Usage(seconds, cpu_seconds, (self.link.bytes - before) / 1e6, kibibytes / 1024)
 
     def verify(self, service: str, copy: str) -> None:
         for name in self.names:
@@ -147,10 +149,13 @@ def compare(bed: Bed, second: Bed, is_baseline: bool, repetitions: int) -> None:
         edit(second.mesh / "app")
         return bed.grid("app", "--all"), second.grid("app", "--all")
 
+    def flush() -> tuple[Usage, Usage]:
+        return bed.grid("other", "--behind"), second.grid("other", "--behind")
+
     def change_other() -> tuple[Usage, Usage]:
         bump(bed.mesh / "other")
         bump(second.mesh / "other")
-        return bed.grid("other", "--behind"), second.grid("other", "--behind")
+        return flush()
 
     if is_baseline:
         shutil.copytree(bed.mesh / "app", second.mesh / "app", dirs_exist_ok=True)
@@ -162,6 +167,7 @@ def compare(bed: Bed, second: Bed, is_baseline: bool, repetitions: int) -> None:
         ("a 3-byte file changes", app_peer, repetitions, lambda: change_app(bump)),
         (f"1 kB into a {largest.stat().st_size / 1e6:.0f} MB file", app_peer, repetitions, lambda: change_app(insert)),
         ("another service changes", other_peer, repetitions, change_other),
+        ("nothing changes", other_peer, repetitions, flush),
     ]
     for step, peer, count, run in steps:
         ours, theirs = (sorted(runs, key=lambda usage: usage.seconds)[count // 2] for runs in zip(*(run() for _ in range(count))))

@@ -15,6 +15,7 @@ mod environment;
 mod follows;
 mod foreign_commands;
 mod forwarded_for;
+mod haproxy_files;
 mod haproxy_rules;
 mod hidden_code;
 mod ignored_files;
@@ -43,6 +44,7 @@ use std::sync::Arc;
 
 use camino::Utf8Path;
 
+use self::haproxy_files::Scan;
 pub(crate) use self::loopback::servers_left_open;
 pub(super) use self::persist::unsaved_mounts;
 use crate::compose::sources::Sources;
@@ -95,7 +97,7 @@ pub(crate) fn run(
     );
     notes.extend(hazards(directory, loaded, sources));
     notes.extend(
-        ineffective_settings(directory, loaded)
+        ineffective_settings(directory, loaded, Scan::All)
             .into_iter()
             .flatten(),
     );
@@ -131,7 +133,7 @@ pub(crate) fn push_warnings(
 ) -> Vec<String> {
     let mut notes = hazards(directory, loaded, sources);
     notes.extend(
-        ineffective_settings(directory, loaded)
+        ineffective_settings(directory, loaded, Scan::Likely)
             .into_iter()
             .filter_map(fold),
     );
@@ -170,7 +172,7 @@ fn hazards(directory: &Utf8Path, loaded: &Loaded, sources: &Arc<dyn Sources>) ->
 }
 
 /// The declared settings that will not do what they say, although no step need fail. A push folds each group.
-fn ineffective_settings(directory: &Utf8Path, loaded: &Loaded) -> Vec<Vec<String>> {
+fn ineffective_settings(directory: &Utf8Path, loaded: &Loaded, scan: Scan) -> Vec<Vec<String>> {
     let (mesh, extensions) = (&loaded.mesh, loaded.extensions());
     let mut groups = vec![shell_syntax(&secret_commands(mesh))];
     for service in mesh.services.values() {
@@ -185,8 +187,8 @@ fn ineffective_settings(directory: &Utf8Path, loaded: &Loaded) -> Vec<Vec<String
         .chain(ignored_files::run(directory, loaded))
         .chain(signals::missing_from_manifests(mesh))
         .chain(signals::unread_metrics(mesh))
-        .chain(drain::run(directory, loaded))
-        .chain(agent_weight::run(directory, mesh))
+        .chain(drain::run(directory, loaded, scan))
+        .chain(agent_weight::run(directory, loaded, scan))
         .chain(clear_text::outside_tunnels(loaded))
         .chain(unused_tags(loaded))
         .chain(misspelt(loaded).into_values());

@@ -2,16 +2,16 @@
 
 use camino::Utf8Path;
 
-use super::drain::configuration;
-use crate::mesh::Mesh;
+use super::haproxy_files::{self, Scan};
+use crate::mesh::Loaded;
 
 /// The agent answers at least 10% for a provider in use.
 const MIN_SAFE_WEIGHT: u32 = 10;
 
-pub(super) fn run(directory: &Utf8Path, mesh: &Mesh) -> Vec<String> {
-    let services = mesh.services.values();
+pub(super) fn run(directory: &Utf8Path, loaded: &Loaded, scan: Scan) -> Vec<String> {
+    let services = loaded.mesh.services.values();
     let notes = services.filter_map(|service| {
-        let weight = low_weight(&configuration(directory, service))?;
+        let weight = low_weight(&haproxy_files::read(directory, loaded, service, scan))?;
         Some(format!(
             "an HAProxy server of {} has an agent check and weight {weight}, which the agent's percentage can round \
              down to 0: set a weight of at least {MIN_SAFE_WEIGHT}, such as `weight 100`",

@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 
 use camino::Utf8Path;
 
-use super::small_text;
+use super::haproxy_files::{self, Scan};
 use crate::mesh::extensions::drain::DrainMethod;
-use crate::mesh::{FileContent, Loaded, Service};
+use crate::mesh::{Loaded, Service};
 
-pub(super) fn run(directory: &Utf8Path, loaded: &Loaded) -> BTreeSet<String> {
+pub(super) fn run(directory: &Utf8Path, loaded: &Loaded, scan: Scan) -> BTreeSet<String> {
     let extensions = loaded.extensions();
     let drains = extensions.services.values();
     let proxies = drains
@@ -17,7 +17,8 @@ pub(super) fn run(directory: &Utf8Path, loaded: &Loaded) -> BTreeSet<String> {
         .filter_map(|drain| loaded.mesh.services.get(&drain.via));
     let mut notes = BTreeSet::new();
     for proxy in proxies {
-        let (name, text) = (&proxy.name, configuration(directory, proxy));
+        let name = &proxy.name;
+        let text = haproxy_files::read(directory, loaded, proxy, scan);
         let lines: Vec<Vec<&str>> = (text.lines())
             .map(|line| line.split('#').next().unwrap_or(line))
             .map(|line| line.split_whitespace().collect())
@@ -46,11 +47,5 @@ pub(super) fn run(directory: &Utf8Path, loaded: &Loaded) -> BTreeSet<String> {
 }
 
 pub(super) fn configuration(directory: &Utf8Path, proxy: &Service) -> String {
-    let texts = proxy.files.iter().filter_map(|file| match &file.content {
-        FileContent::Inline(text) => Some(text.clone()),
-        FileContent::Source(path) | FileContent::Template(path) => {
-            small_text(&directory.join(path))
-        }
-    });
-    Vec::from_iter(texts).join("\n")
+    haproxy_files::join_texts(directory, proxy.files.iter())
 }

@@ -74,11 +74,25 @@ fn lint_script(
     text.contains("\r\n").then(|| format!(
             "{what} has Windows line endings (CRLF), which break shell scripts: {hint}"
         )),
-    text.contains("{release}").then(|| format!(
+    has_placeholder(&text).then(|| format!(
             "{what} contains {{release}}, which is only substituted in declared commands: use `$GRID_RELEASE` in \
              scripts"
         )),
 ]
+}
+
+/// Whether `{release}` is neither in a comment nor a variable of the script, of a template or of another program.
+fn has_placeholder(text: &str) -> bool {
+    let mut code = text
+        .lines()
+        .map(str::trim_start)
+        .filter(|line| !line.starts_with('#'));
+    let has_bare_braces = |line: &str| {
+        let mut preceding = line.rsplit("{release}").skip(1);
+        preceding.any(|before| !before.ends_with(['$', '%', '#', '{']))
+    };
+    // Python's format strings have no sigil.
+    !code.clone().any(|line| line.starts_with("release = ")) && code.any(has_bare_braces)
 }
 
 /// Reads the start of a regular file; other kinds could block. Read errors are reported elsewhere.

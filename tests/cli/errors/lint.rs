@@ -1,6 +1,6 @@
 //! Notes from `grid check` about valid but suspicious declarations.
 
-use crate::support::{three_machines, told, with_billing};
+use crate::support::{one_service, three_machines, told, with_billing};
 
 #[test]
 fn shell_syntax_in_command_is_noted() {
@@ -350,4 +350,48 @@ fn undelivered_provider_script_is_noted_unless_via_is_set() {
     );
     let told = bench.grid(&["check"]).exits(0).all();
     assert!(!told.contains("accounts.py"), "{told}");
+}
+
+#[test]
+fn a_scripts_own_release_variable_is_no_placeholder() {
+    let bench =
+        one_service("apply = ['./a']\nfiles = [{ path = 'a', source = 'a', mode = '0755' }]");
+    for (script, is_placeholder) in [
+        ("release=1; echo ${release}", false),
+        ("rpm -q --qf '%{release}' bash", false),
+        ("  # Called as {release}/a", false),
+        ("release = 1\nprint(f'{release}')", false),
+        ("release=1; cat {release}/${release}", true),
+        ("{release}/b", true),
+    ] {
+        bench.file("a", script);
+        let output = bench.grid(&["push", "m", "--dry-run"]).exits(0).all();
+        assert_eq!(
+            output.contains("only substituted"),
+            is_placeholder,
+            "{script}: {output}"
+        );
+    }
+}
+
+#[test]
+fn a_push_reads_the_likely_haproxy_files_of_a_tree_and_check_reads_all() {
+    for (path, is_likely) in [
+        ("single", true),
+        ("tree/10-llm.cfg", true),
+        ("tree/haproxy/llm", true),
+        ("tree/named", true),
+        ("tree/notes.txt", false),
+    ] {
+        let bench = one_service(
+            "apply = ['sh', '-c', 'proxy -f {release}/named -D']\n\
+             files = [{ path = '.', source = 'tree/' }, { path = 'single', source = 'single' }]",
+        );
+        bench.file("single", "");
+        bench.file("tree/named", "");
+        bench.file(path, "server a a:80 agent-check agent-send a/llm");
+        bench.grid(&["check"]).exits(0).prints("weight 1,");
+        let output = bench.grid(&["push", "m", "--dry-run"]).exits(0).all();
+        assert_eq!(output.contains("weight 1,"), is_likely, "{path}: {output}");
+    }
 }

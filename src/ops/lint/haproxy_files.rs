@@ -1,0 +1,54 @@
+//! Finds the HAProxy configuration among a service's files.
+
+use camino::Utf8Path;
+
+use super::{all_commands, path_text, small_text};
+use crate::mesh::{FileContent, FileDeclaration, Loaded, Service};
+
+/// The files of directory sources that are read. Files that are declared singly are always read.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Scan {
+    All,
+    /// Those that may configure HAProxy, by their path or because a command names them. A push cannot afford a tree.
+    Likely,
+}
+
+pub(super) fn read(directory: &Utf8Path, loaded: &Loaded, service: &Service, scan: Scan) -> String {
+    let extensions = loaded.extensions();
+    let commands = all_commands(loaded, &extensions, service);
+    let words = commands.iter().flat_map(|(.., command)| command.words());
+    let names = Vec::from_iter(
+        words
+            .flat_map(|word| word.split([' ', '/']))
+            .map(|name| format!("/{name}")),
+    );
+    let haproxy = memchr::memmem::Finder::new("haproxy");
+    let is_likely = |path: &str| {
+        path.ends_with(".cfg")
+            || path.ends_with(".conf")
+            || haproxy.find(path.as_bytes()).is_some()
+            || names.iter().any(|name| path.ends_with(name.as_str()))
+    };
+    let files = service.files.iter().filter(|file| match &file.content {
+        FileContent::Source(path) if scan == Scan::Likely => {
+            is_likely(path.as_str())
+                || is_likely(path_text(&file.path))
+                || !loaded.directory_files.contains(path)
+        }
+        _ => true,
+    });
+    join_texts(directory, files)
+}
+
+pub(super) fn join_texts<'a>(
+    directory: &Utf8Path,
+    files: impl Iterator<Item = &'a FileDeclaration>,
+) -> String {
+    let texts = files.filter_map(|file| match &file.content {
+        FileContent::Inline(text) => Some(text.clone()),
+        FileContent::Source(path) | FileContent::Template(path) => {
+            small_text(&directory.join(path))
+        }
+    });
+    Vec::from_iter(texts).join("\n")
+}
