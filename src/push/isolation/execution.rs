@@ -8,6 +8,7 @@ use super::changes::{Comparison, KeptVersions};
 use super::dependents::Neighbours;
 use super::held_versions::record_running_versions;
 use super::outcomes::ServiceReport;
+use crate::compose::rules::rollouts::has_files_of;
 use crate::delivery::FailedStep;
 use crate::push::report::event::Event;
 use crate::push::report::{Failures, Problem};
@@ -119,7 +120,15 @@ impl Run<'_> {
         let (catalog, mut kept) = (self.state.catalog()?, KeptVersions::new());
         for (name, service) in &self.inputs.mesh.services {
             if !service.nodes.is_disjoint(nodes) {
-                let versions = Catalog::versions(self.state.store, catalog.possibly_running(name))?;
+                let mut versions =
+                    Catalog::versions(self.state.store, catalog.possibly_running(name))?;
+                // A rollback to a later version has made that one the last, although no machine may have it yet.
+                let mut held = nodes
+                    .iter()
+                    .filter_map(|node| self.state.fleet.get(node)?.holds(name));
+                if held.any(|held| !versions.values().any(|it| has_files_of(held, it))) {
+                    versions = Catalog::versions(self.state.store, catalog.entries(name))?;
+                }
                 kept.insert(name.clone(), versions.into_values().map(Arc::new).collect());
             }
         }

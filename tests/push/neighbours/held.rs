@@ -57,3 +57,17 @@ fn a_secret_with_a_computed_name_counts_as_shared() {
         assert_eq!(host.running("shop"), "2 prod.shop.1");
     }
 }
+
+#[test]
+fn a_failed_return_to_a_later_version_holds_the_earlier_one() {
+    let host = Host::declared("test = ['test', '!', '-e', 'DIR/outage']");
+    host.push().exits(0);
+    host.release("billing", "2");
+    host.push().exits(0);
+    host.grid("rollback billing").exits(0);
+    host.0.file("outage", "");
+    host.grid("rotate queue/shop").exits(0);
+    host.grid("rollback billing --to 2").exits(4);
+    assert_eq!(host.running("shop"), "1 prod.shop.2");
+    assert_eq!(host.versions(["billing"]), [1]);
+}
