@@ -9,6 +9,8 @@ use crate::support::requirements::by_tier;
 const SERVICES: [&str; 4] = ["audit", "billing", "idle", "shop"];
 const STEPS: [&str; 3] = ["build", "test", "check"];
 const PUSHES: usize = 8;
+/// This history has a held version, and a failed `setup` beside a changed follower.
+const FIRST_SEED: u64 = 4;
 
 struct History {
     host: Host,
@@ -109,6 +111,12 @@ impl History {
                 .checked_sub(1)
                 .map(|it| &self.declared[it][index]);
             let name = SERVICES[index];
+            assert_eq!(
+                named,
+                Some(&running[index]),
+                "status names push {push} for {name}: {}",
+                self.log
+            );
             if let Some((_, line)) = seen.stdout().split_once(&format!("\n{name} on m ")) {
                 assert!(
                     line.starts_with(&format!("runs the version of push {push}:")),
@@ -116,12 +124,6 @@ impl History {
                     self.log
                 );
             }
-            assert_eq!(
-                named,
-                Some(&running[index]),
-                "status names push {push} for {name}: {}",
-                self.log
-            );
         }
     }
 }
@@ -129,7 +131,7 @@ impl History {
 #[test]
 fn status_names_the_running_versions_and_no_follower_passes_a_failed_leader() {
     let number = |name| std::env::var(name).ok().and_then(|it| it.parse().ok());
-    let first = number("GRID_SIM_FIRST").unwrap_or(0);
+    let first = number("GRID_SIM_FIRST").unwrap_or(FIRST_SEED);
     let count = number("GRID_SIM_HISTORIES").unwrap_or(by_tier(1, 1, 20));
     for seed in first..first + count {
         let mut history = History::new(seed);
