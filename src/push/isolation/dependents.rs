@@ -52,11 +52,10 @@ impl Neighbours<'_> {
         for (name, change) in &self.changes {
             if self.failed_changes.contains_key(name) && !is_halted(world, name) {
                 let is_down = world.machine(self.node).unwell.services.contains_key(name);
-                let restriction =
-                    match is_down && !change.has_new_inputs && !self.is_locked_out(name) {
-                        true => Restriction::Frozen,
-                        false => change.restriction(),
-                    };
+                let restriction = match is_down && !self.is_locked_out(name) {
+                    true => Restriction::Frozen,
+                    false => change.restriction(),
+                };
                 pending.push((name.clone(), restriction, Cause::Failed));
             }
         }

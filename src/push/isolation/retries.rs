@@ -60,6 +60,8 @@ impl Planner<'_> {
         let summary = summarize(self.composer, &world, node);
         let restarts = |name: &ServiceName| {
             summary.outdated.contains_key(name)
+                // The other readers of a secret must not get its new value ahead of a frozen service.
+                || neighbours.changes.get(name).is_some_and(|it| it.has_new_inputs)
                 || differs(
                     name,
                     world.machine(node).holds(name),

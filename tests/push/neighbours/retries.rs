@@ -26,7 +26,9 @@ fn the_retry_follows_the_last_round_of_a_rotation() {
     host.push().exits(4);
     let output = push_after(&host, "rotate queue/billing").exits(4).stdout();
     assert_eq!(host.starts(), "billing shop shop");
-    assert!(!host.is_open("prod.billing.1"), "{output}");
+    assert!(!host.is_open("prod.billing.1"));
+    // The summary refers to a failure only if no send has followed it.
+    assert!(output.contains("see above"), "{output}");
 }
 
 #[test]
@@ -70,4 +72,20 @@ fn a_corrected_secret_arrives_with_the_failed_version_in_one_send() {
     host.release("shop", "2");
     host.push().exits(0);
     assert_eq!(host.starts(), "billing shop");
+}
+
+#[test]
+fn no_reader_gets_a_secret_ahead_of_a_frozen_one() {
+    let mut host = Host::declared("");
+    host.give_key(&["audit", "billing"]);
+    host.push().exits(0);
+    host.0.edit(
+        "[services.billing]",
+        "[services.billing]\npersist = ['data/']",
+    );
+    host.release("billing", "bad");
+    host.push().exits(4);
+    host.0.variables.insert("KEY".into(), "second-key".into());
+    host.push().exits(4);
+    assert_eq!(host.0.read("m/current/services/audit/key"), "first-key");
 }
