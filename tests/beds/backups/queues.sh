@@ -81,8 +81,11 @@ reinstall() {
   machines "$1"
 }
 
-# The worker deletes its own keys as it stops, so the two counts differ. The summary repeats both.
-counts_keys_twice() { expect 4 grep -Ec "queue leaves [0-9]+ $1 behind on one" "$OUT"; }
+# The worker deletes its own keys as it stops, so the two counts differ. The summary repeats each,
+# unless it stands just above.
+counts_keys_twice() {
+  [[ $(grep -Ec "queue leaves [0-9]+ $1 behind on one" "$OUT") = [34] ]] || fail "the keys were not counted twice"
+}
 
 main() {
   grid 0 push --all
