@@ -99,9 +99,6 @@ pub(crate) fn probe(
     }
     let targets = targets(mesh, nodes);
     findings.extend(super::machine::probe(couriers, &targets));
-    findings.extend(super::open_ports::probe(
-        couriers, mesh, extensions, &targets,
-    ));
     let mut machines = BTreeMap::<NodeName, MachineHealth>::new();
     if let Some((_, service)) = mesh.site_service() {
         for (node, site) in diagnose(couriers, mesh, state, &targets, today) {

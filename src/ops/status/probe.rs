@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::backups::replaced_copies;
 use super::verdict::{ProbeView, classify};
-use super::{MachineState, StatusReport, StatusRequest, health};
+use super::{MachineState, StatusReport, StatusRequest, health, open_ports};
 use crate::delivery::inspect::{Inspection, MachineSetAside, ProbeDetails};
 use crate::delivery::{
     Answer, Couriers, Failure, ProbeResult, QueryMode, QueryRequest, Secrets, Target,
@@ -16,7 +16,7 @@ use crate::ops::{exec, processes};
 use crate::push::fence_owner;
 use crate::state::Release;
 use crate::store::{State, Store as _};
-use crate::types::{FindingKind, NodeName};
+use crate::types::{Finding, FindingKind, NodeName};
 
 const UNREDACTED: &str = "the cause is not shown, because a secret to redact cannot be read";
 
@@ -76,8 +76,14 @@ impl StatusReport {
             }
             self.nodes.entry(node).and_modify(|it| it.health = found);
         }
-        let targets = exec::targets(mesh, &nodes).into_iter();
-        let held = targets.filter_map(|it| release(state, &it.node.name).map(|sent| (it, &**sent)));
+        let targets = exec::targets(mesh, &nodes);
+        // An open port may be intended, so it does not count against its machine's health.
+        let open = open_ports::probe(couriers, mesh, &loaded.extensions(), &targets);
+        self.findings
+            .extend(open.into_iter().map(Finding::with_subject));
+        let held = targets
+            .into_iter()
+            .filter_map(|it| release(state, &it.node.name).map(|sent| (it, &**sent)));
         for (node, found) in processes::probe(couriers, &mesh.name, &Vec::from_iter(held)) {
             self.nodes.entry(node).and_modify(|it| it.processes = found);
         }

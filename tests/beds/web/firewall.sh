@@ -170,7 +170,7 @@ callee() {
   push_callee 0 a :: none
   within 30 is "22 7700" scan a
   grid 0 status --probe --exit-code
-  says "leaves these ports open to every network: 7700 (search);"
+  says "note: a: \`firewall\` leaves these ports open to every network: 7700 (search);"
   seen "the port reopens without provides, and the probe names it"
 }
 
