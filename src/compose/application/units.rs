@@ -438,6 +438,26 @@ impl Units<'_> {
         self.include(script);
         script.line("check_units $sockets $timers $daemons");
         script.line("check_sockets");
+        if let Some(port) = self.callee_port_to_check() {
+            script
+                .include(crate::shell_library::PORTS)
+                .include(include_str!("callee.sh"))
+                .line(format!("require_callee {port}"));
+        }
+    }
+
+    /// The port of a callee that has a stopped daemon. The declaration need not show which daemon is the server.
+    fn callee_port_to_check(&self) -> Option<u16> {
+        let (application, provides) = (self.context.application, self.service.provides.as_ref()?);
+        // Any other `host` may forward the calls to another port.
+        let is_local = |host: &str| host == self.node.host() || crate::types::is_loopback(host);
+        let is_due = self.service.traits().is_callee
+            && provides.host.as_deref().is_none_or(is_local)
+            && application.container_port().is_none()
+            && application
+                .daemons()
+                .any(|(name, _)| self.stopped.contains(name));
+        is_due.then_some(provides.port)
     }
 
     pub(super) fn stop(&self, script: &mut ShellScript) {

@@ -134,6 +134,8 @@ push_callee() { # STATUS MACHINE ADDRESS [none]
 node = "$2"
 files = [{ path = "server.pl", source = "server.pl" }]
 run.server = ["sh", "-c", "sleep 4 && PORT=7700 HOST=$3 exec perl server.pl"]
+run.indexer = ["sleep", "infinity"]
+stopped = ["${stopped:-indexer}"]
 limits.check = "15s"
 END
   [ "${4:-}" = none ] || cat >>"$MESH/mesh.toml" <<'END'
@@ -154,6 +156,11 @@ callee() {
   grid 0 status --probe --exit-code
   silent "open to every network"
   seen "a callee admits its caller, and no stranger"
+
+  stopped=server push_callee 4 b ::
+  says "nothing listens on port 7700"
+  expect ok call
+  seen "a stop of the callee's server is undone"
 
   push_callee 4 b 127.0.0.1
   says "cannot connect to search at $(address b):7700: connection refused"
