@@ -15,7 +15,8 @@ use crate::cli::ui::Line;
 use crate::cli::view::{Changed, ConsumerRelation};
 use crate::kinds::Access;
 use crate::mesh::Mesh;
-use crate::ops::accounts::{self, databases::IssueOptions, select::AccountError};
+use crate::ops::accounts::databases::{IssueOptions, own_database_warning};
+use crate::ops::accounts::{self, select::AccountError};
 use crate::provision::{Issued, ProvisionError, ProvisionId};
 
 /// Arguments of `grid issue`.
@@ -117,11 +118,15 @@ pub(super) fn issue(context: &mut Context, arguments: &IssueArguments) -> crate:
         database: arguments.database.as_deref(),
         access: arguments.access,
     };
+    let before = state.provisions.clone();
     let outcomes = accounts::issue(mesh, state, &arguments.accounts, &options)
         .map_err(|error| issue_error(mesh, error))?;
     let changes = accounts::changes(state, outcomes.iter().map(|(id, _)| id));
     let mut changed = Vec::new();
     for (id, issued) in outcomes {
+        if let Some(warning) = own_database_warning(&before, &state.provisions, &id) {
+            context.ui.note(&Line::finding(&warning));
+        }
         let generation = accounts::generation(state, &id);
         let ProvisionId { provider, consumer } = id;
         changed.push(match issued {

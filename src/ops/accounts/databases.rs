@@ -6,7 +6,7 @@ use super::select::AccountError;
 use crate::kinds::{Access, DatabaseAccess};
 use crate::mesh::Mesh;
 use crate::provision::{ProvisionId, Provisions};
-use crate::types::ServiceName;
+use crate::types::{Finding, FindingKind, ServiceName};
 
 /// The options of `grid issue`.
 pub(crate) struct IssueOptions<'a> {
@@ -39,8 +39,10 @@ impl IssueOptions<'_> {
         let name = self.database.or(stored.map(DatabaseAccess::database));
         let name = name.ok_or_else(|| AccountError::NoDatabase(id.clone()))?;
         let used = used_databases(mesh, provisions, &id.provider);
+        let names_own = self.database == Some(id.consumer.as_str()) && access == Access::Write;
         match DatabaseAccess::new(name, access) {
             Some(shared) if used.contains(name) => Ok(Some(shared)),
+            _ if names_own && provision.is_some_and(|it| it.by_hand) => Ok(None),
             _ => Err(AccountError::UnusedDatabase(
                 id.provider.clone(),
                 name.to_owned(),
@@ -63,6 +65,24 @@ fn used_databases(
         is_open.then(|| wants.database_of(consumer).to_owned())
     });
     databases.collect()
+}
+
+/// Warns if the outside account `id` gives up its own database, which may have data.
+pub(crate) fn own_database_warning(
+    before: &Provisions,
+    after: &Provisions,
+    id: &ProvisionId,
+) -> Option<Finding> {
+    let ProvisionId { provider, consumer } = id;
+    let old = before.get(provider, consumer)?;
+    let shared = after.get(provider, consumer)?.shared_database.as_ref()?;
+    let had_own = old.by_hand && old.shared_database.is_none();
+    (had_own && shared.database() != consumer.as_str()).then(|| {
+        FindingKind::Access.warning(format!(
+            "{id} loses access to its own database {consumer}, whose data stays on the server; \
+             to undo that, run `grid issue {id} --outside --database {consumer} --access write`"
+        ))
+    })
 }
 
 /// Says why the account `id` stays closed after a push, although it is not revoked.

@@ -257,6 +257,20 @@ fn an_outside_account_keeps_its_database_until_other_options_are_given() {
 }
 
 #[test]
+fn an_outside_account_can_return_to_its_own_database() {
+    let bench = with_database();
+    let share = "issue db/ann --outside --database app --access read";
+    let undo = "issue db/ann --outside --database ann --access write";
+    run(&bench, undo).exits(2);
+    run(&bench, "issue db/ann --outside").exits(0);
+    run(&bench, share).exits(0).prints(undo);
+    assert!(!run(&bench, share).exits(0).all().contains("loses access"));
+    run(&bench, &undo.replace("write", "read")).exits(2);
+    run(&bench, undo).exits(0);
+    run(&bench, "provisions db/ann --show-secrets").prints(":5432/ann");
+}
+
+#[test]
 fn an_outside_account_is_granted_only_beside_an_owner_of_its_database() {
     let bench = with_database();
     run(
