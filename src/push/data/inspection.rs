@@ -228,6 +228,12 @@ impl DataSteps<'_, '_> {
         {
             repeat_migration(self.inputs, self.state, &grant.consumer)?;
         }
+        // The backups under the machine's former names now have data that no later one has.
+        self.state.edit_data(|records| {
+            records
+                .renamed_nodes
+                .retain(|_, current| *current != copy.place.node);
+        });
         Ok(Decision::Accept)
     }
 

@@ -132,6 +132,11 @@ fn moved_data_replaces_its_backup_unless_it_was_abandoned_later() {
 
 /// Follows the manual. `others` are the further machines of the service.
 fn rename_machine(bench: &Bench, old: &str, new: &str, others: &[&str]) {
+    declare_new_name(bench, old, new, others);
+    bench.grid(&["push", new, "--take-over", "--yes"]).exits(0);
+}
+
+fn declare_new_name(bench: &Bench, old: &str, new: &str, others: &[&str]) {
     let assignment = regex::Regex::new("(?m)^nodes? = .*").unwrap();
     let nodes = format!("nodes = {:?}", [&[new], others].concat());
     bench.file(
@@ -140,7 +145,6 @@ fn rename_machine(bench: &Bench, old: &str, new: &str, others: &[&str]) {
     );
     bench.edit(&format!("[nodes.{old}]"), &format!("[nodes.{new}]"));
     bench.grid(&["forget", old, "--yes"]).exits(0);
-    bench.grid(&["push", new, "--take-over", "--yes"]).exits(0);
 }
 
 /// Without an address, a local machine's location depends on its name.
@@ -168,6 +172,21 @@ fn a_renamed_machine_replaces_its_own_backups() {
     let output = prune_to(&bench, 2, &[]);
     assert_eq!(output.matches("unlike in").count(), 1, "{output}");
     assert!(output.contains("media/ of app on m is empty"), "{output}");
+}
+
+#[test]
+fn a_machine_that_is_reinstalled_under_a_new_name_replaces_no_backup() {
+    let bench = one_service("persist = ['media/', 'var/my db']\napply = ['true']");
+    push_edit(&bench, "[nodes.m]", "[nodes.m]\naddress = '127.0.0.1'");
+    write(&bench, "m", "first");
+    let first = save(&bench, 0);
+    lose(&bench, &["m"]);
+    declare_new_name(&bench, "m", "k", &[]);
+    bench.grid(&["push", "k"]).exits(4);
+    bench.grid(&["push", "k", "--accept-data", "app"]).exits(0);
+    write(&bench, "m", "unrelated");
+    prune_to(&bench, 2, &[]);
+    assert!(bench.path(&first).exists());
 }
 
 #[test]
