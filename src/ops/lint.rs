@@ -180,14 +180,14 @@ fn ineffective_settings(directory: &Utf8Path, loaded: &Loaded, scan: Scan) -> Ve
         groups.push(not_rendered(directory, loaded, service));
         groups.push(templated_commands(&commands));
         groups.push(shell_syntax(&commands));
-        groups.extend(scripts::run(directory, service));
+        groups.extend(scripts::run(directory, &extensions, service));
     }
     let others = unrendered::run(directory, loaded)
         .into_iter()
         .chain(ignored_files::run(directory, loaded))
         .chain(signals::missing_from_manifests(mesh))
         .chain(signals::unread_metrics(mesh))
-        .chain(drain::run(directory, loaded, scan))
+        .chain(drain::run(directory, loaded))
         .chain(agent_weight::run(directory, loaded, scan))
         .chain(clear_text::outside_tunnels(loaded))
         .chain(unused_tags(loaded))

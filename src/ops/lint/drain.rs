@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 
 use camino::Utf8Path;
 
-use super::haproxy_files::{self, Scan};
+use super::haproxy_files;
 use crate::mesh::extensions::drain::DrainMethod;
 use crate::mesh::{Loaded, Service};
 
-pub(super) fn run(directory: &Utf8Path, loaded: &Loaded, scan: Scan) -> BTreeSet<String> {
+pub(super) fn run(directory: &Utf8Path, loaded: &Loaded) -> BTreeSet<String> {
     let extensions = loaded.extensions();
     let drains = extensions.services.values();
     let proxies = drains
@@ -18,7 +18,7 @@ pub(super) fn run(directory: &Utf8Path, loaded: &Loaded, scan: Scan) -> BTreeSet
     let mut notes = BTreeSet::new();
     for proxy in proxies {
         let name = &proxy.name;
-        let text = haproxy_files::read(directory, loaded, proxy, scan);
+        let text = configuration(directory, proxy);
         let lines: Vec<Vec<&str>> = (text.lines())
             .map(|line| line.split('#').next().unwrap_or(line))
             .map(|line| line.split_whitespace().collect())

@@ -3,13 +3,14 @@
 use camino::Utf8Path;
 
 use super::{all_commands, path_text, small_text};
-use crate::mesh::{FileContent, FileDeclaration, Loaded, Service};
+use crate::mesh::{Extensions, FileContent, FileDeclaration, Loaded, Service};
 
 /// The files of directory sources that are read. Files that are declared singly are always read.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Scan {
     All,
-    /// Those that may configure HAProxy, by their path or because a command names them. A push cannot afford a tree.
+    /// Those that may configure HAProxy, by their path or because a command names them. A push cannot afford a tree,
+    /// except that of a service that runs HAProxy.
     Likely,
 }
 
@@ -22,6 +23,9 @@ pub(super) fn read(directory: &Utf8Path, loaded: &Loaded, service: &Service, sca
             .flat_map(|word| word.split([' ', '/']))
             .map(|name| format!("/{name}")),
     );
+    if declares_haproxy(&extensions, service) || names.iter().any(|name| name.contains("haproxy")) {
+        return join_texts(directory, service.files.iter());
+    }
     let haproxy = memchr::memmem::Finder::new("haproxy");
     let is_likely = |path: &str| {
         path.ends_with(".cfg")
@@ -38,6 +42,20 @@ pub(super) fn read(directory: &Utf8Path, loaded: &Loaded, service: &Service, sca
         _ => true,
     });
     join_texts(directory, files)
+}
+
+fn declares_haproxy(extensions: &Extensions, service: &Service) -> bool {
+    let settings = extensions.service(&service.name);
+    let application = &settings.application;
+    // grid adds the package to these applications for its own proxies.
+    let has_own_proxy = application.web.is_some() || application.network().is_some();
+    let packages = settings.setup.packages.iter().filter(|_| !has_own_proxy);
+    let mut names = packages.chain(&application.units);
+    let mut drains = extensions
+        .services
+        .values()
+        .filter_map(|it| it.drain.as_ref());
+    names.any(|name| name.contains("haproxy")) || drains.any(|drain| drain.via == service.name)
 }
 
 pub(super) fn join_texts<'a>(

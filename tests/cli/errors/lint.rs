@@ -363,6 +363,12 @@ fn a_scripts_own_release_variable_is_no_placeholder() {
         ("release = 1\nprint(f'{release}')", false),
         ("release=1; cat {release}/${release}", true),
         ("{release}/b", true),
+        ("#!{release}/venv/bin/python", true),
+        ("sed 's#@DIR@#{release}#' b", true),
+        ("cp ${release}/b .", true),
+        ("cd \"${release}\"", true),
+        ("read -r release; cd ${release}", false),
+        (". ./settings\ncat ${release}/b", false),
     ] {
         bench.file("a", script);
         let output = bench.grid(&["push", "m", "--dry-run"]).exits(0).all();
@@ -393,5 +399,28 @@ fn a_push_reads_the_likely_haproxy_files_of_a_tree_and_check_reads_all() {
         bench.grid(&["check"]).exits(0).prints("weight 1,");
         let output = bench.grid(&["push", "m", "--dry-run"]).exits(0).all();
         assert_eq!(output.contains("weight 1,"), is_likely, "{path}: {output}");
+    }
+}
+
+#[test]
+fn a_push_reads_the_whole_tree_of_a_service_that_runs_haproxy() {
+    for keys in [
+        "apply = ['sh', '-c', 'cat parts/* >all; haproxy -f all']",
+        "units = ['haproxy']",
+        "packages = ['haproxy']",
+        "[services.api]\nnode = 'm'\napply = ['true']\ndrain = { via = 'app', haproxy = 'api' }",
+    ] {
+        let bench = one_service(&format!(
+            "files = [{{ path = 'parts', source = 'parts/' }}]\n{keys}"
+        ));
+        bench.file(
+            "parts/0.cfg",
+            "global\nstats socket /a level admin\nserver-state-file /b",
+        );
+        bench.file("parts/1", "defaults\nload-server-state-from-file global");
+        bench.file("parts/2", "server a a:80 agent-check agent-send a/llm");
+        let output = bench.grid(&["push", "m", "--dry-run"]).exits(0).all();
+        assert!(output.contains("weight 1,"), "{keys}: {output}");
+        assert!(!output.contains("forget a drain"), "{keys}: {output}");
     }
 }
