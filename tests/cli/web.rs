@@ -267,6 +267,18 @@ fn a_path_without_the_access_rules_of_its_parent_gets_a_warning() {
         (password, preflight, true),
         (password, guarded.as_str(), false),
         (password, blocklist, true),
+        (password, "http-request deny unless { path /cart/a }", true),
+        (password, "http-request deny unless METH_POST", true),
+        (
+            password,
+            "http-request deny unless { url_param(key) a }",
+            false,
+        ),
+        (
+            password,
+            "http-request deny unless { path /cart/a } || LOCALHOST",
+            false,
+        ),
         (password, "http-request deny unless METH_GET", true),
         (password, "http-request deny unless ! LOCALHOST", true),
         (password, "http-request deny if METH_POST !LOCALHOST", true),

@@ -1,6 +1,6 @@
 //! Reads the request rules in `web.haproxy`, as far as the lints of access rules need.
 
-use crate::mesh::extensions::web::Route;
+use crate::mesh::extensions::web::{Route, tests_path};
 
 /// A line of the form `ACTION [if|unless CONDITION]`.
 #[derive(PartialEq, Eq)]
@@ -106,6 +106,17 @@ impl<'a> Rule<'a> {
             .iter()
             .any(|terms| terms.iter().all(holds))
             != self.is_unless
+    }
+
+    /// Whether the condition tests only paths and methods, and so treats all visitors alike.
+    pub fn selects_endpoints(&self) -> bool {
+        let is_method = |fetch: &str| fetch == "method" || fetch.starts_with("METH_");
+        // A parameter of the query may be a token.
+        let is_path = |fetch: &str| tests_path(fetch) && !fetch.starts_with("url_param");
+        let terms = self.alternatives.iter().flatten();
+        let tests = terms.flat_map(|term| &term.tests);
+        let mut fetches = tests.filter_map(|test| test.first().copied());
+        !self.is_unconditional() && fetches.all(|fetch| is_method(fetch) || is_path(fetch))
     }
 
     /// The tests whose match helps a request to reach the application.
