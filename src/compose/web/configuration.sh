@@ -75,8 +75,7 @@ print_backend() {
 	echo "backend $key"
 	print_response_marks
 	# HAProxy warns unless the rules stand in the order in which it runs them.
-	print_lines '/^ *(redirect|use-server) /d'
-	[ -z "$breaks_ties" ] || echo "http-request lua.break-tie"
+	print_lines '/^ *(redirect|use-server) /d' | insert_tie_rule
 	print_lines '/^ *(redirect|use-server) /!d'
 	echo "force-persist if { var(txn.fallback) -m found }"
 	echo "use-server %[var(txn.fallback)] if { var(txn.fallback) -m found }"

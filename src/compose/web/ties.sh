@@ -76,3 +76,10 @@ print_tie_action() {
 		end)
 	END
 }
+# Filters the lines of a backend. The action precedes the declared request rules, because `allow` skips all later ones.
+insert_tie_rule() {
+	awk -v rule="${breaks_ties:+http-request lua.break-tie}" '
+		rule && $1 == "http-request" { print rule; rule = "" }
+		{ print }
+		END { if (rule) print rule }'
+}

@@ -326,6 +326,8 @@ if [ "${BED_VARIANT-}" = download ]; then
   download_model
   exit
 fi
+# `allow` skips the later rules of the backend, but must not skip the draw.
+[ "${BED_VARIANT-}" ] || edit 's/email =/haproxy = ["http-request allow if METH_POST"], &/'
 follow_manual
 completes 1
 is_real || refuse_missing_supervisor
