@@ -13,6 +13,7 @@ use serde_json::Value;
 use super::formats::code::{Language, SourceFile};
 use super::formats::document;
 use super::pattern::Search as _;
+use crate::mesh::{GitignoreSource, IgnoredFile};
 use crate::types::git;
 
 const MAX_FILE_MIB: u64 = 16;
@@ -118,6 +119,17 @@ impl Project {
     /// Whether every clone of the project has this file or directory.
     pub fn shares(&self, path: &str) -> bool {
         self.has(path) || (self.tracked_but_ignored.contains(path) && self.exists(path))
+    }
+
+    /// The files that every clone has, although a `.gitignore` matches them.
+    pub fn shared_but_ignored(&self) -> Vec<IgnoredFile<'_>> {
+        let source = GitignoreSource {
+            path: ".".to_owned(),
+            exclude: Vec::new(),
+        };
+        source
+            .ignored(&self.root, &self.tracked_but_ignored)
+            .unwrap_or_default()
     }
 
     /// The matches that every clone has, for files that the machine does not need.

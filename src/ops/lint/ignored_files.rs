@@ -14,16 +14,6 @@ use crate::ops::text::{list, short_list};
 
 /// For more files, the patterns name their directories.
 const MAX_EXACT_FILES: usize = 50;
-const EDITOR_DIRECTORIES: [&str; 8] = [
-    ".cursor",
-    ".fleet",
-    ".idea",
-    ".settings",
-    ".vs",
-    ".vscode",
-    ".zed",
-    "nbproject",
-];
 
 pub(super) fn run(directory: &Utf8Path, loaded: &Loaded) -> Vec<String> {
     let (extensions, mut tracked, mut warnings) =
@@ -37,8 +27,8 @@ pub(super) fn run(directory: &Utf8Path, loaded: &Loaded) -> Vec<String> {
             let paths = tracked
                 .entry(&source.path)
                 .or_insert_with(|| ignored_tracked_files(&directory.join(&source.path)));
-            let mut files = source.ignored(directory, paths).unwrap_or_default();
-            files.retain(|file| !belongs_to_editor(file.path));
+            let mut files = source.ignored(directory, paths.iter()).unwrap_or_default();
+            files.retain(|file| !IgnoredFile::belongs_to_editor(file.path));
             if !files.is_empty() {
                 warnings.push(format!(
                     "`gitignore` keeps committed files in \"{}\" from {name}: {}; {}",
@@ -52,24 +42,14 @@ pub(super) fn run(directory: &Utf8Path, loaded: &Loaded) -> Vec<String> {
     warnings
 }
 
-fn belongs_to_editor(path: &Utf8Path) -> bool {
-    path.iter().any(|name| EDITOR_DIRECTORIES.contains(&name))
-}
-
 fn remedy(files: &[IgnoredFile<'_>]) -> String {
     let is_exact = files.len() <= MAX_EXACT_FILES;
-    let (mut parents, mut paths) = (BTreeSet::new(), BTreeSet::new());
-    for file in files {
-        let path = if is_exact { file.path } else { file.skipped };
-        let above = path.ancestors().skip(1);
-        parents.extend(above.take_while(|parent| parent.starts_with(file.skipped)));
-        paths.insert(pattern(path));
-    }
-    // A file is sent only if its parents are, whose other entries must stay skipped.
-    let parents = parents.into_iter().map(pattern);
-    let sending = parents
-        .flat_map(|parent| [format!("!{parent}/"), format!("{parent}/*")])
-        .chain(paths.iter().map(|path| format!("!{path}")));
+    let entries = Vec::from_iter(files.iter().map(|file| IgnoredFile {
+        path: if is_exact { file.path } else { file.skipped },
+        skipped: file.skipped,
+    }));
+    let paths = BTreeSet::from_iter(entries.iter().map(IgnoredFile::pattern));
+    let sending = IgnoredFile::exemptions(&entries).into_iter();
     let sent = if is_exact {
         "them"
     } else {
@@ -80,16 +60,4 @@ fn remedy(files: &[IgnoredFile<'_>]) -> String {
         list(sending.map(toml::Value::String)),
         list(paths.iter().cloned().map(toml::Value::String))
     )
-}
-
-/// The pattern that matches only `path`.
-fn pattern(path: &Utf8Path) -> String {
-    let mut pattern = String::from("/");
-    for c in path.as_str().chars() {
-        match c {
-            '*' | '?' | '[' | ']' | '\\' | ' ' => pattern.extend(['\\', c]),
-            _ => pattern.push(c),
-        }
-    }
-    pattern
 }

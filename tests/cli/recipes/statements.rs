@@ -231,3 +231,40 @@ fn committed_files_are_missed_unless_they_belong_to_an_editor() {
         bench.grid(&["check"]).exits(0).prints("app: rates.csv;");
     }
 }
+
+#[test]
+fn the_printed_exemptions_bring_back_only_the_committed_files() {
+    require!("git");
+    let bench = project(&[
+        IMAGE,
+        (KAMAL, DEPLOYED),
+        (".dockerignore", "notes"),
+        (".gitignore", "data/\nnotes\n"),
+        ("data/eu/rates.csv", ""),
+        ("notes", ""),
+        ("ui/.gitignore", "*.json\n"),
+        ("ui/a b.json", ""),
+    ]);
+    for arguments in [&["init"][..], &["add", "--force", "."]] {
+        let mut git = std::process::Command::new("git");
+        git.current_dir(bench.path("")).args(arguments);
+        assert!(git.output().unwrap().status.success());
+    }
+    let output = bench.grid(&INIT).exits(0).all();
+    for (name, lines) in [
+        (
+            ".gitignore",
+            "!/data/, /data/*, !/data/eu/, /data/eu/*, !/data/eu/rates.csv\n",
+        ),
+        ("ui/.gitignore", "!/a\\ b.json\n"),
+    ] {
+        assert!(
+            output.contains(&format!("end {name} with these lines: {lines}")),
+            "{output}"
+        );
+        let text = bench.read(name) + &lines.replace(", ", "\n");
+        bench.file(name, text.as_str());
+    }
+    let output = bench.grid(&["check"]).exits(0).all();
+    assert!(!output.contains("committed files"), "{output}");
+}

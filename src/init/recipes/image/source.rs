@@ -1,5 +1,9 @@
 //! Chooses the Dockerfile and its build context.
 
+use std::collections::BTreeMap;
+
+use camino::Utf8Path;
+
 use crate::init::draft::Draft;
 use crate::init::formats::compose::Build;
 use crate::init::formats::dockerfile::Dockerfile;
@@ -9,8 +13,11 @@ use crate::init::pattern::Search as _;
 use crate::init::project::{Project, is_auxiliary, join, parent};
 use crate::init::stack;
 use crate::init::survey::Survey;
-use crate::mesh::DockerIgnore;
 use crate::mesh::corrections::string;
+use crate::mesh::{DockerIgnore, IgnoredFile};
+
+/// More lines for a `.gitignore` are not printed.
+const MAX_EXEMPTIONS: usize = 50;
 
 /// The project's images. The first is the likeliest to be the application.
 pub(crate) fn candidates(root: &Project, survey: &Survey) -> Vec<Build> {
@@ -130,8 +137,11 @@ pub(super) fn inspect_context(
         Ok(ignored) => ignored,
         Err(cause) => return root.fail(name.as_str(), cause),
     };
+    if uses_gitignore {
+        report_committed_files(root, context, &ignored, draft);
+    }
     let context = root.below(context);
-    let is_sent = |path: &str| context.exists(path) && (!uses_gitignore || context.has(path));
+    let is_sent = |path: &str| context.exists(path) && (!uses_gitignore || context.shares(path));
     let copied = Vec::from_iter(
         dockerfile
             .context_paths()
@@ -155,6 +165,47 @@ pub(super) fn inspect_context(
         draft.task(format!(
             "{file} copies {}, which the build context lacks: create it before each push",
             listed(missing)
+        ));
+    }
+}
+
+/// Names the files of a clean clone that `image.gitignore` leaves out, and the lines that bring them back.
+fn report_committed_files(
+    root: &Project,
+    context: &str,
+    excluded: &DockerIgnore,
+    draft: &mut Draft,
+) {
+    let is_missed = |file: &IgnoredFile<'_>| {
+        let path = file.path.strip_prefix(context);
+        path.is_ok_and(|path| {
+            !excluded.skips(path.as_str(), false) && !IgnoredFile::belongs_to_editor(path)
+        })
+    };
+    let mut groups = BTreeMap::<&Utf8Path, Vec<IgnoredFile<'_>>>::new();
+    for file in root.shared_but_ignored().into_iter().filter(is_missed) {
+        // The deepest `.gitignore` decides.
+        let mut above = file.skipped.ancestors().skip(1);
+        if let Some(base) = above.find(|base| root.is_file(base.join(".gitignore").as_str()))
+            && let Ok(path) = file.path.strip_prefix(base)
+            && let Ok(skipped) = file.skipped.strip_prefix(base)
+        {
+            groups
+                .entry(base)
+                .or_default()
+                .push(IgnoredFile { path, skipped });
+        }
+    }
+    for (base, files) in groups {
+        let (name, lines) = (base.join(".gitignore"), IgnoredFile::exemptions(&files));
+        let remedy = if lines.len() <= MAX_EXEMPTIONS {
+            format!("end {name} with these lines: {}", lines.join(", "))
+        } else {
+            let paths = listed(files.iter().map(|file| base.join(file.path)));
+            format!("change {name} so that it does not match {paths}")
+        };
+        draft.task(format!(
+            "`image.gitignore` leaves out committed files that Kamal's build has; if the image needs them, {remedy}"
         ));
     }
 }

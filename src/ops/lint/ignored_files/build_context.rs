@@ -4,9 +4,8 @@ use std::collections::BTreeSet;
 
 use camino::Utf8Path;
 
-use super::belongs_to_editor;
 use crate::mesh::extensions::image::BuildContext;
-use crate::mesh::{DockerIgnore, GitignoreSource};
+use crate::mesh::{DockerIgnore, GitignoreSource, IgnoredFile};
 use crate::ops::text::short_list;
 use crate::types::{ServiceName, git};
 
@@ -70,7 +69,7 @@ pub(super) fn missed_files(name: &ServiceName, context: &BuildContext) -> Option
     paths.retain(|path| {
         !context.files.contains_key(path)
             && !excluded.skips(path, false)
-            && !belongs_to_editor(Utf8Path::new(path))
+            && !IgnoredFile::belongs_to_editor(Utf8Path::new(path))
             && context.directory.join(path).exists()
     });
     (!paths.is_empty()).then(|| {
