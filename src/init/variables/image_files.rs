@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use camino::Utf8Path;
 
 use crate::init::formats::code::SourceFile;
-use crate::init::project::Project;
+use crate::init::project::{Project, join};
 use crate::init::survey::Survey;
 use crate::mesh::DockerIgnore;
 
@@ -18,6 +18,14 @@ pub(super) fn absent<'a>(root: &Project, survey: &'a Survey) -> Option<BTreeSet<
     let build = image.build()?;
     let mut mounts = survey.stack.followed().flat_map(|service| &service.mounts);
     if mounts.any(|mount| mount.has_code(root)) {
+        return None;
+    }
+    // A link to a directory, or the output of a build outside the image, may have any of the code.
+    let is_plain = |path: &String| {
+        join(&build.context, path.trim_start_matches('/'))
+            .is_some_and(|path| root.is_file(&path) || root.files_in(&path).next().is_some())
+    };
+    if !image.dockerfile.context_paths().iter().all(is_plain) {
         return None;
     }
     // The sources of COPY have the same syntax.

@@ -176,6 +176,7 @@ fn only_a_file_that_may_be_in_the_image_requires_a_secret() {
             "",
             "export ART_PASSWORD",
         ),
+        ("COPY index.php bundle /www/", "", "export ART_PASSWORD"),
         ("COPY program /", "", "export ART_PASSWORD"),
     ] {
         init(
