@@ -9,6 +9,7 @@ use super::held_versions::record_running_versions;
 use super::planning::is_deliverable;
 use super::steps::{OrderSends, Retry};
 use super::{Restrictions, without_causes};
+use crate::delivery::{FailedStep, Outcome};
 use crate::push::planner::Planner;
 use crate::push::report::Problem;
 use crate::push::report::event::Event;
@@ -46,7 +47,10 @@ impl Planner<'_> {
     /// Whether a neighbour has a change, and the restricted services can stay untouched until it has arrived.
     fn sends_neighbours_first(&self, neighbours: &Neighbours<'_>) -> bool {
         let (node, restricted) = (neighbours.node, &neighbours.restrictions);
-        if restricted.is_empty() || !self.may_postpone(node, restricted) {
+        if restricted.is_empty()
+            || !self.may_postpone(node, restricted)
+            || may_fail_migration(neighbours)
+        {
             return false;
         }
         let mut schedule = self.state.schedule.clone();
@@ -102,6 +106,27 @@ impl Planner<'_> {
     }
 }
 
+/// Whether a neighbour's migration may need a restricted change: that of its provider, or another migration.
+fn may_fail_migration(neighbours: &Neighbours<'_>) -> bool {
+    let (world, restricted) = (neighbours.world, &neighbours.restrictions);
+    let migrates = |name: &ServiceName| {
+        let target = neighbours
+            .changes
+            .get(name)
+            .and_then(|it| it.target.as_ref());
+        let stored = world.deployments.services.get(name);
+        target.is_some_and(|it| it.definition.migrate.is_some())
+            && stored.is_some_and(|it| !it.is_migrated && it.halt.is_none())
+    };
+    world.services_on(neighbours.node).any(|service| {
+        !restricted.contains_key(&service.name)
+            && migrates(&service.name)
+            && restricted
+                .keys()
+                .any(|other| migrates(other) || service.consumes.contains_key(other))
+    })
+}
+
 impl Run<'_> {
     pub(super) fn order_sends(&mut self, nodes: &BTreeSet<NodeName>) -> Result<(), StoreError> {
         let kept = self.kept_versions(nodes)?;
@@ -150,6 +175,16 @@ impl Run<'_> {
             round.remaining = rounds;
         }
         self.state.is_scheduled = false;
+    }
+
+    /// A failed migration may have changed data, so its send is not tentative: only the operator may repeat it.
+    pub fn count_failed_migration(&mut self, node: &NodeName, outcome: &Outcome) {
+        if let Outcome::Refused(failure) | Outcome::RolledBack { failure, .. } = outcome
+            && failure.step == FailedStep::Migrate
+            && self.planner().is_tentative(node)
+        {
+            self.retry(node);
+        }
     }
 
     /// A neighbour may need the change that its send has left out, so the machine gets all changes before it fails.

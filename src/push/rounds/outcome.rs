@@ -22,6 +22,7 @@ use crate::types::{NodeName, ServiceName, Token};
 impl Run<'_> {
     /// Records the outcome of a send. A crash before the next commit only leaves the machine uncertain.
     pub fn record(&mut self, node: &NodeName, request: &SendRequest, outcome: Outcome) {
+        self.count_failed_migration(node, &outcome);
         let is_tentative = self.planner().is_tentative(node)
             && matches!(outcome, Outcome::Refused(_) | Outcome::RolledBack { .. });
         self.progress

@@ -89,3 +89,32 @@ fn no_reader_gets_a_secret_ahead_of_a_frozen_one() {
     host.push().exits(4);
     assert_eq!(host.0.read("m/current/services/audit/key"), "first-key");
 }
+
+#[test]
+fn a_failed_migration_before_the_retry_runs_once() {
+    let host = Host::declared(
+        "migrate = ['sh', '-c', 'echo migration >>DIR/starts; grep -v bad version']",
+    );
+    host.push().exits(0);
+    host.release("shop", "bad");
+    host.push().exits(4);
+    host.release("billing", "bad");
+    host.push().exits(4).prints("rollout of billing halted");
+    assert_eq!(host.starts(), "migration shop shop");
+}
+
+#[test]
+fn a_migration_stays_behind_that_of_a_waiting_service() {
+    let host = Host::declared("migrate = ['cmp', 'version', 'DIR/schema']");
+    host.add("admin", "migrate = ['sh', '-c', 'cat version >DIR/schema']");
+    host.add("notes", "test = ['test', '!', '-e', 'DIR/outage']");
+    host.push().exits(0);
+    host.0.file("outage", "");
+    host.release("admin", "2");
+    host.release("notes", "2");
+    host.push().exits(4);
+    assert_eq!(host.0.read("schema"), "1\n");
+    host.remove("outage");
+    host.release("billing", "2");
+    host.push().exits(0);
+}
