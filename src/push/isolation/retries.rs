@@ -3,8 +3,8 @@
 
 use std::collections::BTreeSet;
 
-use super::changes::{Comparison, differs};
-use super::dependents::Neighbours;
+use super::changes::{Comparison, KeptVersions, differs};
+use super::dependents::{Neighbours, is_halted};
 use super::held_versions::record_running_versions;
 use super::planning::is_deliverable;
 use super::steps::{OrderSends, Retry};
@@ -85,6 +85,34 @@ impl Planner<'_> {
                 || later.any(|name| !restricted.contains_key(name)))
     }
 
+    /// The services that can get a new version or new settings on `nodes`.
+    fn edited_services(
+        &self,
+        nodes: &BTreeSet<NodeName>,
+        kept: &KeptVersions,
+    ) -> BTreeSet<ServiceName> {
+        let (world, mut edited) = (self.world(), BTreeSet::new());
+        for node in nodes {
+            let comparison = Comparison {
+                composer: self.composer,
+                world: &world,
+                node,
+            };
+            for (name, change) in comparison.changes(kept) {
+                let goal = self.composer.goals(&world).get(&name);
+                if change.target.is_some()
+                    && change.is_edit()
+                    && goal.is_none_or(|it| it.held.is_none())
+                    && !is_halted(&world, &name)
+                    && self.extensions.service(&name).route.is_none()
+                {
+                    edited.insert(name);
+                }
+            }
+        }
+        edited
+    }
+
     /// The reverse order takes more rounds, which the operator's limit may not allow.
     fn may_postpone(&self, node: &NodeName, restricted: &Restrictions) -> bool {
         let may_resume = |name: &ServiceName| {
@@ -129,7 +157,9 @@ fn may_fail_migration(neighbours: &Neighbours<'_>) -> bool {
 
 impl Run<'_> {
     pub(super) fn order_sends(&mut self, nodes: &BTreeSet<NodeName>) -> Result<(), StoreError> {
-        let kept = self.kept_versions(nodes)?;
+        let due = &self.planner().next_targets().0 | nodes;
+        let kept = self.kept_versions(&due)?;
+        let edited = self.planner().edited_services(&due, &kept);
         let world = self.state.scheduled_world(self.inputs.mesh);
         let mut records = world.deployments.health.clone();
         for node in nodes {
@@ -151,7 +181,11 @@ impl Run<'_> {
                 restrictions: Restrictions::new(),
             };
             neighbours.anticipate_failures();
-            if self.planner().sends_neighbours_first(&neighbours) {
+            // A service of another machine may need the failed change too, and its failure would count.
+            let are_edits_local = edited
+                .iter()
+                .all(|name| neighbours.changes.contains_key(name));
+            if are_edits_local && self.planner().sends_neighbours_first(&neighbours) {
                 record_running_versions(&mut records, world.machine(node), &neighbours.changes);
                 self.progress
                     .isolation

@@ -118,3 +118,21 @@ fn a_migration_stays_behind_that_of_a_waiting_service() {
     host.release("billing", "2");
     host.push().exits(0);
 }
+
+#[test]
+fn a_service_of_another_machine_arrives_with_the_failed_version() {
+    let host = Host::declared("");
+    host.add("notes", "test = ['test', '!', '-e', 'DIR/outage']");
+    let client = super::service("client", "check = ['cmp', 'version', 'DIR/notes.running']");
+    host.append(&client.replace("node = 'm'", "node = 'n'"));
+    host.release("client", "1");
+    host.push().exits(0);
+    host.0.file("outage", "");
+    host.release("notes", "2");
+    host.push().exits(4);
+    host.remove("outage");
+    host.release("shop", "2");
+    host.release("client", "2");
+    host.push().exits(0);
+    assert_eq!(host.running("client"), "2");
+}
