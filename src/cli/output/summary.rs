@@ -74,6 +74,20 @@ pub(crate) fn print(
             status.remaining.clear();
         }
     }
+    // "Is rolled back" would contradict the line of a service that runs another version.
+    for outcome in &result.services.outcomes {
+        if outcome.cause.is_some()
+            && let Some(status) = rollouts.get_mut(&outcome.service)
+            && let Some(to) = status
+                .rolled_back_to
+                .take_if(|to| Some(*to) != outcome.push)
+        {
+            lines.push(Line::of(format!(
+                "the rollback of {} to push {to} stays due, until its declared version changes",
+                outcome.service
+            )));
+        }
+    }
     lines.extend(super::rollouts::lines(&rollouts));
     lines.extend(result.addresses.iter().filter(|_| !dry_run).map(Line::of));
     if ui.json {

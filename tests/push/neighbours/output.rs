@@ -135,3 +135,18 @@ fn a_rollback_after_a_new_secret_names_the_version_that_it_withdraws() {
         );
     }
 }
+
+#[test]
+fn a_service_whose_rollback_fails_is_not_called_rolled_back() {
+    let host = Host::declared("test = ['test', '!', '-e', 'DIR/outage']");
+    host.push().exits(0);
+    host.release("billing", "2");
+    host.push().exits(0);
+    host.0.file("outage", "");
+    let seen = host
+        .grid("rollback billing")
+        .exits(4)
+        .prints("billing on m runs the version of push 2")
+        .prints("the rollback of billing to push 1 stays due");
+    assert!(!seen.all().contains("is rolled back"));
+}
