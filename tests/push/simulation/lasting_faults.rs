@@ -212,6 +212,16 @@ pub fn after_push(history: &mut History, plan: &PushPlan, report: Option<&Report
         let noted = unwell.remove(&node).unwrap_or_default();
         floor.unwell.insert(node, noted);
     }
+    // The same holds for the sends before a retry, which another fault may have prevented.
+    for (node, noted) in unwell {
+        if floor.lasting.failed_before.contains(&node) && report.failed.contains_key(&node) {
+            let earlier = noted.into_iter().filter(|(_, push)| *push < report.push);
+            let found = floor.unwell.entry(node).or_default();
+            for (service, push) in earlier.filter(|(service, _)| service.is_some()) {
+                found.entry(service).or_insert(push);
+            }
+        }
+    }
     for (node, blocked) in &blocked {
         if report.verdict() == Verdict::Done || !report.failed.contains_key(node) {
             floor.violate(format!("the failure on {node} is not reported"));
