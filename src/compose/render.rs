@@ -19,38 +19,35 @@ mod admin_password;
 mod adopted;
 mod application;
 mod connection;
+mod declared;
 mod domains;
+mod grant_lists;
+mod kept;
 mod serving;
+mod site;
 mod versioned;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 pub(crate) use self::connection::binding;
+use self::kept::{resolve_install_conflicts, uninstall_replaced_sites};
 use self::versioned::VersionRenderers;
-use super::files::{Files, locate, seconds};
-use super::parts::Parts;
+use super::files::Files;
 use super::rules::closed_accounts::locked_out_services;
-use super::rules::provider_departure::{account_endpoint, continuing_providers};
+use super::rules::leaders;
+use super::rules::provider_departure::continuing_providers;
 use super::rules::services::{Outline, Placed, Wait, keep_until_wave, outline_with};
-use super::rules::{kind_change, leaders};
 use super::serving::Serving;
-use super::site;
-use super::sources::{Sources, list_template};
+use super::sources::Sources;
 use super::templates::Templates;
 use super::versions::DeclaredVersions;
 use super::{ComposeError, World};
-use crate::compose::rules::predecessors::heirs_after_move;
-use crate::kinds::{self, Account, Provider};
-use crate::mesh::{DeployPolicies, FileContent, Limits, Node, Service};
-use crate::provision::secrets;
+use crate::mesh::{DeployPolicies, Node};
+use crate::state::Release;
 use crate::state::bundle::{Bundle, Content};
-use crate::state::manifest::{
-    Bound, FORMAT, FileEntry, Grants, Manifest, ServiceManifest, SiteManifest, Step, default_mode,
-};
+use crate::state::manifest::{FORMAT, Manifest, ServiceManifest};
 use crate::state::masks::{self, Masks};
-use crate::state::steps::{CALLEE_MARKER, UNITS_FILE};
-use crate::state::{FileList, Release};
 use crate::types::{AbsolutePath, Digest, NodeName, ServiceName};
 
 /// The size of the largest file whose content the store keeps.
@@ -63,13 +60,6 @@ pub struct Composition {
     pub bundle: Bundle,
     /// The result of the rules, including waiting and revoked services.
     pub outline: Outline,
-}
-
-/// A machine's site, rendered as a service.
-struct DeliveredSite {
-    service: ServiceName,
-    manifest: ServiceManifest,
-    site: SiteManifest,
 }
 
 /// Composes the machines of one declaration, compiling each template and reading each source once.
@@ -328,504 +318,6 @@ impl Composer {
         }
         Ok(release)
     }
-
-    /// Renders the machine's site, if it has one.
-    fn site(
-        &self,
-        world: &World<'_>,
-        node: &Node,
-        contents: Option<&mut BTreeMap<Digest, Content>>,
-    ) -> Result<Option<DeliveredSite>, ComposeError> {
-        let Some((signals, name)) = world.mesh.site_service() else {
-            return Ok(None);
-        };
-        let mut files = Files {
-            service: &name,
-            entries: Vec::new(),
-            masks: Masks::new(),
-            serving: Arc::default(),
-            contents,
-        };
-        if world.is_frozen(&name, &node.name) {
-            let manifest = self.kept(world, &node.name, &name, None, &mut files)?;
-            let sent = world.machine(&node.name).sent.as_ref();
-            let site = sent.and_then(|sent| sent.manifest.site.clone());
-            return Ok(site.map(|site| DeliveredSite {
-                service: name.clone(),
-                manifest,
-                site,
-            }));
-        }
-        let Some(site) = site::site(world, node, &mut files)? else {
-            return Ok(None);
-        };
-        super::providers::add_credentials(world, node, signals, &*self.sources, &mut files)?;
-        let mut service = site::service(signals, node, &name);
-        if self.sources.extensions().manages_sites && node.is_observed() {
-            super::supervisor::add(&world.mesh.name, node, signals, &mut service, &mut files)?;
-        }
-        let none = BTreeMap::new();
-        let manifest = self.declared(world, node, &service, &none, None, &mut files)?;
-        Ok(Some(DeliveredSite {
-            service: name,
-            manifest,
-            site,
-        }))
-    }
-
-    /// Renders a service from the declaration.
-    fn declared(
-        &self,
-        world: &World<'_>,
-        node: &Node,
-        service: &Service,
-        bound: &BTreeMap<ServiceName, Bound>,
-        grants: Option<&Grants>,
-        files: &mut Files<'_>,
-    ) -> Result<ServiceManifest, ComposeError> {
-        let extensions = self.sources.extensions();
-        let settings = extensions.service(&service.name);
-        let bindings = self.bindings(world, node, service, bound, files)?;
-        self.own_files(world, node, service, &bindings, files)?;
-        self.generated_files(world, node, service, &bindings, files)?;
-        if let (Some(provides), Some(grants)) = (&service.provides, grants) {
-            let provider = &provides.provider;
-            kind_change::refuse_list(world, &node.name, &service.name, provider, grants)?;
-            if provider.traits().is_callee {
-                kind_change::refuse_callee(world, &service.name, &service.name)?;
-                files.command(&format!("{CALLEE_MARKER}{}", provides.port), "")?;
-            }
-            self.list(world, provider, &service.name, grants, files)?;
-            let empty = self.list_bytes(world, &provides.provider, &service.name, None)?;
-            files.command("empty", empty.content.expose())?;
-            let owner = kinds::Owner {
-                mesh: &world.mesh.name,
-                provider: &service.name,
-            };
-            let kind = provides.provider.kind();
-            let mut connection = connection::of_provider(world, node, service, provides);
-            connection.endpoint = settings.admin_endpoint(connection.endpoint);
-            connection.has_generated_rules =
-                super::application::enforces_tls(service, &settings.setup);
-            let [load, check] = kind.scripts(owner, connection);
-            files.command(
-                Step::Load.name(),
-                &settings.setup.load_script(service, load),
-            )?;
-            files.command(
-                Step::Verify.name(),
-                &settings.setup.admin_script(service, check),
-            )?;
-        }
-        serving::add_markers(files)?;
-        files.data_rules(settings, service)?;
-        let held = world.machine(&node.name).holds_composed(&service.name);
-        let former_provider = held.filter(|_| service.provides.is_none() && grants.is_some());
-        if let (Some(held), Some(grants)) = (former_provider, grants) {
-            self.last_provision(world, held, &service.name, grants, files)?;
-        }
-        Ok(ServiceManifest {
-            bindings: bound.clone(),
-            unwaited: service
-                .consumes
-                .iter()
-                .filter(|(provider, consumption)| {
-                    !consumption.wait && bound.contains_key(*provider)
-                })
-                .map(|(provider, _)| provider.clone())
-                .collect(),
-            provides: match &service.provides {
-                Some(provides) => Some(provides.provider.without_tls().clone()),
-                None => former_provider.and_then(|held| held.provides.clone()),
-            },
-            endpoint: match former_provider {
-                Some(held) => held.endpoint.clone(),
-                None => account_endpoint(world.mesh, service, &node.name),
-            },
-            grants: grants.cloned(),
-            files: files.take().into(),
-            limits: seconds(Limits {
-                test: service.limits.test.max(settings.min_test_timeout),
-                ..service.limits
-            }),
-            again: 0,
-            reloads: 0,
-        })
-    }
-
-    /// Renders a consumer's bindings.
-    fn bindings(
-        &self,
-        world: &World<'_>,
-        node: &Node,
-        service: &Service,
-        bound: &BTreeMap<ServiceName, Bound>,
-        files: &mut Files<'_>,
-    ) -> Result<BTreeMap<ServiceName, kinds::Binding>, ComposeError> {
-        let mut all = BTreeMap::new();
-        for (provider, bound) in bound {
-            let declared = world.mesh.services.get(provider);
-            if let Some(provides) = declared.and_then(|declared| declared.provides.as_ref()) {
-                kind_change::refuse_binding(provider, &provides.provider, &service.name, bound)?;
-                if provides.provider.traits().is_callee {
-                    kind_change::refuse_callee(world, provider, &service.name)?;
-                }
-            }
-            let Some(binding) = binding(
-                world.mesh,
-                world.provisions,
-                node,
-                &service.name,
-                (provider, bound),
-            ) else {
-                continue; // rule 2 binds only to an assigned provider and to a generation that is kept
-            };
-            let binding = binding.map_err(|source| files.kind_error(source))?;
-            files.entries.reserve(binding.entries.len());
-            for entry in &binding.entries {
-                let path = [
-                    "services/",
-                    service.name.as_str(),
-                    "/bindings/",
-                    provider.as_str(),
-                    "/",
-                    &entry.name,
-                ]
-                .concat();
-                let secret = matches!(entry.value, kinds::Value::Secret(_));
-                let mode = default_mode(secret, service.owner.as_ref());
-                files.add(
-                    path,
-                    mode,
-                    service.owner.as_ref(),
-                    entry.value.expose().as_bytes(),
-                    None,
-                )?;
-            }
-            all.insert(provider.clone(), binding);
-        }
-        Ok(all)
-    }
-
-    /// Renders a service's declared files.
-    fn own_files(
-        &self,
-        world: &World<'_>,
-        node: &Node,
-        service: &Service,
-        bindings: &BTreeMap<ServiceName, kinds::Binding>,
-        files: &mut Files<'_>,
-    ) -> Result<(), ComposeError> {
-        let extensions = self.sources.extensions();
-        let has_user = extensions.service(&service.name).application.user.is_some();
-        let serving = Arc::clone(&files.serving);
-        for file in &service.files {
-            let (path, install) = locate(&service.name, &file.path);
-            let owner = file.owner.as_ref().or(service.owner.as_ref());
-            let mode = |secret| {
-                file.mode
-                    .map_or_else(|| default_mode(secret, owner), crate::mesh::FileMode::bits)
-            };
-            let owner = |mode| super::files::owner_of(file, service, has_user, mode);
-            match &file.content {
-                FileContent::Inline(text) => {
-                    files.add(
-                        path,
-                        mode(false),
-                        owner(mode(false)),
-                        text.as_bytes(),
-                        install,
-                    )?;
-                }
-                FileContent::Template(template) => {
-                    let secrets = world.mesh.secrets.keys().cloned().collect();
-                    let generated = secrets::current(world.mesh, &world.provisions.secrets);
-                    let rendered = self
-                        .templates
-                        .render_with(
-                            template.as_str(),
-                            secrets,
-                            generated,
-                            (node, service),
-                            &serving,
-                            bindings,
-                        )
-                        .map_err(|source| ComposeError::Template {
-                            service: service.name.clone(),
-                            source: Box::new(source),
-                        })?;
-                    let mode = mode(rendered.holds_secret);
-                    files.add(path, mode, owner(mode), rendered.text.as_bytes(), install)?;
-                    // A private file is shown only if it has a mask.
-                    if rendered.holds_secret || mode & 0o004 == 0 {
-                        files.mask_last(|| {
-                            self.templates.render_masked(
-                                template.as_str(),
-                                world.mesh,
-                                node,
-                                service,
-                                &serving,
-                                bindings,
-                            )
-                        });
-                    }
-                }
-                FileContent::Source(source) => {
-                    let read =
-                        self.sources
-                            .file(source)
-                            .map_err(|source| ComposeError::Source {
-                                service: service.name.clone(),
-                                source,
-                            })?;
-                    let (digest, size) = (read.digest, read.size);
-                    let content = || match read.bytes {
-                        Some(bytes) => Content::Bytes(bytes),
-                        None => Content::Source(self.sources.place(source)),
-                    };
-                    files.push(
-                        path,
-                        mode(false),
-                        owner(mode(false)),
-                        (digest, size),
-                        content,
-                        install,
-                    )?;
-                }
-            }
-            let is_private = || match &file.content {
-                FileContent::Inline(_) => false,
-                FileContent::Source(path) => self.sources.is_private(path),
-                FileContent::Template(path) => self.templates.is_private(path.as_str()),
-            };
-            if files.contents.is_some() && is_private() {
-                files.mask_last(|| None);
-            }
-        }
-        Ok(())
-    }
-
-    /// Adds a provider's grant list file.
-    fn list(
-        &self,
-        world: &World<'_>,
-        provider: &Provider,
-        name: &ServiceName,
-        grants: &Grants,
-        files: &mut Files<'_>,
-    ) -> Result<(), ComposeError> {
-        let list = self.list_bytes(world, provider, name, Some(grants))?;
-        let path = format!("services/{name}/grants.{}", list.extension);
-        files.add(path, 0o600, None, list.content.expose().as_bytes(), None)
-    }
-
-    /// Renders a grant list in the format of the provider's kind, or without `grants` the list for its removal.
-    fn list_bytes(
-        &self,
-        world: &World<'_>,
-        provider: &Provider,
-        name: &ServiceName,
-        grants: Option<&Grants>,
-    ) -> Result<kinds::GrantList, ComposeError> {
-        let owner = kinds::Owner {
-            mesh: &world.mesh.name,
-            provider: name,
-        };
-        let accounts: Vec<Account<'_>> = grants
-            .into_iter()
-            .flatten()
-            .filter_map(|grant| {
-                let credential = world
-                    .provisions
-                    .get(name, &grant.consumer)?
-                    .get(grant.generation)?;
-                Some(Account {
-                    owner,
-                    consumer: &grant.consumer,
-                    generation: grant.generation,
-                    secret: &credential.secret,
-                    salt: credential.salt,
-                    wants: &grant.wants,
-                })
-            })
-            .collect();
-        let (kind, templates) = (provider.kind(), list_template(self.sources.as_ref()));
-        let list = match grants {
-            Some(_) => kind.list(owner, &accounts, &templates),
-            None => kind.removal_list(owner, &templates),
-        };
-        let list = list.map_err(|source| ComposeError::Kind {
-            service: name.clone(),
-            source,
-        })?;
-        admin_password::prepend(list, provider, world, self.sources.as_ref()).map_err(|source| {
-            ComposeError::Source {
-                service: name.clone(),
-                source,
-            }
-        })
-    }
-
-    /// Copies a service from the last acknowledged release, updating only its grant list.
-    fn kept(
-        &self,
-        world: &World<'_>,
-        node: &NodeName,
-        name: &ServiceName,
-        grants: Option<&Grants>,
-        files: &mut Files<'_>,
-    ) -> Result<ServiceManifest, ComposeError> {
-        if let Some(held) = world.machine(node).holds_reported(name)
-            && let Some(service) = world.mesh.services.get(name)
-        {
-            return self.adopted(world, node, service, held, grants, files);
-        }
-        let Some(held) = world.machine(node).holds_composed(name) else {
-            return Ok(ServiceManifest {
-                bindings: BTreeMap::new(),
-                unwaited: BTreeSet::new(),
-                provides: None,
-                endpoint: None,
-                grants: None,
-                files: FileList::default(),
-                limits: seconds(Limits::default()),
-                again: 0,
-                reloads: 0,
-            });
-        };
-        let list = held.grant_file(name);
-        let others = held.files.iter().filter(|file| Some(*file) != list);
-        others.for_each(|file| files.keep(file.clone()));
-        let service = world.mesh.services.get(name);
-        let stays = service.is_some_and(|service| {
-            service.provides.is_some() && service.nodes.iter().any(|other| other == node)
-        });
-        match (grants, &held.provides) {
-            (Some(grants), Some(provider))
-                if stays
-                    && held.grants.as_ref() != Some(grants)
-                    && provider.traits().has_removal_list =>
-            {
-                self.list(world, provider, name, grants, files)?;
-            }
-            (Some(grants), _) => self.last_list(world, held, name, grants, files)?,
-            (None, _) => {}
-        }
-        Ok(ServiceManifest {
-            bindings: held.bindings.clone(),
-            unwaited: held.unwaited.clone(),
-            provides: held.provides.clone(),
-            endpoint: held.endpoint.clone(),
-            grants: grants.cloned(),
-            files: files.take().into(),
-            limits: held.limits,
-            again: 0,
-            reloads: 0,
-        })
-    }
-
-    /// Renders `grants` with the provider's last acknowledged settings.
-    fn last_list(
-        &self,
-        world: &World<'_>,
-        held: &ServiceManifest,
-        name: &ServiceName,
-        grants: &Grants,
-        files: &mut Files<'_>,
-    ) -> Result<(), ComposeError> {
-        let empty = Step::empty_path(name);
-        let empty = held.files.iter().find(|file| file.path.as_str() == empty);
-        match (held.grant_file(name), empty, &held.provides) {
-            (Some(list), _, _) if held.grants.as_ref() == Some(grants) => files.keep(list.clone()),
-            // Reuse the stored empty list: the template may have been deleted along with the provider.
-            (Some(list), Some(empty), _) if grants.is_empty() => files.keep(FileEntry {
-                sha256: empty.sha256,
-                size: empty.size,
-                ..list.clone()
-            }),
-            (_, _, Some(provider)) => self
-                .list(world, provider, name, grants, files)
-                .map_err(|error| error.during_removal(name))?,
-            (_, _, None) => {}
-        }
-        Ok(())
-    }
-
-    /// Keeps the files that a former provider needs to close its accounts: the grant list, the provider scripts, and
-    /// files that are no longer declared, since the load command may be one of them.
-    fn last_provision(
-        &self,
-        world: &World<'_>,
-        held: &ServiceManifest,
-        name: &ServiceName,
-        grants: &Grants,
-        files: &mut Files<'_>,
-    ) -> Result<(), ComposeError> {
-        self.last_list(world, held, name, grants, files)?;
-        let parts = Parts::of(name, held, !held.bindings.is_empty());
-        let own = parts.own.values().filter(|file| file.install.is_none());
-        for file in own {
-            if !files.has(&file.path) {
-                files.keep(FileEntry::clone(file));
-            }
-        }
-        let provides = [
-            Step::Load.path(name),
-            Step::Verify.path(name),
-            Step::empty_path(name),
-        ];
-        for file in &held.files {
-            if provides.iter().any(|path| file.path.as_str() == path) {
-                files.keep(file.clone());
-            }
-        }
-        Ok(())
-    }
-}
-
-/// Stops kept services from installing at a path that a declared service uses. Otherwise the two files would overwrite
-/// each other on every push.
-fn resolve_install_conflicts(
-    services: &mut BTreeMap<ServiceName, ServiceManifest>,
-    is_kept: impl Fn(&ServiceName) -> bool,
-) {
-    if !services.keys().any(&is_kept) {
-        return;
-    }
-    let (kept, declared): (Vec<_>, Vec<_>) =
-        services.iter_mut().partition(|(name, _)| is_kept(name));
-    let declared = declared
-        .iter()
-        .flat_map(|(_, service)| service.files.iter());
-    let taken: BTreeSet<&AbsolutePath> =
-        declared.filter_map(|file| file.install.as_ref()).collect();
-    let is_taken = |file: &FileEntry| file.install.as_ref().is_some_and(|at| taken.contains(at));
-    for (_, service) in kept {
-        if service.files.iter().any(is_taken) {
-            let files = service.files.iter().cloned().map(|mut file| {
-                file.install = file.install.filter(|at| !taken.contains(at));
-                file
-            });
-            service.files = files.collect();
-        }
-    }
-}
-
-/// A renamed service stays until its route has left. Its `units` would meanwhile load both configurations of the site.
-fn uninstall_replaced_sites(
-    world: &World<'_>,
-    outline: &Outline,
-    node: &NodeName,
-    services: &mut BTreeMap<ServiceName, ServiceManifest>,
-) {
-    for (name, service) in services {
-        let is_replaced =
-            heirs_after_move(world, name, node).any(|heir| outline.services.contains_key(heir));
-        if is_replaced && service.command(name, UNITS_FILE).is_some() {
-            let staying = service.files.iter().filter(|file| file.install.is_none());
-            service.files = staying.cloned().collect();
-        }
-    }
 }
 
 impl Release {
@@ -854,10 +346,6 @@ fn former_roots(world: &World<'_>, node: &NodeName) -> BTreeSet<AbsolutePath> {
         .collect()
 }
 
-// Paths released in 0.1.0.
-#[doc(hidden)]
-pub use self::MAX_STORED_BYTES as STORED_AT_MOST;
-
 /// Generated services have no `limits`, so a slow machine's `sync_timeout` applies to their steps.
 fn extend_generated_limits(
     services: &mut BTreeMap<ServiceName, ServiceManifest>,
@@ -882,6 +370,10 @@ fn extend_generated_limits(
         }
     }
 }
+
+// Paths released in 0.1.0.
+#[doc(hidden)]
+pub use self::MAX_STORED_BYTES as STORED_AT_MOST;
 
 #[cfg(test)]
 mod tests {
