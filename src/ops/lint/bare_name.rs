@@ -1,6 +1,6 @@
 //! Warns about commands that run a service's file by its bare name, which is resolved through `PATH` instead.
 
-use super::commands;
+use super::declared_commands::commands;
 use crate::mesh::{FileMode, FilePath, Service};
 use crate::types::interpreter_of;
 

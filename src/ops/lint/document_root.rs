@@ -2,7 +2,7 @@
 
 use camino::Utf8Path;
 
-use super::small_text;
+use super::declared_files::small_text;
 use crate::mesh::{FileContent, FileMode, FilePath, Loaded, Service};
 
 /// The users of packaged web servers.

@@ -1,6 +1,6 @@
 //! Finds the hand-written engine commands whose containers grid cannot stop.
 
-use super::{DeclaredCommand, program};
+use super::declared_commands::{DeclaredCommand, program};
 
 /// Stopping an engine's client, as a restart or a timeout does, leaves its container running.
 pub(super) fn run(commands: &[DeclaredCommand<'_>]) -> Vec<String> {

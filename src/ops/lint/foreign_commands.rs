@@ -1,6 +1,6 @@
 //! Warns about commands that only Compose, a Procfile or a shell would run as intended.
 
-use super::DeclaredCommand;
+use super::declared_commands::DeclaredCommand;
 use crate::mesh::{Loaded, corrections};
 
 /// Commands whose first word is no program.

@@ -2,7 +2,8 @@
 
 use camino::Utf8Path;
 
-use super::{all_commands, path_text, small_text};
+use super::declared_commands::all_commands;
+use super::declared_files::{path_text, small_text};
 use crate::mesh::{Extensions, FileContent, FileDeclaration, Loaded, Service};
 
 /// The files of directory sources that are read. Files that are declared singly are always read.

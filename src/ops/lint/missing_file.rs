@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 
 use camino::Utf8Path;
 
-use super::{commands, path_text, program};
+use super::declared_commands::{commands, program};
+use super::declared_files::path_text;
 use crate::init::recipe::PLACEHOLDER;
 use crate::mesh::{FileMode, FilePath, Loaded, Service};
 use crate::types::{ReleasePath, below_bindings, nearest};

@@ -1,6 +1,6 @@
 //! Warns about commands that run a file without execute permission, which fails with exit status 126.
 
-use super::commands;
+use super::declared_commands::commands;
 use crate::mesh::{FileDeclaration, FileMode, FilePath, Service};
 use crate::types::interpreter_of;
 

@@ -5,7 +5,8 @@ use std::io::Read as _;
 
 use camino::Utf8Path;
 
-use super::{commands, path_text, program};
+use super::declared_commands::{commands, program};
+use super::declared_files::path_text;
 use crate::mesh::{Extensions, FileContent, FileDeclaration, Service};
 use crate::ops::text::quoted;
 

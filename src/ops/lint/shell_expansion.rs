@@ -1,6 +1,6 @@
 //! Warns about shell expansions in commands, which run without a shell.
 
-use super::{DeclaredCommand, program};
+use super::declared_commands::{DeclaredCommand, program};
 
 /// Programs that interpret `$` themselves or pass their arguments to a shell.
 const EXPANDING_PROGRAMS: [&str; 7] = ["awk", "envsubst", "gawk", "jq", "make", "perl", "ssh"];

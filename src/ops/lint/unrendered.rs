@@ -1,16 +1,20 @@
-//! Warns about template expressions in settings that are not rendered.
+//! Warns about template expressions in settings, commands and files that are not rendered.
 
 use std::collections::BTreeSet;
 
 use camino::Utf8Path;
 use toml::Value;
 
+use super::declared_commands::DeclaredCommand;
+use super::declared_files::{path_text, small_text};
 use crate::compose::templates::{looks_like_template, uses_template_variables};
-use crate::mesh::Loaded;
+use crate::mesh::{FileContent, FileDeclaration, FileMode, Loaded, Service};
 use crate::ops::text::short_list;
 
+const TEMPLATE_EXTENSIONS: [&str; 3] = ["j2", "jinja", "jinja2"];
+
 /// One note for all settings. The files are read as plain TOML, so that every key is covered.
-pub(super) fn run(directory: &Utf8Path, loaded: &Loaded) -> Option<String> {
+pub(super) fn settings(directory: &Utf8Path, loaded: &Loaded) -> Option<String> {
     let texts = loaded
         .files
         .iter()
@@ -56,4 +60,54 @@ fn search(value: &Value, path: &[&str], found: &mut BTreeSet<String>) {
     if uses_template_variables(text) || (path.contains(&"vars") && looks_like_template(text)) {
         found.insert(format!("`{}`", path.join(".")));
     }
+}
+
+/// Commands that contain template expressions, which are not rendered.
+pub(super) fn commands(commands: &[DeclaredCommand<'_>]) -> Vec<String> {
+    let templated = commands.iter().filter(|(_, _, command)| {
+        command
+            .words()
+            .iter()
+            .any(|argument| uses_template_variables(argument))
+    });
+    templated.map(|(key, owner, _)| {
+        format!(
+            "`{key}` of {owner} contains a template expression, but commands are not rendered: read the value from a \
+             template in `files`, or credentials from `bindings/`"
+        )
+    })
+    .collect()
+}
+
+/// Files that look like templates, by content or extension, but are sent unrendered.
+pub(super) fn files(directory: &Utf8Path, loaded: &Loaded, service: &Service) -> Vec<String> {
+    let name = &service.name;
+    let note = |file: &FileDeclaration| {
+        match &file.content {
+        FileContent::Inline(target) if file.mode == Some(FileMode::SYMLINK) => looks_like_template(target).then(|| format!(
+            "`link` of {} of {name} is not rendered, so its template expression becomes part of the link's target",
+            path_text(&file.path)
+        )),
+        FileContent::Inline(text) if looks_like_template(text) => Some(format!(
+            "`content` of {} of {name} contains a template expression but is not rendered: move the text to a file \
+             and use `template`",
+            path_text(&file.path)
+        )),
+        // An application's own templates.
+        FileContent::Source(path) if loaded.directory_files.contains(path) => None,
+        FileContent::Source(path)
+            if path
+                .extension()
+                .is_some_and(|end| TEMPLATE_EXTENSIONS.contains(&end))
+                || small_text(&directory.join(path))
+                    .is_some_and(|text| uses_template_variables(&text)) =>
+        {
+            Some(format!(
+                "`source = \"{path}\"` of {name} is not rendered: use `template = \"{path}\"` to render it"
+            ))
+        }
+        FileContent::Inline(_) | FileContent::Source(_) | FileContent::Template(_) => None,
+    }
+    };
+    service.files.iter().filter_map(note).collect()
 }
