@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::MAX_ENTRIES;
+use super::route::MAX_ENTRIES;
 use crate::mesh::diagnostics::span::{At, Problem, Span};
 use crate::mesh::extensions::web::{Route, Under};
 use crate::mesh::parse::raw::web::Web;
