@@ -31,6 +31,7 @@ pub mod compose;
 mod data;
 pub mod delivery;
 pub mod evidence;
+mod git;
 #[doc(hidden)]
 pub mod gossip;
 mod image;

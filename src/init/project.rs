@@ -13,8 +13,8 @@ use serde_json::Value;
 use super::formats::code::{Language, SourceFile};
 use super::formats::document;
 use super::pattern::Search as _;
+use crate::git;
 use crate::mesh::{GitignoreSource, IgnoredFile};
-use crate::types::git;
 
 const MAX_FILE_MIB: u64 = 16;
 const MAX_CODE_MIB: usize = 64;

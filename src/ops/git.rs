@@ -9,10 +9,9 @@ use std::time::Duration;
 use camino::Utf8Path;
 use jiff::Timestamp;
 
+use crate::git::run;
 use crate::push::CommitRelation;
 use crate::store::GitCommit;
-pub(crate) use crate::types::git::ignored_tracked_files;
-use crate::types::git::run;
 
 /// After this time a push continues without git information.
 const TIMEOUT: Duration = Duration::from_secs(2);

@@ -13,7 +13,6 @@ pub(crate) mod file;
 mod finding;
 mod gateway;
 mod generation;
-pub(crate) mod git;
 mod host;
 mod kubernetes;
 mod location;

@@ -7,9 +7,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use camino::Utf8Path;
 
+use crate::git::ignored_tracked_files;
 use crate::mesh::extensions::image::ImageSource;
 use crate::mesh::{IgnoredFile, Loaded};
-use crate::ops::git::ignored_tracked_files;
 use crate::ops::text::{list, short_list};
 
 /// For more files, the patterns name their directories.

@@ -4,10 +4,11 @@ use std::collections::BTreeSet;
 
 use camino::Utf8Path;
 
+use crate::git;
 use crate::mesh::extensions::image::BuildContext;
 use crate::mesh::{DockerIgnore, GitignoreSource, IgnoredFile};
 use crate::ops::text::short_list;
-use crate::types::{ServiceName, git};
+use crate::types::ServiceName;
 
 /// The paths become arguments of git.
 const MAX_CANDIDATES: usize = 500;

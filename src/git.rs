@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use camino::Utf8Path;
 
-use super::child;
+use crate::types::child;
 
 const LIST_TIMEOUT: Duration = Duration::from_secs(10);
 const MAX_LIST_BYTES: u64 = 16 << 20;
