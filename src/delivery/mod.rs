@@ -27,6 +27,7 @@ mod protocol;
 mod receipt;
 mod redact;
 mod relay;
+pub(crate) mod released_scripts;
 mod remote;
 mod script;
 mod settings;

@@ -7,6 +7,7 @@ use super::phrases;
 use super::progress::{Bars, message};
 use super::ui::{Line, TextStyle, Ui};
 use crate::cli::exit::CommandError;
+use crate::delivery::released_scripts::{Admission, LogEntry};
 use crate::delivery::{Applied, Progress};
 use crate::mesh::{Extensions, Mesh, Service};
 use crate::push::{Event, Problem, Reason, SendReason};
@@ -312,8 +313,9 @@ impl<'a> Narrator<'a> {
         }
         if let Problem::Fenced { log, .. } = problem {
             // Prefer the entries that explain the current release to attempts that were themselves fenced.
-            let (refused, log): (Vec<&String>, Vec<&String>) =
-                log.iter().partition(|line| line.ends_with(" fenced"));
+            let (refused, log): (Vec<&String>, Vec<&String>) = log
+                .iter()
+                .partition(|line| LogEntry::parse(line).admission == Admission::Fenced);
             let log = if log.is_empty() { refused } else { log };
             let rest = log.len().saturating_sub(MAX_LOG_LINES);
             for line in log.iter().skip(rest) {

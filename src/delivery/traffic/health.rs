@@ -8,6 +8,7 @@ use super::public_ports::PublicPorts;
 use super::{Operation, Results, TrafficControl, fields};
 use crate::delivery::invocation::Invocation;
 use crate::delivery::protocol::message::{sanitize, sanitize_finding};
+use crate::delivery::released_scripts::failed_unit;
 use crate::delivery::worker::uses_ssh;
 use crate::delivery::{FailedStep, Failure, Target, container_data, failure};
 use crate::mesh::extensions::drain::Drain;
@@ -27,6 +28,8 @@ pub(crate) type HealthFailures = BTreeMap<(NodeName, ServiceName), Failure>;
 #[derive(Default)]
 pub(crate) struct HealthReport {
     pub failures: HealthFailures,
+    /// The generated unit that caused a failure.
+    pub failed_units: BTreeMap<(NodeName, ServiceName), String>,
     /// The end of a failure's cause, if grid's own script states it as the remedy. A check's output has none.
     pub remedies: BTreeMap<(NodeName, ServiceName), String>,
     /// The expiry of each route's certificate.
@@ -171,6 +174,13 @@ impl TrafficControl {
         for route @ (node, service) in &test.retained {
             if let Some(found) = findings.remove(route) {
                 report.add(Severity::Warning, (node, service), &found.cause);
+            }
+        }
+        for (instance, found) in &findings {
+            if let Some(unit) = failed_unit(found.message()) {
+                report
+                    .failed_units
+                    .insert(instance.clone(), unit.to_owned());
             }
         }
         report.failures = findings;

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use camino::Utf8Path;
 
 use crate::delivery::Failure;
+use crate::delivery::released_scripts::{Admission, LogEntry};
 use crate::mesh::extensions::is_network_service;
 use crate::mesh::extensions::tunnel::TUNNEL_SERVICE;
 use crate::ops::git;
@@ -138,9 +139,8 @@ fn fence(problem: &Problem) -> Option<Fence> {
 
 /// The line of a machine's log for the last send it accepted, or the last line if it accepted none.
 fn last_accepted(log: &[String]) -> Option<&String> {
-    let is_refused = |line: &&String| line.ends_with(" fenced") || line.contains(" refused (");
-    let last_accepted = log.iter().rev().find(|line| !is_refused(line));
-    last_accepted.or(log.last())
+    let is_accepted = |line: &&String| LogEntry::parse(line).admission == Admission::Accepted;
+    log.iter().rfind(is_accepted).or(log.last())
 }
 
 /// The machines in `report` whose release another store sent from a commit that the repository at `directory` lacks.
@@ -151,7 +151,7 @@ pub(crate) fn other_projects(directory: &Utf8Path, report: &Report) -> BTreeSet<
             log,
             ..
         } => last_accepted(log)
-            .and_then(|line| commit_in(line))
+            .and_then(|line| LogEntry::parse(line).commit)
             .is_some_and(|commit| git::lacks_commit(directory, commit)),
         _ => false,
     };
@@ -160,14 +160,6 @@ pub(crate) fn other_projects(directory: &Utf8Path, report: &Report) -> BTreeSet<
         .iter()
         .filter(|(_, problem)| is_foreign(problem));
     fenced.map(|(node, _)| node.clone()).collect()
-}
-
-/// The commit in a line of a machine's log. It follows a comma, as `[BRANCH@]HASH[+changes]`.
-fn commit_in(line: &str) -> Option<&str> {
-    line.split(", ").skip(1).find_map(|part| {
-        let hash = part.split([' ', '+', ':']).next()?.rsplit('@').next()?;
-        (hash.len() == 7 && hash.bytes().all(|byte| byte.is_ascii_hexdigit())).then_some(hash)
-    })
 }
 
 /// The fenced machines in `report` that were forgotten within the last `max_entries` journal entries.

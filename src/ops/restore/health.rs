@@ -9,9 +9,9 @@ use jiff::civil::Date;
 use super::Restore;
 use crate::compose::rules::data::is_data_server;
 use crate::data::consumers::web_unit;
+use crate::delivery::Couriers;
 use crate::delivery::traffic::TrafficControl;
-use crate::delivery::traffic::health::HealthTest;
-use crate::delivery::{Couriers, Failure};
+use crate::delivery::traffic::health::{HealthReport, HealthTest};
 use crate::mesh::extensions::application::unit_prefix;
 use crate::ops::data::DataFailure;
 use crate::push::health_test;
@@ -38,14 +38,20 @@ impl Restore<'_> {
         let mut test = self.health_test(today);
         // A balancer's test would wait for the servers that are down.
         test.backends.clear();
-        for (instance, failure) in self.machines(couriers).test_health(&test) {
-            if let Some(fault) = self.classify(&instance.1, &failure) {
-                self.earlier_faults.insert(instance, fault);
+        let report = self.machines(couriers).health_report(&test);
+        for instance in report.failures.keys() {
+            if let Some(fault) = self.classify(instance, &report) {
+                self.earlier_faults.insert(instance.clone(), fault);
             }
         }
     }
 
-    fn classify(&self, user: &ServiceName, failure: &Failure) -> Option<EarlierFault> {
+    fn classify(
+        &self,
+        instance: &(NodeName, ServiceName),
+        report: &HealthReport,
+    ) -> Option<EarlierFault> {
+        let (_, user) = instance;
         let mesh = self.control.mesh;
         let consumption = mesh
             .services
@@ -61,8 +67,7 @@ impl Restore<'_> {
         {
             return Some(EarlierFault::Neighbour);
         }
-        // The messages of `check_units` start with the unit.
-        let (unit, _) = failure.message().split_once(' ')?;
+        let unit = report.failed_units.get(instance)?.as_str();
         let (process, _) = unit
             .strip_prefix(&unit_prefix(&mesh.name, user))?
             .split_once('.')?;
@@ -73,9 +78,9 @@ impl Restore<'_> {
         is_worker.then(|| EarlierFault::Worker(unit.to_owned()))
     }
 
-    fn is_earlier(&self, instance: &(NodeName, ServiceName), failure: &Failure) -> bool {
+    fn is_earlier(&self, instance: &(NodeName, ServiceName), report: &HealthReport) -> bool {
         let earlier = self.earlier_faults.get(instance);
-        earlier.is_some() && earlier == self.classify(&instance.1, failure).as_ref()
+        earlier.is_some() && earlier == self.classify(instance, report).as_ref()
     }
 
     /// Tests the service and its consumers, gives them time to reconnect, and describes the unhealthy ones.
@@ -90,15 +95,14 @@ impl Restore<'_> {
         let deadline = Instant::now() + RECOVERY_TIME;
         let (earlier, new) = loop {
             let (mut earlier, mut new) = (BTreeMap::new(), BTreeMap::new());
-            for (instance, failure) in [&test, &balancers]
-                .into_iter()
-                .flat_map(|test| machines.test_health(test))
-            {
-                let group = match self.is_earlier(&instance, &failure) {
-                    true => &mut earlier,
-                    false => &mut new,
-                };
-                group.entry(instance).or_insert(failure);
+            for report in [&test, &balancers].map(|test| machines.health_report(test)) {
+                for (instance, failure) in &report.failures {
+                    let group = match self.is_earlier(instance, &report) {
+                        true => &mut earlier,
+                        false => &mut new,
+                    };
+                    group.entry(instance.clone()).or_insert(failure.clone());
+                }
             }
             if new.is_empty() || Instant::now() >= deadline || self.control.gate.is_shut() {
                 break (earlier, new);

@@ -5,7 +5,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::delivery::{Failure, MAX_OUTPUT_LINES, Outcome, Progress, SendRequest};
+use crate::delivery::{
+    Failure, MAX_OUTPUT_LINES, Outcome, Progress, SendRequest, released_scripts,
+};
 use crate::kinds::{Account, FailedAccounts, LoadReport, Owner};
 use crate::push::report::{Failures, Problem};
 use crate::push::run::Run;
@@ -17,11 +19,6 @@ use crate::types::{Finding, FindingKind, NodeName, ServiceName, Severity};
 
 /// Limits the notes and failures that are kept for one machine.
 const MAX_REPORTS: usize = 100;
-/// A load script gives this advice without knowing whose database it is. The inspection that follows does know.
-const EXISTING_ADVICE: &str = "; set `existing = true` to use it";
-
-/// The wording of a released script, whose change would restart every container.
-const UNSAVED_CONTAINER_FILES: &str = ", which `persist` lacks; ";
 
 /// The output of a provider's last load.
 #[derive(Debug, Default)]
@@ -87,16 +84,16 @@ impl LoadReports {
     }
 
     fn classify(&self, note: &str) -> Finding {
-        match self.is_stopping {
-            _ if note.contains(UNSAVED_CONTAINER_FILES) => FindingKind::Data.warning(note),
-            true => FindingKind::Process.parse_note(Severity::Note, note),
-            false => FindingKind::Data.parse_note(Severity::Note, note),
-        }
+        let default_kind = match self.is_stopping {
+            true => FindingKind::Process,
+            false => FindingKind::Data,
+        };
+        released_scripts::finding(default_kind, note)
     }
 
     fn observe_line(&mut self, service: &ServiceName, line: &str) {
         let load = self.loads.get_mut(service).filter(|load| load.is_running);
-        match (LoadReport::parse(line), load) {
+        match (released_scripts::load_report(line), load) {
             (LoadReport::Note(text), _) => {
                 let found = self.classify(text).of(service);
                 let note = match found.severity {
@@ -110,7 +107,7 @@ impl LoadReports {
                 }
             }
             (LoadReport::Failed(accounts, text), Some(load)) => {
-                load.push_line(text.trim_end_matches(EXISTING_ADVICE));
+                load.push_line(text);
                 match accounts {
                     FailedAccounts::Named(user) if load.failed_users.len() < MAX_REPORTS => {
                         load.failed_users.insert(user.to_owned());
@@ -133,9 +130,9 @@ impl LoadReports {
             | Outcome::Uncertain(failure) => {
                 let lines = std::mem::take(&mut failure.output);
                 failure.output.extend(lines.iter().filter_map(|line| {
-                    match LoadReport::parse(line) {
+                    match released_scripts::load_report(line) {
                         LoadReport::Failed(_, text) | LoadReport::Text(text) => {
-                            Some(text.trim_end_matches(EXISTING_ADVICE).to_owned())
+                            Some(text.to_owned())
                         }
                         LoadReport::Note(_) => None,
                     }

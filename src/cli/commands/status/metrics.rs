@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 
 use jiff::Timestamp;
-use jiff::civil::DateTime;
 use jiff::tz::Offset;
 
 use super::{NodeStatus, StatusReport};
 use crate::cli::context::Reading;
 use crate::cli::view::{MachineState, ProbeView};
+use crate::delivery::released_scripts::certificate_expiry;
 use crate::mesh::SITE_SERVICE;
 use crate::types::{Finding, NodeName};
 
@@ -167,13 +167,11 @@ impl Page {
     }
 
     fn add_certificates(&mut self, node: &NodeName, row: &NodeStatus) {
-        let routes = row.health.certificates.iter().filter_map(|(name, fact)| {
-            // The wording is that of the route's script, in every release.
-            let time = fact
-                .strip_prefix("certificate expires ")?
-                .strip_suffix(" UTC")?;
-            Some((name.as_str(), time.parse::<DateTime>().ok()?))
-        });
+        let routes = row
+            .health
+            .certificates
+            .iter()
+            .filter_map(|(name, report)| Some((name.as_str(), certificate_expiry(report)?)));
         let site = row
             .identity
             .iter()
