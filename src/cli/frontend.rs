@@ -134,6 +134,10 @@ impl Frontend for Terminal<'_> {
         }
     }
 
+    fn shows_findings_inline(&self) -> bool {
+        self.listener.is_none() && !self.context.ui.json
+    }
+
     fn present(
         &mut self,
         presentation: Presentation<'_>,

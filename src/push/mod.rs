@@ -224,6 +224,8 @@ pub fn push_with(
 #[derive(Default)]
 pub(crate) struct Hooks<'a> {
     pub note: Option<&'a dyn Fn(Finding)>,
+    /// Whether `note` prints among the events, so that the notes of a successful send need not repeat its warnings.
+    pub shows_findings_inline: bool,
     /// Receives the lines of progress and of build output.
     pub remark: Option<&'a dyn Fn(String)>,
     /// Receives the progress of moves.

@@ -92,6 +92,23 @@ fn the_warnings_of_a_push_reach_its_json_and_its_summary() {
 }
 
 #[test]
+fn only_json_repeats_a_warning_among_the_notes_of_a_send() {
+    let keys = r"apply = ['printf', 'grid-note: %s\n', 'warning: stale', 'reindexed']";
+    let text = bench(keys).grid(&["push", "box"]).exits(0).all();
+    assert!(text.contains("app: reindexed"), "{text}");
+    assert!(text.contains("warning: app on box: stale"), "{text}");
+    assert!(!text.contains("app: warning: stale"), "{text}");
+    let json = bench(keys)
+        .grid(&["push", "box", "--json"])
+        .exits(0)
+        .stdout();
+    assert!(
+        json.contains(r#"["app: warning: stale","app: reindexed"]"#),
+        "{json}"
+    );
+}
+
+#[test]
 fn the_summary_ends_with_the_latest_warning_of_a_service() {
     let bench = bench(r"apply = ['printf', 'grid-note: warning: %s jobs wait\n', '9', '3']");
     let output = bench.grid(&["push", "box"]).exits(0).stdout();

@@ -342,9 +342,7 @@ impl<'a> Narrator<'a> {
     }
 
     fn details(&mut self, texts: &[String]) {
-        // A script's `SERVICE: warning: …` follows as a finding.
-        let is_warning = |text: &&String| text.split(' ').nth(1) == Some("warning:");
-        for text in texts.iter().filter(|text| !is_warning(text)) {
+        for text in texts {
             self.detail(text, TextStyle::Plain);
         }
     }

@@ -65,6 +65,9 @@ pub(crate) trait Frontend {
 
     fn notify(&mut self, notice: Notice);
 
+    /// Whether [`Self::present`] prints the findings among the events.
+    fn shows_findings_inline(&self) -> bool;
+
     /// Runs `push`, and shows its progress.
     fn present(
         &mut self,

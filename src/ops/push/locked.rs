@@ -82,6 +82,7 @@ pub(crate) fn run_push<F: Frontend>(
         send_time: &couriers.send_times(),
     };
     let stop_prompt = frontend.stop_prompt(gate.clone());
+    let shows_findings_inline = frontend.shows_findings_inline();
     let pushed = frontend.present(presentation, |observer| {
         let ports = Ports {
             store: &mut JournalingStore::new(&mut writing.store, start_entry),
@@ -100,6 +101,7 @@ pub(crate) fn run_push<F: Frontend>(
         let hooks = Hooks {
             confirm_stopped: Some(&*stop_prompt),
             progress: Some(observer.progress),
+            shows_findings_inline,
             rejected_hosts,
             ..request.hooks(observer.note, observer.remark, has_small_store)
         };

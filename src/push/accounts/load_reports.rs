@@ -46,13 +46,19 @@ impl Load {
     }
 }
 
+#[derive(Debug, PartialEq, Eq)]
+struct Note {
+    line: String,
+    is_warning: bool,
+}
+
 /// What the load scripts of one machine reported in this push.
 #[derive(Debug, Default)]
 pub(in crate::push) struct LoadReports {
     /// The loads of the send in progress.
     loads: BTreeMap<ServiceName, Load>,
     /// Every note so far, of which the first `shown` were passed on. Several rounds may repeat a note.
-    notes: Vec<String>,
+    notes: Vec<Note>,
     shown: usize,
     /// Whether the last step stops processes.
     is_stopping: bool,
@@ -96,14 +102,15 @@ impl LoadReports {
         match (released_scripts::load_report(line), load) {
             (LoadReport::Note(text), _) => {
                 let found = self.classify(text).of(service);
-                let note = match found.severity {
-                    Severity::Note => format!("{service}: {found}"),
-                    _ => format!("{service}: warning: {found}"),
+                let is_warning = found.severity != Severity::Note;
+                let line = match is_warning {
+                    true => format!("{service}: warning: {found}"),
+                    false => format!("{service}: {found}"),
                 };
+                let note = Note { line, is_warning };
                 if self.notes.len() < MAX_REPORTS && !self.notes.contains(&note) {
                     self.notes.push(note);
-                    self.warnings
-                        .extend((found.severity != Severity::Note).then_some(found));
+                    self.warnings.extend(is_warning.then_some(found));
                 }
             }
             (LoadReport::Failed(accounts, text), Some(load)) => {
@@ -121,10 +128,18 @@ impl LoadReports {
     }
 
     /// Adds the new notes to an outcome. A failed send also shows the output of its partial loads.
-    fn annotate(&mut self, outcome: &mut Outcome, partial: &BTreeMap<ServiceName, Load>) {
-        let notes = self.notes.iter().skip(self.shown).cloned();
+    fn annotate(
+        &mut self,
+        outcome: &mut Outcome,
+        partial: &BTreeMap<ServiceName, Load>,
+        shows_findings_inline: bool,
+    ) {
+        let notes = self.notes.iter().skip(self.shown);
         match outcome {
-            Outcome::Applied(applied) => applied.notes.extend(notes),
+            Outcome::Applied(applied) => {
+                let notes = notes.filter(|note| !(note.is_warning && shows_findings_inline));
+                applied.notes.extend(notes.map(|note| note.line.clone()));
+            }
             Outcome::Refused(failure)
             | Outcome::RolledBack { failure, .. }
             | Outcome::Uncertain(failure) => {
@@ -142,7 +157,7 @@ impl LoadReports {
                     .flat_map(|load| load.output.iter().cloned());
                 let room = MAX_OUTPUT_LINES.saturating_sub(failure.output.len());
                 let new = errors
-                    .chain(notes)
+                    .chain(notes.map(|note| note.line.clone()))
                     .filter(|line| !failure.output.contains(line));
                 let new = Vec::from_iter(new.take(room.max(MAX_OUTPUT_LINES / 4)));
                 failure.output.extend(new);
@@ -186,7 +201,11 @@ impl Run<'_> {
             }
         }
         partial.retain(|_, load| load.is_partial());
-        reports.annotate(&mut outcome, &partial);
+        reports.annotate(
+            &mut outcome,
+            &partial,
+            self.inputs.hooks.shows_findings_inline,
+        );
         let warnings = std::mem::take(&mut reports.warnings);
         if matches!(outcome, Outcome::Applied(_)) {
             reports.failure = partial_failure(&partial, request);
