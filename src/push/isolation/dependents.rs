@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::changes::ServiceChange;
+use super::changes::{Comparison, KeptVersions, ServiceChange};
 use super::{Cause, Restrictions, ServiceFailure};
 use crate::compose::replacements::domains::{backend_of, route_files};
 use crate::compose::rules::closed_accounts::has_closed_account;
@@ -11,6 +11,7 @@ use crate::compose::schedule::Restriction;
 use crate::compose::{World, secrets_read_by};
 use crate::delivery::FailedStep;
 use crate::mesh::{Extensions, SITE_SERVICE};
+use crate::push::inputs::Inputs;
 use crate::state::health::FailedChange;
 use crate::types::{NodeName, SecretName, ServiceName};
 
@@ -24,7 +25,30 @@ pub(super) struct Neighbours<'a> {
     pub restrictions: Restrictions,
 }
 
-impl Neighbours<'_> {
+impl<'a> Neighbours<'a> {
+    /// Starts with the recorded failures of `node`, and without restrictions.
+    pub fn new(
+        inputs: &'a Inputs<'_>,
+        world: &'a World<'a>,
+        node: &'a NodeName,
+        kept: &KeptVersions,
+    ) -> Self {
+        let comparison = Comparison {
+            composer: &inputs.composer,
+            world,
+            node,
+        };
+        let failed_changes = world.deployments.health.failed_changes.get(node);
+        Self {
+            world,
+            extensions: &inputs.extensions,
+            node,
+            changes: comparison.changes(kept),
+            failed_changes: failed_changes.cloned().unwrap_or_default(),
+            restrictions: Restrictions::new(),
+        }
+    }
+
     /// `is_down` says that the service's running version has failed too.
     pub fn isolate(&mut self, failure: &ServiceFailure, is_down: bool) {
         let name = &failure.service;

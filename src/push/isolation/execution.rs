@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::ServiceFailure;
-use super::changes::{Comparison, KeptVersions};
+use super::changes::KeptVersions;
 use super::dependents::Neighbours;
 use super::held_versions::record_running_versions;
 use super::outcomes::ServiceReport;
@@ -84,19 +84,8 @@ impl Run<'_> {
             if is_down && failure.step == FailedStep::Load {
                 isolation.dead_providers.insert(failure.service.clone());
             }
-            let comparison = Comparison {
-                composer: &self.inputs.composer,
-                world: &world,
-                node,
-            };
-            let mut neighbours = Neighbours {
-                world: &world,
-                extensions: &self.inputs.extensions,
-                node,
-                changes: comparison.changes(&kept),
-                failed_changes: records.failed_changes.remove(node).unwrap_or_default(),
-                restrictions: std::mem::take(&mut isolation.services),
-            };
+            let mut neighbours = Neighbours::new(self.inputs, &world, node, &kept);
+            neighbours.restrictions = std::mem::take(&mut isolation.services);
             neighbours.isolate(failure, is_down);
             (isolation.services, isolation.continues) = (neighbours.restrictions, true);
             record_running_versions(&mut records, world.machine(node), &neighbours.changes);

@@ -163,23 +163,7 @@ impl Run<'_> {
         let world = self.state.scheduled_world(self.inputs.mesh);
         let mut records = world.deployments.health.clone();
         for node in nodes {
-            let comparison = Comparison {
-                composer: &self.inputs.composer,
-                world: &world,
-                node,
-            };
-            let mut neighbours = Neighbours {
-                world: &world,
-                extensions: &self.inputs.extensions,
-                node,
-                changes: comparison.changes(&kept),
-                failed_changes: records
-                    .failed_changes
-                    .get(node)
-                    .cloned()
-                    .unwrap_or_default(),
-                restrictions: Restrictions::new(),
-            };
+            let mut neighbours = Neighbours::new(self.inputs, &world, node, &kept);
             neighbours.anticipate_failures();
             // A service of another machine may need the failed change too, and its failure would count.
             let are_edits_local = edited
