@@ -134,6 +134,28 @@ impl Planner<'_> {
     }
 }
 
+/// Whether the edit of `name` may need a failed change from another machine, where its failure would count.
+fn may_fail_elsewhere(neighbours: &Neighbours<'_>, name: &ServiceName) -> bool {
+    let services = &neighbours.world.mesh.services;
+    let (Some(service), Some(edit)) = (services.get(name), neighbours.changes.get(name)) else {
+        return true;
+    };
+    let mut failed = neighbours
+        .changes
+        .iter()
+        .filter(|(other, _)| neighbours.failed_changes.contains_key(*other));
+    failed.any(|(other, change)| {
+        let has_own_instance = |node: &NodeName| {
+            node == neighbours.node
+                || services
+                    .get(other)
+                    .is_some_and(|it| it.nodes.contains(node))
+        };
+        // A rollback waits only for another rollback.
+        (!edit.is_rollback || change.is_rollback) && !service.nodes.iter().all(has_own_instance)
+    })
+}
+
 /// Whether a neighbour's migration may need a restricted change: that of its provider, or another migration.
 fn may_fail_migration(neighbours: &Neighbours<'_>) -> bool {
     let (world, restricted) = (neighbours.world, &neighbours.restrictions);
@@ -165,11 +187,10 @@ impl Run<'_> {
         for node in nodes {
             let mut neighbours = Neighbours::new(self.inputs, &world, node, &kept);
             neighbours.anticipate_failures();
-            // A service of another machine may need the failed change too, and its failure would count.
-            let are_edits_local = edited
+            let is_needed = edited
                 .iter()
-                .all(|name| neighbours.changes.contains_key(name));
-            if are_edits_local && self.planner().sends_neighbours_first(&neighbours) {
+                .any(|name| may_fail_elsewhere(&neighbours, name));
+            if !is_needed && self.planner().sends_neighbours_first(&neighbours) {
                 record_running_versions(&mut records, world.machine(node), &neighbours.changes);
                 self.progress
                     .isolation

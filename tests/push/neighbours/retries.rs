@@ -136,3 +136,25 @@ fn a_service_of_another_machine_arrives_with_the_failed_version() {
     host.push().exits(0);
     assert_eq!(host.running("client"), "2");
 }
+
+#[test]
+fn a_neighbour_on_two_machines_precedes_the_retry_only_with_a_rollback() {
+    let host = Host::declared("");
+    host.add("api", "test = ['test', '!', '-e', 'DIR/outage']");
+    let check = "check = ['sh', '-c', 'test $(cat version) -le $(cat DIR/api.running)']";
+    host.append(&super::service("client", check).replace("node = 'm'", "nodes = ['m', 'n']"));
+    host.release("client", "1");
+    host.push().exits(0);
+    host.0.file("outage", "");
+    host.release("api", "2");
+    host.push().exits(4);
+    host.remove("outage");
+    host.release("client", "2");
+    host.push().exits(0);
+
+    host.release("shop", "bad");
+    host.push().exits(4);
+    host.0.file("starts", "");
+    host.grid("rollback client").exits(4);
+    assert_eq!(host.starts(), "client client shop shop");
+}
