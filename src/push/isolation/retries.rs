@@ -156,24 +156,14 @@ fn may_fail_elsewhere(neighbours: &Neighbours<'_>, name: &ServiceName) -> bool {
     })
 }
 
-/// Whether a neighbour's migration may need a restricted change: that of its provider, or another migration.
+/// Whether a neighbour is due to migrate. That may need a restricted change, and cannot be repeated after a failure.
 fn may_fail_migration(neighbours: &Neighbours<'_>) -> bool {
-    let (world, restricted) = (neighbours.world, &neighbours.restrictions);
-    let migrates = |name: &ServiceName| {
-        let target = neighbours
-            .changes
-            .get(name)
-            .and_then(|it| it.target.as_ref());
-        let stored = world.deployments.services.get(name);
-        target.is_some_and(|it| it.definition.migrate.is_some())
+    neighbours.changes.iter().any(|(name, change)| {
+        let target = change.target.as_ref();
+        let stored = neighbours.world.deployments.services.get(name);
+        !neighbours.restrictions.contains_key(name)
+            && target.is_some_and(|it| it.definition.migrate.is_some())
             && stored.is_some_and(|it| !it.is_migrated && it.halt.is_none())
-    };
-    world.services_on(neighbours.node).any(|service| {
-        !restricted.contains_key(&service.name)
-            && migrates(&service.name)
-            && restricted
-                .keys()
-                .any(|other| migrates(other) || service.consumes.contains_key(other))
     })
 }
 

@@ -104,6 +104,20 @@ fn a_failed_migration_before_the_retry_runs_once() {
 }
 
 #[test]
+fn a_migration_that_needs_the_failed_version_runs_with_it() {
+    let host = Host::declared("migrate = ['cmp', 'version', '../notes/version']");
+    host.add("notes", "test = ['test', '!', '-e', 'DIR/outage']");
+    host.push().exits(0);
+    host.0.file("outage", "");
+    host.release("notes", "2");
+    host.push().exits(4);
+    host.remove("outage");
+    host.release("billing", "2");
+    host.push().exits(0);
+    assert_eq!(host.running("billing"), "2 prod.billing.1");
+}
+
+#[test]
 fn a_migration_stays_behind_that_of_a_waiting_service() {
     let host = Host::declared("migrate = ['cmp', 'version', 'DIR/schema']");
     host.add("admin", "migrate = ['sh', '-c', 'cat version >DIR/schema']");
