@@ -52,6 +52,11 @@ delete_directory() {
 		[ ! -f "$record.$suffix" ] || discard "$record.$suffix"
 	done
 }
+# Gives the selected directory the current grant list $1, and records it as deployed, so that it is never set aside.
+update_grant_list() {
+	link_into "$directory" "$1" "$releases/$current/services/$svc/$1" || return 1
+	[ ! -f "$record.files" ] || say "+$1" >>"$record.files" || :
+}
 # Removes the secrets that left the machine from the selected directory. A provider's daemon may still read its grant
 # list there, which changes without an apply.
 remove_stale_secrets() {
@@ -59,7 +64,7 @@ remove_stale_secrets() {
 	for path in $stale_secrets; do
 		relative=${path#services/"$svc"/}
 		[ "$relative" != "$path" ] && exists "$directory/$relative" || continue
-		case $relative in grants.*) link_into "$directory" "$relative" "$releases/$current/$path" && continue ;; esac
+		case $relative in grants.*) update_grant_list "$relative" && continue ;; esac
 		remove_from "$directory" "$relative"
 	done
 }

@@ -13,6 +13,7 @@ crate::under_every_shell!(
     a_directory_survives_the_return_of_its_release,
     a_root_without_a_record_keeps_the_directory,
     a_provider_keeps_no_old_grant_list,
+    the_grant_list_of_a_previous_directory_is_not_set_aside,
 );
 
 /// Holds the directory of `web` as a daemon would: by inode and by physical path.
@@ -189,4 +190,19 @@ fn a_provider_keeps_no_old_grant_list(shell: Shell) {
         fs::read_to_string(directory.path.join("grants.txt")).unwrap(),
         "secret-4"
     );
+}
+
+fn the_grant_list_of_a_previous_directory_is_not_set_aside(shell: Shell) {
+    let mut bed = Bed::new(shell);
+    for (page, consumer) in [
+        ("a", "one"),
+        ("b", "one"),
+        ("b", "two"),
+        ("c", "three"),
+        ("c", "four"),
+    ] {
+        bed.applied(&[web(page).grants(&[consumer], &bed)]);
+    }
+    bed.applied(&[other(1)]);
+    assert!(!bed.root.join("set-aside").exists());
 }
