@@ -103,6 +103,9 @@ pub(crate) struct HealthRecords {
     /// The providers that may have changed since their consumers' logins were tested.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub changed_providers: BTreeSet<ServiceName>,
+    /// The changed providers, each with a machine that could not test its logins afterwards.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub skipped_retests: BTreeSet<(ServiceName, NodeName)>,
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub job_bindings: BTreeSet<JobBinding>,
     /// For each unhealthy machine: the pushes that it has failed, by the digest of their targets, each with the

@@ -70,8 +70,7 @@ impl Planner<'_> {
         step.undelivered.extend(undelivered.cloned());
         let tested = step.held.iter().map(|held| &held.id).chain(&step.passed);
         step.retests = self.retests(&world, &tested.collect());
-        (!due.is_empty() || !step.obsolete.is_empty() || !step.retests.providers.is_empty())
-            .then_some(step)
+        (!due.is_empty() || !step.obsolete.is_empty() || !step.retests.is_empty()).then_some(step)
     }
 
     fn unproven_in_scope(&self) -> BTreeSet<BindingId> {
@@ -143,7 +142,8 @@ impl Step for TestLogins {
         let mut outcomes = run.log_in(&self.held)?;
         let uncovered = self.retests.uncovered(&outcomes);
         outcomes.append(&mut run.log_in(&uncovered)?);
-        let changed = self.retests.providers;
+        run.state
+            .edit_health(|records| self.retests.record(records, &outcomes));
         for (id, outcome) in outcomes {
             match Explanation::of(run.inputs.mesh, &run.inputs.extensions, &id, &outcome) {
                 None => _ = self.passed.insert(id),
@@ -152,7 +152,7 @@ impl Step for TestLogins {
                     run.inputs.note(found.note());
                 }
                 Some(mut found) if found.is_fault() => {
-                    if changed.contains(&id.provider) {
+                    if self.retests.includes(&id) {
                         blame_change(&mut found, &id.provider);
                     }
                     refused.insert(id, found);
@@ -163,11 +163,9 @@ impl Step for TestLogins {
                 }
             }
         }
-        announce(run, &self.passed);
+        announce(run, &self.passed, &self.retests);
         settled.append(&mut self.passed);
         settle(run, &settled);
-        run.state
-            .edit_health(|records| records.changed_providers.retain(|it| !changed.contains(it)));
         Ok(record_refusals(run, refused)?)
     }
 }
@@ -204,12 +202,10 @@ fn explain_failed_sends(run: &mut Run<'_>, subjects: &[Subject]) -> Result<(), S
 }
 
 /// Names the bindings that have logged in for the first time since a change or a failure.
-fn announce(run: &Run<'_>, passed: &BTreeSet<BindingId>) {
+fn announce(run: &Run<'_>, passed: &BTreeSet<BindingId>, retests: &Retests) {
     let mut accounts = BTreeMap::<_, Vec<_>>::new();
     let records = &run.state.deployments.health;
-    let is_news = |id: &&BindingId| {
-        records.unproven_logins.contains(*id) || records.changed_providers.contains(&id.provider)
-    };
+    let is_news = |id: &&BindingId| records.unproven_logins.contains(*id) || retests.includes(id);
     // After a failed send, that would be the old binding.
     let delivered = passed
         .iter()

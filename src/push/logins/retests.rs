@@ -8,13 +8,15 @@ use crate::compose::World;
 use crate::login::LoginErrorKind;
 use crate::push::health::scope::Scope;
 use crate::push::planner::Planner;
-use crate::state::health::BindingId;
+use crate::state::health::{BindingId, HealthRecords};
 use crate::types::{Finding, FindingKind, NodeName, ServiceName};
 
 #[derive(Default)]
 pub(super) struct Retests {
     /// The changed providers that this push answers for.
-    pub providers: BTreeSet<ServiceName>,
+    providers: BTreeSet<ServiceName>,
+    /// The tests that an earlier push has skipped, and that this push makes.
+    resumed: BTreeSet<(ServiceName, NodeName)>,
     pub selected: Vec<Subject>,
     /// The bindings whose machine and account other logins cover.
     covered: Vec<Subject>,
@@ -27,13 +29,14 @@ impl Planner<'_> {
     pub(super) fn retests(&self, world: &World<'_>, tested: &BTreeSet<&BindingId>) -> Retests {
         let mut retests = Retests {
             providers: self.changed_providers_in_scope(),
+            resumed: self.skipped_retests_in_scope(world),
             ..Retests::default()
         };
-        if retests.providers.is_empty() {
+        if retests.is_empty() {
             return retests;
         }
         for id in self.mesh.nodes.keys().flat_map(|node| held_on(world, node)) {
-            if !retests.providers.contains(&id.provider)
+            if !retests.includes(&id)
                 || tested.contains(&id)
                 || !is_testable(self.mesh, self.extensions, &id)
             {
@@ -62,6 +65,16 @@ impl Planner<'_> {
         due.cloned().collect()
     }
 
+    fn skipped_retests_in_scope(&self, world: &World<'_>) -> BTreeSet<(ServiceName, NodeName)> {
+        let scope = LazyCell::new(|| Scope::new(self.inputs, self.state, self.progress));
+        let skipped = self.state.deployments.health.skipped_retests.iter();
+        let due = skipped.filter(|(_, node)| {
+            self.obstacle_to_login(world, node).is_none()
+                && (self.is_retry() || scope.covers(node, None))
+        });
+        due.cloned().collect()
+    }
+
     fn obstacle_to_login(&self, world: &World<'_>, node: &NodeName) -> Option<&'static str> {
         if self.is_on_hold(node) {
             Some("on hold")
@@ -74,6 +87,32 @@ impl Planner<'_> {
 }
 
 impl Retests {
+    pub fn is_empty(&self) -> bool {
+        self.providers.is_empty() && self.resumed.is_empty()
+    }
+
+    /// Whether the provider has changed since the machine of `id` tested it.
+    pub fn includes(&self, id: &BindingId) -> bool {
+        self.providers.contains(&id.provider) || self.resumed.contains(&machine(id))
+    }
+
+    /// Ends the tests that were made, and leaves the others to a later push.
+    pub fn record(&self, records: &mut HealthRecords, outcomes: &Outcomes) {
+        // Without an endpoint, the binding itself rules out a test.
+        let untested = outcomes.iter().filter(|(id, outcome)| {
+            self.includes(id)
+                && outcome.endpoint.is_some()
+                && outcome.has_failed_with(LoginErrorKind::Untested)
+        });
+        records
+            .changed_providers
+            .retain(|it| !self.providers.contains(it));
+        let skipped = &mut records.skipped_retests;
+        skipped.retain(|it| !self.providers.contains(&it.0) && !self.resumed.contains(it));
+        skipped.extend(self.skipped.keys().cloned());
+        skipped.extend(untested.map(|(id, _)| machine(id)));
+    }
+
     fn select(&mut self, tested: &BTreeSet<&BindingId>) {
         let mut machines = BTreeSet::from_iter(tested.iter().map(|id| machine(id)));
         let mut accounts = BTreeSet::from_iter(tested.iter().map(|id| account(id)));

@@ -81,6 +81,8 @@ changed_server() {
   grid 0 push --behind
   says "shop on borealis: has an untested login to db"
   start_sshd borealis
+  grid 0 push --behind
+  says "logged in to db as shop from borealis"
   seen "a changed server that refused its consumer failed each push until its cure, and an absent machine failed none"
 }
 

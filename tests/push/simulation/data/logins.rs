@@ -220,12 +220,32 @@ fn after_a_provider_change_only_a_refusal_fails_the_push() {
 }
 
 #[test]
-fn a_provider_change_names_a_machine_on_hold() {
+fn a_machine_on_hold_tests_a_changed_provider_after_the_hold() {
+    use LoginErrorKind::{Address, Busy};
     let held = format!("nodes.m1.hold = 'repair'\n{}", shared_server(NEW_FILE));
-    let mut controller = before_change(&shared_server(""), &held);
-    assert_eq!(push(&mut controller, &[]), Done);
-    assert_eq!(controller.network.world().logins, ["m2", "m2"]);
-    assert!(controller.findings.take().contains("m1 is on hold"));
+    for (refusal, verdict) in [(Address, Incomplete), (Busy, Done)] {
+        let mut controller = before_change(&shared_server(""), &held);
+        assert_eq!(push(&mut controller, &[]), Done);
+        assert_eq!(controller.network.world().logins, ["m2", "m2"]);
+        assert!(controller.findings.take().contains("m1 is on hold"));
+        assert_eq!(push(&mut controller, &[]), Done);
+        assert!(controller.network.world().logins.is_empty());
+
+        controller.declare(&shared_server(NEW_FILE));
+        refuse(&controller, &[refusal]);
+        assert_eq!(push(&mut controller, &[]), verdict, "{refusal:?}");
+        assert_eq!(controller.network.world().logins, ["m1", "m1"]);
+    }
+}
+
+#[test]
+fn an_unreachable_machine_tests_a_changed_provider_once_it_answers() {
+    let mut controller = before_change(&shared_server(""), &shared_server(NEW_FILE));
+    refuse(&controller, &[LoginErrorKind::Untested]);
+    for logins in [&["m1", "m2", "m2"][..], &["m1", "m1"], &[]] {
+        assert_eq!(push(&mut controller, &[]), Done);
+        assert_eq!(controller.network.world().logins, logins);
+    }
 }
 
 #[test]
