@@ -346,13 +346,19 @@ pub(crate) fn failed_nodes(report: &Report) -> (BTreeSet<&NodeName>, BTreeSet<&N
 pub(crate) fn describe_fix(mesh: &Mesh, report: &Report, nodes: BTreeSet<&NodeName>) -> String {
     let mut sources = BTreeSet::new();
     let mut commands: BTreeMap<String, BTreeSet<&NodeName>> = BTreeMap::new();
-    let mut machines = BTreeSet::new();
+    let (mut hinted, mut machines) = (BTreeSet::new(), BTreeSet::new());
     for node in nodes {
         let problem = report.failed.get(node);
         if let Some(Problem::Uncomposable(error)) = problem {
             sources.insert(error.remedy());
         } else if let Some(command) = problem.and_then(|problem| failed_command(mesh, problem)) {
             commands.entry(command).or_default().insert(node);
+        } else if let Some(Problem::Unwell(failure)) = problem
+            && failure.is_of_health_test()
+            && failure.hint.is_some()
+        {
+            // The cause may be on another machine, such as a provider that refuses a login.
+            hinted.insert(node);
         } else {
             machines.insert(node);
         }
@@ -364,6 +370,9 @@ pub(crate) fn describe_fix(mesh: &Mesh, report: &Report, nodes: BTreeSet<&NodeNa
             phrases::list(nodes)
         )
     }));
+    if !hinted.is_empty() {
+        parts.push(format!("follow the hint for {}", phrases::list(hinted)));
+    }
     if !machines.is_empty() {
         parts.push(format!("fix the error on {}", phrases::list(machines)));
     }

@@ -70,6 +70,7 @@ changed_server() {
   esac
   change_server 4 "$lock"
   matches "shop is unhealthy: cannot log in to db .*$cause.*the likely cause is the change of db"
+  says "follow the hint for borealis"
   refused "$cause" get shop first
   grid 6 status --exit-code
   grid 4 push --behind
