@@ -4,9 +4,29 @@ use std::path::Path;
 
 use crate::support::Bench;
 
+fn read_example(file: &str) -> String {
+    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("examples/sites");
+    std::fs::read_to_string(directory.join(file)).unwrap()
+}
+
+/// The example, with a new home directory that has no identity.
 fn bench() -> Bench {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("examples/sites");
-    Bench::new(&std::fs::read_to_string(folder.join("mesh.toml")).unwrap())
+    let bench = Bench::bare();
+    bench.file("mesh.toml", &read_example("mesh.toml"));
+    bench
+}
+
+/// Runs the README's commands, and returns their output. The bed `example-readmes` has the daemons for `signals get`.
+fn follow_readme(bench: &Bench) -> String {
+    let mut output = String::new();
+    for line in read_example("README.md").lines() {
+        let words = line.split_whitespace().take_while(|word| *word != "#");
+        if line.starts_with("grid ") && !line.starts_with("grid signals get") {
+            let arguments: Vec<&str> = words.skip(1).collect();
+            output.push_str(&bench.grid(&arguments).exits(0).all());
+        }
+    }
+    output
 }
 
 /// The example on this machine: no sshd, no systemd and no RabbitMQ; what a site is given is the same.
@@ -41,7 +61,7 @@ fn sites_example_passes_check() {
 fn pushing_example_delivers_peers_and_broker_scrape() {
     let bench = bench();
     on_this_machine(&bench);
-    let pushed = bench.grid(&["push", "--all"]).exits(0).all();
+    let pushed = follow_readme(&bench);
     assert!(pushed.contains("rendered, not observed"), "{pushed}");
     let site = |node: &str, file: &str| bench.read(&format!("{node}/current/services/site/{file}"));
     assert!(site("atlas", "site.toml").contains("mode = \"poll\""));

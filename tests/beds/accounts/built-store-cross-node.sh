@@ -2,7 +2,9 @@
 # bed: a consumer on one machine, RabbitMQ behind another machine's sshd: one push of the consumer's machine is enough
 # needs: root sshd python3 rabbitmq amqp-client
 . "$(dirname "$0")/../support/bed.sh"
-begin
+# shellcheck source=tests/beds/support/readme.sh
+. "$BEDS/support/readme.sh"
+client_install
 machines atlas borealis
 broker broker
 install /dev/stdin "$B/counted" <<END
@@ -17,15 +19,15 @@ for node in atlas borealis; do
 done
 sed -i -e '/^\[defaults\]/,/^$/d' \
   -e "s|port = 5672|host = \"127.0.0.1\", port = $(broker_port broker), rabbitmqctl = [\"$B/counted\"]|" "$MESH/mesh.toml"
-grid 0 push atlas borealis
+follow_readme 1,2
 grid 0 status --exit-code
 seen "both machines are pushed and current without the consumer"
-grid 0 assign billing borealis
+follow_readme 3
 says "minted"
 [ -z "$(vhosts broker)" ] || fail "the vhost exists before the push"
 seen "the consumer is registered; the vhost is absent"
 : >"$B/calls"
-grid 0 push borealis
+follow_readme 4
 expect eval cat "$B/calls"
 vhosts broker | grep -qx billing || fail "the provider has not minted the vhost"
 users broker | grep -q . || fail "the provider has not minted the user"
