@@ -220,11 +220,15 @@ fn manual() -> Vec<String> {
     paths
 }
 
+fn example_readmes() -> [String; 2] {
+    ["cross-node", "sites"].map(|name| format!("examples/{name}/README.md"))
+}
+
 /// The name and text of every page that cites commands.
 fn pages() -> Vec<(String, String)> {
     let mut paths = manual();
     paths.extend(file_names("man").iter().map(|name| format!("man/{name}")));
-    paths.extend(["cross-node", "sites"].map(|name| format!("examples/{name}/README.md")));
+    paths.extend(example_readmes());
     let mut pages = vec![("the help".to_owned(), whole_help())];
     for path in paths {
         // Undo roff's escapes.
@@ -332,7 +336,7 @@ fn anchor(line: &str) -> Option<String> {
 #[test]
 fn relative_links_resolve() {
     let mut checked = 0;
-    for page in manual() {
+    for page in manual().into_iter().chain(example_readmes()) {
         let path = root().join(&page);
         for rest in prose(&path).split("](").skip(1) {
             let (link, _) = rest.split_once(')').unwrap();
@@ -360,10 +364,12 @@ fn relative_links_resolve() {
 }
 
 #[test]
-fn readme_links_to_every_page() {
-    let readme = read("README.md");
-    for path in docs() {
-        assert!(readme.contains(&format!("]({path})")), "{path}");
+fn index_links_to_every_page() {
+    assert!(read("README.md").contains("](docs/README.md)"));
+    let index = read("docs/README.md");
+    for path in docs().iter().filter(|path| *path != "docs/README.md") {
+        let relative = path.strip_prefix("docs/").unwrap();
+        assert!(index.contains(&format!("]({relative})")), "{path}");
     }
 }
 
