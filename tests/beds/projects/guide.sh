@@ -1,14 +1,21 @@
 #!/usr/bin/env bash
-# bed: the guide's own steps go from one machine to five and back, lose no write, and fail no request outside a pause
+# bed: the guide's own steps print its transcripts (one-machine), or go to five machines and back, with no lost write and no failed request outside a pause
 # needs: root ip nsenter cgroup2 curl openssl python3 bare
 # slow
 # tier: all
+# default: one-machine
 # shellcheck source=tests/beds/support/bed.sh
 . "$(dirname "$0")/../support/bed.sh"
 # shellcheck source=tests/beds/support/bare.sh
 . "$BEDS/support/bare.sh"
 # shellcheck source=tests/beds/support/acme.sh
 . "$BEDS/support/acme.sh"
+
+if [ "${BED_VARIANT-}" = one-machine ]; then
+  # shellcheck source=tests/beds/support/guide/one-machine.sh
+  . "$BEDS/support/guide/one-machine.sh"
+  exit
+fi
 
 machines ca box edge data web1 web2 web3
 start_authority

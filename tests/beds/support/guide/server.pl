@@ -5,6 +5,7 @@ my ($psql) = glob "/usr/lib/postgresql/*/bin/psql";
 sub sql { my $output = `$psql -XqAt "\$DATABASE_URL" -c "$_[0]" && echo ok`; $output =~ s/ok\n$// or die; $output }
 sub answer {
   my ($head) = @_;
+  die if $ENV{ALLOWED_HOSTS} && $head =~ m{^GET /rows} && $head !~ /^host: \Q$ENV{ALLOWED_HOSTS}\E\r$/mi;
   return sql "CREATE TABLE visits (id int)" if $head =~ m{^POST /schema};
   return sql "SELECT id FROM visits" if $head =~ m{^GET /rows};
   return scalar `cat uploads/*` if $head =~ m{^GET /uploads};

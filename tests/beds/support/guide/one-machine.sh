@@ -1,0 +1,89 @@
+# shellcheck shell=bash
+# Follows the guide's pages for one machine, and compares their transcripts with grid's output.
+# GRID_UPDATE=1 rewrites the stale ones. A Perl server stands in for the guide's Node server.
+
+GUIDE=$REPOSITORY/docs/guide
+
+block() { # PAGE INFO_STRING
+  awk -v RS='```' -v start="^$2\n" 'sub(start, "") { printf "%s", $0; exit }' "$GUIDE/$1.md"
+}
+declare_from() { # PAGE
+  block "$1" toml | sed -e "s/203.0.113.10/$(address box)/; s|email =|acme = \"$ACME\", &|" \
+    -e 's/"nodejs"/"postgresql-client"/; s/"node", "server.js"/"perl", "server.js"/' \
+    -e 's/"node", "worker.js"/"sleep", "infinity"/; s/"node", "report.js"/"true"/' >"$MESH/mesh.toml"
+}
+transcript() { # EXIT PAGE NUMBER: runs the command at that prompt of the page
+  env -C "$MESH" python3 -B "$BEDS/support/guide/transcript.py" "$GRID" "$1" "$GUIDE/$2.md" "$3" "$(address box)"
+}
+write_server() { sed "s/hello/$1/" "$BEDS/support/guide/server.pl" >"$MESH/server.js"; } # GREETING
+visit() { # MACHINE URL CURL_OPTION...
+  curl --noproxy '*' -fsS --max-time 90 --cacert "$B/root.pem" --connect-to "::$(address "$1"):" "${@:3}" "https://$2"
+}
+
+machines ca box
+start_authority
+trust_authority box
+point shop.example box
+
+write_server hello
+transcript 0 getting-started 1
+user=$(grep -o '^user = "app[^"]*"' "$MESH/mesh.toml")
+declare_from getting-started
+grep -qF "$user" "$MESH/mesh.toml" || fail "the guide lacks the line of grid init: $user"
+transcript 0 getting-started 2
+expect hello visit box shop.example
+visit box shop.example/schema -X POST
+
+write_server welcome
+transcript 0 everyday 1
+transcript 0 everyday 2
+expect welcome visit box shop.example
+printf '%s\n' 'print STDERR "MAIL_HOST is not set\n"; exit 1;' >"$MESH/server.js"
+transcript 4 everyday 3
+expect welcome visit box shop.example
+write_server faulty
+grid 0 push --behind
+expect faulty visit box shop.example
+transcript 0 everyday 4
+expect welcome visit box shop.example
+transcript 0 data 1
+seen "the transcripts are current, and visitors got the right version after each step"
+
+[ "${GRID_TEST_TIER:-}" = all ] || return 0
+
+# shellcheck disable=SC2016 # the machine's shell expands it
+REDIS=(exec box --raw --service app -- sh -c 'redis-cli --no-auth-warning -u "$REDIS_URL" "$@"' -)
+deploy_staging() { # ENVIRONMENT MACHINE MORE_LINES
+  { block everyday 'text file=env/staging.toml' && echo "$3"; } |
+    sed "s/203.0.113.11/$(address "$2")/" >"$MESH/env/$1.toml"
+  point staging.shop.example "$2"
+  grid 0 --env "$1" push --all
+  visit "$2" staging.shop.example/schema -X POST
+  visit "$2" staging.shop.example/2 -X POST
+  expect 2 visit "$2" staging.shop.example/rows
+  expect 1 visit box shop.example/rows
+  expect "" "$GRID" --mesh "$MESH" --env "$1" "${REDIS[@]}" rpop bull:mail:wait
+  expect 1 "$GRID" --mesh "$MESH" "${REDIS[@]}" llen bull:mail:wait
+}
+
+export MAIL_PASSWORD=mail-password-of-the-bed
+mkdir "$MESH/env"
+write_server hello
+declare_from everyday
+grid 0 push --behind
+visit box shop.example/1 -X POST
+grid 0 "${REDIS[@]}" lpush bull:mail:wait job
+
+machines second
+trust_authority second
+deploy_staging staging second ""
+grid 0 backup --all "$B/backups"
+says "(keys)"
+seen "on its own machine, staging accepts its domain and has its own rows and jobs; production's backup has the queue"
+
+deploy_staging shared box "$(block everyday text)"
+READ_SECRET=(exec box --service app -- cat /var/lib/grid/shop/current/services/app/bindings/db/password)
+grid 0 "${READ_SECRET[@]}"
+! "$GRID" --mesh "$MESH" --env shared "${READ_SECRET[@]}" >"$OUT" 2>&1 || fail "staging read production's password"
+says "Permission denied"
+seen "on production's machine, staging has its own rows and jobs too, and cannot read production's password"
