@@ -1,4 +1,11 @@
 # Durable writes, deferred deletion, and room for a rollback.
+#
+# Syncs cover the system's file systems too (shell_library/disks.sh), also after a durable invocation. An installation
+# of packages has a record until it is synced (shell_library/package_records.sh), and so has the load of an image.
+#
+# Before the switch, the receiver reserves 16 inodes and 128 KiB, plus up to 16 MiB for the installed files that it
+# replaces. A rollback releases that room, and on an exhausted file system deletes the failed version before it restores
+# the old one.
 
 # The directories outside the root with unsynced changes, and the paths to delete at the end.
 unsynced="" trash="" late_trash="" late_count=0 has_built_trash="" gnu_timeout="" token_stored="" other_disks=-

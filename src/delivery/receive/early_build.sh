@@ -2,6 +2,9 @@
 #
 # It neither recovers nor runs `setup`. It gives up when its controller is gone, or when another request wants the lock.
 # In $scratch, "early-build" marks the run, "command" has the process of its current step, and "cancel" stops it.
+#
+# An early build ends after `build`, and leaves only the new service directories in its release. The regular send of
+# that release verifies them, and its delta omits their files.
 
 early_watcher=""
 

@@ -2,6 +2,8 @@
 #
 # Independent services that follow each other form a group, and restart together. Any other service with work to do
 # runs alone, after all that precede it.
+#
+# A group needs one reload of systemd.
 
 # The services that this activation or rollback applies, and those that have passed their check in this send.
 restarting="" activated_services=""

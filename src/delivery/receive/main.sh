@@ -1,4 +1,67 @@
 # The entry points.
+#
+# The layout of the root:
+#
+#   current -> releases/DIGEST
+#   releases/DIGEST/
+#     manifest.json       files by hash; grants and bindings by generation
+#     plan, sums          instructions and checksums for the receiver
+#     commands/NAME/      each service's commands and settings
+#     installs/NAME/      the files for absolute paths
+#     links/PATH          the target of the symbolic link PATH
+#     services/NAME       the service's directory, or a link to it in an earlier release
+#     .service.NAME.*     the state of that directory
+#     swap/, .swaps       during a switch: this release's version of the files that change inside kept directories
+#     .previous           the rollback target, or "-"
+#     .goes-on            providers whose accounts stay open on removal, because they are in use elsewhere
+#     .shut-out           services whose check is skipped, because an account is closed
+#     .said-gone          forgotten services, which are removed even if their commands fail
+#     .former             in a first release: the machine's previous roots
+#     .stale-secrets      the files to delete from previous directories
+#     .secrets.NAME       the positions of the secrets in the directory of a service with `build`
+#     .permissions        modes and owners that installed files keep from the files they replaced
+#     .applied            written last: the release is fully active
+#     .broken             the release is damaged, so the next send applies every service
+#     .down               the services that a rollback failed to restore
+#     .pruned             no longer a release, only the home of service directories
+#   releases/.old-ID/     directories that are being deleted
+#   data/NAME/            persistent paths
+#   data/.incoming.NAME/  during a restore or move: the new copy, or links to it on a volume
+#   data/.scratch.NAME.*/ during a backup: snapshots of SQLite databases, and the copy that is verified
+#   data/.discarded.NAME  a forced restore deleted the old files, and has not finished
+#   dependencies/         each build of `dependencies`, and a link for each key whose build is complete
+#   runtimes/             the interpreters of `runtime`; pins/ links each declared version to its release
+#   engine, images/NAME/  the container engine, and the user, ports and HEALTHCHECK of each image
+#   images/NAME/.named    the directories outside volumes in which a push has reported written files
+#   paused/NAME           a restore or move has stopped the service; has the former mode of a directory that the move
+#                         closed
+#   volumes/NAME          the mount points that hold persistent data; drop-in files of the service's units require them
+#   .stamp                a fresh value that tells a new address from a clone
+#   .stamp.NAME           the last push that migrated a database of this provider without sending to its machine
+#   ceded                 the absolute paths that another mesh took over
+#   cache/NAME/           the cache of `build`
+#   set-aside/NAME/RUN/   files that a push would have deleted
+#   set-aside/.written/   for each of those directories, the application's own files, which `persist` takes back
+#   set-aside/.left.*     the files that an entry did not take back, if its warning cannot name them all
+#   drained/              on a load balancer: a mark for each machine that grid took out
+#   overlap/NAME          the script that ends a temporary instance; recovery runs it
+#   stopping/NAME         the same script, once the instance was told to stop; the next run or transfer confirms the
+#                         stop
+#   setup/NAME            the hash of the last `setup` that succeeded
+#   setup/.units/         the web servers and sockets that `setup` has installed
+#   setup/.NAME.redis     the admin passwords that the server may have
+#   setup/.NAME.transfer  the unit and directory of a Redis server whose keys are being replaced
+#   setup/.NAME.stopped   the tag of the transfer that has stopped this consumer
+#   setup/.NAME.running   that tag, and the units that were running
+#   lists/DIGEST/NAME/    a grant list that is newer than that release
+#   saved/PATH            the original of a file replaced at an absolute path; for a declared directory, its former mode
+#                         and owner
+#   verified              the large files' attributes when last hashed
+#   undo                  a rollback in progress
+#   token                 the fence
+#   lock/N                the highest N names the holder (PID, start time, boot ID); empty if unlocked
+#   log, log.1            the history of sends
+#   run/                  the lock holder's private scratch space
 
 is_admitted=""
 

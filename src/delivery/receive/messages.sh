@@ -1,4 +1,40 @@
 # Messages to the controller, failures, and the machine's log.
+#
+# Each message is a line with a keyword and its values:
+#
+#   grid-receive 1            The greeting. Earlier output belongs to the login shell
+#   want delta, want all      The controller must now write that tar archive, unless it already has. A failed delta is
+#                             followed by the full archive
+#   assets SERVICE LINE       Output of the controller's script for the assets of a prepared service
+#   prepared SERVICE...       These services are about to be applied or removed. The controller must write `activate` or
+#                             `abort`. Sent if the request has a `pause`, or after `setup`, `build` or `migrate`
+#   hold SERVICE              The web service's turn has come, also in a rollback. The controller drains it, and writes
+#                             `activate` or `abort`, or `wait` to be asked again. `step activated SERVICE` ends the
+#                             drain
+#   started SERVICE           A service with `web` has passed its check. The controller writes `keep`, or `abort` for a
+#                             rollback if a balancer cannot reach it. Without an answer it is kept
+#   step STEP SERVICE SECONDS
+#                             A step starts, and may be silent for that long. `step migrated SERVICE` reports a
+#                             successful migration
+#   out SERVICE LINE          Output of a command, wrapped so that it cannot forge a message
+#   settling                  An interrupted send is being completed or rolled back
+#   loaded, applied, removed, kept SERVICE
+#                             Results. `kept` names a grant list that stays loaded after a failure
+#   mended TEXT, restored FILE, note TEXT
+#                             Repairs, and a remark for the operator
+#   code CODE, then fail STEP SERVICE CAUSE
+#                             A failure. Hints depend on the codes, never on the cause's wording
+#   token, fenced, current, broken, unknown, log
+#                             The machine's state
+#   busy, odd, differs, differing
+#                             The findings of `peek`
+#   frame KIND SERVICE SIZE   That many bytes and a newline follow, such as a manifest. `inspect.rs` defines the
+#                             `detail` frames of `peek`
+#   end STATUS                `applied`, `refused`, `rolled-back`, `roll-back-failed`, `uncertain`, `fenced` or
+#                             `answered`
+#
+# Before these, the loader (script.rs) prints `grid-reads zstd` or `grid-reads gzip` if the machine can decompress, then
+# `grid-ready`, and reads a length and the script.
 
 failure_step="" failure_service=- failure_text="" failure_codes="" last_heartbeat=0 repair_count=0 recovering=""
 

@@ -1,6 +1,10 @@
 # The temporary instance of a web process, which serves while the main one restarts. overlap/ has the script of each
 # that may be running, so that every ending, and the next run after a crash, stops it before a directory is deleted.
 # After a success, the script moves to stopping/, and the next run confirms the stop.
+#
+# The push waits for the temporary instance to stop only with a container, or after a change that keeps the directory,
+# such as a rotation. If it has not stopped after twice its `TimeoutStopSec`, and at least 90 seconds, the next push
+# kills it.
 
 overlaps=""
 

@@ -1,6 +1,9 @@
 # A load script that fails for only some accounts names them in lines "grid-failed: USER MESSAGE", where "*" stands for
 # all. Its list then counts as loaded, so that no rollback reopens an account and other services continue. The list is
 # also marked "unknown", so that the next send loads it again and no query acknowledges it.
+#
+# The controller reads the same lines and does not acknowledge those accounts. Only a service that would switch to one
+# of them fails the send. Any failed load of a frozen provider is partial.
 
 # The relay calls this for each line of output.
 record_failed_account() {

@@ -1,5 +1,5 @@
-# The receiver runs on a machine to receive a release or to answer a query. Its protocol and the layout of the root are
-# in docs/internals/receiver.md.
+# The receiver runs on a machine to receive a release or to answer a query. docs/internals/receiver.md is the overview.
+# messages.sh lists the messages, and main.sh the files of the root.
 # script.rs joins these files and fragments of src/shell_library, without comments and indentation, after the
 # request_* fields that protocol/request.rs defines. main.sh has the entry points.
 # A line "#@ NAME" marks a point where a test can kill it.

@@ -1,5 +1,10 @@
 # Returns from $new to $old. Each step continues after errors. The file "undo" lets a later run resume: it has the
 # releases, the cause, and the lists $loaded_providers, $load_attempts and $apply_attempts, in which "*" means unknown.
+#
+# A list that has loaded stays in force after a rollback, in `lists/`. Any later send replaces it, also a send of the
+# current release.
+# If only commands failed, the rollback ends and names their services in lines `step down SERVICE`. The controller then
+# has only those applied again.
 
 rolling_back="" kept_lists="" failed_providers="" files_restored="" down_services=""
 

@@ -1,5 +1,7 @@
 # Changes below a service's directory. The service's user may replace any entry there with a link at any time, so these
 # functions enter a directory, confirm its location, and then use only plain names. Each runs in a subshell.
+#
+# The receiver never changes the owner of a reused file.
 
 # uutils' mv refuses to put a dangling link in place of a link to a directory.
 rename() {

@@ -1,4 +1,17 @@
 # Receives an archive into the staging directory, and completes it with files of the current release.
+#
+# A delta archive omits the files of the current release: they stay in a directory that their service keeps, or become
+# hard links. A service with `build` gets copies. Above 200 files the links need `cp -l --parents`, and a machine
+# without it receives all files. So does a machine whose current release is not the expected one, or is damaged.
+#
+# A patch lists ranges of the old file and of the bytes sent. The controller finds them by comparing content-defined
+# chunks (FastCDC). The store keeps each large file's chunk list with the release, outside the manifest.
+#
+# Machines that receive the same public files at the same time share compressed frames. The controller keeps the latest
+# 48 frames of 1 MiB, so a later wave compresses them again.
+# In a release with more than 200 files, a service with more than 64 takes its paths from the plan. A probe lists every
+# path in its request.
+# A compressed archive of up to 256 KiB follows the script without waiting for `want`.
 
 transfer="" corrupt_stream="the archive is truncated or corrupt"
 # The loader (script.rs) has selected the decompressor. Only with one can an archive arrive before it is requested.

@@ -6,6 +6,23 @@
 #
 # Runs support/random_operations/default.txt. `long` draws a new seed; `regressions` replays histories that found faults.
 # SEED=N and OPERATIONS=N select a generated history, and HISTORY=FILE replays one. Both need `tests/setup all`.
+#
+# The rules of a history:
+# - After a failure, the driver removes the fault, and follows up to three of grid's suggestions.
+# - Without a fault, each job must finish unless grid reports its kill.
+# - Each `data` warning needs a cause in the history. Commands that await no fault run with `--json` for that.
+# - With `database postgresql m1 preinstalled`, the machines boot with the server's packages, which saves a slow
+#   installation on each. In the other histories, and for seeds that are divisible by 4, the push installs the server.
+# - The uploads in a directory that leaves `persist` count as deleted on purpose.
+# - Every backup runs with `--keep 1`. The last backup with an acknowledged write must stay, unless the operator has
+#   discarded that write.
+# - `revert` returns a machine to its `snapshot`, which discards the later writes on purpose. It is drawn only if no
+#   data has moved there since.
+# - The fault `interrupt` is one SIGINT to a move or restore. The web service must then come up without another command.
+# - `power-cut` loses a machine's unsynced writes. A web service that served before must serve again after the boot.
+# - An unreachable machine refuses SSH, and keeps serving.
+# - A web service may be down after a fault has interrupted a planned pause, such as that of a move, until the
+#   suggestions reach exit 0. The same holds while a database server that a full disk has crashed is down.
 # shellcheck source=tests/beds/support/bed.sh
 . "$(dirname "$0")/../support/bed.sh"
 # shellcheck source=tests/beds/support/bare.sh
