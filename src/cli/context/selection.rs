@@ -7,6 +7,7 @@ use camino::Utf8Path;
 use super::Context;
 use crate::cli::duration;
 use crate::cli::exit::CommandError;
+use crate::cli::hints::intended_command::is_option_without_dashes;
 use crate::cli::hints::mesh as mesh_hints;
 use crate::cli::output::phrases::short_list;
 use crate::mesh::{Mesh, SelectError, Selector, Service, select};
@@ -145,6 +146,10 @@ impl Context {
         if mesh.nodes.is_empty() {
             return Some(mesh_hints::NO_MACHINES.to_owned());
         }
+        if is_option_without_dashes(&self.typed, name) {
+            let command = self.corrected_command(name, &format!("--{name}"));
+            return Some(format!("for the option `--{name}`, run {command}"));
+        }
         (!has_suggestion).then(|| {
             let declared = format!("declared machines: {}", short_list(mesh.nodes.keys()));
             match NodeName::new(name) {
@@ -201,6 +206,8 @@ impl Context {
     fn wildcard_hint(&self, name: &str) -> String {
         let all = if self.command_is(name, &["push"]) {
             "use `grid push --all` for all machines; "
+        } else if self.command_is(name, &["plan"]) {
+            "use `grid plan --all` for all machines; "
         } else if self.command_is(name, &["status", "diff", "set-aside"]) {
             "omit the name to select all machines; "
         } else {

@@ -1,6 +1,7 @@
 //! The `next:` hints that suggest how to continue or recover.
 
 pub(super) mod fences;
+pub(super) mod intended_command;
 pub(super) mod mesh;
 pub(super) mod push;
 pub(super) mod rollout;

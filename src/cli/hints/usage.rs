@@ -4,6 +4,7 @@ use std::ffi::OsString;
 
 use clap::error::{ContextKind, ContextValue, Error, ErrorKind};
 
+use super::intended_command::for_unknown_command;
 use crate::cli::commands::fingerprint_hint;
 use crate::cli::duration;
 use crate::types::NodeName;
@@ -57,13 +58,9 @@ pub(crate) fn format_error(mut error: Error, arguments: &[OsString]) -> Result<U
         ErrorKind::MissingRequiredArgument => {
             missing_argument_hint(name, &words).or_else(|| example(&command))
         }
-        ErrorKind::InvalidSubcommand if name == "grid" && words.contains(&"deploy") => {
-            Some("`grid push --all` deploys every machine".to_owned())
-        }
-        ErrorKind::InvalidSubcommand if name == "grid" && words.contains(&"stop") => Some(
-            "give the service `stopped = [\"PROCESS\"]` and push; see docs/tasks/maintenance.md"
-                .to_owned(),
-        ),
+        ErrorKind::InvalidSubcommand if name == "grid" => error
+            .get(ContextKind::InvalidSubcommand)
+            .and_then(|unknown| for_unknown_command(&command, &unknown.to_string(), &words)),
         ErrorKind::ArgumentConflict => duration::wait_syntax_hint(words.iter().copied()),
         _ => None,
     };
@@ -89,7 +86,7 @@ fn filter_suggestions(error: &mut Error, word: &str) {
 }
 
 /// The deepest valid subcommand in `arguments`.
-fn invoked_command(arguments: &[OsString]) -> clap::Command {
+pub(super) fn invoked_command(arguments: &[OsString]) -> clap::Command {
     let mut tree = crate::cli::tree();
     tree.build();
     let mut command = &tree;

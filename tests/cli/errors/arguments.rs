@@ -244,3 +244,43 @@ fn only_similar_commands_are_suggested() {
     ! next: see `grid --help`
     ");
 }
+
+#[test]
+fn a_term_or_nested_command_names_the_intended_command() {
+    let bench = Bench::bare();
+    for (typed, intended) in [
+        ("render atlas", "`grid compose NODE`"),
+        ("render", "`grid signals render`"),
+        ("ingest", "`grid evidence`"),
+        ("--env deploy flush", "`grid push --behind`"),
+        ("--json mint", "`grid issue PROVIDER/CONSUMER`"),
+        ("top", "`grid signals top`"),
+        ("export file", "`grid store export`"),
+        ("app deploy", "`grid push --all`"),
+    ] {
+        let seen = bench.grid(&Vec::from_iter(typed.split(' ')));
+        assert_eq!(seen.exits(2).prints(intended).stdout(), "");
+    }
+}
+
+#[test]
+fn an_option_without_dashes_is_corrected_unless_it_names_a_machine() {
+    let bench =
+        Bench::new("mesh.name = 'try'\n[nodes.atlas]\ncourier = 'local'\nroot = 'machine'\n");
+    for (typed, hint) in [
+        ("push behind", "`grid push --behind`"),
+        ("push atlas dry-run", "`grid push atlas --dry-run`"),
+        ("plan all", "`grid plan --all`"),
+        ("status probe", "`grid status --probe`"),
+        ("push atlas behind", "declared machines: atlas"),
+        ("compose behind", "declared machines: atlas"),
+    ] {
+        bench
+            .grid(&Vec::from_iter(typed.split(' ')))
+            .exits(2)
+            .prints(hint);
+    }
+    bench.edit("atlas", "behind");
+    bench.grid(&["push", "behind"]).exits(0);
+    assert!(bench.path("machine").exists());
+}
