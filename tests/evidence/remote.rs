@@ -237,3 +237,33 @@ fn unreadable_evidence_is_reported_and_become_grants_access() {
     let seen = controller.grid(&["evidence", "atlas"], 4).all();
     assert!(seen.contains("corrupt data"), "{seen}");
 }
+
+#[test]
+fn gossip_mode_is_named_whether_or_not_the_site_is_read() {
+    const NOTE: &str = "reports need poll mode";
+    let mut site = Site::new("atlas", &Authority::new());
+    site.start();
+    until("there is a document", || site.json("evidence.json"));
+    let bench = Bench::new("");
+    for mode in [None, Some("gossip"), Some("poll")] {
+        let has_note = |arguments: &[&str], exit: i32| {
+            let text = bench.grid(arguments).exits(exit).stderr();
+            assert_eq!(text.contains(NOTE), mode != Some("poll"), "{text}");
+        };
+        for (directory, exit) in [("state", 0), ("missing", 4)] {
+            let text = format!(
+                "mesh.name = 'prod'\n[nodes.atlas]\ncourier = 'local'\naddress = '127.0.0.1'\nroot = 'machine'\n\
+                 [signals]\nstate = {:?}\n{}\n",
+                site.folder().join(directory),
+                mode.map(|mode| format!("mode = '{mode}'"))
+                    .unwrap_or_default(),
+            );
+            bench.file("mesh.toml", &text);
+            has_note(&["evidence"], exit);
+            has_note(&["evidence", "atlas", "--json"], exit);
+        }
+        let network = serde_json::json!({ "kind": "GridNetwork", "spec": { "signalTransport": { "mode": mode } } });
+        bench.file("network.json", &network.to_string());
+        has_note(&["evidence", "--file", "network.json"], 0);
+    }
+}

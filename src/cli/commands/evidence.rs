@@ -20,8 +20,8 @@ use crate::cli::ui::{Line, TextStyle, Ui};
 use crate::cli::view::{EvidenceStateView, EvidenceView, ProcessView};
 use crate::evidence::storage::{FileStatusStore, StorageError};
 use crate::evidence::{Document, DocumentError, MAX_DOCUMENT_BYTES, Status};
-use crate::types::ObjectName;
 use crate::types::file::read_up_to;
+use crate::types::{ObjectName, SignalMode};
 
 /// The argument that selects standard input.
 const STDIN: &str = "-";
@@ -101,6 +101,11 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
         (None, names, None) => {
             let (directory, loaded) = context.load()?;
             let chosen = context.choose(&directory, &loaded.mesh, names)?;
+            if let Some(signals) = &loaded.mesh.signals
+                && signals.mode.unwrap_or_default() == SignalMode::Gossip
+            {
+                note_gossip(&mut context.ui, "`mode` in `[signals]`");
+            }
             let ([site], 1) = (names, chosen.len()) else {
                 return sites::run(context, (&directory, &loaded), &chosen, arguments.exit_code);
             };
@@ -115,6 +120,13 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
     } else {
         Exit::Done
     })
+}
+
+/// The evidence is still read, since a site keeps the reports from its time in poll mode.
+fn note_gossip(ui: &mut Ui, setting: &str) {
+    ui.note(&Line::note(format!(
+        "reports need poll mode, but {setting} is gossip, the default"
+    )));
 }
 
 fn from_stdin() -> Result<Vec<u8>, CommandError> {

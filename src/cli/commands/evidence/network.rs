@@ -5,7 +5,7 @@ use jiff::Timestamp;
 use serde_json::{Value, json};
 use tokio::runtime::Runtime;
 
-use super::{hint_stale, process_table};
+use super::{hint_stale, note_gossip, process_table};
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandError, Exit};
 use crate::cli::ui::{Line, TextStyle};
@@ -14,12 +14,13 @@ use crate::evidence::network::{AgesStatus, CONDITION_TYPE, NetworkEvidence};
 use crate::evidence::storage::NetworkStatusStore;
 use crate::kube::client::{Cluster, request};
 use crate::kube::network::KIND;
-use crate::types::ObjectName;
 use crate::types::runtime;
+use crate::types::{ObjectName, SignalMode};
 
 pub(super) struct Network {
     pub name: String,
     evidence: NetworkEvidence,
+    uses_gossip: bool,
 }
 
 impl Network {
@@ -58,6 +59,7 @@ impl Network {
         Ok(Self {
             name: name.unwrap_or_default().to_owned(),
             evidence,
+            uses_gossip: resource.get("spec").is_some_and(uses_gossip),
         })
     }
 
@@ -67,6 +69,9 @@ impl Network {
         context: &mut Context,
         kube_context: Option<&str>,
     ) -> Result<bool, CommandError> {
+        if self.uses_gossip {
+            note_gossip(&mut context.ui, "`spec.signalTransport.mode`");
+        }
         let view = NetworkEvidenceView::new(&self.name, &self.evidence, Timestamp::now());
         if context.ui.json {
             context.ui.json(&view, false)?;
@@ -85,6 +90,13 @@ impl Network {
         hint_stale(&mut context.ui, &view.processes, &target);
         Ok(view.is_clean())
     }
+}
+
+fn uses_gossip(spec: &Value) -> bool {
+    let mode = spec
+        .pointer("/signalTransport/mode")
+        .and_then(Value::as_str);
+    mode.is_none_or(|mode| mode == SignalMode::Gossip.as_str())
 }
 
 fn summary(view: &NetworkEvidenceView) -> Vec<Line> {
