@@ -2,8 +2,9 @@
 
     terminal.py [EXPECTED KEYS]... -- COMMAND...
 
-Types each KEYS once EXPECTED has appeared; `resize` enlarges the window instead. Prints the terminal's output, then
-`[restored]` if the terminal is back in canonical mode, and exits as the command did.
+Types each KEYS once EXPECTED has appeared; `resize` enlarges the window instead. A repeated EXPECTED must appear again.
+Prints the terminal's output, then `[restored]` if the terminal is back in canonical mode,
+and exits as the command did.
 """
 
 import os
@@ -21,6 +22,7 @@ if pid == 0:
     signal.signal(signal.SIGINT, signal.SIG_DFL)  # a background job inherits an ignored one
     os.execvp(command[0], command)
 shown = b""
+answered: list[str] = []
 while True:
     if not select.select([terminal], [], [], 60)[0]:
         os.kill(pid, 9)
@@ -29,7 +31,8 @@ while True:
         shown += os.read(terminal, 4096)
     except OSError:
         break
-    if steps and steps[0].encode() in shown:
+    if steps and shown.count(steps[0].encode()) > answered.count(steps[0]):
+        answered.append(steps[0])
         keys, steps = steps[1], steps[2:]
         if keys == "resize":
             termios.tcsetwinsize(terminal, (40, 120))

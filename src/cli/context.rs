@@ -19,6 +19,7 @@ use super::exit::CommandError;
 use super::output::phrases;
 use super::ui::{Line, TextStyle, Ui};
 use super::{GlobalArgs, interrupt, mesh_dir, who};
+use crate::delivery::host_key_prompt::HostKeyAnswers;
 use crate::delivery::sudo::SudoPasswords;
 use crate::delivery::{Couriers, Gate};
 use crate::mesh::{self, Loaded, Mesh, Recipient};
@@ -50,6 +51,8 @@ pub struct Context {
     access: recipients::AccessState,
     identity: IdentityLoader,
     sudo_passwords: OnceLock<Arc<SudoPasswords>>,
+    /// Shared by all pushes of the command, so that a declined key is not offered again.
+    pub(super) host_key_answers: HostKeyAnswers,
     /// Set for a command with several phases: its first couriers, whose sessions the later ones use.
     first_couriers: Option<OnceLock<Couriers>>,
     interrupted: Option<Arc<AtomicBool>>,
@@ -101,6 +104,7 @@ impl Context {
             access: recipients::AccessState::default(),
             identity,
             sudo_passwords: OnceLock::new(),
+            host_key_answers: HostKeyAnswers::default(),
             environment: None,
             first_couriers: None,
             interrupted: None,

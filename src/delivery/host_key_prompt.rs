@@ -1,7 +1,7 @@
 //! Lets the operator trust an unknown host while a connection waits. A changed key never gets here.
 
 use std::collections::BTreeMap;
-use std::sync::Mutex;
+use std::sync::{Arc, Mutex};
 
 use super::{CourierSettings, HostKey, Target};
 use crate::types::NodeName;
@@ -10,10 +10,12 @@ use crate::types::sync::MutexExt as _;
 /// Asks, and records the key. Returns whether the key is trusted now.
 type Confirm = dyn Fn(&NodeName, &HostKey) -> bool + Send + Sync;
 
+/// By the host's name in known_hosts. The lock also keeps the questions apart.
+pub(crate) type HostKeyAnswers = Arc<Mutex<BTreeMap<String, bool>>>;
+
 pub(crate) struct HostKeyPrompt {
     confirm: Box<Confirm>,
-    /// By the host's name in known_hosts. The lock also keeps the questions apart.
-    answers: Mutex<BTreeMap<String, bool>>,
+    answers: HostKeyAnswers,
 }
 
 impl std::fmt::Debug for HostKeyPrompt {
@@ -23,11 +25,8 @@ impl std::fmt::Debug for HostKeyPrompt {
 }
 
 impl HostKeyPrompt {
-    pub fn new(confirm: Box<Confirm>) -> Self {
-        Self {
-            confirm,
-            answers: Mutex::default(),
-        }
+    pub fn new(answers: HostKeyAnswers, confirm: Box<Confirm>) -> Self {
+        Self { confirm, answers }
     }
 
     pub(super) fn trusts(&self, target: &Target, settings: &CourierSettings) -> bool {
@@ -35,7 +34,7 @@ impl HostKeyPrompt {
             return false;
         };
         let mut answers = self.answers.locked();
-        let ask = || (self.confirm)(&target.node.name, &key);
+        let ask = || !settings.gate.is_shut() && (self.confirm)(&target.node.name, &key);
         *answers.entry(key.name.clone()).or_insert_with(ask)
     }
 }

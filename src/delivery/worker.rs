@@ -67,7 +67,7 @@ impl SendTimes {
 #[derive(Debug, Clone)]
 pub(super) struct Worker {
     settings: Arc<CourierSettings>,
-    ssh: Arc<Ssh>,
+    pub ssh: Arc<Ssh>,
     openssh: Arc<OpenSsh>,
     local: Arc<Local>,
     fallback: Arc<Fallback>,
@@ -143,6 +143,12 @@ impl Worker {
         settings.timeout = settings
             .timeout
             .min(settings.limit.unwrap_or(Duration::MAX));
+        self
+    }
+
+    pub(super) fn with_max_timeout(mut self, max: Duration) -> Self {
+        let settings = Arc::make_mut(&mut self.settings);
+        settings.timeout = settings.timeout.min(max);
         self
     }
 

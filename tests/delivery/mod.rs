@@ -4,6 +4,7 @@ mod large_files;
 mod machine_faults;
 mod manifests;
 mod manifests_crash;
+mod new_hosts;
 mod passphrase;
 mod power_loss;
 mod receive;

@@ -114,7 +114,7 @@ pub(in crate::cli) fn prompt(
         ui.stderr_printer(),
     );
     let path = settings.declaration_dir.join("known_hosts");
-    Some(HostKeyPrompt::new(Box::new(move |node, key| {
+    let confirm = move |node: &NodeName, key: &HostKey| {
         let HostKey {
             name,
             kind,
@@ -131,7 +131,9 @@ pub(in crate::cli) fn prompt(
         let report =
             |error: &io::Error| print(&Line::of(format!("failed to write {path}: {error}")));
         ask("Trust this key?") && known_hosts::trust(&path, key).inspect_err(report).is_ok()
-    })))
+    };
+    let answers = Arc::clone(&context.host_key_answers);
+    Some(HostKeyPrompt::new(answers, Box::new(confirm)))
 }
 
 /// A hint for finding the fingerprint, naming the machine if it is known.

@@ -25,6 +25,17 @@ pub(super) fn route(
     if let Some(feature) = config.unsupported(node.host(), &host_name(node, &host_settings)?) {
         return Err(DeliveryError::Unsupported { feature });
     }
+    partial_route(target, config, settings)
+}
+
+/// The route without the settings that only the system's `ssh` supports. It must not be used to connect.
+pub(super) fn partial_route(
+    target: &Target,
+    config: &ConfigFiles,
+    settings: &CourierSettings,
+) -> Result<Route, DeliveryError> {
+    let node = &target.node;
+    let host_settings = config.of(node.host());
     let family = host_settings
         .of("addressfamily")
         .map(Setting::word)

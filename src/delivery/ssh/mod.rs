@@ -11,6 +11,7 @@ mod credentials;
 mod fallback;
 mod handshakes;
 mod host_key;
+mod host_names;
 mod keyscan;
 mod keywords;
 mod match_blocks;
@@ -35,6 +36,7 @@ use self::connection::{Connection, SessionError, Socket};
 pub(super) use self::fallback::Fallback;
 pub(super) use self::handshakes::{FirstHop, HandshakeLimiter, Permit};
 use self::host_key::KnownHosts;
+use self::host_names::HostNames;
 pub(super) use self::keyscan::preferred_host_key;
 pub use self::keyscan::{HostKey, host_keys};
 pub use self::match_blocks::match_blocks;
@@ -106,6 +108,18 @@ impl Ssh {
         let route = config::route(target, self.config().ok()?, &self.settings).ok()?;
         let known = KnownHosts::read(&route, &ssh2::Session::new().ok()?).ok()?;
         Some(!known.is_empty())
+    }
+
+    /// Keeps the `targets` that known_hosts appears to lack. This is an estimate, because asking the system's `ssh`
+    /// about every machine would delay each push.
+    pub(super) fn retain_unlisted(&self, targets: &mut Vec<&Target>) {
+        let mut names = HostNames::default();
+        targets.retain(|target| {
+            let route = self
+                .config()
+                .and_then(|files| config::partial_route(target, files, &self.settings));
+            !route.is_ok_and(|route| names.contains(&route))
+        });
     }
 
     /// The first hop towards `target`; `None` for a direct connection. `system` evaluates unsupported configurations.

@@ -8,6 +8,7 @@ use camino::Utf8Path;
 use super::journal::PushLog;
 use super::journaling_store::JournalingStore;
 use super::large_change::store_large_change;
+use super::new_hosts::NewHosts;
 use super::refusal::refuse_superseded;
 use super::{Declaration, Frontend, Notice, Presentation, Purpose, PushRequest, refuse_renamed};
 use crate::compose::firewall::open_brokers;
@@ -58,6 +59,7 @@ pub(crate) fn run_push<F: Frontend>(
     if request.names_all() {
         files.bypass_digest_cache();
     }
+    let new_hosts = NewHosts::find(&loaded.mesh, &options, &couriers);
     let rejected_hosts = store_large_change(
         &mut writing.store,
         (loaded, fleet),
@@ -70,6 +72,9 @@ pub(crate) fn run_push<F: Frontend>(
         frontend.notify(Notice::Finding(warning));
     }
     prepare(&loaded.mesh, &mut writing.store, &sources)?;
+    if let Some(new_hosts) = new_hosts {
+        new_hosts.ask(request, &mut writing.store, &sources, &couriers);
+    }
     record_checkout(&mut writing)?;
 
     let (mesh, mut log) = (&writing.loaded.mesh, PushLog::default());

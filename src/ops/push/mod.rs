@@ -8,6 +8,7 @@ mod journal;
 mod journaling_store;
 mod large_change;
 mod locked;
+mod new_hosts;
 mod preview;
 mod refusal;
 mod request;

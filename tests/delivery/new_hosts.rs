@@ -1,0 +1,157 @@
+//! A push at a terminal asks about several unknown host keys before its first send.
+
+use std::fs;
+
+use crate::support::Bench;
+use crate::support::delivery::sshd::{Sshd, free_port};
+
+/// Machines at several loopback addresses of one sshd. `app` on `web` uses `db` on `data`.
+struct Mesh {
+    bench: Bench,
+    sshd: Sshd,
+}
+
+impl Mesh {
+    fn new() -> Self {
+        let sshd = Sshd::with_config("PerSourcePenalties no");
+        let bench = Bench::new(&format!(
+            "mesh.name = 'try'\n[services.app]\nnode = 'web'\nconsumes = ['db']\n[services.db]\nnode = 'data'\n\
+             provides = {{ kind = 'custom', port = {}, template = 'list', load = ['true'], check = ['true'] }}\n",
+            sshd.port
+        ));
+        bench.file(
+            "list",
+            "{% for a in accounts %}{{ a.username }}{% endfor %}",
+        );
+        let mesh = Self { bench, sshd };
+        mesh.configure("");
+        mesh.add("web", 1, "");
+        mesh.add("data", 2, "courier = 'openssh'");
+        mesh
+    }
+
+    fn configure(&self, lines: &str) {
+        let (port, key) = (self.sshd.port, self.sshd.home().join(".ssh/id_ed25519"));
+        let text = format!("{lines}\nHost *\nUser root\nPort {port}\nIdentityFile {key:?}\n");
+        self.bench.file("../home/.ssh/config", &text);
+    }
+
+    fn add(&self, name: &str, host: u8, more: &str) {
+        let (old, root) = (self.bench.read("mesh.toml"), self.bench.path(name));
+        let text =
+            format!("{old}[nodes.{name}]\naddress = '127.0.0.{host}'\nroot = {root:?}\n{more}\n");
+        self.bench.file("mesh.toml", &text);
+    }
+
+    fn entry(&self, host: &str, key_file: &str) -> String {
+        let key = fs::read_to_string(self.sshd.dir.path().join(key_file)).unwrap();
+        format!("[127.0.0.{host}]:{} {key}", self.sshd.port)
+    }
+
+    /// Requires one question for each of `answers`, all before the push begins.
+    #[track_caller]
+    fn run(&self, arguments: &[&str], answers: &[&str], exit: i32) -> String {
+        let mut terminal = self.bench.around("python3");
+        terminal.arg(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/terminal.py"));
+        terminal.args(answers.iter().flat_map(|answer| ["[y/N]", *answer]));
+        terminal
+            .args(["--", env!("CARGO_BIN_EXE_grid")])
+            .args(arguments);
+        let seen = self.bench.seen(terminal.output().unwrap(), &[]).exits(exit);
+        let text = String::from_utf8_lossy(seen.raw()).into_owned();
+        assert_eq!(
+            text.matches("is a new host").count(),
+            answers.len(),
+            "{text}"
+        );
+        assert!(text.rfind("[y/N]") < text.find("maria@"), "{text}");
+        text
+    }
+
+    fn has_release(&self, name: &str) -> bool {
+        self.bench.path(name).exists()
+    }
+}
+
+#[test]
+fn only_the_machines_of_the_push_are_asked_about() {
+    require!("root", "sshd", "python3");
+    let mesh = Mesh::new();
+    mesh.add("twin", 1, "");
+    mesh.add("idle", 3, "");
+    mesh.add("held", 4, "");
+    mesh.bench.grid(&["hold", "held", "repair"]).exits(0);
+    mesh.bench.grid(&["push", "--all"]).exits(4);
+    assert_eq!(mesh.sshd.logins(), 0);
+    mesh.run(&["push", "--all"], &["y\n"; 3], 0);
+    assert_eq!(mesh.sshd.logins(), 4);
+
+    // `web` falls behind only once `data` has loaded the new account.
+    mesh.bench.file("known_hosts", "");
+    mesh.run(&["push", "--behind"], &[], 0);
+    mesh.bench.grid(&["rotate", "db/app"]).exits(0);
+    mesh.run(&["push", "data"], &["y\n"; 2], 0);
+    assert!(!mesh.bench.read("known_hosts").contains("127.0.0.3"));
+}
+
+#[test]
+fn declined_unreachable_and_changed_hosts_block_no_other() {
+    require!("root", "sshd", "python3");
+    let mesh = Mesh::new();
+    mesh.bench.edit("consumes = ['db']", "");
+    mesh.add("down", 3, &format!("port = {}", free_port()));
+    mesh.add("changed", 4, "");
+    let other_key = mesh.entry("4", "home/.ssh/id_ed25519.pub");
+    mesh.bench.file("known_hosts", &other_key);
+    let text = mesh.run(&["push", "--all"], &["n\n", "y\n"], 4);
+    let trusts_web = text.find("data (") < text.find("web (");
+    let released = ["web", "data", "changed"].map(|name| mesh.has_release(name));
+    assert_eq!(released, [trusts_web, !trusts_web, false], "{text}");
+    assert!(mesh.bench.read("known_hosts").ends_with(&other_key));
+}
+
+#[test]
+fn an_interrupt_ends_the_questions_and_sends_nothing() {
+    require!("root", "sshd", "python3");
+    let mesh = Mesh::new();
+    mesh.add("third", 3, "");
+    mesh.run(&["push", "--all"], &["y\n", "\x03"], 130);
+    assert_eq!(
+        ["web", "data", "third"].map(|name| mesh.has_release(name)),
+        [false; 3]
+    );
+    assert_eq!(mesh.bench.read("known_hosts").lines().count(), 1);
+}
+
+#[test]
+fn hosts_behind_a_jump_host_are_asked_about_first() {
+    require!("root", "sshd", "python3");
+    let mesh = Mesh::new();
+    mesh.configure("Host 127.0.0.1 127.0.0.2\nProxyJump 127.0.0.9");
+    mesh.bench
+        .file("known_hosts", &mesh.entry("9", "host_key.pub"));
+    mesh.run(&["push", "web"], &["y\n"; 2], 0);
+}
+
+#[test]
+fn known_hosts_get_no_early_login() {
+    require!("root", "sshd", "python3");
+    let mesh = Mesh::new();
+    mesh.add("twin", 1, "");
+    mesh.configure("Match final all");
+    // Every early login would count, because each attempt fails and leaves no session.
+    fs::write(mesh.sshd.dir.path().join("authorized_keys"), "").unwrap();
+    mesh.bench.edit("consumes = ['db']", "");
+    let attempts = || mesh.sshd.log().matches("authenticating user").count();
+    let hashed = fs::read_to_string(mesh.sshd.known_hosts()).unwrap();
+    let plain = mesh.entry("1", "host_key.pub") + mesh.entry("2", "host_key.pub").as_str();
+    for known in [hashed, plain, mesh.entry("*", "host_key.pub")] {
+        mesh.bench.file("known_hosts", &known);
+        let before = attempts();
+        mesh.run(&["push", "--all"], &[], 4);
+        crate::support::site::until("sshd has logged the attempts", || {
+            (attempts() >= before + 3).then_some(())
+        });
+        assert_eq!(attempts(), before + 3, "{known}");
+    }
+}
