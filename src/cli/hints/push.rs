@@ -8,6 +8,7 @@ use crate::compose::rules::services::Wait;
 use crate::delivery::FailedStep;
 use crate::mesh::{Mesh, Service};
 use crate::push::{Blocker, FenceOwner, Problem, Report, Verdict};
+use crate::state::steps::OVERLAP;
 use crate::types::{NodeName, ServiceName};
 
 /// The causes of an incomplete push that only the store knows.
@@ -399,6 +400,8 @@ fn failed_command(mesh: &Mesh, problem: &Problem) -> Option<String> {
         Some(declared.provides.as_ref().map_or("", |_| "listen"))
     };
     let key = match failure.step {
+        // This step starts the new version, so the key `overlap` is not at fault.
+        FailedStep::Test if failure.exact_step() == Some(OVERLAP.name) => "",
         FailedStep::Test => (failure.exact_step())
             .or(generated(|it| it.test.is_some() || it.provides.is_some()))
             .unwrap_or("test"),
