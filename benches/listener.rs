@@ -46,6 +46,7 @@ fn main() {
         .map(|n| authority.site(&format!("peer-{n}")))
         .collect();
     let mut site = Site::new("atlas", &authority);
+    site.program = bed::grid().to_owned();
     site.settings = vec![("special_addresses", "true".to_owned())];
     for (n, peer) in peers.iter().enumerate() {
         site.knows_caller(&format!("peer-{n}"), peer);
