@@ -101,8 +101,10 @@ visitor=$!
 grid 0 push --all
 grid 0 push --all
 grid 0 status --probe --exit-code
+# An upgrade from a release before 0.1.7 may restart an application once.
+case $("${GRID_BASELINE:-$GRID}" --version) in "grid 0.1."[0-6]) allowed=1 ;; *) allowed=0 ;; esac
 for unit in web first second; do
-  [ "$(restarts web grid.bed.app.$unit)" -le 1 ] || fail "app.$unit restarted more than once"
+  [ "$(restarts web grid.bed.app.$unit)" -le $allowed ] || fail "app.$unit restarted more than $allowed times"
 done
 seen "two pushes after $("${GRID_BASELINE:-$GRID}" --version) restarted $(restarts web 'grid.bed.app.*') of the application's processes"
 
