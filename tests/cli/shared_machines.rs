@@ -104,6 +104,28 @@ fn staging_is_warned_of_production_s_redis_keys() {
     }
 }
 
+#[test]
+fn redis_installed_on_another_machine_is_not_shared() {
+    // Without `packages`, the loopback port may belong to a proxy for a shared server.
+    for (packages, address, is_shared) in [
+        ("packages = ['redis-server']", "127.0.0.3", false),
+        ("packages = ['redis-server']", "127.0.0.2", true),
+        ("", "127.0.0.3", true),
+    ] {
+        let bench = Bench::new(&format!(
+            "mesh.name = 'shop'\nnodes.m.address = '127.0.0.2'\n\
+             [services.app]\nnode = 'm'\nconsumes.cache.client = 'rq'\n\
+             [services.cache]\nnode = 'm'\nprovides = {{ kind = 'redis', host = '127.0.0.1' }}\n{packages}\n"
+        ));
+        bench.file(
+            "env/staging.toml",
+            &format!("mesh.name = 'staging'\nnodes.m.address = '{address}'\n"),
+        );
+        let output = bench.grid(&["--env", "staging", "check"]).exits(0).all();
+        assert_eq!(output.contains("can reach the keys"), is_shared, "{output}");
+    }
+}
+
 const B: &str = "[nodes.b]\ncourier = 'local'\nroot = 'ROOT'\n[services.other]\nnode = 'b'\nfiles = [{ path = 'b', content = 'b' }]\n";
 
 #[test]
