@@ -62,6 +62,7 @@ fn pushing_example_delivers_peers_and_broker_scrape() {
     let bench = bench();
     on_this_machine(&bench);
     let pushed = follow_readme(&bench);
+    assert!(pushed.contains("next: review mesh.toml"), "{pushed}");
     assert!(pushed.contains("rendered, not observed"), "{pushed}");
     let site = |node: &str, file: &str| bench.read(&format!("{node}/current/services/site/{file}"));
     assert!(site("atlas", "site.toml").contains("mode = \"poll\""));

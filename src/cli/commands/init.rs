@@ -18,7 +18,7 @@ use crate::init::inventory::{self, Converted};
 use crate::init::placement::{Flags, is_login};
 use crate::init::recipe::{self, Proposal, RECIPES, RecipeOutput};
 use crate::init::{mesh_toml, starter};
-use crate::mesh::is_domain;
+use crate::mesh::{is_domain, load_to_check};
 use crate::store::{Identity, IdentityError, write_new};
 use crate::types::MeshName;
 
@@ -176,6 +176,8 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
         "review"
     } else if converted.is_some() {
         "add your services to"
+    } else if load_to_check(&arguments.dir).is_ok_and(|loaded| !loaded.mesh.nodes.is_empty()) {
+        "review"
     } else {
         "add your machines to"
     };
