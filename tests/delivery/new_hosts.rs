@@ -4,6 +4,7 @@ use std::fs;
 
 use crate::support::Bench;
 use crate::support::delivery::sshd::{Sshd, free_port};
+use crate::support::site::until;
 
 /// Machines at several loopback addresses of one sshd. `app` on `web` uses `db` on `data`.
 struct Mesh {
@@ -13,7 +14,7 @@ struct Mesh {
 
 impl Mesh {
     fn new() -> Self {
-        let sshd = Sshd::with_config("PerSourcePenalties no");
+        let sshd = Sshd::start();
         let bench = Bench::new(&format!(
             "mesh.name = 'try'\n[services.app]\nnode = 'web'\nconsumes = ['db']\n[services.db]\nnode = 'data'\n\
              provides = {{ kind = 'custom', port = {}, template = 'list', load = ['true'], check = ['true'] }}\n",
@@ -136,22 +137,21 @@ fn hosts_behind_a_jump_host_are_asked_about_first() {
 #[test]
 fn known_hosts_get_no_early_login() {
     require!("root", "sshd", "python3");
-    let mesh = Mesh::new();
-    mesh.add("twin", 1, "");
-    mesh.configure("Match final all");
-    // Every early login would count, because each attempt fails and leaves no session.
-    fs::write(mesh.sshd.dir.path().join("authorized_keys"), "").unwrap();
-    mesh.bench.edit("consumes = ['db']", "");
-    let attempts = || mesh.sshd.log().matches("authenticating user").count();
-    let hashed = fs::read_to_string(mesh.sshd.known_hosts()).unwrap();
-    let plain = mesh.entry("1", "host_key.pub") + mesh.entry("2", "host_key.pub").as_str();
-    for known in [hashed, plain, mesh.entry("*", "host_key.pub")] {
+    for pattern in [None, Some("1"), Some("*")] {
+        let mesh = Mesh::new();
+        mesh.configure("Match final all");
+        mesh.bench.edit("consumes = ['db']", "");
+        mesh.bench.edit("127.0.0.2", "127.0.0.1");
+        let hashed = fs::read_to_string(mesh.sshd.known_hosts()).unwrap();
+        let known = pattern.map_or(hashed, |host| mesh.entry(host, "host_key.pub"));
         mesh.bench.file("known_hosts", &known);
-        let before = attempts();
+        // An early login would count, because each attempt fails and leaves no session.
+        fs::write(mesh.sshd.dir.path().join("authorized_keys"), "").unwrap();
         mesh.run(&["push", "--all"], &[], 4);
-        crate::support::site::until("sshd has logged the attempts", || {
-            (attempts() >= before + 3).then_some(())
+        let attempts = until("sshd has logged the attempts", || {
+            let count = mesh.sshd.log().matches("authenticating user").count();
+            (count >= 2).then_some(count)
         });
-        assert_eq!(attempts(), before + 3, "{known}");
+        assert_eq!(attempts, 2, "{known}");
     }
 }
