@@ -84,7 +84,7 @@ fn only_the_machines_of_the_push_are_asked_about() {
     mesh.bench.grid(&["hold", "held", "repair"]).exits(0);
     mesh.bench.grid(&["push", "--all"]).exits(4);
     assert_eq!(mesh.sshd.logins(), 0);
-    mesh.run(&["push", "--all"], &["y\n"; 3], 0);
+    mesh.run(&["push", "--all"], &["y\n", "Yes\n", "YES \n"], 0);
     assert_eq!(mesh.sshd.logins(), 4);
 
     // `web` falls behind only once `data` has loaded the new account.
@@ -122,6 +122,16 @@ fn an_interrupt_ends_the_questions_and_sends_nothing() {
         [false; 3]
     );
     assert_eq!(mesh.bench.read("known_hosts").lines().count(), 1);
+}
+
+#[test]
+fn end_of_input_declines_a_key_and_ends_the_line() {
+    require!("root", "sshd", "python3");
+    let mesh = Mesh::new();
+    let text = mesh.run(&["push", "--all"], &["\x04"; 2], 4);
+    let questions = text.lines().filter(|it| it.trim_end().ends_with("[y/N]"));
+    assert_eq!(questions.count(), 2, "{text}");
+    assert_eq!(mesh.sshd.logins(), 0);
 }
 
 #[test]

@@ -16,7 +16,7 @@ const GATE_INTERVAL: Timespec = Timespec {
 };
 
 pub(super) fn is_yes(answer: &str) -> bool {
-    matches!(answer.trim(), "y" | "Y" | "yes")
+    matches!(answer.trim().to_ascii_lowercase().as_str(), "y" | "yes")
 }
 
 /// The timeout and a closed `gate` count as a no.
@@ -34,6 +34,10 @@ pub(super) fn ask(prompt: &str, timeout: Duration, gate: &Gate) -> io::Result<bo
             Ok(_) => {
                 let mut line = [0_u8; 100];
                 let length = rustix::io::read(&input, &mut line[..])?;
+                if length == 0 {
+                    // Ctrl-D echoes no newline.
+                    break;
+                }
                 return Ok(is_yes(&String::from_utf8_lossy(
                     line.get(..length).unwrap_or_default(),
                 )));
