@@ -28,7 +28,7 @@ pub(super) fn route(
     partial_route(target, config, settings)
 }
 
-/// The route without the settings that only the system's `ssh` supports. It must not be used to connect.
+/// Ignores the settings that only the system's `ssh` supports. To connect, use [`route`], which refuses them.
 pub(super) fn partial_route(
     target: &Target,
     config: &ConfigFiles,
