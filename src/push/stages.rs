@@ -34,6 +34,7 @@ const STAGES: &[&[Stage]] = &[
 const ISOLATION: &[Stage] = &[
     |planner| boxed(planner.next_isolation()),
     |planner| boxed(planner.next_ordering()),
+    |planner| boxed(planner.early_retry()),
 ];
 
 /// These come next, because any later step may connect one machine to another.

@@ -34,6 +34,8 @@ pub(super) struct IsolationProgress {
     ordered: BTreeSet<NodeName>,
     /// The services that wait for the retry of a failed change, while their neighbours are delivered.
     postponed: BTreeMap<NodeName, Restrictions>,
+    /// Whether a send has failed without the postponed services.
+    has_abandoned_order: bool,
     /// The machines that have taken a send before their retry.
     sent_first: BTreeSet<NodeName>,
     /// The services that a send was to change, by machine.

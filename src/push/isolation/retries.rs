@@ -23,14 +23,19 @@ impl Planner<'_> {
     /// Precedes the first send to a machine with a failed change.
     pub fn next_ordering(&self) -> Option<OrderSends> {
         let round = self.progress.rounds.current.as_ref()?;
-        let nodes = self.state.deployments.health.failed_changes.keys();
-        let due = nodes.filter(|node| {
-            round.pending.contains(*node)
-                && !self.has_failed(node)
-                && !self.progress.isolation.ordered.contains(*node)
-        });
+        let due = self
+            .unordered()
+            .filter(|node| round.pending.contains(*node));
         let due = BTreeSet::from_iter(due.cloned());
         (!due.is_empty()).then_some(OrderSends(due))
+    }
+
+    /// The machines with a failed change whose order is not decided yet.
+    fn unordered(&self) -> impl Iterator<Item = &NodeName> {
+        let nodes = self.state.deployments.health.failed_changes.keys();
+        nodes.filter(|node| {
+            !self.has_failed(node) && !self.progress.isolation.ordered.contains(*node)
+        })
     }
 
     pub fn next_retry(&self) -> Option<Retry> {
@@ -39,9 +44,42 @@ impl Planner<'_> {
         (!due.is_empty() && !self.gate.is_shut()).then_some(Retry(due))
     }
 
+    /// A neighbour that has failed may need the postponed change of another machine too.
+    pub fn early_retry(&self) -> Option<Retry> {
+        let is_due = self.progress.isolation.has_abandoned_order;
+        self.next_retry().filter(|_| is_due)
+    }
+
     /// Whether a failure of the send to `node` would only restore the usual order.
     pub fn is_tentative(&self, node: &NodeName) -> bool {
         self.progress.isolation.postponed.contains_key(node) && self.gate.admits(false)
+    }
+
+    /// Keeps the machines whose retry can wait. Removing one makes its failures count, which may rule out others.
+    fn retain_postponable(
+        &self,
+        machines: &mut Vec<Neighbours<'_>>,
+        edited: &BTreeSet<ServiceName>,
+    ) {
+        machines.retain(|it| self.sends_neighbours_first(it));
+        loop {
+            let count = machines.len();
+            let postponed = self.progress.isolation.postponed.keys();
+            let tentative = machines
+                .iter()
+                .map(|it| it.node)
+                .chain(postponed)
+                .cloned()
+                .collect();
+            machines.retain(|it| {
+                !edited
+                    .iter()
+                    .any(|name| may_fail_elsewhere(it, name, &tentative))
+            });
+            if machines.len() == count {
+                return;
+            }
+        }
     }
 
     /// Whether a neighbour has a change, and the restricted services can stay untouched until it has arrived.
@@ -134,10 +172,20 @@ impl Planner<'_> {
     }
 }
 
-/// Whether the edit of `name` may need a failed change from another machine, where its failure would count.
-fn may_fail_elsewhere(neighbours: &Neighbours<'_>, name: &ServiceName) -> bool {
+/// Whether the edit of `name` may need a failed change, on a machine whose send is not `tentative`.
+fn may_fail_elsewhere(
+    neighbours: &Neighbours<'_>,
+    name: &ServiceName,
+    tentative: &BTreeSet<NodeName>,
+) -> bool {
     let services = &neighbours.world.mesh.services;
-    let (Some(service), Some(edit)) = (services.get(name), neighbours.changes.get(name)) else {
+    let Some(service) = services
+        .get(name)
+        .filter(|it| !it.nodes.is_subset(tentative))
+    else {
+        return false;
+    };
+    let Some(edit) = neighbours.changes.get(name) else {
         return true;
     };
     let mut failed = neighbours
@@ -151,8 +199,10 @@ fn may_fail_elsewhere(neighbours: &Neighbours<'_>, name: &ServiceName) -> bool {
                     .get(other)
                     .is_some_and(|it| it.nodes.contains(node))
         };
+        let is_part_of_retry = neighbours.restrictions.contains_key(name)
+            && service.nodes.iter().all(has_own_instance);
         // A rollback waits only for another rollback.
-        (!edit.is_rollback || change.is_rollback) && !service.nodes.iter().all(has_own_instance)
+        (!edit.is_rollback || change.is_rollback) && !is_part_of_retry
     })
 }
 
@@ -170,25 +220,29 @@ fn may_fail_migration(neighbours: &Neighbours<'_>) -> bool {
 impl Run<'_> {
     pub(super) fn order_sends(&mut self, nodes: &BTreeSet<NodeName>) -> Result<(), StoreError> {
         let due = &self.planner().next_targets().0 | nodes;
-        let kept = self.kept_versions(&due)?;
+        // This includes the machines of later waves, whose sends may be tentative too.
+        let mut unordered = BTreeSet::from_iter(self.planner().unordered().cloned());
+        unordered.retain(|node| nodes.contains(node) || self.inputs.mesh.nodes.contains_key(node));
+        let kept = self.kept_versions(&(&due | &unordered))?;
         let edited = self.planner().edited_services(&due, &kept);
         let world = self.state.scheduled_world(self.inputs.mesh);
         let mut records = world.deployments.health.clone();
-        for node in nodes {
+        let mut machines = Vec::new();
+        for node in &unordered {
             let mut neighbours = Neighbours::new(self.inputs, &world, node, &kept);
             neighbours.anticipate_failures();
-            let is_needed = edited
-                .iter()
-                .any(|name| may_fail_elsewhere(&neighbours, name));
-            if !is_needed && self.planner().sends_neighbours_first(&neighbours) {
-                record_running_versions(&mut records, world.machine(node), &neighbours.changes);
-                self.progress
-                    .isolation
-                    .postponed
-                    .insert(node.clone(), neighbours.restrictions);
-            }
-            self.progress.isolation.ordered.insert(node.clone());
+            machines.push(neighbours);
         }
+        self.planner().retain_postponable(&mut machines, &edited);
+        let progress = &mut self.progress.isolation;
+        for neighbours in machines.into_iter().filter(|it| nodes.contains(it.node)) {
+            let node = neighbours.node;
+            record_running_versions(&mut records, world.machine(node), &neighbours.changes);
+            progress
+                .postponed
+                .insert(node.clone(), neighbours.restrictions);
+        }
+        progress.ordered.extend(nodes.iter().cloned());
         drop(world);
         self.state.edit_health(|it| *it = records);
         self.state.is_scheduled = false;
@@ -232,6 +286,7 @@ impl Run<'_> {
             "{node} now gets all changes together: without the change that has failed before, {cause}"
         );
         self.inputs.note(FindingKind::General.note(text).on(node));
+        self.progress.isolation.has_abandoned_order = true;
         self.retry(node);
     }
 }

@@ -172,3 +172,54 @@ fn a_neighbour_on_two_machines_precedes_the_retry_only_with_a_rollback() {
     host.grid("rollback client").exits(4);
     assert_eq!(host.starts(), "client client shop shop");
 }
+
+/// `worker` and `client` run on both machines, and a new `worker` has failed on those with an outage.
+fn failed_on(outages: &[&str], client: &str) -> Host {
+    let host = Host::declared("");
+    host.0.file("node.j2", "{{ node.name }}");
+    for (name, keys) in [("client", client), ("worker", "")] {
+        host.append(&format!(
+            "[services.{name}]\nnodes = ['m', 'n']\n{keys}\n\
+             apply = ['sh', '-c', 'n={name}.$(cat node); cat version >>DIR/$n; ! cmp -s version DIR/$n.outage']\n\
+             files = [{{ path = 'version', source = '{name}.version' }}, {{ path = 'node', template = 'node.j2' }}]\n"
+        ));
+        host.release(name, "1");
+    }
+    host.push().exits(0);
+    for node in outages {
+        host.0.file(&format!("worker.{node}.outage"), "2\n");
+    }
+    host.release("worker", "2");
+    host.push().exits(4);
+    host
+}
+
+#[test]
+fn a_neighbour_that_needs_the_instance_of_another_machine_arrives_with_it() {
+    let check = "check = ['sh', '-c', 'grep m node || tail -n 1 DIR/worker.m | cmp - version']\nlimits.check = '8s'";
+    for outages in [&["m"][..], &["m", "n"]] {
+        let host = failed_on(outages, check);
+        for node in outages {
+            host.remove(&format!("worker.{node}.outage"));
+        }
+        host.release("client", "2");
+        host.push().exits(0);
+        host.grid("status --exit-code").exits(0);
+    }
+}
+
+#[test]
+fn a_neighbour_restarts_once_if_all_its_machines_have_the_failed_version() {
+    for (keys, command) in [
+        ("", "push --behind"),
+        ("", "push m"),
+        ("rollout.waves = [1]", "push --behind"),
+    ] {
+        let host = failed_on(&["m", "n"], keys);
+        host.release("client", "2");
+        host.grid(command).exits(4);
+        for log in ["client.m", "client.n"] {
+            assert_eq!(host.0.read(log), "1\n2\n", "{log}: {keys} {command}");
+        }
+    }
+}
