@@ -24,25 +24,36 @@ pub(super) fn read(directory: &Utf8Path, loaded: &Loaded, service: &Service, sca
             .flat_map(|word| word.split([' ', '/']))
             .map(|name| format!("/{name}")),
     );
-    if declares_haproxy(&extensions, service) || names.iter().any(|name| name.contains("haproxy")) {
-        return join_texts(directory, service.files.iter());
+    let whole_tree = || join_texts(directory, service.files.iter());
+    if scan == Scan::All
+        || declares_haproxy(&extensions, service)
+        || names.iter().any(|name| name.contains("haproxy"))
+    {
+        return whole_tree();
     }
+    let is_named = |path: &str| names.iter().any(|name| path.ends_with(name.as_str()));
     let haproxy = memchr::memmem::Finder::new("haproxy");
     let is_likely = |path: &str| {
         path.ends_with(".cfg")
             || path.ends_with(".conf")
             || haproxy.find(path.as_bytes()).is_some()
-            || names.iter().any(|name| path.ends_with(name.as_str()))
+            || is_named(path)
     };
-    let files = service.files.iter().filter(|file| match &file.content {
-        FileContent::Source(path) if scan == Scan::Likely => {
-            is_likely(path.as_str())
-                || is_likely(path_text(&file.path))
+    let matches = |file: &FileDeclaration, test: &dyn Fn(&str) -> bool| match &file.content {
+        FileContent::Source(path) => {
+            test(path.as_str())
+                || test(path_text(&file.path))
                 || !loaded.directory_files.contains(path)
         }
         _ => true,
-    });
-    join_texts(directory, files)
+    };
+    let files = Vec::from_iter(service.files.iter().filter(|it| matches(it, &is_likely)));
+    // A script or unit file may start HAProxy with any file of the tree.
+    let named = files.iter().copied().filter(|it| matches(it, &is_named));
+    match join_texts(directory, named).contains("haproxy") {
+        true => whole_tree(),
+        false => join_texts(directory, files.into_iter()),
+    }
 }
 
 fn declares_haproxy(extensions: &Extensions, service: &Service) -> bool {

@@ -406,6 +406,7 @@ fn a_push_reads_the_likely_haproxy_files_of_a_tree_and_check_reads_all() {
 fn a_push_reads_the_whole_tree_of_a_service_that_runs_haproxy() {
     for keys in [
         "apply = ['sh', '-c', 'cat parts/* >all; haproxy -f all']",
+        "apply = ['sh', 'parts/reload']",
         "units = ['haproxy']",
         "packages = ['haproxy']",
         "[services.api]\nnode = 'm'\napply = ['true']\ndrain = { via = 'app', haproxy = 'api' }",
@@ -417,6 +418,7 @@ fn a_push_reads_the_whole_tree_of_a_service_that_runs_haproxy() {
             "parts/0.cfg",
             "global\nstats socket /a level admin\nserver-state-file /b",
         );
+        bench.file("parts/reload", "cat parts/[0-9]* >all; haproxy -f all");
         bench.file("parts/1", "defaults\nload-server-state-from-file global");
         bench.file("parts/2", "server a a:80 agent-check agent-send a/llm");
         let output = bench.grid(&["push", "m", "--dry-run"]).exits(0).all();
