@@ -60,6 +60,7 @@ pub use receipt::{Answer, Applied, FailedStep, Failure, Outcome, ProbeResult, Re
 pub use redact::Secrets;
 pub use remote::{CommandOutput, RemoteCommand};
 pub use settings::{AskPassphrase, CourierSettings};
+pub(crate) use ssh::HostIdentity;
 pub use ssh::{HostKey, host_keys, match_blocks};
 
 // Paths released in 0.1.0.

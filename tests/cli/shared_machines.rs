@@ -106,11 +106,18 @@ fn staging_is_warned_of_production_s_redis_keys() {
 
 #[test]
 fn redis_installed_on_another_machine_is_not_shared() {
-    // Without `packages`, the loopback port may belong to a proxy for a shared server.
-    for (packages, address, is_shared) in [
-        ("packages = ['redis-server']", "127.0.0.3", false),
-        ("packages = ['redis-server']", "127.0.0.2", true),
-        ("", "127.0.0.3", true),
+    let installed = "packages = ['redis-server']";
+    let (same_key, other_key) = ("ssh-ed25519 AAAA", "ssh-ed25519 BBBB");
+    for (packages, address, key, is_shared) in [
+        (installed, "127.0.0.3", "", false),
+        (installed, "127.0.0.2", "", true),
+        (installed, "127.0.0.3", same_key, true),
+        (installed, "localhost", same_key, true),
+        (installed, "localhost", other_key, false),
+        (installed, "localhost", "ssh-rsa BBBB", true),
+        (installed, "localhost", "", true),
+        // The loopback port may belong to a proxy for a shared server.
+        ("", "127.0.0.3", other_key, true),
     ] {
         let bench = Bench::new(&format!(
             "mesh.name = 'shop'\nnodes.m.address = '127.0.0.2'\n\
@@ -121,8 +128,16 @@ fn redis_installed_on_another_machine_is_not_shared() {
             "env/staging.toml",
             &format!("mesh.name = 'staging'\nnodes.m.address = '{address}'\n"),
         );
+        bench.file(
+            "known_hosts",
+            &format!("127.0.0.2 {same_key}\n{address} {key}\n"),
+        );
         let output = bench.grid(&["--env", "staging", "check"]).exits(0).all();
-        assert_eq!(output.contains("can reach the keys"), is_shared, "{output}");
+        assert_eq!(
+            output.contains("can reach the keys"),
+            is_shared,
+            "{address} {key}: {output}"
+        );
     }
 }
 

@@ -57,10 +57,27 @@ impl KnownHosts {
         self.entries.is_empty()
     }
 
+    /// Whether both machines have a key in common. `None` if they have no keys of the same type.
+    pub(super) fn shares_key(&self, other: &Self) -> Option<bool> {
+        let mut comparisons = self
+            .plain_keys()
+            .flat_map(|own| {
+                let comparable = other.plain_keys().filter(move |it| it.kind == own.kind);
+                comparable.map(move |it| it.key == own.key)
+            })
+            .peekable();
+        comparisons.peek()?;
+        Some(comparisons.any(|is_equal| is_equal))
+    }
+
+    fn plain_keys(&self) -> impl Iterator<Item = &Entry> {
+        self.entries.iter().filter(|it| it.marker == Marker::None)
+    }
+
     /// The host key algorithms that have a known key, to request from the server; `None` if there are none.
     pub(super) fn algorithms(&self) -> Option<String> {
         let mut kinds = Vec::new();
-        for entry in self.entries.iter().filter(|e| e.marker == Marker::None) {
+        for entry in self.plain_keys() {
             let algorithms = match entry.kind.as_str() {
                 "ssh-rsa" => "rsa-sha2-512,rsa-sha2-256",
                 kind => kind,

@@ -1,12 +1,16 @@
 //! Warns about Redis consumers that can reach the keys of another mesh.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use camino::Utf8Path;
 
+use crate::delivery::{CourierSettings, HostIdentity, Target};
 use crate::kinds::Wants;
-use crate::mesh::{self, Loaded, Mesh, Node};
+use crate::mesh::{self, Loaded, Mesh};
 use crate::types::ServiceName;
+
+const SAME_SERVER: &str = "which both use";
 
 /// Without `is_thorough`, only if the base declaration uses the same server.
 pub(super) fn run(directory: &Utf8Path, loaded: &Loaded, is_thorough: bool) -> Vec<String> {
@@ -32,9 +36,14 @@ pub(super) fn run(directory: &Utf8Path, loaded: &Loaded, is_thorough: bool) -> V
         // A server that the mesh installs for one machine is its own, as far as the declaration can tell.
         let host = loaded.mesh.services.get(provider).and_then(|it| it.provides.as_ref()?.host.as_deref());
         let is_own = host.is_some_and(crate::types::is_loopback) && !loaded.extensions().service(provider).setup.packages.is_empty();
-        let is_elsewhere = |base: &Mesh| hosts(base, provider).is_disjoint(&hosts(&loaded.mesh, provider));
-        match sharer.filter(|base| !(is_own && is_elsewhere(base))) {
-            Some(base) => Some(format!("{consumer} can reach the keys of {} on {provider}, which both use: give it a `prefix` of its own", base.name)),
+        match sharer {
+            Some(base) => {
+                let reason = match is_own {
+                    true => shared_machine(directory, [base, &loaded.mesh], provider)?,
+                    false => SAME_SERVER.to_owned(),
+                };
+                Some(format!("{consumer} can reach the keys of {} on {provider}, {reason}: give it a `prefix` of its own", base.name))
+            }
             None => (is_thorough && !is_own && wants.shared(&loaded.mesh.name).is_none() && prefix.is_empty())
                 .then(|| format!("`prefix = \"\"` gives {consumer} every key on {provider}, including those of other meshes")),
         }
@@ -42,12 +51,40 @@ pub(super) fn run(directory: &Utf8Path, loaded: &Loaded, is_thorough: bool) -> V
     notes.collect()
 }
 
-/// The addresses of the machines that run `service`.
-fn hosts<'a>(mesh: &'a Mesh, service: &ServiceName) -> BTreeSet<&'a str> {
+/// The clause that says why both meshes may run `provider` on one machine. `None` if their machines are separate.
+fn shared_machine(
+    directory: &Utf8Path,
+    meshes: [&Mesh; 2],
+    provider: &ServiceName,
+) -> Option<String> {
+    let settings = CourierSettings::new(directory.to_owned());
+    let [base, own] = meshes.map(|mesh| hosts(mesh, provider, &settings));
+    if own.keys().any(|address| base.contains_key(address)) {
+        return Some(SAME_SERVER.to_owned());
+    }
+    own.iter().find_map(|(address, host)| {
+        let (other, _) = base.iter().find(|(_, it)| !it.differs_from(host))?;
+        Some(format!("if {other} and {address} are the same machine"))
+    })
+}
+
+/// The machines that run `service`, by their declared addresses.
+fn hosts(
+    mesh: &Mesh,
+    service: &ServiceName,
+    settings: &CourierSettings,
+) -> BTreeMap<String, HostIdentity> {
     let service = mesh.services.get(service);
     let names = service.into_iter().flat_map(|service| &service.nodes);
-    names
-        .filter_map(|name| mesh.nodes.get(name))
-        .map(Node::host)
-        .collect()
+    let hosts = names.filter_map(|name| mesh.nodes.get(name)).map(|node| {
+        let target = Target {
+            mesh: mesh.name.clone(),
+            node: Arc::new(node.clone()),
+        };
+        (
+            node.host().to_lowercase(),
+            HostIdentity::read(&target, settings),
+        )
+    });
+    hosts.collect()
 }

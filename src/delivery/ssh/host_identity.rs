@@ -1,0 +1,43 @@
+//! Tells declared machines apart, without contacting them.
+
+use std::net::IpAddr;
+
+use super::config;
+use super::config_files::ConfigFiles;
+use super::host_key::KnownHosts;
+use crate::delivery::courier::Target;
+use crate::delivery::settings::CourierSettings;
+
+pub(crate) struct HostIdentity {
+    address: Option<IpAddr>,
+    keys: Option<KnownHosts>,
+}
+
+impl HostIdentity {
+    /// Ignores unreadable SSH files, which a connection reports.
+    pub(crate) fn read(target: &Target, settings: &CourierSettings) -> Self {
+        let files = ConfigFiles::read(settings.home.as_deref());
+        let route = files
+            .and_then(|files| config::partial_route(target, &files, settings))
+            .ok();
+        let host = route
+            .as_ref()
+            .map_or(target.node.host(), |it| it.host.as_str());
+        Self {
+            address: host.parse().ok(),
+            keys: route.and_then(|it| KnownHosts::read(&it, &ssh2::Session::new().ok()?).ok()),
+        }
+    }
+
+    /// Compares the host keys or, while one is unknown, the IP addresses. Different names prove nothing.
+    pub(crate) fn differs_from(&self, other: &Self) -> bool {
+        let keys = self.keys.as_ref().zip(other.keys.as_ref());
+        match keys.and_then(|(own, other)| own.shares_key(other)) {
+            Some(is_shared) => !is_shared,
+            None => self
+                .address
+                .zip(other.address)
+                .is_some_and(|(own, other)| own != other),
+        }
+    }
+}
