@@ -9,7 +9,7 @@
 #
 # The rules of a history:
 # - After a failure, the driver removes the fault, and follows up to three of grid's suggestions.
-# - Without a fault, each job must finish unless grid reports its kill.
+# - Without a fault, each job must finish unless grid reports its kill. A clone's jobs count once it is deployed.
 # - Each `data` warning needs a cause in the history. Commands that await no fault run with `--json` for that.
 # - With `database postgresql m1 preinstalled`, the machines boot with the server's packages, which saves a slow
 #   installation on each. In the other histories, and for seeds that are divisible by 4, the push installs the server.

@@ -85,6 +85,8 @@ class Driver:
         self.clients.open_streams([each.domains[0] for each in self.before.services if "stream" in each.keys])
         self.controller.fault = Fault(operation.fault, self.mesh.machines) if operation.fault else None
         self.dispatch()
+        for machine in operation.clones:
+            self.jobs.admissions[self.mesh.machines[machine]] = time.monotonic()
         if self.controller.fault and self.controller.fault.word:
             raise Violation(f"the fault did not start, since no line had the word {self.controller.fault.word!r}")
         self.controller.fault = None

@@ -18,6 +18,8 @@ class Jobs:
         self.pending: dict[Job, int] = {}
         self.accepted: set[str] = set()
         self.finished: set[str] = set()
+        # By host, the time from which a clone's jobs count. Servers rightly refuse a clone until it is deployed.
+        self.admissions: dict[int, float] = {}
 
     def start_runs(self, mesh: Mesh) -> None:
         """As the timer would, so that a run is in progress during the next operation."""
@@ -38,7 +40,8 @@ class Jobs:
                     self.accepted.add(number)
                     self.pending[Job(identity, process, number, float(seconds))] = host
         unfinished = {job: host for job, host in self.pending.items() if job.number not in self.finished}
-        self.pending = {job: host for job, host in unfinished.items() if host in running}
+        admitted = {job: host for job, host in unfinished.items() if job.start > self.admissions.get(host, 0)}
+        self.pending = {job: host for job, host in admitted.items() if host in running}
         self.checker.record(JobAudit(start, frozenset(self.pending)))
 
     def await_accepted(self, hosts: Iterable[int]) -> None:
