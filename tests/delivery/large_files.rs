@@ -304,6 +304,28 @@ fn installed_file_and_file_among_many_are_skipped_until_they_change() {
     }
 }
 
+/// Above 200 files, the machine checks the small files while it hashes the large ones.
+#[test]
+fn damaged_small_and_large_files_among_many_are_repaired() {
+    let server = ModelServer::new();
+    let (bench, small) = (&server.bench, "machine/current/services/app/code/7");
+    for index in 0..200 {
+        bench.file(&format!("code/{index}"), "a");
+    }
+    server.push("atlas");
+    for damaged in [&[small][..], &[DELIVERED], &[small, DELIVERED]] {
+        for push in [ModelServer::push, ModelServer::push_small_change] {
+            for path in damaged {
+                edit_keeping_time(&bench.path(path), b"x");
+            }
+            assert_eq!(push(&server, "atlas"), "a", "{damaged:?}");
+            for path in damaged {
+                assert!(bench.read(path).starts_with('a'), "{path} of {damaged:?}");
+            }
+        }
+    }
+}
+
 #[test]
 fn unknown_host_key_is_settled_before_a_large_change_is_stored() {
     require!("root", "sshd", "python3");

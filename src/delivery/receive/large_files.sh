@@ -44,16 +44,24 @@ check_large_file() {
 	verifications=$2$tab$attributes$nl$verifications
 	return $status
 }
-# Checks the large files in release directory $1. Sets $large_sums to their checksum lines, and $large_drift to the
-# paths that differ. Anything but a regular file is left to check_sums.
-check_large_files() {
+# Sets $large_sums to the checksum lines of the large files in release directory $1. Anything but a regular file is
+# left to check_sums.
+select_large_files() {
 	local line path service
-	large_sums="" large_drift=""
+	large_sums=""
 	for line in $request_large; do
 		path=${line#*  ./} && service=${path#services/}
 		[ "$service" = "$path" ] || ! has "$skipped" "${service%%/*}" || continue
 		(cd "$1" && [ -f "$path" ] && ! is_linked "$path") || continue
 		large_sums=$large_sums$line$nl
+	done
+}
+# Sets $large_drift to the selected files that differ in release directory $1.
+check_large_files() {
+	local line path
+	large_drift=""
+	for line in $large_sums; do
+		path=${line#*  ./}
 		check_large_file "$1/$path" "$line" || large_drift=$large_drift$path$nl
 	done
 }

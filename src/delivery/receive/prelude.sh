@@ -118,7 +118,7 @@
 #   run_code, run_error         the code and the message of a failed script (run_script)
 #   sync_codes, sync_error      the same for a failed sync (sync_disks)
 #   drift, modified             the files that differ from the release, and those whose content does (find_drift)
-#   large_sums, large_drift     the checksum lines of the checked large files, and the paths that differ (check_large_files)
+#   large_sums, large_drift     the checksum lines of the checked large files, and the paths that differ (large_files.sh)
 #   install_drift               the installed files that differ (find_install_drift)
 #   plan_*                      the service, directory and install lines of a plan (read_plan)
 #   kept_mode, kept_owner       the attributes that $file_path keeps, or "-" (find_kept_permissions)

@@ -79,11 +79,10 @@ passes_in_parallel() {
 	{ LC_ALL=C sed -n "n;p" "$1" || print_failing_sum; } | check_other_files || status=1
 	wait $! && return $status
 }
-# Checks the working directory against the sums file $1. Reading a FIFO or a device in place of a file would never end.
+# Checks the working directory against the sums file $1. The files $2 fail unread, since reading a FIFO or a device
+# would never end.
 check_sums() {
-	local special line
-	special=$(each_batch print_special_files)
-	[ "$special$skipped" ] || [ -z "$request_indexed" ] || ! passes_in_parallel "$1" >/dev/null || return 0
+	local special="$2" line
 	[ "$special$skipped$large_sums" ] || { printf "%s  ./sums\n" "$request_sums" | sha256sum -c - "$1"; return; }
 	[ "$special" ] || { print_verified_sums "$1" | check_other_files; return; }
 	for line in "$request_sums  ./sums" $(cat "$1"); do has_line "$special" "${line#*  ./}" || say "$line"; done |
@@ -94,10 +93,16 @@ check_sums() {
 # Sets $drift to the files in directory $1 that are missing or differ from the sums of the requested release, which are
 # in directory $2. $modified keeps this list.
 find_content_drift() {
-	local output
+	local output special parallel_check=""
 	drift=""
+	select_large_files "$1"
+	special=$(cd "$1" && each_batch print_special_files)
+	if [ "$request_indexed" ] && [ -z "$special$skipped" ]; then
+		(cd "$1" && passes_in_parallel "$2/sums") >/dev/null &
+		parallel_check=$!
+	fi
 	check_large_files "$1"
-	output=$(cd "$1" && check_sums "$2/sums") || {
+	{ [ "$parallel_check" ] && wait "$parallel_check"; } || output=$(cd "$1" && check_sums "$2/sums" "$special") || {
 		drift=$(print_failed_sums "$output")
 		drift=${drift:-sums}$nl
 	}
