@@ -61,9 +61,10 @@ is_untouched() {
 	read_deployed_time || return 1
 	read_caches "$releases/$new" "$releases/$old"
 	build_cache_test
+	# Most entries are old files, which need no comparison with the caches.
 	found=$(
-		cd "$directory" && LC_ALL=C exec find . -name "*$nl*" -print -quit -o ! -path . $cache_test -prune -o \
-			! -type l -newermt "$time" -print -quit
+		cd "$directory" && LC_ALL=C exec find . -name "*$nl*" -print -quit -o -type f ! -newermt "$time" -o \
+			! -path . $cache_test -prune -o ! -type l -newermt "$time" -print -quit
 	) && [ -z "$found" ]
 }
 # Records the files of the selected directory as deployed. Without room for the names, only the time is known.
