@@ -13,6 +13,7 @@ pub(super) mod query;
 pub(super) mod reader;
 mod request;
 pub(super) mod send;
+mod step_inputs;
 mod tar;
 
 // The fuzz target also compiles `message.rs`, and supplies its own `super::redact`.

@@ -20,10 +20,11 @@ use std::ops::Range;
 use super::directories::Changes;
 use super::directories::relative;
 use super::layout::{DiskFile, on_disk};
+use super::step_inputs::ServiceInputs;
 use crate::mesh::Owner;
 use crate::state::Release;
 use crate::state::bundle::Bundle;
-use crate::state::manifest::{FileEntry, Manifest, ServiceManifest, Step};
+use crate::state::manifest::{FileEntry, Manifest, ServiceManifest};
 use crate::state::steps::{DeployStep, Effect, STEPS};
 use crate::types::{Digest, ServiceName};
 
@@ -126,24 +127,6 @@ fn owner_of(file: &FileEntry) -> Result<&str, PlanError> {
     }
 }
 
-/// The digests by which the receiving script detects changes to a service.
-struct StepDigests {
-    /// One letter per defined command.
-    steps: String,
-    /// A change reloads the grant list.
-    loads: String,
-    /// A change applies the service.
-    applies: String,
-    /// A change runs the check.
-    others: String,
-}
-
-impl StepDigests {
-    fn has(&self, step: char) -> bool {
-        self.steps.contains(step)
-    }
-}
-
 /// The services for which a send skips steps.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct SkippedServices {
@@ -154,7 +137,7 @@ pub struct SkippedServices {
 }
 
 /// The services of `manifest` that a send skips when `base` is active. `is_loaded` returns whether a provider's grant
-/// list is reloaded even if unchanged. This follows from the digests alone; only the receiver knows the order of steps.
+/// list is reloaded even if unchanged. This follows from the inputs alone; only the receiver knows the order of steps.
 #[must_use]
 pub fn skipped_services(
     base: Option<&Manifest>,
@@ -167,7 +150,7 @@ pub fn skipped_services(
         let Some(before) = before(name) else {
             continue; // a new service runs every step
         };
-        let (before, now) = (step_digests(name, before), step_digests(name, service));
+        let [before, now] = [before, service].map(|it| ServiceInputs::of(name, it));
         let reaches_provider = now.has('l') && is_loaded(name)
             || (&before.loads, &before.applies) != (&now.loads, &now.applies);
         let is_untouched = !reaches_provider && before.others == now.others;
@@ -185,11 +168,11 @@ pub fn skipped_services(
 pub(crate) fn applied_services(base: &Manifest, manifest: &Manifest) -> Vec<ServiceName> {
     let is_applied = |name: &&ServiceName| {
         let pair = base.services.get(*name).zip(manifest.services.get(*name));
-        // Comparing is much cheaper than hashing, and most services are unchanged.
+        // Most services are unchanged.
         let Some((before, now)) = pair.filter(|(before, now)| before != now) else {
             return false;
         };
-        let (before, now) = (step_digests(name, before), step_digests(name, now));
+        let [before, now] = [before, now].map(|it| ServiceInputs::of(name, it));
         now.has('a') && before.applies != now.applies
     };
     manifest
@@ -226,75 +209,23 @@ pub(crate) fn conditional_builds<'a>(
     Changes::new(bundle, base).conditional_builds()
 }
 
-fn step_digests(name: &ServiceName, service: &ServiceManifest) -> StepDigests {
-    let command = |step: Step| service.command(name, step.name());
-    let list = service.grant_file(name);
-    let steps: String = [
-        (Step::Test, 't', true),
-        (Step::Load, 'l', list.is_some()),
-        (Step::Verify, 'v', list.is_some()),
-        (Step::Apply, 'a', true),
-        (Step::Check, 'c', true),
-        (Step::Remove, 'r', true),
-    ]
-    .into_iter()
-    .filter(|&(step, _, possible)| possible && command(step).is_some())
-    .map(|(_, letter, _)| letter)
-    .collect();
-
-    let (mut loads, mut applies, mut others) = (String::new(), String::new(), String::new());
-    if service.again > 0 {
-        let _ = writeln!(applies, "again\t{}", service.again);
-    }
-    if service.reloads > 0 {
-        let _ = writeln!(loads, "again\t{}", service.reloads);
-    }
-    let commands_prefix = format!("commands/{name}/");
-    for file in &service.files {
-        let of = match file
-            .path
-            .as_str()
-            .strip_prefix(&commands_prefix)
-            .map(Effect::of)
-        {
-            Some(Effect::None) => continue,
-            Some(Effect::Load) => &mut loads,
-            Some(Effect::Check) => &mut others,
-            _ if list.is_some_and(|list| list.path == file.path) => &mut loads,
-            _ => &mut applies,
-        };
-        let _ = writeln!(
-            of,
-            "{}\t{}\t{:?}\t{}\t{:?}",
-            file.path, file.mode, file.owner, file.sha256, file.install
-        );
-    }
-    let short = |text: &str| Digest::of(text.as_bytes()).short();
-    StepDigests {
-        steps,
-        loads: short(&loads),
-        applies: short(&applies),
-        others: short(&others),
-    }
-}
-
 fn service_line(plan: &mut String, name: &ServiceName, service: &ServiceManifest) {
-    let step_digests = step_digests(name, service);
+    let inputs = ServiceInputs::of(name, service);
     let limits = &service.limits;
     let _ = writeln!(
         plan,
         "S\t{name}\t{}\t{}\t{}\t{}\t{}\t{}\t{}\t{}\t{}\t{}",
-        if step_digests.steps.is_empty() {
+        if inputs.steps.is_empty() {
             "-"
         } else {
-            &step_digests.steps
+            &inputs.steps
         },
         service
             .grant_file(name)
             .map_or("-", |list| list.path.as_str()),
-        step_digests.loads,
-        step_digests.applies,
-        step_digests.others,
+        inputs.loads.digest(),
+        inputs.applies.digest(),
+        inputs.others.digest(),
         limits.test.max(1),
         limits.load.max(1),
         limits.apply.max(1),

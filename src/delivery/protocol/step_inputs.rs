@@ -1,0 +1,142 @@
+//! The inputs of a service's steps. The receiver compares their digests, and the controller the inputs themselves.
+
+use std::fmt::Write as _;
+
+use crate::state::manifest::{FileEntry, ServiceManifest, Step};
+use crate::state::steps::Effect;
+use crate::types::{Digest, ServiceName};
+
+pub(super) struct ServiceInputs<'a> {
+    /// One letter per defined command.
+    pub steps: String,
+    /// A change reloads the grant list.
+    pub loads: StepInputs<'a>,
+    /// A change applies the service.
+    pub applies: StepInputs<'a>,
+    /// A change runs the check.
+    pub others: StepInputs<'a>,
+}
+
+impl<'a> ServiceInputs<'a> {
+    pub fn of(name: &ServiceName, service: &'a ServiceManifest) -> Self {
+        let list = service.grant_file(name);
+        let steps = [
+            (Step::Test, 't', true),
+            (Step::Load, 'l', list.is_some()),
+            (Step::Verify, 'v', list.is_some()),
+            (Step::Apply, 'a', true),
+            (Step::Check, 'c', true),
+            (Step::Remove, 'r', true),
+        ]
+        .into_iter()
+        .filter(|&(step, _, possible)| possible && service.command(name, step.name()).is_some())
+        .map(|(_, letter, _)| letter);
+        let mut inputs = Self {
+            steps: steps.collect(),
+            loads: StepInputs::new(service.reloads),
+            applies: StepInputs::new(service.again),
+            others: StepInputs::new(0),
+        };
+        let commands_prefix = format!("commands/{name}/");
+        for file in &service.files {
+            let command = file.path.as_str().strip_prefix(&commands_prefix);
+            let step = match command.map(Effect::of) {
+                Some(Effect::None) => continue,
+                Some(Effect::Load) => &mut inputs.loads,
+                Some(Effect::Check) => &mut inputs.others,
+                _ if list.is_some_and(|list| list.path == file.path) => &mut inputs.loads,
+                _ => &mut inputs.applies,
+            };
+            step.files.push(file);
+        }
+        inputs
+    }
+
+    pub fn has(&self, step: char) -> bool {
+        self.steps.contains(step)
+    }
+}
+
+/// Equal exactly if the digests are.
+pub(super) struct StepInputs<'a> {
+    /// The number of requests to repeat the step.
+    repetitions: u32,
+    files: Vec<&'a FileEntry>,
+}
+
+impl StepInputs<'_> {
+    fn new(repetitions: u32) -> Self {
+        Self {
+            repetitions,
+            files: Vec::new(),
+        }
+    }
+
+    /// Machines store this value, so a change of the text would restart every service.
+    pub fn digest(&self) -> String {
+        let mut text = String::new();
+        if self.repetitions > 0 {
+            let _ = writeln!(text, "again\t{}", self.repetitions);
+        }
+        for file in &self.files {
+            let _ = writeln!(
+                text,
+                "{}\t{}\t{:?}\t{}\t{:?}",
+                file.path, file.mode, file.owner, file.sha256, file.install
+            );
+        }
+        Digest::of(text.as_bytes()).short()
+    }
+}
+
+impl PartialEq for StepInputs<'_> {
+    fn eq(&self, other: &Self) -> bool {
+        let [ours, theirs] = [self, other].map(|inputs| {
+            let files = inputs.files.iter();
+            files.map(|it| (&it.path, it.mode, &it.owner, it.sha256, &it.install))
+        });
+        self.repetitions == other.repetitions && ours.eq(theirs)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::types::{AbsolutePath, ReleasePath};
+
+    #[test]
+    fn inputs_are_equal_exactly_if_their_digests_are() {
+        let edits: [fn(&mut FileEntry); 7] = [
+            |_| (),
+            |file| file.path = ReleasePath::new("services/web/b").unwrap(),
+            |file| file.mode = 0o600,
+            |file| file.owner = Some("web".to_owned()),
+            |file| file.sha256 = Digest::of(b"b"),
+            |file| file.size = 2,
+            |file| file.install = Some(AbsolutePath::new("/etc/a").unwrap()),
+        ];
+        let files = edits.map(|edit| {
+            let mut file = FileEntry {
+                path: ReleasePath::new("services/web/a").unwrap(),
+                mode: 0o644,
+                owner: None,
+                sha256: Digest::of(b"a"),
+                size: 1,
+                install: None,
+            };
+            edit(&mut file);
+            file
+        });
+        let mut cases = Vec::from([0, 1, 2].map(StepInputs::new));
+        let lists = files.windows(1).chain(files.windows(2));
+        cases.extend(lists.map(|list| StepInputs {
+            repetitions: 0,
+            files: list.iter().collect(),
+        }));
+        for first in &cases {
+            for second in &cases {
+                assert_eq!(first == second, first.digest() == second.digest());
+            }
+        }
+    }
+}
