@@ -35,22 +35,28 @@ impl<'a> Parts<'a> {
         let environments = ["env", "docker.env"].map(|end| format!("services/{name}/{name}.{end}"));
         let commands = format!("commands/{name}/");
         let empty = Step::empty_path(name);
-        let mut parts = Self::default();
+        // A map is built much faster from a sorted list than by insertions.
+        let [mut in_list, mut in_commands, mut bound, mut own] = [const { Vec::new() }; 4];
         for file in &service.files {
             let path = file.path.as_str();
             let part = if Some(&file.path) == list || path == empty {
-                &mut parts.list
+                &mut in_list
             } else if path.starts_with(&commands) {
-                &mut parts.commands
+                &mut in_commands
             } else if is_bound
                 && (path.starts_with(&bindings) || environments.iter().any(|file| path == file))
             {
-                &mut parts.bound
+                &mut bound
             } else {
-                &mut parts.own
+                &mut own
             };
-            part.insert(&file.path, file);
+            part.push((&file.path, file));
         }
-        parts
+        Self {
+            list: BTreeMap::from_iter(in_list),
+            commands: BTreeMap::from_iter(in_commands),
+            bound: BTreeMap::from_iter(bound),
+            own: BTreeMap::from_iter(own),
+        }
     }
 }

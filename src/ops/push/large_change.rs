@@ -55,7 +55,7 @@ fn recipients(mesh: &Mesh, fleet: &Fleet, sources: &FsSources) -> Vec<Target> {
 fn new_bytes(service: &Service, fleet: &Fleet, sources: &FsSources) -> u64 {
     let deployed = (service.nodes.iter()).find_map(|node| fleet.get(node)?.holds(&service.name));
     let deployed = deployed.into_iter().flat_map(|deployed| &deployed.files);
-    let digests: HashSet<_> = deployed.map(|file| file.sha256).collect();
+    let digests: HashSet<_> = deployed.map(|file| &file.sha256).collect();
     source_paths(service)
         .filter_map(|path| sources.file(path).ok())
         .filter(|file| !digests.contains(&file.digest))
