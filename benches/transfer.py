@@ -11,11 +11,13 @@ import os
 import random
 import shutil
 import socket
+import statistics
 import subprocess
 import sys
 import tempfile
 from collections.abc import Callable, Iterator
-from dataclasses import dataclass
+from dataclasses import astuple, dataclass
+from functools import partial
 from pathlib import Path
 
 from link import Link
@@ -47,12 +49,16 @@ class Bed:
     """A mesh with the tree in `app`, and its machines."""
 
     def __init__(self, directory: Path, server: Path, link: Link, machines: int, program: Path) -> None:
-        self.directory, self.link = directory, link
+        self.directory, self.server, self.link = directory, server, link
         self.mesh = directory / "mesh"
         self.names = [f"m{index}" for index in range(machines)]
-        self.release = 0
         self.program = program
         self.environment = {"PATH": os.environ["PATH"], "HOME": str(directory), "USER": "root"}
+        self.create()
+
+    def create(self) -> None:
+        directory, server, link = self.directory, self.server, self.link
+        self.release = 0
         directory.mkdir()
         subprocess.run([self.program, "init", self.mesh, "--name", "bench"], env=self.environment, check=True, capture_output=True)
         key = server / "home/.ssh/id_ed25519"
@@ -71,6 +77,14 @@ class Bed:
         for name in ("app", "other"):
             (self.mesh / name).mkdir()
             (self.mesh / name / "VERSION").write_text("0.0")
+
+    def reset(self) -> None:
+        """Deletes the store, the caches and the machines, and keeps the tree."""
+        tree = (self.mesh / "app").rename(self.directory.with_suffix(".tree"))
+        shutil.rmtree(self.directory)
+        self.create()
+        shutil.rmtree(self.mesh / "app")
+        tree.rename(self.mesh / "app")
 
     def measure(self, command: list[str]) -> Usage:
         os.sync()
@@ -128,50 +142,62 @@ def pad(tree: Path, count: int) -> None:
         path.write_text("".join(f"def handler_{index}_{line}(request):\n    return {line * index}\n" for line in range(20)))
 
 
+def report(step: str, count: int, ours: Callable[[], Usage], peer: str, theirs: Callable[[], Usage]) -> None:
+    """Prints the median of each figure. The sides take turns to go first, since a machine's speed drifts."""
+    runs: tuple[list[Usage], list[Usage]] = ([], [])
+    sides = list(zip((ours, theirs), runs))
+    for _ in range(count):
+        for run, results in sides:
+            results.append(run())
+        sides.reverse()
+    own, other = (Usage(*map(statistics.median, zip(*map(astuple, results)))) for results in runs)
+    ratios = [first.seconds / second.seconds for first, second in zip(*runs)]
+    time = f"time {own.seconds / other.seconds:.3f} x (pairs: {min(ratios):.2f} to {max(ratios):.2f})"
+    print(f"{step:<24} grid {own} | {peer:<8} {other} | {time}, memory {own.mebibytes / other.mebibytes:.3f} x", flush=True)
+
+
 def compare(bed: Bed, second: Bed, is_baseline: bool, repetitions: int) -> None:
-    """The second bed has either the baseline or no tree. The two sides alternate, since a machine's speed drifts."""
+    """The second bed is the peer's: the baseline, or else rsync and then grid without the tree."""
     largest = max((path for path in (bed.mesh / "app").rglob("*") if path.is_file()), key=lambda path: path.stat().st_size)
 
-    def bump(directory: Path) -> None:
-        path = directory / "VERSION"
+    def bump(each: Bed, service: str = "app") -> None:
+        path = each.mesh / service / "VERSION"
         path.write_text(f"{float(path.read_text()) + 0.1:.1f}")
 
-    def insert(app: Path) -> None:
-        path = app / largest.relative_to(bed.mesh / "app")
+    def insert(each: Bed) -> None:
+        path = each.mesh / largest.relative_to(bed.mesh)
         content = path.read_bytes()
         middle = len(content) // 2
         path.write_bytes(content[:middle] + random.randbytes(1000) + content[middle:])
 
-    def change_app(edit: Callable[[Path], None]) -> tuple[Usage, Usage]:
-        edit(bed.mesh / "app")
-        if not is_baseline:
-            return bed.grid("app", "--all"), bed.rsync()
-        edit(second.mesh / "app")
-        return bed.grid("app", "--all"), second.grid("app", "--all")
+    def deliver(each: Bed, edit: Callable[[Bed], None]) -> Usage:
+        edit(each)
+        return each.grid("app", "--all") if each is bed or is_baseline else each.rsync()
 
-    def flush() -> tuple[Usage, Usage]:
-        return bed.grid("other", "--behind"), second.grid("other", "--behind")
+    def flush(each: Bed) -> Usage:
+        return each.grid("other", "--behind")
 
-    def change_other() -> tuple[Usage, Usage]:
-        bump(bed.mesh / "other")
-        bump(second.mesh / "other")
-        return flush()
+    def change_other(each: Bed) -> Usage:
+        bump(each, "other")
+        return flush(each)
 
-    if is_baseline:
-        shutil.copytree(bed.mesh / "app", second.mesh / "app", dirs_exist_ok=True)
-    else:
-        second.grid("other", "--all")
-    app_peer, other_peer = ("baseline", "baseline") if is_baseline else ("rsync", "no tree")
-    steps: list[tuple[str, str, int, Callable[[], tuple[Usage, Usage]]]] = [
-        ("first delivery", app_peer, 1, lambda: change_app(lambda _: None)),
-        ("a 3-byte file changes", app_peer, repetitions, lambda: change_app(bump)),
-        (f"1 kB into a {largest.stat().st_size / 1e6:.0f} MB file", app_peer, repetitions, lambda: change_app(insert)),
-        ("another service changes", other_peer, repetitions, change_other),
-        ("nothing changes", other_peer, repetitions, flush),
+    shutil.copytree(bed.mesh / "app", second.mesh / "app", dirs_exist_ok=True)
+    edits: list[tuple[str, int, Callable[[Bed], None]]] = [
+        # This step takes longest.
+        ("first delivery", (repetitions + 1) // 2, Bed.reset),
+        ("a 3-byte file changes", repetitions, bump),
+        (f"1 kB into a {largest.stat().st_size / 1e6:.0f} MB file", repetitions, insert),
     ]
-    for step, peer, count, run in steps:
-        ours, theirs = (sorted(runs, key=lambda usage: usage.seconds)[count // 2] for runs in zip(*(run() for _ in range(count))))
-        print(f"{step:<24} grid {ours} | {peer:<7} {theirs} | {ours.seconds / theirs.seconds:.2f} x", flush=True)
+    peer = "baseline" if is_baseline else "rsync"
+    for step, count, edit in edits:
+        report(step, count, partial(deliver, bed, edit), peer, partial(deliver, second, edit))
+    if not is_baseline:
+        peer = "no tree"
+        shutil.rmtree(second.directory)
+        second.create()
+        second.grid("other", "--all")
+    for step, run in (("another service changes", change_other), ("nothing changes", flush)):
+        report(step, repetitions, partial(run, bed), peer, partial(run, second))
 
 
 def main() -> None:
