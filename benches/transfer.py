@@ -214,10 +214,13 @@ def main() -> None:
         tree = arguments.tree or work / "tree"
         if not arguments.tree:
             subprocess.run([sys.executable, "-m", "pip", "install", "-q", "--no-compile", "--target", tree, *PACKAGES], check=True)
+        # A recently written program maps up to 3 MiB more of its code than one that is read from disk, so both are copied.
+        ours = Path(shutil.copy(program, work / "grid"))
+        theirs = Path(shutil.copy(baseline or program, work / "peer"))
         for case in arguments.cases:
             machines, _, files = case.partition(":")
-            bed = Bed(work / "first", work / "sshd", link, int(machines), program)
-            second = Bed(work / "second", work / "sshd", link, int(machines), Path(baseline or program).resolve())
+            bed = Bed(work / "first", work / "sshd", link, int(machines), ours)
+            second = Bed(work / "second", work / "sshd", link, int(machines), theirs)
             shutil.copytree(tree, bed.mesh / "app", dirs_exist_ok=True)
             pad(bed.mesh / "app", int(files or 0))
             sizes = [path.stat().st_size for path in (bed.mesh / "app").rglob("*") if path.is_file()]
