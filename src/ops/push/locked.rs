@@ -121,6 +121,8 @@ pub(crate) fn run_push<F: Frontend>(
     for note in couriers.fallback_notes() {
         frontend.notify(Notice::Remark(note));
     }
+    // The last commit can be the peak of a push's memory use, and this cache has an entry for every file.
+    drop(files);
 
     let awaits_restore = request.purpose == Purpose::Installation
         && pushed.as_ref().is_ok_and(PushResult::allows_restore);
