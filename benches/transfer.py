@@ -174,12 +174,14 @@ def compare(bed: Bed, second: Bed, is_baseline: bool, repetitions: int) -> None:
         edit(each)
         return each.grid("app", "--all") if each is bed or is_baseline else each.rsync()
 
-    def flush(each: Bed) -> Usage:
-        return each.grid("other", "--behind")
-
     def change_other(each: Bed) -> Usage:
         bump(each, "other")
-        return flush(each)
+        return each.grid("other", "--behind")
+
+    def change_nothing(each: Bed) -> Usage:
+        # Memory depends on the layout of the store's pages, so each repetition starts from a new one.
+        change_other(each)
+        return each.grid("other", "--behind")
 
     shutil.copytree(bed.mesh / "app", second.mesh / "app", dirs_exist_ok=True)
     edits: list[tuple[str, int, Callable[[Bed], None]]] = [
@@ -196,7 +198,7 @@ def compare(bed: Bed, second: Bed, is_baseline: bool, repetitions: int) -> None:
         shutil.rmtree(second.directory)
         second.create()
         second.grid("other", "--all")
-    for step, run in (("another service changes", change_other), ("nothing changes", flush)):
+    for step, run in (("another service changes", change_other), ("nothing changes", change_nothing)):
         report(step, repetitions, partial(run, bed), peer, partial(run, second))
 
 
