@@ -105,6 +105,16 @@ class Bed:
         self.verify(service, f"grid/{{}}/current/services/{service}/files")
         return usage
 
+    def idle_push(self, program: Path) -> Usage:
+        """Runs a push that has nothing to send, on a copy of the store."""
+        store = self.mesh / ".grid"
+        original = store.rename(self.directory / "store")
+        shutil.copytree(original, store)
+        usage = self.measure([str(program), "push", "--behind", "--older"])
+        shutil.rmtree(store)
+        original.rename(store)
+        return usage
+
     def rsync(self) -> Usage:
         """Copies into a new directory with hard links to the previous one, syncs, and switches a link."""
         self.release += 1
@@ -142,15 +152,27 @@ def pad(tree: Path, count: int) -> None:
         path.write_text("".join(f"def handler_{index}_{line}(request):\n    return {line * index}\n" for line in range(20)))
 
 
-def report(step: str, count: int, ours: Callable[[], Usage], peer: str, theirs: Callable[[], Usage]) -> None:
+def median(usages: list[Usage]) -> Usage:
+    return Usage(*map(statistics.median, zip(*map(astuple, usages))))
+
+
+def report(
+    step: str,
+    count: int,
+    ours: Callable[[], Usage],
+    peer: str,
+    theirs: Callable[[], Usage],
+    prepare: Callable[[], None] = lambda: None,
+) -> None:
     """Prints the median of each figure. The sides take turns to go first, since a machine's speed drifts."""
     runs: tuple[list[Usage], list[Usage]] = ([], [])
     sides = list(zip((ours, theirs), runs))
     for _ in range(count):
+        prepare()
         for run, results in sides:
             results.append(run())
         sides.reverse()
-    own, other = (Usage(*map(statistics.median, zip(*map(astuple, results)))) for results in runs)
+    own, other = map(median, runs)
     ratios = [first.seconds / second.seconds for first, second in zip(*runs)]
     time = f"time {own.seconds / other.seconds:.3f} x (pairs: {min(ratios):.2f} to {max(ratios):.2f})"
     print(f"{step:<24} grid {own} | {peer:<8} {other} | {time}, memory {own.mebibytes / other.mebibytes:.3f} x", flush=True)
@@ -178,10 +200,15 @@ def compare(bed: Bed, second: Bed, is_baseline: bool, repetitions: int) -> None:
         bump(each, "other")
         return each.grid("other", "--behind")
 
-    def change_nothing(each: Bed) -> Usage:
-        # Memory depends on the layout of the store's pages, so each repetition starts from a new one.
-        change_other(each)
-        return each.grid("other", "--behind")
+    def change_stores() -> None:
+        change_other(bed)
+        change_other(second)
+
+    def idle(each: Bed) -> Usage:
+        # On opening, sled reads all large rows in the last segment of its log. Their size differs widely between
+        # stores with the same history, so each build runs on the stores of both.
+        owners = (bed, second) if is_baseline else (each,)
+        return median([owner.idle_push(each.program) for owner in owners])
 
     shutil.copytree(bed.mesh / "app", second.mesh / "app", dirs_exist_ok=True)
     edits: list[tuple[str, int, Callable[[Bed], None]]] = [
@@ -198,8 +225,8 @@ def compare(bed: Bed, second: Bed, is_baseline: bool, repetitions: int) -> None:
         shutil.rmtree(second.directory)
         second.create()
         second.grid("other", "--all")
-    for step, run in (("another service changes", change_other), ("nothing changes", change_nothing)):
-        report(step, repetitions, partial(run, bed), peer, partial(run, second))
+    report("another service changes", repetitions, partial(change_other, bed), peer, partial(change_other, second))
+    report("nothing changes", repetitions, partial(idle, bed), peer, partial(idle, second), change_stores)
 
 
 def main() -> None:
