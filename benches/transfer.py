@@ -111,6 +111,7 @@ class Bed:
         original = store.rename(self.directory / "store")
         shutil.copytree(original, store)
         usage = self.measure([str(program), "push", "--behind", "--older"])
+        self.verify("other", "grid/{}/current/services/other/files")
         shutil.rmtree(store)
         original.rename(store)
         return usage
