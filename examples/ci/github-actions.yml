@@ -26,6 +26,9 @@ jobs:
       cancel-in-progress: ${{ github.event_name == 'pull_request' }}
     steps:
       - uses: actions/checkout@v5
+        with:
+          submodules: recursive
+          lfs: true
 
       - name: Install grid
         env:

@@ -13,6 +13,11 @@ default:
     - export AWS_WEB_IDENTITY_TOKEN_FILE="$(mktemp)"
     - printf %s "$OIDC_TOKEN" >"$AWS_WEB_IDENTITY_TOKEN_FILE"
 
+variables:
+  GIT_SUBMODULE_STRATEGY: recursive
+  # The runner fetches Git LFS files, unless this is 1.
+  GIT_LFS_SKIP_SMUDGE: "0"
+
 plan:
   stage: test
   rules:

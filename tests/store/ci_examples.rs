@@ -114,3 +114,15 @@ fn the_weekly_push_runs_the_deploy_job_once_it_is_uncommented() {
     let rule = |index: usize| gitlab["push"]["rules"][index]["if"].as_str().unwrap();
     assert_eq!(rule(1), rule(0).replace("push", "schedule"));
 }
+
+#[test]
+fn the_examples_fetch_submodules_and_lfs_files() {
+    let parse = |text: &str| serde_yaml_ng::from_str::<Value>(text).unwrap();
+    let github = parse(include_str!("../../examples/ci/github-actions.yml"));
+    let checkout = &github["jobs"]["grid"]["steps"][0]["with"];
+    assert_eq!(checkout["submodules"], "recursive");
+    assert_eq!(checkout["lfs"], true);
+    let gitlab = parse(include_str!("../../examples/ci/gitlab-ci.yml"));
+    assert_eq!(gitlab["variables"]["GIT_SUBMODULE_STRATEGY"], "recursive");
+    assert_eq!(gitlab["variables"]["GIT_LFS_SKIP_SMUDGE"], "0");
+}
