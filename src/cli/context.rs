@@ -22,7 +22,7 @@ use super::{GlobalArgs, interrupt, mesh_dir, who};
 use crate::delivery::host_key_prompt::HostKeyAnswers;
 use crate::delivery::sudo::SudoPasswords;
 use crate::delivery::{Couriers, Gate};
-use crate::mesh::{self, Loaded, Mesh, Recipient};
+use crate::mesh::{self, Loaded, Mesh, Recipient, SourceNeed};
 use crate::ops::sources::{DigestCache, FsSources, HashMeter};
 use crate::ops::store::IdentityLoader;
 pub use crate::ops::store::{Reading, Writing};
@@ -46,6 +46,7 @@ pub struct Context {
     pub typed: String,
     mesh_dir: Option<Utf8PathBuf>,
     environment: Option<EnvironmentName>,
+    source_need: SourceNeed,
     store_dir: Option<PathBuf>,
     store: location::StoreAccess,
     access: recipients::AccessState,
@@ -106,6 +107,7 @@ impl Context {
             sudo_passwords: OnceLock::new(),
             host_key_answers: HostKeyAnswers::default(),
             environment: None,
+            source_need: SourceNeed::Required,
             first_couriers: None,
             interrupted: None,
             under_way: InProgress::default(),
@@ -139,6 +141,11 @@ impl Context {
     pub(super) fn select_environment(&mut self, environment: Option<EnvironmentName>) {
         self.ui.environment.clone_from(&environment);
         self.environment = environment;
+    }
+
+    /// Lets the declaration load from an incomplete checkout. The command must not compose a release afterwards.
+    pub(super) fn tolerate_missing_sources(&mut self) {
+        self.source_need = SourceNeed::Optional;
     }
 
     /// The environment from `--env` or `$GRID_ENV`.
@@ -231,7 +238,7 @@ impl Context {
     /// Fails if the declaration is missing or invalid.
     pub fn load(&self) -> Result<(Utf8PathBuf, Loaded), CommandError> {
         let folder = self.folder()?;
-        let loaded = mesh::load_in(&folder, self.environment()).map_err(|error| error.all)?;
+        let loaded = mesh::load_as(&folder, self.environment(), self.source_need)?;
         Ok((folder, loaded))
     }
 

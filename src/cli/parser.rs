@@ -53,7 +53,20 @@ pub(super) enum AnyCommand {
 }
 
 impl AnyCommand {
+    /// Whether the command composes or sends releases, and so needs the declaration's sources.
+    fn needs_sources(&self) -> bool {
+        match self {
+            Self::Released(command) => commands::needs_sources(command),
+            Self::SetAside(_) | Self::Logs(_) | Self::Backup(_) => false,
+            Self::Restore(arguments) => arguments.pushes(),
+            Self::Restart(_) | Self::Move(_) => true,
+        }
+    }
+
     pub fn run(self, context: &mut Context) -> Result {
+        if !self.needs_sources() {
+            context.tolerate_missing_sources();
+        }
         match self {
             Self::Released(command) => commands::run(context, command),
             Self::SetAside(arguments) => commands::set_aside::run(context, &arguments),

@@ -25,7 +25,7 @@ use super::parse::{
     consumption, extensions, misplaced_keys, provider_options, raw, service, signals, syntax,
     variables,
 };
-use super::tree::PrivateFiles;
+use super::tree::{EmptySubmodule, PrivateFiles};
 use super::validate;
 use super::validate::{sites, source_files};
 use crate::types::{
@@ -34,6 +34,14 @@ use crate::types::{
 
 /// The allowed values of a secret's `generate`.
 const GENERATED_BYTES: std::ops::RangeInclusive<usize> = 16..=1024;
+
+/// Whether a missing source, template, image file, build context or site binary is an error.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum SourceNeed {
+    Required,
+    /// For a caller that composes no release.
+    Optional,
+}
 
 /// A loaded declaration.
 #[derive(Debug, Clone)]
@@ -57,6 +65,11 @@ pub struct Loaded {
     pub(crate) directories: BTreeSet<String>,
     /// The source paths of the files that were found in directories.
     pub(crate) directory_files: HashSet<Utf8PathBuf>,
+    /// The empty submodules inside directory sources. A service without one has no entry.
+    pub(crate) empty_submodules: BTreeMap<ServiceName, Vec<EmptySubmodule>>,
+    /// The errors that [`SourceNeed::Optional`] has tolerated. With one, the services' files are incomplete.
+    pub(crate) missing_sources: Vec<String>,
+    pub(super) source_need: SourceNeed,
     /// The declared store, unless it is the embedded one.
     pub(crate) store: Option<StoreUrl>,
     environment: Option<EnvironmentName>,
@@ -128,16 +141,26 @@ impl Loaded {
 /// All errors in the declaration. If it requires another version of grid, only that is reported, because the rest may
 /// be valid in that version.
 pub fn load(directory: &Utf8Path) -> Result<Loaded, Diagnostics> {
-    load_with(directory, None, &Texts::new())
+    load_as(directory, None, SourceNeed::Required)
 }
 
-/// Like [`load`], with `texts` overriding the content on disk.
+/// Like [`load`], in an environment and with a choice about missing sources.
+pub(crate) fn load_as(
+    directory: &Utf8Path,
+    environment: Option<&EnvironmentName>,
+    need: SourceNeed,
+) -> Result<Loaded, Diagnostics> {
+    load_with(directory, environment, need, &Texts::new())
+}
+
+/// Like [`load_as`], with `texts` overriding the content on disk.
 pub(super) fn load_with(
     directory: &Utf8Path,
     environment: Option<&EnvironmentName>,
+    need: SourceNeed,
     texts: &Texts,
 ) -> Result<Loaded, Diagnostics> {
-    load_all(directory, environment, texts).map_err(|error| error.all)
+    load_all(directory, environment, need, texts).map_err(|error| error.all)
 }
 
 /// Like [`load`], for callers that go on to check referenced files and report all errors together.
@@ -156,7 +179,7 @@ pub fn load_in(
     directory: &Utf8Path,
     environment: Option<&EnvironmentName>,
 ) -> Result<Loaded, LoadError> {
-    load_all(directory, environment, &Texts::new())
+    load_all(directory, environment, SourceNeed::Required, &Texts::new())
 }
 
 /// The result of loading an invalid declaration.
@@ -199,7 +222,7 @@ pub(crate) fn reload(
     {
         return Ok(before);
     }
-    load_with(directory, before.environment(), &Texts::new())
+    load_as(directory, before.environment(), before.source_need)
 }
 
 /// The version of this build of grid.
@@ -212,6 +235,7 @@ pub fn this_version() -> semver::Version {
 fn load_all(
     directory: &Utf8Path,
     environment: Option<&EnvironmentName>,
+    need: SourceNeed,
     texts: &Texts,
 ) -> Result<Loaded, LoadError> {
     let sources = Sources::read_with(directory, environment, texts)?;
@@ -290,6 +314,10 @@ fn load_all(
     }
     let machine_tables = items.defaults.iter().chain(items.nodes.values());
     misplaced_keys::add_hints(items.mesh, machine_tables, &items.services, &mut problems);
+    let is_tolerated =
+        |problem: &mut Problem| problem.is_missing_source && need == SourceNeed::Optional;
+    let missing_sources =
+        Vec::from_iter(problems.extract_if(.., is_tolerated).map(|it| it.message));
     let name = match settings.name {
         Some(name) if problems.iter().all(|problem| problem.is_recoverable) => name,
         _ => return Err(sources.diagnostics(problems).into()),
@@ -299,6 +327,13 @@ fn load_all(
     let loaded = Loaded {
         directories,
         directory_files,
+        empty_submodules: drafts
+            .iter()
+            .filter(|(_, draft)| !draft.empty_submodules.is_empty())
+            .map(|(name, draft)| (name.clone(), draft.empty_submodules.clone()))
+            .collect(),
+        missing_sources,
+        source_need: need,
         environment: environment.cloned(),
         variables: Arc::new(variables),
         extensions: Arc::new(Extensions {

@@ -16,8 +16,8 @@ mod validate;
 pub use diagnostics::{Diagnostic, DiagnosticKind, Diagnostics, Position};
 pub use edit::{EditError, set_hold, set_nodes};
 pub(crate) use edit::{set_hold_in, set_nodes_in};
-pub(crate) use load::reload;
 pub use load::{LoadError, Loaded, load, load_again, load_in, load_to_check, this_version};
+pub(crate) use load::{SourceNeed, load_as, reload};
 pub(crate) use model::extensions;
 pub use model::extensions::Extensions;
 pub use model::policy::{DeployPolicies, DeployPolicy, WaveSize};
@@ -39,7 +39,9 @@ pub(crate) use parse::source::require_environment;
 pub use parse::strings::reason as hold_reason;
 pub(crate) use parse::{calendar, corrections, strings};
 pub(crate) use store_setting::declared_store;
-pub(crate) use tree::{DockerIgnore, GitignoreSource, IgnoredFile};
+pub(crate) use tree::{
+    DockerIgnore, EmptySubmodule, FETCH_SUBMODULES, GitignoreSource, IgnoredFile, lfs,
+};
 
 // Paths released in 0.1.0.
 pub use crate::init::starter;

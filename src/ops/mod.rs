@@ -27,5 +27,6 @@ pub(crate) mod sources;
 pub(crate) mod status;
 pub(crate) mod store;
 pub(crate) mod swim_keys;
+pub(crate) mod unfetched;
 
 pub(crate) use crate::types::text;

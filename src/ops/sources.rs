@@ -28,7 +28,7 @@ pub(crate) use self::preload::MAX_HELD_BYTES;
 pub(crate) use self::progress::HashMeter;
 use crate::compose::render::MAX_STORED_BYTES;
 use crate::compose::sources::{SourceError, SourceFile, Sources, escapes_directory};
-use crate::mesh::{DeployPolicies, Extensions, Loaded, SecretSource, Variables};
+use crate::mesh::{DeployPolicies, Extensions, Loaded, SecretSource, Variables, lfs};
 use crate::state::chunk_list;
 use crate::store::{Identity, IdentityError};
 use crate::template::header::ANSIBLE_DEFAULTS;
@@ -76,6 +76,7 @@ struct Cache {
 struct HashedFile {
     source: SourceFile,
     mode: u32,
+    is_lfs_pointer: bool,
 }
 
 impl std::fmt::Debug for FsSources {
@@ -170,6 +171,33 @@ impl FsSources {
         self.digests.iter().for_each(DigestCache::evict_hits);
     }
 
+    /// The digest of a source, if it is a Git LFS pointer. Reads only a file that is small enough to be one.
+    pub(crate) fn lfs_pointer(&self, path: &Utf8Path) -> Option<Digest> {
+        let digest = |file: &Result<HashedFile, SourceError>| {
+            let file = file.as_ref().ok()?;
+            file.is_lfs_pointer.then_some(file.source.digest)
+        };
+        let mut cache = self.cache.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(file) = cache.files.get(path.as_str()) {
+            return digest(file);
+        }
+        if self.place(path).metadata().ok()?.len() >= lfs::SIZE_LIMIT {
+            return None;
+        }
+        let entry = cache.files.entry(path.to_string());
+        digest(entry.or_insert_with(|| self.read_file(path)))
+    }
+
+    /// Like [`Self::lfs_pointer`], for a template.
+    pub(crate) fn lfs_template(&self, path: &Utf8Path) -> Option<Digest> {
+        let text = self.template(path).ok()?;
+        let bytes = text
+            .strip_suffix(ANSIBLE_DEFAULTS)
+            .unwrap_or(&text)
+            .as_bytes();
+        lfs::is_pointer(bytes).then(|| Digest::of(bytes))
+    }
+
     fn open(&self, path: &Utf8Path) -> Result<(File, Metadata), SourceError> {
         let error = |why: String| SourceError {
             what: path.to_string(),
@@ -231,8 +259,13 @@ impl FsSources {
 
     fn read_file(&self, path: &Utf8Path) -> Result<HashedFile, SourceError> {
         let (file, metadata) = self.open(path)?;
+        let source = self.hash(path, &file, metadata.len())?;
         Ok(HashedFile {
-            source: self.hash(path, &file, metadata.len())?,
+            is_lfs_pointer: source
+                .bytes
+                .as_ref()
+                .is_some_and(|bytes| lfs::is_pointer(bytes)),
+            source,
             mode: metadata.mode(),
         })
     }

@@ -1,4 +1,7 @@
-//! Directory sources.
+//! Directory sources, and checkouts that lack sources.
+
+mod missing_sources;
+mod unfetched;
 
 use std::fs::{self, Permissions};
 use std::os::unix::fs::{PermissionsExt as _, symlink};

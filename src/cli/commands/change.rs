@@ -52,10 +52,19 @@ pub(super) fn report(
     untracked: &[NodeName],
 ) -> crate::cli::Result {
     let mesh = &loaded.mesh;
-    let sources = context.sources_of(directory, loaded, &mesh.recipients);
     let world = state.world(mesh);
-    let survey = survey(&Composer::new(mesh, sources), &world);
-    let (behind, mut held) = behind(context, mesh, &survey);
+    let missing = loaded.missing_sources.first().map(String::as_str);
+    let (survey, (behind, mut held)) = if missing.is_some() {
+        // Any machine may be behind, and a script must not skip its push.
+        let (active, _) = split_by_hold(context, mesh, mesh.nodes.keys());
+        (Survey::new(), (active, BTreeSet::new()))
+    } else {
+        let sources = context.sources_of(directory, loaded, &mesh.recipients);
+        let survey = survey(&Composer::new(mesh, sources), &world);
+        let behind = survey.iter().filter(|(_, summary)| summary.is_behind());
+        let behind = split_by_hold(context, mesh, behind.map(|(node, _)| node));
+        (survey, behind)
+    };
     held.extend(changed.iter().filter_map(|changed| match changed {
         Changed::Held { node, .. } => Some(node.clone()),
         _ => None,
@@ -88,7 +97,7 @@ pub(super) fn report(
     };
     let exit = match previous_name(mesh, &state.fleet) {
         Some((old, nodes)) if !view.behind.is_empty() && !context.ui.json => {
-            show(context, &view)?;
+            show(context, &view, missing)?;
             let note = Line::note(rename_warning(mesh, old, &nodes));
             context.ui.note(&note);
             for hint in mesh_hints::renamed(old) {
@@ -98,10 +107,10 @@ pub(super) fn report(
         }
         // The usual hint would lead to a fence, or to a push that leaves the accounts closed.
         _ if (!forgotten.is_empty() || opens_nothing) && !context.ui.json => {
-            show(context, &view)?;
+            show(context, &view, missing)?;
             Exit::Done
         }
-        _ => finish(context, view)?,
+        _ => conclude(context, &view, missing)?,
     };
     if !context.ui.json {
         for note in &shared {
@@ -215,13 +224,24 @@ fn kept_hints(mesh: &Mesh, survey: &Survey, changed: &[Changed]) -> Vec<String> 
 
 /// Prints `view` as JSON, or as text with a hint to push.
 pub(super) fn finish(context: &mut Context, view: ChangeView) -> crate::cli::Result {
+    conclude(context, &view, None)
+}
+
+/// `missing` is the error of a missing source, which makes `view.behind` a guess.
+fn conclude(context: &mut Context, view: &ChangeView, missing: Option<&str>) -> crate::cli::Result {
     if context.ui.json {
-        context.ui.json(&view, false)?;
+        context.ui.json(view, false)?;
+        if let Some(cause) = missing {
+            context.ui.note(&Line::note(unknown_behind(cause)));
+        }
         return Ok(Exit::Done);
     }
-    show(context, &view)?;
+    show(context, view, missing)?;
     if !view.behind.is_empty() {
         context.ui.hint(match view.is_no_change() {
+            _ if missing.is_some() => {
+                "run `grid push --behind` from a checkout that has all sources"
+            }
             true => "`grid push --behind` sends to every machine that is behind",
             false => "deploy the change with `grid push --behind`",
         });
@@ -229,9 +249,19 @@ pub(super) fn finish(context: &mut Context, view: ChangeView) -> crate::cli::Res
     Ok(Exit::Done)
 }
 
-fn show(context: &mut Context, view: &ChangeView) -> Result<(), CommandError> {
+fn unknown_behind(cause: &str) -> String {
+    format!("cannot tell which machines are behind: {cause}")
+}
+
+fn show(
+    context: &mut Context,
+    view: &ChangeView,
+    missing: Option<&str>,
+) -> Result<(), CommandError> {
     let mut lines: Vec<Line> = view.changed.iter().map(Line::of).collect();
-    if !view.behind.is_empty() {
+    if let Some(cause) = missing {
+        lines.push(Line::of(unknown_behind(cause)));
+    } else if !view.behind.is_empty() {
         let since = match view.is_no_change() {
             true => "nothing was changed; behind as before",
             false => "behind now",
@@ -246,21 +276,17 @@ fn show(context: &mut Context, view: &ChangeView) -> Result<(), CommandError> {
     Ok(())
 }
 
-/// The machines that are behind, as `(not on hold, on hold)`.
-fn behind(
+/// Returns `(not on hold, on hold)`.
+fn split_by_hold<'a>(
     context: &Context,
     mesh: &Mesh,
-    survey: &Survey,
+    nodes: impl Iterator<Item = &'a NodeName>,
 ) -> (BTreeSet<NodeName>, BTreeSet<NodeName>) {
     let is_on_hold = |node: &NodeName| {
         let node = mesh.nodes.get(node);
         node.is_some_and(|node| node.hold_in_force(context.today).is_some())
     };
-    survey
-        .iter()
-        .filter(|(_, summary)| summary.is_behind())
-        .map(|(node, _)| node.clone())
-        .partition(|node| !is_on_hold(node))
+    nodes.cloned().partition(|node| !is_on_hold(node))
 }
 
 /// Parses a name from the command line.

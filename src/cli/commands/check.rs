@@ -20,6 +20,7 @@ use crate::compose::templates::parse;
 use crate::compose::validate;
 use crate::mesh::{self, Diagnostic, Diagnostics, Loaded};
 use crate::ops::lint;
+use crate::ops::unfetched::Unfetched;
 
 /// Limit on template errors, and separately on secret file errors, printed by one run.
 const MAX_DIAGNOSTICS: usize = 100;
@@ -62,9 +63,10 @@ pub(super) fn run(context: &mut Context, _: Arguments) -> crate::cli::Result {
         }
         return Err(invalid.into());
     };
-    let sources: Arc<dyn Sources> =
-        context.sources_of(&directory, &loaded, &loaded.mesh.recipients);
-    let mut notes = lint::run(&directory, &loaded, &sources);
+    let files = context.sources_of(&directory, &loaded, &loaded.mesh.recipients);
+    let mut notes = Unfetched::find(&directory, &loaded, &files).warnings();
+    let sources: Arc<dyn Sources> = files;
+    notes.extend(lint::run(&directory, &loaded, &sources));
     notes.extend(extra_notes);
     let checked = Checked {
         mesh: loaded.mesh.name.clone(),

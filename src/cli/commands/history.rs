@@ -11,7 +11,7 @@ use crate::cli::output::phrases;
 use crate::cli::output::phrases::list;
 use crate::cli::ui::{Line, TextStyle};
 use crate::cli::view::{HistoryEntry, HistoryOutput, HistoryView, UnfinishedPush};
-use crate::mesh;
+use crate::mesh::{self, SourceNeed};
 use crate::ops::status::overview::has_sent_to;
 use crate::ops::store::MAX_JOURNAL_ENTRIES;
 use crate::ops::store::ownership::check_environment;
@@ -268,8 +268,8 @@ impl RecipientNames {
         let taken_out = taken_out.filter_map(|who| who.rsplit_once(' '));
         let taken_out = taken_out.map(|(name, key)| (key.to_owned(), name.to_owned()));
         // History must work with an invalid declaration.
-        let declared =
-            mesh::load_in(directory, context.environment()).map(|loaded| loaded.mesh.recipients);
+        let loaded = mesh::load_as(directory, context.environment(), SourceNeed::Optional);
+        let declared = loaded.map(|loaded| loaded.mesh.recipients);
         let declared = declared.unwrap_or_default().into_iter();
         let declared = declared.map(|one| (one.key.trim().to_owned(), one.name.trim().to_owned()));
         Self(taken_out.chain(declared).collect())

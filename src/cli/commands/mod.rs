@@ -124,6 +124,41 @@ const fn without_json(command: &Command) -> Option<&'static str> {
     })
 }
 
+/// Whether the command composes or sends releases.
+pub(super) const fn needs_sources(command: &Command) -> bool {
+    match command {
+        Command::Init(_)
+        | Command::Try(_)
+        | Command::Check(_)
+        | Command::Diff(_)
+        | Command::Push(_)
+        | Command::Plan(_)
+        | Command::Rollback(_)
+        | Command::Status(_)
+        | Command::Compose(_)
+        | Command::Graph(_) => true,
+        Command::Assign(_)
+        | Command::Unassign(_)
+        | Command::Issue(_)
+        | Command::Revoke(_)
+        | Command::Rotate(_)
+        | Command::Hold(_)
+        | Command::Unhold(_)
+        | Command::Trust(_)
+        | Command::Forget(_)
+        | Command::Provisions(_)
+        | Command::Exec(_)
+        | Command::History(_)
+        | Command::Unlock(_)
+        | Command::Store(_)
+        | Command::Evidence(_)
+        | Command::Signals(_)
+        | Command::Site(_)
+        | Command::Completions(_)
+        | Command::Man(_) => false,
+    }
+}
+
 pub(super) fn run(context: &mut Context, command: Command) -> Result {
     match without_json(&command) {
         Some(name) if context.ui.json => {

@@ -67,6 +67,12 @@ pub(in crate::cli) struct Arguments {
     wait: Option<Duration>,
 }
 
+impl Arguments {
+    pub(in crate::cli) fn pushes(&self) -> bool {
+        self.all.is_some()
+    }
+}
+
 pub(in crate::cli) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::Result {
     context.warn_of_mesh_override();
     let result = match (&arguments.all, &arguments.service, &arguments.file) {

@@ -5,7 +5,7 @@ use std::sync::{Mutex, PoisonError};
 use super::{Context, Writing};
 use crate::cli::output::phrases::list;
 use crate::cli::ui::Line;
-use crate::mesh::{self, Mesh, Recipient};
+use crate::mesh::{self, Mesh, Recipient, SourceNeed};
 use crate::ops::store::ownership::other_environments;
 use crate::ops::text::quoted;
 use crate::store::{AccessChanges, State, has_key};
@@ -97,7 +97,8 @@ fn other_stores_note(writing: &Writing, removed: &[Recipient]) -> Option<String>
             || "the base declaration".to_owned(),
             |name| format!("environment {name}"),
         );
-        let is_listed = mesh::load_in(&writing.folder, environment.as_ref()).is_ok_and(|loaded| {
+        let loaded = mesh::load_as(&writing.folder, environment.as_ref(), SourceNeed::Optional);
+        let is_listed = loaded.is_ok_and(|loaded| {
             let declared = &loaded.mesh.recipients;
             removed.iter().any(|one| has_key(declared, &one.key))
         });

@@ -61,6 +61,8 @@ pub(crate) struct Problem {
     /// Whether the mesh can still be built for further checks: the error only concerns a referenced file or a
     /// placeholder.
     pub is_recoverable: bool,
+    /// Whether the checkout lacks a file that only a release needs.
+    pub is_missing_source: bool,
 }
 
 impl Problem {
@@ -94,6 +96,7 @@ impl Problem {
             has_correction: false,
             hidden: false,
             is_recoverable: false,
+            is_missing_source: false,
         }
     }
 
@@ -107,6 +110,14 @@ impl Problem {
         Self {
             is_recoverable: true,
             ..self
+        }
+    }
+
+    /// Sets `is_missing_source`. Such a problem is recoverable.
+    pub fn missing_source(self) -> Self {
+        Self {
+            is_missing_source: true,
+            ..self.recoverable()
         }
     }
 

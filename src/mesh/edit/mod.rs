@@ -15,7 +15,7 @@ use toml_edit::{InlineTable, Value};
 
 use self::text::{Target, declare, set};
 use super::diagnostics::Diagnostics;
-use super::load::{Loaded, load_with};
+use super::load::{Loaded, SourceNeed, load, load_as, load_with};
 use super::model::Hold;
 use super::model::select::{Selector, select};
 use super::parse::environment;
@@ -34,10 +34,11 @@ pub fn set_nodes(
     service: &ServiceName,
     nodes: &[Selector],
 ) -> Result<Loaded, EditError> {
-    set_nodes_in(directory, None, service, nodes)
+    let before = load(directory).map_err(EditError::Declaration)?;
+    edit_nodes(directory, before, service, nodes)
 }
 
-/// Like [`set_nodes`], in an environment.
+/// Like [`set_nodes`], in an environment. Sources may be missing.
 pub(crate) fn set_nodes_in(
     directory: &Utf8Path,
     environment: Option<&EnvironmentName>,
@@ -45,7 +46,16 @@ pub(crate) fn set_nodes_in(
     nodes: &[Selector],
 ) -> Result<Loaded, EditError> {
     let before =
-        load_with(directory, environment, &Texts::new()).map_err(EditError::Declaration)?;
+        load_as(directory, environment, SourceNeed::Optional).map_err(EditError::Declaration)?;
+    edit_nodes(directory, before, service, nodes)
+}
+
+fn edit_nodes(
+    directory: &Utf8Path,
+    before: Loaded,
+    service: &ServiceName,
+    nodes: &[Selector],
+) -> Result<Loaded, EditError> {
     if !before.mesh.services.contains_key(service) {
         let names = before.mesh.services.keys().map(ServiceName::as_str);
         return Err(EditError::UnknownService {
@@ -56,7 +66,7 @@ pub(crate) fn set_nodes_in(
     let words: Vec<String> = nodes.iter().map(Selector::to_string).collect();
     let new = match words.as_slice() {
         // Without a key, an environment would inherit the assignment.
-        [] if environment.is_none() => None,
+        [] if before.environment().is_none() => None,
         [one] => Some(("node", Value::from(one))),
         more => Some(("nodes", Value::Array(more.iter().collect()))),
     };
@@ -84,10 +94,11 @@ pub fn set_hold(
     nodes: &BTreeSet<NodeName>,
     hold: Option<&Hold>,
 ) -> Result<Loaded, EditError> {
-    set_hold_in(directory, None, nodes, hold)
+    let before = load(directory).map_err(EditError::Declaration)?;
+    edit_hold(directory, before, nodes, hold)
 }
 
-/// Like [`set_hold`], in an environment.
+/// Like [`set_hold`], in an environment. Sources may be missing.
 pub(crate) fn set_hold_in(
     directory: &Utf8Path,
     environment: Option<&EnvironmentName>,
@@ -95,7 +106,16 @@ pub(crate) fn set_hold_in(
     hold: Option<&Hold>,
 ) -> Result<Loaded, EditError> {
     let before =
-        load_with(directory, environment, &Texts::new()).map_err(EditError::Declaration)?;
+        load_as(directory, environment, SourceNeed::Optional).map_err(EditError::Declaration)?;
+    edit_hold(directory, before, nodes, hold)
+}
+
+fn edit_hold(
+    directory: &Utf8Path,
+    before: Loaded,
+    nodes: &BTreeSet<NodeName>,
+    hold: Option<&Hold>,
+) -> Result<Loaded, EditError> {
     let known = &before.mesh.nodes;
     if let Some(name) = nodes.iter().find(|name| !known.contains_key(*name)) {
         return Err(EditError::UnknownNode {
@@ -111,7 +131,7 @@ pub(crate) fn set_hold_in(
     };
     let new = hold.map(|hold| ("hold", hold_value(hold)));
     let mut edit = PendingEdit::new(directory, before, target, new)?;
-    if hold.is_none() && environment.is_some() {
+    if hold.is_none() && edit.after.environment().is_some() {
         // The remaining holds are inherited from the base declaration.
         let nodes = &edit.after.mesh.nodes;
         let is_held = |name: &&str| nodes.get(*name).is_some_and(|node| node.hold.is_some());
@@ -259,8 +279,13 @@ impl PendingEdit {
             }
         }
         if !self.texts.is_empty() {
-            self.after =
-                load_with(&self.directory, environment, &self.texts).map_err(EditError::Refused)?;
+            self.after = load_with(
+                &self.directory,
+                environment,
+                self.after.source_need,
+                &self.texts,
+            )
+            .map_err(EditError::Refused)?;
         }
         Ok(self)
     }

@@ -395,6 +395,15 @@ pub enum FilePath {
     Absolute(AbsolutePath),
 }
 
+impl FilePath {
+    pub(crate) fn text(&self) -> &str {
+        match self {
+            Self::Release(path) => path.as_str(),
+            Self::Absolute(path) => path.as_str(),
+        }
+    }
+}
+
 /// The source of a file's content. Paths are relative to the declaration.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum FileContent {

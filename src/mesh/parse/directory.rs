@@ -1,12 +1,16 @@
 //! Expands a directory source into one declaration per file.
 
-use camino::Utf8Path;
+use camino::{Utf8Path, Utf8PathBuf};
 
 use super::file::{FileSpans, parse_destination, parse_source};
 use super::raw;
+use super::service::Draft;
 use crate::mesh::diagnostics::span::{At, Problem};
 use crate::mesh::model::{FileContent, FileDeclaration, FileMode};
-use crate::mesh::tree::{self, Exclusions, FileKind, Filter, GitignoreSource, PrivateFiles, Tree};
+use crate::mesh::tree::{
+    self, EmptySubmodule, Exclusions, FileKind, Filter, GitignoreSource, Listing, PrivateFiles,
+    Tree,
+};
 
 /// The limit at an absolute path, where each file is backed up and replaced separately.
 const MAX_INSTALLED_FILES: usize = 1000;
@@ -27,7 +31,14 @@ impl<'a> DirectorySource<'a> {
         else {
             return None;
         };
-        let is_directory = source.value.ends_with('/') || directory.join(&source.value).is_dir();
+        let full = directory.join(&source.value);
+        let has_directory_keys = path.value == "."
+            || path.value.ends_with('/')
+            || !raw.exclude.is_empty()
+            || raw.gitignore.is_some();
+        let is_directory = source.value.ends_with('/')
+            || full.is_dir()
+            || (has_directory_keys && tree::is_missing(&full));
         let root = source.value.strip_suffix('/').unwrap_or(&source.value);
         is_directory.then(|| Self {
             raw,
@@ -37,6 +48,7 @@ impl<'a> DirectorySource<'a> {
                 path: path.span,
                 content: source.span,
                 directory_len: Some(root.len()),
+                is_missing: false,
             },
         })
     }
@@ -53,31 +65,65 @@ impl<'a> DirectorySource<'a> {
         &self,
         directory: &Utf8Path,
         private: &PrivateFiles,
+        draft: &mut Draft<'_>,
         problems: &mut Vec<Problem>,
     ) -> Option<Vec<FileDeclaration>> {
-        let tree = self.list(directory, private, problems)?;
-        let files = self.check(&tree).and_then(|()| {
-            let files = tree.into_iter();
+        let listing = self.list(directory, private, problems)?;
+        let submodules =
+            Vec::from_iter(listing.empty_submodules.iter().map(|path| EmptySubmodule {
+                path: Utf8Path::new(self.source).join(path).components().collect(),
+                destination: self.destination().join(path),
+            }));
+        // Usually a build that has not run. Deploying it would delete the application.
+        if listing.files.is_empty() {
+            problems.push(self.missing(directory, submodules.first()));
+            draft.missing_destinations.push(self.destination());
+        }
+        draft.empty_submodules.extend(submodules);
+        let files = self.check(&listing.files).and_then(|()| {
+            let files = listing.files.into_iter();
             files.map(|(path, kind)| self.file(&path, kind)).collect()
         });
         files.map_err(|problem| problems.push(problem)).ok()
     }
 
+    fn destination(&self) -> Utf8PathBuf {
+        match self.path {
+            "." | "./" => Utf8PathBuf::new(),
+            path => path.into(),
+        }
+    }
+
+    /// The error for a source without files.
+    fn missing(&self, directory: &Utf8Path, submodule: Option<&EmptySubmodule>) -> Problem {
+        let source = self.source;
+        let message = match directory.join(source).exists() {
+            true => format!("directory {source:?} has no files to deliver"),
+            false => format!("directory {source:?} not found"),
+        };
+        let hint = submodule.map(|submodule| tree::empty_submodule_hint(&submodule.path));
+        Problem {
+            help: hint.or_else(|| tree::fetch_hint(directory, source)),
+            ..Problem::bare(self.spans.content, message).missing_source()
+        }
+    }
+
+    /// The listing of a missing directory is empty.
     fn list(
         &self,
         directory: &Utf8Path,
         private: &PrivateFiles,
         problems: &mut Vec<Problem>,
-    ) -> Option<Tree> {
+    ) -> Option<Listing> {
         let (span, value) = (self.spans.content, self.source.to_owned());
         if value != "." {
             parse_source(&At { span, value }, problems)?;
         }
         let root = directory.join(self.source);
-        if !root.is_dir() {
-            let message = match root.exists() {
-                true => format!("{:?} is not a directory", self.source),
-                false => format!("directory {:?} not found", self.source),
+        if !root.is_dir() && !tree::is_missing(&root) {
+            let message = match root.metadata() {
+                Ok(_) => format!("{:?} is not a directory", self.source),
+                Err(cause) => format!("failed to read {:?}: {cause}", self.source),
             };
             problems.push(Problem::bare(span, message).recoverable());
             return None;
@@ -88,6 +134,9 @@ impl<'a> DirectorySource<'a> {
                 let message = format!("invalid pattern in `exclude`: {cause}");
                 problems.push(Problem::bare(pattern.span, message));
             }
+        }
+        if !root.is_dir() {
+            return Some(Listing::default());
         }
         let filter = Filter {
             exclusions,
@@ -104,11 +153,6 @@ impl<'a> DirectorySource<'a> {
 
     fn check(&self, tree: &Tree) -> Result<(), Problem> {
         let source = self.source;
-        // Usually a build that has not run. Deploying it would delete the application.
-        if tree.is_empty() {
-            let message = format!("directory {source:?} has no files to deliver");
-            return Err(Problem::bare(self.spans.content, message).recoverable());
-        }
         if self.path.is_empty() {
             return Err(Problem::new(
                 self.spans.path,
@@ -116,6 +160,8 @@ impl<'a> DirectorySource<'a> {
                 "use \".\" for the service's directory",
             ));
         }
+        // Any name shows whether `path` is valid, also without files.
+        self.file("x", FileKind::Regular)?;
         let link = tree
             .iter()
             .find(|(_, kind)| matches!(kind, FileKind::Link(_)));

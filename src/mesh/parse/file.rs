@@ -6,10 +6,11 @@ use toml::de::DeValue;
 use super::directory::DirectorySource;
 use super::input::Input;
 use super::reader::read;
+use super::service::Draft;
 use super::{raw, special_file};
 use crate::mesh::diagnostics::span::{At, Problem, Span};
 use crate::mesh::model::{FileContent, FileDeclaration, FilePath};
-use crate::mesh::tree::{GitignoreSource, PrivateFiles};
+use crate::mesh::tree::{self, PrivateFiles};
 use crate::types::{AbsolutePath, PathError, ReleasePath};
 
 /// The spans of a file's destination and content source.
@@ -19,17 +20,20 @@ pub(crate) struct FileSpans {
     pub content: Span,
     /// For a file of a directory source, the length of the directory's path, with which its own starts.
     pub directory_len: Option<usize>,
+    /// Whether the `source` does not exist, and so may as well be a directory.
+    pub is_missing: bool,
 }
 
-/// Returns the valid entries and reports the others.
+/// Returns the valid entries and reports the others. Notes the facts about their sources in `draft`.
 pub(crate) fn files(
-    service: &str,
+    draft: &mut Draft<'_>,
     input: Input<'_>,
     directory: &Utf8Path,
     private: &PrivateFiles,
-    gitignore_sources: &mut Vec<GitignoreSource>,
     problems: &mut Vec<Problem>,
 ) -> Vec<(FileDeclaration, FileSpans)> {
+    let name = draft.service.name.clone();
+    let service = name.as_str();
     let DeValue::Array(items) = input.value.get_ref() else {
         problems.push(Problem::new(
             input.span(),
@@ -58,9 +62,12 @@ pub(crate) fn files(
             continue;
         }
         if let Some(source) = DirectorySource::of(&raw, directory) {
-            gitignore_sources.extend(source.with_gitignore());
+            draft
+                .extensions
+                .gitignore_sources
+                .extend(source.with_gitignore());
             let expanded = source
-                .expand(directory, private, problems)
+                .expand(directory, private, draft, problems)
                 .into_iter()
                 .flatten();
             files.extend(expanded.map(|file| (file, source.spans)));
@@ -78,7 +85,20 @@ pub(crate) fn files(
                 "`gitignore` requires a `source` that is a directory",
             ));
         }
-        files.extend(file(raw, item.key, before, problems));
+        let source = raw.source.as_ref();
+        let is_missing = source.is_some_and(|it| tree::is_missing(&directory.join(&it.value)));
+        if let Some((file, spans)) = file(raw, item.key, before, problems) {
+            draft
+                .missing_destinations
+                .extend(is_missing.then(|| file.path.text().into()));
+            files.push((
+                file,
+                FileSpans {
+                    is_missing,
+                    ..spans
+                },
+            ));
+        }
     }
     files
 }
@@ -141,6 +161,7 @@ fn file(
             path: path.span,
             content: content_span,
             directory_len: None,
+            is_missing: false,
         },
     ))
 }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use camino::Utf8Path;
+use camino::{Utf8Path, Utf8PathBuf};
 use toml::de::DeValue;
 
 use super::file::{FileSpans, files};
@@ -20,8 +20,8 @@ use crate::kinds;
 use crate::kinds::{Custom, ExecOptions, Provider};
 use crate::mesh::diagnostics::span::{At, Problem, Span};
 use crate::mesh::model::extensions::ServiceExtensions;
-use crate::mesh::model::{Limits, Move, Owner, Provides, Service};
-use crate::mesh::tree::PrivateFiles;
+use crate::mesh::model::{FileDeclaration, Limits, Move, Owner, Provides, Service};
+use crate::mesh::tree::{EmptySubmodule, PrivateFiles};
 use crate::mesh::{DeployPolicy, WaveSize};
 use crate::types::{NodeName, ReleasePath, ServiceName, Tag, nearest};
 
@@ -50,6 +50,9 @@ pub(crate) struct Draft<'a> {
     pub kind_sources: Vec<At<ReleasePath>>,
     /// The spans of each file, in the order of `service.files`.
     pub files: Vec<FileSpans>,
+    /// The `path` of each source that is missing or empty. The service's own directory is the empty path.
+    pub missing_destinations: Vec<Utf8PathBuf>,
+    pub empty_submodules: Vec<EmptySubmodule>,
     /// The span of each provider name in `consumes`.
     pub consumes: BTreeMap<ServiceName, Span>,
 }
@@ -83,8 +86,24 @@ impl<'a> Draft<'a> {
             provides: None,
             kind_sources: Vec::new(),
             files: Vec::new(),
+            missing_destinations: Vec::new(),
+            empty_submodules: Vec::new(),
             consumes: BTreeMap::new(),
         }
+    }
+
+    /// The files, apart from those whose missing source may be a directory.
+    pub fn known_files(&self) -> impl Iterator<Item = (&FileDeclaration, &FileSpans)> {
+        let files = self.service.files.iter().zip(&self.files);
+        files.filter(|(_, spans)| !spans.is_missing)
+    }
+
+    /// Whether a missing source may have a file at or below `path`.
+    pub fn may_lack(&self, path: &Utf8Path) -> bool {
+        self.missing_destinations.iter().any(|missing| {
+            missing.is_absolute() == path.is_absolute()
+                && (path.starts_with(missing) || missing.starts_with(path))
+        })
     }
 }
 
@@ -192,14 +211,7 @@ fn draft<'a>(
         }
     }
     if let Some(input) = table.get("files") {
-        let files = files(
-            draft.service.name.as_str(),
-            input,
-            directory,
-            private,
-            &mut draft.extensions.gitignore_sources,
-            problems,
-        );
+        let files = files(&mut draft, input, directory, private, problems);
         (draft.service.files, draft.files) = files.into_iter().unzip();
     }
     extensions::setup::describe_server(&mut draft, listen.is_some());

@@ -172,7 +172,7 @@ fn manage(
         Some(binary) if !path.exists() => {
             problems.push(
                 Problem::new(binary.span, "the file in `binary` does not exist", copy)
-                    .recoverable(),
+                    .missing_source(),
             );
         }
         Some(_) => {}

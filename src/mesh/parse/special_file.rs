@@ -45,6 +45,7 @@ pub(super) fn parse(
         path: path.span,
         content,
         directory_len: None,
+        is_missing: false,
     };
     Some(declaration(raw, kind == "directory", path).map(|file| (file, spans)))
 }

@@ -59,6 +59,14 @@ impl DockerIgnore {
         }
         false
     }
+
+    /// Whether everything in `directory` is left out, as with `NAME/*`.
+    pub fn skips_contents(&self, directory: &str) -> bool {
+        let file = Utf8Path::new(directory).join(super::ANY_NAME);
+        let mut exceptions = self.0.iter().filter(|(_, is_exception)| *is_exception);
+        self.skips(file.as_str(), false)
+            && !exceptions.any(|(pattern, _)| may_match_below(pattern, directory))
+    }
 }
 
 /// Whether `pattern` matches `path` or one of its parents.

@@ -79,6 +79,12 @@ impl<'a> Matcher<'a> {
         })
     }
 
+    /// Whether `exclude` skips everything in a directory, as `NAME/*` does. The path is relative to the source.
+    pub fn skips_contents(&self, directory: &str) -> bool {
+        let file = Path::new(directory).join(super::ANY_NAME);
+        self.exclusions.num_whitelists() == 0 && self.exclusions.matched(file, false).is_ignore()
+    }
+
     /// Fails if a `.gitignore` cannot be read, since skipping it could send private files.
     pub fn skips(&mut self, path: &Path, is_directory: bool) -> Result<bool, String> {
         let decide = |patterns: &Gitignore, base: &Path| {

@@ -6,8 +6,10 @@
 mod dockerignore;
 mod exclude;
 mod ignored;
+pub(crate) mod lfs;
 mod links;
 mod private;
+mod submodules;
 
 use std::collections::BTreeMap;
 use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _};
@@ -23,14 +25,26 @@ pub(super) use self::exclude::Exclusions;
 use self::exclude::Matcher;
 pub(crate) use self::ignored::{GitignoreSource, IgnoredFile};
 pub(crate) use self::private::PrivateFiles;
+use self::submodules::Submodules;
+pub(crate) use self::submodules::{EmptySubmodule, FETCH_SUBMODULES};
+pub(super) use self::submodules::{empty_submodule_hint, fetch_hint};
 use crate::types::ReleasePath;
 
 /// The limit on files and directories in one tree, excluded ones apart.
 const MAX_ENTRIES: usize = 200_000;
 const MAX_ERRORS: usize = 20;
+/// A file name that only a pattern for all names matches.
+const ANY_NAME: &str = "\u{1}";
 
 /// The files of a directory, by relative path.
 pub(super) type Tree = BTreeMap<String, FileKind>;
+
+#[derive(Default)]
+pub(super) struct Listing {
+    pub files: Tree,
+    /// By relative path, which is empty for the directory itself. Excluded ones are left out.
+    pub empty_submodules: Vec<String>,
+}
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum FileKind {
@@ -53,7 +67,7 @@ pub(super) fn list(
     directory: &Utf8Path,
     source: &str,
     filter: &Filter<'_>,
-) -> Result<Tree, Vec<String>> {
+) -> Result<Listing, Vec<String>> {
     let root: Utf8PathBuf = directory.join(source).components().collect();
     let below = |path: &Path| {
         let path = path.strip_prefix(&root).unwrap_or(path);
@@ -88,6 +102,17 @@ pub(super) fn list(
         let cause = format!("has too many files and directories (maximum {MAX_ENTRIES})");
         return Err(vec![error("", &cause)]);
     }
+    let mut submodules = Submodules::default();
+    let mut empty_submodules = Vec::from_iter(childless_directories(&entries).map(below));
+    empty_submodules.extend(entries.is_empty().then(String::new));
+    empty_submodules.retain(|path| {
+        !matcher.skips_contents(path)
+            && !filter
+                .build_context
+                .is_some_and(|it| it.skips_contents(path))
+            && submodules.is_empty(&root.join(path))
+    });
+    empty_submodules.sort();
     let files = entries.into_par_iter().with_min_len(256);
     let files = files.filter_map(|entry| match entry {
         Ok(entry) if entry.file_type().is_dir() => None,
@@ -117,10 +142,28 @@ pub(super) fn list(
     errors.sort();
     errors.truncate(MAX_ERRORS);
     if errors.is_empty() {
-        Ok(tree)
+        Ok(Listing {
+            files: tree,
+            empty_submodules,
+        })
     } else {
         Err(errors)
     }
+}
+
+/// The directories of a walk in which nothing was listed.
+fn childless_directories(entries: &[walkdir::Result<DirEntry>]) -> impl Iterator<Item = &Path> {
+    let entries = entries.iter().flatten();
+    let next_depths = entries.clone().skip(1).map(DirEntry::depth).chain([0]);
+    entries
+        .zip(next_depths)
+        .filter(|(entry, next)| entry.file_type().is_dir() && *next <= entry.depth())
+        .map(|(entry, _)| entry.path())
+}
+
+/// Whether nothing is at `path`, as opposed to something that cannot be read.
+pub(super) fn is_missing(path: &Utf8Path) -> bool {
+    path.try_exists().is_ok_and(|exists| !exists)
 }
 
 fn classify(entry: &DirEntry, path: &str) -> Result<FileKind, String> {

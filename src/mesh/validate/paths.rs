@@ -29,8 +29,8 @@ pub(crate) fn within_service(
     problems: &mut Vec<Problem>,
 ) {
     let mut seen: BTreeMap<&str, Span> = BTreeMap::new();
-    for (file, spans) in draft.service.files.iter().zip(&draft.files) {
-        let path = text(&file.path);
+    for (file, spans) in draft.known_files() {
+        let path = file.path.text();
         if let Some(first) = seen.get(path) {
             problems.push(Problem::new(
                 spans.path,
@@ -48,7 +48,7 @@ pub(crate) fn within_service(
         }
     }
     let directories = draft.service.files.iter().filter(|file| is_directory(file));
-    let directories: BTreeSet<&str> = directories.map(|file| text(&file.path)).collect();
+    let directories: BTreeSet<&str> = directories.map(|file| file.path.text()).collect();
     for (path, span) in &seen {
         let mut parents = ancestors(path).filter(|parent| !directories.contains(parent));
         if let Some((directory, first)) = parents.find_map(|parent| seen.get_key_value(parent)) {
@@ -63,13 +63,6 @@ pub(crate) fn within_service(
 
 fn is_directory(file: &FileDeclaration) -> bool {
     file.mode.is_some_and(FileMode::is_directory)
-}
-
-fn text(path: &FilePath) -> &str {
-    match path {
-        FilePath::Release(path) => path.as_str(),
-        FilePath::Absolute(path) => path.as_str(),
-    }
 }
 
 /// Rejects paths that grid generates in a service's directory.
@@ -163,7 +156,7 @@ pub(crate) fn between_services(
 ) {
     let mut installed: BTreeMap<&str, Vec<Installer<'_>>> = BTreeMap::new();
     for draft in drafts.values() {
-        for (file, spans) in draft.service.files.iter().zip(&draft.files) {
+        for (file, spans) in draft.known_files() {
             if let FilePath::Absolute(path) = &file.path {
                 installed.entry(path.as_str()).or_default().push(Installer {
                     draft,

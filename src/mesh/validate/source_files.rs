@@ -8,6 +8,7 @@ use crate::mesh::diagnostics::span::{Problem, Span};
 use crate::mesh::model::FileContent;
 use crate::mesh::parse::read_error::quoted;
 use crate::mesh::parse::service::Drafts;
+use crate::mesh::tree;
 use crate::types::nearest;
 
 /// Maximum number of directory entries searched for a similar file name.
@@ -21,7 +22,11 @@ pub(crate) fn exist(drafts: &Drafts<'_>, directory: &Utf8Path, problems: &mut Ve
             .entry(path)
             .or_insert_with(|| Some((file_error(directory, path)?, hint(directory, path))));
         if let Some((error, help)) = error {
-            problems.push(Problem::new(span, error.clone(), help.clone()).recoverable());
+            let problem = Problem::new(span, error.clone(), help.clone());
+            problems.push(match tree::is_missing(&directory.join(path)) {
+                true => problem.missing_source(),
+                false => problem.recoverable(),
+            });
         }
     };
     for draft in drafts.values() {
@@ -60,6 +65,9 @@ pub(crate) fn file_error(directory: &Utf8Path, path: &str) -> Option<String> {
 fn hint(directory: &Utf8Path, path: &str) -> String {
     if directory.join(path).exists() {
         return "source paths are relative to the directory of mesh.toml".to_owned();
+    }
+    if let Some(hint) = tree::fetch_hint(directory, path) {
+        return hint;
     }
     match similar(directory, Utf8Path::new(path)) {
         Some(similar) => format!("did you mean {}?", quoted(&similar)),

@@ -7,7 +7,7 @@ use std::path::Path;
 
 use camino::Utf8Path;
 
-use crate::mesh::{self, Loaded, Mesh};
+use crate::mesh::{self, Loaded, Mesh, SourceNeed};
 use crate::state::sent::{Fleet, Machine};
 use crate::store::{BackendError, MeshStore, StoreError, StoreOwner, StoreProfile};
 use crate::types::{EnvironmentName, MeshName};
@@ -139,7 +139,7 @@ fn closest_environment(
     selected: Option<&EnvironmentName>,
 ) -> Option<EnvironmentName> {
     let matches = |environment: Option<&EnvironmentName>| {
-        let loaded = mesh::load_in(directory, environment).ok()?;
+        let loaded = mesh::load_as(directory, environment, SourceNeed::Optional).ok()?;
         Some(machines_in_place(&loaded.mesh, fleet))
     };
     let mut closest = selected.cloned();

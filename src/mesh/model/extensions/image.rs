@@ -181,11 +181,17 @@ pub(crate) enum ImageSource {
 }
 
 /// The serialized form gives the key, so a new field must be absent from it by default.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub(crate) struct BuildContext {
     #[serde(skip)]
     pub directory: Utf8PathBuf,
     pub files: BTreeMap<String, ContextFile>,
+    /// Relative to the declaration.
+    #[serde(skip)]
+    pub empty_submodules: Vec<Utf8PathBuf>,
+    /// Relative to the declaration.
+    #[serde(skip)]
+    pub lfs_pointers: Vec<Utf8PathBuf>,
     /// The text of `.dockerignore`.
     #[serde(skip)]
     pub ignore_patterns: String,

@@ -7,6 +7,7 @@ use crate::mesh::diagnostics::span::{At, Problem};
 use crate::mesh::extensions::application::{Dependencies, Steps};
 use crate::mesh::parse::raw::application::Dependencies as Raw;
 use crate::mesh::parse::service::Draft;
+use crate::mesh::tree::empty_submodule_hint;
 use crate::types::ReleasePath;
 
 pub(super) fn read(
@@ -69,10 +70,8 @@ pub(super) fn validate(draft: &Draft<'_>, problems: &mut Vec<Problem>) {
     }
     let delivered = || {
         draft
-            .service
-            .files
-            .iter()
-            .filter_map(|file| match &file.path {
+            .known_files()
+            .filter_map(|(file, _)| match &file.path {
                 FilePath::Release(path) => Some(camino::Utf8Path::new(path.as_str())),
                 FilePath::Absolute(_) => None,
             })
@@ -84,14 +83,18 @@ pub(super) fn validate(draft: &Draft<'_>, problems: &mut Vec<Problem>) {
     }
     for input in inputs
         .iter()
-        .filter(|input| !delivered().any(|path| path.starts_with(input.as_str())))
+        .map(|input| camino::Utf8Path::new(input.as_str()))
+        .filter(|input| !draft.may_lack(input) && !delivered().any(|path| path.starts_with(input)))
     {
-        problems.push(
-            Problem::bare(
-                span,
-                format!("the input {input} is not among the service's files"),
-            )
-            .recoverable(),
-        );
+        let message = format!("the input {input} is not among the service's files");
+        let submodule = draft.empty_submodules.iter().find(|submodule| {
+            input.starts_with(&submodule.destination) || submodule.destination.starts_with(input)
+        });
+        problems.push(match submodule {
+            Some(it) => {
+                Problem::new(span, message, empty_submodule_hint(&it.path)).missing_source()
+            }
+            None => Problem::bare(span, message).recoverable(),
+        });
     }
 }

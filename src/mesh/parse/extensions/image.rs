@@ -1,30 +1,28 @@
-//! Parses `image`, and hashes its source.
+//! Parses `image`.
 
+mod files;
 mod options;
 
 use std::collections::BTreeMap;
-use std::fs::File;
-use std::io::{self, Read as _};
 use std::time::Duration;
 
 use camino::Utf8Path;
-use rayon::prelude::*;
 
+use self::files::FileError;
 use super::span_of;
 use crate::mesh::SecretSource;
 use crate::mesh::diagnostics::span::{At, Problem};
 use crate::mesh::extensions::ServiceExtensions;
 use crate::mesh::extensions::application::{Process, is_template};
 use crate::mesh::extensions::image::{
-    BuildContext, ContextFile, DEFAULT_COMMAND, Image, ImageName, ImageSource,
+    BuildContext, DEFAULT_COMMAND, Image, ImageName, ImageSource,
 };
 use crate::mesh::parse::raw::{self, application::OrTable};
 use crate::mesh::parse::read_error::quoted;
 use crate::mesh::parse::service::{Draft, Drafts};
-use crate::mesh::tree::{self, DockerIgnore, Exclusions, FileKind, Filter, PrivateFiles};
+use crate::mesh::tree::PrivateFiles;
 use crate::types::{Command, Digest, SecretName};
 
-const MAX_TEXT_BYTES: u64 = 1 << 20;
 const BUILD_TIMEOUT: Duration = Duration::from_secs(30 * 60);
 
 pub(in crate::mesh::parse) fn read(
@@ -62,13 +60,21 @@ pub(in crate::mesh::parse) fn read(
             ));
         }
         (Some(build), None, None) => {
-            context(table, &build.value, (directory, private), timeout).map(built_source)
+            let settings = build_settings(table, timeout).map_err(FileError::Invalid);
+            settings.map(|mut context| {
+                // The settings are validated even if the files cannot be read.
+                let read =
+                    files::read_context(&mut context, table, &build.value, (directory, private));
+                problems.extend(read.err().map(|error| error.problem(*span)));
+                built_source(context)
+            })
         }
         (None, Some(name), None) if !has_build_options => {
             Ok(named_source(name, table.platform.clone(), timeout))
         }
         (None, None, Some(path)) if !has_build_options && table.platform.is_none() => {
-            file_source(directory, path)
+            let key = files::archive_digest(directory, path);
+            key.map(|key| (key, ImageSource::Path(directory.join(path))))
         }
         _ => {
             let message = "`image` needs either `build`, or `name` or `path` without build options";
@@ -94,9 +100,7 @@ pub(in crate::mesh::parse) fn read(
     });
     match found {
         Ok((_, source)) => settings.image_source = Some(source),
-        Err(cause) => {
-            problems.push(Problem::bare(*span, format!("`image`: {cause}")).recoverable())
-        }
+        Err(error) => problems.push(error.problem(*span)),
     }
     if let (true, Ok(name), Ok(command)) = (
         application.run.is_empty(),
@@ -135,12 +139,6 @@ fn named_source(name: &str, platform: Option<String>, timeout: Duration) -> (Dig
             timeout,
         }),
     )
-}
-
-fn file_source(directory: &Utf8Path, path: &str) -> Result<(Digest, ImageSource), String> {
-    let full = directory.join(path);
-    let key = index_digest(&full).map_err(|error| format!("failed to read {path}: {error}"))?;
-    Ok((key, ImageSource::Path(full)))
 }
 
 /// Fails unless an engine's option can hold `name`, which is the name of a `kind`.
@@ -216,108 +214,23 @@ fn is_image_name(name: &str) -> bool {
             .all(|c| c.is_ascii_alphanumeric() || "._-/:@".contains(c))
 }
 
-fn read_text(path: &Utf8Path) -> io::Result<String> {
-    let metadata = path.metadata()?;
-    match metadata.is_file() && metadata.len() <= MAX_TEXT_BYTES {
-        true => std::fs::read_to_string(path),
-        false => Err(io::Error::other("not a file of at most 1 MiB")),
-    }
-}
-
-fn context(
+/// The settings of a build, without its files.
+fn build_settings(
     table: &raw::application::Image,
-    source: &str,
-    (directory, private): (&Utf8Path, &PrivateFiles),
     timeout: Duration,
 ) -> Result<BuildContext, String> {
-    let (source, root) = (source.trim_end_matches('/'), directory.join(source));
-    let find = |names: &[&str]| {
-        names
-            .iter()
-            .map(|name| root.join(name))
-            .find(|path| path.exists())
-    };
-    let read = |path: &Utf8Path| {
-        read_text(path).map_err(|error| {
-            format!(
-                "failed to read {}: {error}",
-                path.strip_prefix(directory).unwrap_or(path)
-            )
-        })
-    };
-    let file = table
-        .file
-        .as_ref()
-        .map(|file| root.join(file))
-        .or_else(|| find(&["Containerfile", "Dockerfile"]));
-    let file =
-        file.ok_or_else(|| format!("{source:?} has neither a Containerfile nor a Dockerfile"))?;
-    let patterns = DockerIgnore::files(&root, &file)
-        .into_iter()
-        .find(|path| path.exists())
-        .map(|path| read(&path))
-        .transpose()?
-        .unwrap_or_default();
-    let ignored = DockerIgnore::parse(&patterns)?;
-    let filter = Filter {
-        exclusions: Exclusions::new(),
-        build_context: Some(&ignored),
-        uses_gitignore: table.gitignore,
-        private,
-    };
-    let tree = tree::list(directory, source, &filter).map_err(|errors| errors.join("; "))?;
-    let files = tree.into_par_iter().map(|(path, kind)| {
-        let hash = || {
-            File::open(root.join(&path))
-                .and_then(|mut file| Digest::of_reader(&mut file))
-                .map_err(|error| format!("failed to read {path}: {error}"))
-        };
-        let file = match kind {
-            FileKind::Link(target) => ContextFile::Link(target),
-            kind => ContextFile::Regular {
-                digest: hash()?.0,
-                is_executable: kind == FileKind::Executable,
-            },
-        };
-        Ok((path, file))
-    });
-    let instructions = read(&file)?;
-    let is_private = matches!(super::container::network(table), Ok(Some(_)));
     if let Some(target) = &table.target {
         check_name("stage", target)?;
     }
     Ok(BuildContext {
-        files: files.collect::<Result<_, String>>()?,
-        ignore_patterns: patterns,
         uses_gitignore: table.gitignore,
-        needs_healthcheck: is_private && instructions.to_uppercase().contains("HEALTHCHECK"),
-        instructions,
         arguments: build_arguments(table)?,
         target: table.target.clone(),
         secrets: build_secrets(table)?,
         platform: table.platform.clone(),
-        directory: root.clone(),
         timeout,
+        ..BuildContext::default()
     })
-}
-
-/// The digest of the file that names every other one by its digest.
-fn index_digest(path: &Utf8Path) -> io::Result<Digest> {
-    if !path.is_file() {
-        return read_text(&path.join("index.json")).map(|text| Digest::of(text.as_bytes()));
-    }
-    let mut archive = crate::types::tar_file::open(path.as_ref())?;
-    for entry in archive.entries_with_seek()?.map_while(Result::ok) {
-        if [&b"manifest.json"[..], b"index.json"].contains(
-            &entry
-                .path_bytes()
-                .strip_prefix(b"./")
-                .unwrap_or(&entry.path_bytes()),
-        ) {
-            return Ok(Digest::of_reader(&mut entry.take(MAX_TEXT_BYTES))?.0);
-        }
-    }
-    Err(io::Error::other("not an uncompressed archive of an image"))
 }
 
 pub(super) fn validate(draft: &Draft<'_>, problems: &mut Vec<Problem>) {

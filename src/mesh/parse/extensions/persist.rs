@@ -126,7 +126,7 @@ fn reserved(draft: &Draft<'_>, entry: &PersistentPath) -> Option<(String, String
 
 fn conflict(draft: &Draft<'_>, entry: &PersistentPath) -> Option<(String, String)> {
     let name = entry.path.as_str();
-    draft.service.files.iter().find_map(|file| {
+    draft.known_files().find_map(|(file, _)| {
         let FilePath::Release(path) = &file.path else {
             return None;
         };

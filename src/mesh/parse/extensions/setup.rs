@@ -216,7 +216,11 @@ fn listens_by_default(draft: &Draft<'_>) -> bool {
     let has_own_rules = draft.service.files.iter().any(
         |file| matches!(&file.path, FilePath::Absolute(path) if is_configuration(path.as_str())),
     );
-    has_packaged_server(draft) && !has_own_rules
+    // Otherwise a checkout without that source would use a generated password, which the server does not have.
+    let lacks_own_rules = ["/etc/redis/redis.conf", "/etc/valkey/valkey.conf"]
+        .into_iter()
+        .any(|path| draft.may_lack(path.into()));
+    has_packaged_server(draft) && !has_own_rules && !lacks_own_rules
 }
 
 pub(super) fn network(entry: &At<String>) -> Result<String, Problem> {

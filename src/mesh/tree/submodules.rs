@@ -1,0 +1,95 @@
+//! Recognises the git submodules that a checkout has not fetched, without running git.
+
+use std::collections::HashMap;
+use std::fs::File;
+use std::io::Read as _;
+
+use camino::{Utf8Path, Utf8PathBuf};
+
+/// The remedy for an empty submodule. It works in every directory of the repository.
+pub(crate) const FETCH_SUBMODULES: &str = "git submodule update --init --recursive";
+const MAX_GITMODULES_BYTES: u64 = 1024 * 1024;
+
+/// An empty submodule inside a directory source.
+#[derive(Debug, Clone)]
+pub(crate) struct EmptySubmodule {
+    /// Relative to the declaration.
+    pub path: Utf8PathBuf,
+    /// The directory that would get its files, in the form of a file's `path`.
+    pub destination: Utf8PathBuf,
+}
+
+/// The paths in each directory's `.gitmodules`, read on first use.
+#[derive(Default)]
+pub(super) struct Submodules(HashMap<Utf8PathBuf, Vec<Utf8PathBuf>>);
+
+impl Submodules {
+    /// Whether `directory` is a submodule without files.
+    pub fn is_empty(&mut self, directory: &Utf8Path) -> bool {
+        // An interrupted update leaves only `.git`.
+        let is_empty = directory.read_dir().is_ok_and(|mut entries| {
+            entries.all(|entry| entry.is_ok_and(|entry| entry.file_name() == ".git"))
+        });
+        is_empty && (directory.canonicalize_utf8()).is_ok_and(|path| self.is_declared(&path))
+    }
+
+    fn is_declared(&mut self, directory: &Utf8Path) -> bool {
+        for parent in directory.ancestors().skip(1) {
+            let paths = self.0.entry(parent.to_owned());
+            let paths = paths.or_insert_with(|| read_paths(&parent.join(".gitmodules")));
+            if paths.iter().any(|path| parent.join(path) == directory) {
+                return true;
+            }
+            if parent.join(".git").exists() {
+                break;
+            }
+        }
+        false
+    }
+}
+
+/// The hint for a missing or empty `path`, if an empty submodule is the cause.
+pub(in crate::mesh) fn fetch_hint(directory: &Utf8Path, path: &str) -> Option<String> {
+    let mut parents = Utf8Path::new(path).ancestors();
+    let existing = parents.find(|parent| directory.join(parent).exists())?;
+    let is_empty = Submodules::default().is_empty(&directory.join(existing));
+    is_empty.then(|| empty_submodule_hint(existing))
+}
+
+pub(in crate::mesh) fn empty_submodule_hint(path: &Utf8Path) -> String {
+    format!("the submodule {path} is empty: run `{FETCH_SUBMODULES}`")
+}
+
+fn read_paths(file: &Utf8Path) -> Vec<Utf8PathBuf> {
+    let mut bytes = Vec::new();
+    // Opening a FIFO would block.
+    if file.is_file() {
+        let _ = File::open(file)
+            .and_then(|file| file.take(MAX_GITMODULES_BYTES).read_to_end(&mut bytes));
+    }
+    let text = String::from_utf8_lossy(&bytes);
+    let settings = text.lines().filter_map(|line| line.split_once('='));
+    settings
+        .filter(|(key, _)| key.trim().eq_ignore_ascii_case("path"))
+        .map(|(_, value)| unquote(value).into())
+        .collect()
+}
+
+/// A value of git's configuration format, without its quotes, escapes and comment.
+fn unquote(value: &str) -> String {
+    let (mut text, mut is_quoted, mut end) = (String::new(), false, 0);
+    let mut chars = value.trim_start().chars();
+    while let Some(c) = chars.next() {
+        match c {
+            '"' => is_quoted = !is_quoted,
+            '#' | ';' if !is_quoted => break,
+            '\\' => text.extend(chars.next()),
+            c => text.push(c),
+        }
+        if is_quoted || !c.is_whitespace() {
+            end = text.len();
+        }
+    }
+    text.truncate(end);
+    text
+}

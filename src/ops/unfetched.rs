@@ -1,0 +1,249 @@
+//! Finds the empty submodules and Git LFS pointers among the sources, and the deployed files that they would destroy.
+
+use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::sync::Arc;
+
+use camino::{Utf8Path, Utf8PathBuf};
+use jiff::civil::Date;
+
+use super::sources::FsSources;
+use super::text::short_list;
+use crate::compose::Composer;
+use crate::mesh::extensions::image::{ImageSource, MOUNTS_DIRECTORY};
+use crate::mesh::{EmptySubmodule, FETCH_SUBMODULES, FileContent, Loaded, SITE_SERVICE, lfs};
+use crate::state::manifest::FileEntry;
+use crate::store::{State, Store, StoreError};
+use crate::types::{Digest, NodeName, ServiceName};
+
+/// The files that the checkout has not fetched.
+pub(crate) struct Unfetched<'a> {
+    directory: &'a Utf8Path,
+    loaded: &'a Loaded,
+    sources: Arc<FsSources>,
+    /// By service, and then by destination.
+    pointers: BTreeMap<&'a str, BTreeMap<&'a str, Pointer<'a>>>,
+}
+
+struct Pointer<'a> {
+    path: &'a Utf8Path,
+    digest: Digest,
+}
+
+/// The reason that a push is refused.
+#[derive(Debug)]
+pub(crate) struct FileLoss {
+    pub message: String,
+    pub hint: String,
+}
+
+impl<'a> Unfetched<'a> {
+    /// Preload `sources` first, so that no file is read twice.
+    pub fn find(directory: &'a Utf8Path, loaded: &'a Loaded, sources: &Arc<FsSources>) -> Self {
+        let services = loaded.mesh.services.values();
+        let services = services.map(|service| (service.name.as_str(), &service.files));
+        let site = loaded.mesh.signals.iter();
+        let mut pointers = BTreeMap::<_, BTreeMap<_, _>>::new();
+        for (name, files) in services.chain(site.map(|site| (SITE_SERVICE, &site.files))) {
+            for file in files {
+                let (path, digest) = match &file.content {
+                    FileContent::Source(path) => (path, sources.lfs_pointer(path)),
+                    FileContent::Template(path) => (path, sources.lfs_template(path)),
+                    FileContent::Inline(_) => continue,
+                };
+                if let Some(digest) = digest {
+                    let of_service = pointers.entry(name).or_default();
+                    of_service.insert(file.path.text(), Pointer { path, digest });
+                }
+            }
+        }
+        Self {
+            directory,
+            loaded,
+            sources: Arc::clone(sources),
+            pointers,
+        }
+    }
+
+    /// One warning for each command that fetches something.
+    pub fn warnings(&self) -> Vec<String> {
+        let submodules = self.loaded.empty_submodules.values().flatten();
+        let mut submodules = BTreeSet::from_iter(submodules.map(|it| it.path.clone()));
+        let pointers = self.pointers.values().flat_map(BTreeMap::values);
+        let mut pointers = BTreeSet::from_iter(pointers.map(|it| it.path.to_owned()));
+        for settings in self.loaded.extensions().services.values() {
+            if let Some(ImageSource::Build(context)) = &settings.image_source {
+                submodules.extend(context.empty_submodules.iter().cloned());
+                pointers.extend(context.lfs_pointers.iter().cloned());
+            }
+        }
+        let mut warnings = Vec::new();
+        if !submodules.is_empty() {
+            warnings.push(format!(
+                "the checkout has empty submodules in place of source files: {}; run `{FETCH_SUBMODULES}`",
+                short_list(submodules.iter().map(|path| shown(path)))
+            ));
+        }
+        let mut by_command = BTreeMap::<_, Vec<Utf8PathBuf>>::new();
+        for path in pointers {
+            let command = lfs::fetch_command(self.directory, &path);
+            by_command.entry(command).or_default().push(path);
+        }
+        warnings.extend(by_command.iter().map(|(command, paths)| {
+            format!(
+                "the checkout has Git LFS pointers in place of source files: {}; run `{command}`",
+                short_list(paths.iter().map(|path| shown(path)))
+            )
+        }));
+        warnings
+    }
+
+    /// The first deployed file that a push would delete, or replace by a pointer. The push itself rolls back the
+    /// services in `rollbacks`.
+    pub fn loss(
+        &self,
+        store: &mut dyn Store,
+        state: &State,
+        today: Date,
+        rollbacks: &BTreeSet<ServiceName>,
+    ) -> Result<Option<FileLoss>, StoreError> {
+        let submodules = self.loaded.empty_submodules.keys().map(ServiceName::as_str);
+        let names = BTreeSet::from_iter(submodules.chain(self.pointers.keys().copied()));
+        for name in names {
+            if rollbacks.contains(name) || !self.is_delivered(name, state) {
+                continue;
+            }
+            let files = self.loaded.mesh.services.get(name).into_iter();
+            let declared = HashSet::from_iter(
+                files.flat_map(|service| service.files.iter().map(|file| file.path.text())),
+            );
+            for (node, destination, file) in self.deployed_files(name, state, today) {
+                if let Some(submodule) = self.submodule_at(name, destination, &declared) {
+                    return Ok(Some(deletion(name, node, destination, submodule)));
+                }
+                let pointer = self.pointers.get(name).and_then(|it| it.get(destination));
+                if let Some(pointer) = pointer
+                    && !is_pointer(store, file, pointer)?
+                {
+                    return Ok(Some(self.replacement(name, node, destination, pointer)));
+                }
+            }
+        }
+        Ok(None)
+    }
+
+    /// Whether machines get the service's files from the checkout: it is neither unassigned nor rolled back.
+    fn is_delivered(&self, name: &str, state: &State) -> bool {
+        let mesh = &self.loaded.mesh;
+        let Some(service) = mesh.services.get(name) else {
+            return true; // the site daemon
+        };
+        let deployment = state.deployments.services.get(name);
+        let stays_rolled_back = deployment.is_some_and(|it| it.rollback.is_some()) && {
+            let (composer, world) = (Composer::new(mesh, self.sources.clone()), state.world(mesh));
+            let goal = composer.goals(&world).get(name);
+            goal.is_some_and(|goal| goal.target.id != goal.declared.id)
+        };
+        !service.nodes.is_empty() && !stays_rolled_back
+    }
+
+    /// The service's files on the machines that the push may send to, each with its destination.
+    fn deployed_files<'s>(
+        &self,
+        name: &str,
+        state: &'s State,
+        today: Date,
+    ) -> Vec<(&'s NodeName, &'s str, &'s FileEntry)> {
+        let extensions = self.loaded.extensions();
+        let settings = extensions.services.get(name);
+        let former_names = settings.map_or(&[][..], |it| &it.renamed_from);
+        let mut files = Vec::new();
+        for (node, machine) in &state.fleet {
+            let declared = self.loaded.mesh.nodes.get(node);
+            if declared.is_some_and(|it| it.hold_in_force(today).is_some()) {
+                continue;
+            }
+            let attempt = machine.attempt.iter().filter(|it| !it.is_refused);
+            let attempted = attempt.flat_map(|attempt| &attempt.manifest.services);
+            for (service, held) in machine.services().chain(attempted) {
+                if service.as_str() == name || former_names.contains(service) {
+                    let entries = held.files.iter();
+                    files.extend(
+                        entries.filter_map(|file| Some((node, destination(service, file)?, file))),
+                    );
+                }
+            }
+        }
+        files
+    }
+
+    /// The empty submodule that should have the file for `destination`, unless that is `declared` separately.
+    fn submodule_at(
+        &self,
+        name: &str,
+        destination: &str,
+        declared: &HashSet<&str>,
+    ) -> Option<&EmptySubmodule> {
+        let mut submodules = self.loaded.empty_submodules.get(name)?.iter();
+        let found = submodules.find(|it| Utf8Path::new(destination).starts_with(&it.destination));
+        found.filter(|_| !declared.contains(destination))
+    }
+
+    fn replacement(
+        &self,
+        name: &str,
+        node: &NodeName,
+        destination: &str,
+        pointer: &Pointer<'_>,
+    ) -> FileLoss {
+        FileLoss {
+            message: format!(
+                "cannot push: {} is a Git LFS pointer, and would replace {destination} of {name} on {node}",
+                shown(pointer.path)
+            ),
+            hint: format!("run `{}`", lfs::fetch_command(self.directory, pointer.path)),
+        }
+    }
+}
+
+fn deletion(
+    name: &str,
+    node: &NodeName,
+    destination: &str,
+    submodule: &EmptySubmodule,
+) -> FileLoss {
+    FileLoss {
+        message: format!(
+            "cannot push: the submodule {} is empty, so {name} would lose its files on {node}, such as {destination}",
+            shown(&submodule.path)
+        ),
+        hint: format!(
+            "run `{FETCH_SUBMODULES}`; to delete the files, add the submodule to `exclude` or remove it with `git rm`"
+        ),
+    }
+}
+
+/// The `path` under which a file of a release was declared. `None` for commands.
+fn destination<'a>(service: &ServiceName, file: &'a FileEntry) -> Option<&'a str> {
+    if let Some(path) = &file.install {
+        return Some(path.as_str());
+    }
+    let path = file.path.as_str().strip_prefix("services/")?;
+    let path = path.strip_prefix(service.as_str())?.strip_prefix('/')?;
+    let mounted = path.strip_prefix(MOUNTS_DIRECTORY);
+    Some(mounted.filter(|it| it.starts_with('/')).unwrap_or(path))
+}
+
+/// Whether the deployed file is a pointer already, so that nothing is lost.
+fn is_pointer(
+    store: &mut dyn Store,
+    deployed: &FileEntry,
+    new: &Pointer<'_>,
+) -> Result<bool, StoreError> {
+    Ok(deployed.sha256 == new.digest
+        || (deployed.size < lfs::SIZE_LIMIT
+            && (store.content(&deployed.sha256)?).is_some_and(|bytes| lfs::is_pointer(&bytes))))
+}
+
+fn shown(path: &Utf8Path) -> &Utf8Path {
+    path.strip_prefix(".").unwrap_or(path)
+}
