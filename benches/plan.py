@@ -5,6 +5,7 @@ GRID=PROGRAM selects the program to measure, and GRID_BASELINE=PROGRAM adds an e
 """
 
 import argparse
+import contextlib
 import os
 import subprocess
 import tempfile
@@ -88,6 +89,23 @@ def declare_balanced(mesh: Mesh, machines: int) -> None:
     mesh.declare(machines, f"[services.app]\nnodes = {nodes}\nrun.web = ['server']\n{web}rollout.waves = [1]\n")
 
 
+def declare_held_failure(mesh: Mesh, machines: int) -> None:
+    nodes = [f"m{number}" for number in range(1, machines)]
+
+    def declare(version: int, waves: str, broken: str) -> None:
+        keys = f"files = [{{ path = 'version', content = '{version}' }}]\nrollout.waves = {waves}\n"
+        app = f"[services.app]\nnodes = {nodes}\n{keys}apply = ['true']\ncheck = ['true']\n"
+        mesh.declare(machines, f"{app}[services.notes]\nnode = 'm0'\napply = ['{broken}']\n")
+
+    declare(1, "['100%']", "true")
+    mesh.grid("push", "--all")
+    declare(1, "['100%']", "false")
+    with contextlib.suppress(subprocess.CalledProcessError):
+        mesh.grid("push", "m0")
+    declare(2, "[1]", "false")
+    mesh.grid("hold", "m0", "repair")
+
+
 def declare_shared_source(mesh: Mesh, services: int) -> None:
     (mesh.directory / "shared").write_text("1")
     keys = "files = [{ path = 'shared', source = 'shared' }]\nrollout.waves = [1]\napply = ['true']\ncheck = ['true']\n"
@@ -103,6 +121,7 @@ SCENARIOS: dict[str, Callable[[Mesh, int], None]] = {
     "a restart, waves = [1]": declare_restart,
     "new machines with `web`": declare_balanced,
     "rollouts with one source": declare_shared_source,
+    "a failed machine on hold": declare_held_failure,
 }
 
 
@@ -117,11 +136,12 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--size", type=int, default=30)
     parser.add_argument("--repetitions", type=int, default=3)
+    parser.add_argument("--scenario", action="append", choices=SCENARIOS, help="default: all")
     arguments = parser.parse_args()
     programs = {"grid": os.environ.get("GRID", str(REPOSITORY / "target/release/grid"))}
     if "GRID_BASELINE" in os.environ:
         programs["baseline"] = os.environ["GRID_BASELINE"]
-    for scenario in SCENARIOS:
+    for scenario in arguments.scenario or SCENARIOS:
         for name, program in programs.items():
             sizes = (arguments.size, arguments.size * 10)
             small, large = (measure(os.path.abspath(program), scenario, size, arguments.repetitions) for size in sizes)

@@ -30,12 +30,8 @@ const STAGES: &[&[Stage]] = &[
     FINAL_TESTS,
 ];
 
-/// These contact no machine, and change the releases on which all other steps depend.
-const ISOLATION: &[Stage] = &[
-    |planner| boxed(planner.next_isolation()),
-    |planner| boxed(planner.next_ordering()),
-    |planner| boxed(planner.early_retry()),
-];
+/// This contacts no machine, and changes the releases on which all other steps depend.
+const ISOLATION: &[Stage] = &[|planner| boxed(planner.next_isolation())];
 
 /// These come next, because any later step may connect one machine to another.
 const TUNNELS: &[Stage] = &[
@@ -62,8 +58,6 @@ const ROUNDS: &[Stage] = &[
     |planner| boxed(planner.forecast()),
     |planner| boxed(planner.first_round()),
     |planner| boxed(planner.flush()),
-    // A change that has failed before follows the last round of its neighbours.
-    |planner| boxed(planner.next_retry()),
     // All waves share one wait, after which a flush closes the old accounts.
     |planner| boxed(planner.awaited_runs()),
 ];

@@ -256,10 +256,8 @@ fn assert_actions_are_delivered(faults: &[Fault]) {
         for (action, act, is_delivered) in ACTIONS {
             host.0.file("starts", "");
             let seen = act(&host);
-            let is_right = host.starts().matches("shop").count() <= 1
-                && seen.code() == *code
-                && is_delivered(&host)
-                && !host.starts().contains("idle");
+            let is_right =
+                seen.code() == *code && is_delivered(&host) && !host.starts().contains("idle");
             assert!(
                 is_right,
                 "{action} beside \"{fault}\" started {}:\n{}",

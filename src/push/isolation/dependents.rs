@@ -52,7 +52,10 @@ impl<'a> Neighbours<'a> {
     /// `is_down` says that the service's running version has failed too.
     pub fn isolate(&mut self, failure: &ServiceFailure, is_down: bool) {
         let name = &failure.service;
-        self.forget_ended_changes();
+        self.failed_changes.retain(|name, failed| {
+            let change = self.changes.get(name);
+            change.is_some_and(|it| it.is_edit() && it.version() == failed.version)
+        });
         let is_first = !self.restrictions.contains_key(name);
         if let Some(failed) = self.failed_change(name).filter(|_| is_first) {
             self.failed_changes.entry(name.clone()).or_insert(failed);
@@ -66,35 +69,6 @@ impl<'a> Neighbours<'a> {
             pending = self.readers_of_same_secret(name);
         }
         pending.push((name.clone(), restriction, Cause::Failed));
-        self.restrict(pending);
-    }
-
-    /// Restricts the services as a repetition of the recorded failures would. A halted version is not tried again.
-    pub fn anticipate_failures(&mut self) {
-        self.forget_ended_changes();
-        let (world, mut pending) = (self.world, Vec::new());
-        for (name, change) in &self.changes {
-            if self.failed_changes.contains_key(name) && !is_halted(world, name) {
-                let is_down = world.machine(self.node).unwell.services.contains_key(name);
-                let restriction = match is_down && !self.is_locked_out(name) {
-                    true => Restriction::Frozen,
-                    false => change.restriction(),
-                };
-                pending.push((name.clone(), restriction, Cause::Failed));
-            }
-        }
-        self.restrict(pending);
-    }
-
-    fn forget_ended_changes(&mut self) {
-        self.failed_changes.retain(|name, failed| {
-            let change = self.changes.get(name);
-            change.is_some_and(|it| it.is_edit() && it.version() == failed.version)
-        });
-    }
-
-    /// Applies the `pending` restrictions, and those that follow from them.
-    fn restrict(&mut self, mut pending: Vec<(ServiceName, Restriction, Cause)>) {
         while let Some((name, restriction, cause)) = pending.pop() {
             let earlier = self.restrictions.get(&name);
             if earlier

@@ -39,9 +39,6 @@ pub(super) fn service_failure(problem: &Problem) -> Option<ServiceFailure> {
 impl Run<'_> {
     /// Records that a send has failed, or could not be made.
     pub fn fail_send(&mut self, node: &NodeName, problem: Problem) {
-        if !problem.is_lost() && self.planner().is_tentative(node) {
-            return self.abandon_first_send(node, &problem);
-        }
         if let Some(failure) = service_failure(&problem)
             && !self.progress.verification.is_running
             && self.planner().can_isolate(node, &failure.service)
@@ -73,10 +70,6 @@ impl Run<'_> {
         for (node, failure) in &std::mem::take(&mut progress.due) {
             let is_down = progress.is_down(node, &failure.service);
             let isolation = progress.machines.entry(node.clone()).or_default();
-            isolation
-                .services
-                .extend(progress.postponed.remove(node).into_iter().flatten());
-            isolation.has_sent |= progress.sent_first.contains(node);
             isolation
                 .failures
                 .entry(failure.service.clone())
@@ -161,11 +154,10 @@ impl Run<'_> {
         }
         let report = self.service_report()?;
         let machines = &self.progress.isolation.machines;
-        if !machines.is_empty() || !self.progress.isolation.postponed.is_empty() {
+        if !machines.is_empty() {
             let mut finished = Vec::from_iter(machines.keys().cloned());
             finished.retain(|node| !self.planner().has_unsent_change(node));
             self.progress.isolation.machines.clear();
-            self.progress.isolation.postponed.clear();
             self.state.schedule = self.planner().schedule().0;
             self.state.edit(); // invalidates the survey
             self.mark_rolled_back(&finished);

@@ -1,7 +1,6 @@
 //! Rule 13, isolation: after a service has failed, its machine gets a further send without that service's change.
 //!
 //! Each further failure restricts more, or ends the machine's sends. The machine counts as failed throughout.
-//! For a change that has failed before, [`retries`] reverses the order of the sends.
 
 mod changes;
 mod dependents;
@@ -10,7 +9,6 @@ mod held_versions;
 pub(crate) mod outcomes;
 pub(super) mod planning;
 pub(super) mod remedies;
-mod retries;
 mod steps;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -30,14 +28,6 @@ pub(super) struct IsolationProgress {
     due: BTreeMap<NodeName, ServiceFailure>,
     /// The services that a rollback has failed to restore.
     pub down: Subjects,
-    /// The machines for which the order of the sends is decided.
-    ordered: BTreeSet<NodeName>,
-    /// The services that wait for the retry of a failed change, while their neighbours are delivered.
-    postponed: BTreeMap<NodeName, Restrictions>,
-    /// Whether a send has failed without the postponed services.
-    has_abandoned_order: bool,
-    /// The machines that have taken a send before their retry.
-    sent_first: BTreeSet<NodeName>,
     /// The services that a send was to change, by machine.
     attempts: BTreeMap<NodeName, BTreeMap<ServiceName, Attempts>>,
 }
@@ -92,13 +82,6 @@ impl std::fmt::Display for Cause {
     }
 }
 
-fn without_causes(services: &Restrictions) -> BTreeMap<ServiceName, Restriction> {
-    let services = services.iter();
-    services
-        .map(|(name, (restriction, _))| (name.clone(), restriction.clone()))
-        .collect()
-}
-
 impl IsolationProgress {
     pub fn observe(&mut self, node: &NodeName, progress: &Progress) {
         if let Progress::Step {
@@ -123,9 +106,6 @@ impl IsolationProgress {
     pub fn record_send(&mut self, node: &NodeName) {
         if let Some(isolation) = self.machines.get_mut(node) {
             isolation.has_sent = true;
-        }
-        if self.postponed.contains_key(node) {
-            self.sent_first.insert(node.clone());
         }
     }
 
@@ -160,10 +140,15 @@ impl IsolationProgress {
     }
 
     pub fn restrictions(&self) -> BTreeMap<NodeName, BTreeMap<ServiceName, Restriction>> {
-        let machines = self.machines.iter().map(|(node, it)| (node, &it.services));
-        machines
-            .chain(&self.postponed)
-            .map(|(node, services)| (node.clone(), without_causes(services)))
+        let without_causes = |isolation: &Isolation| {
+            let services = isolation.services.iter();
+            services
+                .map(|(name, (restriction, _))| (name.clone(), restriction.clone()))
+                .collect()
+        };
+        self.machines
+            .iter()
+            .map(|(node, isolation)| (node.clone(), without_causes(isolation)))
             .collect()
     }
 }

@@ -11,7 +11,7 @@ use crate::mesh::extensions::is_network_service;
 use crate::push::planner::Planner;
 use crate::push::report::diff::Difference;
 use crate::push::rollout::restarts::inputs;
-use crate::push::rounds::behind::{NodeSummary, Reason};
+use crate::push::rounds::behind::Reason;
 use crate::types::{NodeName, ServiceName};
 
 impl Planner<'_> {
@@ -40,21 +40,28 @@ impl Planner<'_> {
     /// Whether `node` has not failed, or has a change left that does not depend on its failed services.
     pub fn takes_send(&self, node: &NodeName) -> bool {
         let isolation = self.progress.isolation.machines.get(node);
-        let is_postponed = self.progress.isolation.postponed.contains_key(node);
-        (!self.has_failed(node) && (!is_postponed || self.has_unsent_change(node)))
+        !self.has_failed(node)
             || (isolation.is_some_and(|it| it.continues)
                 && !is_uncertain(self.mesh, &self.state.fleet, node)
                 && self.has_unsent_change(node))
     }
 
+    /// A grant list that has outlasted a rollback is in force already, and that of a dead provider would fail again.
     pub(super) fn has_unsent_change(&self, node: &NodeName) -> bool {
         let isolation = self.progress.isolation.machines.get(node);
-        let is_dead =
-            |name: &ServiceName| isolation.is_some_and(|it| it.dead_providers.contains(name));
+        let is_deliverable = |difference: &Difference| match difference {
+            Difference::Stayed { .. } => false,
+            Difference::Grants { provider, .. } => {
+                isolation.is_none_or(|it| !it.dead_providers.contains(provider))
+            }
+            _ => true,
+        };
         let survey = self.state.survey(self.mesh, self.composer);
-        survey
-            .get(node)
-            .is_some_and(|it| is_deliverable(it, is_dead))
+        let mut reasons = survey.get(node).into_iter().flat_map(|it| &it.reasons);
+        reasons.any(|reason| match reason {
+            Reason::Differs(all) => all.iter().any(is_deliverable),
+            _ => true,
+        })
     }
 
     /// Whether a further send to `node` may replace a closed account.
@@ -66,7 +73,7 @@ impl Planner<'_> {
         })
     }
 
-    /// Whether a send beside the failure of `node` had the service without a restriction.
+    /// Whether a send after the failure of `node` had the service without a restriction.
     pub fn is_delivered_neighbour(&self, node: &NodeName, service: &ServiceName) -> bool {
         let isolation = self.progress.isolation.machines.get(node);
         isolation.is_some_and(|it| it.has_sent && !it.services.contains_key(service))
@@ -84,22 +91,6 @@ impl Planner<'_> {
         }
         thawed
     }
-}
-
-/// A grant list that has outlasted a rollback is in force already, and that of a dead provider would fail again.
-pub(super) fn is_deliverable(
-    summary: &NodeSummary,
-    is_dead: impl Fn(&ServiceName) -> bool,
-) -> bool {
-    let needs_send = |difference: &Difference| match difference {
-        Difference::Stayed { .. } => false,
-        Difference::Grants { provider, .. } => !is_dead(provider),
-        _ => true,
-    };
-    summary.reasons.iter().any(|reason| match reason {
-        Reason::Differs(all) => all.iter().any(needs_send),
-        _ => true,
-    })
 }
 
 /// For each machine with restrictions: the other services that it runs as declared.

@@ -1,4 +1,4 @@
-//! The steps that restrict failed services, and return their machines to the round.
+//! The step that restricts failed services, and returns their machines to the round.
 
 use std::collections::BTreeSet;
 
@@ -21,41 +21,5 @@ impl Step for Isolate {
 
     fn execute(self: Box<Self>, run: &mut Run<'_>, _: &mut dyn Dispatch) -> StepResult {
         Ok(run.isolate(&self.0)?)
-    }
-}
-
-/// Decides whether the neighbours of a change that has failed before go first.
-pub(in crate::push) struct OrderSends(pub BTreeSet<NodeName>);
-
-impl Step for OrderSends {
-    fn key(&self) -> StepKey {
-        StepKey::once(&self.0)
-    }
-
-    fn describe(&self) -> Description<'_> {
-        // The batches show the order.
-        Description::Silent
-    }
-
-    fn execute(self: Box<Self>, run: &mut Run<'_>, _: &mut dyn Dispatch) -> StepResult {
-        Ok(run.order_sends(&self.0)?)
-    }
-}
-
-pub(in crate::push) struct Retry(pub BTreeSet<NodeName>);
-
-impl Step for Retry {
-    fn key(&self) -> StepKey {
-        StepKey::once(&self.0)
-    }
-
-    fn describe(&self) -> Description<'_> {
-        // The retry appears with its batch.
-        Description::Silent
-    }
-
-    fn execute(self: Box<Self>, run: &mut Run<'_>, _: &mut dyn Dispatch) -> StepResult {
-        self.0.iter().for_each(|node| run.retry(node));
-        Ok(())
     }
 }

@@ -43,7 +43,6 @@ impl Planner<'_> {
                 .as_ref()
                 .is_some_and(|round| round.pending.is_empty())
             && progress.failed.is_empty()
-            && self.state.deployments.health.failed_changes.is_empty()
             && !progress.rounds.has_released
             && !progress
                 .rollout

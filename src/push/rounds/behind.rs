@@ -119,11 +119,7 @@ pub(in crate::push) fn map_nodes<T: Send>(
     entries.into_iter().collect()
 }
 
-pub(in crate::push) fn summarize(
-    composer: &Composer,
-    world: &World<'_>,
-    node: &NodeName,
-) -> NodeSummary {
+pub(super) fn summarize(composer: &Composer, world: &World<'_>, node: &NodeName) -> NodeSummary {
     let composed = composer.release(world, node);
     let seen = composed
         .as_ref()

@@ -22,9 +22,6 @@ use crate::types::{NodeName, ServiceName, Token};
 impl Run<'_> {
     /// Records the outcome of a send. A crash before the next commit only leaves the machine uncertain.
     pub fn record(&mut self, node: &NodeName, request: &SendRequest, outcome: Outcome) {
-        self.count_failed_migration(node, &outcome);
-        let is_tentative = self.planner().is_tentative(node)
-            && matches!(outcome, Outcome::Refused(_) | Outcome::RolledBack { .. });
         self.progress
             .isolation
             .record_attempt(request, matches!(outcome, Outcome::Applied(_)));
@@ -55,7 +52,7 @@ impl Run<'_> {
                 };
                 let progress = self.progress.rollout.service(&name);
                 progress.restarted.insert(node.clone());
-                progress.has_failed_restart |= has_failed && !is_tentative;
+                progress.has_failed_restart |= has_failed;
             }
         }
         if let Outcome::Applied(applied) = &outcome {
@@ -126,9 +123,7 @@ impl Run<'_> {
             }
         };
         if let Some(problem) = problem {
-            if !is_tentative {
-                self.rollouts().halt(&request.bundle.manifest, &problem);
-            }
+            self.rollouts().halt(&request.bundle.manifest, &problem);
             self.record_down_services(node);
             self.fail_send(node, problem);
         }

@@ -92,7 +92,7 @@ impl Planner<'_> {
         (pending, awaited)
     }
 
-    pub fn max_rounds(&self) -> usize {
+    fn max_rounds(&self) -> usize {
         self.options.max_rounds.unwrap_or_else(|| {
             let start_and_leave = self.mesh.longest_chain().saturating_mul(2);
             let network = self.firewall_rounds() + self.tunnel_rounds();

@@ -20,7 +20,7 @@ fn a_push_names_each_due_service_and_a_migration_without_its_version() {
     let seen = host.push().exits(4);
     let summary = "\
 incomplete: 0 machines sent, 1 failed (changes arrived on m), 1 already current
-failed      m  see above
+failed      m  failed at apply of shop: command exited with 1
 audit on m runs the version of push 3: its change arrived
 billing on m runs the version of push 1: its change did not arrive, because it changed together with shop
 shop on m runs the version of push 1: its change did not arrive, because it failed

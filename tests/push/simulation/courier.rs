@@ -97,7 +97,6 @@ impl Dispatch for Courier<'_> {
         parcels.rotate_left(turn);
         let heard_late = self.order & 1 == 1;
         let mut late = Vec::new();
-        let before = self.floor.lasting.clone();
         for parcel in parcels {
             let nth = self.sends;
             self.sends += 1;
@@ -131,7 +130,6 @@ impl Dispatch for Courier<'_> {
         for (node, outcome) in late.into_iter().rev() {
             hear(&node, DeliveryEvent::Settled(outcome));
         }
-        self.floor.undo_passed_over_failures(&before);
     }
 
     fn ask(

@@ -490,7 +490,6 @@ impl History {
         let before = self.floor.violation.is_some();
         let provisions = self.store.borrow().peek().provisions.clone();
         let number = self.store.borrow().peek().push;
-        let passed_over = Rc::clone(&self.floor.lasting.passed_over);
         let mut courier = Courier {
             floor: &mut self.floor,
             faults: &plan.faults,
@@ -513,12 +512,7 @@ impl History {
         };
         let chance = &mut self.chance;
         let pushed = catch_unwind(AssertUnwindSafe(|| {
-            let mut hear = |event: Event| {
-                if let Event::KeptBack { node } = &event {
-                    passed_over.borrow_mut().insert(node.clone());
-                }
-                hear(&event, &mut sendings, trace);
-            };
+            let mut hear = |event: Event| hear(&event, &mut sendings, trace);
             let ports = Ports {
                 store: &mut store,
                 couriers: &mut rollouts::Observer {

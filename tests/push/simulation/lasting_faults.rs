@@ -1,8 +1,6 @@
 //! Faults of one service that outlast a push, and the progress that its neighbours must make.
 
-use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
-use std::rc::Rc;
 
 use grid::push::{Problem, Report, Verdict};
 use grid::state::manifest::{Manifest, ServiceManifest};
@@ -33,7 +31,7 @@ pub enum LastingFault {
     BadVersion,
 }
 
-#[derive(Default, Clone)]
+#[derive(Default)]
 pub struct LastingFaults {
     /// Whether nothing but one such fault at a time can keep a service from being current.
     pub is_only_obstacle: bool,
@@ -45,12 +43,6 @@ pub struct LastingFaults {
     blocked: BTreeMap<NodeName, BTreeSet<ServiceName>>,
     /// In this push: the services that a rollback failed to restore.
     pub down: Vec<(NodeName, ServiceName)>,
-    /// The machines on which a service has ever failed.
-    failed_before: BTreeSet<NodeName>,
-    /// In this batch: the machines whose failure the push has passed over, since it left out a failed change.
-    pub passed_over: Rc<RefCell<BTreeSet<NodeName>>>,
-    /// The same for the whole push.
-    reordered: BTreeSet<NodeName>,
 }
 
 fn declared_version(floor: &Floor, name: &ServiceName) -> Option<Digest> {
@@ -98,7 +90,6 @@ impl Floor {
     /// Follows the rollback of `sent`.
     pub fn record_service_failure(&mut self, sent: &Manifest, name: &ServiceName) {
         let node = &sent.node;
-        self.lasting.failed_before.insert(node.clone());
         let running = &self.machines[node].running;
         let pending = running
             .iter()
@@ -145,24 +136,6 @@ impl Floor {
         }
     }
 
-    /// A push may pass over one failure on a machine with a failed change. `before` is from the start of the batch.
-    pub fn undo_passed_over_failures(&mut self, before: &LastingFaults) {
-        for node in self.lasting.passed_over.take() {
-            self.coverage.saw("send before a retry failed");
-            let faults = &mut self.lasting;
-            faults.blocked.remove(&node);
-            faults.down.retain(|(other, _)| *other != node);
-            faults
-                .companions
-                .retain(|key, _| key.0 != node || before.companions.contains_key(key));
-            let is_first =
-                faults.reordered.insert(node.clone()) && !before.blocked.contains_key(&node);
-            if !is_first || !before.failed_before.contains(&node) {
-                self.violate(format!("a failure on {node} is passed over"));
-            }
-        }
-    }
-
     pub fn check_further_send(&mut self, sent: &Manifest) {
         let Some(blocked) = self.lasting.blocked.get(&sent.node).cloned() else {
             return;
@@ -189,8 +162,6 @@ pub fn after_push(history: &mut History, plan: &PushPlan, report: Option<&Report
     let floor = &mut history.floor;
     let blocked = std::mem::take(&mut floor.lasting.blocked);
     let down = std::mem::take(&mut floor.lasting.down);
-    let reordered = std::mem::take(&mut floor.lasting.reordered);
-    floor.lasting.passed_over.take();
     let Some(report) = report else {
         return;
     };
@@ -207,22 +178,11 @@ pub fn after_push(history: &mut History, plan: &PushPlan, report: Option<&Report
             floor.violate(format!("{name} on {node} is down, and counts as healthy"));
         }
     }
-    for node in &reordered | &blocked.keys().cloned().collect() {
-        // A further send checks no frozen service, which only the controller knows.
-        let noted = unwell.remove(&node).unwrap_or_default();
-        floor.unwell.insert(node, noted);
-    }
-    // The same holds for the sends before a retry, which another fault may have prevented.
-    for (node, noted) in unwell {
-        if floor.lasting.failed_before.contains(&node) && report.failed.contains_key(&node) {
-            let earlier = noted.into_iter().filter(|(_, push)| *push < report.push);
-            let found = floor.unwell.entry(node).or_default();
-            for (service, push) in earlier.filter(|(service, _)| service.is_some()) {
-                found.entry(service).or_insert(push);
-            }
-        }
-    }
     for (node, blocked) in &blocked {
+        // A further send checks no frozen service, which only the controller knows.
+        floor
+            .unwell
+            .insert(node.clone(), unwell.remove(node).unwrap_or_default());
         if report.verdict() == Verdict::Done || !report.failed.contains_key(node) {
             floor.violate(format!("the failure on {node} is not reported"));
         }

@@ -449,9 +449,7 @@ impl Dispatch for Observer<'_, '_> {
             }
         }
         let mut seen = Vec::new();
-        let passed_over = self.courier.floor.lasting.passed_over.clone();
         self.courier.send(requests, &mut |node, event| {
-            let failed_before = self.model.failed.clone();
             if let DeliveryEvent::Settled(outcome) = &event {
                 for (_, name, version) in first_migrations.iter().filter(|(on, ..)| on == node) {
                     match outcome {
@@ -489,9 +487,6 @@ impl Dispatch for Observer<'_, '_> {
                 }
             }
             hear(node, event);
-            if passed_over.borrow().contains(node) {
-                self.model.failed = failed_before;
-            }
         });
         seen.into_iter()
             .for_each(|what| self.courier.floor.coverage.saw(what));
