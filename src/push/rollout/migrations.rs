@@ -1,12 +1,13 @@
 //! Records the migrations that have run, and repeats one for a database that is not the one on which it ran.
 
 use crate::compose::World;
-use crate::compose::rules::rollouts::updated;
+use crate::compose::rules::rollouts::identify;
 use crate::compose::rules::waves::reachable;
 use crate::delivery::{Progress, SendRequest};
 use crate::push::inputs::Inputs;
 use crate::push::rounds::batch::Send;
 use crate::push::stored_state::StoredState;
+use crate::state::sent::Machine;
 use crate::store::{State, StoreError};
 use crate::types::{Finding, FindingKind, ServiceName, Severity};
 
@@ -129,13 +130,17 @@ pub(in crate::push) fn note_skipped_migrations(inputs: &Inputs<'_>, state: &Stat
     }
 }
 
-/// Names each migration that has run for a version which no machine runs.
+/// Names each migration that has run for a version which no machine runs. A send with an unknown result may have started it.
 pub(crate) fn migrations_ahead(world: &World<'_>, severity: Severity) -> Vec<Finding> {
     let deployments = world.deployments.services.iter();
     let migrated = deployments.filter(|(_, it)| it.is_migrated && it.is_on_trial());
     let findings = migrated.filter_map(|(name, stored)| {
         let (service, target) = (world.mesh.services.get(name)?, stored.versions.get(&stored.target)?);
-        if target.definition.migrate.is_none() || !updated(world, service, target.id).is_empty() {
+        let machines = service.nodes.iter().map(|node| world.machine(node));
+        let may_run = machines.flat_map(Machine::possible_composed).any(|(other, held)| {
+            other == name && identify(stored, name, held).is_some_and(|it| it.version.id == target.id)
+        });
+        if target.definition.migrate.is_none() || may_run {
             return None;
         }
         let consequence = match world.uses.holders(name).next() {

@@ -150,3 +150,18 @@ fn a_service_whose_rollback_fails_is_not_called_rolled_back() {
         .prints("the rollback of billing to push 1 stays due");
     assert!(!seen.all().contains("is rolled back"));
 }
+
+#[test]
+fn a_migrated_version_is_not_called_stopped_after_a_send_with_an_unknown_result() {
+    let check = "check = ['sh', '-c', 'while [ -e DIR/pause ]; do sleep 0.1; done']";
+    let host = Host::declared(&format!("{MIGRATE}\n{check}"));
+    host.push().exits(0);
+    host.release("billing", "2");
+    host.0.file("pause", "");
+    let pushed = host.grid("push --behind --timeout 10s").exits(4);
+    assert_eq!(host.running("billing"), "2 prod.billing.1");
+    host.remove("pause");
+    let output = pushed.all() + &host.grid("status").prints("uncertain").all();
+    assert!(!output.contains("is not running"), "{output}");
+    host.grid("push --resume").exits(0);
+}
