@@ -17,18 +17,26 @@ impl FailedMachine<'_> {
     /// The failed services whose previous version could not take the current secrets and settings either, and those
     /// that failed before their version ran.
     pub fn failed_outside_version(&self) -> BTreeSet<ServiceName> {
-        let Some(isolation) = self.isolation else {
-            return BTreeSet::new();
-        };
-        let failures = isolation.failures.iter().filter(|(name, failure)| {
+        let failures = self.isolation.into_iter().flat_map(|it| &it.failures);
+        let outside = failures.filter(|(name, failure)| {
             failure.is_of_setup
                 || failure.step == FailedStep::Source
-                || matches!(
-                    isolation.services.get(*name),
-                    Some((Restriction::Frozen, _))
-                )
+                || (self.is_frozen(name)
+                    && !(failure.step.runs_what_is_declared() && self.has_untried_rollback(name)))
         });
-        failures.map(|(name, _)| name.clone()).collect()
+        outside.map(|(name, _)| name.clone()).collect()
+    }
+
+    fn is_frozen(&self, name: &ServiceName) -> bool {
+        let restricted = self.isolation.and_then(|it| it.services.get(name));
+        matches!(restricted, Some((Restriction::Frozen, _)))
+    }
+
+    /// New settings such as `persist` freeze a service at once, so no send has tried its previous version with them.
+    fn has_untried_rollback(&self, name: &ServiceName) -> bool {
+        let change = self.changes.get(name);
+        change.is_some_and(|it| it.has_new_version() && it.restriction() == Restriction::Frozen)
+            && self.state(name) != ServiceState::Down
     }
 
     /// The push to which a rollback withdraws only the failed version of `name`. A halt has its own hint.
@@ -37,7 +45,8 @@ impl FailedMachine<'_> {
         let (change, service) = (self.changes.get(name)?, planner.mesh.services.get(name)?);
         let is_cause = self.isolation?.failures.contains_key(name)
             && !self.failed_outside_version().contains(name)
-            // The previous version has yet to prove that it works with these.
+            // The previous version has yet to prove that it works with new settings, secrets or steps.
+            && !self.is_frozen(name)
             && !change.has_new_inputs
             && !change.has_new_steps
             && self.state(name) == ServiceState::Running;

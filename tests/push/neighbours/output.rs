@@ -165,3 +165,32 @@ fn a_migrated_version_is_not_called_stopped_after_a_send_with_an_unknown_result(
     assert!(!output.contains("is not running"), "{output}");
     host.grid("push --resume").exits(0);
 }
+
+#[test]
+fn a_halted_version_with_new_settings_can_be_rolled_back() {
+    for (old, new) in [
+        (
+            "[services.billing]",
+            "[services.billing]\npersist = ['data/']",
+        ),
+        ("port = 1", "port = 2"),
+    ] {
+        let name = if new.contains("persist") {
+            "billing"
+        } else {
+            "queue"
+        };
+        let host = Host::declared("");
+        let table = format!("[services.{name}]");
+        host.0
+            .edit(&table, &format!("{table}\nrollout.waves = [1]"));
+        host.push().exits(0);
+        host.0.edit(old, new);
+        host.release(name, "bad");
+        let hint = format!("or run `grid rollback {name}`");
+        host.push().exits(4).prints(&hint);
+        host.grid("status").prints(&hint);
+        host.grid(&format!("rollback {name}")).exits(0);
+        assert!(host.running(name).starts_with('1'));
+    }
+}
