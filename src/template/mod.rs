@@ -11,6 +11,7 @@ mod filters;
 pub(crate) mod formatter;
 mod guards;
 pub(crate) mod header;
+pub(crate) mod keys;
 pub(crate) mod limits;
 pub(crate) mod memory;
 pub(crate) mod missing;

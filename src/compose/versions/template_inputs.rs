@@ -9,6 +9,7 @@ use crate::compose::sources::{SourceError, SourceFile, Sources};
 use crate::compose::validate::render_with_placeholders;
 use crate::mesh::{FileContent, Mesh, Service, Variables};
 use crate::state::version::Version;
+use crate::template::keys::keys_of;
 use crate::types::{Secret, SecretName};
 
 type Texts = BTreeMap<Utf8PathBuf, String>;
@@ -65,28 +66,26 @@ pub(in crate::compose) fn templates(
     Ok(found)
 }
 
-/// The names that follow `vars` in `templates`, or `None` if one of them uses `vars` as a whole.
-pub(super) fn variable_names<'a>(
-    templates: impl Iterator<Item = &'a String>,
-) -> Option<BTreeSet<String>> {
-    keys_of("vars", templates)
-}
-
 /// The declared secrets that `version` may read. A template that computes a name may read any.
 pub(crate) fn secrets_read_by<'a>(mesh: &'a Mesh, version: &Version) -> BTreeSet<&'a SecretName> {
-    let names = keys_of("secrets", version.templates.values());
-    let is_read = |name: &&SecretName| names.as_ref().is_none_or(|it| it.contains(name.as_str()));
+    let templates = version.templates.values();
+    let keys: Option<Vec<_>> = templates.map(|text| keys_of("secrets", text)).collect();
+    let is_read = |name: &&SecretName| {
+        keys.as_ref()
+            .is_none_or(|keys| keys.iter().flatten().any(|key| key == name.as_str()))
+    };
     mesh.secrets.keys().filter(is_read).collect()
 }
 
-fn keys_of<'a>(
-    object: &str,
+/// The names that follow `vars` in `templates`, or `None` if one of them uses `vars` as a whole.
+/// They enter the ID of a version, so this search of the text must keep its results.
+pub(super) fn variable_names<'a>(
     templates: impl Iterator<Item = &'a String>,
 ) -> Option<BTreeSet<String>> {
     let is_word = |c: char| c.is_alphanumeric() || c == '_';
     let mut names = BTreeSet::new();
     for text in templates {
-        for (at, word) in text.match_indices(object) {
+        for (at, word) in text.match_indices("vars") {
             let (before, after) = (text.get(..at)?, text.get(at + word.len()..)?);
             if before.ends_with(is_word) || after.starts_with(is_word) {
                 continue;

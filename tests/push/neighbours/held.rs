@@ -71,3 +71,57 @@ fn a_failed_return_to_a_later_version_holds_the_earlier_one() {
     assert_eq!(host.running("shop"), "1 prod.shop.2");
     assert_eq!(host.versions(["billing"]), [1]);
 }
+
+/// Whether `audit` gets its new secret, while `billing` rejects its own. `template` is a further file of `audit`.
+fn replaces_its_secret_beside_a_rejected_one(template: &str) -> bool {
+    let mut host = Host::declared("");
+    host.give_key(&["billing"]);
+    host.0.edit(
+        "secrets.key.env",
+        "secrets.own.env = 'OWN'\nsecrets.key.env",
+    );
+    host.append("[vars]\nsecrets = 'none'\n");
+    host.0.file("own.j2", "{{ secrets.own }}");
+    host.0.file("other.j2", template);
+    for name in ["own", "other"] {
+        host.append(&format!(
+            "[[services.audit.files]]\npath = '{name}'\ntemplate = '{name}.j2'\n"
+        ));
+    }
+    host.0.variables.insert("OWN".into(), "leaked-value".into());
+    host.push().exits(0);
+    host.0.file("billing.key", "first-key");
+    host.0.variables.insert("KEY".into(), "second-key".into());
+    host.0.variables.insert("OWN".into(), "new-value".into());
+    host.push().exits(4);
+    host.0.read("m/current/services/audit/own") == "new-value"
+}
+
+#[test]
+fn the_word_secrets_outside_an_expression_reads_no_secret() {
+    for template in [
+        "{{ vars.directory | default(\"/run/secrets\") }}",
+        "{{ 'secrets.key' }} {# secrets.key #} secrets.key {% raw %}{{ secrets.key }}{% endraw %}\n\
+         {{ vars.secrets }} {{ dict(secrets=1).secrets }}",
+        "#jinja2: variable_start_string: '[%', variable_end_string: '%]'\nsecrets: [% secrets.own %] {{ secrets.key }}",
+    ] {
+        assert!(
+            replaces_its_secret_beside_a_rejected_one(template),
+            "{template}"
+        );
+    }
+}
+
+#[test]
+fn every_spelling_of_a_key_shares_its_secret() {
+    for template in [
+        "{{ '}}' ~ secrets [ 'k\\x65y' ] }}",
+        "{{ secrets.get('key', '') }}",
+        "#jinja2: variable_start_string: '[%', variable_end_string: '%]'\n[% secrets . key %]",
+    ] {
+        assert!(
+            !replaces_its_secret_beside_a_rejected_one(template),
+            "{template}"
+        );
+    }
+}
