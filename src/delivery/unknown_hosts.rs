@@ -10,29 +10,26 @@ use crate::types::{Command, NodeName, parallel};
 
 const SCRIPT_TIMEOUT: Duration = Duration::from_secs(10);
 /// Limits the time for which a silent machine delays the first send.
-const LOGIN_TIMEOUT: Duration = Duration::from_secs(10);
+const SCAN_TIMEOUT: Duration = Duration::from_secs(10);
 
 impl Couriers {
     pub(crate) fn has_host_key_prompt(&self) -> bool {
         self.worker().host_key_prompt.is_some()
     }
 
-    /// The SSH machines among `targets` that known_hosts appears to lack. Opens no connection.
+    /// The SSH machines among `targets` that known_hosts lacks. Opens no connection.
     pub(crate) fn unlisted_hosts(&self, targets: &[Target]) -> BTreeSet<NodeName> {
         let mut targets = Vec::from_iter(targets.iter().filter(|target| uses_ssh(target)));
-        self.worker().ssh.retain_unlisted(&mut targets);
+        self.worker().ssh.retain_unknown(&mut targets);
         BTreeSet::from_iter(targets.iter().map(|target| target.node.name.clone()))
     }
 
-    /// Like [`Self::settle_host_keys`], but a declined machine fails only at its send. An earlier failure would count
-    /// towards `--max-failures` before any other machine has had its turn.
+    /// Asks about `targets` from [`Self::unlisted_hosts`]. A declined machine fails only at its send: an earlier
+    /// failure would count towards `--max-failures` before any other machine has had its turn.
     pub(crate) fn ask_about_host_keys(&self, targets: Vec<Target>) {
-        let worker = self
-            .worker()
-            .for_single_attempt()
-            .with_max_timeout(LOGIN_TIMEOUT);
+        let worker = self.worker();
         parallel::map(targets, worker.parallel(), |target| {
-            rejection(&worker, &target)
+            worker.ask_about_host_key(&target, SCAN_TIMEOUT);
         });
     }
 

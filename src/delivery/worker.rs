@@ -146,10 +146,19 @@ impl Worker {
         self
     }
 
-    pub(super) fn with_max_timeout(mut self, max: Duration) -> Self {
-        let settings = Arc::make_mut(&mut self.settings);
-        settings.timeout = settings.timeout.min(max);
-        self
+    /// Offers to trust the key of `target`, which known_hosts must lack. Does not log in.
+    pub(super) fn ask_about_host_key(&self, target: &Target, max_timeout: Duration) {
+        let _permit = self.queue(target);
+        let mut settings = CourierSettings::clone(&self.settings);
+        let limit = settings.limit.unwrap_or(Duration::MAX);
+        settings.timeout = settings.timeout.min(limit).min(max_timeout);
+        // An earlier answer may have added the host.
+        if let Some(prompt) = &self.host_key_prompt
+            && !self.is_interrupted()
+            && self.may_lack_host_key(target)
+        {
+            prompt.trusts(target, &settings);
+        }
     }
 
     pub(super) fn may_lack_host_key(&self, target: &Target) -> bool {

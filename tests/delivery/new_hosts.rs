@@ -1,9 +1,12 @@
 //! A push at a terminal asks about several unknown host keys before its first send.
 
-use std::fs;
+use std::io::{BufRead as _, BufReader};
+use std::process::{Command, Stdio};
+use std::time::Duration;
+use std::{fs, thread};
 
 use crate::support::Bench;
-use crate::support::delivery::sshd::{Sshd, free_port};
+use crate::support::delivery::sshd::{Sshd, free_port, runs};
 use crate::support::site::until;
 
 /// Machines at several loopback addresses of one sshd. `app` on `web` uses `db` on `data`.
@@ -145,15 +148,26 @@ fn hosts_behind_a_jump_host_are_asked_about_first() {
 }
 
 #[test]
-fn known_hosts_get_no_early_login() {
+fn known_hosts_get_no_early_question_or_login() {
     require!("root", "sshd", "python3");
-    for pattern in [None, Some("1"), Some("*")] {
+    for (config, form) in [
+        ("", "hashed"),
+        ("", "portless"),
+        ("", "*"),
+        ("Match final all", "1"),
+    ] {
         let mesh = Mesh::new();
-        mesh.configure("Match final all");
+        mesh.configure(config);
         mesh.bench.edit("consumes = ['db']", "");
         mesh.bench.edit("127.0.0.2", "127.0.0.1");
-        let hashed = fs::read_to_string(mesh.sshd.known_hosts()).unwrap();
-        let known = pattern.map_or(hashed, |host| mesh.entry(host, "host_key.pub"));
+        let with_port = format!("[127.0.0.1]:{}", mesh.sshd.port);
+        let known = match form {
+            "hashed" => fs::read_to_string(mesh.sshd.known_hosts()).unwrap(),
+            "portless" => mesh
+                .entry("1", "host_key.pub")
+                .replace(&with_port, "127.0.0.1"),
+            host => mesh.entry(host, "host_key.pub"),
+        };
         mesh.bench.file("known_hosts", &known);
         // An early login would count, because each attempt fails and leaves no session.
         fs::write(mesh.sshd.dir.path().join("authorized_keys"), "").unwrap();
@@ -164,4 +178,43 @@ fn known_hosts_get_no_early_login() {
         });
         assert_eq!(attempts, 2, "{known}");
     }
+}
+
+#[test]
+fn an_agent_that_unlocks_slowly_logs_in_after_the_questions() {
+    require!("root", "sshd", "python3");
+    let mesh = Mesh::new();
+    mesh.bench.edit("courier = 'openssh'", "");
+    let (socket, key) = (
+        mesh.sshd.dir.path().join("agent"),
+        mesh.sshd.home().join(".ssh/id_ed25519"),
+    );
+    let mut agent = Command::new("timeout")
+        .args(["--foreground", "120", "ssh-agent", "-D", "-a"])
+        .arg(&socket)
+        .stdout(Stdio::piped())
+        .spawn()
+        .unwrap();
+    let mut output = BufReader::new(agent.stdout.take().unwrap()).lines();
+    let pid = output
+        .find_map(|line| Some(line.ok()?.strip_prefix("echo Agent pid ")?.replace(';', "")))
+        .unwrap();
+    let added = Command::new("ssh-add")
+        .arg("-q")
+        .arg(&key)
+        .env("SSH_AUTH_SOCK", &socket)
+        .status();
+    assert!(added.unwrap().success());
+    fs::remove_file(key).unwrap();
+    mesh.configure(&format!("IdentityAgent {}", socket.display()));
+    runs("kill", &["-STOP", &pid]);
+    thread::scope(|scope| {
+        scope.spawn(|| {
+            thread::sleep(Duration::from_secs(15));
+            runs("kill", &["-CONT", &pid]);
+        });
+        mesh.run(&["push", "--all"], &["y\n"; 2], 0);
+    });
+    runs("kill", &[&pid]);
+    agent.wait().unwrap();
 }

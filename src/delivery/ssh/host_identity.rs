@@ -25,7 +25,7 @@ impl HostIdentity {
             .map_or(target.node.host(), |it| it.host.as_str());
         Self {
             address: host.parse().ok(),
-            keys: route.and_then(|it| KnownHosts::read(&it, &ssh2::Session::new().ok()?).ok()),
+            keys: route.and_then(|it| KnownHosts::read(&it).ok()),
         }
     }
 

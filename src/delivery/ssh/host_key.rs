@@ -1,16 +1,16 @@
 //! Host key verification, which always precedes authentication.
 //!
-//! known_hosts files are parsed here because libssh2 ignores ports, `@revoked` and `@cert-authority`. libssh2 is only
-//! used to match hashed names.
+//! known_hosts files are parsed here because libssh2 ignores ports, `@revoked` and `@cert-authority`.
 
+use std::collections::HashMap;
 use std::io::ErrorKind;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, STANDARD_NO_PAD};
-use ssh2::{CheckResult, KnownHostFileKind, Session};
+use ring::hmac;
 
-use super::patterns::names_match;
+use super::patterns::any_match;
 use super::route::Route;
 use crate::delivery::error::DeliveryError;
 use crate::delivery::ssh_files::read_limited;
@@ -23,7 +23,7 @@ enum Marker {
     Authority,
 }
 
-/// A known_hosts line that matches the machine.
+/// The key of a known_hosts line.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Entry {
     marker: Marker,
@@ -33,24 +33,75 @@ pub(super) struct Entry {
     place: String,
 }
 
+/// The hosts of a known_hosts line.
+enum Hosts {
+    /// In lower case.
+    Patterns(String),
+    Hashed {
+        salt: hmac::Key,
+        hash: Vec<u8>,
+    },
+}
+
+impl Hosts {
+    fn parse(word: &str) -> Option<Self> {
+        let Some(hashed) = word.strip_prefix('|') else {
+            return Some(Self::Patterns(word.to_lowercase()));
+        };
+        let (salt, hash) = hashed.strip_prefix("1|")?.split_once('|')?;
+        Some(Self::Hashed {
+            salt: hmac::Key::new(
+                hmac::HMAC_SHA1_FOR_LEGACY_USE_ONLY,
+                &STANDARD.decode(salt).ok()?,
+            ),
+            hash: STANDARD.decode(hash).ok()?,
+        })
+    }
+
+    fn contains(&self, name: &str) -> bool {
+        match self {
+            Self::Patterns(patterns) => any_match(patterns.split(','), name),
+            Self::Hashed { salt, hash } => hmac::verify(salt, name.as_bytes(), hash).is_ok(),
+        }
+    }
+}
+
+/// Reads each known_hosts file once, for any number of machines.
+#[derive(Default)]
+pub(super) struct KnownHostsFiles(HashMap<PathBuf, Vec<(Hosts, Entry)>>);
+
+impl KnownHostsFiles {
+    /// Searches the files of `route`, skipping missing ones.
+    pub(super) fn look_up(&mut self, route: &Route) -> Result<KnownHosts, DeliveryError> {
+        let (name, mut entries) = (route.known_as(), Vec::new());
+        for path in &route.known_hosts {
+            if !self.0.contains_key(path) {
+                let shown = path.strip_prefix(".").unwrap_or(path).display();
+                let lines = parse(&text_of(path)?.unwrap_or_default(), &shown.to_string());
+                self.0.insert(path.clone(), lines);
+            }
+            let lines = self.0.get(path).into_iter().flatten();
+            let matching = lines.filter(|(hosts, _)| hosts.contains(&name));
+            entries.extend(matching.map(|(_, entry)| entry.clone()));
+        }
+        Ok(KnownHosts { entries })
+    }
+
+    /// Whether a connection is certain to find no entry for `route`.
+    pub(super) fn lacks(&mut self, route: &Route) -> bool {
+        let mut lacks = |route: &Route| self.look_up(route).is_ok_and(|known| known.is_empty());
+        lacks(route) && lacks(&route.without_port())
+    }
+}
+
 /// The known_hosts entries for one machine.
 pub(super) struct KnownHosts {
     entries: Vec<Entry>,
 }
 
 impl KnownHosts {
-    /// Reads the known_hosts files of `route`, skipping missing ones. `session` is used to match hashed names.
-    pub(super) fn read(route: &Route, session: &Session) -> Result<Self, DeliveryError> {
-        let name = route.known_as();
-        let hashed = |line: &str, key: &[u8]| is_hashed_name(session, line, &name, key);
-        let mut entries = Vec::new();
-        for path in &route.known_hosts {
-            if let Some(text) = text_of(path)? {
-                let shown = path.strip_prefix(".").unwrap_or(path).display();
-                entries.extend(parse(&text, &name, &shown.to_string(), &hashed));
-            }
-        }
-        Ok(Self { entries })
+    pub(super) fn read(route: &Route) -> Result<Self, DeliveryError> {
+        KnownHostsFiles::default().look_up(route)
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -170,23 +221,8 @@ fn text_of(path: &Path) -> Result<Option<String>, DeliveryError> {
     }
 }
 
-fn is_hashed_name(session: &Session, names: &str, name: &str, key: &[u8]) -> bool {
-    let Ok(mut hosts) = session.known_hosts() else {
-        return false;
-    };
-    let line = format!("{names} {} {}", kind_of(key), STANDARD.encode(key));
-    hosts
-        .read_str(&line, KnownHostFileKind::OpenSSH)
-        .is_ok_and(|()| matches!(hosts.check(name, key), CheckResult::Match))
-}
-
-/// The entries that match `name`. Like `ssh`, skips invalid lines.
-fn parse(
-    text: &str,
-    name: &str,
-    file: &str,
-    is_hashed: &dyn Fn(&str, &[u8]) -> bool,
-) -> Vec<Entry> {
+/// Like `ssh`, skips invalid lines.
+fn parse(text: &str, file: &str) -> Vec<(Hosts, Entry)> {
     let mut entries = Vec::new();
     for (number, line) in text.lines().enumerate() {
         let mut words = line.split_whitespace().peekable();
@@ -203,28 +239,23 @@ fn parse(
         else {
             continue;
         };
-        let Ok(key) = STANDARD.decode(key) else {
+        let (Some(hosts), Ok(key)) = (Hosts::parse(names), STANDARD.decode(key)) else {
             continue;
         };
-        let ours = if names.starts_with('|') {
-            is_hashed(names, &key)
-        } else {
-            names_match(names, name)
+        let entry = Entry {
+            marker,
+            kind: kind.to_owned(),
+            key,
+            place: format!("{file}:{}", number.saturating_add(1)),
         };
-        if ours {
-            entries.push(Entry {
-                marker,
-                kind: kind.to_owned(),
-                key,
-                place: format!("{file}:{}", number.saturating_add(1)),
-            });
-        }
+        entries.push((hosts, entry));
     }
     entries
 }
 
 #[cfg(test)]
 mod tests {
+    use super::super::patterns::names_match;
     use super::*;
 
     #[test]
@@ -254,9 +285,14 @@ mod tests {
     }
 
     fn known(text: &str, route: &Route) -> KnownHosts {
-        KnownHosts {
-            entries: parse(text, &route.known_as(), "known_hosts", &|_, _| false),
-        }
+        let path = PathBuf::from("known_hosts");
+        let mut files =
+            KnownHostsFiles(HashMap::from([(path.clone(), parse(text, "known_hosts"))]));
+        let route = Route {
+            known_hosts: vec![path],
+            ..route.clone()
+        };
+        files.look_up(&route).unwrap()
     }
 
     fn judged(text: &str, route: &Route) -> Result<(), DeliveryError> {
@@ -329,10 +365,9 @@ mod tests {
     #[test]
     fn a_hashed_name_is_found() {
         // As `ssh-keygen -H` writes [127.0.0.1]:2222.
-        let session = Session::new().unwrap();
-        let key = STANDARD.decode(ED).unwrap();
         let hashed = "|1|AQIDBAUGBwgJCgsMDQ4PEBESExQ=|6nwC5rG6k7vxYwKIoAwPZGhI1VE=";
-        assert!(is_hashed_name(&session, hashed, "[127.0.0.1]:2222", &key));
-        assert!(!is_hashed_name(&session, hashed, "127.0.0.1", &key));
+        let hosts = Hosts::parse(hashed).unwrap();
+        assert!(hosts.contains("[127.0.0.1]:2222"));
+        assert!(!hosts.contains("127.0.0.1"));
     }
 }

@@ -130,7 +130,10 @@ fn scan_with_libssh2(
         // The handshake fails if the server has no key of this type.
         if let Err(error) = handshake(&mut connection, &route, deadline) {
             refused = Some(error);
-            continue;
+            match Instant::now() < deadline {
+                true => continue,
+                false => break,
+            }
         }
         let Some((key, _)) = connection.session.host_key() else {
             continue;

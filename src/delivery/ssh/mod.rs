@@ -12,7 +12,6 @@ mod fallback;
 mod handshakes;
 mod host_identity;
 mod host_key;
-mod host_names;
 mod keyscan;
 mod keywords;
 mod match_blocks;
@@ -37,8 +36,7 @@ use self::connection::{Connection, SessionError, Socket};
 pub(super) use self::fallback::Fallback;
 pub(super) use self::handshakes::{FirstHop, HandshakeLimiter, Permit};
 pub(crate) use self::host_identity::HostIdentity;
-use self::host_key::KnownHosts;
-use self::host_names::HostNames;
+use self::host_key::{KnownHosts, KnownHostsFiles};
 pub(super) use self::keyscan::preferred_host_key;
 pub use self::keyscan::{HostKey, host_keys};
 pub use self::match_blocks::match_blocks;
@@ -108,19 +106,19 @@ impl Ssh {
     /// Whether known_hosts has an entry for `target`. `None` if only the system's `ssh` can tell.
     pub(super) fn is_known_host(&self, target: &Target) -> Option<bool> {
         let route = config::route(target, self.config().ok()?, &self.settings).ok()?;
-        let known = KnownHosts::read(&route, &ssh2::Session::new().ok()?).ok()?;
+        let known = KnownHosts::read(&route).ok()?;
         Some(!known.is_empty())
     }
 
-    /// Keeps the `targets` that known_hosts appears to lack. This is an estimate, because asking the system's `ssh`
-    /// about every machine would delay each push.
-    pub(super) fn retain_unlisted(&self, targets: &mut Vec<&Target>) {
-        let mut names = HostNames::default();
+    /// Keeps the `targets` that known_hosts lacks. The system's `ssh` may have further files and names for a
+    /// configuration that only it supports, so those machines are dropped too.
+    pub(super) fn retain_unknown(&self, targets: &mut Vec<&Target>) {
+        let mut files = KnownHostsFiles::default();
         targets.retain(|target| {
             let route = self
                 .config()
-                .and_then(|files| config::partial_route(target, files, &self.settings));
-            !route.is_ok_and(|route| names.contains(&route))
+                .and_then(|config| config::route(target, config, &self.settings));
+            route.is_ok_and(|route| files.lacks(&route))
         });
     }
 
@@ -149,7 +147,7 @@ impl Ssh {
         let route = config::route(target, config, &self.settings)?;
         let connect_verified = || {
             let mut connection = open_connection(&route, &self.settings, deadline)?;
-            let known = KnownHosts::read(&route, &connection.session)?;
+            let known = KnownHosts::read(&route)?;
             if let Some(algorithms) = known.algorithms() {
                 // If libssh2 supports none of them, verification reports a changed key.
                 let _ = connection
@@ -162,11 +160,8 @@ impl Ssh {
             match known.verify(&route, node, &key) {
                 // Like `ssh`, accept an entry without a port when there is none for this port.
                 Err(unknown @ DeliveryError::HostUnknown { .. }) => {
-                    let portless = Route {
-                        port: 22,
-                        ..route.clone()
-                    };
-                    let known = KnownHosts::read(&portless, &connection.session)?;
+                    let portless = route.without_port();
+                    let known = KnownHosts::read(&portless)?;
                     known.verify(&portless, node, &key).map_err(|_| unknown)?;
                 }
                 verdict => verdict?,

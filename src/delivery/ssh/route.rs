@@ -52,6 +52,14 @@ impl Route {
         }
     }
 
+    /// The route under which known_hosts has an entry without a port.
+    pub(super) fn without_port(&self) -> Self {
+        Self {
+            port: 22,
+            ..self.clone()
+        }
+    }
+
     /// Expands ssh_config's `%` tokens. `more` supplies additional ones.
     pub(super) fn expand(&self, text: &str, more: impl Fn(char) -> Option<String>) -> String {
         let mut expanded = String::new();
