@@ -287,6 +287,37 @@ fn a_path_without_the_access_rules_of_its_parent_gets_a_warning() {
             "http-request deny if METH_POST || !{ src ::1 }",
             false,
         ),
+        (
+            password,
+            "http-request deny if { path_beg /cart/admin } || !{ req.hdr(user-agent) -m found }",
+            true,
+        ),
+        (
+            password,
+            "http-request deny unless { hdr_beg(Host) a. }",
+            true,
+        ),
+        (
+            password,
+            "http-request deny if !{ path /cart/a } || { src 192.0.2.1 }",
+            true,
+        ),
+        (
+            password,
+            "http-request deny unless { path /cart/a } !LOCALHOST",
+            true,
+        ),
+        (
+            password,
+            "http-request deny if { path_beg /cart/admin } || !{ req.hdr(x-token) a }",
+            false,
+        ),
+        (
+            password,
+            "http-request deny unless { hdr(host) a.example } LOCALHOST",
+            false,
+        ),
+        (password, "http-request deny if TRUE", false),
         (password, "http-request allow # if in doubt, ask", false),
         (blocklist, both.as_str(), false),
         (both.as_str(), blocklist, true),

@@ -2,6 +2,17 @@
 
 use crate::mesh::extensions::web::{Route, tests_path};
 
+/// Every browser sends these, so they identify no visitor.
+const USUAL_HEADERS: [&str; 7] = [
+    "accept",
+    "accept-encoding",
+    "accept-language",
+    "content-length",
+    "content-type",
+    "host",
+    "user-agent",
+];
+
 /// A line of the form `ACTION [if|unless CONDITION]`.
 #[derive(PartialEq, Eq)]
 pub(super) struct Rule<'a> {
@@ -16,6 +27,35 @@ struct Term<'a> {
     is_negated: bool,
     /// The words between braces, those of each `acl` line with the term's name, or else the name of a predefined ACL.
     tests: Vec<Vec<&'a str>>,
+}
+
+impl Term<'_> {
+    /// Whether the term holds for a GET over HTTPS that has none of the addresses, paths or headers that it tests.
+    fn holds_by_default(&self) -> bool {
+        let is_ordinary =
+            |word: &&str| ["TRUE", "HTTP", "METH_GET", "GET", "ssl_fc"].contains(word);
+        self.tests.iter().flatten().any(is_ordinary) != self.is_negated
+    }
+
+    /// Whether the term tests only the endpoint or a usual header, which any visitor can choose.
+    fn is_open_to_all(&self) -> bool {
+        let is_method = |fetch: &str| fetch == "method" || fetch.starts_with("METH_");
+        // A parameter of the query may be a token.
+        let is_path = |fetch: &str| tests_path(fetch) && !fetch.starts_with("url_param");
+        let mut fetches = self.tests.iter().filter_map(|test| test.first().copied());
+        fetches.all(|fetch| is_method(fetch) || is_path(fetch) || reads_usual_header(fetch))
+    }
+}
+
+fn reads_usual_header(fetch: &str) -> bool {
+    let Some((name, arguments)) = fetch.split_once('(') else {
+        return false;
+    };
+    let header = arguments.split([',', ')']).next().unwrap_or_default();
+    name.contains("hdr")
+        && USUAL_HEADERS
+            .iter()
+            .any(|it| it.eq_ignore_ascii_case(header))
 }
 
 pub(super) fn rules(route: &Route) -> impl Iterator<Item = Rule<'_>> {
@@ -96,27 +136,19 @@ impl<'a> Rule<'a> {
         self.alternatives.iter().all(Vec::is_empty)
     }
 
-    /// Whether the rule applies to a GET over HTTPS that has none of the addresses, paths or headers that it tests.
-    pub fn applies_by_default(&self) -> bool {
-        let is_ordinary =
-            |word: &&str| ["TRUE", "HTTP", "METH_GET", "GET", "ssl_fc"].contains(word);
-        let holds =
-            |term: &Term<'_>| term.tests.iter().flatten().any(is_ordinary) != term.is_negated;
-        self.alternatives
+    /// Whether the rule applies to a request for lack of something that only some visitors have.
+    pub fn applies_to_strangers(&self) -> bool {
+        let mut holding = self
+            .alternatives
             .iter()
-            .any(|terms| terms.iter().all(holds))
-            != self.is_unless
-    }
-
-    /// Whether the condition tests only paths and methods, and so treats all visitors alike.
-    pub fn selects_endpoints(&self) -> bool {
-        let is_method = |fetch: &str| fetch == "method" || fetch.starts_with("METH_");
-        // A parameter of the query may be a token.
-        let is_path = |fetch: &str| tests_path(fetch) && !fetch.starts_with("url_param");
-        let terms = self.alternatives.iter().flatten();
-        let tests = terms.flat_map(|term| &term.tests);
-        let mut fetches = tests.filter_map(|test| test.first().copied());
-        !self.is_unconditional() && fetches.all(|fetch| is_method(fetch) || is_path(fetch))
+            .filter(|terms| terms.iter().all(Term::holds_by_default));
+        if self.is_unless {
+            let mut terms = self.alternatives.iter().flatten();
+            holding.next().is_none()
+                && terms.any(|term| !term.holds_by_default() && !term.is_open_to_all())
+        } else {
+            holding.any(|terms| terms.is_empty() || !terms.iter().all(Term::is_open_to_all))
+        }
     }
 
     /// The tests whose match helps a request to reach the application.

@@ -25,7 +25,7 @@ fn is_left_open(route: &Route, parent: &Route) -> bool {
     let own = Vec::from_iter(rules(route));
     let decides_access = |rule: &Rule<'_>| match rule.allows() {
         true => rule.is_unconditional(),
-        false => rule.refuses() && rule.applies_by_default() && !rule.selects_endpoints(),
+        false => rule.refuses() && rule.applies_to_strangers(),
     };
     let mut expected = rules(parent).filter(|rule| rule.allows() || rule.refuses());
     !own.iter().any(decides_access) && expected.any(|rule| !own.contains(&rule))
