@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 
 use crate::init::draft::{Draft, string_table};
-use crate::init::formats::compose::Build;
 use crate::init::formats::document::Document as _;
 use crate::init::formats::dotenv::is_variable_name;
 use crate::init::formats::kamal::is_literal;
@@ -36,15 +35,9 @@ fn is_plain(name: &str, value: &str) -> bool {
         && !value.has_match("://[^/]*:[^/]*@")
 }
 
-/// The values with which to read the Dockerfile of `build`.
-pub(crate) fn values(root: &Project, survey: &Survey, build: &Build) -> Arguments {
-    let services = survey.compose.services.iter().filter(|service| {
-        service.build.as_ref() == Some(build)
-            && !service.has_profile
-            && !service.is_for_development(root)
-    });
-    let composed = services.flat_map(|service| service.build_arguments.clone());
-    let mut arguments = Arguments::from_iter(composed.chain(of_platform(root, survey).1));
+/// The values with which to read the Dockerfile. Those of Compose are left out, because the draft does not copy them.
+pub(crate) fn values(root: &Project, survey: &Survey) -> Arguments {
+    let (_, mut arguments) = of_platform(root, survey);
     // A build often gets a dummy database.
     arguments.retain(|name, value| is_plain(name, value) && !name.ends_with("DATABASE_URL"));
     arguments

@@ -110,6 +110,24 @@ fn no_guess_overrides_a_build_argument() {
 }
 
 #[test]
+fn the_draft_describes_an_image_without_the_arguments_of_compose() {
+    let image = (
+        "Dockerfile",
+        "FROM a\nARG HOME=/app\nARG PORT=3000\nWORKDIR $HOME\nCOPY . .\nEXPOSE $PORT\nVOLUME $HOME/files",
+    );
+    let compose = "services: { web: { build: { context: ., args: { HOME: /srv, PORT: 4000 } } } }";
+    init(
+        &[image, ("compose.yaml", compose)],
+        &[
+            "\"/app/files/\"",
+            "port = 3000",
+            "HOME, PORT: set them in `image.args`",
+            "!/srv/",
+        ],
+    );
+}
+
+#[test]
 fn data_stays_where_the_project_has_it() {
     let databases = (
         "config/database.yml",
