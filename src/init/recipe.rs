@@ -186,7 +186,7 @@ fn draft<'a>(
         redis::declare(&survey, &mut draft);
         storage::declare(&survey, &mut draft);
     }
-    build_arguments::declare(root, &survey, &mut draft);
+    build_arguments::declare(root, &survey, placement.domain(), &mut draft);
     if let Some(kamal) = &survey.kamal {
         kamal::declare(kamal, root, &survey, placement, &mut draft);
     }

@@ -128,6 +128,30 @@ fn the_draft_describes_an_image_without_the_arguments_of_compose() {
 }
 
 #[test]
+fn a_former_address_in_a_build_argument_is_replaced_or_named() {
+    let fly = "app = 'shop'\n[build.args]\nLINK = 'https://shop.fly.dev/a'\nAPI = 'https://my-shop.fly.dev'\n\
+               NEXT_PUBLIC_SITE_URL = 'https://old.example'\nMAPS = 'https://maps.example'";
+    init(
+        &[IMAGE, ("fly.toml", fly)],
+        &[
+            "LINK = \"https://shop.example/a\"",
+            "API = \"https://my-shop.fly.dev\"",
+            "confirm them in `image.args`: API, NEXT_PUBLIC_SITE_URL",
+        ],
+    );
+    let settings = "builder: { args: { SITE_URL: 'https://www.old.example' } }";
+    with_kamal(
+        settings,
+        &[IMAGE],
+        &["https://www.old.example", "!confirm them"],
+    );
+    init(
+        &[IMAGE, (KAMAL, &format!("{DEPLOYED}{settings}"))],
+        &["SITE_URL = \"https://www.shop.example\"", "!confirm them"],
+    );
+}
+
+#[test]
 fn data_stays_where_the_project_has_it() {
     let databases = (
         "config/database.yml",
