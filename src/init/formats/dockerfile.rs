@@ -152,7 +152,11 @@ impl Dockerfile {
             match instruction.keyword.as_str() {
                 "ONBUILD" => return None,
                 "RUN" if may_fetch_code(text) => return None,
-                "COPY" if text.contains("--from=") => {}
+                "COPY" if text.contains("--from=") => {
+                    if !self.is_stage_or_image(text.capture(r#"--from=["']?([^\s"']+)"#)?) {
+                        return None;
+                    }
+                }
                 "COPY" | "ADD" if text.has_match(r"[\\`]") || instruction.sources().is_empty() => {
                     return None;
                 }
@@ -170,6 +174,12 @@ impl Dockerfile {
             path => path,
         };
         (!is_unclear).then(|| patterns.iter().map(pattern).collect())
+    }
+
+    /// Any other name may be a further build context, which can have the project's code.
+    fn is_stage_or_image(&self, name: &str) -> bool {
+        let mut stages = self.sections.iter().filter_map(|it| it.name.as_ref());
+        name.has_match(r"^\d+$|[:/@]") || stages.any(|stage| stage.eq_ignore_ascii_case(name))
     }
 
     /// The files from which any stage installs Python libraries.

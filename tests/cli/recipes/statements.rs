@@ -214,6 +214,26 @@ fn only_a_file_that_may_be_in_the_image_requires_a_secret() {
         ),
         ("COPY index.php $MORE /www/", "", "export ART_PASSWORD"),
         (
+            "COPY index.php .\nCOPY --from=art . /art",
+            "",
+            "export ART_PASSWORD",
+        ),
+        (
+            "COPY index.php .\nCOPY --from=$SOURCE . /art",
+            "",
+            "export ART_PASSWORD",
+        ),
+        (
+            "COPY index.php .\nCOPY --from=composer:2 /a /a",
+            "",
+            "!ART_PASSWORD",
+        ),
+        (
+            "FROM b AS Build\nCOPY index.php .\nFROM c\nCOPY --from=build /a /a\nCOPY --from=0 /b /b",
+            "",
+            "!ART_PASSWORD",
+        ),
+        (
             "COPY index.php .\nRUN --mount=target=/src make",
             "",
             "export ART_PASSWORD",
