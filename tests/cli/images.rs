@@ -356,6 +356,15 @@ fn only_a_writable_mount_is_named_as_not_backed_up() {
     for (options, is_named) in [
         ("'-v', '/srv/in box:/in'", true),
         ("'--mount=type=bind,src=/srv/in,dst=/in,ro=false'", true),
+        (r#"'--mount=type=bind,"src=/srv/a,ro","dst=/in"'"#, true),
+        (
+            r#"'--mount=src=nfs,dst=/in,"volume-opt=o=addr=a,ro,soft"'"#,
+            true,
+        ),
+        (
+            r#"'--mount=type=bind,src=/srv/in,dst=/in,"readonly"'"#,
+            false,
+        ),
         ("'--volume=named:/data/in:z'", true),
         ("'--volume=/srv/in:/in:z,ro'", false),
         (

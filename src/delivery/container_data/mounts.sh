@@ -12,6 +12,17 @@ print_options() ( # RELEASE
 # Prints "TARGET KIND SOURCE SUBPATH OPTION", with tabs, for each mount of release $1. A missing source is "-".
 list_mounts() {
 	print_options "$1" | awk -v OFS="$tab" '
+		function split_csv(text, fields,    count, at, character, is_quoted) {
+			fields[count = 1] = ""
+			for (at = 1; at <= length(text); at++) {
+				character = substr(text, at, 1)
+				if (character == "," && !is_quoted) fields[++count] = ""
+				else if (character != "\"") fields[count] = fields[count] character
+				else if (is_quoted && substr(text, at + 1, 1) == "\"") fields[count] = fields[count] substr(text, ++at, 1)
+				else is_quoted = !is_quoted
+			}
+			return count
+		}
 		!/^--(volume|mount|tmpfs)=/ { next }
 		{ value = substr($0, index($0, "=") + 1); kind = "writable"; source = ""; subpath = "." }
 		/^--tmpfs/ { split(value, parts, ":"); target = parts[1]; kind = "temporary" }
@@ -20,7 +31,7 @@ list_mounts() {
 			if (parts[3] ~ /(^|,)ro(,|$)/) kind = "read-only"
 		}
 		/^--mount/ {
-			count = split(value, parts, ",")
+			count = split_csv(value, parts)
 			for (i = 1; i <= count; i++) {
 				field = tolower(parts[i]); value = substr(parts[i], index(field, "=") + 1)
 				if (field ~ /^(source|src)=/) source = value

@@ -263,3 +263,15 @@ says "app cannot write the files of user 4400 in /app/media/"
 python3 "$REPOSITORY/tests/terminal.py" -- "$GRID" --mesh "$MESH" exec -t box --service app -- cat /in/photo >"$OUT"
 says photo
 seen "a mount became a volume with its files, which a console read in an image without \`script\`"
+
+at box sh -c 'mkdir "/srv/a,\"b" && echo mounted >"/srv/a,\"b/photo"'
+quoted=$(paste -sd, <<'END'
+'--mount=type=volume,src=memory,dst=/memory,volume-opt=type=tmpfs,volume-opt=device=tmpfs,"volume-opt=o=size=1m,nodev"'
+'--mount=type=bind,"src=/srv/a,""b","dst=/app/media/album"'
+END
+)
+edit_mesh "s|options = [^]]*|options = [$quoted|"
+at box sh -c 'cd /var/lib/grid/bed/data/app/app*media && mkdir album && echo stored >album/photo'
+grid 0 push box
+expect "mounted tmpfs" inside app 'cat /app/media/album/photo; stat -fc %T /memory'
+seen "mounts with quoted fields were deployed"

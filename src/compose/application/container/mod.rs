@@ -14,6 +14,7 @@ use super::units::quote;
 use crate::kinds;
 use crate::mesh::extensions::ServiceExtensions;
 use crate::mesh::extensions::application::{Process, ProcessName, unit_prefix};
+use crate::mesh::extensions::engine_option::MountField;
 use crate::mesh::extensions::image::{ASSETS_DIRECTORY, DEFAULT_COMMAND, Image};
 use crate::mesh::{Node, Service};
 use crate::shell_library;
@@ -97,7 +98,13 @@ impl Container<'_> {
 
     fn include_options(&self, script: &mut ShellScript) {
         let options = self.image.declared_options.iter().map(|it| it.as_str());
-        let sources = self.settings.application.mounts().map(|mount| mount.source);
+        // Listing a quoted source would restart deployed containers. The engine refuses a missing source of `--mount`.
+        let unquoted = self.image.declared_options.iter().filter(|option| {
+            let (name, value) = option.parts();
+            name != "mount"
+                || !MountField::all(value).any(|it| it.is_source() && it.text.starts_with('"'))
+        });
+        let sources = unquoted.filter_map(|option| Some(option.mount()?.source));
         let paths = Vec::from_iter(sources.filter(|source| source.starts_with('/')));
         script
             .set("declared_options", &Vec::from_iter(options).join("\n"))

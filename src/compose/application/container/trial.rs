@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::Container;
 use super::limits::Limits;
-use crate::mesh::extensions::engine_option::EngineOption;
+use crate::mesh::extensions::engine_option::{EngineOption, MountField};
 use crate::mesh::extensions::image::DEFAULT_COMMAND;
 use crate::state::images::CONTROL_FILE;
 use crate::types::shell::{ShellScript, quote};
@@ -56,16 +56,12 @@ fn with_volume(option: &EngineOption, volume: &str) -> String {
         _ if source.is_empty() || source.starts_with('/') => option.as_str().to_owned(),
         ("volume", value) => format!("--volume={}", value.replacen(source, volume, 1)),
         (name, value) => {
-            let fields = value
-                .split(',')
-                .filter_map(|field| match field.split_once('=') {
-                    Some(("source" | "src", _)) => Some(format!("source={volume}")),
-                    // These lead to the real files.
-                    Some(("volume-opt" | "volume-driver" | "volume-subpath" | "subpath", _)) => {
-                        None
-                    }
-                    _ => Some(field.to_owned()),
-                });
+            let fields = MountField::all(value).filter_map(|field| match field.name {
+                _ if field.is_source() => Some(format!("source={volume}")),
+                // These lead to the real files.
+                "volume-opt" | "volume-driver" | "volume-subpath" | "subpath" => None,
+                _ => Some(field.text.to_owned()),
+            });
             format!("--{name}={}", Vec::from_iter(fields).join(","))
         }
     }

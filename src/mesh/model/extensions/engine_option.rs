@@ -58,6 +58,7 @@ const RESERVED: [(&str, &str); 17] = [
     ("volumes-from", "use `persist`"),
     ("uidmap gidmap subuidname subgidname", OWNER_HINT),
 ];
+const SOURCE_FIELDS: &str = "source src";
 const OWNER_HINT: &str = "use \"--user\", which also sets the owner of the volumes";
 
 /// The same for a private network, whose containers share the names of its sandbox.
@@ -92,6 +93,35 @@ pub(crate) struct Mount<'a> {
     pub source: &'a str,
     pub target: &'a str,
     pub is_writable: bool,
+}
+
+/// A field of `--mount`. A quote inside a value stays doubled.
+pub(crate) struct MountField<'a> {
+    /// The field as declared, with any quotes.
+    pub text: &'a str,
+    pub name: &'a str,
+    pub value: &'a str,
+}
+
+impl<'a> MountField<'a> {
+    /// Splits `text` as the engines do, as a line of CSV.
+    pub fn all(text: &'a str) -> impl Iterator<Item = Self> {
+        let mut is_quoted = false;
+        let fields = text.split(move |c| {
+            is_quoted ^= c == '"';
+            c == ',' && !is_quoted
+        });
+        fields.map(|text| {
+            let quoted = text.strip_prefix('"').and_then(|it| it.strip_suffix('"'));
+            let field = quoted.unwrap_or(text);
+            let (name, value) = field.split_once('=').unwrap_or((field, "true"));
+            Self { text, name, value }
+        })
+    }
+
+    pub fn is_source(&self) -> bool {
+        is_listed(SOURCE_FIELDS, self.name)
+    }
 }
 
 fn is_listed(names: &str, name: &str) -> bool {
@@ -221,16 +251,12 @@ impl<'a> Mount<'a> {
 
     fn of_fields(text: &'a str) -> Self {
         let field = |names: &str| {
-            let mut fields = text
-                .rsplit(',')
-                .map(|field| field.split_once('=').unwrap_or((field, "true")));
-            fields
-                .find(|(name, _)| is_listed(names, name))
-                .map_or("", |(_, value)| value)
+            let fields = MountField::all(text).filter(|field| is_listed(names, field.name));
+            fields.last().map_or("", |field| field.value)
         };
         let has_source = matches!(field("type"), "" | "bind" | "volume");
         Self {
-            source: if has_source { field("source src") } else { "" },
+            source: if has_source { field(SOURCE_FIELDS) } else { "" },
             target: field("target destination dest dst"),
             is_writable: !matches!(field("readonly ro"), "true" | "1"),
         }
