@@ -11,7 +11,6 @@ use crate::compose::files::locate;
 use crate::compose::sources::{SourceError, SourceFile, Sources};
 use crate::mesh::extensions::ServiceExtensions;
 use crate::mesh::extensions::application::Application;
-use crate::mesh::extensions::engine_option::Mount;
 use crate::mesh::{
     FileContent, FileDeclaration, FileMode, FilePath, Limits, Owner, Service, Variables,
 };
@@ -82,18 +81,10 @@ fn with_singletons(mut stored: Application, declared: &Application) -> Applicati
     stored
 }
 
-/// `persist` is no part of a version, and has the current files of a mount that it has replaced.
 fn without_replaced_mounts(mut stored: Application, declared: &ServiceExtensions) -> Application {
-    let is_replaced = |mount: Mount<'_>| {
-        let mut others = declared.application.mounts();
-        let was_copied = mount.may_have_data()
-            && !others.any(|other| other.is_at(mount.target) || other.source == mount.source);
-        let mut paths = declared.persist.iter().map(|entry| entry.path.as_str());
-        paths.any(|path| mount.is_at(path) || (was_copied && mount.is_within(path)))
-    };
     if let Some(image) = &mut stored.image {
         let options = &mut image.declared_options;
-        options.retain(|option| !option.mount().is_some_and(is_replaced));
+        options.retain(|option| !option.mount().is_some_and(|it| it.is_replaced_by(declared)));
     }
     stored
 }

@@ -83,11 +83,7 @@ stage_source() {
 		fail "failed to copy $(name_source), which stays in use: ${output%%"$nl"*}"
 }
 # A mount at a part of the volume must not keep the image's files from the rest.
-seed_from_next_image() (
-	set -- "$next/commands/$service"/image.*
-	image=localhost/grid/${key%.*}/$service:${1##*.} scratch=$root/data/.copy.$service
-	read -r user <"$records/${1##*.}" && seed_volume "$volume"
-)
+seed_from_next_image() ( select_image_of "$next" && seed_volume "$volume" )
 # Whether $data has the source, or a link to a volume of the running version.
 has_live_files() {
 	case $(readlink -f "$files") in "$data" | "$data"/*) return 0 ;; esac

@@ -78,10 +78,27 @@ select_replaced() {
 	volume=${1%%"$tab"*} volume_path=$(say "$1" | cut -f2)
 	select_mount "${1#*"$tab"*"$tab"}"
 }
+is_copied() { is_redirected && has_line "$(cut -f2 "$redirections" 2>/dev/null)" "$volume_path"; }
+select_image_of() { # RELEASE
+	set -- "$1/commands/$service"/image.*
+	image=localhost/grid/${key%.*}/$service:${1##*.} scratch=$root/data/.copy.$service
+	read -r user <"$records/${1##*.}"
+}
+# Whether the selected mount hides no data in the volume. After any error, the volume counts as having data.
+has_only_image_files() (
+	[ -d "$current/$volume_path" ] && cd "$current/$volume_path" || { [ ! -e "$current/$volume_path" ]; exit; }
+	[ "$(find . ! -type d | head -n 1)" ] || exit 0
+	select_image_of "$running" && copy_from_image "/$volume_path" >/dev/null 2>&1 || exit
+	differences=$(find . ! -type d ! -exec diff -q --no-dereference {} "$scratch/copy/{}" \; -print -quit 2>&1)
+	rm -rf "$scratch"
+	[ -z "$differences" ]
+)
 # Prints the reason to copy nothing from the selected mount.
 print_exemption() {
 	if [ "$mount_kind" != writable ]; then
 		say "the mount was $mount_kind"
+	elif ! is_copied && was_persistent "$volume_path" && ! has_only_image_files; then
+		say "the volume has its own files there"
 	elif [ "$mount_source" = - ]; then
 		# The files of an anonymous volume end with its container.
 		return
@@ -105,7 +122,7 @@ name_source() {
 is_same_directory() { ! is_named_volume && [ "$mount_source/$mount_subpath" -ef "$current/$volume_path" ]; }
 classify_replaced() {
 	select_replaced "$1"
-	if is_redirected && has_line "$(cut -f2 "$redirections" 2>/dev/null)" "$volume_path" || is_same_directory; then
+	if is_copied || is_same_directory; then
 		return 0
 	elif [ -z "$(print_exemption)" ]; then
 		copied_mounts=$copied_mounts$1$nl

@@ -306,6 +306,18 @@ impl RollbackBatch<'_> {
         if versions.any(|version| !secrets_read_by(self.mesh, version).is_empty()) {
             self.notes.push(self.secrets_note(name, entry));
         }
+        let target = next.versions.get(&id);
+        let application = target.and_then(|it| it.definition.application.as_ref());
+        let extensions = self.sources.extensions();
+        for mount in application.iter().flat_map(|it| it.mounts()) {
+            if mount.is_replaced_by(extensions.service(name)) {
+                self.notes.push(format!(
+                    "the rollback of {name} omits its mount of {} at {}, because `persist` has that path",
+                    if mount.source.is_empty() { "temporary files" } else { mount.source },
+                    mount.target
+                ));
+            }
+        }
         self.catalog.undo_after(name, id, entry.since);
         self.catalog.supersede(name, id, next_push);
         self.update.services.insert(name.clone(), Some(next));

@@ -120,6 +120,27 @@ spellings() {
   seen "each kind of writable mount kept its files, also inside and around a volume"
 }
 
+inside_volume() {
+  at box sh -c 'cd /srv && for name in photos empty own; do mkdir in-$name && echo mounted >in-$name/file; done'
+  application inside </dev/null
+  echo sample >"$MESH/base/www/photos/sample"
+  mkdir "$MESH/base/www/own"
+  echo sample >"$MESH/base/www/own/file"
+  release v1
+  persist /www/
+  deploy_first
+  in_app 'echo edited >/www/own/file' >/dev/null
+  options -v /srv/in-photos:/www/photos -v /srv/in-empty:/www/empty -v /srv/in-own:/www/own
+  deploy_first
+  options
+  grid 0 push --all
+  says "/srv/in-photos is no longer used for /www/photos/, which is persistent: its files are copied"
+  says "/srv/in-own is no longer used for /www/own/, which is persistent: no file is copied"
+  expect "mounted mounted edited" in_app 'cd /www; cat photos/file empty/file own/file'
+  expect "" at box "$engine" ps --all --quiet --filter status=created
+  seen "a mount inside a volume replaced only the image's files"
+}
+
 accepted() {
   at box mkdir /srv/skipped
   application accept -v /srv/skipped:/bind -v skipped:/named </dev/null
@@ -251,4 +272,4 @@ END
 
 machines box
 install_engine box
-scenarios album spellings accepted second_attempt conflicts unwritable console revoked_rollback
+scenarios album spellings inside_volume accepted second_attempt conflicts unwritable console revoked_rollback

@@ -274,4 +274,12 @@ edit_mesh "s|options = [^]]*|options = [$quoted|"
 at box sh -c 'cd /var/lib/grid/bed/data/app/app*media && mkdir album && echo stored >album/photo'
 grid 0 push box
 expect "mounted tmpfs" inside app 'cat /app/media/album/photo; stat -fc %T /memory'
-seen "mounts with quoted fields were deployed"
+edit_mesh 's|options = [^]]*|options = [|'
+grid 0 push box
+says '/srv/a,"b is no longer used for /app/media/album/'
+says "because the volume has its own files there"
+expect stored inside app 'cat /app/media/album/photo'
+grid 0 rollback app
+says "at /app/media/album, because \`persist\` has that path"
+expect stored inside app 'cat /app/media/album/photo'
+seen "mounts with quoted fields were deployed, and the removal of one kept the files that it had hidden"

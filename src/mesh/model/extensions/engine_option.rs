@@ -3,6 +3,7 @@
 use camino::Utf8Path;
 use serde::{Deserialize, Serialize};
 
+use super::ServiceExtensions;
 use super::application::is_template;
 
 const MAX_BYTES: usize = 4096;
@@ -273,8 +274,17 @@ impl<'a> Mount<'a> {
     }
 
     /// Whether the target is `path`, or lies inside it.
-    pub fn is_within(&self, path: &str) -> bool {
+    fn is_within(&self, path: &str) -> bool {
         components(self.target).starts_with(&components(path))
+    }
+
+    /// Whether an earlier version omits this mount. `persist` is no part of a version, and has the current files.
+    pub fn is_replaced_by(&self, declared: &ServiceExtensions) -> bool {
+        let mut others = declared.application.mounts();
+        let is_withdrawn = self.may_have_data()
+            && !others.any(|other| other.is_at(self.target) || other.source == self.source);
+        let mut paths = declared.persist.iter().map(|entry| entry.path.as_str());
+        paths.any(|path| self.is_at(path) || (is_withdrawn && self.is_within(path)))
     }
 
     /// Whether the container can leave lasting files in the source.
