@@ -6,7 +6,8 @@ The route comes from a push to a bare machine, which needs root and `tests/setup
 Each trial has three sites on loopback addresses. A site has HAProxy, a daemon with default settings, and one backend per
 setup, which serves a fixed number of requests at once and queues the rest. All setups of a trial get the same requests at
 the same time, and all trials run concurrently.
-The scenarios with faults have two sites, and compare the share of successful requests instead.
+The scenarios with faults have two sites, and compare the shares of successful and of queued requests instead.
+The scenario "cpu" follows the others, and measures the balancer's CPU time for a request.
 Exits with 1 if a target is missed, a request fails without a fault, or the machine is too busy.
 """
 
@@ -43,6 +44,9 @@ MAX_LAG = 0.05
 MIN_RECOVERED_SHARE = 0.35
 # Keeps a looping client whose requests fail at once from taking a whole core.
 LOOP_PAUSE = 0.02
+CPU_SERVERS, CPU_REQUESTS = 16, 5000
+# The open requests of each server: on both sides of the ten beyond which the route leaves the choice to `leastconn`.
+CPU_LOADS = (2, 12)
 
 
 @dataclass(frozen=True)
@@ -70,6 +74,8 @@ class Scenario:
     looping_clients: int = 0
     # The requests a second that fail on every backend. They are not measured.
     bad_rate: float = 0
+    # The highest share of the good requests that wait for a slot.
+    max_queued: float = 1
 
     @property
     def has_fault(self) -> bool:
@@ -88,6 +94,7 @@ SCENARIOS = (
     Scenario("failing-loops", (8, 8), 0.75, outage=1, looping_clients=4, utilization=0),
     Scenario("recovery", (8, 8), 0.75, outage=0.3, utilization=0.25),
     Scenario("bad-client", (8, 8), 1, bad_rate=10, utilization=0.25),
+    Scenario("one-slot", (1, 1), 1, bad_rate=2, looping_clients=2, utilization=0, max_queued=0.15),
 )
 
 
@@ -98,6 +105,8 @@ class Backend:
         self.free = slots
         self.is_broken = False
         self.accepted = 0
+        # For each good request, whether it had to wait for a slot.
+        self.waits: list[bool] = []
         self.queue: deque[tuple[asyncio.Transport, float]] = deque()
 
     def handle(self, transport: asyncio.Transport, path: bytes) -> None:
@@ -107,6 +116,7 @@ class Backend:
             respond(transport, "", "500 Internal Server Error")
         else:
             self.accepted += 1
+            self.waits.append(self.free <= 0)
             self.queue.append((transport, float(path[1:])))
             self.start_next()
 
@@ -308,6 +318,7 @@ class Trial:
             loop.call_at(measured, setattr, backends[-1], "is_broken", True)
             loop.call_at(measured + scenario.outage * seconds, setattr, backends[-1], "is_broken", False)
         for backend in backends:
+            loop.call_at(measured, backend.waits.clear)
             loop.call_at(measured + 0.8 * seconds, setattr, backend, "accepted", 0)
 
         async def send(duration: float) -> None:
@@ -336,6 +347,10 @@ class Trial:
     def success_share(self, setup: str, count: int | None = None) -> float:
         outcomes = sorted(self.outcomes[setup])[:count]
         return sum(has_succeeded for _, has_succeeded in outcomes) / len(outcomes)
+
+    def queued_share(self, setup: str) -> float:
+        waits = [wait for backends in self.backends.values() for wait in backends[SETUPS.index(setup)].waits]
+        return sum(waits) / len(waits)
 
     async def fill(self, client: Client, rng: random.Random, end: float) -> None:
         while (now := asyncio.get_running_loop().time()) < end:
@@ -370,6 +385,45 @@ async def run(trials: list[Trial]) -> None:
         await asyncio.gather(*(trial.run() for trial in trials))
 
 
+def cpu_seconds(process: subprocess.Popen[bytes]) -> float:
+    return int(Path(f"/proc/{process.pid}/schedstat").read_text().split()[0]) / 1e9
+
+
+async def measure_cpu(program: Path, setup: str, load: int) -> float:
+    """The balancer's CPU seconds for one short request, while each server has `load` open ones."""
+    loop, host = asyncio.get_running_loop(), f"127.{251 + os.getpid() % 4}.255.{1 + os.getpid() // 4 % 250}"
+    hosts = {f"site{number}": host for number in range(CPU_SERVERS)}
+    lines = list(generated_backend(program, hosts, BACKEND_PORT, host))
+    if setup == "leastconn":
+        lines = ["balance leastconn", *(f"server {site} {host}:{BACKEND_PORT}" for site in hosts)]
+    with contextlib.ExitStack() as stack:
+        directory, backend = Path(stack.enter_context(tempfile.TemporaryDirectory())), Backend(CPU_SERVERS * load + 1)
+        stack.callback((await loop.create_server(partial(HeadReader, backend.handle), host, BACKEND_PORT, backlog=1000)).close)
+        (directory / "actions.lua").write_text(generated_route(program)[1])
+        config = ["global", "nbthread 1", "maxconn 2000", f"lua-load {directory}/actions.lua", "defaults", "mode http"]
+        config += ["default-server inter 30s", *(f"timeout {kind} 1d" for kind in ("connect", "client", "server"))]
+        config += ["frontend in", f"bind {host}:{FRONTEND_PORT}", "default_backend servers", "backend servers", *lines]
+        (directory / "haproxy.cfg").write_text("\n".join(config) + "\n")
+        balancer = spawn(stack, "haproxy", "-db", "-q", "-f", directory / "haproxy.cfg")
+        await asyncio.sleep(2)
+        client = Client(host, FRONTEND_PORT)
+        for _ in range(CPU_SERVERS * load):
+            stack.callback(asyncio.create_task(client.request(REQUEST_TIMEOUT)).cancel)
+        await asyncio.sleep(2)
+        started = cpu_seconds(balancer)
+        for _ in range(CPU_REQUESTS):
+            if not await client.request(0):
+                sys.exit("a request failed in the scenario cpu")
+        return (cpu_seconds(balancer) - started) / CPU_REQUESTS
+
+
+def report_cpu(program: Path) -> None:
+    print(f"\n| Open requests on each of {CPU_SERVERS} servers | leastconn | grid |\n|---|---|---|")
+    for load in CPU_LOADS:
+        times = [min(asyncio.run(measure_cpu(program, setup, load)) for _ in range(3)) for setup in SETUPS[:2]]
+        print("| " + " | ".join([str(load), *(f"{time * 1e6:.0f} µs" for time in times)]) + " |")
+
+
 def report(trials: list[Trial]) -> bool:
     columns = ["Scenario", "Seed", *SETUPS, "grid / leastconn", "grid / capacities", "Target", "Failed requests"]
     print("| " + " | ".join(columns) + " |\n" + "|---" * len(columns) + "|")
@@ -391,6 +445,7 @@ def report(trials: list[Trial]) -> bool:
 
 def report_faults(trials: list[Trial]) -> bool:
     columns = ["Scenario", "Seed", "leastconn", "grid", "grid, first 100", "Target", "Final share of the last backend"]
+    columns += ["Queued, leastconn", "Queued, grid"]
     print("\n| " + " | ".join(columns) + " |\n" + "|---" * len(columns) + "|")
     has_passed = True
     for trial in trials:
@@ -399,8 +454,9 @@ def report_faults(trials: list[Trial]) -> bool:
         accepted = [backends[SETUPS.index("grid")].accepted for backends in trial.backends.values()]
         final_share = accepted[-1] / max(sum(accepted), 1)
         shares = [trial.success_share("leastconn"), *successes, scenario.target, final_share]
+        shares += [trial.queued_share("leastconn"), trial.queued_share("grid")]
         print("| " + " | ".join([scenario.name, str(trial.seed), *(f"{share:.1%}" for share in shares)]) + " |")
-        has_passed &= min(successes) >= scenario.target
+        has_passed &= min(successes) >= scenario.target and trial.queued_share("grid") <= scenario.max_queued
         if 0 < scenario.outage < 1:
             has_passed &= final_share >= MIN_RECOVERED_SHARE
     return has_passed
@@ -409,7 +465,7 @@ def report_faults(trials: list[Trial]) -> bool:
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("grid", type=lambda path: Path(path).resolve(), help="the grid binary")
-    parser.add_argument("--scenario", action="append", choices=[scenario.name for scenario in SCENARIOS])
+    parser.add_argument("--scenario", action="append", choices=[*(scenario.name for scenario in SCENARIOS), "cpu"])
     parser.add_argument("--seeds", type=int, nargs="+", default=[1, 2, 3])
     parser.add_argument("--warm-up", type=float, default=30, help="seconds of load before measuring")
     parser.add_argument("--seconds", type=float, default=300, help="seconds to measure")
@@ -428,6 +484,8 @@ def main() -> int:
     timed = [trial for trial in trials if not trial.scenario.has_fault]
     faulty = [trial for trial in trials if trial.scenario.has_fault]
     results = [not timed or report(timed), not faulty or report_faults(faulty)]
+    if not options.scenario or "cpu" in options.scenario:
+        report_cpu(options.grid)
     return 0 if all(results) else 1
 
 

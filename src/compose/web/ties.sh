@@ -6,13 +6,15 @@
 # servers then share sequential requests, and a full one gets too few to affect the p99 in benches/balancing.py.
 # Weights differ at most tenfold, so `leastconn` is right beyond ten requests for each server.
 #
-# A server that fails requests at once looks idle too, so the action also draws while failures are uneven. A server's
-# recent success rate scales its weight. That rate falls slowly after many successes, so the failures that the best
-# server would have avoided also count as open requests. Requests that fail everywhere favour no server.
+# A server that fails requests at once looks idle too, so the action also draws while failures are uneven. Only then
+# does a server's recent success rate scale its weight. That rate falls slowly after many successes, so the failures
+# that the best server would have avoided also count as open requests. Requests that fail everywhere favour no server.
 # HAProxy's `observe` would let such requests mark all servers down.
 print_tie_action() {
 	cat <<-'END'
 		local half_life_seconds, histories = 30, {}
+		-- For each backend, the last second in which its failures were even.
+		local even_at = {}
 
 		local function count_recent(key, stats, now)
 			-- `eresp` has the timeouts and closed connections.
@@ -29,8 +31,8 @@ print_tie_action() {
 			return failures, successes
 		end
 
-		local function list_candidates(backend)
-			local candidates, now = {}, core.now().sec
+		local function list_candidates(backend, now)
+			local candidates = {}
 			for name, server in pairs(core.backends[backend].servers) do
 				local stats = server:get_stats()
 				local failures, successes = count_recent(backend .. "/" .. name, stats, now)
@@ -52,8 +54,11 @@ print_tie_action() {
 		end
 
 		core.register_action("break-tie", { "http-req" }, function(txn)
-			local backend = txn.f:be_name()
-			local candidates = list_candidates(backend)
+			local backend, now = txn.f:be_name(), core.now().sec
+			local is_busy = txn.f:be_conn(backend) > 10 * txn.f:nbsrv(backend)
+			-- The statistics cost more than the rest of a request.
+			if is_busy and even_at[backend] == now then return end
+			local candidates = list_candidates(backend, now)
 			local has_idle, fewest, most, best_rate = false, math.huge, 0, 0
 			for _, server in ipairs(candidates) do
 				has_idle = has_idle or server.requests == 0
@@ -61,14 +66,18 @@ print_tie_action() {
 				best_rate = math.max(best_rate, server.success_rate)
 			end
 			local is_uneven = most > 2 * fewest + 3
-			local is_tied = has_idle and txn.f:be_conn(backend) <= 10 * txn.f:nbsrv(backend)
-			if not is_uneven and not is_tied then return end
+			even_at[backend] = not is_uneven and now
+			if not is_uneven and (is_busy or not has_idle) then return end
 			local total = 0
 			for _, server in ipairs(candidates) do
 				-- A wait for a server at its `maxconn` is better than a failure.
 				if server.has_room or is_uneven then
-					local avoidable = server.responses * (best_rate - server.success_rate)
-					local odds = (server.weight * server.success_rate / (server.requests + avoidable + 1)) ^ 4
+					local weight, requests = server.weight, server.requests
+					if is_uneven then
+						weight = weight * server.success_rate
+						requests = requests + server.responses * (best_rate - server.success_rate)
+					end
+					local odds = (weight / (requests + 1)) ^ 4
 					total = total + odds
 					if math.random() * total < odds then txn:set_var("txn.drawn", server.name) end
 				end
