@@ -141,15 +141,19 @@ fn quote(value: &str) -> Zeroizing<String> {
     if !value.is_empty() && value.chars().all(|c| plain(c) && c != '&') {
         return Zeroizing::new(value.to_owned());
     }
-    let mut quoted = Zeroizing::new(String::from("\""));
+    Zeroizing::new(["\"", &escape(value), "\""].concat())
+}
+
+/// The text that stands for `value` between double quotes.
+pub(crate) fn escape(value: &str) -> Zeroizing<String> {
+    let mut escaped = Zeroizing::new(String::with_capacity(value.len().saturating_mul(2)));
     for c in value.chars() {
         if matches!(c, '"' | '\\' | '$' | '`') {
-            quoted.push('\\');
+            escaped.push('\\');
         }
-        quoted.push(c);
+        escaped.push(c);
     }
-    quoted.push('"');
-    quoted
+    escaped
 }
 
 #[cfg(test)]

@@ -1,17 +1,16 @@
 //! Redacts secrets from command output. Clients often print their connection URI on failure, and databases the
 //! rejected statement.
 //!
-//! A secret is recognized as plain text, base64 or hexadecimal, and when it is truncated at the end of a line. Other
-//! encodings, and encoded text that is wrapped across lines, are not recognized.
+//! A secret is recognized in each of its [`forms`], and when one of them is truncated at the end of a line.
+
+mod forms;
+mod index;
 
 use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::{Arc, OnceLock};
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD_NO_PAD;
-use zeroize::Zeroizing;
-
+use self::index::Index;
 use crate::types::Secret;
 
 const REDACTED: &str = "[redacted]";
@@ -21,39 +20,16 @@ const MIN_SECRET_LEN: usize = 4;
 const MIN_PREFIX_LEN: usize = 8;
 /// The length of a minted secret, which consists of `[A-Za-z0-9_-]`.
 const MINTED_LEN: usize = 43;
-/// The number of base64 characters that a minted secret determines at any alignment.
-const MINTED_BASE64_LEN: usize = 56;
-const MINTED_HEX_LEN: usize = 2 * MINTED_LEN;
 
 /// The secrets to redact from a machine's output. Clones share the data.
 #[derive(Clone, Default)]
 pub struct Secrets {
-    /// Minted secrets are many but have one length, so each window of a line is looked up.
+    /// Minted secrets are many, but have one length and one alphabet.
     minted: Arc<BTreeSet<Text>>,
-    /// Other secrets and their encodings are few, so each is searched for.
+    /// The lines of the other secrets.
     others: Arc<BTreeSet<Text>>,
     /// Computed on first use, since most sends print nothing.
-    encoded: Arc<OnceLock<Encoded>>,
-}
-
-/// The encodings of minted secrets.
-struct Encoded {
-    base64: BTreeSet<Text>,
-    hexadecimal: BTreeSet<Text>,
-}
-
-impl Encoded {
-    fn of(minted: &BTreeSet<Text>) -> Self {
-        let all = || minted.iter().map(|text| text.0.expose());
-        let seen = |secret: Secret| {
-            let seen = secret.expose().get(..MINTED_BASE64_LEN).unwrap_or_default();
-            Text(Secret::new(seen.to_owned()))
-        };
-        Self {
-            base64: all().flat_map(in_base64).map(seen).collect(),
-            hexadecimal: all().map(in_hexadecimal).map(Text).collect(),
-        }
-    }
+    index: Arc<OnceLock<Index>>,
 }
 
 /// A secret that can be a set key.
@@ -95,17 +71,13 @@ impl Secrets {
                 continue;
             }
             let lines = secret.expose().lines().map(str::trim);
-            for line in lines.filter(|line| line.len() >= MIN_SECRET_LEN) {
-                others.insert(Text(Secret::new(line.to_owned())));
-                let encoded = in_base64(line).chain([in_hexadecimal(line)]);
-                let usable = encoded.filter(|text| text.expose().len() >= MIN_PREFIX_LEN);
-                others.extend(usable.map(Text));
-            }
+            let lines = lines.filter(|line| line.len() >= MIN_SECRET_LEN);
+            others.extend(lines.map(|line| Text(Secret::new(line.to_owned()))));
         }
         Self {
             minted: Arc::new(minted),
             others: Arc::new(others),
-            encoded: Arc::default(),
+            index: Arc::default(),
         }
     }
 
@@ -115,24 +87,21 @@ impl Secrets {
         if self.minted.is_empty() && self.others.is_empty() {
             return line;
         }
-        let mut line = line;
-        // The longest first: one may be a part of another.
-        let mut others: Vec<&str> = self.others.iter().map(|text| text.0.expose()).collect();
-        others.sort_by_key(|text| std::cmp::Reverse(text.len()));
-        for other in others {
-            if line.contains(other) {
-                line = line.replace(other, REDACTED);
-            }
+        let index = self.index.get_or_init(|| {
+            let [minted, others] =
+                [&self.minted, &self.others].map(|set| set.iter().map(|text| text.0.expose()));
+            Index::new(forms::all(minted, others))
+        });
+        let found = index.find(line.as_bytes());
+        if found.is_empty() {
+            return line;
         }
-        let encoded = self.encoded.get_or_init(|| Encoded::of(&self.minted));
-        line = redact_windows(line, &self.minted, MINTED_LEN);
-        line = redact_windows(line, &encoded.base64, MINTED_BASE64_LEN);
-        line = redact_windows(line, &encoded.hexadecimal, MINTED_HEX_LEN);
-        if let Some(cut) = self.truncated_secret(&line) {
-            line.truncate(cut);
-            line.push_str(REDACTED);
+        let (mut kept, mut copied) = (String::new(), 0);
+        for range in found {
+            kept.extend([line.get(copied..range.start).unwrap_or_default(), REDACTED]);
+            copied = range.end;
         }
-        line
+        kept + line.get(copied..).unwrap_or_default()
     }
 
     /// The offset and length of the secrets in `text` that are long enough to search for. At most 256.
@@ -143,9 +112,13 @@ impl Secrets {
             .windows(MINTED_LEN)
             .enumerate()
             .filter(|(_, window)| is_minted(window));
+        let others = self.others.iter().map(|other| &other.0);
+        let others = Vec::from_iter(
+            others.flat_map(|other| forms::encoded(other.expose()).chain([other.clone()])),
+        );
         // An environment file or a string literal escapes these characters, and keeps the parts between them.
-        let others = self.others.iter().flat_map(|other| {
-            let whole = other.0.expose();
+        let others = others.iter().flat_map(|other| {
+            let whole = other.expose();
             let parts = whole.split(['"', '\'', '\\', '$', '`']);
             parts.filter(move |part| *part != whole).chain([whole])
         });
@@ -159,51 +132,6 @@ impl Secrets {
             .take(256)
             .collect()
     }
-
-    /// The offset of a truncated secret at the end of `line`.
-    fn truncated_secret(&self, line: &str) -> Option<usize> {
-        let starts = |text: &str| {
-            let begins = |set: &BTreeSet<Text>| {
-                use std::ops::Bound::{Included, Unbounded};
-                set.range::<str, _>((Included(text), Unbounded))
-                    .next()
-                    .is_some_and(|found| found.0.expose().starts_with(text))
-            };
-            begins(&self.minted) || begins(&self.others)
-        };
-        let longest = self
-            .others
-            .iter()
-            .map(|text| text.0.expose().len())
-            .max()
-            .unwrap_or(0)
-            .max(MINTED_LEN);
-        let from = line.len().saturating_sub(longest);
-        let to = line.len().checked_sub(MIN_PREFIX_LEN)?;
-        (from..=to).find(|&at| line.get(at..).is_some_and(starts))
-    }
-}
-
-/// Redacts every occurrence of `texts`, which are all `length` bytes long.
-fn redact_windows(line: String, texts: &BTreeSet<Text>, length: usize) -> String {
-    let (mut kept, mut copied, mut at) = (String::new(), 0, 0_usize);
-    while let Some(end) = at.checked_add(length).filter(|end| *end <= line.len()) {
-        let found = line
-            .get(at..end)
-            .is_some_and(|window| texts.contains(window));
-        if found {
-            kept.push_str(line.get(copied..at).unwrap_or_default());
-            kept.push_str(REDACTED);
-            (copied, at) = (end, end);
-        } else {
-            at = at.saturating_add(1);
-        }
-    }
-    if copied == 0 {
-        return line;
-    }
-    kept.push_str(line.get(copied..).unwrap_or_default());
-    kept
 }
 
 fn is_letter(b: u8) -> bool {
@@ -212,29 +140,6 @@ fn is_letter(b: u8) -> bool {
 
 fn is_as_minted(text: &str) -> bool {
     text.len() == MINTED_LEN && text.bytes().all(is_letter)
-}
-
-/// The base64 forms of `secret` inside a longer text, such as an `Authorization: Basic` header: one for each alignment.
-fn in_base64(secret: &str) -> impl Iterator<Item = Secret> {
-    // The offset in a three-byte group, and the first character that depends only on the secret.
-    [(0, 0), (1, 2), (2, 3)].into_iter().map(|(before, first)| {
-        let mut bytes = Zeroizing::new(vec![0; before]);
-        bytes.extend_from_slice(secret.as_bytes());
-        let end = bytes.len().saturating_mul(8) / 6;
-        let text = Zeroizing::new(STANDARD_NO_PAD.encode(&*bytes));
-        Secret::new(text.get(first..end).unwrap_or_default().to_owned())
-    })
-}
-
-fn in_hexadecimal(secret: &str) -> Secret {
-    // Preallocated, because reallocation would leave a copy in memory.
-    let mut digits = String::with_capacity(secret.len().saturating_mul(2));
-    for byte in secret.bytes() {
-        for half in [byte >> 4, byte & 15] {
-            digits.extend(char::from_digit(u32::from(half), 16));
-        }
-    }
-    Secret::new(digits)
 }
 
 #[cfg(test)]

@@ -189,3 +189,94 @@ fn a_missing_selection_or_command_is_a_usage_error() {
         bench.grid(&line.split(' ').collect::<Vec<_>>()).exits(2);
     }
 }
+
+/// Has a character for each escaping rule, between words that must never show.
+const AWKWARD_SECRET: &str = "Qx7+Zk9/Wm2 Jv4'Hb8\"Tn3\\Rd6$Lp5`Cg1<Fy0&Ks2é~~~Vu8😀Ne4.Xo6-???Ia3";
+
+/// Deploys `expressions` of the secret as the lines of a file and as variables, and returns `exec`'s output of both.
+fn printed_forms(secret: &str, value: &str, expressions: &[&str]) -> Vec<String> {
+    let templates = expressions
+        .iter()
+        .map(|it| format!("{{{{ ({it}) | trim }}}}"));
+    let templates = Vec::from_iter(templates.map(|it| it.replace("SECRET", "secrets.mail")));
+    let mut lines = "files = [{ path = 'forms', template = 'forms.j2' }]\n".to_owned();
+    for (number, template) in templates.iter().enumerate() {
+        lines += &format!("env.V{number} = {}\n", serde_json::json!(template));
+    }
+    let bench = crate::support::one_service(&format!("{lines}[secrets]\nmail = {secret}"));
+    bench.file("mail", value);
+    bench.file("forms.j2", &(templates.join("\n") + "\n"));
+    bench.grid(&["push", "--all"]).exits(0);
+    let cat = [
+        "exec",
+        "m",
+        "--service",
+        "app",
+        "--",
+        "cat",
+        "forms",
+        "app.env",
+    ];
+    let output = bench.grid(&cat).exits(0);
+    let output = String::from_utf8_lossy(output.raw());
+    Vec::from_iter(output.lines().map(str::to_owned))
+}
+
+#[test]
+fn each_escaped_form_of_a_secret_is_redacted_in_templates_and_environment_files() {
+    let expressions = [
+        "SECRET",
+        "SECRET | urlencode",
+        "SECRET | urlencode | replace('/', '%2F')",
+        "SECRET | escape",
+        "SECRET | e",
+        "SECRET | quote",
+        "SECRET | regex_escape",
+        "SECRET | regex_escape('posix_basic')",
+        "SECRET | tojson",
+        "[SECRET] | to_json",
+        "SECRET | to_json(ensure_ascii=false)",
+        "SECRET | to_nice_json",
+        "[SECRET] | to_yaml",
+        "SECRET | to_nice_yaml",
+        "SECRET | pprint",
+        "('\"' ~ SECRET) | pprint",
+        "SECRET | b64encode",
+        "SECRET | b64encode(urlsafe=true)",
+    ];
+    // The second value has the form of a minted password.
+    let minted = "aB3_aB3-aB3_aB3-aB3_aB3-aB3_aB3-aB3_aB3-xyz";
+    for value in [AWKWARD_SECRET, minted, "it's\\mine"] {
+        let lines = printed_forms("{ command = ['cat', 'mail'] }", value, &expressions);
+        assert_eq!(lines.len(), 2 * expressions.len(), "{lines:#?}");
+        // The last character of base64 depends on the following byte too.
+        let clean = regex::Regex::new(r"^(m +\| )?(V\d+=)?\W*\[redacted\](\w==?)?\W*$").unwrap();
+        for line in &lines {
+            assert!(clean.is_match(line), "{line} in {lines:#?}");
+        }
+    }
+}
+
+#[test]
+fn an_escaped_secret_of_a_failed_build_is_in_neither_the_push_nor_the_history() {
+    let bench = crate::support::one_service(
+        "env.SMTP = 'smtp://shop:{{ secrets.mail | urlencode }}@mail.example'\n\
+         build = ['sh', '-c', 'echo $SMTP; echo $SMTP | cut -c-30; false']\n\
+         [secrets]\nmail = { command = ['echo', 'Qx7+Zk9+Wm2+Jv4+Hb8'] }",
+    );
+    let push = bench.grid(&["push", "--all"]).exits(4);
+    for seen in [push, bench.grid(&["history", "1"]).exits(0)] {
+        let output = seen.prints("smtp://shop:[redacted]@mail.example").all();
+        assert!(!output.contains("Zk9"), "{output}");
+    }
+}
+
+#[test]
+fn overlapping_secrets_are_redacted_together() {
+    let secrets = ["abcd-efgh", "efgh-ijkl"].map(|it| grid::types::Secret::new(it.to_owned()));
+    let secrets = grid::delivery::Secrets::new(secrets);
+    assert_eq!(
+        secrets.redact("é abcd-efgh-ijkl é".to_owned()),
+        "é [redacted] é"
+    );
+}
