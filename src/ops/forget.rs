@@ -1,7 +1,9 @@
 //! Removes a machine or part of its record from the store, in place of an acknowledgement that will never arrive.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
+use super::identities::valid_certificate_warning;
+use crate::compose::rules::identities::in_use;
 use crate::compose::site;
 use crate::compose::tunnel::has_tunnel;
 use crate::data::inventory::deployed_kind;
@@ -57,24 +59,44 @@ impl Scope {
         ))
     }
 
-    /// The clean-up of each site daemon that no push will remove.
-    pub fn daemon_warnings(&self, mesh: &Mesh, node: &NodeName, machine: &Machine) -> Vec<Finding> {
+    /// The forgotten releases that may have a site daemon.
+    fn releases<'a>(&self, machine: &'a Machine) -> Vec<&'a Sent> {
         let former = machine
             .former
             .iter()
             .filter_map(|former| former.sent.as_ref());
-        let releases: Vec<&Sent> = match self {
+        match self {
             Self::Machine => former.chain(&machine.sent).collect(),
             Self::LeftBehind => former.collect(),
             Self::Service(_) => Vec::new(),
+        }
+    }
+
+    /// The validity of the site certificate whose key stays on a forgotten host.
+    pub fn certificate_warning(
+        &self,
+        (mesh, state): (&Mesh, &State),
+        node: &NodeName,
+        machine: &Machine,
+    ) -> Option<Finding> {
+        let mut numbers = match self {
+            Self::Machine => in_use(machine),
+            Self::Service(_) | Self::LeftBehind => BTreeSet::new(),
         };
+        let releases = self.releases(machine).into_iter();
+        numbers.extend(releases.filter_map(|sent| sent.manifest.site.as_ref()?.identity));
+        valid_certificate_warning(mesh, state, node, |number| numbers.contains(&number))
+    }
+
+    /// The clean-up of each site daemon that no push will remove.
+    pub fn daemon_warnings(&self, mesh: &Mesh, node: &NodeName, machine: &Machine) -> Vec<Finding> {
         // A host has one daemon for each mesh, whatever its name and root.
         let is_declared = |sent: &Sent| {
             mesh.nodes
                 .values()
                 .any(|node| node.host() == sent.at.address)
         };
-        releases
+        self.releases(machine)
             .into_iter()
             .filter(|sent| !is_declared(sent))
             .filter_map(|sent| daemon_warning(node, sent))

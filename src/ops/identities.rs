@@ -5,9 +5,10 @@ use jiff::civil::Date;
 use super::text::list;
 use crate::compose::rules::identities::{CaRenewalBlocker, ca_renewal_blocker, in_use};
 use crate::mesh::Mesh;
+use crate::provision::Identity;
 use crate::provision::certificate::CertificateError;
 use crate::store::{Change, State, SystemRandom};
-use crate::types::NodeName;
+use crate::types::{Finding, FindingKind, NodeName, PeerTrust};
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum RotateError {
@@ -32,6 +33,8 @@ pub(crate) struct Rotation {
     /// The number of the new authority, if one was minted.
     pub authority: Option<u32>,
     pub changes: Vec<Change>,
+    /// The certificates that stay valid.
+    pub warnings: Vec<Finding>,
 }
 
 /// Gives each site a new identity. An authority that is about to expire is replaced too.
@@ -53,7 +56,11 @@ pub(crate) fn rotate_sites(
         }
     }
     changes.push(authorities_change(state));
+    let warnings = rotated.iter().filter_map(|(site, newest)| {
+        valid_certificate_warning(mesh, state, site, |number| number + 1 == *newest)
+    });
     Ok(Rotation {
+        warnings: warnings.collect(),
         sites: rotated,
         authority: newest_authority(state).filter(|number| Some(*number) != before),
         changes,
@@ -79,6 +86,64 @@ pub(crate) fn rotate_authority(
         sites: Vec::new(),
         authority: newest_authority(state),
         changes: vec![authorities_change(state)],
+        warnings: Vec::from_iter(old_authority_warning(mesh, state)),
+    })
+}
+
+/// Peers then accept every certificate that a trusted CA has issued for a declared site.
+fn trusts_authorities(mesh: &Mesh) -> bool {
+    let trust = mesh.signals.as_ref().map(|signals| signals.trust());
+    trust == Some(PeerTrust::Spiffe)
+}
+
+/// Says how long the identities of `site` whose number `is_old` stay valid.
+pub(super) fn valid_certificate_warning(
+    mesh: &Mesh,
+    state: &State,
+    site: &NodeName,
+    is_old: impl Fn(u32) -> bool,
+) -> Option<Finding> {
+    if !trusts_authorities(mesh) {
+        return None;
+    }
+    let generations = state.identities.of(site)?.generations();
+    let old = generations.filter(|it| is_old(it.number)).last()?;
+    let until = state.identities.authorities().end_of(old);
+    let condition = match mesh.nodes.contains_key(site) {
+        true => "",
+        false => " whenever a site of that name is declared",
+    };
+    let warning = FindingKind::Site.warning(format!(
+        "with `trust = \"spiffe\"`, the old certificate of {site} stays valid until {until}, and peers accept it{condition}"
+    ));
+    let remedy = match Some(old.authority) == newest_authority(state) {
+        true => "if its key has leaked, run `grid rotate --ca`, which ends that",
+        false => "to end that, finish the rotation of the CA, which `grid status` describes",
+    };
+    Some(warning.with_remedy(remedy.to_owned()))
+}
+
+/// Names the step that ends a CA rotation for `manifests` sites, whose previous identity keeps its CA trusted.
+pub(crate) fn old_authority_warning(mesh: &Mesh, state: &State) -> Option<Finding> {
+    let newest = newest_authority(state).filter(|_| trusts_authorities(mesh))?;
+    let is_old = |identity: &Identity| identity.authority != newest;
+    let unobserved = mesh
+        .nodes
+        .values()
+        .filter(|node| !node.is_observed() && !node.has_own_identity());
+    let sites = Vec::from_iter(unobserved.map(|node| &node.name).filter(|site| {
+        let identity = state.identities.of(site);
+        identity.is_some_and(|it| is_old(it.before_newest().unwrap_or(it.newest())))
+    }));
+    let arguments = Vec::from_iter(sites.iter().map(|site| format!("--site {site}"))).join(" ");
+    (!sites.is_empty()).then(|| {
+        let message = format!(
+            "peers accept every certificate of the old CA, because grid cannot observe the switch of {}",
+            list(sites)
+        );
+        FindingKind::Site.warning(message).with_remedy(format!(
+            "once you have pushed the new CA and applied the manifests, run `grid rotate {arguments}`, push, and apply them again"
+        ))
     })
 }
 

@@ -154,6 +154,73 @@ fn under_spiffe_only_a_new_ca_must_be_applied_at_once() {
     assert!(push_warns(&bench));
 }
 
+/// The day on which the sites' certificates expire, which precedes that of the CA.
+fn certificate_end(bench: &Bench) -> String {
+    let status = bench.grid(&["status", "--json"]).exits(0);
+    let status = String::from_utf8_lossy(status.raw());
+    let dates = regex::Regex::new(r#""expires": ?"([\d-]+)""#).unwrap();
+    let dates = dates.captures_iter(&status).map(|it| it[1].to_owned());
+    dates.min().unwrap()
+}
+
+#[test]
+fn under_spiffe_the_named_steps_end_the_trust_in_an_old_certificate() {
+    const STEP: &str = "run `grid rotate --site eridanus`";
+    let bench = bench();
+    edit(&bench, "[signals]", "[signals]\ntrust = 'spiffe'");
+    let push = || bench.grid(&["push", "--behind"]).exits(0);
+    let trusted = || bench.read("atlas/current/services/site/authorities.pem");
+    push();
+    let old_authority = trusted();
+    assert!(old_authority.contains("BEGIN CERTIFICATE"));
+    let validity = format!("of atlas stays valid until {}", certificate_end(&bench));
+    let rotated = bench.grid(&["rotate", "--site", "atlas"]).exits(0);
+    let output = rotated.prints(&validity).prints("`grid rotate --ca`").all();
+    assert!(!output.contains("removed"), "{output}");
+    push();
+    assert!(!bench.grid(&["status"]).all().contains(STEP));
+
+    bench.grid(&["rotate", "--ca"]).exits(0).prints(STEP);
+    push();
+    assert!(trusted().contains(&old_authority));
+    bench.grid(&["status"]).prints(STEP);
+    bench.grid(&["rotate", "--site", "eridanus"]).exits(0);
+    push();
+    assert!(!trusted().contains(&old_authority));
+    assert!(!bench.grid(&["status"]).all().contains(STEP));
+}
+
+#[test]
+fn forget_names_the_validity_of_a_certificate_only_under_spiffe() {
+    for (trust, stays_valid) in [("spiffe", true), ("pin", false)] {
+        let bench = bench();
+        edit(
+            &bench,
+            "[signals]",
+            &format!("[signals]\ntrust = '{trust}'"),
+        );
+        bench.grid(&["push", "--all"]).exits(0);
+        let validity = format!("stays valid until {}", certificate_end(&bench));
+        let declaration = bench.read("mesh.toml");
+        bench.file(
+            "mesh.toml",
+            declaration.split("[nodes.eridanus]").next().unwrap(),
+        );
+        for site in ["eridanus", "atlas"] {
+            let output = bench.grid(&["forget", site, "--yes"]).exits(0).all();
+            for text in [&validity, "`grid rotate --ca`"] {
+                assert_eq!(output.contains(text), stays_valid, "{output}");
+            }
+            let is_conditional = output.contains("whenever a site of that name is declared");
+            assert_eq!(
+                is_conditional,
+                stays_valid && site == "eridanus",
+                "{output}"
+            );
+        }
+    }
+}
+
 #[test]
 fn push_refuses_to_overwrite_foreign_file() {
     let bench = bench();

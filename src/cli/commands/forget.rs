@@ -98,7 +98,10 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
         if let Some(note) = scope.tunnel_note(&writing.loaded.mesh, node, machine) {
             context.ui.note(&Line::note(note));
         }
-        for warning in scope.daemon_warnings(&writing.loaded.mesh, node, machine) {
+        let mesh = &writing.loaded.mesh;
+        let mut warnings = scope.daemon_warnings(mesh, node, machine);
+        warnings.extend(scope.certificate_warning((mesh, &state), node, machine));
+        for warning in warnings {
             context.ui.note(&Line::finding(&warning));
         }
     }

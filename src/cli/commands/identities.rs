@@ -5,6 +5,7 @@ use std::time::Duration;
 use super::change::commit;
 use crate::cli::context::{Context, Writing};
 use crate::cli::exit::CommandError;
+use crate::cli::ui::Line;
 use crate::cli::view::Changed;
 use crate::ops::identities::{self, RotateError, Rotation};
 use crate::ops::swim_keys;
@@ -53,7 +54,11 @@ fn finish(context: &mut Context, writing: Writing, rotation: Rotation) -> crate:
     let sites = sites.map(|(site, number)| Changed::RotatedSite { site, number });
     let authority = (rotation.authority).map(|number| Changed::RotatedAuthority { number });
     let changed = sites.chain(authority).collect();
-    commit(context, writing, rotation.changes, changed)
+    let exit = commit(context, writing, rotation.changes, changed)?;
+    for warning in &rotation.warnings {
+        context.ui.note(&Line::finding(warning));
+    }
+    Ok(exit)
 }
 
 fn with_hint(error: RotateError) -> CommandError {

@@ -62,7 +62,7 @@ fn sentence(change: &Changed) -> String {
 
         Changed::RotatedSecret { secret } => format!("minted a new value for secret {secret}"),
         Changed::RotatedSite { site, number } => format!(
-            "minted identity {number} for site {site}; the old identity is removed once it is unused"
+            "minted identity {number} for site {site}; the site switches to it once all peers accept it"
         ),
         Changed::RotatedAuthority { number } => format!(
             "minted certificate authority {number}; once all sites trust it, their identities are reissued and the \
