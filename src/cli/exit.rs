@@ -225,6 +225,10 @@ impl From<Refusal> for CommandError {
                     .into_iter()
                     .fold(error, Self::hint)
             }
+            Refusal::WidenedAccount(found) => {
+                let error = Self::new(Exit::Declaration, anyhow::anyhow!(found.message));
+                found.remedy.into_iter().fold(error, Self::hint)
+            }
             Refusal::Superseded(superseded) => {
                 let remedy = super::context::superseded_hint(&superseded);
                 let hint = format!("{remedy}; to deploy this version anyway, add `--older`");

@@ -77,6 +77,22 @@ impl DatabaseAccess {
         self.database.as_str()
     }
 
+    /// The database and access that `wants` gives to `consumer`. `None` for a kind without SQL.
+    pub fn of(wants: &Wants, consumer: &ServiceName) -> Option<Self> {
+        let wants = wants.sql()?;
+        Self::new(wants.database_of(consumer), wants.0.access)
+    }
+
+    /// Whether this access includes everything that `wants` gives to `consumer`.
+    pub fn covers(&self, wants: &Wants, consumer: &ServiceName) -> bool {
+        Self::of(wants, consumer).is_none_or(|other| {
+            // Only MySQL has privileges that a dump needs and a reader or a writer lacks.
+            let only_reads = other.access == Access::Read
+                || (other.access == Access::Backup && !matches!(wants, Wants::Mysql(_)));
+            self.database == other.database && (self.access == other.access || only_reads)
+        })
+    }
+
     /// The options of the account, beside a service with the options `owner`. `None` for a kind without SQL.
     pub fn wants(&self, owner: &Wants) -> Option<Wants> {
         let wants = SqlWants(Arc::new(Options {

@@ -2,6 +2,7 @@
 
 pub(crate) mod databases;
 pub(crate) mod inspect;
+pub(crate) mod reused;
 pub(crate) mod select;
 
 use std::collections::BTreeSet;

@@ -3,7 +3,7 @@
 use std::cell::RefCell;
 use std::sync::Arc;
 
-use super::refusal::refuse_superseded;
+use super::refusal::{refuse_superseded, refuse_widened_account};
 use super::take_over_preview::TakeOverPreview;
 use super::{
     Declaration, DryRunStore, Frontend, Notice, Observer, Preparation, Presentation, PushRequest,
@@ -42,6 +42,7 @@ impl<'a> DryRun<'a> {
         if let Some(store) = real.as_mut().filter(|_| !request.allows_older) {
             refuse_superseded(superseded_by(directory, loaded, git, store)?)?;
         }
+        refuse_widened_account(mesh, state)?;
         let sources = frontend.sources(directory, loaded, &reading.sealed_for);
         if request.names_all() {
             sources.bypass_digest_cache();

@@ -9,12 +9,13 @@ use super::journal::PushLog;
 use super::journaling_store::JournalingStore;
 use super::large_change::store_large_change;
 use super::new_hosts::NewHosts;
-use super::refusal::refuse_superseded;
+use super::refusal::{refuse_superseded, refuse_widened_account};
 use super::{Declaration, Frontend, Notice, Presentation, Purpose, PushRequest, refuse_renamed};
 use crate::compose::firewall::open_brokers;
 use crate::compose::sources::Sources;
 use crate::delivery::FailedStep;
 use crate::mesh::{Loaded, Mesh};
+use crate::ops::accounts::reused::{self, ReusedAccount};
 use crate::ops::lint::{push_warnings, servers_left_open};
 use crate::ops::persist::{data_left_behind, keys_left};
 use crate::ops::store::{Writing, record_checkout};
@@ -156,7 +157,7 @@ fn check_declaration<F: Frontend>(
         let access = writing.store.access_changes(&mesh.recipients)?;
         frontend.notify(Notice::PendingAccess(access));
     }
-    Ok(())
+    Ok(refuse_widened_account(mesh, &writing.state)?)
 }
 
 /// The findings that precede any change.
@@ -177,6 +178,7 @@ pub(super) fn warnings(
         push_warnings(directory, loaded, sources),
     );
     add(FindingKind::Access, open_brokers(mesh, &extensions, fleet));
+    warnings.extend(reused::find(mesh, state).iter().map(ReusedAccount::finding));
     warnings.extend(servers_left_open(loaded, fleet));
     warnings.extend(keys_left(loaded, fleet));
     let records = state.deployments.data.services.values();

@@ -1,15 +1,18 @@
 //! The declarations that must not be pushed.
 
 use crate::mesh::Mesh;
+use crate::ops::accounts::reused;
 use crate::ops::text::list;
 use crate::push::Superseded;
 use crate::state::sent::{Fleet, Machine};
-use crate::types::{MeshName, NodeName};
+use crate::store::State;
+use crate::types::{Finding, MeshName, NodeName};
 
 #[derive(Debug)]
 pub(crate) enum Refusal {
     Renamed { old: MeshName, message: String },
     Superseded(Box<Superseded>),
+    WidenedAccount(Box<Finding>),
 }
 
 /// Providers manage only accounts that contain the mesh name, so accounts under the old name would stay open unnoticed.
@@ -19,6 +22,13 @@ pub(crate) fn refuse_renamed(mesh: &Mesh, fleet: &Fleet) -> Result<(), Refusal> 
             old: old.clone(),
             message: rename_warning(mesh, old, &nodes),
         }),
+        None => Ok(()),
+    }
+}
+
+pub(super) fn refuse_widened_account(mesh: &Mesh, state: &State) -> Result<(), Refusal> {
+    match reused::find(mesh, state).iter().find(|it| it.is_refused()) {
+        Some(account) => Err(Refusal::WidenedAccount(Box::new(account.finding()))),
         None => Ok(()),
     }
 }

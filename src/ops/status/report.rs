@@ -10,6 +10,7 @@ use super::overview::{MachineAccounts, Overview, PushRecords};
 use super::{NodeStatus, annotate, evaluate};
 use crate::compose::Composer;
 use crate::compose::tunnel::clear_pairs_note;
+use crate::ops::accounts::reused::{self, ReusedAccount};
 use crate::ops::data::DataAccess;
 use crate::ops::push::{previous_name, rename_warning};
 use crate::ops::store::{MAX_JOURNAL_ENTRIES, Reading, superseded_by};
@@ -137,6 +138,11 @@ impl StatusReport {
                 _ => None,
             });
         self.findings.splice(..0, notes.chain(problems));
+        let accounts = reused::find(mesh, state);
+        self.findings
+            .extend(accounts.iter().map(ReusedAccount::finding));
+        self.findings
+            .extend(crate::ops::identities::old_authority_warning(mesh, state));
     }
 }
 

@@ -79,7 +79,17 @@ push 0
 expect 7 analyst 'SELECT n FROM later'
 is_refused denied analyst 'DELETE FROM later'
 is_refused denied analyst 'CREATE TABLE own (n int)'
+declare_namesake() {
+  declare_mesh
+  printf '[services.analyst]\nnode = "web"\nconsumes.db.database = "app"\n' >>"$MESH/mesh.toml"
+}
+declare_namesake
+grid 3 push --behind
+is_refused denied analyst 'DELETE FROM later'
 grid 0 revoke db/analyst
+grid 0 issue db/analyst
+grid 0 push --behind
+is_refused 'authentication failed|Access denied' analyst 'SELECT 1'
 push 0
 is_refused 'authentication failed|Access denied' analyst 'SELECT 1'
 seen "through the tunnel, the account read a later table, could not write, and was refused after its revocation"

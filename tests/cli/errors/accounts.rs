@@ -299,3 +299,117 @@ fn issuing_for_an_unassigned_service_advises_no_push() {
         "{text}"
     );
 }
+
+/// The outside account `db/reports`, issued with `options`, and then a service of that name with `wants`.
+fn with_reused_name(kind: &str, options: &str, wants: &str) -> Bench {
+    let bench = with_database();
+    bench.edit("postgresql", kind);
+    run(
+        &bench,
+        format!("issue db/reports --outside {options}").trim_end(),
+    )
+    .exits(0);
+    let service = format!("[services.reports]\nnode = 'm'\nconsumes.db = {{ {wants} }}\n");
+    bench.file("mesh.toml", &(bench.read("mesh.toml") + &service));
+    bench
+}
+
+const WAY_OUT: &str = "run `grid revoke db/reports` and then `grid issue db/reports`";
+
+#[test]
+fn a_service_that_would_widen_an_outside_account_is_refused_before_any_send() {
+    let bench = with_reused_name(
+        "postgresql",
+        "--database app --access read",
+        "database = 'app'",
+    );
+    for command in ["push --all", "push m --dry-run", "plan"] {
+        run(&bench, command)
+            .exits(3)
+            .prints("db/reports is an outside account with read access to database app")
+            .prints("write access to database app")
+            .prints(WAY_OUT);
+    }
+    assert!(!bench.path("m").exists());
+    run(&bench, "status").prints(WAY_OUT);
+    // The person may get a rotated password too.
+    run(&bench, "rotate db/reports").exits(0);
+    run(&bench, "plan").exits(3);
+
+    bench.edit("[services.reports]", "[services.reporter]");
+    assert!(!run(&bench, "plan").exits(0).all().contains(WAY_OUT));
+    bench.edit("[services.reporter]", "[services.reports]");
+    run(&bench, "revoke db/reports").exits(0);
+    run(&bench, "issue db/reports").exits(0);
+    assert!(!run(&bench, "plan").exits(0).all().contains(WAY_OUT));
+}
+
+#[test]
+fn a_reused_outside_account_is_refused_only_if_it_would_exceed_its_options() {
+    for (kind, issued, wants, code) in [
+        ("postgresql", "write", "", 3),
+        ("postgresql", "backup", "database = 'app'", 3),
+        (
+            "postgresql",
+            "read",
+            "database = 'other', access = 'read'",
+            3,
+        ),
+        ("mysql", "read", "database = 'app', access = 'backup'", 3),
+        ("mysql", "write", "database = 'app', access = 'backup'", 3),
+        (
+            "postgresql",
+            "read",
+            "database = 'app', access = 'backup'",
+            0,
+        ),
+        ("postgresql", "write", "database = 'app'", 0),
+        ("mysql", "backup", "database = 'app', access = 'read'", 0),
+    ] {
+        let bench = with_reused_name(kind, &format!("--database app --access {issued}"), wants);
+        run(&bench, "plan").exits(code).prints(WAY_OUT);
+    }
+}
+
+#[test]
+fn an_outside_account_with_its_own_database_gets_a_warning_for_another_one() {
+    let bench = with_reused_name("postgresql", "", "database = 'app'");
+    run(&bench, "plan")
+        .exits(0)
+        .prints("whose password therefore gets write access to database app")
+        .prints(WAY_OUT);
+    bench.edit("database = 'app'", "");
+    assert!(!run(&bench, "plan").exits(0).all().contains(WAY_OUT));
+}
+
+#[test]
+fn an_outside_account_that_a_service_has_already_keeps_working_with_a_warning() {
+    const CONSUMES: &str = "consumes.db = { database = 'app', wait = false }";
+    let bench = crate::support::one_service(&format!(
+        "consumes.db.wait = false\n[services.reports]\nnode = 'm'\n{CONSUMES}\n\
+         [nodes.data]\ncourier = 'local'\nroot = 'data'\nhold = 'repair'\n\
+         [services.db]\nnode = 'data'\nprovides = {{ kind = 'postgresql', host = 'db.invalid' }}\n"
+    ));
+    // The server is on hold, so each push sends to the consumers and ends incomplete.
+    run(&bench, "push m").exits(4);
+    // Leaves the records of a release that did not refuse the take-over.
+    bench.edit(CONSUMES, "# none");
+    run(
+        &bench,
+        "issue db/reports --outside --database app --access read",
+    )
+    .exits(0);
+    bench.edit("# none", CONSUMES);
+    bench.edit(
+        "[services.reports]",
+        "[services.reports]\nenv.NEW = 'value'",
+    );
+    for (command, code) in [("push m", 4), ("status", 0)] {
+        run(&bench, command)
+            .exits(code)
+            .prints("shares the outside account db/reports")
+            .prints(WAY_OUT);
+    }
+    let variables = bench.read("m/current/services/reports/reports.env");
+    assert!(variables.contains("NEW=value"));
+}
