@@ -144,6 +144,7 @@ fn hazards(directory: &Utf8Path, loaded: &Loaded, sources: &Arc<dyn Sources>) ->
         .chain(shared_keys::run(directory, loaded, false))
         .chain(queues::shared(loaded))
         .chain(open_ports::run(loaded))
+        .chain(open_ports::unclosable(loaded))
         .chain(open_paths::run(loaded))
         .chain(forwarded_for::run(loaded))
         .chain(certificate_limits::run(loaded))

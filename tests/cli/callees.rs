@@ -174,3 +174,26 @@ fn only_the_port_of_the_short_form_is_closed_or_named() {
         assert_eq!(plan.contains("start grid-firewall"), is_covered, "{plan}");
     }
 }
+
+#[test]
+fn a_port_that_the_firewall_never_closes_gets_a_warning() {
+    for (node, provides, is_open) in [
+        ("firewall = true", "port = 80", true),
+        ("firewall = true", "port = 443, host = '192.0.2.3'", true),
+        ("firewall = true\nport = 2222", "port = 2222", true),
+        ("firewall = true", "port = 7700", false),
+        ("firewall = true", "port = 80, host = '127.0.0.1'", false),
+        ("firewall = true", "port = 443, host = 'api.example'", false),
+        ("firewall = false", "port = 80", false),
+    ] {
+        let bench = Bench::new(&format!(
+            "mesh.name = 'shop'\n[nodes.a]\naddress = '192.0.2.3'\n{node}\n\
+             [services.search]\nnode = 'a'\nprovides = {{ kind = 'custom', {provides} }}"
+        ));
+        for command in [&["check"][..], &["plan"], &["push", "--all", "--dry-run"]] {
+            let output = bench.grid(command).exits(0).all();
+            let warns = output.contains("of search is open to every network on a");
+            assert_eq!(warns, is_open, "{node}, {provides}: {output}");
+        }
+    }
+}

@@ -1,11 +1,40 @@
-//! Names the ports that grid opens on a machine, until the machine has `firewall` set either way.
+//! Names the ports that stay open to every network.
 
 use std::collections::BTreeSet;
 
-use crate::mesh::Loaded;
 use crate::mesh::extensions::firewall::is_closable;
+use crate::mesh::{Loaded, Service};
 use crate::ops::text::{list, short_list};
+use crate::types::is_loopback;
 
+/// The callees whose port the firewall of a machine never closes.
+pub(super) fn unclosable(loaded: &Loaded) -> Vec<String> {
+    let (mesh, extensions) = (&loaded.mesh, loaded.extensions());
+    let warning = |service: &Service| {
+        let provides = service.provides.as_ref()?;
+        let (name, port) = (&service.name, provides.port);
+        let nodes = service.nodes.iter().filter_map(|node| mesh.nodes.get(node));
+        let open = nodes.filter(|node| {
+            let host = provides.host.as_deref().unwrap_or(node.host());
+            extensions.node(&node.name).enabled_firewall().is_some()
+                && !is_closable(port, node)
+                && host == node.host()
+                && !is_loopback(host)
+        });
+        let open = Vec::from_iter(open.map(|node| &node.name));
+        (!open.is_empty()).then(|| {
+            format!(
+                "port {port} of {name} is open to every network on {}, because `firewall` never closes SSH, 80 or 443; \
+                 to admit only its callers, give {name} another port",
+                short_list(open)
+            )
+        })
+    };
+    let callees = mesh.services.values().filter(|it| it.traits().is_callee);
+    callees.filter_map(warning).collect()
+}
+
+/// The ports that grid opens on a machine, until the machine has `firewall` set either way.
 pub(super) fn run(loaded: &Loaded) -> Option<String> {
     let (mesh, extensions) = (&loaded.mesh, loaded.extensions());
     let mut open = Vec::new();
