@@ -155,6 +155,7 @@ fn record_probes(couriers: &Couriers, loaded: &Loaded, state: &State, target: &T
     for operation in [
         Operation::Visit(&visit),
         Operation::ScheduledRuns,
+        Operation::Listeners,
         Operation::Tunnel(crate::delivery::traffic::tunnel::TunnelAction::OpenTrial(
             &peers,
         )),

@@ -8,7 +8,7 @@ mod rules;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-pub(crate) use self::ports::open_brokers;
+pub(crate) use self::ports::{callee_port_of, open_brokers};
 pub(crate) use self::rules::{Client, Rules};
 use super::ComposeError;
 use super::files::Files;

@@ -81,17 +81,48 @@ pub(super) fn recorded(machine: &Machine) -> impl Iterator<Item = Port> {
         .filter_map(Port::parse)
 }
 
+/// The number and the service of a callee's port, from the name of its marker.
+pub(crate) fn callee_port_of(marker: &str) -> Option<(u16, ServiceName)> {
+    let port = Port::parse(marker).filter(|port| port.kind == PortKind::Callee)?;
+    Some((port.number, port.service))
+}
+
+fn has_callee(world: &World<'_>, node: &Node, name: &ServiceName) -> bool {
+    let mut held = world.machine(&node.name).possible();
+    let declared = world.mesh.services.get(name);
+    declared.is_some_and(|it| it.traits().is_callee && it.nodes.contains(&node.name))
+        || held.any(|(other, held)| other == name && held.is_callee())
+}
+
+/// Whether `web`, `provides` or `image.publish` gives the port to a service on `node`.
+fn is_declared(world: &World<'_>, extensions: &Extensions, node: &Node, number: u16) -> bool {
+    world.services_on(&node.name).any(|service| {
+        let settings = extensions.service(&service.name);
+        let published = settings.application.network().and_then(|it| it.publish);
+        settings.web_ports().contains(&number)
+            || service
+                .provides
+                .as_ref()
+                .is_some_and(|it| it.port == number)
+            || published.is_some_and(|it| it.port() == number)
+    })
+}
+
 /// Whether a recorded port may still have a listener that the declaration does not show.
-fn may_listen(port: &Port, machine: &Machine, extensions: &Extensions) -> bool {
+fn may_listen(port: &Port, world: &World<'_>, extensions: &Extensions, node: &Node) -> bool {
     match port.kind {
         // Removing a provider does not stop its server.
         PortKind::Database | PortKind::Cluster => return true,
-        // The service's own release names the port.
-        PortKind::Callee => return false,
+        // `provides` need not match the running version, and a rollback may return to any former port.
+        PortKind::Callee => {
+            return has_callee(world, node, &port.service)
+                && !is_declared(world, extensions, node, port.number);
+        }
         PortKind::Web => {}
     }
     let declared = extensions.service(&port.service).web_ports().pop();
-    let mut versions = machine
+    let mut versions = world
+        .machine(&node.name)
         .possible()
         .filter(|(name, _)| **name == port.service);
     // The hop outlives `overlap`.
@@ -141,7 +172,7 @@ pub(crate) fn open_brokers(mesh: &Mesh, extensions: &Extensions, fleet: &Fleet) 
 pub(super) fn select(world: &World<'_>, extensions: &Extensions, node: &Node) -> BTreeSet<Port> {
     let machine = world.machine(&node.name);
     let mut ports: BTreeSet<Port> = recorded(machine)
-        .filter(|port| may_listen(port, machine, extensions))
+        .filter(|port| may_listen(port, world, extensions, node))
         .collect();
     let mut names: BTreeSet<&ServiceName> = former_providers(world, node).collect();
     names.extend(world.services_on(&node.name).map(|service| &service.name));

@@ -52,6 +52,7 @@ pub(crate) enum Operation<'a> {
     /// Runs the firewall's script with these arguments.
     Firewall(&'a [&'a str]),
     Connect(&'a Destinations),
+    Listeners,
     Tunnel(TunnelAction<'a>),
     ScheduledRuns,
 }
@@ -236,6 +237,7 @@ impl Machines for Couriers {
             Operation::Reach => Some(Invocation::new(":", &[], LOGIN_TIMEOUT)),
             Operation::Firewall(arguments) => Some(super::firewall::invocation(arguments)),
             Operation::Connect(destinations) => connections::invocation(destinations, target),
+            Operation::Listeners => Some(super::listeners::invocation()),
             Operation::Tunnel(action) => action.invocation(target),
             Operation::RemoveNames(file) => {
                 Some(Invocation::new(REMOVE_NAMES, &[file], NAMES_TIMEOUT))

@@ -5,6 +5,7 @@ pub(crate) mod balancer;
 pub(crate) mod connections;
 pub(crate) mod firewall;
 pub(crate) mod health;
+pub(crate) mod listeners;
 pub(crate) mod runs;
 pub(crate) mod tunnel;
 pub(crate) mod visit;

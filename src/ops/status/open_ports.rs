@@ -1,20 +1,14 @@
-//! Names the ports of a mesh's services that `firewall` leaves open, for `grid status --probe`.
+//! Names the listeners that `firewall` leaves open or shuts in, for `grid status --probe`.
 
 use std::collections::BTreeSet;
-use std::time::Duration;
 
-use crate::delivery::invocation::Invocation;
-use crate::delivery::{Couriers, Secrets, Target};
+use crate::delivery::traffic::listeners::{Exposure, Listener, MachinePorts, list_ports};
+use crate::delivery::{Couriers, Target};
 use crate::kinds::Custom;
-use crate::mesh::extensions::application::unit_prefix;
 use crate::mesh::extensions::firewall::is_closable;
 use crate::mesh::{Extensions, Mesh, Node, Service};
-use crate::types::shell::ShellScript;
 use crate::types::text::list;
-use crate::types::{Finding, FindingKind};
-
-const TIMEOUT: Duration = Duration::from_secs(60);
-const MAX_LISTENERS: usize = 1024;
+use crate::types::{Finding, FindingKind, ServiceName};
 
 pub(super) fn probe(
     couriers: &Couriers,
@@ -22,86 +16,108 @@ pub(super) fn probe(
     extensions: &Extensions,
     targets: &[Target],
 ) -> Vec<Finding> {
-    let mut script = ShellScript::default();
-    script.include(include_str!("open_ports.sh"));
-    let answers = Invocation::run_all(couriers, targets, &Secrets::default(), |target| {
+    let mut targets = targets.to_vec();
+    targets.retain(|target| {
         let firewall = extensions.node(&target.node.name).enabled_firewall();
-        (firewall.is_some() && target.node.is_observed()).then(|| Invocation::of(&script, TIMEOUT))
+        firewall.is_some() && target.node.is_observed()
     });
     let mut findings = Vec::new();
-    for (node, answer) in answers {
-        let cause = match answer {
-            Ok(output) if output.lines().any(|line| line == "end") => {
-                let declared = mesh.nodes.get(&node);
-                findings.extend(declared.and_then(|node| note(mesh, extensions, node, &output)));
-                continue;
+    for (name, answer) in list_ports(couriers, &targets) {
+        match (answer, mesh.nodes.get(&name)) {
+            (Ok(ports), Some(node)) => {
+                let machine = ProbedMachine {
+                    mesh,
+                    extensions,
+                    node,
+                    ports,
+                };
+                findings.extend(machine.open_ports_note());
+                findings.extend(machine.former_port_warnings());
             }
-            Ok(_) => "the answer is incomplete".to_owned(),
-            Err(error) => error.cause,
-        };
-        let warning = format!("failed to list the machine's open ports: {cause}");
-        findings.push(FindingKind::Machine.warning(warning).on(&node));
+            (Ok(_), None) => {}
+            (Err(cause), _) => {
+                let warning = format!("failed to list the machine's open ports: {cause}");
+                findings.push(FindingKind::Machine.warning(warning).on(&name));
+            }
+        }
     }
     findings
 }
 
-fn note(mesh: &Mesh, extensions: &Extensions, node: &Node, output: &str) -> Option<Finding> {
-    let services = Vec::from_iter(
-        mesh.services
-            .values()
-            .filter(|it| it.nodes.contains(&node.name)),
-    );
-    let mut open = BTreeSet::new();
-    for (port, owner) in output.lines().filter_map(parse).take(MAX_LISTENERS) {
-        let Some(service) = services
-            .iter()
-            .find(|it| runs_in(mesh, extensions, it, owner))
-        else {
-            continue;
-        };
-        let network = extensions.service(&service.name).application.network();
-        let published = network.and_then(|it| it.publish).map(|it| it.port());
-        if is_closable(port, node) && published != Some(port) {
-            open.insert((port, &service.name));
+struct ProbedMachine<'a> {
+    mesh: &'a Mesh,
+    extensions: &'a Extensions,
+    node: &'a Node,
+    ports: MachinePorts,
+}
+
+impl ProbedMachine<'_> {
+    fn listeners(&self, exposure: Exposure) -> impl Iterator<Item = &Listener> {
+        let all = self.ports.listeners.iter();
+        all.filter(move |listener| listener.exposure == exposure)
+    }
+
+    fn service_of(&self, listener: &Listener) -> Option<&Service> {
+        self.mesh.services.values().find(|service| {
+            service.nodes.contains(&self.node.name)
+                && listener.belongs_to(self.mesh, self.extensions, service)
+        })
+    }
+
+    fn open_ports_note(&self) -> Option<Finding> {
+        let mut open = BTreeSet::new();
+        for listener in self.listeners(Exposure::Open) {
+            let Some(service) = self.service_of(listener) else {
+                continue;
+            };
+            let network = self.extensions.service(&service.name).application.network();
+            let published = network.and_then(|it| it.publish).map(|it| it.port());
+            if is_closable(listener.port, self.node) && published != Some(listener.port) {
+                open.insert((listener.port, &service.name));
+            }
         }
+        if open.is_empty() {
+            return None;
+        }
+        let ports = list(open.iter().map(|(port, name)| format!("{port} ({name})")));
+        let remedy = format!(
+            "to close a port, listen on 127.0.0.1, or declare it with {}",
+            Custom::CALLEE_EXAMPLE
+        );
+        let note = FindingKind::Access.note(format!(
+            "`firewall` leaves these ports open to every network: {ports}"
+        ));
+        Some(note.on(&self.node.name).with_remedy(remedy))
     }
-    if open.is_empty() {
-        return None;
-    }
-    let ports = list(open.iter().map(|(port, name)| format!("{port} ({name})")));
-    let remedy = format!(
-        "to close a port, listen on 127.0.0.1, or declare it with {}",
-        Custom::CALLEE_EXAMPLE
-    );
-    let note = FindingKind::Access.note(format!(
-        "`firewall` leaves these ports open to every network: {ports}"
-    ));
-    Some(note.on(&node.name).with_remedy(remedy))
-}
 
-fn parse(line: &str) -> Option<(u16, &str)> {
-    let (port, owner) = line.strip_prefix("open ")?.split_once(' ')?;
-    Some((port.parse().ok()?, owner))
-}
-
-/// Whether the path `owner` names a unit of `service`, or an instance such as `postgresql@17-main.service`.
-fn runs_in(mesh: &Mesh, extensions: &Extensions, service: &Service, owner: &str) -> bool {
-    let settings = extensions.service(&service.name);
-    // The balancer also listens for other meshes.
-    if settings.route.is_some() {
-        return false;
+    fn former_port_warnings(&self) -> impl Iterator<Item = Finding> {
+        let ports = self.ports.callee_ports.iter();
+        ports.filter_map(|(port, callee)| self.former_port_warning(*port, callee))
     }
-    let (prefix, units) = (
-        unit_prefix(&mesh.name, &service.name),
-        settings.units(&mesh.name, service),
-    );
-    owner.split('/').any(|part| {
-        let parent = part
-            .split_once('@')
-            .map(|(name, _)| format!("{name}.service"));
-        part.starts_with(&prefix)
-            || units
-                .iter()
-                .any(|unit| unit == part || Some(unit) == parent.as_ref())
-    })
+
+    /// `None` unless `callee` has left `port` to another listener, whose own clients are rejected.
+    fn former_port_warning(&self, port: u16, callee: &ServiceName) -> Option<Finding> {
+        if self.mesh.services.get(callee)?.provides.as_ref()?.port == port {
+            return None;
+        }
+        let listeners = || {
+            self.listeners(Exposure::Closed)
+                .filter(move |it| it.port == port)
+        };
+        let (owner, remedy) = match listeners().find_map(|it| self.service_of(it)) {
+            Some(service) if service.name == *callee => return None,
+            Some(service) => (
+                service.name.as_str(),
+                "to release the port, declare it in that service's `web`, `provides` or `image.publish`",
+            ),
+            None => (
+                listeners().find_map(Listener::unit)?,
+                "if other machines need that program, give it another port, or list them in `firewall.allow`",
+            ),
+        };
+        let warning = FindingKind::Access.warning(format!(
+            "{owner} listens on port {port}, which `firewall` keeps closed as a former port of {callee}"
+        ));
+        Some(warning.on(&self.node.name).with_remedy(remedy.to_owned()))
+    }
 }

@@ -142,10 +142,11 @@ impl Step for TestLogins {
         let mut outcomes = run.log_in(&self.held)?;
         let uncovered = self.retests.uncovered(&outcomes);
         outcomes.append(&mut run.log_in(&uncovered)?);
+        let mut failures = run.explain(&outcomes);
         run.state
             .edit_health(|records| self.retests.record(records, &outcomes));
-        for (id, outcome) in outcomes {
-            match Explanation::of(run.inputs.mesh, &run.inputs.extensions, &id, &outcome) {
+        for id in outcomes.into_keys() {
+            match failures.remove(&id) {
                 None => _ = self.passed.insert(id),
                 // The consumers' own connections may fill the server.
                 Some(found) if found.kind == LoginErrorKind::Busy && !required.contains(&id) => {
@@ -182,13 +183,11 @@ fn blame_change(found: &mut Explanation, provider: &ServiceName) {
 
 fn explain_failed_sends(run: &mut Run<'_>, subjects: &[Subject]) -> Result<(), StoreError> {
     let outcomes = run.log_in(subjects)?;
+    let failures = run.explain(&outcomes);
     let world = LazyCell::new(|| run.state.world(run.inputs.mesh));
     for subject in subjects {
-        let id = &subject.id;
-        let explain =
-            |outcome| Explanation::of(run.inputs.mesh, &run.inputs.extensions, id, outcome);
         // A provider that has failed too lacks the account, and may not even listen.
-        if let Some(found) = outcomes.get(id).and_then(explain)
+        if let Some(found) = failures.get(&subject.id)
             && (subject.is_granted(&world)
                 || matches!(
                     found.kind,

@@ -233,12 +233,8 @@ impl Step for TryBindings {
     }
 
     fn execute(mut self: Box<Self>, run: &mut Run<'_>, _: &mut dyn Dispatch) -> StepResult {
-        let (mesh, extensions) = (run.inputs.mesh, &run.inputs.extensions);
-        let mut refusals = BTreeMap::new();
-        for (id, outcome) in run.log_in(&self.new)? {
-            refusals
-                .extend(Explanation::of(mesh, extensions, &id, &outcome).map(|found| (id, found)));
-        }
+        let outcomes = run.log_in(&self.new)?;
+        let mut refusals = run.explain(&outcomes);
         // These say nothing about the binding.
         self.old.retain(|old| {
             let kind = refusals.get(&old.id).map(|refusal| refusal.kind);

@@ -3,6 +3,7 @@
 //! [`holds`] tests a changed binding before its send, [`moves`] before a pause, and [`final_test`] at the end of a push.
 //! After [`provider_changes`], that test includes [`retests`] of unchanged bindings.
 
+mod callee_ports;
 mod callees;
 mod custom;
 mod explanation;

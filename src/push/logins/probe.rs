@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use super::callee_ports::explain;
 use super::callees::undeployed_warning;
-use super::explanation::Explanation;
 use super::strangers::StrangerLogins;
 use super::subject::{Subject, held_on, is_testable, log_in, stored_values};
 use crate::compose::World;
@@ -41,9 +41,9 @@ pub(crate) fn probe_logins(
             .iter()
             .filter_map(|id| undeployed_warning(world, id)),
     );
-    for (id, outcome) in log_in(machines, world.mesh, extensions, &subjects, &stored) {
-        let found = Explanation::of(world.mesh, extensions, &id, &outcome);
-        findings.extend(found.map(|found| found.finding));
-    }
+    let outcomes = log_in(machines, world.mesh, extensions, &subjects, &stored);
+    let is_probed = |node: &NodeName| nodes.contains(node);
+    let failures = explain(machines, (world.mesh, extensions), &outcomes, is_probed);
+    findings.extend(failures.into_values().map(|found| found.finding));
     findings
 }

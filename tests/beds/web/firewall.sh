@@ -133,23 +133,25 @@ push_callee() { # STATUS MACHINE ADDRESS [none]
 [services.search]
 node = "$2"
 files = [{ path = "server.pl", source = "server.pl" }]
-run.server = ["sh", "-c", "sleep 4 && PORT=7700 HOST=$3 exec perl server.pl"]
+run.server = ["sh", "-c", "${start:-sleep 4} && PORT=${listens:-7700} HOST=$3 exec perl server.pl"]
 run.indexer = ["sleep", "infinity"]
-stopped = ["${stopped:-indexer}"]
+stopped = [${stopped:+"\"$stopped\""}]
 limits.check = "15s"
 END
-  [ "${4:-}" = none ] || cat >>"$MESH/mesh.toml" <<'END'
-provides = { kind = "custom", port = 7700 }
+  [ "${4:-}" = none ] || cat >>"$MESH/mesh.toml" <<END
+provides = { kind = "custom", port = ${provided:-7700} }
 [services.caller]
 node = "a"
 consumes = ["search"]
 env.SEARCH = "{{ bindings.search.host }}:{{ bindings.search.port }}"
-run.main = ["sh", "-c", "echo $SEARCH >/srv/search && exec sleep infinity"]
+run.main = ["sh", "-c", "echo \$SEARCH >/srv/search && exec sleep infinity"]
+${neighbour:-}
 END
   grid "$1" push --behind
 }
 call() { inside a curl --noproxy '*' -fsS --max-time 10 "http://$(at a cat /srv/search)/"; }
 callee() {
+  local stopped=indexer
   push_callee 0 b ::
   expect ok call
   expect "22 80 443" scan b
@@ -164,8 +166,12 @@ callee() {
 
   push_callee 4 b 127.0.0.1
   says "cannot connect to search at $(address b):7700: connection refused"
+  says "search listens on port 7700 of the loopback address"
   grid 6 status --probe --exit-code
+  says "search listens on port 7700 of the loopback address"
   seen "a callee on the loopback address fails the push and the probe"
+
+  former_ports
 
   push_callee 0 a ::
   expect "$(address a):7700" at a cat /srv/search
@@ -179,6 +185,57 @@ callee() {
   grid 0 status --probe --exit-code
   says "note: a: \`firewall\` leaves these ports open to every network: 7700 (search);"
   seen "the port reopens without provides, and the probe names it"
+}
+
+refuses_strangers() { # PORT
+  within 30 connects a "$(address b)" "$1"
+  expect "22 80 443" scan b
+}
+# Prints the markers of port 7700 that b would get with another service that has the keys $1.
+markers_with() {
+  cp "$MESH/mesh.toml" "$B/declared"
+  printf '[services.taker]\nnode = "b"\n%s\n' "$1" >>"$MESH/mesh.toml"
+  rm -rf "$B/composed"
+  grid 0 compose b --out "$B/composed"
+  mv "$B/declared" "$MESH/mesh.toml"
+  find "$B/composed" -path '*/grid-firewall/port.*.7700.*' -printf '%f\n' | sort | xargs
+}
+former_ports() {
+  # With a stopped daemon, the callee's own check would test the port.
+  local start=true stopped=""
+  push_callee 0 b ::
+  start=false listens=7701 provided=7701 push_callee 4 b ::
+  refuses_strangers 7700
+  at b nft flush ruleset
+  bare reboot b
+  refuses_strangers 7700
+  seen "the port stays closed after a failed change, and after a reboot"
+
+  provided=7070 push_callee 4 b ::
+  says "search listens on port 7700, so correct"
+  refuses_strangers 7700
+  seen "a mistyped port opens nothing, and the hint names the right one"
+
+  listens=7701 provided=7701 push_callee 0 b ::
+  grid 4 rollback search
+  says "search listens on port 7700, so correct"
+  refuses_strangers 7700
+  seen "a rollback across a change of the port opens nothing"
+
+  neighbour='[services.metrics]
+node = "b"
+files = [{ path = "server.pl", source = "server.pl" }]
+env.PORT = "7070"
+run.server = ["perl", "server.pl"]' listens=7702 provided=7702 push_callee 0 b ::
+  grid 0 status --probe --exit-code
+  says "metrics listens on port 7070, which \`firewall\` keeps closed as a former port of search"
+  expect port.callee.7700.search markers_with ""
+  expect port.callee.7700.taker markers_with "provides = { kind = 'custom', port = 7700 }"
+  expect port.web.7700.taker markers_with "run.web = ['true']
+check.http = '/'
+web = { domains = ['taker.example'], on = 'b', https = false, port = 7700 }"
+  expect "" markers_with "image = { name = 'taker.example/taker:1', port = 80, publish = '0.0.0.0:7700' }"
+  seen "the probe names another listener on a former port, and a declaration releases the port"
 }
 
 growing() {

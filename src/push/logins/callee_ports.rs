@@ -1,0 +1,99 @@
+//! Asks a callee's machines for its ports, so that the hint for a failed connection can name them.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use super::explanation::Explanation;
+use super::subject::Outcomes;
+use crate::delivery::Target;
+use crate::delivery::traffic::Machines;
+use crate::delivery::traffic::listeners::{Exposure, Listener, list_ports};
+use crate::kinds::Endpoint;
+use crate::login::LoginErrorKind;
+use crate::mesh::{Extensions, Mesh, Service};
+use crate::push::run::Run;
+use crate::state::health::BindingId;
+use crate::types::text::short_list;
+use crate::types::{NodeName, is_loopback};
+
+pub(super) type Explanations = BTreeMap<BindingId, Explanation>;
+
+/// Explains the failures among `outcomes`.
+pub(super) fn explain(
+    machines: &dyn Machines,
+    (mesh, extensions): (&Mesh, &Extensions),
+    outcomes: &Outcomes,
+    may_contact: impl Fn(&NodeName) -> bool,
+) -> Explanations {
+    let mut explanations = Explanations::from_iter(outcomes.iter().filter_map(|(id, outcome)| {
+        Some((id.clone(), Explanation::of(mesh, extensions, id, outcome)?))
+    }));
+    let calls = Vec::from_iter(explanations.iter_mut().filter_map(|(id, found)| {
+        let callee = mesh.services.get(&id.provider)?;
+        let endpoint = outcomes.get(id)?.endpoint.as_ref()?;
+        let is_cut_off = matches!(
+            found.kind,
+            LoginErrorKind::NoListener | LoginErrorKind::Blocked
+        );
+        (is_cut_off && callee.traits().is_callee).then_some((callee, endpoint, found))
+    }));
+    let nodes = BTreeSet::from_iter(calls.iter().flat_map(|(callee, ..)| &callee.nodes));
+    let nodes = nodes.into_iter().filter(|node| may_contact(node));
+    let targets = Vec::from_iter(nodes.filter_map(|node| {
+        Some(Target {
+            mesh: mesh.name.clone(),
+            node: Arc::new(mesh.nodes.get(node)?.clone()),
+        })
+    }));
+    if targets.is_empty() {
+        return explanations;
+    }
+    let ports = list_ports(machines, &targets);
+    for (callee, endpoint, found) in calls {
+        let answers = callee.nodes.iter().filter_map(|node| ports.get(node));
+        let listeners = answers.flatten().flat_map(|ports| &ports.listeners);
+        let own = Vec::from_iter(listeners.filter(|it| it.belongs_to(mesh, extensions, callee)));
+        if let Some(remedy) = remedy(callee, endpoint, &own) {
+            found.finding.remedy = Some(remedy);
+        }
+    }
+    explanations
+}
+
+/// `None` if the callee has no listener or the right one, since the cause is then elsewhere.
+fn remedy(callee: &Service, endpoint: &Endpoint, listeners: &[&Listener]) -> Option<String> {
+    let is_right = |it: &&Listener| {
+        it.port == endpoint.port
+            && (it.exposure != Exposure::Loopback || is_loopback(&endpoint.host))
+    };
+    if listeners.is_empty() || listeners.iter().any(is_right) {
+        return None;
+    }
+    let ports = listeners
+        .iter()
+        .map(|it| (it.port, it.exposure == Exposure::Loopback));
+    let ports = BTreeSet::from_iter(ports)
+        .into_iter()
+        .map(|(port, is_local)| match is_local {
+            true => format!("port {port} of the loopback address"),
+            false => format!("port {port}"),
+        });
+    Some(format!(
+        "{} listens on {}, so correct its `provides`, or make it listen on {}",
+        callee.name,
+        short_list(ports),
+        endpoint.authority()
+    ))
+}
+
+impl Run<'_> {
+    pub(super) fn explain(&self, outcomes: &Outcomes) -> Explanations {
+        let inputs = self.inputs;
+        explain(
+            &*inputs.remote.machines,
+            (inputs.mesh, &inputs.extensions),
+            outcomes,
+            |node| self.planner().is_reachable(node),
+        )
+    }
+}
