@@ -564,6 +564,7 @@ impl Renderer<'_> {
         Ok(())
     }
 
+    /// A job counts as starting until it ends, so a unit that was ordered after it would stay down meanwhile.
     fn local_provider_units(&self) -> Vec<String> {
         let (mesh, extensions) = (self.world.mesh, self.composer.sources.extensions());
         let awaited = self
@@ -575,9 +576,8 @@ impl Renderer<'_> {
         let local = providers.filter(|provider| provider.nodes.contains(&self.node.name));
         local
             .flat_map(|provider| {
-                extensions
-                    .service(&provider.name)
-                    .units(&mesh.name, provider)
+                let settings = extensions.service(&provider.name);
+                settings.units_without_jobs(&mesh.name, provider)
             })
             .collect()
     }

@@ -153,6 +153,22 @@ impl ServiceExtensions {
             .collect()
     }
 
+    /// Like [`Self::units`], without the processes that have a schedule.
+    pub fn units_without_jobs(
+        &self,
+        mesh: &crate::types::MeshName,
+        service: &super::Service,
+    ) -> Vec<String> {
+        let prefix = application::unit_prefix(mesh, &service.name);
+        let mut units = self.units(mesh, service);
+        for (name, process) in &self.application.run {
+            if process.schedule.is_some() {
+                units.retain(|unit| *unit != format!("{prefix}{name}.service"));
+            }
+        }
+        units
+    }
+
     /// Packages are no part of a version, but an earlier one with `overlap` needs these on a new machine too.
     pub fn add_overlap_packages(&mut self) {
         if self
