@@ -398,6 +398,9 @@ impl Units<'_> {
     }
 
     pub(super) fn test(&self, script: &mut ShellScript) {
+        if self.processes().any(|(_, it)| !it.directives.is_empty()) {
+            script.include(include_str!("settings.sh"));
+        }
         for (name, process) in self.processes() {
             if let Some(schedule) = &process.schedule {
                 script.line(format!(
@@ -407,7 +410,10 @@ impl Units<'_> {
             }
             if !process.directives.is_empty() {
                 for (unit, text) in self.files_of(name, process) {
-                    script.line(format!("test_directives {unit} {}", shell::quote(&text)));
+                    script
+                        .set("unit_text", &text)
+                        .line(format!("test_directives {unit} \"$unit_text\""))
+                        .line(format!("test_settings {unit} \"$unit_text\""));
                 }
             }
         }
