@@ -117,6 +117,8 @@ pub(crate) const LEADER_MARKER: &str = "follows.";
 pub(crate) const STOPPED_MARKER: &str = "stopped.";
 /// The start of the name of the file that has the port of a provider without accounts.
 pub(crate) const CALLEE_MARKER: &str = "port.tcp.";
+/// The script that asks a MySQL server for its addresses as its `admin`, whose change must restart nothing.
+pub(crate) const BIND_ADDRESS_FILE: &str = "bind-address";
 /// The file that lists `units`.
 pub(crate) const UNITS_FILE: &str = "units";
 /// The file that makes a send prepare the service without starting it.
@@ -152,7 +154,11 @@ impl Effect {
             {
                 Self::None
             }
-            "empty" | Version::MARKER | persist::FILE | persist::CACHES_FILE => Self::Check,
+            "empty"
+            | BIND_ADDRESS_FILE
+            | Version::MARKER
+            | persist::FILE
+            | persist::CACHES_FILE => Self::Check,
             _ if name
                 .strip_suffix(TIMEOUT_SUFFIX)
                 .and_then(DeployStep::named)

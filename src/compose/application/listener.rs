@@ -5,12 +5,19 @@ use std::collections::BTreeSet;
 use super::ShellScript;
 use crate::compose::World;
 use crate::compose::parts::CLIENTS_FILE;
-use crate::kinds::{Owner, Provider};
+use crate::kinds::{Connection, Endpoint, Owner, Provider};
 use crate::mesh::extensions::setup::Setup;
 use crate::mesh::{Node, Provides, Service};
 use crate::shell_library;
-use crate::types::is_loopback;
+use crate::state::manifest::Step;
+use crate::state::steps::BIND_ADDRESS_FILE;
+use crate::types::{Digest, is_loopback};
 
+/// The command in `mysql.sh` that logs in without `admin`.
+const DEFAULT_QUERY: &str =
+    "\"$client\" --batch --skip-column-names --execute 'SELECT @@bind_address'";
+
+#[derive(Clone)]
 pub(in crate::compose) struct OpenServer<'a> {
     host: &'a str,
     provides: &'a Provides,
@@ -18,6 +25,10 @@ pub(in crate::compose) struct OpenServer<'a> {
     mark: String,
     /// One line for each network, or for each machine with its address and name.
     clients: String,
+    /// The script that asks a MySQL server for its addresses, if it has `admin`.
+    pub admin_query: Option<String>,
+    /// The digest of the machine's `apply`, if its release has the same `provides`.
+    held_apply: Option<Digest>,
 }
 
 impl<'a> OpenServer<'a> {
@@ -44,7 +55,16 @@ impl<'a> OpenServer<'a> {
             }
             networks => networks.join("\n") + "\n",
         };
+        let connection = Connection::new(Endpoint {
+            host: host.to_owned(),
+            port: provides.port,
+        });
+        let held = world.machine(&node.name).holds(&service.name);
+        let held = held.filter(|held| held.provides.as_ref() == Some(&provides.provider));
+        let held_apply = held.and_then(|held| held.command(&service.name, Step::Apply.name()));
         (!is_loopback(host)).then(|| Self {
+            admin_query: provides.provider.bind_address_script(owner, connection),
+            held_apply: held_apply.map(|file| file.sha256),
             host,
             provides,
             requires_tls: enforces_tls(service, setup) && !has_binding_without_tls(world, service),
@@ -57,6 +77,30 @@ impl<'a> OpenServer<'a> {
     pub fn file(&self) -> Option<(&'static str, &str)> {
         let lists_clients = self.provides.provider.traits().admits_by_address;
         lists_clients.then_some((CLIENTS_FILE, self.clients.as_str()))
+    }
+
+    /// The machine's `apply`, if it dates from a release that ignored `admin`. `render` gives the script for a server.
+    pub(super) fn apply_without_admin(
+        &self,
+        render: impl FnOnce(&Self) -> Option<String>,
+    ) -> Option<String> {
+        let held = self.held_apply.filter(|_| self.admin_query.is_some())?;
+        let earlier = Self {
+            admin_query: None,
+            ..self.clone()
+        };
+        render(&earlier).filter(|script| Digest::of(script.as_bytes()) == held)
+    }
+
+    fn mysql_functions(&self) -> String {
+        let functions = include_str!("mysql.sh");
+        match self.admin_query {
+            Some(_) => {
+                let query = format!("sh \"${{0%/*}}/{BIND_ADDRESS_FILE}\" <grants.txt");
+                functions.replace(DEFAULT_QUERY, &query)
+            }
+            None => functions.to_owned(),
+        }
     }
 
     /// A variable for the type of the rules would change the `apply` of every server.
@@ -81,7 +125,7 @@ impl<'a> OpenServer<'a> {
                 .set("clients", CLIENTS_FILE)
                 .include(shell_library::BECOME)
                 .include(&self.postgresql_functions()),
-            Provider::Mysql(_) => script.include(include_str!("mysql.sh")),
+            Provider::Mysql(_) => script.include(&self.mysql_functions()),
             Provider::Redis(_) => {
                 include_for_redis(script, self.provides, include_str!("redis.sh"))
             }

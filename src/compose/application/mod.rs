@@ -95,10 +95,21 @@ impl Commands<'_> {
         end_in_context(&self.early_context, script, self.service.test.as_ref())
     }
 
-    /// The declared command runs first, so that it can make way for the processes.
+    /// An upgrade must not change an `apply` that may restart a server.
     fn apply(&self) -> Option<String> {
+        let may_restart = self.service.apply.is_some()
+            || self.packaged.is_some()
+            || self.context.application.daemons().next().is_some();
+        let server = self.server.filter(|_| may_restart);
+        server
+            .and_then(|server| server.apply_without_admin(|it| self.apply_with(Some(it))))
+            .or_else(|| self.apply_with(self.server))
+    }
+
+    /// The declared command runs first, so that it can make way for the processes.
+    fn apply_with(&self, server: Option<&OpenServer<'_>>) -> Option<String> {
         let declared = self.as_login(self.service.apply.as_ref());
-        if self.units.is_none() && self.server.is_none() && self.packaged.is_none() {
+        if self.units.is_none() && server.is_none() && self.packaged.is_none() {
             return declared.map(|line| line + "\n");
         }
         let mut script = ShellScript::default();
@@ -111,7 +122,7 @@ impl Commands<'_> {
         if let Some(packaged) = self.packaged {
             packaged.call("reload_all", &mut script);
         }
-        if let Some(server) = self.server {
+        if let Some(server) = server {
             server.call("open_server", &mut script);
         }
         if let Some(container) = self.container {

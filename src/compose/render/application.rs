@@ -32,9 +32,11 @@ use crate::mesh::{FileContent, FilePath, Node, Service};
 use crate::provision::secrets;
 use crate::state::images;
 use crate::state::manifest::default_mode;
+use crate::state::steps::{
+    BIND_ADDRESS_FILE, INDEPENDENT_FILE, OVERLAP, READY_FILE, STOPPED_MARKER,
+};
 use crate::state::steps::{BUILD, RELEASE, REQUIRE, SECURE, SETUP, STOP, UNITS_FILE, USER_FILE};
 use crate::state::steps::{DEPENDENCIES, DEPENDENCY_FILES, RUNTIME, RUNTIME_INSTALLER_FILE};
-use crate::state::steps::{INDEPENDENT_FILE, OVERLAP, READY_FILE, STOPPED_MARKER};
 use crate::types::{AbsolutePath, Digest, ServiceName};
 
 /// Renders the values of one service on one machine.
@@ -164,6 +166,10 @@ impl Composer {
             (BUILD.name, build),
             ("exec", context.is_active().then(|| context.launcher())),
             (READY_FILE, commands.ready()),
+            (
+                BIND_ADDRESS_FILE,
+                server.as_ref().and_then(|it| it.admin_query.clone()),
+            ),
             (
                 INDEPENDENT_FILE,
                 settings.is_independent(service).then(String::new),

@@ -104,6 +104,19 @@ impl Provider {
         }
     }
 
+    /// The script that prints the `bind_address` of a MySQL server with `admin`. Its input is the grant list.
+    pub(crate) fn bind_address_script(&self, owner: Owner<'_>, to: Connection) -> Option<String> {
+        match self {
+            Self::Tls(tls) => tls.inner().bind_address_script(owner, tls.secure(to)),
+            Self::Mysql(kind) if kind.admin().is_some() => Some(
+                connect(kind, owner, &to)
+                    .include(include_str!("../mysql/bind_address.sh"))
+                    .finish(),
+            ),
+            _ => None,
+        }
+    }
+
     /// The script of `data.sh`. `None` unless the provider is a database server.
     pub(crate) fn data_script(
         &self,
