@@ -7,7 +7,9 @@ use std::time::{Duration, Instant};
 use zeroize::Zeroizing;
 
 use super::encoder::WRITE_BYTES;
-use super::hints::{failure_hint, generated_service_hint, login_hint, removal_hint};
+use super::hints::{
+    APPLY_MUST_EXIT, failure_hint, generated_service_hint, login_hint, removal_hint,
+};
 use super::message::{ErrorCode, Message, sanitize};
 use super::parser::Parser;
 use super::tar::Tar;
@@ -20,7 +22,7 @@ use crate::delivery::redact::Secrets;
 use crate::delivery::script::{READS, READY, framed_receiver};
 use crate::mesh::extensions::is_network_service;
 use crate::state::manifest::Manifest;
-use crate::state::steps::CERTIFICATE;
+use crate::state::steps::{CERTIFICATE, STOP, UNITS_FILE};
 use crate::types::ServiceName;
 
 /// The maximum number of trailing output lines in a failure.
@@ -134,10 +136,13 @@ impl<'a> MessageReader<'a> {
                     self.step = Duration::from_secs(seconds);
                     self.has_committed |= step == "sync";
                     // Only the machine knows the limits of its units.
-                    if step == crate::state::steps::STOP.name {
+                    if step == STOP.name {
                         self.end += self.step;
                     }
-                    self.output.remove(&service);
+                    // These run no command, and may come between the output of one and its failure.
+                    if !["activated", "tidy"].contains(&step.as_str()) {
+                        self.output.remove(&service);
+                    }
                     (self.on_progress)(Progress::Step { step, service });
                 }
                 Message::Out { service, line } => {
@@ -229,12 +234,15 @@ impl<'a> MessageReader<'a> {
         let provider = service
             .as_ref()
             .and_then(|service| self.wanted?.services.get(service)?.provides.as_ref());
-        let is_generated = service.as_ref().is_some_and(|name| {
-            let held = self.wanted.and_then(|wanted| wanted.services.get(name));
-            is_network_service(name)
-                || held.is_some_and(|held| held.command(name, CERTIFICATE.name).is_some())
-        });
-        let hint = match removed {
+        let has_command = |command| {
+            service.as_ref().is_some_and(|name| {
+                let held = self.wanted.and_then(|wanted| wanted.services.get(name));
+                held.is_some_and(|held| held.command(name, command).is_some())
+            })
+        };
+        let is_generated =
+            service.as_ref().is_some_and(is_network_service) || has_command(CERTIFICATE.name);
+        let mut hint = match removed {
             Some(service) => Some(removal_hint(service)),
             None if is_generated => generated_service_hint(step_name, &codes, &cause, &output),
             None => failure_hint(
@@ -246,6 +254,13 @@ impl<'a> MessageReader<'a> {
                 &output,
             ),
         };
+        // systemd starts the daemons of these services, which need not declare `apply`.
+        if has_command(STOP.name)
+            || has_command(UNITS_FILE)
+            || provider.is_some_and(|provider| provider.traits().starts_closed)
+        {
+            hint = hint.map(|hint| hint.replace(APPLY_MUST_EXIT, ""));
+        }
         Failure {
             step,
             service,

@@ -294,13 +294,13 @@ fn table_of(service: &ServiceName) -> String {
     }
 }
 
+pub(super) const APPLY_MUST_EXIT: &str = "; `apply` must exit, so start a daemon in the background, for example with `[\"sh\", \"-c\", \"… &\"]`";
+
 /// The hint for a step that timed out.
 fn timeout_hint(key: &str, service: &ServiceName) -> String {
     let table = table_of(service);
     let suffix = match key {
-        "apply" => {
-            "; `apply` must exit, so start a daemon in the background, for example with `[\"sh\", \"-c\", \"… &\"]`"
-        }
+        "apply" => APPLY_MUST_EXIT,
         _ => "",
     };
     format!("to allow more time, set `limits = {{ {key} = \"…\" }}` in {table}{suffix}")
