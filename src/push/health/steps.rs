@@ -85,9 +85,13 @@ impl Step for VisitWebServices {
         let control = run.inputs.traffic_control(&run.state);
         for visit in self.0.iter().take_while(|_| !run.inputs.gate.is_shut()) {
             let (name, result) = (&visit.route.service, control.visit(visit));
+            // The application has no part in a maintenance page.
+            let statuses = result.error_pages.iter().map(|page| page.status);
+            let declared = statuses.filter(|it| *it >= 500 && visit.route.answers_with(*it));
+            let needs_journal = result.problems.len() > declared.count();
             let error_pages = &mut run.progress.health.error_pages;
             error_pages.insert(name.clone(), result.error_pages);
-            if !result.problems.is_empty() {
+            if needs_journal {
                 for line in control.journal_of(visit) {
                     run.inputs.remark(line);
                 }

@@ -79,6 +79,20 @@ impl Route {
         self.under.as_ref().map_or(self, |under| &*under.parent)
     }
 
+    /// Whether a declared rule answers with `status` in place of the servers, for all requests or all but some.
+    pub fn answers_with(&self, status: u16) -> bool {
+        let status = status.to_string();
+        self.directives.iter().any(|line| {
+            let quote = line.chars().find(|c| ['"', '\''].contains(c));
+            let unquoted = line.split(quote.unwrap_or('"')).step_by(2);
+            let words = Vec::from_iter(unquoted.flat_map(str::split_whitespace));
+            let after = |key| words.iter().skip_while(move |word| **word != key).nth(1);
+            matches!(words.as_slice(), ["http-request", "return" | "deny", ..])
+                && (after("status").or(after("deny_status"))).is_some_and(|code| *code == status)
+                && after("if").is_none_or(|condition| condition.starts_with('!'))
+        })
+    }
+
     /// The domains and paths, each of which has one route.
     pub fn claims(&self) -> impl Iterator<Item = &String> {
         self.domains.iter().chain(&self.paths)
