@@ -371,6 +371,15 @@ impl Ui {
         self.reporter()(finding);
     }
 
+    /// Keeps a finding that no longer holds out of the summary and the JSON.
+    pub(in crate::cli) fn withdraw(&mut self, finding: &Finding) {
+        let mut findings = self.findings.locked();
+        if let Some(index) = findings.iter().position(|it| it == finding) {
+            findings.remove(index);
+            self.earlier_findings -= usize::from(index < self.earlier_findings);
+        }
+    }
+
     /// The findings for JSON, which has one for each kind.
     pub(in crate::cli) fn findings(&self) -> Vec<Finding> {
         let printed = self.printed_findings().into_iter();

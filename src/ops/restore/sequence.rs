@@ -17,9 +17,11 @@ use crate::ops::push::{
     Declaration, Frontend, Purpose, PushRequest, Targets, no_preparation, run_push,
 };
 use crate::ops::store::Writing;
+use crate::push::problems::ProblemKind;
 use crate::push::{PushResult, Verdict};
 use crate::state::deployment::DeploymentUpdate;
 use crate::store::{Change, State, Store, StoreError};
+use crate::types::Finding;
 
 pub(crate) trait RecoveryFrontend: Frontend {
     fn declaration(&self) -> Result<Declaration, Self::Error>;
@@ -36,6 +38,9 @@ pub(crate) trait RecoveryFrontend: Frontend {
     ) -> DataAccess<'a>;
 
     fn show_restored(&mut self, archive: &RestoredArchive) -> Result<(), Self::Error>;
+
+    /// Keeps a finding of the first push out of the result.
+    fn withdraw(&mut self, finding: &Finding);
 }
 
 pub(crate) struct Recovered {
@@ -79,6 +84,12 @@ pub(crate) fn recover<F: RecoveryFrontend>(
     if !has_loss && report.has_only_kept_data() {
         let problem = "nothing was restored, because no data is missing";
         report.problems.push(DataFailure::new(None, problem));
+    }
+    // The next push reports the data that is still missing.
+    for problem in &pushed.problems {
+        if problem.kind == ProblemKind::Data {
+            frontend.withdraw(&problem.data_finding());
+        }
     }
     let (mut writing, pushed) = push_all(frontend, Purpose::Deploy)?;
     if pushed.verdict() == Verdict::Done {

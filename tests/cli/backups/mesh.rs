@@ -59,6 +59,21 @@ fn a_recovery_restores_only_the_missing_data_and_can_be_repeated() {
 }
 
 #[test]
+fn a_recovery_does_not_repeat_that_the_restored_data_is_missing() {
+    let bench = with_data("");
+    save(&bench, 0);
+    lose(&bench, &["m"]);
+    let recovery = bench.grid(&RECOVER).exits(0);
+    let output = recovery.all();
+    assert_eq!(output.matches("is empty on").count(), 1, "{output}");
+    assert_data(&bench, "m", "first");
+
+    lose(&bench, &["m"]);
+    let recovery = bench.grid(&[&RECOVER[..], &["--json"]].concat()).exits(0);
+    assert!(!recovery.stdout().contains("is empty on"));
+}
+
+#[test]
 fn the_recovery_of_a_machine_without_data_succeeds() {
     let bench = with_data("");
     save(&bench, 0);

@@ -28,7 +28,7 @@ use crate::ops::store::ownership;
 use crate::ops::text::quoted;
 use crate::push::Event;
 use crate::store::{Change, Export, MeshStore, State, Store as _, StoreError};
-use crate::types::FindingKind;
+use crate::types::{Finding, FindingKind};
 
 pub(super) fn run(context: &mut Context, path: &Path, arguments: &Arguments) -> crate::cli::Result {
     let (_, loaded) = context.load()?;
@@ -100,6 +100,10 @@ impl RecoveryFrontend for Terminal<'_> {
 
     fn show_restored(&mut self, archive: &RestoredArchive) -> Result<(), CommandError> {
         print_restored(self.context, archive)
+    }
+
+    fn withdraw(&mut self, finding: &Finding) {
+        self.context.ui.withdraw(finding);
     }
 }
 
