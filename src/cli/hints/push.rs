@@ -6,9 +6,9 @@ use super::fences::fences;
 use crate::cli::output::{phrases, rollouts};
 use crate::compose::rules::services::Wait;
 use crate::delivery::FailedStep;
-use crate::mesh::{Mesh, Service};
+use crate::mesh::extensions::is_network_service;
+use crate::mesh::{Loaded, Mesh};
 use crate::push::{Blocker, FenceOwner, Problem, Report, Verdict};
-use crate::state::steps::OVERLAP;
 use crate::types::{NodeName, ServiceName};
 
 /// The causes of an incomplete push that only the store knows.
@@ -27,12 +27,8 @@ pub(crate) struct StoredCauses {
 }
 
 /// All hints for a push. Machines that are behind are retried with `grid push --behind`, never by name.
-pub(crate) fn after_push(
-    mesh: &Mesh,
-    report: &Report,
-    held_by_default: &BTreeSet<NodeName>,
-    stored: &StoredCauses,
-) -> Vec<String> {
+pub(crate) fn after_push(loaded: &Loaded, report: &Report, stored: &StoredCauses) -> Vec<String> {
+    let (mesh, held_by_default) = (&loaded.mesh, &loaded.held_by_default);
     let mut hints = failure_hints(mesh, report, stored);
     hints.extend(hold_hints(report, held_by_default, &stored.blocking_holds));
     hints.extend(service_hints(report));
@@ -45,14 +41,14 @@ pub(crate) fn after_push(
             .failed
             .keys()
             .filter(|node| rollout.remaining.contains(*node));
-        Some(describe_fix(mesh, report, failed.collect())).filter(|fix| !fix.is_empty())
+        Some(describe_fix(loaded, report, failed.collect())).filter(|fix| !fix.is_empty())
     }));
     hints.extend(undeclared_hints(mesh, report));
     hints.extend(stored.data_hints.iter().cloned());
     match report.verdict() {
         Verdict::Done => {}
         // Other machines may have failed as well.
-        Verdict::Fenced => hints.extend(repair_hints(mesh, report)),
+        Verdict::Fenced => hints.extend(repair_hints(loaded, report)),
         Verdict::Interrupted if stored.has_stopped_move => {}
         Verdict::Interrupted => hints.extend(resume_hints(report)),
         Verdict::OutOfRounds => hints
@@ -60,7 +56,7 @@ pub(crate) fn after_push(
         Verdict::Incomplete => {
             hints.extend(unverified_provider_hints(mesh, report));
             hints.extend(earlier_rollback_hint(report));
-            hints.extend(repair_hints(mesh, report));
+            hints.extend(repair_hints(loaded, report));
             hints.extend(stored.failed_service_hints.iter().cloned());
             if hints.is_empty() {
                 hints.push("run `grid push --behind` to finish".to_owned());
@@ -229,7 +225,7 @@ fn undeclared_hints(mesh: &Mesh, report: &Report) -> Vec<String> {
 }
 
 /// Hints that name the required fix and the command to retry with.
-fn repair_hints(mesh: &Mesh, report: &Report) -> Vec<String> {
+fn repair_hints(loaded: &Loaded, report: &Report) -> Vec<String> {
     let mut hints = Vec::new();
     let (mut current, mut behind) = failed_nodes(report);
     // Neither `--behind` nor naming a machine retries a halted rollout, which has its own hint.
@@ -255,14 +251,21 @@ fn repair_hints(mesh: &Mesh, report: &Report) -> Vec<String> {
     if !behind.is_empty() {
         hints.push(format!(
             "{}, then run `grid push --behind`",
-            describe_fix(mesh, report, behind)
+            describe_fix(loaded, report, behind)
         ));
     }
     if !current.is_empty() {
-        let arguments: Vec<String> = current.iter().map(ToString::to_string).collect();
+        // A push repairs a callee only if it names the callee's machine.
+        let mut named = current.clone();
+        for node in &current {
+            let callees = unverified_providers(&loaded.mesh, report, node).into_iter();
+            let callees = callees.filter(|(provider, _)| loaded.mesh.is_callee(provider));
+            named.extend(callees.map(|(_, on)| on));
+        }
+        let arguments: Vec<String> = named.iter().map(ToString::to_string).collect();
         hints.push(format!(
             "{}, then run `grid push {}`",
-            describe_fix(mesh, report, current),
+            describe_fix(loaded, report, current),
             arguments.join(" ")
         ));
     }
@@ -283,34 +286,48 @@ fn earlier_rollback_hint(report: &Report) -> Option<String> {
     })
 }
 
-/// Names the providers of a consumer whose check failed, if this push did not verify their accounts.
+/// The providers of a consumer whose check failed on `node`, with each of their machines that this push did not verify.
+fn unverified_providers<'a>(
+    mesh: &'a Mesh,
+    report: &Report,
+    node: &NodeName,
+) -> Vec<(&'a ServiceName, &'a NodeName)> {
+    let failure = report.failed.get(node).and_then(phrases::failure_of);
+    let failure = failure.filter(|failure| failure.step == FailedStep::Check);
+    let service = failure.and_then(|failure| mesh.services.get(failure.service.as_ref()?));
+    let providers = service.into_iter().flat_map(|it| it.consumes.keys());
+    let providers = providers.filter_map(|name| mesh.services.get(name));
+    let instances = providers.flat_map(|it| it.nodes.iter().map(move |on| (&it.name, on)));
+    let is_unverified = |on: &NodeName| {
+        !report.contacted.contains(on)
+            && !report.failed.contains_key(on)
+            && !report.on_hold.contains_key(on)
+    };
+    instances.filter(|(_, on)| is_unverified(on)).collect()
+}
+
+/// Names the providers of a consumer whose check failed, if this push did not verify them.
 fn unverified_provider_hints(mesh: &Mesh, report: &Report) -> Vec<String> {
     let mut hints = Vec::new();
     for (node, problem) in &report.failed {
-        let failure = phrases::failure_of(problem).filter(|failure| {
-            failure.step == FailedStep::Check && failure.hint.is_none() && !failure.is_out_of_time()
-        });
-        let service = failure.and_then(|failure| mesh.services.get(failure.service.as_ref()?));
-        let Some(service) = service.filter(|service| !service.consumes.is_empty()) else {
+        let failure = phrases::failure_of(problem)
+            .filter(|failure| failure.hint.is_none() && !failure.is_out_of_time());
+        let providers = unverified_providers(mesh, report, node);
+        let service = failure.and_then(|failure| failure.service.as_ref());
+        let Some(service) = service.filter(|_| !providers.is_empty()) else {
             continue;
         };
-        let on = service.consumes.keys();
-        let on = on.filter_map(|provider| Some(&mesh.services.get(provider)?.nodes));
-        // Skip machines that this push already verified or failed on.
-        let was_contacted = |on: &NodeName| {
-            on == node || report.contacted.contains(on) || report.failed.contains_key(on)
+        let subject = match providers.iter().any(|(name, _)| mesh.is_callee(name)) {
+            true => "providers",
+            false => "accounts",
         };
-        let on: BTreeSet<&NodeName> = on.flatten().filter(|on| !was_contacted(on)).collect();
-        if !on.is_empty() {
-            let arguments: Vec<&str> = on.iter().map(|on| on.as_str()).collect();
-            let hint = format!(
-                "this push did not verify the accounts of {}: `grid push {}` verifies and repairs them",
-                service.name,
-                arguments.join(" ")
-            );
-            if !hints.contains(&hint) {
-                hints.push(hint);
-            }
+        let machines = BTreeSet::from_iter(providers.iter().map(|(_, on)| on.as_str()));
+        let hint = format!(
+            "this push did not verify the {subject} of {service}: `grid push {}` verifies and repairs them",
+            Vec::from_iter(machines).join(" ")
+        );
+        if !hints.contains(&hint) {
+            hints.push(hint);
         }
     }
     hints
@@ -344,7 +361,7 @@ pub(crate) fn failed_nodes(report: &Report) -> (BTreeSet<&NodeName>, BTreeSet<&N
 
 /// Names the thing to fix: a local source that failed to compose, a declared command, or the machine. A command can
 /// fail through its own fault or the machine's, so both are mentioned.
-pub(crate) fn describe_fix(mesh: &Mesh, report: &Report, nodes: BTreeSet<&NodeName>) -> String {
+pub(crate) fn describe_fix(loaded: &Loaded, report: &Report, nodes: BTreeSet<&NodeName>) -> String {
     let mut sources = BTreeSet::new();
     let mut commands: BTreeMap<String, BTreeSet<&NodeName>> = BTreeMap::new();
     let (mut hinted, mut machines) = (BTreeSet::new(), BTreeSet::new());
@@ -352,7 +369,7 @@ pub(crate) fn describe_fix(mesh: &Mesh, report: &Report, nodes: BTreeSet<&NodeNa
         let problem = report.failed.get(node);
         if let Some(Problem::Uncomposable(error)) = problem {
             sources.insert(error.remedy());
-        } else if let Some(command) = problem.and_then(|problem| failed_command(mesh, problem)) {
+        } else if let Some(command) = problem.and_then(|problem| failed_command(loaded, problem)) {
             commands.entry(command).or_default().insert(node);
         } else if let Some(Problem::Unwell(failure)) = problem
             && failure.is_of_health_test()
@@ -380,45 +397,44 @@ pub(crate) fn describe_fix(mesh: &Mesh, report: &Report, nodes: BTreeSet<&NodeNa
     parts.join("; ")
 }
 
-/// Whether the provider's `load` command comes from the declaration.
-fn has_declared_load(mesh: &Mesh, service: &ServiceName) -> bool {
-    let provides = mesh
-        .services
-        .get(service)
-        .and_then(|service| service.provides.as_ref());
-    provides.is_some_and(|provides| !provides.provider.kind().declared_commands().is_empty())
+/// The key that declares the command of `step`. `None` if grid generates the whole script.
+fn declared_key<'a>(loaded: &Loaded, name: &ServiceName, step: &'a str) -> Option<&'a str> {
+    let (service, extensions) = (loaded.mesh.services.get(name)?, loaded.extensions());
+    let settings = extensions.service(name);
+    let is_declared = match step {
+        _ if settings.route.is_some() || is_network_service(name) => false,
+        "setup" if settings.setup.commands.is_empty() => {
+            return (!settings.setup.packages.is_empty()).then_some("packages");
+        }
+        "setup" | "runtime" | "dependencies" | "migrate" => true,
+        "build" => settings.application.build.is_some(),
+        "test" => service.test.is_some(),
+        "apply" => service.apply.is_some(),
+        "check" => service.check.is_some() || settings.application.http_check.is_some(),
+        "load" => (service.provides.as_ref())
+            .is_some_and(|provides| !provides.provider.kind().declared_commands().is_empty()),
+        _ => false,
+    };
+    is_declared.then_some(step)
 }
 
-/// Names the declared command that failed, unless the failure has its own hint.
-fn failed_command(mesh: &Mesh, problem: &Problem) -> Option<String> {
+/// Names the declared command that failed, or else its service, unless the failure has its own hint.
+fn failed_command(loaded: &Loaded, problem: &Problem) -> Option<String> {
     let failure = phrases::failure_of(problem).filter(|failure| failure.hint.is_none())?;
     let service = failure.service.as_ref()?;
-    let declared = mesh.services.get(service);
-    // Without the declared command, the step consists of the script that grid generates for another key.
-    let generated = |has_command: fn(&Service) -> bool| {
-        let declared = declared.filter(|declared| !has_command(declared))?;
-        Some(declared.provides.as_ref().map_or("", |_| "listen"))
-    };
-    let key = match failure.step {
-        // This step starts the new version, so the key `overlap` is not at fault.
-        FailedStep::Test if failure.exact_step() == Some(OVERLAP.name) => "",
-        FailedStep::Test => (failure.exact_step())
-            .or(generated(|it| it.test.is_some() || it.provides.is_some()))
-            .unwrap_or("test"),
+    let step = match failure.step {
+        FailedStep::Test => failure.exact_step().unwrap_or("test"),
         FailedStep::Migrate => "migrate",
-        FailedStep::Apply => generated(|it| it.apply.is_some()).unwrap_or("apply"),
+        FailedStep::Apply => "apply",
         FailedStep::Check => "check",
-        // Built-in kinds generate their own load command.
-        FailedStep::Load if has_declared_load(mesh, service) => "load",
+        // The load of a built-in kind fails through its server.
+        FailedStep::Load => declared_key(loaded, service, "load")?,
         _ => return None,
     };
-    let reads = match key {
-        "load" => " (it receives the grant list on stdin)",
-        _ => "",
-    };
-    Some(match key {
-        "" => service.to_string(),
-        _ => format!("`{key}` of {service}{reads}"),
+    Some(match declared_key(loaded, service, step) {
+        Some("load") => format!("`load` of {service} (it receives the grant list on stdin)"),
+        Some(key) => format!("`{key}` of {service}"),
+        None => service.to_string(),
     })
 }
 

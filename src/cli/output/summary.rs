@@ -37,11 +37,7 @@ pub(crate) fn print(
 ) -> Result<(), CommandError> {
     let report = &result.report;
     let dry_run = mode != Mode::Push;
-    let Loaded {
-        mesh,
-        held_by_default,
-        ..
-    } = loaded;
+    let mesh = &loaded.mesh;
     // Notes come first, so that they cannot scroll a failure away.
     for note in lint_notes(loaded, report) {
         ui.note(&Line::note(note));
@@ -118,7 +114,7 @@ pub(crate) fn print(
             .filter(|node| report.failed.contains_key(*node))
             .collect();
         if !failed.is_empty() {
-            ui.hint(&describe_fix(mesh, report, failed));
+            ui.hint(&describe_fix(loaded, report, failed));
         }
         for hint in service_hints(report).iter().chain(&stored.data_hints) {
             ui.hint(hint);
@@ -133,7 +129,7 @@ pub(crate) fn print(
         };
         ui.note(&Line::of(format!("exit {}: {meaning}", exit.code())));
     }
-    for hint in after_push(mesh, report, held_by_default, stored) {
+    for hint in after_push(loaded, report, stored) {
         ui.hint(&hint);
     }
     Ok(())

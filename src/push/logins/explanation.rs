@@ -109,7 +109,10 @@ impl Route<'_> {
             LoginErrorKind::NoListener
                 if self.provider.traits().is_callee && !self.stays_on_machine() =>
             {
-                format!("make {name} listen on {}", endpoint.authority())
+                format!(
+                    "if {name} is down, `grid push {servers}` starts it; otherwise make it listen on {}",
+                    endpoint.authority()
+                )
             }
             LoginErrorKind::NoListener => format!(
                 "start the server of {name}, or set `host` and `port` in its `provides` to an address on which it listens"
