@@ -1,6 +1,7 @@
 //! Commands and their output.
 
 mod account_warnings;
+mod advice;
 mod ansible_templates;
 mod applications;
 mod backups;

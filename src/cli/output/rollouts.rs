@@ -153,13 +153,19 @@ pub(crate) fn hints(
     let mut hints = Vec::new();
     for (service, status) in rollouts {
         if let Some(halt) = status.version_halt() {
-            let fix = fix(status)
-                .unwrap_or_else(|| format!("fix {service} or the error on {}", halt.node));
+            let node = &halt.node;
+            let step = match fix(status) {
+                Some(fix) => format!("{fix}, then"),
+                None if halt.cause.starts_with("receipt: ") && status.updated.contains(node) => {
+                    format!("{node} has finished its update of {service}, so")
+                }
+                None => format!("fix {service} or the error on {node}, then"),
+            };
             let undo = match status.can_roll_back {
                 true => format!("; or run `grid rollback {service}`"),
                 false => String::new(),
             };
-            hints.push(format!("{fix}, then run `grid push --resume`{undo}"));
+            hints.push(format!("{step} run `grid push --resume`{undo}"));
         }
         if status.restart_halt.is_some() {
             hints.push(format!(

@@ -269,9 +269,12 @@ fn add_rollouts(report: &Report, problems: &mut Vec<OpenProblem>) {
         } else if !rollout.unsoaked.is_empty() {
             add(ProblemKind::Unfinished, "has yet to pass its soak");
         } else {
-            let awaits = |node| {
-                OpenProblem::of_service(ProblemKind::Unfinished, node, name, "awaits its wave")
+            let predicate = match rollout.has_waves {
+                true => "awaits its wave",
+                false => "has yet to get its version",
             };
+            let awaits =
+                |node| OpenProblem::of_service(ProblemKind::Unfinished, node, name, predicate);
             problems.extend(rollout.remaining.iter().map(awaits));
         }
     }

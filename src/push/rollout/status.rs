@@ -56,6 +56,9 @@ pub struct RolloutStatus {
     /// Whether an earlier version is kept that a rollback could deliver.
     #[serde(skip)]
     pub(crate) can_roll_back: bool,
+    /// Whether the service declares `rollout`.
+    #[serde(skip)]
+    pub(crate) has_waves: bool,
 }
 
 /// A service that keeps its version until the version of another service has succeeded.
@@ -88,6 +91,7 @@ impl RolloutStatus {
             held: None,
             ends_rollback_to: None,
             can_roll_back: false,
+            has_waves: false,
             unsoaked: BTreeSet::new(),
             reverted: false,
         }
@@ -123,6 +127,7 @@ pub(crate) fn rollout_statuses(
             return None;
         }
         let mut status = version_status(world, goal, service, today);
+        status.has_waves = composer.has_rollout(name);
         if let Some(pending) = restarts.remove(name).filter(|_| goal.is_started) {
             let stored = world.deployments.services.get(name)?;
             status.restart_halt = stored
