@@ -195,9 +195,7 @@ impl DeliveryError {
             Self::Resolve { .. } => {
                 "set `address` of the machine, or HostName in ~/.ssh/config".to_owned()
             }
-            Self::Connect { .. } => {
-                "`grid hold NODE \"why\"` skips the machine until `grid unhold NODE`".to_owned()
-            }
+            Self::Connect { .. } => HOLD_HINT.to_owned(),
             Self::HostUnknown {
                 node,
                 kind,
@@ -246,6 +244,18 @@ impl DeliveryError {
             | Self::Channel { .. }
             | Self::Spawn { .. } => return None,
         })
+    }
+}
+
+const HOLD_HINT: &str = "`grid hold NODE \"why\"` skips the machine until `grid unhold NODE`";
+const DRAIN_HINT: &str = "`grid hold NODE \"why\" --drain` skips the machine, and keeps it out of its balancers, until `grid unhold NODE`";
+
+impl Failure {
+    /// Adds `--drain` to the advice to hold the machine, which would otherwise return and serve an outdated version.
+    pub(crate) fn advise_drain(&mut self, can_drain: impl FnOnce() -> bool) {
+        if self.hint.as_deref() == Some(HOLD_HINT) && can_drain() {
+            self.hint = Some(DRAIN_HINT.to_owned());
+        }
     }
 }
 

@@ -62,7 +62,9 @@ pub use report::diff::{Difference, SiteChange, differences};
 pub use report::event::{Event, SendReason};
 pub use report::{Problem, Report, Verdict, Waiting, owes};
 pub use rollout::rollback::{RollbackError, roll_back};
-pub(crate) use rollout::rollback::{last_delivery, roll_back_services, with_followers};
+pub(crate) use rollout::rollback::{
+    has_previous_version, last_delivery, roll_back_services, with_followers,
+};
 pub(crate) use rollout::status::rollout_statuses;
 pub use rollout::status::{HeldService, RolloutStatus};
 pub use rounds::behind::{NodeEvaluation, NodeSummary, Reason, Survey, evaluate, survey};

@@ -19,6 +19,7 @@ use super::step::{Step, StepResult};
 use super::step_history::{Revision, StepHistory};
 use super::stored_state::StoredState;
 use super::traffic::AssetExchanges;
+use super::traffic::maintenance::can_drain_remotely;
 use super::{PushError, versions};
 use crate::data::tracking;
 use crate::delivery::Dispatch;
@@ -155,7 +156,11 @@ impl Run<'_> {
     }
 
     /// Records that a machine failed in this push.
-    pub(super) fn fail(&mut self, node: &NodeName, problem: Problem) {
+    pub(super) fn fail(&mut self, node: &NodeName, mut problem: Problem) {
+        if let Problem::NotReached(failure) | Problem::Uncertain(failure) = &mut problem {
+            let (mesh, extensions) = (self.inputs.mesh, &self.inputs.extensions);
+            failure.advise_drain(|| can_drain_remotely(mesh, extensions, &self.state.fleet, node));
+        }
         (self.emit)(Event::Failed {
             node: node.clone(),
             round: self.progress.round_number(),

@@ -13,11 +13,12 @@ use crate::cli::exit::Exit;
 use crate::cli::output::phrases;
 use crate::cli::ui::Line;
 use crate::cli::view::Changed;
+use crate::compose::Composer;
 use crate::delivery::CourierSettings;
 use crate::mesh::{Hold, hold_reason, set_hold_in};
-use crate::push::{Hooks, Named, Ports, PushOptions, maintenance};
+use crate::push::{Hooks, Named, Ports, PushOptions, maintenance, survey};
 use crate::store::{Store as _, SystemRandom};
-use crate::types::NodeName;
+use crate::types::{FindingKind, NodeName};
 
 /// Arguments of `grid hold`.
 #[derive(Debug, Args)]
@@ -97,14 +98,30 @@ pub(super) fn unhold(context: &mut Context, arguments: UnholdArguments) -> crate
         .map(|node| Changed::Unheld { node: node.clone() });
     let changed: Vec<Changed> = unheld.chain(not_held).collect();
     writing.loaded = set_hold_in(&writing.folder, context.environment(), &held, None)?;
-    let is_drained = held
-        .iter()
-        .any(|node| writing.state.deployments.drains.contains_key(node));
-    let failures = match is_drained {
-        true => set_drained(context, &mut writing, &held, false)?,
-        false => Vec::new(),
-    };
+    let mut drained = held.clone();
+    drained.retain(|node| writing.state.deployments.drains.contains_key(node));
+    let mut failures = Vec::new();
+    if !drained.is_empty() {
+        failures = set_drained(context, &mut writing, &held, false)?;
+        drained.retain(|node| !writing.state.deployments.drains.contains_key(node));
+        warn_if_behind(context, &writing, &drained);
+    }
     finish(context, writing, changed, &failures)
+}
+
+fn warn_if_behind(context: &Context, writing: &Writing, returned: &BTreeSet<NodeName>) {
+    let mesh = &writing.loaded.mesh;
+    let sources = context.sources_of(&writing.folder, &writing.loaded, &writing.sealed_for);
+    for (node, summary) in survey(&Composer::new(mesh, sources), &writing.state.world(mesh)) {
+        if returned.contains(&node) && summary.is_behind() {
+            let text = format!(
+                "{node} is back in its balancers, but behind: it serves its earlier release until the next push"
+            );
+            context
+                .ui
+                .report(FindingKind::Route.warning(text).on(&node));
+        }
+    }
 }
 
 fn set_drained(

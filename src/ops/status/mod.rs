@@ -133,6 +133,8 @@ pub(crate) struct NodeStatus {
     pub probe: Option<ProbeView>,
     pub set_aside: Option<MachineSetAside>,
     pub processes: Vec<ProcessStatus>,
+    /// The services whose processes crash, and which have a version to roll back to.
+    pub crashing_versions: BTreeSet<ServiceName>,
     pub runtimes: Vec<RuntimeStatus>,
     pub health: health::MachineHealth,
 }

@@ -5,18 +5,20 @@ use std::sync::Arc;
 
 use super::backups::replaced_copies;
 use super::verdict::{ProbeView, classify};
-use super::{MachineState, StatusReport, StatusRequest, health, open_ports};
+use super::{MachineState, NodeStatus, StatusReport, StatusRequest, health, open_ports};
 use crate::delivery::inspect::{Inspection, MachineSetAside, ProbeDetails};
 use crate::delivery::{
     Answer, Couriers, Failure, ProbeResult, QueryMode, QueryRequest, Secrets, Target,
 };
-use crate::mesh::Mesh;
+use crate::mesh::extensions::application::unit_prefix;
+use crate::mesh::{Loaded, Mesh};
 use crate::ops::data::DataAccess;
 use crate::ops::{exec, processes};
-use crate::push::fence_owner;
+use crate::push::maintenance::can_drain_remotely;
+use crate::push::{fence_owner, has_previous_version};
 use crate::state::Release;
 use crate::store::{State, Store as _};
-use crate::types::{Finding, FindingKind, NodeName};
+use crate::types::{Finding, FindingKind, NodeName, ServiceName};
 
 const UNREDACTED: &str = "the cause is not shown, because a secret to redact cannot be read";
 
@@ -54,6 +56,19 @@ fn release<'a>(state: &'a State, node: &NodeName) -> Option<&'a Arc<Release>> {
     Some(&state.fleet.get(node)?.sent.as_ref()?.manifest)
 }
 
+/// The services whose only fault is a process that systemd has had to restart.
+fn crashing_services(mesh: &Mesh, status: &NodeStatus) -> BTreeSet<ServiceName> {
+    let restarted = status.processes.iter().filter(|it| it.restarts > 0);
+    let mut names = BTreeSet::from_iter(restarted.map(|it| it.service.clone()));
+    names.retain(|name| {
+        let faults = status.health.faults();
+        let faults = Vec::from_iter(faults.filter(|it| it.service.as_ref() == Some(name)));
+        let prefix = unit_prefix(&mesh.name, name);
+        !faults.is_empty() && faults.iter().all(|it| it.message.contains(&prefix))
+    });
+    names
+}
+
 impl StatusReport {
     pub(super) fn probe<E>(
         &mut self,
@@ -62,7 +77,7 @@ impl StatusReport {
     ) -> Result<(), E> {
         let (couriers, loaded, state) = (&access.couriers, access.loaded, &request.reading.state);
         let (mesh, today, open_store) = (&loaded.mesh, request.today, request.open_store);
-        let nodes = self.compare_files(couriers, mesh, state);
+        let nodes = self.compare_files(couriers, loaded, state);
         let (secrets, unreadable) = exec::secrets(mesh, state, &*access.sources);
         // The probe names each binding whose values are missing.
         let try_read = |digests: &_| open_store().ok()?.contents(digests).ok();
@@ -87,6 +102,14 @@ impl StatusReport {
         for (node, found) in processes::probe(couriers, &mesh.name, &Vec::from_iter(held)) {
             self.nodes.entry(node).and_modify(|it| it.processes = found);
         }
+        for status in self.nodes.values_mut() {
+            for name in crashing_services(mesh, status) {
+                // Without the advice, the probe is still complete.
+                if has_previous_version(&mut open_store()?, state, &name).unwrap_or(false) {
+                    status.crashing_versions.insert(name);
+                }
+            }
+        }
         if !nodes.is_empty() && !state.deployments.data.services.is_empty() {
             self.replaced = replaced_copies(access, &mut open_store()?, state, &nodes);
         }
@@ -100,9 +123,10 @@ impl StatusReport {
     fn compare_files(
         &mut self,
         couriers: &Couriers,
-        mesh: &Mesh,
+        loaded: &Loaded,
         state: &State,
     ) -> BTreeSet<NodeName> {
+        let (mesh, extensions) = (&loaded.mesh, loaded.extensions());
         let (mut probes, mut reached) = (Vec::new(), BTreeSet::new());
         for (node, status) in &self.nodes {
             if status.state != MachineState::OnHold {
@@ -115,7 +139,11 @@ impl StatusReport {
             let owner = |it: &_| fence_owner(state, state.push.saturating_add(1), node, Some(it));
             let found = match result {
                 Ok(result) => classify(&machine, result, owner),
-                Err(failure) => ProbeView::Unreached(failure.into()),
+                Err(mut failure) => {
+                    failure
+                        .advise_drain(|| can_drain_remotely(mesh, &extensions, &state.fleet, node));
+                    ProbeView::Unreached(failure.into())
+                }
             };
             if matches!(found, ProbeView::Known | ProbeView::Drifted(_)) {
                 reached.insert(node.clone());

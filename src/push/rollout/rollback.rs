@@ -159,6 +159,16 @@ pub(crate) fn last_delivery(
     Ok(pushes.filter(|push| *push < before).max())
 }
 
+/// Whether a version is kept to which a rollback of `name` without `--to` would return.
+pub(crate) fn has_previous_version(
+    store: &mut dyn Store,
+    state: &State,
+    name: &ServiceName,
+) -> Result<bool, StoreError> {
+    let catalog = Catalog::load(store, state)?;
+    Ok(previous(catalog.entries(name), state.deployments.services.get(name)).is_some())
+}
+
 /// The `named` services and their followers, leaders first.
 pub(crate) fn with_followers<'a>(
     mesh: &'a Mesh,

@@ -4,13 +4,15 @@ use std::collections::BTreeSet;
 
 use super::drains::Drains;
 use crate::delivery::traffic::Member;
-use crate::mesh::Mesh;
+use crate::mesh::extensions::drain::DrainMethod;
+use crate::mesh::{Extensions, Mesh};
 use crate::push::handover::retained::reach;
 use crate::push::inputs::Inputs;
 use crate::push::progress::Progress;
 use crate::push::{DeployOptions, Hooks, Ports, PushError, PushOptions};
 use crate::state::drains::OpenDrain;
-use crate::types::NodeName;
+use crate::state::sent::Fleet;
+use crate::types::{NodeName, ServiceName};
 
 /// Drains `nodes`, or else returns them. Returns the failures. A stored drain of a machine on hold stays open.
 pub(crate) fn set_drained(
@@ -52,6 +54,33 @@ pub(crate) fn set_drained(
         failures.extend(found.into_iter().map(|cause| format!("{node}: {cause}")));
     }
     Ok(failures)
+}
+
+/// Whether `node` can be drained without being reached: its balancers are on other machines, and have other servers.
+pub(crate) fn can_drain_remotely(
+    mesh: &Mesh,
+    extensions: &Extensions,
+    fleet: &Fleet,
+    node: &NodeName,
+) -> bool {
+    let held = fleet.get(node).into_iter().flat_map(|it| it.services());
+    let drains =
+        held.filter_map(|(name, _)| Some((name, extensions.service(name).drain.as_ref()?)));
+    let holds = |node: &NodeName, name: &ServiceName| {
+        fleet.get(node).is_some_and(|it| it.holds(name).is_some())
+    };
+    let runs_elsewhere = |name: &ServiceName| {
+        let mut others = mesh.nodes.values().filter(|other| other.name != *node);
+        others.any(|other| other.hold.is_none() && holds(&other.name, name))
+    };
+    let drains = Vec::from_iter(drains);
+    !drains.is_empty()
+        && drains.iter().all(|(name, drain)| {
+            matches!(drain.method, DrainMethod::Haproxy { .. })
+                && !holds(node, &drain.via)
+                && runs_elsewhere(&drain.via)
+                && runs_elsewhere(name)
+        })
 }
 
 impl Drains<'_, '_> {

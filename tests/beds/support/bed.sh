@@ -8,6 +8,7 @@
 #   cut_off NAME / start_sshd NAME    the machine refuses connections / takes them again
 #   grid EXIT ARGS…             runs grid, which must exit with EXIT; its output is in $OUT
 #   says TEXT / silent TEXT     the last output has, or has not, TEXT
+#   follow_advice EXIT START    runs the first advised command that starts with `grid START`, as it is written
 #   seen TEXT                   says what the bed saw
 #   fail TEXT                   ends the bed
 #   within SECONDS CMD…         runs CMD until it holds
@@ -162,6 +163,11 @@ grid() {
 says() { grep -qF -- "$1" "$OUT" || fail "the output does not say: $1"; }
 matches() { grep -qE -- "$1" "$OUT" || fail "the output does not match: $1"; }
 silent() { ! grep -qF -- "$1" "$OUT" || fail "the output says: $1"; }
+follow_advice() {
+  local command
+  command=$(grep '^next: ' "$OUT" | grep -o "\`grid $2[^\`]*" | head -n 1) || fail "no advice starts with: grid $2"
+  eval "grid $1 ${command#?grid }"
+}
 probe_finds() { # KIND TEXT
   local format
   grid 0 status --probe --format prometheus

@@ -19,9 +19,10 @@ const HINT_SOURCES: [&str; 3] = [
     "src/delivery/error.rs",
     "src/delivery/protocol/hints",
 ];
-/// The commands that `servers` runs.
-const NEED_A_SERVER: [&str; 6] = [
+/// The commands that `servers` or a bed runs.
+const NEED_A_SERVER: [&str; 7] = [
     "hold",
+    "hold --drain",
     "signals crd",
     "store compact",
     "store export",

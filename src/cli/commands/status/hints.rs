@@ -250,6 +250,10 @@ fn hints(
         ));
     }
     hints.extend(repair_hint(rows));
+    let crashing = BTreeSet::from_iter(rows.values().flat_map(|row| &row.crashing_versions));
+    hints.extend(crashing.into_iter().map(|name| {
+        format!("a process of {name} has crashed: if its version is the cause, run `grid rollback {name}`")
+    }));
     hints.extend(rewritten_template_hint(mesh, rows));
     if rows.values().any(|row| row.set_aside.is_some()) {
         hints.push(
@@ -277,10 +281,14 @@ fn hints(
     hints
 }
 
-/// For the unhealthy services on machines that no other hint sends a push to. No push repairs a site's faults.
+/// For the unhealthy services on machines that no other hint sends a push to. No push repairs a site's faults,
+/// and systemd has already restarted a process that crashes.
 fn repair_hint(rows: &BTreeMap<NodeName, NodeStatus>) -> Option<String> {
     let needs_repair = |row: &NodeStatus| {
-        let mut causes = row.health.faults();
+        let mut causes = row.health.faults().filter(|fault| {
+            let service = fault.service.as_ref();
+            service.is_none_or(|name| !row.crashing_versions.contains(name))
+        });
         row.state == MachineState::Current
             && matches!(row.probe, Some(ProbeView::Known))
             && !row.has_failed_checks()
