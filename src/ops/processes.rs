@@ -99,7 +99,7 @@ pub(crate) enum ProcessState {
     Running,
     /// The process waits for its next scheduled run.
     Scheduled,
-    /// A run is still going at the time of the next one, which is therefore skipped.
+    /// A run is still going at the time of the next one, which starts as soon as it ends.
     Overdue,
     /// The process has exited and is about to start again.
     Restarting,
