@@ -31,6 +31,10 @@ pub(crate) enum Action {
     Inspect,
     /// Counts the dumps that are running on each database.
     CountDumps,
+    /// Prints the server's time in milliseconds.
+    ReadClock,
+    /// Ends the sessions of an item's account that began after the time in [`Call::number`], and block a table.
+    EndSessions,
     /// Counts the keys of Redis, or the messages in the vhosts that the items name.
     Count,
     /// Lists the copies that restores and moves have replaced.
@@ -86,6 +90,8 @@ impl Action {
             Self::StampMigration => "stamp-migration",
             Self::Inspect => "inspect",
             Self::CountDumps => "dumps",
+            Self::ReadClock => "clock",
+            Self::EndSessions => "end_sessions",
             Self::ListReplaced => "replaced",
             Self::Mark => "mark",
             Self::Create => "create",
@@ -116,6 +122,7 @@ impl Action {
     pub(super) fn verb(self) -> &'static str {
         match self {
             Self::CountDumps => "look for dumps of",
+            Self::ReadClock | Self::EndSessions => "release the locks on",
             Self::ListReplaced => "list the replaced copies of",
             Self::Rehearse => "rehearse a restore of",
             Self::Shut => "shut the writers out of",
@@ -155,6 +162,8 @@ impl Action {
             | Self::ForgetVolumes
             | Self::Inspect
             | Self::CountDumps
+            | Self::ReadClock
+            | Self::EndSessions
             | Self::ListReplaced
             | Self::Mark
             | Self::Count

@@ -11,6 +11,8 @@ pub(crate) struct Traits {
     pub contents: Option<&'static str>,
     /// Each consumer has a database, which its migrations change.
     pub has_schemas: bool,
+    /// A statement keeps its locks, and goes on, after its client has been killed.
+    pub outlives_client: bool,
     /// A new server listens only on the loopback interface, until grid opens it.
     pub starts_closed: bool,
     /// The setting without which the operator's own configuration leaves it so.
@@ -49,6 +51,7 @@ impl Provider {
             Self::Postgresql(_) => Traits {
                 units: &["postgresql"],
                 listen_setting: Some("listen-addresses"),
+                outlives_client: true,
                 admits_by_address: true,
                 uses_system_locales: true,
                 compresses_dumps: true,

@@ -19,6 +19,7 @@ const PREPARATIONS: &[Stage] = &[
 ];
 
 const STAGES: &[&[Stage]] = &[
+    LOCKS,
     ISOLATION,
     TUNNELS,
     SAFEGUARDS,
@@ -29,6 +30,9 @@ const STAGES: &[&[Stage]] = &[
     RESTARTS,
     FINAL_TESTS,
 ];
+
+/// This comes first, because the application may hang until it has run.
+const LOCKS: &[Stage] = &[|planner| boxed(planner.killed_migrations())];
 
 /// This contacts no machine, and changes the releases on which all other steps depend.
 const ISOLATION: &[Stage] = &[|planner| boxed(planner.next_isolation())];

@@ -14,6 +14,7 @@ const MAX_STEM_BYTES: usize = 38;
 const POSTGRESQL_ACTIONS: &str = concat!(
     include_str!("../postgresql/data/session.sh"),
     include_str!("../postgresql/data/inspect.sh"),
+    include_str!("../postgresql/data/locks.sh"),
     include_str!("../postgresql/data/dump.sh"),
     include_str!("../postgresql/data/summary.sh"),
     include_str!("../postgresql/data/disk.sh"),

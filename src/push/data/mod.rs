@@ -5,6 +5,7 @@ mod dropped_paths;
 mod empty_databases;
 mod execution;
 mod inspection;
+mod killed_migrations;
 mod left_behind;
 mod leftovers;
 mod moves;
@@ -17,6 +18,7 @@ mod steps;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use self::killed_migrations::KilledMigrations;
 use self::pause::Pause;
 use crate::data::decision::Intent;
 use crate::data::left_behind::LeftBehind;
@@ -69,4 +71,5 @@ pub(super) struct DataProgress {
     pub failed_moves: BTreeMap<ServiceName, String>,
     /// The migrations that must not run, each with the cause.
     pub blocked_migrations: BTreeMap<ServiceName, String>,
+    pub killed_migrations: KilledMigrations,
 }

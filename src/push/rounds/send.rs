@@ -180,6 +180,7 @@ impl Run<'_> {
                 if let Some(request) = by_node.get(node) {
                     observe_migration(&mut self.state, request, &progress);
                 }
+                self.progress.data.killed_migrations.observe(&progress);
                 self.progress.isolation.observe(node, &progress);
                 (self.emit)(Event::Progress {
                     node: node.clone(),
@@ -193,6 +194,8 @@ impl Run<'_> {
                 let Some(request) = by_node.get(node) else {
                     return;
                 };
+                let killed = &mut self.progress.data.killed_migrations;
+                killed.record(request, &outcome);
                 if let (Outcome::Applied(applied), Some(pause)) =
                     (&outcome, self.progress.data.pauses.last_mut())
                 {

@@ -1,0 +1,153 @@
+//! Ends the statements of a migration that has timed out. They would block the application, and commit later.
+
+use std::collections::BTreeMap;
+use std::time::Instant;
+
+use crate::data::tracking::places;
+use crate::delivery::{Dispatch, FailedStep, Outcome, Progress, SendRequest};
+use crate::kinds::{Account, Owner};
+use crate::push::planner::Planner;
+use crate::push::report::plan::ActionKind;
+use crate::push::run::Run;
+use crate::push::step::{Description, Step, StepKey, StepResult};
+use crate::state::data::{Item, Place};
+use crate::state::manifest::Bound;
+use crate::types::{FindingKind, ServiceName};
+
+const END_SESSIONS: ActionKind = ActionKind {
+    name: "end-sessions",
+    verb: "end the sessions of a killed migration on",
+};
+
+#[derive(Debug, Default)]
+pub(in crate::push) struct KilledMigrations {
+    starts: BTreeMap<ServiceName, Instant>,
+    /// The bindings with which each killed migration ran.
+    bindings: BTreeMap<ServiceName, BTreeMap<ServiceName, Bound>>,
+}
+
+impl KilledMigrations {
+    pub fn observe(&mut self, progress: &Progress) {
+        if let Progress::Step {
+            step,
+            service: Some(name),
+        } = progress
+            && step == "migrate"
+        {
+            self.starts.insert(name.clone(), Instant::now());
+        }
+    }
+
+    pub fn record(&mut self, request: &SendRequest, outcome: &Outcome) {
+        if let Outcome::Refused(failure)
+        | Outcome::RolledBack { failure, .. }
+        | Outcome::Uncertain(failure) = outcome
+            && failure.step == FailedStep::Migrate
+            && failure.is_out_of_time()
+            && let Some(name) = &failure.service
+            && let Some(sent) = request.bundle.manifest.services.get(name)
+        {
+            self.bindings.insert(name.clone(), sent.bindings.clone());
+        }
+    }
+}
+
+pub(in crate::push) struct EndSessions {
+    service: ServiceName,
+    provider: ServiceName,
+    place: Place,
+    database: String,
+    account: String,
+    start: Instant,
+}
+
+impl Planner<'_> {
+    pub fn killed_migrations(&self) -> Vec<EndSessions> {
+        let mut steps = Vec::new();
+        for (name, bindings) in &self.progress.data.killed_migrations.bindings {
+            let step = |(provider, bound)| self.end_sessions(name, provider, bound);
+            steps.extend(bindings.iter().filter_map(step));
+        }
+        steps
+    }
+
+    fn end_sessions(
+        &self,
+        name: &ServiceName,
+        provider: &ServiceName,
+        bound: &Bound,
+    ) -> Option<EndSessions> {
+        let server = self.mesh.services.get(provider);
+        let server = server.filter(|server| server.traits().outlives_client)?;
+        let provision = self.state.provisions.get(provider, name)?;
+        let credential = provision.get(bound.generation)?;
+        let account = Account {
+            owner: Owner {
+                mesh: &self.mesh.name,
+                provider,
+            },
+            consumer: name,
+            generation: bound.generation,
+            secret: &credential.secret,
+            salt: credential.salt,
+            wants: &bound.wants,
+        };
+        Some(EndSessions {
+            service: name.clone(),
+            provider: provider.clone(),
+            place: places(&self.world(), server).into_iter().next()?,
+            database: bound.wants.database_of(name)?.to_owned(),
+            account: server.provides.as_ref()?.provider.kind().username(&account),
+            start: *self.progress.data.killed_migrations.starts.get(name)?,
+        })
+    }
+}
+
+impl Step for EndSessions {
+    fn key(&self) -> StepKey {
+        StepKey::once((&self.service, &self.provider, self.start))
+    }
+
+    fn describe(&self) -> Description<'_> {
+        Description::Actions(vec![
+            END_SESSIONS.of(&self.provider, Some(&self.place.node)),
+        ])
+    }
+
+    fn execute(self: Box<Self>, run: &mut Run<'_>, _: &mut dyn Dispatch) -> StepResult {
+        let (service, provider, place) = (&self.service, &self.provider, &self.place);
+        let item = Item::Database {
+            name: self.database.clone(),
+            account: self.account.clone(),
+        };
+        let ended = match run.inputs.is_on_hold(&place.node) {
+            true => Err(format!("{} is on hold", place.node)),
+            false => run
+                .data(provider)
+                .act(|control, _| control.end_sessions(place, &item, self.start))?
+                .map_err(|error| error.to_string()),
+        };
+        let finding = match ended {
+            Ok(ended) if ended.count == 0 => return Ok(()),
+            Ok(ended) if ended.blockers.is_empty() => FindingKind::Data.warning(format!(
+                "ended the statements of the migration of {service} on {provider}, which had locked a table"
+            )),
+            Ok(ended) => FindingKind::Data
+                .warning(format!(
+                    "ended the statements of the migration of {service} on {provider}, which waited for a table that {} was using",
+                    Vec::from_iter(ended.blockers).join(", ")
+                ))
+                .with_remedy("retry once that transaction has ended".to_owned()),
+            Err(cause) => FindingKind::Data
+                .warning(format!(
+                    "a statement of the migration of {service} may still block a table on {provider}: {cause}"
+                ))
+                .with_remedy(format!(
+                    "look for it among the sessions of {} in `pg_stat_activity`, and end it with `pg_terminate_backend`",
+                    self.account
+                )),
+        };
+        run.inputs.note(finding.of(service).on(&place.node));
+        Ok(())
+    }
+}

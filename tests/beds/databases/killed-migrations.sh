@@ -1,0 +1,160 @@
+#!/usr/bin/env bash
+# bed: a migration that times out leaves no lock on PostgreSQL, and MariaDB is ready with a root password
+# needs: root ip nsenter cgroup2 curl bare
+# slow
+# all: debian-12
+# shellcheck source=tests/beds/support/bed.sh
+. "$(dirname "$0")/../support/bed.sh"
+# shellcheck source=tests/beds/support/bare.sh
+. "$BEDS/support/bare.sh"
+
+edit() { sed -i "$1" "$MESH/mesh.toml"; }
+sql() { at box runuser -u postgres -- env PGOPTIONS=-cstatement_timeout=5s psql -XqtA -d "$1" -c "$2"; }
+sessions() { sql postgres "SELECT count(*) FROM pg_stat_activity WHERE $1"; }
+columns() { sql "$1" "SELECT string_agg(attname, ' ') FROM pg_attribute WHERE attrelid = 'items'::regclass AND attnum > 0"; }
+# Keeps a transaction open until `end_query`.
+begin_query() { # NAME URL STATEMENT
+  at box systemd-run --quiet --collect --setenv "PGAPPNAME=$1" psql "$2" -c "$3; SELECT pg_sleep(900)"
+  within 20 is 1 sessions "application_name = '$1' AND wait_event = 'PgSleep'"
+}
+end_query() {
+  sql postgres "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name = '$1'" >/dev/null
+  within 20 is 0 sessions "application_name = '$1'"
+}
+analyse() { begin_query report "postgresql://analyst:secret@127.0.0.1/$1" "SELECT count(*) FROM items"; }
+migration() { echo "$2" >"$MESH/$1/migration.sql"; }
+
+machines box
+grid 0 init "$B/fresh"
+mkdir "$MESH/app" "$MESH/batch"
+cat >"$MESH/app/server.pl" <<'END'
+use IO::Socket;
+my $listener = IO::Socket::INET->new(LocalPort => 8000, Listen => 64, ReuseAddr => 1) or die $!;
+while (my $client = $listener->accept) {
+  do { local $/ = "\r\n\r\n"; <$client> };
+  print $client "HTTP/1.0 200 OK\r\n\r\n", `timeout 3 psql -XtA "\$DATABASE_URL" -c 'SELECT count(*) FROM items'`;
+}
+END
+for service in app batch; do
+  migration $service 'CREATE TABLE items AS SELECT 1 AS id; CREATE TABLE other (id int);'
+done
+cat >"$MESH/mesh.toml" <<END
+mesh.name = "bed"
+nodes.box = { address = "$(address box)", user = "root", firewall = false }
+secrets.admin.command = ["echo", "correct-horse"]
+[services.db]
+node = "box"
+packages = ["postgresql"]
+provides = { kind = "postgresql", host = "127.0.0.1" }
+END
+cat >>"$MESH/mesh.toml" <<'END'
+[services.app]
+node = "box"
+consumes = ["db"]
+files = [{ path = ".", source = "app/" }]
+migrate = ["sh", "-c", 'psql -X -v ON_ERROR_STOP=1 -f migration.sql "$DATABASE_URL"']
+limits.migrate = "4s"
+run.web = ["perl", "server.pl"]
+END
+grid 0 push box
+sql postgres "CREATE ROLE analyst LOGIN PASSWORD 'secret' IN ROLE pg_read_all_data; GRANT CONNECT ON DATABASE app TO analyst"
+
+analyse app
+begin_query earlier "$(at box cat /var/lib/grid/bed/current/services/app/bindings/db/uri)" "LOCK other IN SHARE MODE"
+migration app 'ALTER TABLE items ADD COLUMN queued int;'
+grid 4 push box
+expect 1 get box :8000
+says "ended the statements of the migration of app on db, which waited for a table that analyst was using"
+follow_advice 0 rollback
+expect 1 get box :8000
+expect 2 sessions "application_name IN ('report', 'earlier')"
+end_query report
+end_query earlier
+expect id columns app
+seen "a queued ALTER ended with its push; the analyst's query and an earlier session of the account went on"
+
+migration app "ALTER TABLE items ADD COLUMN running text DEFAULT pg_sleep(600)::text;"
+grid 4 push box
+expect 1 get box :8000
+says "which had locked a table"
+expect 0 sessions "query LIKE 'ALTER%'"
+expect id columns app
+seen "a running ALTER ended too"
+
+analyse app
+migration app 'CREATE INDEX CONCURRENTLY IF NOT EXISTS by_id ON items (id);'
+grid 4 push box
+silent "ended the statements"
+expect 1 sessions "query LIKE 'CREATE INDEX%'"
+end_query report
+within 20 is t sql app "SELECT indisvalid FROM pg_index WHERE indexrelid = 'by_id'::regclass"
+follow_advice 0 "push --resume"
+seen "a concurrent index build was left to finish"
+
+sql postgres "CREATE ROLE manager LOGIN CREATEROLE CREATEDB PASSWORD 'correct-horse'"
+cat >>"$MESH/mesh.toml" <<'END'
+[services.managed]
+node = "box"
+provides = { kind = "postgresql", host = "localhost", admin = { user = "manager", secret = "admin" } }
+[services.batch]
+node = "box"
+consumes = ["managed"]
+files = [{ path = ".", source = "batch/" }]
+migrate = ["sh", "-c", 'psql -X -v ON_ERROR_STOP=1 -f migration.sql "$DATABASE_URL"']
+limits.migrate = "4s"
+END
+grid 0 push box
+sql postgres "GRANT CONNECT ON DATABASE batch TO analyst"
+memberships=$(sql postgres "SELECT count(*) FROM pg_auth_members")
+analyse batch
+migration batch 'TRUNCATE items;'
+grid 4 push --behind
+says "which waited for a table that analyst was using"
+end_query report
+expect 1 sql batch "SELECT count(*) FROM items"
+expect "$memberships" sql postgres "SELECT count(*) FROM pg_auth_members"
+seen "an admin that is no superuser ended a TRUNCATE, and gained no membership"
+
+migration batch 'BEGIN; LOCK items; SELECT pg_sleep(600);'
+{
+  within 60 is 1 sessions "datname = 'batch' AND wait_event = 'PgSleep'"
+  sql postgres "ALTER ROLE manager NOLOGIN"
+} &
+grid 4 push --behind
+wait $!
+says "a statement of the migration of batch may still block a table on managed"
+says "among the sessions of bed.batch.1 in \`pg_stat_activity\`"
+seen "without a login, the push said what to check"
+
+rm -r "$MESH/.grid"
+cat >"$MESH/mesh.toml" <<END
+mesh.name = "other"
+nodes.box = { address = "$(address box)", user = "root", firewall = false }
+secrets.admin.command = ["echo", "correct-horse"]
+[services.db]
+node = "box"
+packages = ["mariadb-server"]
+setup = ["mariadb", "-e", "GRANT ALL ON *.* TO ops@'$(address box)' IDENTIFIED BY 'correct-horse' WITH GRANT OPTION"]
+units = ["mariadb"]
+provides = { kind = "mysql", admin = { user = "ops", secret = "admin" } }
+[services.shop]
+node = "box"
+consumes = ["db"]
+END
+server_start() { at box systemctl show --value --property InvocationID mariadb; }
+GRID=${GRID_BASELINE:-$GRID} grid 0 push box
+says "logged in to db as shop"
+before=$(server_start)
+grid 0 push box
+at box mariadb -e "ALTER USER root@localhost IDENTIFIED BY 'correct-horse'"
+grid 0 push box
+grid 0 status --probe --exit-code
+expect "$before" server_start
+seen "a new MariaDB was opened to its admin, and stayed ready without a restart after root had got a password"
+
+edit 's/user = "ops"/user = "root", host = "127.0.0.1"/'
+at box sh -c 'rm /etc/mysql/mariadb.conf.d/zz-grid.cnf && systemctl restart mariadb'
+grid 0 push box
+grid 0 status --probe --exit-code
+expect '*' at box env MYSQL_PWD=correct-horse mariadb -BNe 'SELECT @@bind_address'
+seen "with root as its admin, a closed server was opened again"
