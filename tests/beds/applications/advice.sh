@@ -68,7 +68,7 @@ release local 2
 grid 0 push --behind
 expect 2 get data :8100
 expect start unit data search.index SubState
-[[ $(unit data local.web After) = *grid.bed.search.server.service* ]] || fail "the consumer no longer follows the server"
+[[ $(unit data local.web After) = *grid.bed.search.server.service* ]] || fail "the server is missing from After"
 at data touch /srv/done
 seen "a consumer restarted during its provider's job"
 

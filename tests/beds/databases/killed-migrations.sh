@@ -11,7 +11,7 @@
 edit() { sed -i "$1" "$MESH/mesh.toml"; }
 sql() { at box runuser -u postgres -- env PGOPTIONS=-cstatement_timeout=5s psql -XqtA -d "$1" -c "$2"; }
 sessions() { sql postgres "SELECT count(*) FROM pg_stat_activity WHERE $1"; }
-columns() { sql "$1" "SELECT string_agg(attname, ' ') FROM pg_attribute WHERE attrelid = 'items'::regclass AND attnum > 0"; }
+columns() { sql "$1" "SELECT attname FROM pg_attribute WHERE attrelid = 'items'::regclass AND attnum > 0"; }
 # Keeps a transaction open until `end_query`.
 begin_query() { # NAME URL STATEMENT
   at box systemd-run --quiet --collect --setenv "PGAPPNAME=$1" psql "$2" -c "$3; SELECT pg_sleep(900)"
@@ -57,7 +57,8 @@ limits.migrate = "4s"
 run.web = ["perl", "server.pl"]
 END
 grid 0 push box
-sql postgres "CREATE ROLE analyst LOGIN PASSWORD 'secret' IN ROLE pg_read_all_data; GRANT CONNECT ON DATABASE app TO analyst"
+sql postgres "CREATE ROLE analyst LOGIN PASSWORD 'secret' IN ROLE pg_read_all_data"
+sql postgres "GRANT CONNECT ON DATABASE app TO analyst"
 
 analyse app
 begin_query earlier "$(at box cat /var/lib/grid/bed/current/services/app/bindings/db/uri)" "LOCK other IN SHARE MODE"
