@@ -38,13 +38,14 @@ pub(in crate::mesh) fn read_start(file: impl Read) -> io::Result<Vec<u8>> {
     Ok(start)
 }
 
-/// The command that replaces the pointer at `path`, which is relative to `directory`.
+/// The command that replaces the pointer at `path`, which is relative to `directory`. Without its filters in git's
+/// configuration, the usual cause, `git lfs pull` leaves the pointer.
 pub(crate) fn fetch_command(directory: &Utf8Path, path: &Utf8Path) -> &'static str {
     let is_submodule = |parent: &Utf8Path| {
         parent.file_name().is_some() && directory.join(parent).join(".git").exists()
     };
     match path.ancestors().skip(1).any(is_submodule) {
-        true => "git submodule foreach --recursive git lfs pull",
-        false => "git lfs pull",
+        true => "git submodule foreach --recursive 'git lfs install --local && git lfs pull'",
+        false => "git lfs install --local && git lfs pull",
     }
 }

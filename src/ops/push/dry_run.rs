@@ -3,7 +3,7 @@
 use std::cell::RefCell;
 use std::sync::Arc;
 
-use super::refusal::{refuse_superseded, refuse_widened_account};
+use super::refusal::{refuse_file_loss, refuse_superseded, refuse_widened_account};
 use super::take_over_preview::TakeOverPreview;
 use super::{
     Declaration, DryRunStore, Frontend, Notice, Observer, Preparation, Presentation, PushRequest,
@@ -12,6 +12,7 @@ use super::{
 use crate::compose::sources::Sources;
 use crate::delivery::{Dispatch, Gate};
 use crate::ops::store::{Reading, superseded_by};
+use crate::ops::unfetched::Unfetched;
 use crate::push::plan::Plan;
 use crate::push::{
     DryRunDispatch, Hooks, Ports, PushError, PushOptions, PushResult, pending_images,
@@ -48,8 +49,19 @@ impl<'a> DryRun<'a> {
             sources.bypass_digest_cache();
         }
         sources.preload(loaded, &state.fleet);
+        let unfetched = Unfetched::find(directory, loaded, &sources);
+        if let Some(store) = &mut real {
+            refuse_file_loss(unfetched.loss(
+                store,
+                state,
+                frontend.today(),
+                &request.rollbacks,
+            )?)?;
+        }
         let sources: Arc<dyn Sources> = sources;
-        let mut findings = super::locked::warnings(directory, loaded, state, request, &sources);
+        let mut findings =
+            super::locked::warnings(directory, loaded, state, request, &sources, &unfetched);
+        drop(unfetched);
         let images = pending_images(&state.world(mesh), &loaded.extensions());
         findings.extend(images.iter().map(|text| FindingKind::General.note(text)));
         for finding in findings {

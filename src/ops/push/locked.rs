@@ -9,7 +9,7 @@ use super::journal::PushLog;
 use super::journaling_store::JournalingStore;
 use super::large_change::store_large_change;
 use super::new_hosts::NewHosts;
-use super::refusal::{refuse_superseded, refuse_widened_account};
+use super::refusal::{refuse_file_loss, refuse_superseded, refuse_widened_account};
 use super::{Declaration, Frontend, Notice, Presentation, Purpose, PushRequest, refuse_renamed};
 use crate::compose::firewall::open_brokers;
 use crate::compose::sources::Sources;
@@ -20,6 +20,7 @@ use crate::ops::lint::{push_warnings, servers_left_open};
 use crate::ops::persist::{data_left_behind, keys_left};
 use crate::ops::store::{Writing, record_checkout};
 use crate::ops::swim_keys;
+use crate::ops::unfetched::Unfetched;
 use crate::push::{Event, Hooks, Named, Ports, PushResult, push_with_hooks};
 use crate::state::sent::Fleet;
 use crate::store::{State, Store, SystemRandom};
@@ -68,10 +69,14 @@ pub(crate) fn run_push<F: Frontend>(
         &couriers,
         options.today,
     )?;
+    let unfetched = Unfetched::find(directory, loaded, &files);
+    let (store, state) = (&mut writing.store, &writing.state);
+    refuse_file_loss(unfetched.loss(store, state, options.today, &request.rollbacks)?)?;
     let sources: Arc<dyn Sources> = files.clone();
-    for warning in warnings(directory, loaded, &writing.state, request, &sources) {
+    for warning in warnings(directory, loaded, state, request, &sources, &unfetched) {
         frontend.notify(Notice::Finding(warning));
     }
+    drop(unfetched);
     prepare(&loaded.mesh, &mut writing.store, &sources)?;
     if let Some(new_hosts) = new_hosts {
         new_hosts.ask(request, &mut writing.store, &sources, &couriers);
@@ -167,12 +172,14 @@ pub(super) fn warnings(
     state: &State,
     request: &PushRequest,
     sources: &Arc<dyn Sources>,
+    unfetched: &Unfetched<'_>,
 ) -> Vec<Finding> {
     let mut warnings = Vec::new();
     let mut add = |kind: FindingKind, texts: Vec<String>| {
         warnings.extend(texts.iter().map(|text| kind.warning(text)));
     };
     let (mesh, extensions, fleet) = (&loaded.mesh, loaded.extensions(), &state.fleet);
+    add(FindingKind::Declaration, unfetched.warnings());
     add(
         FindingKind::Declaration,
         push_warnings(directory, loaded, sources),

@@ -3,6 +3,7 @@
 use crate::mesh::Mesh;
 use crate::ops::accounts::reused;
 use crate::ops::text::list;
+use crate::ops::unfetched::FileLoss;
 use crate::push::Superseded;
 use crate::state::sent::{Fleet, Machine};
 use crate::store::State;
@@ -12,6 +13,7 @@ use crate::types::{Finding, MeshName, NodeName};
 pub(crate) enum Refusal {
     Renamed { old: MeshName, message: String },
     Superseded(Box<Superseded>),
+    FileLoss(FileLoss),
     WidenedAccount(Box<Finding>),
 }
 
@@ -31,6 +33,10 @@ pub(super) fn refuse_widened_account(mesh: &Mesh, state: &State) -> Result<(), R
         Some(account) => Err(Refusal::WidenedAccount(Box::new(account.finding()))),
         None => Ok(()),
     }
+}
+
+pub(super) fn refuse_file_loss(loss: Option<FileLoss>) -> Result<(), Refusal> {
+    loss.map_or(Ok(()), |loss| Err(Refusal::FileLoss(loss)))
 }
 
 pub(super) fn refuse_superseded(superseded: Option<Superseded>) -> Result<(), Refusal> {

@@ -13,6 +13,18 @@ pub(super) fn pointer(digit: char) -> String {
     format!("version https://git-lfs.github.com/spec/v1\noid sha256:{oid}\nsize 4096\n")
 }
 
+fn git(bench: &Bench, directory: &str, arguments: &str) {
+    let output = bench
+        .around("git")
+        .current_dir(bench.path(directory))
+        .args(["-c", "user.name=test", "-c", "user.email=test@example.org"])
+        .args(["-c", "protocol.file.allow=always"])
+        .args(arguments.split(' '))
+        .output()
+        .unwrap();
+    assert!(output.status.success(), "{arguments}: {output:?}");
+}
+
 #[track_caller]
 fn assert_no_warning(seen: Seen) {
     let text = seen.exits(0).all();
@@ -31,12 +43,162 @@ fn after_emptying(keys: &str) -> Bench {
 }
 
 #[test]
+fn a_clone_without_its_submodule_is_refused_until_it_fetches_or_removes_it() {
+    require!("git");
+    let bench = one_service("files = [{ path = '.', source = 'app/' }]");
+    let root = format!("root = {:?}", bench.path("m"));
+    let mesh = bench.read("mesh.toml").replace("root = \"m\"", &root);
+    bench.file("laptop/ops/mesh.toml", &mesh);
+    bench.file("laptop/ops/app/main", "v1");
+    bench.file("library/code", "library");
+    for repository in ["library", "laptop"] {
+        for command in ["init -b main", "add .", "commit -m first"] {
+            git(&bench, repository, command);
+        }
+    }
+    // git quotes this path in `.gitmodules`.
+    let library = bench.path("library");
+    git(
+        &bench,
+        "laptop",
+        &format!("submodule add {} ops/app/c#/lib", library.display()),
+    );
+    git(&bench, "laptop", "commit -m library");
+    git(&bench, "", "clone laptop ci");
+    let grid = |clone: &str, command: &[&str]| {
+        let directory = format!("{clone}/ops");
+        let arguments = [&["--mesh", &directory], command].concat();
+        bench.grid_with(("GRID_STORE", "store"), &arguments)
+    };
+    let deployed = |path| bench.read(&format!("{DEPLOYED}/{path}"));
+    assert_no_warning(grid("laptop", &["push", "m"]));
+
+    bench.file("ci/ops/app/main", "v2");
+    grid("ci", &["check"])
+        .exits(0)
+        .prints("app/c#/lib")
+        .prints(FETCH);
+    for command in [
+        &["plan"][..],
+        &["push", "--behind"],
+        &["push", "m", "--dry-run"],
+    ] {
+        let refused = grid("ci", command).exits(3);
+        refused
+            .prints("the submodule app/c#/lib is empty")
+            .prints(FETCH);
+    }
+    assert_eq!(
+        [deployed("main"), deployed("c#/lib/code")],
+        ["v1", "library"]
+    );
+
+    git(&bench, "ci/ops", FETCH.strip_prefix("git ").unwrap());
+    assert_no_warning(grid("ci", &["push", "--behind"]));
+    assert_eq!(
+        [deployed("main"), deployed("c#/lib/code")],
+        ["v2", "library"]
+    );
+
+    git(&bench, "ci", "rm ops/app/c#/lib");
+    assert_no_warning(grid("ci", &["push", "--behind"]));
+    assert_eq!(deployed("c#/lib/code"), "");
+}
+
+#[test]
 fn an_excluded_submodule_is_deleted_without_a_warning() {
     for pattern in ["/lib", "lib/*"] {
         let bench = after_emptying(APP);
         bench.edit("'app/'", &format!("'app/', exclude = ['{pattern}']"));
         assert_no_warning(bench.grid(&["push", "m"]));
         assert!(!bench.path(DEPLOYED).join("lib").exists());
+    }
+}
+
+#[test]
+fn a_submodule_is_protected_at_an_absolute_path_and_with_a_partial_exclusion() {
+    let partly = "files = [{ path = 'x', source = 'app', exclude = ['lib/*', '!lib/src'] }]";
+    after_emptying(partly)
+        .grid(&["push", "m"])
+        .exits(3)
+        .prints("x/lib/src/code");
+
+    let target = tempfile::tempdir().unwrap();
+    let bench = after_emptying(&format!(
+        "files = [{{ path = {:?}, source = 'app' }}]",
+        target.path()
+    ));
+    bench.file("app/lib/.git", "gitdir: ../../.git/modules/lib");
+    bench.grid(&["push", "m"]).exits(3).prints(FETCH);
+    assert!(target.path().join("lib/src/code").exists());
+}
+
+#[test]
+fn a_push_that_deletes_nothing_only_warns() {
+    let bench = one_service(APP);
+    bench.file("app/main", "v1");
+    bench.file("app/logo.png", &pointer('a'));
+    fs::create_dir(bench.path("app/lib")).unwrap();
+    fs::create_dir(bench.path("app/tmp")).unwrap();
+    bench.file(
+        ".gitmodules",
+        "[submodule \"lib\"]\r\nPath=app/lib ; vendored\r\n",
+    );
+    for command in [&["check"][..], &["plan"], &["push", "m"]] {
+        let seen = bench.grid(command).exits(0);
+        let seen = seen.prints(&format!("app/lib; run `{FETCH}`"));
+        let text = seen
+            .prints("app/logo.png; run `git lfs install --local && git lfs pull`")
+            .all();
+        assert!(!text.contains("app/tmp"), "{text}");
+    }
+    bench.file("app/logo.png", &pointer('b'));
+    bench.grid(&["push", "m"]).exits(0).prints("git lfs pull");
+}
+
+#[test]
+fn an_empty_submodule_blocks_no_hold_unassignment_or_rollback() {
+    let bench = after_emptying(APP);
+    bench.grid(&["hold", "m", "repair"]).exits(0);
+    bench.grid(&["push", "--behind"]).exits(0).prints(FETCH);
+    bench.grid(&["unhold", "m"]).exits(0);
+
+    bench.file("app/lib/src/code", "broken");
+    bench.grid(&["push", "m"]).exits(0);
+    fs::remove_dir_all(bench.path("app/lib/src")).unwrap();
+    bench.grid(&["rollback", "app"]).exits(0);
+    bench.grid(&["push", "m"]).exits(0);
+    assert_eq!(bench.read(&format!("{DEPLOYED}/lib/src/code")), "library");
+    // A new version ends the rollback.
+    bench.file("app/main", "v2");
+    bench.grid(&["push", "m"]).exits(3);
+
+    bench.grid(&["unassign", "app"]).exits(0);
+    bench.grid(&["push", "--behind"]).exits(0);
+    assert!(!bench.path(DEPLOYED).exists());
+}
+
+#[test]
+fn a_pointer_replaces_no_deployed_file() {
+    let crlf = pointer('a').replace('\n', "\r\n");
+    for (entry, text) in [
+        ("path = '.', source = 'app/'", pointer('a')),
+        ("path = 'model', source = 'app/model'", crlf),
+        ("path = 'model', template = 'app/model'", pointer('a')),
+    ] {
+        let bench = one_service(&format!("files = [{{ {entry} }}]"));
+        bench.file("app/model", "weights");
+        assert_no_warning(bench.grid(&["push", "m"]));
+        bench.file("app/model", &text);
+        bench
+            .grid(&["check"])
+            .exits(0)
+            .prints("app/model; run `git lfs install --local && git lfs pull`");
+        for command in [&["plan"][..], &["push", "m"]] {
+            let refused = bench.grid(command).exits(3);
+            refused.prints("app/model is a Git LFS pointer, and would replace model of app on m");
+        }
+        assert_eq!(bench.read(&format!("{DEPLOYED}/model")), "weights");
     }
 }
 
@@ -63,8 +225,26 @@ fn a_pointer_in_a_submodule_or_as_the_site_binary_names_its_command() {
     bench
         .grid(&["check"])
         .exits(0)
-        .prints("grid; run `git lfs pull`")
-        .prints("app/lib/model; run `git submodule foreach --recursive git lfs pull`");
+        .prints("grid; run `git lfs install --local && git lfs pull`")
+        .prints("app/lib/model; run `git submodule foreach --recursive 'git lfs install --local && git lfs pull'`");
+}
+
+#[test]
+fn a_build_context_is_checked_apart_from_its_ignored_paths() {
+    let bench = one_service("image = { build = 'app' }");
+    bench.file("app/Dockerfile", "FROM scratch\nCOPY . .\n");
+    bench.file("app/model", &pointer('a'));
+    fs::create_dir(bench.path("app/lib")).unwrap();
+    bench.file(".gitmodules", "[submodule \"lib\"]\n\tpath = app/lib\n");
+    let grid = |command| bench.grid_with(("GRID_ENGINE", "missing"), &[command]);
+    for command in ["check", "plan"] {
+        let seen = grid(command)
+            .exits(0)
+            .prints(&format!("app/lib; run `{FETCH}`"));
+        seen.prints("app/model; run `git lfs install --local && git lfs pull`");
+    }
+    bench.file("app/.dockerignore", "model\nlib/*\n");
+    assert_no_warning(grid("check"));
 }
 
 #[test]
