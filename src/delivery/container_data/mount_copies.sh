@@ -43,6 +43,8 @@ end_redirection() {
 # --- the copy
 
 sources=$records/.sources staged=$root/data/.mounts.$service
+# Has each path that a copy has begun to fill, until a push has settled all replaced mounts.
+unfinished_copies=$records/.unfinished
 
 locate_named_volume() {
 	local facts
@@ -110,6 +112,7 @@ place_source() {
 	[ -d "$staged/$number" ] || return 0
 	data=$(readlink -f "$current/$volume") && data=$data$(resolve_in "$data" "${volume_path#"$volume"}") || exit
 	for_each drop_mount_point "$(print_volumes "$running")"
+	say "$volume_path" >>"$unfinished_copies" && sync -f "$records" || exit
 	output=$({
 		mkdir -p "$data" && { has_live_files || displace_hidden_files; } &&
 			add_to_volume "$staged/$number" && sync -f "$data"
@@ -190,6 +193,12 @@ detect_written_paths() { find_written_paths || exit; needs_stop=$needs_stop$writ
 # A release's own scripts copy every volume of the engine, unless a container seems to have all of $volumes.
 mark_as_current() { say "$volumes" >"$copies/$container/.volumes" || exit; }
 is_marked_as_current() { [ "$new_paths" ] && [ "$(cat "$copies/$container/.volumes" 2>/dev/null)" = "$volumes" ]; }
+forget_unfinished_copy() {
+	select_replaced "$1"
+	[ -f "$unfinished_copies" ] || return 0
+	output=$(grep -vxFe "$volume_path" "$unfinished_copies")
+	say "$output" >"$unfinished_copies"
+}
 replace_mounts() {
 	[ "$(list_mounts "$running")" ] || return 0
 	key=$(print_key)
@@ -200,5 +209,6 @@ replace_mounts() {
 	[ -z "$needs_stop" ] || run_copy
 	[ -z "$skips_named_volume" ] || for_each_container mark_as_current
 	for_each warn_of_replaced "$replaced_mounts"
+	for_each forget_unfinished_copy "$replaced_mounts"
 	[ "$volumes" = "$(print_volumes "$running")" ] || for_each warn_if_unreplaced "$running_mounts"
 }

@@ -84,7 +84,7 @@ select_image_of() { # RELEASE
 	image=localhost/grid/${key%.*}/$service:${1##*.} scratch=$root/data/.copy.$service
 	read -r user <"$records/${1##*.}"
 }
-# Whether the selected mount hides no data in the volume. After any error, the volume counts as having data.
+# After any error, the volume counts as having other files.
 has_only_image_files() (
 	[ -d "$current/$volume_path" ] && cd "$current/$volume_path" || { [ ! -e "$current/$volume_path" ]; exit; }
 	[ "$(find . ! -type d | head -n 1)" ] || exit 0
@@ -93,21 +93,26 @@ has_only_image_files() (
 	rm -rf "$scratch"
 	[ -z "$differences" ]
 )
+# Whether the volume has files of its own under the selected mount. Those of an unfinished copy are not its own.
+hides_data() {
+	! is_copied && ! has_line "$(cat "$unfinished_copies" 2>/dev/null)" "$volume_path" &&
+		was_persistent "$volume_path" && ! has_only_image_files
+}
 # Prints the reason to copy nothing from the selected mount.
 print_exemption() {
 	if [ "$mount_kind" != writable ]; then
 		say "the mount was $mount_kind"
-	elif ! is_copied && was_persistent "$volume_path" && ! has_only_image_files; then
-		say "the volume has its own files there"
 	elif [ "$mount_source" = - ]; then
-		# The files of an anonymous volume end with its container.
-		return
+		# The files of an anonymous volume end with its container, so only the volume's own files outrank them.
+		! hides_data || say "the volume has its own files there"
 	elif [ "$GRID_INTENT" = accept ]; then
 		say "the push has --accept-data"
 	elif [ "$GRID_INTENT" = roll-back ] && was_persistent "$volume"; then
 		say "the earlier version never had that mount"
 	elif ! is_named_volume && [ -e "$mount_source" ] && [ ! -d "$mount_source" ]; then
 		say "the source is not a directory"
+	elif hides_data; then
+		printf '%s;\t%s\n' "the volume has its own files there" "copy any that $service needs to $current/$volume_path/"
 	fi
 }
 is_named_volume() { case $mount_source in /* | -) return 1 ;; esac }

@@ -322,7 +322,7 @@ impl RollbackBatch<'_> {
         for mount in application.iter().flat_map(|it| it.mounts()) {
             if mount.is_replaced_by(extensions.service(name)) {
                 self.notes.push(format!(
-                    "the rollback of {name} omits its mount of {} at {}, because `persist` has that path",
+                    "the rollback of {name} omits its mount of {} at {}, because `persist` covers that path",
                     if mount.source.is_empty() { "temporary files" } else { mount.source },
                     mount.target
                 ));

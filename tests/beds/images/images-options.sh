@@ -133,12 +133,19 @@ inside_volume() {
   options -v /srv/in-photos:/www/photos -v /srv/in-empty:/www/empty -v /srv/in-own:/www/own
   deploy_first
   options
+  # The mounts are copied in the order of their paths, so this one fails after /www/empty is filled.
+  local photos=/var/lib/grid/inside/data/app/www/photos
+  at box mount --bind -o ro $photos $photos
+  grid 4 push --all
+  says "failed to copy /srv/in-photos"
+  at box umount $photos
+  within 30 in_app 'echo later >/www/empty/file' >/dev/null
   grid 0 push --all
   says "/srv/in-photos is no longer used for /www/photos/, which is persistent: its files are copied"
   says "/srv/in-own is no longer used for /www/own/, which is persistent: no file is copied"
-  expect "mounted mounted edited" in_app 'cd /www; cat photos/file empty/file own/file'
+  expect "mounted later edited" in_app 'cd /www; cat photos/file empty/file own/file'
   expect "" at box "$engine" ps --all --quiet --filter status=created
-  seen "a mount inside a volume replaced only the image's files"
+  seen "a mount inside a volume replaced only the image's files, and those of a failed copy"
 }
 
 accepted() {

@@ -280,6 +280,6 @@ says '/srv/a,"b is no longer used for /app/media/album/'
 says "because the volume has its own files there"
 expect stored inside app 'cat /app/media/album/photo'
 grid 0 rollback app
-says "at /app/media/album, because \`persist\` has that path"
+says "at /app/media/album, because \`persist\` covers that path"
 expect stored inside app 'cat /app/media/album/photo'
 seen "mounts with quoted fields were deployed, and the removal of one kept the files that it had hidden"
