@@ -12,8 +12,6 @@ use crate::init::survey::Survey;
 use crate::init::variables::{Role, is_confidential, is_site_address};
 use crate::mesh::extensions::application::is_template;
 
-const FLY_DOMAIN: &str = ".fly.dev";
-
 type Arguments = BTreeMap<String, String>;
 
 /// The platform's name, and its arguments.
@@ -82,19 +80,18 @@ pub(crate) fn protect_variables(root: &Project, survey: &Survey, domain: &str, d
     }
 }
 
-/// The address that the application had on its platform, if `domain` replaces it.
-fn former_domain(root: &Project, survey: &Survey, domain: &str) -> Option<String> {
-    match &survey.kamal {
-        Some(kamal) => kamal.domain_replaced_by(domain),
-        None => Some(root.document("fly.toml").text("/app")? + FLY_DOMAIN),
-    }
-}
-
-/// Whether `text` names `domain` or a host below it.
-fn has_domain(text: &str, domain: &str) -> bool {
-    let hosts = text.captures(r"[\w.-]+");
-    let mut prefixes = hosts.iter().filter_map(|host| host.strip_suffix(domain));
-    prefixes.any(|prefix| prefix.is_empty() || prefix.ends_with('.'))
+/// Whether an argument may lead the new deployment to the old one.
+fn may_be_former_address(name: &str, value: &str, survey: &Survey, domain: &str) -> bool {
+    let replaced = survey
+        .kamal
+        .as_ref()
+        .and_then(|it| it.domain_replaced_by(domain));
+    let hosts = value.captures(r"[\w-]+(?:\.[\w-]+)+");
+    hosts.iter().any(|host| {
+        let is_former =
+            host.ends_with(".fly.dev") || replaced.as_ref().is_some_and(|it| host.ends_with(it));
+        (is_former || is_site_address(name)) && !host.ends_with(domain)
+    })
 }
 
 pub(crate) fn declare(root: &Project, survey: &Survey, domain: &str, draft: &mut Draft) {
@@ -102,12 +99,7 @@ pub(crate) fn declare(root: &Project, survey: &Survey, domain: &str, draft: &mut
         .image
         .as_ref()
         .is_some_and(|image| image.build().is_some());
-    let (platform, mut arguments) = of_platform(root, survey);
-    if let Some(former) = former_domain(root, survey, domain) {
-        for value in arguments.values_mut().filter(|it| has_domain(it, &former)) {
-            *value = value.replace(&former, domain);
-        }
-    }
+    let (platform, arguments) = of_platform(root, survey);
     let (copied, others): (Vec<_>, Vec<_>) = arguments
         .iter()
         .map(|(name, value)| (name.as_str(), value))
@@ -115,13 +107,13 @@ pub(crate) fn declare(root: &Project, survey: &Survey, domain: &str, draft: &mut
     if !copied.is_empty() {
         draft.image.push(("args", string_table(&copied)));
     }
-    let addresses = copied.iter().filter(|(name, value)| {
-        value.contains(FLY_DOMAIN) || (is_site_address(name) && !has_domain(value, domain))
-    });
+    let addresses = copied
+        .iter()
+        .filter(|(name, value)| may_be_former_address(name, value, survey, domain));
     let addresses = Vec::from_iter(addresses.map(|(name, _)| *name));
     if !addresses.is_empty() {
         draft.task(format!(
-            "these build arguments of {platform} have an address other than {domain}, so confirm them in `image.args`: {}",
+            "these build arguments of {platform} may have the former address, so confirm them in `image.args`: {}",
             addresses.join(", ")
         ));
     }

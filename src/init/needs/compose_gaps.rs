@@ -68,7 +68,7 @@ fn report_keys(root: &Project, service: &Service, draft: &mut Draft) {
     let name = &service.name;
     if !service.build_arguments.is_empty() {
         draft.task(format!(
-            "Compose builds {name} with the arguments {}: set them in `image.args`",
+            "Compose builds {name} with the arguments {}: set them in `image.args`, and adjust any port or path that they change",
             listed(&service.build_arguments)
         ));
     }

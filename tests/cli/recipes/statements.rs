@@ -128,26 +128,28 @@ fn the_draft_describes_an_image_without_the_arguments_of_compose() {
 }
 
 #[test]
-fn a_former_address_in_a_build_argument_is_replaced_or_named() {
-    let fly = "app = 'shop'\n[build.args]\nLINK = 'https://shop.fly.dev/a'\nAPI = 'https://my-shop.fly.dev'\n\
+fn a_former_address_in_a_build_argument_is_named() {
+    let fly = "app = 'shop'\n[build.args]\nLINK = 'https://shop.fly.dev/a'\nPUBLIC_URL = '/'\n\
                NEXT_PUBLIC_SITE_URL = 'https://old.example'\nMAPS = 'https://maps.example'";
     init(
         &[IMAGE, ("fly.toml", fly)],
         &[
-            "LINK = \"https://shop.example/a\"",
-            "API = \"https://my-shop.fly.dev\"",
-            "confirm them in `image.args`: API, NEXT_PUBLIC_SITE_URL",
+            "confirm them in `image.args`: LINK, NEXT_PUBLIC_SITE_URL",
+            "!SITE_URL, PUBLIC_URL",
         ],
     );
-    let settings = "builder: { args: { SITE_URL: 'https://www.old.example' } }";
+    let settings = "builder: { args: { ASSETS: 'https://cdn.old.example' } }";
     with_kamal(
         settings,
         &[IMAGE],
-        &["https://www.old.example", "!confirm them"],
+        &["https://cdn.old.example", "!confirm them"],
     );
     init(
         &[IMAGE, (KAMAL, &format!("{DEPLOYED}{settings}"))],
-        &["SITE_URL = \"https://www.shop.example\"", "!confirm them"],
+        &[
+            "ASSETS = \"https://cdn.old.example\"",
+            "confirm them in `image.args`: ASSETS",
+        ],
     );
 }
 
