@@ -2,7 +2,7 @@
 //!
 //! known_hosts files are parsed here because libssh2 ignores ports, `@revoked` and `@cert-authority`.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
@@ -66,9 +66,43 @@ impl Hosts {
     }
 }
 
+/// The lines of one file.
+#[derive(Default)]
+struct KnownHostsFile {
+    entries: Vec<Entry>,
+    /// The positions in `entries` for each literal name, so that a large mesh needs no search for each machine.
+    literal: HashMap<String, Vec<usize>>,
+    others: Vec<(Hosts, usize)>,
+}
+
+impl KnownHostsFile {
+    fn add(&mut self, hosts: Hosts, entry: Entry) {
+        let position = self.entries.len();
+        self.entries.push(entry);
+        match hosts {
+            Hosts::Patterns(names) if !names.contains(['*', '?', '!']) => {
+                for name in names.split(',') {
+                    self.literal
+                        .entry(name.to_owned())
+                        .or_default()
+                        .push(position);
+                }
+            }
+            hosts => self.others.push((hosts, position)),
+        }
+    }
+
+    fn entries_of(&self, name: &str) -> impl Iterator<Item = &Entry> {
+        let matching = self.others.iter().filter(|(hosts, _)| hosts.contains(name));
+        let mut positions = BTreeSet::from_iter(matching.map(|(_, position)| *position));
+        positions.extend(self.literal.get(name).into_iter().flatten());
+        positions.into_iter().filter_map(|it| self.entries.get(it))
+    }
+}
+
 /// Reads each known_hosts file once, for any number of machines.
 #[derive(Default)]
-pub(super) struct KnownHostsFiles(HashMap<PathBuf, Vec<(Hosts, Entry)>>);
+pub(super) struct KnownHostsFiles(HashMap<PathBuf, KnownHostsFile>);
 
 impl KnownHostsFiles {
     /// Searches the files of `route`, skipping missing ones.
@@ -80,9 +114,9 @@ impl KnownHostsFiles {
                 let lines = parse(&text_of(path)?.unwrap_or_default(), &shown.to_string());
                 self.0.insert(path.clone(), lines);
             }
-            let lines = self.0.get(path).into_iter().flatten();
-            let matching = lines.filter(|(hosts, _)| hosts.contains(&name));
-            entries.extend(matching.map(|(_, entry)| entry.clone()));
+            if let Some(file) = self.0.get(path) {
+                entries.extend(file.entries_of(&name).cloned());
+            }
         }
         Ok(KnownHosts { entries })
     }
@@ -222,8 +256,8 @@ fn text_of(path: &Path) -> Result<Option<String>, DeliveryError> {
 }
 
 /// Like `ssh`, skips invalid lines.
-fn parse(text: &str, file: &str) -> Vec<(Hosts, Entry)> {
-    let mut entries = Vec::new();
+fn parse(text: &str, file: &str) -> KnownHostsFile {
+    let mut lines = KnownHostsFile::default();
     for (number, line) in text.lines().enumerate() {
         let mut words = line.split_whitespace().peekable();
         let marker = match words.peek() {
@@ -248,9 +282,9 @@ fn parse(text: &str, file: &str) -> Vec<(Hosts, Entry)> {
             key,
             place: format!("{file}:{}", number.saturating_add(1)),
         };
-        entries.push((hosts, entry));
+        lines.add(hosts, entry);
     }
-    entries
+    lines
 }
 
 #[cfg(test)]
