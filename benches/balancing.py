@@ -45,8 +45,8 @@ MIN_RECOVERED_SHARE = 0.35
 # Keeps a looping client whose requests fail at once from taking a whole core.
 LOOP_PAUSE = 0.02
 CPU_SERVERS, CPU_REQUESTS = 16, 5000
-# The open requests of each server: on both sides of the ten beyond which the route leaves the choice to `leastconn`.
-CPU_LOADS = (2, 12)
+# The open requests of each server, on both sides of the ten that make a route busy, and whether one server fails.
+CPU_LOADS = ((2, False), (12, False), (12, True))
 
 
 @dataclass(frozen=True)
@@ -389,8 +389,8 @@ def cpu_seconds(process: subprocess.Popen[bytes]) -> float:
     return int(Path(f"/proc/{process.pid}/schedstat").read_text().split()[0]) / 1e9
 
 
-async def measure_cpu(program: Path, setup: str, load: int) -> float:
-    """The balancer's CPU seconds for one short request, while each server has `load` open ones."""
+async def measure_cpu(program: Path, setup: str, load: int, has_fault: bool) -> tuple[float, float]:
+    """The balancer's CPU seconds for a short request while each server has `load` open ones, and the share of successes."""
     loop, host = asyncio.get_running_loop(), f"127.{251 + os.getpid() % 4}.255.{1 + os.getpid() // 4 % 250}"
     hosts = {f"site{number}": host for number in range(CPU_SERVERS)}
     lines = list(generated_backend(program, hosts, BACKEND_PORT, host))
@@ -400,6 +400,10 @@ async def measure_cpu(program: Path, setup: str, load: int) -> float:
         directory, backend = Path(stack.enter_context(tempfile.TemporaryDirectory())), Backend(CPU_SERVERS * load + 1)
         stack.callback((await loop.create_server(partial(HeadReader, backend.handle), host, BACKEND_PORT, backlog=1000)).close)
         (directory / "actions.lua").write_text(generated_route(program)[1])
+        failing = Backend(CPU_SERVERS * load)
+        stack.callback((await loop.create_server(partial(HeadReader, failing.handle), host, BACKEND_PORT + 1)).close)
+        if has_fault:
+            lines = [line.replace(f"site0 {host}:{BACKEND_PORT}", f"site0 {host}:{BACKEND_PORT + 1}") for line in lines]
         config = ["global", "nbthread 1", "maxconn 2000", f"lua-load {directory}/actions.lua", "defaults", "mode http"]
         config += ["default-server inter 30s", *(f"timeout {kind} 1d" for kind in ("connect", "client", "server"))]
         config += ["frontend in", f"bind {host}:{FRONTEND_PORT}", "default_backend servers", "backend servers", *lines]
@@ -410,18 +414,18 @@ async def measure_cpu(program: Path, setup: str, load: int) -> float:
         for _ in range(CPU_SERVERS * load):
             stack.callback(asyncio.create_task(client.request(REQUEST_TIMEOUT)).cancel)
         await asyncio.sleep(2)
+        failing.is_broken = True
         started = cpu_seconds(balancer)
-        for _ in range(CPU_REQUESTS):
-            if not await client.request(0):
-                sys.exit("a request failed in the scenario cpu")
-        return (cpu_seconds(balancer) - started) / CPU_REQUESTS
+        successes = [await client.request(0) for _ in range(CPU_REQUESTS)]
+        return (cpu_seconds(balancer) - started) / CPU_REQUESTS, sum(successes) / CPU_REQUESTS
 
 
 def report_cpu(program: Path) -> None:
-    print(f"\n| Open requests on each of {CPU_SERVERS} servers | leastconn | grid |\n|---|---|---|")
-    for load in CPU_LOADS:
-        times = [min(asyncio.run(measure_cpu(program, setup, load)) for _ in range(3)) for setup in SETUPS[:2]]
-        print("| " + " | ".join([str(load), *(f"{time * 1e6:.0f} µs" for time in times)]) + " |")
+    print(f"\n| Open requests on each of {CPU_SERVERS} servers | One fails | leastconn | grid |\n|---|---|---|---|")
+    for load, has_fault in CPU_LOADS:
+        results = [min(asyncio.run(measure_cpu(program, setup, load, has_fault)) for _ in range(3)) for setup in SETUPS[:2]]
+        cells = [f"{seconds * 1e6:.0f} µs, {share:.0%} succeed" for seconds, share in results]
+        print("| " + " | ".join([str(load), "yes" if has_fault else "no", *cells]) + " |")
 
 
 def report(trials: list[Trial]) -> bool:

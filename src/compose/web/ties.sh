@@ -13,8 +13,8 @@
 print_tie_action() {
 	cat <<-'END'
 		local half_life_seconds, histories = 30, {}
-		-- For each backend, the last second in which its failures were even.
-		local even_at = {}
+		-- The last result of `survey` for each backend.
+		local surveys = {}
 
 		local function count_recent(key, stats, now)
 			-- `eresp` has the timeouts and closed connections.
@@ -34,13 +34,14 @@ print_tie_action() {
 		local function list_candidates(backend, now)
 			local candidates = {}
 			for name, server in pairs(core.backends[backend].servers) do
-				local stats = server:get_stats()
-				local failures, successes = count_recent(backend .. "/" .. name, stats, now)
+				local key, stats = backend .. "/" .. name, server:get_stats()
+				local failures, successes = count_recent(key, stats, now)
 				-- One assumed success restores the rate of a server that gets no requests.
 				local responses = failures + successes + 1
 				if stats.status == "UP" and stats.bck == 0 and stats.weight > 0 then
 					table.insert(candidates, {
 						name = name,
+						key = key,
 						weight = stats.weight,
 						requests = stats.scur + stats.qcur,
 						has_room = stats.scur < (stats.slim or math.huge),
@@ -53,11 +54,7 @@ print_tie_action() {
 			return candidates
 		end
 
-		core.register_action("break-tie", { "http-req" }, function(txn)
-			local backend, now = txn.f:be_name(), core.now().sec
-			local is_busy = txn.f:be_conn(backend) > 10 * txn.f:nbsrv(backend)
-			-- The statistics cost more than the rest of a request.
-			if is_busy and even_at[backend] == now then return end
+		local function survey(backend, now)
 			local candidates = list_candidates(backend, now)
 			local has_idle, fewest, most, best_rate = false, math.huge, 0, 0
 			for _, server in ipairs(candidates) do
@@ -66,16 +63,27 @@ print_tie_action() {
 				best_rate = math.max(best_rate, server.success_rate)
 			end
 			local is_uneven = most > 2 * fewest + 3
-			even_at[backend] = not is_uneven and now
-			if not is_uneven and (is_busy or not has_idle) then return end
+			return { time = now, candidates = candidates, has_idle = has_idle, is_uneven = is_uneven, best_rate = best_rate }
+		end
+
+		core.register_action("break-tie", { "http-req" }, function(txn)
+			local backend, now = txn.f:be_name(), core.now().sec
+			local is_busy = txn.f:be_conn(backend) > 10 * txn.f:nbsrv(backend)
+			-- A survey costs more than ten requests.
+			local is_reused = is_busy and surveys[backend] and surveys[backend].time == now
+			if not is_reused then surveys[backend] = survey(backend, now) end
+			local last = surveys[backend]
+			local is_uneven = last.is_uneven
+			if not is_uneven and (is_busy or not last.has_idle) then return end
 			local total = 0
-			for _, server in ipairs(candidates) do
+			for _, server in ipairs(last.candidates) do
 				-- A wait for a server at its `maxconn` is better than a failure.
 				if server.has_room or is_uneven then
 					local weight, requests = server.weight, server.requests
+					if is_reused then requests = txn.f:srv_conn(server.key) + txn.f:srv_queue(server.key) end
 					if is_uneven then
 						weight = weight * server.success_rate
-						requests = requests + server.responses * (best_rate - server.success_rate)
+						requests = requests + server.responses * (last.best_rate - server.success_rate)
 					end
 					local odds = (weight / (requests + 1)) ^ 4
 					total = total + odds
