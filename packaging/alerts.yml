@@ -150,30 +150,38 @@ groups:
             minutes, so its load is unknown. See the `outcome` label of grid_provider_scrape_total for the cause; `empty`
             means that the response had no valid samples.
 
+      # A daemon before 0.1.9 exports no lifetime, and gets the limits of a one-year certificate.
       - alert: GridCertificateExpiring
         expr: >-
           (grid_site_certificate_expiry_timestamp_seconds > 0)
-          * on (job, instance) group_left (network, site) grid_site_info < time() + 30 * 86400
+          * on (job, instance) group_left (network, site) grid_site_info
+          < on (job, instance) group_left () time() + (
+            clamp_max(grid_site_certificate_lifetime_seconds / 12, 30 * 86400)
+            or grid_site_certificate_expiry_timestamp_seconds * 0 + 30 * 86400
+          )
         labels:
           severity: warning
         annotations:
-          summary: The certificate of {{ $labels.site }} expires in less than 30 days
+          summary: The certificate of {{ $labels.site }} has not been renewed
           description: >-
-            A push renews certificates that expire within 90 days. Run `grid push {{ $labels.site }}` for the mesh
-            {{ $labels.network }}. `grid status` shows which sites a renewal is waiting for.
+            Less than a twelfth of its lifetime is left, and less than 30 days. If grid issues it, run
+            `grid push {{ $labels.site }}` for the mesh {{ $labels.network }}. If another CA does, check its renewal.
 
       - alert: GridCertificateExpired
         expr: >-
           (grid_site_certificate_expiry_timestamp_seconds > 0)
-          * on (job, instance) group_left (network, site) grid_site_info < time() + 3 * 86400
+          * on (job, instance) group_left (network, site) grid_site_info
+          < on (job, instance) group_left () time() + (
+            clamp_max(grid_site_certificate_lifetime_seconds / 120, 3 * 86400)
+            or grid_site_certificate_expiry_timestamp_seconds * 0 + 3 * 86400
+          )
         labels:
           severity: critical
         annotations:
-          summary: The certificate of {{ $labels.site }} has expired or expires within three days
+          summary: The certificate of {{ $labels.site }} has expired or is about to
           description: >-
-            With an expired certificate, {{ $labels.site }} cannot exchange signals with other sites of
-            {{ $labels.network }}. Its gateways can neither poll nor report.
-            Run `grid push {{ $labels.site }}` to renew it.
+            In poll mode, {{ $labels.site }} then cannot exchange signals with other sites of {{ $labels.network }}.
+            If grid issues the certificate, run `grid push {{ $labels.site }}`. If another CA does, check its renewal.
 
       - alert: GridCertificateRefused
         expr: >-
@@ -186,8 +194,7 @@ groups:
           summary: Peers reject the certificate of {{ $labels.site }}
           description: >-
             The certificate of {{ $labels.site }} fails the checks that other sites of {{ $labels.network }} apply, so they
-            do not receive its signals. See `grid site check` or `waits_for` in status.json for the reason. Run
-            `grid push {{ $labels.site }}` to deliver the correct certificate.
+            do not receive its signals. `grid status --probe {{ $labels.site }}` gives the reason and the remedy.
 
       - alert: GridOverlayWritesFailing
         expr: >-

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use rustls::pki_types::UnixTime;
 
 use super::config::{ConfigError, ConfigSource};
-use super::self_check::{CertProblem, check_certificate};
+use super::self_check::{Rejection, check_certificate};
 use super::state::{FORMAT, LockState, SiteStatus};
 use crate::store::process_exists;
 use crate::types::file::read_up_to;
@@ -74,12 +74,8 @@ pub enum CheckError {
     )]
     Certificate,
     /// Peers would reject the site's certificate.
-    #[error(
-        "the site's peers reject its certificate: {0}; push this machine to deliver a minted identity \
-         (`grid rotate --site` mints a new one), or install an external certificate at the path in the node's `site` \
-         table and, with trust = \"pin\", add its SHA-256 to the node's `pins`"
-    )]
-    Unfit(CertProblem),
+    #[error("the site's peers reject its certificate: {0}; {remedy}", remedy = .0.remedy())]
+    Unfit(Rejection),
     /// The daemon has not loaded the current files.
     #[error("the site daemon has not reloaded the delivered configuration yet{}", waiting_suffix(.waits_for))]
     Files {

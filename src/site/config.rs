@@ -22,7 +22,10 @@ use crate::signals::contract::Accepted;
 use crate::signals::observation::Watch;
 use crate::signals::providers;
 use crate::signals::site::{MAX_BYTES, Peers, Pins, Site, SiteError};
-use crate::types::{Digest, PeerHost, PeerTrust, SignalMode};
+use crate::types::{AbsolutePath, Digest, MachinePath, PeerHost, PeerTrust, SignalMode};
+
+const START_ORDER: &str = "services start in the order of their names, so one that writes this certificate needs a \
+                           name before `site`, and a `check` that waits for the file";
 
 /// Why the configuration could not be loaded.
 #[derive(Debug, thiserror::Error)]
@@ -214,6 +217,12 @@ impl ConfigSource {
             {
                 None
             }
+            Err(ConfigError::Io { path, source })
+                if source.kind() == io::ErrorKind::NotFound && external_file(&site).is_some() =>
+            {
+                let source = io::Error::new(source.kind(), format!("{source}; {START_ORDER}"));
+                return Err(ConfigError::Io { path, source });
+            }
             Err(error) => return Err(error),
         };
         let authorities = match site.trust {
@@ -237,6 +246,14 @@ impl ConfigSource {
             authorities,
             files,
         })
+    }
+}
+
+/// The file of a certificate that grid does not mint. A minted one is beside `site.toml`.
+pub(super) fn external_file(site: &Site) -> Option<&AbsolutePath> {
+    match &site.identity.certificate {
+        MachinePath::At(path) => Some(path),
+        MachinePath::Beside(_) => None,
     }
 }
 

@@ -10,8 +10,13 @@ use crate::types::{NodeName, SignalMode};
 const LASTING_POLL_FAILURES: u32 = 2;
 const LASTING_SCRAPE_FAILURES: u32 = 3;
 
-/// `causes` are the faults of the daemon itself that the caller knows.
-pub(super) fn collect(shared: &Shared, swim: &SwimHandle, mut causes: Vec<String>) -> Diagnostics {
+/// `causes` and `warning` are the faults of the daemon itself that the caller knows. Only the causes are lasting.
+pub(super) fn collect(
+    shared: &Shared,
+    swim: &SwimHandle,
+    mut causes: Vec<String>,
+    warning: Option<String>,
+) -> Diagnostics {
     let loaded = shared.config();
     let peers = match loaded.site.mode {
         SignalMode::Poll => Ok(polled_peers(shared, &loaded)),
@@ -25,17 +30,19 @@ pub(super) fn collect(shared: &Shared, swim: &SwimHandle, mut causes: Vec<String
     if swim.health().has_duplicate {
         causes.push("another daemon is running under this site's name".to_owned());
     }
-    let own_fault = |cause| Fault {
+    let own_fault = |cause, lasting| Fault {
         kind: FaultKind::Daemon,
         subject: loaded.site.site.to_string(),
         cause,
-        lasting: true,
+        lasting,
     };
     let mut diagnostics = Diagnostics {
         reached_peers: Some(peers.reached),
         ..Diagnostics::default()
     };
-    diagnostics.add(causes.into_iter().map(own_fault).collect());
+    let faults = causes.into_iter().map(|cause| own_fault(cause, true));
+    let warning = warning.map(|cause| own_fault(cause, false));
+    diagnostics.add(faults.chain(warning).collect());
     diagnostics.add(peers.faults);
     add_scrapes(&mut diagnostics, shared, &loaded);
     diagnostics

@@ -66,7 +66,8 @@ gauges! {
     CONNECTIONS: "grid_signals_connections" ["kind"] "Open connections to the signals listener, by kind.";
     PEERS: "grid_site_peers" [] "Number of known peers.";
     SWIM_MEMBERS: "grid_swim_members" [] "Number of peers that SWIM considers alive.";
-    EXPIRY: "grid_site_certificate_expiry_timestamp_seconds" [] "Expiry time of the site's certificate, in Unix seconds.";
+    EXPIRY: "grid_site_certificate_expiry_timestamp_seconds" [] "Expiry time of the site's certificate file, in Unix seconds.";
+    LIFETIME: "grid_site_certificate_lifetime_seconds" [] "Length of the validity period of the site's certificate file. Absent without one.";
     ADMITTED: "grid_site_certificate_admitted" [] "Whether peers with the same configuration would accept the site's certificate. Absent in gossip mode.";
     TAKEN_UP: "grid_site_files_taken_up" [] "Whether the last configuration reload succeeded. If 0, the daemon is using its previous configuration.";
     CONFIG_AGE: "grid_site_config_age_seconds" [] "Time since the loaded configuration was last known to match its files or Kubernetes resources.";
@@ -116,6 +117,8 @@ pub struct ConfigGauges {
     pub trust: PeerTrust,
     /// The certificate's expiry in Unix seconds, or 0 without a certificate.
     pub not_after: i64,
+    /// The length of the certificate's validity period in seconds.
+    pub lifetime: Option<i64>,
     /// Whether peers would accept the certificate. `None` in gossip mode.
     pub accepted: Option<bool>,
     /// Whether the last reload succeeded.
@@ -127,6 +130,7 @@ impl Default for ConfigGauges {
         Self {
             trust: PeerTrust::default(),
             not_after: 0,
+            lifetime: None,
             accepted: None,
             reloaded: true,
         }
@@ -273,6 +277,10 @@ impl Metrics {
         gauge(&mut text, PEERS).value(peers);
         gauge(&mut text, SWIM_MEMBERS).value(self.swim_members.load(Ordering::Relaxed));
         gauge(&mut text, EXPIRY).value(config.not_after);
+        let mut lifetime = gauge(&mut text, LIFETIME);
+        if let Some(seconds) = config.lifetime {
+            lifetime.value(seconds);
+        }
         let mut admitted = gauge(&mut text, ADMITTED);
         if let Some(accepted) = config.accepted {
             admitted.value(u8::from(accepted));

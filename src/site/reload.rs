@@ -8,6 +8,7 @@ use std::fs::File;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use jiff::Timestamp;
 use rustls::pki_types::UnixTime;
 use tokio::sync::watch;
 
@@ -17,12 +18,13 @@ use super::isolation::Isolation;
 use super::metrics::{ConfigGauges, Counter};
 use super::readiness::gossip_problem;
 use super::restart::{Restart, restarts};
-use super::self_check::{CertProblem, check_certificate};
+use super::self_check::{Rejection, check_certificate, expiry_warning};
 use super::shared::Shared;
 use super::state::{SiteStatus, StateDir, StatusFile};
 use super::swim::SwimHandle;
 use super::tls::credentials::Credentials;
 use super::tls::identity::Identity;
+use super::tls::leaf::Leaf;
 use super::tls::trust::TrustStore;
 use crate::signals::faults::Diagnostics;
 use crate::signals::site::Site;
@@ -57,7 +59,7 @@ pub struct Reloader {
     /// The `waits_for` entries, other than those for a rejected certificate and for isolation.
     pub waits: Vec<String>,
     /// The last self-check failure, and whether it has been reported.
-    pub cert_problem: Option<(CertProblem, bool)>,
+    pub cert_problem: Option<(Rejection, bool)>,
 }
 
 impl Reloader {
@@ -170,7 +172,9 @@ impl Reloader {
         let causes = needs
             .map(|need| format!("the daemon needs {need}"))
             .collect();
-        self.diagnostics = diagnostics::collect(&self.shared, &self.swim, causes);
+        let warning = expiry_warning(&self.loaded.borrow(), Timestamp::now())
+            .filter(|_| self.cert_problem.is_none());
+        self.diagnostics = diagnostics::collect(&self.shared, &self.swim, causes, warning);
         self.status.waits_for = self.waits.iter().cloned().chain(reported).collect();
         self.report_isolation();
         if let Some(config) = self.source.latest_generated() {
@@ -201,7 +205,9 @@ impl Reloader {
     }
 
     pub fn update_metrics(&self) {
-        let identity = self.identity.as_ref();
+        // Under gossip and pin, the identity in use stays the first one, and nothing depends on its expiry.
+        let identity = self.loaded.borrow().identity.clone();
+        let leaf = identity.as_ref().map(|identity| &identity.leaf);
         let read_at = match self.source.latest_generated() {
             Some(config) => config.read_at,
             None => Some(Instant::now()),
@@ -212,7 +218,8 @@ impl Reloader {
         }
         self.shared.metrics.set_config(ConfigGauges {
             trust: self.status.trust,
-            not_after: identity.map_or(0, |identity| identity.leaf.not_after),
+            not_after: leaf.map_or(0, |leaf| leaf.not_after),
+            lifetime: leaf.map(Leaf::lifetime),
             accepted: (self.running.mode == SignalMode::Poll)
                 .then_some(self.cert_problem.is_none()),
             reloaded: current_at.is_some(),

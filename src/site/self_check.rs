@@ -1,16 +1,23 @@
 //! Verifies the site's own certificate the way its peers would.
 //!
 //! A failure is reported but does not stop the daemon, which can still serve its own gateways. Gossip mode has no
-//! listener and skips the check.
+//! listener and skips the check. Both modes warn of an external certificate whose renewal is overdue.
+
+use std::fmt;
 
 use jiff::Timestamp;
 use rustls::pki_types::UnixTime;
+use x509_parser::prelude::{FromDer as _, X509Certificate};
 
-use super::config::LoadedConfig;
+use super::config::{LoadedConfig, external_file};
 use super::tls::identity::Identity;
 use super::tls::trust::{CertRejection, TrustStore, Usage};
 use crate::signals::site::Pins;
-use crate::types::{NodeName, PeerTrust, SignalMode};
+use crate::types::{AbsolutePath, NodeName, PeerTrust, SignalMode};
+
+/// A warning starts at this fraction of the lifetime, and at most this long before the end, as in `packaging/alerts.yml`.
+const WARNING_DIVISOR: i64 = 12;
+const MAX_WARNING_SECONDS: i64 = 30 * 86_400;
 
 /// Why peers with the same configuration would reject the site's certificate.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -27,6 +34,72 @@ pub enum CertProblem {
     Another { site: NodeName, theirs: NodeName },
     #[error("certificate was not issued by a CA in authorities.pem for both client and server use")]
     Unissued,
+    #[error("certificate's issuer, {0:.80}, is not among the CAs in authorities.pem")]
+    UnknownIssuer(String),
+}
+
+/// A [`CertProblem`], with the file of a certificate that grid does not mint.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Rejection {
+    problem: CertProblem,
+    external_file: Option<AbsolutePath>,
+}
+
+impl fmt::Display for Rejection {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.external_file {
+            Some(file) => write!(f, "{file}: {}", self.problem),
+            None => self.problem.fmt(f),
+        }
+    }
+}
+
+impl Rejection {
+    pub(super) fn remedy(&self) -> &'static str {
+        match self.problem {
+            _ if self.external_file.is_none() => {
+                "push this machine to deliver a minted identity (`grid rotate --site` mints a new one)"
+            }
+            CertProblem::UnknownIssuer(_) => {
+                "add that CA to `authorities` in [signals], and push: an intermediate must be listed beside its root"
+            }
+            CertProblem::Unpinned(_) => "add its SHA-256 to the machine's `pins`, and push",
+            _ => "have its CA issue a new certificate into that file",
+        }
+    }
+}
+
+fn timestamp(second: i64) -> Timestamp {
+    Timestamp::from_second(second).unwrap_or(Timestamp::MAX)
+}
+
+/// Names an external certificate that is close to its end. `grid status` warns of a minted one.
+pub(super) fn expiry_warning(loaded: &LoadedConfig, now: Timestamp) -> Option<String> {
+    let (file, leaf) = (
+        external_file(&loaded.site)?,
+        &loaded.identity.as_ref()?.leaf,
+    );
+    let left = leaf.not_after.saturating_sub(now.as_second());
+    let verb = if left < 0 { "expired" } else { "expires" };
+    (left < (leaf.lifetime() / WARNING_DIVISOR).min(MAX_WARNING_SECONDS)).then(|| {
+        format!(
+            "the external certificate {file} {verb} on {}, and has not been renewed",
+            timestamp(leaf.not_after)
+        )
+    })
+}
+
+/// The issuer of a certificate that has both usages, and whose rejection therefore lies with that issuer.
+fn issuer_at_fault(der: &[u8]) -> Option<String> {
+    let (_, certificate) = X509Certificate::from_der(der).ok()?;
+    let usages = certificate.extended_key_usage().ok()?;
+    let has_both = usages.is_none_or(|it| it.value.client_auth && it.value.server_auth);
+    has_both.then(|| {
+        certificate
+            .issuer()
+            .to_string()
+            .replace(char::is_control, " ")
+    })
 }
 
 /// Returns the reason peers would reject `identity`, or `None` if they would accept it.
@@ -35,7 +108,7 @@ pub fn check_certificate(
     loaded: &LoadedConfig,
     identity: &Identity,
     now: UnixTime,
-) -> Option<CertProblem> {
+) -> Option<Rejection> {
     let site = &loaded.site;
     if site.mode != SignalMode::Poll {
         return None;
@@ -60,17 +133,25 @@ pub fn check_certificate(
     let refused = usages
         .iter()
         .find_map(|usage| peers.peer(der, now, *usage).err())?;
-    let at = |second| Timestamp::from_second(second).unwrap_or(Timestamp::MAX);
+    let external_file = external_file(site).cloned();
     let is_early = i64::try_from(now.as_secs()).is_ok_and(|now| now < leaf.not_before);
-    Some(match refused {
-        CertRejection::OutsideValidity if is_early => CertProblem::NotYet(at(leaf.not_before)),
-        CertRejection::OutsideValidity => CertProblem::Expired(at(leaf.not_after)),
+    let problem = match refused {
+        CertRejection::OutsideValidity if is_early => {
+            CertProblem::NotYet(timestamp(leaf.not_before))
+        }
+        CertRejection::OutsideValidity => CertProblem::Expired(timestamp(leaf.not_after)),
         CertRejection::Unpinned => CertProblem::Unpinned(site.site.clone()),
         CertRejection::InvalidSpiffeId => CertProblem::Nameless(site.site.clone()),
         CertRejection::Undeclared(theirs) => CertProblem::Another {
             site: site.site.clone(),
             theirs,
         },
-        _ => CertProblem::Unissued,
+        _ => issuer_at_fault(der)
+            .filter(|_| external_file.is_some())
+            .map_or(CertProblem::Unissued, CertProblem::UnknownIssuer),
+    };
+    Some(Rejection {
+        problem,
+        external_file,
     })
 }

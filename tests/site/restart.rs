@@ -103,15 +103,17 @@ fn gossip_metrics_reflect_reloaded_trust_and_certificate() {
     site.identity = expires(2030);
     site.write();
     shows(&site, &format!("{expiry} 1893456000\n"));
-    // Under pin one that is not taken up is not spoken of.
+    // Under pin, the gauges describe the file, although the daemon does not load it.
     site.trust = "pin";
     site.write();
     shows(&site, ",trust=\"pin\",");
     assert!(!site.metrics().contains("trust=\"spiffe\""));
+    let loaded = site.identity.pin();
     site.identity = expires(2040);
     site.write();
-    says(&site, "trust", "pin");
-    shows(&site, &format!("{expiry} 1893456000\n"));
+    shows(&site, &format!("{expiry} 2208988800\n"));
+    shows(&site, "grid_site_certificate_lifetime_seconds 1262304000\n");
+    says(&site, "certificate", &loaded);
 }
 
 #[test]

@@ -65,6 +65,11 @@ impl Leaf {
         })
     }
 
+    /// The length of the validity period, in seconds.
+    pub(crate) fn lifetime(&self) -> i64 {
+        self.not_after.saturating_sub(self.not_before)
+    }
+
     /// Whether `now` is within the validity period.
     #[must_use]
     pub fn is_valid_at(&self, now: UnixTime) -> bool {
