@@ -3,6 +3,7 @@
 mod admission;
 mod crash;
 mod example;
+mod external_certificate;
 mod external_clients;
 mod faults;
 mod gateway;

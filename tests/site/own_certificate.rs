@@ -9,7 +9,7 @@ use rcgen::ExtendedKeyUsagePurpose::{ClientAuth, ServerAuth};
 const ADMITTED: &str = "grid_site_certificate_admitted";
 const EPOCH: &str = "0123456789abcdef0123456789abcdef";
 
-fn check(site: &Site) -> Output {
+pub(super) fn check(site: &Site) -> Output {
     std::process::Command::new(env!("CARGO_BIN_EXE_grid"))
         .args(["site", "check", "--config"])
         .arg(site.config())

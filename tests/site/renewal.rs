@@ -9,7 +9,7 @@ fn polls(site: &Site, outcome: &str) -> u64 {
 }
 
 /// Waits for some more successful polls, and holds that none failed since the pair was up.
-fn no_poll_fails(borealis: &Site, before: &[u64]) {
+pub(super) fn no_poll_fails(borealis: &Site, before: &[u64]) {
     let succeeded = polls(borealis, "success");
     until("it is polled again and again", || {
         (polls(borealis, "success") >= succeeded + 4).then_some(())
@@ -17,7 +17,7 @@ fn no_poll_fails(borealis: &Site, before: &[u64]) {
     assert_eq!(failures(borealis), before, "{}", borealis.log());
 }
 
-fn failures(site: &Site) -> Vec<u64> {
+pub(super) fn failures(site: &Site) -> Vec<u64> {
     [
         "timeout",
         "refused",

@@ -117,7 +117,29 @@ impl Authority {
         })
     }
 
+    /// A site's certificate that was issued `age` seconds ago, and has `left` seconds until it expires.
+    pub fn site_for(&self, name: &str, age: u64, left: i64) -> Certified {
+        let uri = format!("spiffe://grid.internal/site/{name}");
+        let ask = Ask {
+            uris: &[&uri],
+            until: 2999,
+            usages: &[],
+        };
+        let now = jiff::Timestamp::now().as_second();
+        let at = |second: i64| {
+            date_time_ymd(1970, 1, 1) + Duration::from_secs(second.try_into().unwrap())
+        };
+        self.issue_with(&ask, |params| {
+            params.not_before = at(now) - Duration::from_secs(age);
+            params.not_after = at(now + left);
+        })
+    }
+
     pub fn issue(&self, ask: &Ask<'_>) -> Certified {
+        self.issue_with(ask, |_| ())
+    }
+
+    fn issue_with(&self, ask: &Ask<'_>, edit: impl FnOnce(&mut CertificateParams)) -> Certified {
         let key = KeyPair::generate().unwrap();
         let mut params = CertificateParams::new(vec!["x.grid.internal".to_owned()]).unwrap();
         for uri in ask.uris {
@@ -135,6 +157,7 @@ impl Authority {
             .push(DnType::OrganizationName, "ai-grid");
         params.distinguished_name.push(DnType::CommonName, "a site");
         params.use_authority_key_identifier_extension = true;
+        edit(&mut params);
         let certificate = params.signed_by(&key, &self.issuer).unwrap();
         Certified {
             pem: certificate.pem(),
@@ -193,6 +216,8 @@ pub struct Site {
     pub scrapes: Vec<(&'static str, String)>,
     pub peers: Vec<(String, Ipv4Addr, Vec<String>)>,
     pub identity: Certified,
+    /// Whether the certificate and its key are in one file at an absolute path, as an agent of a CA writes them.
+    pub is_external: bool,
     pub authorities: String,
     /// Where it listens, if not at its own address and the port of all.
     pub listens: Option<(&'static str, u16)>,
@@ -222,6 +247,7 @@ impl Site {
             scrapes: Vec::new(),
             peers: Vec::new(),
             identity: authority.site(name),
+            is_external: false,
             authorities: authority.pem.clone(),
             listens: None,
             more: "",
@@ -257,6 +283,10 @@ impl Site {
 
     pub fn config(&self) -> PathBuf {
         self.folder().join("site.toml")
+    }
+
+    pub fn external_file(&self) -> String {
+        self.folder().join("site.pem").display().to_string()
     }
 
     pub fn state(&self, file: &str) -> PathBuf {
@@ -303,6 +333,14 @@ impl Site {
             toml += &format!("[[scrape]]\nprovider = \"{provider}\"\nurl = \"{url}\"\n");
         }
         toml += self.more;
+        if self.is_external {
+            let file = self.external_file();
+            toml += &format!("[identity]\ncertificate = {file:?}\nkey = {file:?}\n");
+            self.put(
+                "site.pem",
+                &format!("{}{}", self.identity.pem, self.identity.key),
+            );
+        }
         let mut peers = "format = 1\n".to_owned();
         for (name, host, pins) in &self.peers {
             peers += &format!("[[peers]]\nname = \"{name}\"\nhost = \"{host}\"\npins = {pins:?}\n");
