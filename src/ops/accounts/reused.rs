@@ -60,9 +60,8 @@ fn is_widened(
             .filter(|(name, _)| *name == consumer)
             .filter_map(|(_, held)| held.bindings.get(provider));
         granted.any(|access| access.covers(wants, consumer))
-            || bindings.any(|bound| {
-                provision.is_live(bound.generation) && !issued.covers(&bound.wants, consumer)
-            })
+            // A cut generation counts too, or `rotate --cut` would block every push.
+            || bindings.any(|bound| !issued.covers(&bound.wants, consumer))
     })
 }
 
@@ -81,7 +80,7 @@ impl ReusedAccount {
                     "cannot push: {id} is an outside account with {issued}, and the service {service} would give its \
                      password {declared}"
                 ),
-                format!("rename the service, or end the outside access: {commands}"),
+                format!("rename the service, or {commands}, which ends the outside access"),
             ),
             None => (
                 format!(

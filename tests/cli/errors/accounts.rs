@@ -412,4 +412,8 @@ fn an_outside_account_that_a_service_has_already_keeps_working_with_a_warning() 
     }
     let variables = bench.read("m/current/services/reports/reports.env");
     assert!(variables.contains("NEW=value"));
+    run(&bench, "rotate db/reports --cut").exits(0);
+    run(&bench, "push m")
+        .exits(4)
+        .prints("shares the outside account db/reports");
 }
