@@ -35,7 +35,11 @@ pub(super) fn explain(
             found.kind,
             LoginErrorKind::NoListener | LoginErrorKind::Blocked
         );
-        (is_cut_off && callee.traits().is_callee).then_some((callee, endpoint, found))
+        // Any other `host` may forward the calls to another port.
+        let mut machines = callee.nodes.iter().filter_map(|node| mesh.nodes.get(node));
+        let is_direct =
+            is_loopback(&endpoint.host) || machines.any(|node| node.host() == endpoint.host);
+        (is_cut_off && is_direct && callee.traits().is_callee).then_some((callee, endpoint, found))
     }));
     let nodes = BTreeSet::from_iter(calls.iter().flat_map(|(callee, ..)| &callee.nodes));
     let nodes = nodes.into_iter().filter(|node| may_contact(node));

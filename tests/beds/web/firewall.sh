@@ -205,6 +205,7 @@ former_ports() {
   local start=true stopped=""
   push_callee 0 b ::
   start=false listens=7701 provided=7701 push_callee 4 b ::
+  silent "\`listen\`"
   refuses_strangers 7700
   at b nft flush ruleset
   bare reboot b
