@@ -96,6 +96,7 @@ fn has_callee(world: &World<'_>, node: &Node, name: &ServiceName) -> bool {
 
 /// Whether `web`, `provides` or `image.publish` gives the port to a service on `node`.
 fn is_declared(world: &World<'_>, extensions: &Extensions, node: &Node, number: u16) -> bool {
+    let is_local = |host: &str| host == node.host() || crate::types::is_loopback(host);
     world.services_on(&node.name).any(|service| {
         let settings = extensions.service(&service.name);
         let published = settings.application.network().and_then(|it| it.publish);
@@ -103,7 +104,7 @@ fn is_declared(world: &World<'_>, extensions: &Extensions, node: &Node, number: 
             || service
                 .provides
                 .as_ref()
-                .is_some_and(|it| it.port == number)
+                .is_some_and(|it| it.port == number && it.host.as_deref().is_none_or(is_local))
             || published.is_some_and(|it| it.port() == number)
     })
 }

@@ -111,7 +111,9 @@ impl ProbedMachine<'_> {
                 "to release the port, declare it in that service's `web`, `provides` or `image.publish`",
             ),
             None => (
-                listeners().find_map(Listener::unit)?,
+                listeners()
+                    .map(|it| it.unit().unwrap_or("another program"))
+                    .next()?,
                 "if other machines need that program, give it another port, or list them in `firewall.allow`",
             ),
         };
