@@ -246,11 +246,11 @@ fn each_escaped_form_of_a_secret_is_redacted_in_templates_and_environment_files(
     ];
     // The second value has the form of a minted password.
     let minted = "aB3_aB3-aB3_aB3-aB3_aB3-aB3_aB3-aB3_aB3-xyz";
+    // The last character of base64 depends on the following byte too.
+    let clean = regex::Regex::new(r"^(m +\| )?(V\d+=)?\W*\[redacted\](\w==?)?\W*$").unwrap();
     for value in [AWKWARD_SECRET, minted, "it's\\mine"] {
         let lines = printed_forms("{ command = ['cat', 'mail'] }", value, &expressions);
         assert_eq!(lines.len(), 2 * expressions.len(), "{lines:#?}");
-        // The last character of base64 depends on the following byte too.
-        let clean = regex::Regex::new(r"^(m +\| )?(V\d+=)?\W*\[redacted\](\w==?)?\W*$").unwrap();
         for line in &lines {
             assert!(clean.is_match(line), "{line} in {lines:#?}");
         }
@@ -269,6 +269,18 @@ fn an_escaped_secret_of_a_failed_build_is_in_neither_the_push_nor_the_history() 
         let output = seen.prints("smtp://shop:[redacted]@mail.example").all();
         assert!(!output.contains("Zk9"), "{output}");
     }
+}
+
+#[test]
+fn a_secret_with_a_tab_is_redacted_in_a_push() {
+    let bench = crate::support::one_service(
+        "env.KEY = '{{ secrets.mail }}'\nbuild = ['sh', '-c', 'echo \"key $KEY\"; false']\n\
+         [secrets]\nmail = { command = ['printf', 'Qx8+Zk9\\tWm2'] }",
+    );
+    bench
+        .grid(&["push", "--all"])
+        .exits(4)
+        .prints("key [redacted]");
 }
 
 #[test]

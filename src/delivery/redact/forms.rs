@@ -33,7 +33,13 @@ pub(super) fn all<'a>(
     let mut add = |secret: &str, escaped: &str| {
         let start = forms.len();
         for form in escaped.split('\n').chain([secret]) {
-            for form in [form, &environment::escape(form)] {
+            let quoted = environment::escape(form);
+            // The output of a push has a space for each tab.
+            let shown = [form, quoted.as_str()].map(|it| Zeroizing::new(it.replace('\t', " ")));
+            for form in [form, quoted.as_str()]
+                .into_iter()
+                .chain(shown.iter().map(|it| it.as_str()))
+            {
                 let mut known = forms.iter().skip(start).map(Secret::expose);
                 if !known.any(|known| known == form) {
                     forms.push(Secret::new(form.to_owned()));
