@@ -45,6 +45,8 @@ pub(crate) fn rotate_sites(
     today: Date,
 ) -> Result<Rotation, RotateError> {
     let before = newest_authority(state);
+    // For these sites, the rotation is the last step after a new CA, and replaces no certificate that may have leaked.
+    let finishing = sites_on_old_authority(mesh, state);
     let (mut rotated, mut changes) = (Vec::new(), Vec::new());
     for site in sites {
         check_renewable(state, &site)?;
@@ -56,7 +58,10 @@ pub(crate) fn rotate_sites(
         }
     }
     changes.push(authorities_change(state));
-    let warnings = rotated.iter().filter_map(|(site, newest)| {
+    let replaced = rotated
+        .iter()
+        .filter(|(site, _)| !finishing.contains(&site));
+    let warnings = replaced.filter_map(|(site, newest)| {
         valid_certificate_warning(mesh, state, site, |number| number + 1 == *newest)
     });
     Ok(Rotation {
@@ -117,24 +122,33 @@ pub(super) fn valid_certificate_warning(
         "with `trust = \"spiffe\"`, the old certificate of {site} stays valid until {until}, and peers accept it{condition}"
     ));
     let remedy = match Some(old.authority) == newest_authority(state) {
-        true => "if its key has leaked, run `grid rotate --ca`, which ends that",
-        false => "to end that, finish the rotation of the CA, which `grid status` describes",
+        true => "if its key has leaked, run `grid rotate --ca`, after which peers reject it",
+        false => {
+            "peers reject it once the rotation of the CA has ended, which `grid status` describes"
+        }
     };
     Some(warning.with_remedy(remedy.to_owned()))
 }
 
-/// Names the step that ends a CA rotation for `manifests` sites, whose previous identity keeps its CA trusted.
-pub(crate) fn old_authority_warning(mesh: &Mesh, state: &State) -> Option<Finding> {
-    let newest = newest_authority(state).filter(|_| trusts_authorities(mesh))?;
+/// The `manifests` sites whose previous identity keeps an old CA trusted.
+fn sites_on_old_authority<'a>(mesh: &'a Mesh, state: &State) -> Vec<&'a NodeName> {
+    let Some(newest) = newest_authority(state).filter(|_| trusts_authorities(mesh)) else {
+        return Vec::new();
+    };
     let is_old = |identity: &Identity| identity.authority != newest;
     let unobserved = mesh
         .nodes
         .values()
         .filter(|node| !node.is_observed() && !node.has_own_identity());
-    let sites = Vec::from_iter(unobserved.map(|node| &node.name).filter(|site| {
+    Vec::from_iter(unobserved.map(|node| &node.name).filter(|site| {
         let identity = state.identities.of(site);
         identity.is_some_and(|it| is_old(it.before_newest().unwrap_or(it.newest())))
-    }));
+    }))
+}
+
+/// Names the step that ends a CA rotation for `manifests` sites.
+pub(crate) fn old_authority_warning(mesh: &Mesh, state: &State) -> Option<Finding> {
+    let sites = sites_on_old_authority(mesh, state);
     let arguments = Vec::from_iter(sites.iter().map(|site| format!("--site {site}"))).join(" ");
     (!sites.is_empty()).then(|| {
         let message = format!(

@@ -184,7 +184,8 @@ fn under_spiffe_the_named_steps_end_the_trust_in_an_old_certificate() {
     push();
     assert!(trusted().contains(&old_authority));
     bench.grid(&["status"]).prints(STEP);
-    bench.grid(&["rotate", "--site", "eridanus"]).exits(0);
+    let last_step = bench.grid(&["rotate", "--site", "eridanus"]).exits(0).all();
+    assert!(!last_step.contains("--ca"), "{last_step}");
     push();
     assert!(!trusted().contains(&old_authority));
     assert!(!bench.grid(&["status"]).all().contains(STEP));
