@@ -16,10 +16,11 @@ template_config {
 template {
   destination = "identity/site.pem"
   perms       = "0600"
-  contents    = <<-END
-    {{ $site := env "SITE" -}}
-    {{ with pkiCert (print "sites/issue/" $site) (print "uri_sans=spiffe://grid.internal/site/" $site) -}}
-    {{ .Cert }}{{ .CA }}{{ .Key }}
-    {{- end }}
-  END
+  # A PEM line must not be indented.
+  contents = <<END
+{{ $site := env "SITE" -}}
+{{ with pkiCert (print "sites/issue/" $site) (print "uri_sans=spiffe://grid.internal/site/" $site) -}}
+{{ .Cert }}{{ .CA }}{{ .Key }}
+{{- end }}
+END
 }
