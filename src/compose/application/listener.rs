@@ -4,12 +4,13 @@ use std::collections::BTreeSet;
 
 use super::ShellScript;
 use crate::compose::World;
-use crate::compose::parts::CLIENTS_FILE;
+use crate::compose::parts::{CLIENTS_FILE, FilesByPath, Parts};
 use crate::kinds::{Connection, Endpoint, Owner, Provider};
 use crate::mesh::extensions::setup::Setup;
 use crate::mesh::{Node, Provides, Service};
 use crate::shell_library;
-use crate::state::manifest::Step;
+use crate::state::manifest::{FileEntry, Step};
+use crate::state::sent::Machine;
 use crate::state::steps::BIND_ADDRESS_FILE;
 use crate::types::{Digest, is_loopback};
 
@@ -27,17 +28,38 @@ pub(in crate::compose) struct OpenServer<'a> {
     clients: String,
     /// The script that asks a MySQL server for its addresses, if it has `admin`.
     pub admin_query: Option<String>,
-    /// The digest of the machine's `apply`, if its release has the same `provides`.
+    /// The digest of the machine's `apply`, if nothing else makes it run.
     held_apply: Option<Digest>,
+}
+
+/// The digest of the `apply` on `machine`, unless new files, a new `provides` or a repair would run that script.
+fn idle_apply(machine: &Machine, service: &Service, files: &[FileEntry]) -> Option<Digest> {
+    let (name, held) = (&service.name, machine.holds(&service.name)?);
+    let commands = format!("commands/{name}/");
+    let own = files
+        .iter()
+        .filter(|file| !file.path.as_str().starts_with(&commands));
+    let is_idle = FilesByPath::from_iter(own.map(|file| (&file.path, file)))
+        == Parts::of(name, held, false).own
+        && held.provides.as_ref()
+            == service
+                .provides
+                .as_ref()
+                .map(|it| it.provider.without_tls())
+        && machine.again.get(name).is_none_or(|due| *due <= held.again);
+    let apply = held.command(name, Step::Apply.name()).filter(|_| is_idle);
+    apply.map(|file| file.sha256)
 }
 
 impl<'a> OpenServer<'a> {
     /// `None` if consumers connect over the loopback interface, on which a new server listens already.
+    /// `files` are the service's files in the new release.
     pub fn new(
         world: &World<'_>,
         node: &'a Node,
         service: &'a Service,
         setup: &Setup,
+        files: &[FileEntry],
     ) -> Option<Self> {
         let listener = setup.listener.as_ref()?;
         let provides = service.provides.as_ref()?;
@@ -59,12 +81,13 @@ impl<'a> OpenServer<'a> {
             host: host.to_owned(),
             port: provides.port,
         });
-        let held = world.machine(&node.name).holds(&service.name);
-        let held = held.filter(|held| held.provides.as_ref() == Some(&provides.provider));
-        let held_apply = held.and_then(|held| held.command(&service.name, Step::Apply.name()));
+        let admin_query = provides.provider.bind_address_script(owner, connection);
+        let held_apply = admin_query
+            .as_ref()
+            .and_then(|_| idle_apply(world.machine(&node.name), service, files));
         (!is_loopback(host)).then(|| Self {
-            admin_query: provides.provider.bind_address_script(owner, connection),
-            held_apply: held_apply.map(|file| file.sha256),
+            admin_query,
+            held_apply,
             host,
             provides,
             requires_tls: enforces_tls(service, setup) && !has_binding_without_tls(world, service),
@@ -84,7 +107,7 @@ impl<'a> OpenServer<'a> {
         &self,
         render: impl FnOnce(&Self) -> Option<String>,
     ) -> Option<String> {
-        let held = self.held_apply.filter(|_| self.admin_query.is_some())?;
+        let held = self.held_apply?;
         let earlier = Self {
             admin_query: None,
             ..self.clone()

@@ -96,7 +96,7 @@ impl Composer {
             .as_ref()
             .map(|check| renderer.request(check));
         let request = request.transpose()?;
-        let server = OpenServer::new(world, node, service, setup);
+        let server = OpenServer::new(world, node, service, setup, &files.entries);
         if let Some((name, text)) = server.as_ref().and_then(OpenServer::file) {
             let path = format!("services/{}/{name}", service.name);
             files.add(path, 0o644, None, text.as_bytes(), None)?;

@@ -153,6 +153,12 @@ grid 0 status --probe --exit-code
 expect "$before" server_start
 seen "a new MariaDB was opened to its admin, and stayed ready without a restart after root had got a password"
 
+edit 's/^units = .*/&\nfiles = [{ path = "tuning", content = "1" }]/'
+grid 0 push box
+says "applied db"
+grid 0 status --probe --exit-code
+seen "its next change was applied as the admin"
+
 edit 's/user = "ops"/user = "root", host = "127.0.0.1"/'
 at box sh -c 'rm /etc/mysql/mariadb.conf.d/zz-grid.cnf && systemctl restart mariadb'
 grid 0 push box
