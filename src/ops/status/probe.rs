@@ -13,6 +13,7 @@ use crate::delivery::{
 use crate::mesh::extensions::application::unit_prefix;
 use crate::mesh::{Loaded, Mesh};
 use crate::ops::data::DataAccess;
+use crate::ops::processes::{ProcessState, ProcessStatus};
 use crate::ops::{exec, processes};
 use crate::push::maintenance::can_drain_remotely;
 use crate::push::{fence_owner, has_previous_version};
@@ -58,13 +59,26 @@ fn release<'a>(state: &'a State, node: &NodeName) -> Option<&'a Arc<Release>> {
 
 /// The services whose only fault is a process that systemd has had to restart.
 fn crashing_services(mesh: &Mesh, status: &NodeStatus) -> BTreeSet<ServiceName> {
-    let restarted = status.processes.iter().filter(|it| it.restarts > 0);
-    let mut names = BTreeSet::from_iter(restarted.map(|it| it.service.clone()));
+    let restarted = status
+        .processes
+        .iter()
+        .filter(|it| it.restarts > 0 && it.state != ProcessState::Stopped);
+    let restarted = Vec::from_iter(restarted);
+    let mut names = BTreeSet::from_iter(restarted.iter().map(|it| it.service.clone()));
     names.retain(|name| {
         let faults = status.health.faults();
         let faults = Vec::from_iter(faults.filter(|it| it.service.as_ref() == Some(name)));
-        let prefix = unit_prefix(&mesh.name, name);
-        !faults.is_empty() && faults.iter().all(|it| it.message.contains(&prefix))
+        let names_a_crash = |message: &str| {
+            let unit = |it: &ProcessStatus| {
+                format!(
+                    "{}{}.service",
+                    unit_prefix(&mesh.name, &it.service),
+                    it.process
+                )
+            };
+            restarted.iter().any(|it| message.contains(&unit(it)))
+        };
+        !faults.is_empty() && faults.iter().all(|it| names_a_crash(&it.message))
     });
     names
 }

@@ -132,6 +132,11 @@ at web1 touch /srv/traffic
 within 60 is 2 unit web1 app.web NRestarts
 grid 6 status --probe --exit-code
 silent "tries to repair"
+cp "$OUT" "$B/crashing"
+at web1 systemctl stop grid.bed.app.web
+grid 6 status --probe --exit-code
+says "tries to repair"
+cp "$B/crashing" "$OUT"
 follow_advice 0 rollback
 expect 2 versions
 seen "the probe advised the rollback of a version that crashes every eight seconds"
