@@ -76,3 +76,14 @@ fn a_new_admin_for_mysql_changes_apply_but_a_changed_one_does_not() {
         with_admin
     );
 }
+
+#[test]
+fn a_declared_apply_of_a_provider_is_told_to_exit() {
+    let bench = crate::support::one_service(
+        "provides = { kind = 'redis', host = '127.0.0.1', port = 1 }\napply = ['sleep', '20']\nlimits.apply = '1s'",
+    );
+    bench
+        .grid(&["push", "--all"])
+        .exits(4)
+        .prints("`apply` must exit");
+}

@@ -7,9 +7,7 @@ use std::time::{Duration, Instant};
 use zeroize::Zeroizing;
 
 use super::encoder::WRITE_BYTES;
-use super::hints::{
-    APPLY_MUST_EXIT, failure_hint, generated_service_hint, login_hint, removal_hint,
-};
+use super::hints::{failure_hint, generated_service_hint, login_hint, removal_hint};
 use super::message::{ErrorCode, Message, sanitize};
 use super::parser::Parser;
 use super::tar::Tar;
@@ -22,7 +20,7 @@ use crate::delivery::redact::Secrets;
 use crate::delivery::script::{READS, READY, framed_receiver};
 use crate::mesh::extensions::is_network_service;
 use crate::state::manifest::Manifest;
-use crate::state::steps::{CERTIFICATE, STOP, UNITS_FILE};
+use crate::state::steps::{CERTIFICATE, STOP};
 use crate::types::ServiceName;
 
 /// The maximum number of trailing output lines in a failure.
@@ -242,7 +240,7 @@ impl<'a> MessageReader<'a> {
         };
         let is_generated =
             service.as_ref().is_some_and(is_network_service) || has_command(CERTIFICATE.name);
-        let mut hint = match removed {
+        let hint = match removed {
             Some(service) => Some(removal_hint(service)),
             None if is_generated => generated_service_hint(step_name, &codes, &cause, &output),
             None => failure_hint(
@@ -254,13 +252,6 @@ impl<'a> MessageReader<'a> {
                 &output,
             ),
         };
-        // systemd starts the daemons of these services, which need not declare `apply`.
-        if has_command(STOP.name)
-            || has_command(UNITS_FILE)
-            || provider.is_some_and(|provider| provider.traits().starts_closed)
-        {
-            hint = hint.map(|hint| hint.replace(APPLY_MUST_EXIT, ""));
-        }
         Failure {
             step,
             service,

@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 use std::io;
 use std::time::{Duration, Instant};
 
+use super::hints::PRINTED_NOTHING;
 use super::message::{ArchiveKind, FinalStatus, Message};
 use super::prepared::PreparedSend;
 use super::reader::{MessageReader, ReadError};
@@ -356,7 +357,8 @@ fn with_rollback(mut failure: Failure, rollback: Failure) -> Failure {
     // The hint for `remove` is about unassigning a service, so it does not apply to rolling back a new one.
     let rollback_hint = rollback
         .hint
-        .filter(|_| rollback.step != FailedStep::Remove);
+        .filter(|_| rollback.step != FailedStep::Remove)
+        .filter(|hint| failure.output.is_empty() || !hint.ends_with(PRINTED_NOTHING));
     failure.hint = failure.hint.or(rollback_hint);
     if !rollback.output.is_empty() {
         let last = |lines: &[String]| lines.len().saturating_sub(MAX_LINES_PER_FAILURE);

@@ -21,7 +21,18 @@ use crate::types::{NodeName, ServiceName, Token};
 
 impl Run<'_> {
     /// Records the outcome of a send. A crash before the next commit only leaves the machine uncertain.
-    pub fn record(&mut self, node: &NodeName, request: &SendRequest, outcome: Outcome) {
+    pub fn record(&mut self, node: &NodeName, request: &SendRequest, mut outcome: Outcome) {
+        if let Outcome::Refused(failure)
+        | Outcome::RolledBack { failure, .. }
+        | Outcome::Uncertain(failure) = &mut outcome
+            && let Some(service) = failure
+                .service
+                .as_ref()
+                .and_then(|it| self.inputs.mesh.services.get(it))
+            && service.apply.is_none()
+        {
+            failure.omit_advice_on_apply();
+        }
         self.progress
             .isolation
             .record_attempt(request, matches!(outcome, Outcome::Applied(_)));

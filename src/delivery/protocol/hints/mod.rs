@@ -5,6 +5,7 @@ mod not_run;
 
 use super::message::ErrorCode;
 use super::reader::step_of;
+use crate::delivery::Failure;
 use crate::delivery::receipt::FailedStep;
 use crate::kinds::Provider;
 use crate::mesh::SITE_SERVICE;
@@ -132,7 +133,7 @@ fn command_hint(
             ""
         };
         return Some(format!(
-            "`{}` of {of}{} printed nothing: make it print the cause of the failure",
+            "`{}` of {of}{} {PRINTED_NOTHING}",
             step.name,
             table_of(service)
         ));
@@ -294,7 +295,18 @@ fn table_of(service: &ServiceName) -> String {
     }
 }
 
-pub(super) const APPLY_MUST_EXIT: &str = "; `apply` must exit, so start a daemon in the background, for example with `[\"sh\", \"-c\", \"… &\"]`";
+impl Failure {
+    /// Corrects the hint for a service whose declaration has no `apply`.
+    pub(crate) fn omit_advice_on_apply(&mut self) {
+        self.hint = self
+            .hint
+            .take()
+            .map(|hint| hint.replace(APPLY_MUST_EXIT, ""));
+    }
+}
+
+pub(super) const PRINTED_NOTHING: &str = "printed nothing: make it print the cause of the failure";
+const APPLY_MUST_EXIT: &str = "; `apply` must exit, so start a daemon in the background, for example with `[\"sh\", \"-c\", \"… &\"]`";
 
 /// The hint for a step that timed out.
 fn timeout_hint(key: &str, service: &ServiceName) -> String {
