@@ -35,7 +35,10 @@ fn a_halt_at_a_machine_that_has_finished_only_needs_a_resume() {
 #[test]
 fn only_a_service_with_a_rollout_awaits_a_wave() {
     for (keys, expected) in [
-        ("migrate = ['true']", "app on m has yet to get its version"),
+        (
+            "migrate = ['true']",
+            "app on m does not have its declared version yet",
+        ),
         ("rollout.waves = [1]", "app on m awaits its wave"),
     ] {
         let bench = deployed(keys);

@@ -130,7 +130,7 @@ impl Step for EndSessions {
         let finding = match ended {
             Ok(ended) if ended.count == 0 => return Ok(()),
             Ok(ended) if ended.blockers.is_empty() => FindingKind::Data.warning(format!(
-                "ended the statements of the migration of {service} on {provider}, which had locked a table"
+                "ended the statements of the migration of {service} on {provider}, because they had locked a table"
             )),
             Ok(ended) => FindingKind::Data
                 .warning(format!(

@@ -271,7 +271,7 @@ fn add_rollouts(report: &Report, problems: &mut Vec<OpenProblem>) {
         } else {
             let predicate = match rollout.has_waves {
                 true => "awaits its wave",
-                false => "has yet to get its version",
+                false => "does not have its declared version yet",
             };
             let awaits =
                 |node| OpenProblem::of_service(ProblemKind::Unfinished, node, name, predicate);

@@ -77,7 +77,7 @@ seen "a queued ALTER ended with its push; the analyst's query and an earlier ses
 migration app "ALTER TABLE items ADD COLUMN running text DEFAULT pg_sleep(600)::text;"
 grid 4 push box
 expect 1 get box :8000
-says "which had locked a table"
+says "because they had locked a table"
 expect 0 sessions "query LIKE 'ALTER%'"
 expect id columns app
 seen "a running ALTER ended too"
