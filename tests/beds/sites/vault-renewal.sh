@@ -37,10 +37,14 @@ await_renewal() { # FUNCTION
   within 120 differs "${earlier[0]}" "$1" atlas
   within 120 differs "${earlier[1]}" "$1" borealis
 }
+send_report() {
+  at atlas /usr/local/bin/grid evidence report --config /var/lib/grid/prod/current/services/site/site.toml \
+    --state /root/reporter.json --replica gateway --add 0 --clean >>"$B/reports.log" 2>&1
+}
+# Like a gateway, this retries during the two seconds after a renewal.
 report() {
   until [ -e "$B/stop" ]; do
-    at atlas grid evidence report --config /var/lib/grid/prod/current/services/site/site.toml --state /root/reporter.json \
-      --add 0 --clean >>"$B/reports.log" 2>&1 && echo acknowledged || echo lost
+    if send_report || { sleep 3 && send_report; }; then echo acknowledged; else tail -n 1 "$B/reports.log"; fi
     sleep 0.5
   done
 }
