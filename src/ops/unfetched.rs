@@ -97,19 +97,20 @@ impl<'a> Unfetched<'a> {
         warnings
     }
 
-    /// The first deployed file that a push would delete, or replace by a pointer. The push itself rolls back the
-    /// services in `rollbacks`.
+    /// The first deployed file that a push would delete, or replace by a pointer.
+    ///
+    /// A rollback is no exception. It lasts while the declared version stays the same, so the next push from a
+    /// complete checkout would end it.
     pub fn loss(
         &self,
         store: &mut dyn Store,
         state: &State,
         today: Date,
-        rollbacks: &BTreeSet<ServiceName>,
     ) -> Result<Option<FileLoss>, StoreError> {
         let submodules = self.loaded.empty_submodules.keys().map(ServiceName::as_str);
         let names = BTreeSet::from_iter(submodules.chain(self.pointers.keys().copied()));
         for name in names {
-            if rollbacks.contains(name) || !self.is_delivered(name, state) {
+            if !self.is_delivered(name, state) {
                 continue;
             }
             let files = self.loaded.mesh.services.get(name).into_iter();
@@ -127,8 +128,40 @@ impl<'a> Unfetched<'a> {
                     return Ok(Some(self.replacement(name, node, destination, pointer)));
                 }
             }
+            if let Some(loss) = self.ended_rollback(name, state) {
+                return Ok(Some(loss));
+            }
         }
         Ok(None)
+    }
+
+    /// The end of a rollback whose withdrawn version has a file that the checkout lacks.
+    fn ended_rollback(&self, name: &str, state: &State) -> Option<FileLoss> {
+        let deployment = state.deployments.services.get(name)?;
+        let withdrawn = deployment.versions.get(&deployment.rollback?.declared)?;
+        let submodules = self.loaded.empty_submodules.get(name).into_iter().flatten();
+        let pointers = self
+            .pointers
+            .get(name)
+            .into_iter()
+            .flat_map(BTreeMap::values);
+        let pointers = BTreeMap::from_iter(pointers.map(|it| (it.path, it.digest)));
+        withdrawn.sources().find_map(|(path, digest, _)| {
+            let contains = |it: &EmptySubmodule| shown(path).starts_with(shown(&it.path));
+            let command = if submodules.clone().any(contains) {
+                FETCH_SUBMODULES.to_owned()
+            } else {
+                pointers.get(path).filter(|pointer| **pointer != digest)?;
+                lfs::fetch_command(self.directory, path).to_string()
+            };
+            Some(FileLoss {
+                message: format!(
+                    "cannot push: the checkout has not fetched {}, and would end the rollback of {name}",
+                    shown(path)
+                ),
+                hint: format!("run `{command}`"),
+            })
+        })
     }
 
     /// Whether machines get the service's files from the checkout: it is neither unassigned nor rolled back.

@@ -51,12 +51,7 @@ impl<'a> DryRun<'a> {
         sources.preload(loaded, &state.fleet);
         let unfetched = Unfetched::find(directory, loaded, &sources);
         if let Some(store) = &mut real {
-            refuse_file_loss(unfetched.loss(
-                store,
-                state,
-                frontend.today(),
-                &request.rollbacks,
-            )?)?;
+            refuse_file_loss(unfetched.loss(store, state, frontend.today())?)?;
         }
         let sources: Arc<dyn Sources> = sources;
         let mut findings =

@@ -9,7 +9,7 @@ use jiff::civil::Date;
 use crate::delivery::{CourierSettings, Gate};
 use crate::mesh::{Mesh, SelectError, Selector, select};
 use crate::push::{DataOptions, DeployOptions, Hooks, Named, PushOptions};
-use crate::types::{Finding, NodeName, ServiceName};
+use crate::types::{Finding, NodeName};
 
 pub(crate) const DEFAULT_PARALLEL: u16 = 16;
 
@@ -87,8 +87,6 @@ pub(crate) struct PushRequest {
     pub keeps_image_names: bool,
     /// Whether the site daemons of the targets are restarted.
     pub restarts_site_daemons: bool,
-    /// The services that the preparation rolls back, so that they get no file from the checkout.
-    pub rollbacks: BTreeSet<ServiceName>,
 }
 
 impl PushRequest {
@@ -107,7 +105,6 @@ impl PushRequest {
             data: DataOptions::default(),
             keeps_image_names: false,
             restarts_site_daemons: false,
-            rollbacks: BTreeSet::new(),
         }
     }
 

@@ -157,25 +157,52 @@ fn a_push_that_deletes_nothing_only_warns() {
 }
 
 #[test]
-fn an_empty_submodule_blocks_no_hold_unassignment_or_rollback() {
+fn an_empty_submodule_blocks_no_hold_or_unassignment() {
     let bench = after_emptying(APP);
     bench.grid(&["hold", "m", "repair"]).exits(0);
     bench.grid(&["push", "--behind"]).exits(0).prints(FETCH);
     bench.grid(&["unhold", "m"]).exits(0);
 
-    bench.file("app/lib/src/code", "broken");
-    bench.grid(&["push", "m"]).exits(0);
-    fs::remove_dir_all(bench.path("app/lib/src")).unwrap();
-    bench.grid(&["rollback", "app"]).exits(0);
-    bench.grid(&["push", "m"]).exits(0);
-    assert_eq!(bench.read(&format!("{DEPLOYED}/lib/src/code")), "library");
-    // A new version ends the rollback.
-    bench.file("app/main", "v2");
-    bench.grid(&["push", "m"]).exits(3);
-
     bench.grid(&["unassign", "app"]).exits(0);
     bench.grid(&["push", "--behind"]).exits(0);
     assert!(!bench.path(DEPLOYED).exists());
+}
+
+#[test]
+fn a_rollback_that_a_complete_checkout_would_undo_is_refused() {
+    let bench = after_emptying(APP);
+    bench.file("app/lib/src/code", "broken");
+    bench.grid(&["push", "m"]).exits(0);
+    fs::remove_dir_all(bench.path("app/lib/src")).unwrap();
+    bench.grid(&["rollback", "app"]).exits(3).prints(FETCH);
+
+    bench.file("app/lib/src/code", "broken");
+    bench.grid(&["rollback", "app"]).exits(0);
+    bench.grid(&["push", "m"]).exits(0);
+    assert_eq!(bench.read(&format!("{DEPLOYED}/lib/src/code")), "library");
+}
+
+#[test]
+fn an_incomplete_checkout_does_not_end_the_rollback_of_a_version_that_added_the_file() {
+    for is_pointer in [false, true] {
+        let bench = one_service(APP);
+        bench.file("app/main", "v1");
+        bench.grid(&["push", "m"]).exits(0);
+        bench.file(".gitmodules", "[submodule \"lib\"]\n\tpath = app/lib\n");
+        bench.file("app/lib/code", "library");
+        bench.file("app/main", "broken");
+        bench.grid(&["push", "m"]).exits(0);
+        bench.grid(&["rollback", "app"]).exits(0);
+
+        if is_pointer {
+            bench.file("app/lib/code", &pointer('a'));
+        } else {
+            fs::remove_file(bench.path("app/lib/code")).unwrap();
+        }
+        let refused = bench.grid(&["push", "m"]).exits(3);
+        refused.prints("has not fetched app/lib/code, and would end the rollback of app");
+        assert_eq!(bench.read(&format!("{DEPLOYED}/main")), "v1");
+    }
 }
 
 #[test]
