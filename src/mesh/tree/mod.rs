@@ -11,7 +11,7 @@ mod links;
 mod private;
 mod submodules;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
 
@@ -102,17 +102,8 @@ pub(super) fn list(
         let cause = format!("has too many files and directories (maximum {MAX_ENTRIES})");
         return Err(vec![error("", &cause)]);
     }
-    let mut submodules = Submodules::default();
-    let mut empty_submodules = Vec::from_iter(childless_directories(&entries).map(below));
-    empty_submodules.extend(entries.is_empty().then(String::new));
-    empty_submodules.retain(|path| {
-        !matcher.skips_contents(path)
-            && !filter
-                .build_context
-                .is_some_and(|it| it.skips_contents(path))
-            && submodules.is_empty(&root.join(path))
-    });
-    empty_submodules.sort();
+    let mut childless = Vec::from_iter(childless_directories(&entries).map(below));
+    childless.extend(entries.is_empty().then(String::new));
     let files = entries.into_par_iter().with_min_len(256);
     let files = files.filter_map(|entry| match entry {
         Ok(entry) if entry.file_type().is_dir() => None,
@@ -129,6 +120,16 @@ pub(super) fn list(
     let (files, mut errors): (Vec<_>, Vec<_>) =
         files.partition_map(|file| file.map_or_else(Either::Right, Either::Left));
     let tree = Tree::from_iter(files);
+    let mut submodules = Submodules::default();
+    let mut empty_submodules = directories_without_files(&childless, &tree);
+    empty_submodules.retain(|path| {
+        let full = root.join(path);
+        !matcher.skips_contents(path)
+            && !filter
+                .build_context
+                .is_some_and(|it| it.skips_contents(path))
+            && (submodules.is_empty(&full) || submodules.is_uninitialized(&full))
+    });
     errors.extend(unread);
     for (path, kind) in &tree {
         if let FileKind::Link(target) = kind
@@ -159,6 +160,21 @@ fn childless_directories(entries: &[walkdir::Result<DirEntry>]) -> impl Iterator
         .zip(next_depths)
         .filter(|(entry, next)| entry.file_type().is_dir() && *next <= entry.depth())
         .map(|(entry, _)| entry.path())
+}
+
+/// The `childless` directories, and their parents that have no file of `tree` either, in order.
+fn directories_without_files(childless: &[String], tree: &Tree) -> Vec<String> {
+    let has_no_file = |directory: &&str| {
+        let prefix = Utf8Path::new(directory).join("").into_string();
+        let next = tree.range(prefix.clone()..).next();
+        next.is_none_or(|(path, _)| !path.starts_with(&prefix))
+    };
+    let directories = childless.iter().flat_map(|path| {
+        let parents = Utf8Path::new(path).ancestors();
+        parents.map(Utf8Path::as_str).take_while(has_no_file)
+    });
+    let directories = BTreeSet::from_iter(directories);
+    directories.into_iter().map(str::to_owned).collect()
 }
 
 /// Whether nothing is at `path`, as opposed to something that cannot be read.

@@ -30,21 +30,32 @@ impl Submodules {
         let is_empty = directory.read_dir().is_ok_and(|mut entries| {
             entries.all(|entry| entry.is_ok_and(|entry| entry.file_name() == ".git"))
         });
-        is_empty && (directory.canonicalize_utf8()).is_ok_and(|path| self.is_declared(&path))
+        is_empty && self.superproject(directory).is_some()
     }
 
-    fn is_declared(&mut self, directory: &Utf8Path) -> bool {
+    /// Whether `directory` is a submodule that git has not checked out. A build may have written files there.
+    pub fn is_uninitialized(&mut self, directory: &Utf8Path) -> bool {
+        let is_checkout = |path: &Utf8Path| path.join(".git").exists();
+        !is_checkout(directory)
+            && self
+                .superproject(directory)
+                .is_some_and(|it| is_checkout(&it))
+    }
+
+    /// The directory whose `.gitmodules` lists `directory`.
+    fn superproject(&mut self, directory: &Utf8Path) -> Option<Utf8PathBuf> {
+        let directory = directory.canonicalize_utf8().ok()?;
         for parent in directory.ancestors().skip(1) {
             let paths = self.0.entry(parent.to_owned());
             let paths = paths.or_insert_with(|| read_paths(&parent.join(".gitmodules")));
             if paths.iter().any(|path| parent.join(path) == directory) {
-                return true;
+                return Some(parent.to_owned());
             }
             if parent.join(".git").exists() {
                 break;
             }
         }
-        false
+        None
     }
 }
 

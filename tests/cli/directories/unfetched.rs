@@ -157,6 +157,22 @@ fn a_push_that_deletes_nothing_only_warns() {
 }
 
 #[test]
+fn excluded_files_of_a_build_do_not_hide_an_unfetched_submodule() {
+    let keys = "files = [{ path = '.', source = 'app/', exclude = ['*.o'] }]";
+    for leftover in ["app/lib/code.o", "app/lib/build/debug/code.o"] {
+        let bench = after_emptying(keys);
+        fs::create_dir(bench.path(".git")).unwrap();
+        bench.file(leftover, "object");
+        bench.grid(&["push", "m"]).exits(3).prints(FETCH);
+        assert_eq!(bench.read(&format!("{DEPLOYED}/lib/src/code")), "library");
+
+        // A fetched submodule may have only excluded files.
+        bench.file("app/lib/.git", "gitdir: ../../.git/modules/lib\n");
+        assert_no_warning(bench.grid(&["push", "m"]));
+    }
+}
+
+#[test]
 fn an_empty_submodule_blocks_no_hold_or_unassignment() {
     let bench = after_emptying(APP);
     bench.grid(&["hold", "m", "repair"]).exits(0);
