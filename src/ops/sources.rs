@@ -338,6 +338,14 @@ impl Sources for FsSources {
                 remedy: None,
             });
         }
+        if self.lfs_template(path).is_some() {
+            let command = lfs::fetch_command(&self.directory, path);
+            return Err(SourceError {
+                what: path.to_string(),
+                why: format!("the file is a Git LFS pointer; run `{command}`"),
+                remedy: None,
+            });
+        }
         self.template(path)
     }
 

@@ -246,6 +246,18 @@ fn a_pointer_replaces_no_deployed_file() {
 }
 
 #[test]
+fn a_template_includes_no_pointer() {
+    let bench = one_service("files = [{ path = 'rules', template = 'rules.j2' }]");
+    bench.file("rules.j2", "{% include 'list' %}");
+    bench.file("list", "deny");
+    bench.grid(&["push", "m"]).exits(0);
+    bench.file("list", &pointer('a'));
+    let text = bench.grid(&["push", "m"]).all();
+    assert!(text.contains("the file is a Git LFS pointer"), "{text}");
+    assert_eq!(bench.read(&format!("{DEPLOYED}/rules")), "deny");
+}
+
+#[test]
 fn an_excluded_pointer_and_a_text_about_pointers_are_not_reported() {
     let bench = one_service("files = [{ path = '.', source = 'app/', exclude = ['*.psd'] }]");
     bench.file("app/logo.psd", &pointer('a'));
