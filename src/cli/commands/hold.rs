@@ -16,7 +16,7 @@ use crate::cli::view::Changed;
 use crate::compose::Composer;
 use crate::delivery::CourierSettings;
 use crate::mesh::{Hold, hold_reason, set_hold_in};
-use crate::push::{Hooks, Named, Ports, PushOptions, Reason, maintenance, survey};
+use crate::push::{Hooks, Named, Ports, PushOptions, maintenance, survey};
 use crate::store::{Store as _, SystemRandom};
 use crate::types::{FindingKind, NodeName};
 
@@ -110,15 +110,14 @@ pub(super) fn unhold(context: &mut Context, arguments: UnholdArguments) -> crate
 }
 
 fn warn_if_behind(context: &Context, writing: &Writing, returned: &BTreeSet<NodeName>) {
+    // A checkout without the sources cannot tell.
+    if !writing.loaded.missing_sources.is_empty() {
+        return;
+    }
     let mesh = &writing.loaded.mesh;
     let sources = context.sources_of(&writing.folder, &writing.loaded, &writing.sealed_for);
     for (node, summary) in survey(&Composer::new(mesh, sources), &writing.state.world(mesh)) {
-        // A checkout without the sources cannot tell.
-        let is_unknown = summary
-            .reasons
-            .iter()
-            .any(|it| matches!(it, Reason::Uncomposable(_)));
-        if returned.contains(&node) && summary.is_behind() && !is_unknown {
+        if returned.contains(&node) && summary.is_behind() {
             let text = format!(
                 "{node} is back in its balancers, but behind: it serves its earlier release until the next push"
             );

@@ -248,3 +248,16 @@ fn a_missing_redis_configuration_does_not_invent_an_admin_password() {
     bench.file("redis/redis.conf", "");
     assert_eq!(incomplete, rotate());
 }
+
+#[test]
+fn a_missing_source_that_may_configure_redis_does_not_reject_its_generated_password() {
+    let bench = one_service(
+        "packages = ['redis-server']\n\
+         provides = { kind = 'redis', admin = { user = 'default', secret = 'admin' } }\n\
+         files = [{ path = '/etc/redis', source = 'redis/' }]\n\
+         [secrets.admin]\ngenerate = true",
+    );
+    bench.grid(&["hold", "m", "repair"]).exits(0);
+    bench.file("redis/modules.conf", "");
+    bench.grid(&["check"]).exits(0);
+}

@@ -137,6 +137,7 @@ pub(crate) fn generate_admin_passwords(
             span_of(draft, "provides"),
             draft.extensions.setup.sets_admin_password(),
         );
+        let may_be_owned = is_owned || may_lack_redis_configuration(draft);
         let Some(provider) = draft
             .service
             .provides
@@ -146,7 +147,7 @@ pub(crate) fn generate_admin_passwords(
             continue;
         };
         match provider.kind().admin_secret().map(|name| secrets.get(name)) {
-            Some(Some(SecretSource::Generated(_))) if !is_owned => problems.push(Problem::new(
+            Some(Some(SecretSource::Generated(_))) if !may_be_owned => problems.push(Problem::new(
                 span,
                 "`admin.secret` is generated, but grid does not set this server's password",
                 "read the server's password with `env`, `file` or `command`",
@@ -217,10 +218,13 @@ fn listens_by_default(draft: &Draft<'_>) -> bool {
         |file| matches!(&file.path, FilePath::Absolute(path) if is_configuration(path.as_str())),
     );
     // Otherwise a checkout without that source would use a generated password, which the server does not have.
-    let lacks_own_rules = ["/etc/redis/redis.conf", "/etc/valkey/valkey.conf"]
+    has_packaged_server(draft) && !has_own_rules && !may_lack_redis_configuration(draft)
+}
+
+fn may_lack_redis_configuration(draft: &Draft<'_>) -> bool {
+    ["/etc/redis/redis.conf", "/etc/valkey/valkey.conf"]
         .into_iter()
-        .any(|path| draft.may_lack(path.into()));
-    has_packaged_server(draft) && !has_own_rules && !lacks_own_rules
+        .any(|path| draft.may_lack(path.into()))
 }
 
 pub(super) fn network(entry: &At<String>) -> Result<String, Problem> {
