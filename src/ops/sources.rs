@@ -342,8 +342,8 @@ impl Sources for FsSources {
             let command = lfs::fetch_command(&self.directory, path);
             return Err(SourceError {
                 what: path.to_string(),
-                why: format!("the file is a Git LFS pointer; run `{command}`"),
-                remedy: None,
+                why: "the file is a Git LFS pointer".to_owned(),
+                remedy: Some(format!("run `{command}`")),
             });
         }
         self.template(path)

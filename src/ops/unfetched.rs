@@ -149,10 +149,10 @@ impl<'a> Unfetched<'a> {
         withdrawn.sources().find_map(|(path, digest, _)| {
             let contains = |it: &EmptySubmodule| shown(path).starts_with(shown(&it.path));
             let command = if submodules.clone().any(contains) {
-                FETCH_SUBMODULES.to_owned()
+                FETCH_SUBMODULES
             } else {
                 pointers.get(path).filter(|pointer| **pointer != digest)?;
-                lfs::fetch_command(self.directory, path).to_string()
+                lfs::fetch_command(self.directory, path)
             };
             Some(FileLoss {
                 message: format!(
