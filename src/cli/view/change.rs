@@ -11,7 +11,7 @@ use crate::types::{NodeName, SecretName, ServiceName};
 pub struct ChangeView {
     /// The changes, in order.
     pub changed: Vec<Changed>,
-    /// The machines that are behind now: `grid push --behind` sends to them.
+    /// The machines that are behind now: `grid push --behind` sends to them. If a source is missing, all that are not on hold.
     pub behind: BTreeSet<NodeName>,
     /// Newly assigned services, by machine, that the next push delivers once their providers acknowledge the grants.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
