@@ -10,7 +10,7 @@ mod release_9ff5d30;
 #[path = "released_api/7864271.rs"]
 mod release_7864271;
 
-// The output of generate.py for eb4ae43c and 095922ea adds only this implementation.
+// The output of generate.py for eb4ae43c, 095922ea and 6750782d adds only this implementation.
 const _: fn() -> grid::cli::view::MachineState = Default::default;
 
 use grid::cli::commands::{Command as _, Shell as _, completions as _, man_pages as _};
