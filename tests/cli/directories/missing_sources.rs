@@ -255,7 +255,7 @@ fn a_missing_source_that_may_configure_redis_does_not_reject_its_generated_passw
         "packages = ['redis-server']\n\
          provides = { kind = 'redis', admin = { user = 'default', secret = 'admin' } }\n\
          files = [{ path = '/etc/redis', source = 'redis/' }]\n\
-         [secrets.admin]\ngenerate = true",
+         [secrets.admin]\ngenerate = 32",
     );
     bench.grid(&["hold", "m", "repair"]).exits(0);
     bench.file("redis/modules.conf", "");
