@@ -6,7 +6,7 @@
 use std::fmt;
 
 use jiff::Timestamp;
-use rustls::pki_types::UnixTime;
+use rustls::pki_types::{CertificateDer, TrustAnchor, UnixTime};
 use x509_parser::prelude::{FromDer as _, X509Certificate};
 
 use super::config::{LoadedConfig, external_file};
@@ -36,6 +36,8 @@ pub enum CertProblem {
     Unissued,
     #[error("certificate's issuer, {0:.80}, is not among the CAs in authorities.pem")]
     UnknownIssuer(String),
+    #[error("certificate fails verification against {0:.80} in authorities.pem")]
+    Unverified(String),
 }
 
 /// A [`CertProblem`], with the file of a certificate that grid does not mint.
@@ -63,6 +65,10 @@ impl Rejection {
             CertProblem::UnknownIssuer(_) => {
                 "add that CA to `authorities` in [signals], and push: an intermediate must be listed beside its root"
             }
+            CertProblem::Unverified(_) => {
+                "add that CA to `authorities` again and push if it has a new key, or else check both certificates for \
+                 P-521, SHA-512, name constraints and a leaf with CA:TRUE"
+            }
             CertProblem::Unpinned(_) => "add its SHA-256 to the machine's `pins`, and push",
             _ => "have its CA issue a new certificate into that file",
         }
@@ -89,16 +95,23 @@ pub(super) fn expiry_warning(loaded: &LoadedConfig, now: Timestamp) -> Option<St
     })
 }
 
-/// The issuer of a certificate that has both usages, and whose rejection therefore lies with that issuer.
-fn issuer_at_fault(der: &[u8]) -> Option<String> {
+/// The problem of a rejected certificate that has both usages.
+fn issuer_problem(
+    der: &CertificateDer<'_>,
+    authorities: &[TrustAnchor<'_>],
+) -> Option<CertProblem> {
     let (_, certificate) = X509Certificate::from_der(der).ok()?;
     let usages = certificate.extended_key_usage().ok()?;
     let has_both = usages.is_none_or(|it| it.value.client_auth && it.value.server_auth);
-    has_both.then(|| {
-        certificate
-            .issuer()
-            .to_string()
-            .replace(char::is_control, " ")
+    let name = certificate.issuer().to_string();
+    let name = name.replace(char::is_control, " ");
+    let leaf = webpki::EndEntityCert::try_from(der).ok()?;
+    let is_listed = authorities
+        .iter()
+        .any(|it| it.subject.as_ref() == leaf.issuer());
+    has_both.then_some(match is_listed {
+        true => CertProblem::Unverified(name),
+        false => CertProblem::UnknownIssuer(name),
     })
 }
 
@@ -146,9 +159,9 @@ pub fn check_certificate(
             site: site.site.clone(),
             theirs,
         },
-        _ => issuer_at_fault(der)
+        _ => issuer_problem(der, &loaded.authorities)
             .filter(|_| external_file.is_some())
-            .map_or(CertProblem::Unissued, CertProblem::UnknownIssuer),
+            .unwrap_or(CertProblem::Unissued),
     };
     Some(Rejection {
         problem,

@@ -130,7 +130,7 @@ fn the_probe_warns_of_an_overdue_renewal_and_keeps_its_exit_code() {
 
 #[test]
 fn a_rejected_certificate_is_named_with_a_remedy_that_can_help() {
-    let (authority, successor) = (Authority::new(), Authority::new());
+    let (authority, successor) = (Authority::new(), Authority::named("successor"));
     let mut site = external("atlas", &authority, "poll");
     site.start();
     let server_only = authority.issue(&Ask {
@@ -150,8 +150,13 @@ fn a_rejected_certificate_is_named_with_a_remedy_that_can_help() {
             "issue a new certificate",
         ),
         (
+            Authority::new().site("atlas"),
+            "fails verification against CN=prod authority",
+            "if it has a new key",
+        ),
+        (
             successor.site("atlas"),
-            "CN=prod authority, O=ai-grid, is not among",
+            "CN=successor, O=ai-grid, is not among",
             "an intermediate must be listed",
         ),
     ] {

@@ -85,6 +85,10 @@ pub struct Authority {
 
 impl Authority {
     pub fn new() -> Self {
+        Self::named("prod authority")
+    }
+
+    pub fn named(name: &str) -> Self {
         let key = KeyPair::generate().unwrap();
         let mut params = CertificateParams::new(Vec::new()).unwrap();
         params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
@@ -93,9 +97,7 @@ impl Authority {
             .distinguished_name
             .push(DnType::OrganizationName, "ai-grid");
         // Another subject than a leaf's, else OpenSSL takes a leaf as signed by itself.
-        params
-            .distinguished_name
-            .push(DnType::CommonName, "prod authority");
+        params.distinguished_name.push(DnType::CommonName, name);
         let certificate = params.self_signed(&key).unwrap();
         Self {
             pem: certificate.pem(),
