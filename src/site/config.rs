@@ -24,8 +24,8 @@ use crate::signals::providers;
 use crate::signals::site::{MAX_BYTES, Peers, Pins, Site, SiteError};
 use crate::types::{AbsolutePath, Digest, MachinePath, PeerHost, PeerTrust, SignalMode};
 
-const START_ORDER: &str = "services start in the order of their names, so one that writes this certificate needs a \
-                           name before `site`, and a `check` that waits for the file";
+const START_ORDER: &str = "services start in the order of their names: its writer needs a name before `site`, \
+                           and a `check` for the file";
 
 /// Why the configuration could not be loaded.
 #[derive(Debug, thiserror::Error)]
