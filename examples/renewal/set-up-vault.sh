@@ -5,15 +5,19 @@
 #   VAULT_ADDR=URL VAULT_TOKEN=TOKEN [LIFETIME=24h] set-up-vault.sh SITE...
 set -eu
 
-{
-	vault secrets enable -path=root -max-lease-ttl=3650d pki
-	vault write root/root/generate/internal common_name="Root CA" ttl=3650d
-	vault secrets enable -path=sites -max-lease-ttl=1825d pki
-	vault auth enable approle
-} >/dev/null
-request=$(vault write -field=csr sites/intermediate/generate/internal common_name="Sites CA")
-vault write -field=certificate root/root/sign-intermediate csr="$request" ttl=1825d >authorities.pem
-vault write sites/intermediate/set-signed certificate=@authorities.pem >/dev/null
+# A later run only adds logins.
+mounts=$(vault secrets list)
+if ! echo "$mounts" | grep -q '^sites/'; then
+	{
+		vault secrets enable -path=root -max-lease-ttl=3650d pki
+		vault write root/root/generate/internal common_name="Root CA" ttl=3650d
+		vault secrets enable -path=sites -max-lease-ttl=1825d pki
+		vault auth enable approle
+	} >/dev/null
+	request=$(vault write -field=csr sites/intermediate/generate/internal common_name="Sites CA")
+	vault write -field=certificate root/root/sign-intermediate csr="$request" ttl=1825d >authorities.pem
+	vault write sites/intermediate/set-signed certificate=@authorities.pem >/dev/null
+fi
 
 for site; do
 	{

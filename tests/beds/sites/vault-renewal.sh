@@ -62,7 +62,6 @@ VAULT_DEV_ROOT_TOKEN_ID=$VAULT_TOKEN timeout 1800 vault server -dev -dev-no-stor
 for name in "${SITES[@]}"; do at "$name" install /dev/stdin /usr/local/bin/vault <"$TOOLS/vault/bin/vault"; done
 within 60 vault status >/dev/null
 
-grid 0 init "$B/fresh"
 cp "$REPOSITORY"/examples/renewal/* "$MESH"
 edit "s/10.0.0.1/$(address atlas)/; s/10.0.0.2/$(address borealis)/; s|https://vault.example:8200|$VAULT_ADDR|"
 edit 's/^managed.*/&\nsettings.poll_interval_ms = 1000/'
@@ -71,6 +70,8 @@ strip -o "$B/program/grid" "$GRID"
 sed -n '/^```sh$/,/^```$/p' "$REPOSITORY/docs/tasks/renewal.md" | grep -v '^```' >"$B/commands"
 (cd "$MESH" && LIFETIME=45s PATH=$B/program:$PATH sh -e "$B/commands") >"$OUT" 2>&1 </dev/null ||
   fail "the manual's commands failed"
+(cd "$MESH" && ./set-up-vault.sh corona >>secrets.env) || fail "no further site was added"
+expect 600 stat -c %a "$MESH/secrets.env"
 # shellcheck disable=SC1091
 . "$MESH/secrets.env"
 
