@@ -24,8 +24,8 @@ use crate::signals::providers;
 use crate::signals::site::{MAX_BYTES, Peers, Pins, Site, SiteError};
 use crate::types::{AbsolutePath, Digest, MachinePath, PeerHost, PeerTrust, SignalMode};
 
-const START_ORDER: &str = "services start in the order of their names: its writer needs a name before `site`, \
-                           and a `check` for the file";
+const START_ORDER: &str = "services start in the order of their names: the file's writer needs a name before \
+                           `site`, and a `check` that waits";
 
 /// Why the configuration could not be loaded.
 #[derive(Debug, thiserror::Error)]
