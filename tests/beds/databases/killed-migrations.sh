@@ -159,7 +159,8 @@ says "applied db"
 grid 0 status --probe --exit-code
 seen "its next change was applied as the admin"
 
-edit 's/user = "ops"/user = "root", host = "127.0.0.1"/'
+# The changed file makes `apply` run, which another admin alone does not.
+edit 's/user = "ops"/user = "root", host = "127.0.0.1"/; s/content = "1"/content = "2"/'
 at box sh -c 'rm /etc/mysql/mariadb.conf.d/zz-grid.cnf && systemctl restart mariadb'
 grid 0 push box
 grid 0 status --probe --exit-code
