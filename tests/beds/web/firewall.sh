@@ -232,7 +232,8 @@ run.server = ["perl", "server.pl"]' listens=7702 provided=7702 push_callee 0 b :
   says "metrics listens on port 7070, which \`firewall\` keeps closed as a former port of search"
   expect port.callee.7700.search markers_with ""
   expect port.callee.7700.taker markers_with "provides = { kind = 'custom', port = 7700 }"
-  expect port.callee.7700.search markers_with "provides = { kind = 'custom', port = 7700, host = 'elsewhere.example' }"
+  expect "port.callee.7700.search port.callee.7700.taker" markers_with \
+    "provides = { kind = 'custom', port = 7700, host = 'elsewhere.example' }"
   expect port.web.7700.taker markers_with "run.web = ['true']
 check.http = '/'
 web = { domains = ['taker.example'], on = 'b', https = false, port = 7700 }"
