@@ -163,3 +163,64 @@ fn a_plan_lists_each_machine_once_in_a_round() {
     let sends = rounds.iter().flat_map(|it| it["sends"].as_array().unwrap());
     assert_eq!(Vec::from_iter(sends.map(|it| &it["node"])), ["m", "n"]);
 }
+
+#[test]
+fn a_corrected_secret_arrives_with_the_failed_version_in_one_send() {
+    let mut host = Host::declared("test = ['sh', '-c', 'grep -q 1 version || grep -q second key']");
+    host.give_key(&["billing"]);
+    host.push().exits(0);
+    host.release("billing", "2");
+    host.push().exits(4);
+    host.0.variables.insert("KEY".into(), "second-key".into());
+    host.release("shop", "2");
+    host.push().exits(0);
+    assert_eq!(host.starts(), "billing shop");
+}
+
+#[test]
+fn a_migration_that_needs_the_failed_version_runs_with_it() {
+    let host = Host::declared("migrate = ['cmp', 'version', '../notes/version']");
+    host.add("notes", "test = ['test', '!', '-e', 'DIR/outage']");
+    host.push().exits(0);
+    host.0.file("outage", "");
+    host.release("notes", "2");
+    host.push().exits(4);
+    host.remove("outage");
+    host.release("billing", "2");
+    host.push().exits(0);
+    assert_eq!(host.running("billing"), "2 prod.billing.1");
+}
+
+#[test]
+fn a_migration_stays_behind_that_of_a_waiting_service() {
+    let host = Host::declared("migrate = ['cmp', 'version', 'DIR/schema']");
+    host.add("admin", "migrate = ['sh', '-c', 'cat version >DIR/schema']");
+    host.add("notes", "test = ['test', '!', '-e', 'DIR/outage']");
+    host.push().exits(0);
+    host.0.file("outage", "");
+    host.release("admin", "2");
+    host.release("notes", "2");
+    host.push().exits(4);
+    assert_eq!(host.0.read("schema"), "1\n");
+    host.remove("outage");
+    host.release("billing", "2");
+    host.push().exits(0);
+}
+
+#[test]
+fn a_service_of_another_machine_arrives_with_the_failed_version() {
+    let host = Host::declared("");
+    host.add("notes", "test = ['test', '!', '-e', 'DIR/outage']");
+    let client = super::service("client", "check = ['cmp', 'version', 'DIR/notes.running']");
+    host.append(&client.replace("node = 'm'", "node = 'n'"));
+    host.release("client", "1");
+    host.push().exits(0);
+    host.0.file("outage", "");
+    host.release("notes", "2");
+    host.push().exits(4);
+    host.remove("outage");
+    host.release("shop", "2");
+    host.release("client", "2");
+    host.push().exits(0);
+    assert_eq!(host.running("client"), "2");
+}

@@ -129,6 +129,12 @@ fn the_neighbours_of_a_lasting_fault_make_progress() {
     );
 }
 
+#[test]
+fn a_dead_service_stays_unhealthy_if_its_retry_is_interrupted() {
+    let plan = tree_of(|| lasting_faults::plan().boxed(), 1736).current();
+    assert_eq!(History::run(&plan, false).err(), None);
+}
+
 /// Runs the histories. With `enough` of them, each `required` situation must occur.
 fn simulate(plans: Plans, histories: u64, (enough, required): (u64, &[&'static str])) {
     if let Some(seed) = number("GRID_SIM_SEED") {
