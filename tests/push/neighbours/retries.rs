@@ -224,3 +224,25 @@ fn a_service_of_another_machine_arrives_with_the_failed_version() {
     host.push().exits(0);
     assert_eq!(host.running("client"), "2");
 }
+
+#[test]
+fn a_rotation_beside_a_retry_closes_the_old_account() {
+    let host = Host::deployed();
+    host.release("shop", "bad");
+    host.push().exits(4);
+    super::push_after(&host, "rotate queue/billing").exits(4);
+    assert!(!host.is_open("prod.billing.1"));
+}
+
+#[test]
+fn a_failed_migration_beside_a_retry_runs_once() {
+    let host = Host::declared(
+        "migrate = ['sh', '-c', 'echo migration >>DIR/starts; grep -v bad version']",
+    );
+    host.push().exits(0);
+    host.release("shop", "bad");
+    host.push().exits(4);
+    host.release("billing", "bad");
+    host.push().exits(4).prints("rollout of billing halted");
+    assert_eq!(host.starts().matches("migration").count(), 1);
+}
