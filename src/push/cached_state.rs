@@ -4,6 +4,9 @@ use std::cell::OnceCell;
 use std::ops::Deref;
 use std::sync::Arc;
 
+use super::PushOptions;
+#[cfg(debug_assertions)]
+use super::cache_check::CacheCheck;
 use super::rounds::behind::{Survey, survey};
 use crate::compose::schedule::Schedule;
 use crate::compose::{Composer, World};
@@ -20,16 +23,21 @@ pub(super) struct CachedState {
     pub is_scheduled: bool,
     /// The number of changes so far.
     pub edits: u64,
+    #[cfg(debug_assertions)]
+    pub check: CacheCheck,
 }
 
 impl CachedState {
-    pub fn of(state: State) -> Self {
+    #[cfg_attr(not(debug_assertions), expect(unused_variables))]
+    pub fn new(state: State, options: &PushOptions) -> Self {
         Self {
             state,
             survey: OnceCell::new(),
             schedule: Schedule::default(),
             is_scheduled: false,
             edits: 0,
+            #[cfg(debug_assertions)]
+            check: CacheCheck::of(options),
         }
     }
 
@@ -52,6 +60,10 @@ impl CachedState {
 
     pub fn survey(&self, mesh: &Mesh, composer: &Composer) -> Arc<Survey> {
         let compute = || Arc::new(survey(composer, &self.scheduled_world(mesh)));
+        #[cfg(debug_assertions)]
+        if let Some(cached) = self.survey.get() {
+            self.check.compare("survey", cached, compute);
+        }
         Arc::clone(self.survey.get_or_init(compute))
     }
 }

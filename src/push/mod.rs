@@ -13,6 +13,8 @@
 //! | Flush: open another round for the machines that are behind now | [`flush`](planner::Planner::flush) | `rounds/planning.rs` |
 
 mod accounts;
+#[cfg(debug_assertions)]
+mod cache_check;
 mod cached_state;
 mod data;
 mod dry_run;
@@ -292,7 +294,7 @@ fn begin<'s>(
     {
         return Err(PushError::UnknownNode(unknown.clone()));
     }
-    let state = StoredState::load(store)?;
+    let state = StoredState::load(store, options)?;
     emit(Event::Began {
         mesh: mesh.name.clone(),
         push: state.push,

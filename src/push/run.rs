@@ -125,6 +125,12 @@ impl Run<'_> {
     /// Stores the progress of rollouts and recomputes the schedule, if the state has changed.
     pub(super) fn update_schedule(&mut self) -> Result<(), StoreError> {
         if self.state.is_scheduled {
+            #[cfg(debug_assertions)]
+            self.state
+                .check
+                .compare("schedule", &self.state.schedule, || {
+                    self.planner().schedule().0
+                });
             return Ok(());
         }
         let records = tracking::track(self.inputs.mesh, &self.inputs.extensions, &self.state);

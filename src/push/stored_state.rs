@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::ops::{Deref, DerefMut};
 
+use super::PushOptions;
 use super::cached_state::CachedState;
 use super::versions::Catalog;
 use crate::state::data::DataRecords;
@@ -30,12 +31,12 @@ pub(super) struct StoredState<'a> {
 
 impl<'a> StoredState<'a> {
     /// Loads the state, with the number of the next push.
-    pub fn load(store: &'a mut dyn Store) -> Result<Self, StoreError> {
+    pub fn load(store: &'a mut dyn Store, options: &PushOptions) -> Result<Self, StoreError> {
         let mut state = store.load()?;
         state.push = state.push.saturating_add(1);
         Ok(Self {
             store,
-            state: CachedState::of(state),
+            state: CachedState::new(state, options),
             unrecorded: BTreeSet::new(),
             deployment_update: DeploymentUpdate::default(),
             is_numbered: false,

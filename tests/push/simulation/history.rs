@@ -447,7 +447,8 @@ impl History {
             max_rounds: self.max_rounds,
             max_failures: None,
             take_over: plan.take_over,
-            sender: "the simulation".to_owned(),
+            // With this name, a debug build compares its cached schedule and survey with recomputed ones.
+            sender: "simulation".to_owned(),
             today: jiff::civil::date(2026, 1, 1),
         }
     }
@@ -542,7 +543,13 @@ impl History {
                 Ended::Died
             }
             Err(payload) if payload.is::<Killed>() => Ended::Died,
-            Err(payload) => std::panic::resume_unwind(payload),
+            Err(payload) => match payload.downcast_ref::<String>() {
+                Some(message) if message.starts_with("stale ") => {
+                    self.floor.violate(message.clone());
+                    Ended::Died
+                }
+                _ => std::panic::resume_unwind(payload),
+            },
         };
         if before {
             return ended;
