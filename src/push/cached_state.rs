@@ -18,11 +18,10 @@ use crate::store::State;
 pub(super) struct CachedState {
     state: State,
     survey: OnceCell<Arc<Survey>>,
-    pub schedule: Schedule,
-    /// Whether the schedule was computed from this state.
-    pub is_scheduled: bool,
-    /// The number of changes so far.
-    pub edits: u64,
+    schedule: Schedule,
+    /// Whether the schedule was computed from this state and the current [`ScheduleInput`]s.
+    is_scheduled: bool,
+    edits: u64,
     #[cfg(debug_assertions)]
     pub check: CacheCheck,
 }
@@ -49,6 +48,29 @@ impl CachedState {
         &mut self.state
     }
 
+    /// The number of changes so far. A step may run again after one.
+    pub fn edits(&self) -> u64 {
+        self.edits
+    }
+
+    /// The schedule from which the running step was planned.
+    pub fn schedule(&self) -> &Schedule {
+        &self.schedule
+    }
+
+    pub fn has_current_schedule(&self) -> bool {
+        self.is_scheduled
+    }
+
+    /// A different schedule counts as a change, because it changes the releases.
+    pub fn set_schedule(&mut self, schedule: Schedule) {
+        if schedule != self.schedule {
+            self.edit();
+            self.schedule = schedule;
+        }
+        self.is_scheduled = true;
+    }
+
     /// Neither the survey nor the schedule depends on drains.
     pub fn drains_mut(&mut self) -> &mut OpenDrains {
         &mut self.state.deployments.drains
@@ -73,5 +95,25 @@ impl Deref for CachedState {
 
     fn deref(&self) -> &State {
         &self.state
+    }
+}
+
+/// A fact outside the store from which the schedule is computed. All changes go through [`ScheduleInput::edit`].
+#[derive(Debug, Default)]
+pub(super) struct ScheduleInput<T>(T);
+
+impl<T> ScheduleInput<T> {
+    /// Borrows the fact mutably and invalidates the schedule. This alone lets no step run again.
+    pub fn edit(&mut self, state: &mut CachedState) -> &mut T {
+        state.is_scheduled = false;
+        &mut self.0
+    }
+}
+
+impl<T> Deref for ScheduleInput<T> {
+    type Target = T;
+
+    fn deref(&self) -> &T {
+        &self.0
     }
 }

@@ -4,9 +4,11 @@ use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use super::cached_state::{CachedState, ScheduleInput};
 use super::remote::Remote;
 use super::{DeployOptions, Hooks, PushOptions};
 use crate::compose::Composer;
+use crate::compose::rules::predecessors::is_only_retained;
 use crate::compose::sources::Sources;
 use crate::delivery::traffic::{Operation, TrafficControl};
 use crate::delivery::{Dispatch, Gate, Secrets, Target};
@@ -14,7 +16,7 @@ use crate::mesh::{Extensions, Mesh};
 use crate::state::manifest::Manifest;
 use crate::state::sent::Fleet;
 use crate::store::State;
-use crate::types::{Finding, NodeName, ServiceName};
+use crate::types::{Finding, FindingKind, NodeName, ServiceName};
 
 pub(super) struct Inputs<'a> {
     pub mesh: &'a Mesh,
@@ -28,7 +30,7 @@ pub(super) struct Inputs<'a> {
     pub hooks: Hooks<'a>,
     shown_notes: RefCell<BTreeSet<String>>,
     /// The retained balancers that did not answer at the start, and whether each has no other service.
-    lost_balancers: RefCell<BTreeMap<NodeName, bool>>,
+    lost_balancers: RefCell<ScheduleInput<BTreeMap<NodeName, bool>>>,
 }
 
 impl<'a> Inputs<'a> {
@@ -124,10 +126,15 @@ impl<'a> Inputs<'a> {
             .collect()
     }
 
-    pub fn lose_balancer(&self, node: NodeName, is_only_balancer: bool) {
-        self.lost_balancers
-            .borrow_mut()
-            .insert(node, is_only_balancer);
+    /// Leaves those of the retained balancers `nodes` that do not answer out of the rest of the push.
+    pub fn reach_balancers(&self, state: &mut CachedState, nodes: &BTreeSet<NodeName>) {
+        for (node, cause) in self.unreachable(nodes) {
+            let text = format!("the replaced balancer on {node} is left out: {cause}");
+            self.note(FindingKind::Route.warning(text).on(&node));
+            let is_only_balancer = is_only_retained(&state.world(self.mesh), &node);
+            let mut lost = self.lost_balancers.borrow_mut();
+            lost.edit(state).insert(node, is_only_balancer);
+        }
     }
 
     pub fn lost_balancers(&self) -> BTreeSet<NodeName> {

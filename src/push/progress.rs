@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::accounts::AccountProgress;
+use super::cached_state::ScheduleInput;
 use super::data::DataProgress;
 use super::fence::FenceProgress;
 use super::firewall::FirewallProgress;
@@ -23,7 +24,7 @@ use crate::types::{NodeName, ServiceName};
 /// The results of sends, which all concerns share, and the part of each concern.
 #[derive(Debug, Default)]
 pub(super) struct Progress {
-    pub failed: BTreeMap<NodeName, Problem>,
+    pub failed: ScheduleInput<BTreeMap<NodeName, Problem>>,
     pub sent: BTreeSet<NodeName>,
     pub contacted: BTreeSet<NodeName>,
     /// Machines skipped because the gate was closed, or because an earlier wave of repairs failed.

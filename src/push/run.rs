@@ -45,7 +45,7 @@ impl Run<'_> {
         let mut history = StepHistory::default();
         loop {
             self.update_schedule()?;
-            let revision = Revision::new(self.state.edits, &self.progress);
+            let revision = Revision::new(self.state.edits(), &self.progress);
             let next = self
                 .planner()
                 .steps()
@@ -106,7 +106,7 @@ impl Run<'_> {
         let mut failures = partial_loads(&self.progress);
         failures.append(&mut self.progress.tunnel.failures);
         failures.extend(self.health().failures()?);
-        let withheld = &self.state.schedule.withheld_bindings;
+        let withheld = &self.state.schedule().withheld_bindings;
         failures.extend(self.progress.logins.failures(withheld));
         failures.extend(outdated_machines(self.inputs, &self.progress.images));
         self.report_further_failures(&failures);
@@ -117,18 +117,18 @@ impl Run<'_> {
         self.minter().prune_identities()?;
         versions::record_versions(self.inputs, &mut self.state, &self.progress.sent)?;
         let services = self.end_isolation()?;
-        let result = conclude(self.inputs, &self.state, self.progress, &left, services);
+        let result = conclude(self.inputs, &self.state, &self.progress, &left, services);
         (self.emit)(Event::Ended(Box::new(result.report.clone())));
         Ok(result)
     }
 
     /// Stores the progress of rollouts and recomputes the schedule, if the state has changed.
     pub(super) fn update_schedule(&mut self) -> Result<(), StoreError> {
-        if self.state.is_scheduled {
+        if self.state.has_current_schedule() {
             #[cfg(debug_assertions)]
             self.state
                 .check
-                .compare("schedule", &self.state.schedule, || {
+                .compare("schedule", self.state.schedule(), || {
                     self.planner().schedule().0
                 });
             return Ok(());
@@ -144,11 +144,7 @@ impl Run<'_> {
             self.state
                 .edit_deployment(&name, |deployment| deployment.restart_halt = None);
         }
-        if schedule != self.state.schedule {
-            self.state.edit(); // invalidates the survey
-            self.state.schedule = schedule;
-        }
-        self.state.is_scheduled = true;
+        self.state.set_schedule(schedule);
         self.state.commit(Vec::new())
     }
 
@@ -173,16 +169,11 @@ impl Run<'_> {
             problem: problem.clone(),
         });
         // The first failure stays the cause, unless the machine's state has become unknown.
-        let was_isolated = self.progress.isolation.stop(node);
+        let was_isolated = self.progress.isolation.stop(&mut self.state, node);
         if !was_isolated || problem.is_lost() {
-            self.progress.failed.insert(node.clone(), problem);
+            let failed = self.progress.failed.edit(&mut self.state);
+            failed.insert(node.clone(), problem);
         }
-        // A prepared machine that fails no longer lets the old one stop.
-        self.state.is_scheduled &= self.progress.handover.prepared.is_empty();
-        // A binding that waits for this machine is tested now.
-        self.state.is_scheduled &= self.state.schedule.withheld_bindings.is_empty();
-        // A new machine no longer waits for its tunnel to this one.
-        self.state.is_scheduled &= !self.inputs.extensions.encryption.is_on();
         if self
             .inputs
             .options
@@ -197,7 +188,7 @@ impl Run<'_> {
     pub(super) fn fail_all(&mut self, failures: Failures) {
         for (node, problem) in failures {
             if self.progress.failed.contains_key(&node) {
-                self.progress.isolation.stop(&node);
+                self.progress.isolation.stop(&mut self.state, &node);
             } else {
                 self.fail(&node, problem);
             }

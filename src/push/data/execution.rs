@@ -158,8 +158,11 @@ impl DataSteps<'_, '_> {
             }
             None
         });
-        let pause = start.map(|start| Pause::new(services, stopped, start));
-        self.progress.data.pauses.extend(pause);
+        if let Some(start) = start {
+            let progress = &mut self.progress.data;
+            *progress.has_paused.edit(self.state) = true;
+            progress.pauses.push(Pause::new(services, stopped, start));
+        }
         let failures = moves.keys().flat_map(|name| self.unfinished_places(name));
         Ok((start.is_some(), failures.collect()))
     }

@@ -48,8 +48,8 @@ impl DataSteps<'_, '_> {
             };
             if let Some(database) = candidate.database_on_separate_target() {
                 let target = (name.clone(), place.node.clone(), database.to_owned());
-                self.progress.data.separate_targets.insert(target);
-                self.state.is_scheduled = false;
+                let targets = self.progress.data.separate_targets.edit(self.state);
+                targets.insert(target);
             }
             let decision = self.apply(&candidate, &items)?;
             candidate.record(decision, &mut after, index);

@@ -20,6 +20,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use self::killed_migrations::KilledMigrations;
 use self::pause::Pause;
+use super::cached_state::ScheduleInput;
 use crate::data::decision::Intent;
 use crate::data::left_behind::LeftBehind;
 use crate::data::stamps::Disks;
@@ -57,7 +58,9 @@ pub(super) struct DataProgress {
     /// The machines whose files were compared with those of the remaining ones.
     pub compared: BTreeSet<(NodeName, ServiceName)>,
     /// The databases of moves that are known to change their server, each after its provider and the new machine.
-    pub separate_targets: BTreeSet<(ServiceName, NodeName, String)>,
+    pub separate_targets: ScheduleInput<BTreeSet<(ServiceName, NodeName, String)>>,
+    /// Whether a move has shut out its writers.
+    pub has_paused: ScheduleInput<bool>,
     pub pauses: Vec<Pause>,
     /// The servers whose keys or messages stay, each with its first count.
     pub left_behind: Vec<(LeftBehind, Option<u64>)>,

@@ -129,7 +129,8 @@ impl Run<'_> {
             .edit_data(|records| _ = records.clones.insert(node.clone()));
         if let Some(Problem::Fenced { held, log, .. }) = self.progress.failed.get(&node).cloned() {
             let problem = self.fenced(&node, held, log);
-            self.progress.failed.insert(node, problem);
+            let failed = self.progress.failed.edit(&mut self.state);
+            failed.insert(node, problem);
         }
         self.state.commit(Vec::new())
     }

@@ -26,10 +26,8 @@ impl Run<'_> {
         let mut requests = Vec::new();
         for send in batch.sends {
             let names = send.bundle.manifest.services.keys();
-            self.progress
-                .handover
-                .prepared
-                .extend(names.map(|name| (send.node().clone(), name.clone())));
+            let prepared = self.progress.handover.prepared.edit(&mut self.state);
+            prepared.extend(names.map(|name| (send.node().clone(), name.clone())));
             if send.target.node.is_observed() && self.inputs.remote.machines.can_stand_by() {
                 let names = Vec::from_iter(
                     send.bundle
@@ -53,7 +51,7 @@ impl Run<'_> {
                     .map(|problem| (node, problem)),
             );
         }
-        self.state.is_scheduled = false;
+
         Ok(failures)
     }
 

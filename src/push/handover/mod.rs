@@ -8,13 +8,14 @@ pub(super) mod steps;
 
 use std::collections::BTreeSet;
 
+use super::cached_state::ScheduleInput;
 use super::health::selection::Subjects;
 use crate::types::NodeName;
 
 #[derive(Debug, Default)]
 pub(super) struct HandoverProgress {
     /// The services that a standby send has dealt with.
-    pub prepared: Subjects,
+    pub prepared: ScheduleInput<Subjects>,
     /// The routes on new hosts that a move has tested before its pause.
     pub tested_routes: Subjects,
     /// The balancers that a move must update. Each was tested, or is on hold.

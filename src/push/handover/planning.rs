@@ -71,7 +71,7 @@ impl<'a> Planner<'a> {
     }
 
     pub fn standby_for_removals(&self) -> Option<StandBy> {
-        if self.state.schedule.unprepared.is_empty() || self.gate.is_narrow() {
+        if self.state.schedule().unprepared.is_empty() || self.gate.is_narrow() {
             return None;
         }
         self.standby(&self.stop_first_arrivals(), Outlook::AfterRemovals)
@@ -109,9 +109,9 @@ impl<'a> Planner<'a> {
         }
         let mut schedule = Schedule {
             outlook: Some(outlook),
-            tunnels: self.state.schedule.tunnels.clone(),
-            awaited_files: self.state.schedule.awaited_files.clone(),
-            closed_databases: self.state.schedule.closed_databases.clone(),
+            tunnels: self.state.schedule().tunnels.clone(),
+            awaited_files: self.state.schedule().awaited_files.clone(),
+            closed_databases: self.state.schedule().closed_databases.clone(),
             ..Schedule::default()
         };
         schedule.waves = self.version_waves(&schedule);

@@ -1,26 +1,10 @@
 //! Retained balancers: the replaced ones that serve until the operator has changed DNS. A dead one blocks nothing.
 
-use std::collections::BTreeSet;
-
 use crate::compose::World;
-use crate::compose::rules::predecessors::is_only_retained;
-use crate::mesh::{Extensions, Node};
-use crate::push::inputs::Inputs;
-use crate::types::{FindingKind, NodeName};
 
-/// Leaves the balancers that do not answer out of the rest of the push.
-pub(in crate::push) fn reach(inputs: &Inputs<'_>, world: &World<'_>, nodes: &BTreeSet<NodeName>) {
-    for (node, cause) in inputs.unreachable(nodes) {
-        inputs.note(
-            FindingKind::Route
-                .warning(format!(
-                    "the replaced balancer on {node} is left out: {cause}"
-                ))
-                .on(&node),
-        );
-        inputs.lose_balancer(node.clone(), is_only_retained(world, &node));
-    }
-}
+use crate::mesh::{Extensions, Node};
+
+use crate::types::NodeName;
 
 /// The declared balancers of `domain`, once all of them have passed the tests of its routes.
 pub(crate) fn proven_balancers<'a>(

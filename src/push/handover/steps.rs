@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::retained::reach;
 use crate::delivery::{Dispatch, FailedStep, failure};
 use crate::push::health::selection::Subjects;
 use crate::push::report::Problem;
@@ -59,7 +58,7 @@ impl Step for ReachBalancers {
 
     fn execute(self: Box<Self>, run: &mut Run<'_>, _: &mut dyn Dispatch) -> StepResult {
         run.state.before_contact()?;
-        reach(run.inputs, &run.state.world(run.inputs.mesh), &self.0);
+        run.inputs.reach_balancers(&mut run.state, &self.0);
         Ok(())
     }
 }

@@ -124,7 +124,8 @@ impl HealthTests<'_, '_> {
             .get(node)
             .and_then(|machine| machine.holds(name));
         let inputs = held.map(|held| inputs(name, held));
-        self.progress.rollout.service(name).has_failed_restart |= watch.on_trial.is_empty();
+        let restarts = self.progress.rollout.restarts.edit(self.state);
+        restarts.entry(name.clone()).or_default().has_failed |= watch.on_trial.is_empty();
         self.progress.rollout.service(name).waved.clear();
         self.state
             .edit_deployment(name, |deployment| match watch.on_trial.is_empty() {

@@ -44,9 +44,10 @@ impl Planner<'_> {
             self.progress.rollout.services.get(name),
             self.state.deployments.services.get(name)?,
         );
+        let restarts = self.progress.rollout.restarts.get(name);
         let (on_trial, restarted) = (
             self.on_trial(name),
-            progress.filter(|progress| !progress.has_failed_restart),
+            progress.filter(|_| !restarts.is_some_and(|it| it.has_failed)),
         );
         let mut earlier = on_trial.clone();
         earlier.extend(
@@ -85,7 +86,7 @@ impl Planner<'_> {
 
     /// The services whose next wave is open, but must wait for the test of the earlier ones.
     pub fn gates(&self) -> Vec<Watch> {
-        let schedule = &self.state.schedule;
+        let schedule = self.state.schedule();
         let names = BTreeSet::from_iter(schedule.waves.keys().chain(schedule.restarts.keys()));
         let starts_wave = |name: &&ServiceName| {
             let done = match schedule.waves.contains_key(*name) {
@@ -125,9 +126,9 @@ impl Planner<'_> {
             let stored = self.state.deployments.services.get(*name);
             let is_tried = stored.is_some_and(|stored| {
                 !stored.is_reverted
-                    && (stored.is_on_trial() || !self.state.schedule.waves.contains_key(*name))
+                    && (stored.is_on_trial() || !self.state.schedule().waves.contains_key(*name))
             });
-            is_tried && self.state.schedule.has_wave(name, send.node())
+            is_tried && self.state.schedule().has_wave(name, send.node())
         });
         names
             .filter_map(|name| Some((name.clone(), self.soak(name)?.as_secs())))

@@ -64,12 +64,15 @@ impl Run<'_> {
 
     pub(super) fn isolate(&mut self, nodes: &BTreeSet<NodeName>) -> Result<(), StoreError> {
         let kept = self.kept_versions(nodes)?;
+        let progress = &mut self.progress.isolation;
+        let machines = progress.machines.edit(&mut self.state);
         let world = self.state.scheduled_world(self.inputs.mesh);
         let mut records = world.deployments.health.clone();
-        let progress = &mut self.progress.isolation;
         for (node, failure) in &std::mem::take(&mut progress.due) {
-            let is_down = progress.is_down(node, &failure.service);
-            let isolation = progress.machines.entry(node.clone()).or_default();
+            let is_down = progress
+                .down
+                .contains(&(node.clone(), failure.service.clone()));
+            let isolation = machines.entry(node.clone()).or_default();
             isolation
                 .failures
                 .entry(failure.service.clone())
@@ -91,7 +94,7 @@ impl Run<'_> {
             round.pending.extend(nodes.iter().cloned());
         }
         self.state.edit_health(|it| *it = records);
-        self.state.is_scheduled = false;
+
         Ok(())
     }
 
@@ -157,9 +160,13 @@ impl Run<'_> {
         if !machines.is_empty() {
             let mut finished = Vec::from_iter(machines.keys().cloned());
             finished.retain(|node| !self.planner().has_unsent_change(node));
-            self.progress.isolation.machines.clear();
-            self.state.schedule = self.planner().schedule().0;
-            self.state.edit(); // invalidates the survey
+            self.progress
+                .isolation
+                .machines
+                .edit(&mut self.state)
+                .clear();
+            let (schedule, _) = self.planner().schedule();
+            self.state.set_schedule(schedule);
             self.mark_rolled_back(&finished);
         }
         self.forget_ended_changes();

@@ -33,7 +33,7 @@ pub(super) fn record_running_versions(
 impl Run<'_> {
     /// Passes the versions of the restricted services on to the releases of `sends`.
     pub fn record_held_versions(&mut self, sends: &[Send]) {
-        let restrictions = &self.state.schedule.restrictions;
+        let restrictions = &self.state.schedule().restrictions;
         if restrictions.is_empty() {
             return;
         }

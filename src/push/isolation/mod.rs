@@ -13,6 +13,7 @@ mod steps;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::cached_state::{CachedState, ScheduleInput};
 use super::health::selection::Subjects;
 use crate::compose::schedule::Restriction;
 use crate::delivery::{FailedStep, Progress, SendRequest};
@@ -23,7 +24,7 @@ const DOWN_STEP: &str = "down";
 
 #[derive(Debug, Default)]
 pub(super) struct IsolationProgress {
-    machines: BTreeMap<NodeName, Isolation>,
+    machines: ScheduleInput<BTreeMap<NodeName, Isolation>>,
     /// The failures that have yet to restrict a service.
     due: BTreeMap<NodeName, ServiceFailure>,
     /// The services that a rollback has failed to restore.
@@ -103,8 +104,8 @@ impl IsolationProgress {
         down.map(|(_, name)| name.clone()).collect()
     }
 
-    pub fn record_send(&mut self, node: &NodeName) {
-        if let Some(isolation) = self.machines.get_mut(node) {
+    pub fn record_send(&mut self, state: &mut CachedState, node: &NodeName) {
+        if let Some(isolation) = self.machines.edit(state).get_mut(node) {
             isolation.has_sent = true;
         }
     }
@@ -125,8 +126,8 @@ impl IsolationProgress {
     }
 
     /// Ends the further sends to `node`, and returns whether it has restrictions.
-    pub fn stop(&mut self, node: &NodeName) -> bool {
-        let Some(isolation) = self.machines.get_mut(node) else {
+    pub fn stop(&mut self, state: &mut CachedState, node: &NodeName) -> bool {
+        let Some(isolation) = self.machines.edit(state).get_mut(node) else {
             return false;
         };
         isolation.continues = false;

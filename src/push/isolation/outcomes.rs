@@ -83,7 +83,7 @@ impl Run<'_> {
             is_settled && has_failed_service && !self.inputs.remote.machines.is_dry_run()
         });
         let nodes = BTreeSet::from_iter(failed.map(|(node, _)| node.clone()));
-        for (node, isolation) in &self.progress.isolation.machines {
+        for (node, isolation) in self.progress.isolation.machines.iter() {
             let warnings = self.planner().warnings(node, isolation);
             match nodes.contains(node) {
                 true => report.findings.extend(warnings),

@@ -32,9 +32,9 @@ impl Planner<'_> {
             .is_some_and(|sent| !sent.is_foreign && !sent.is_hearsay)
             && (self.is_assigned(service, node) || machine.holds(service).is_some())
             && !is_network_service(service)
-            && self.state.schedule.restriction(service, node) != Some(&Restriction::Frozen)
+            && self.state.schedule().restriction(service, node) != Some(&Restriction::Frozen)
             && !self.options.takes_over(node)
-            && !self.state.schedule.moves_data
+            && !self.state.schedule().moves_data
     }
 
     /// Whether `node` has not failed, or has a change left that does not depend on its failed services.

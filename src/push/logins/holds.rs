@@ -98,9 +98,7 @@ impl Planner<'_> {
     /// The old binding may then lead to a former copy, or its consumer is stopped until the send.
     fn has_transferred_data(&self) -> bool {
         let options = &self.inputs.hooks.data;
-        !self.progress.data.pauses.is_empty()
-            || !options.moves.is_empty()
-            || !options.accepted.is_empty()
+        *self.progress.data.has_paused || !options.moves.is_empty() || !options.accepted.is_empty()
     }
 
     fn may_hold_back(&self, world: &World<'_>, send: &Send, change: &BindingChange<'_>) -> bool {
@@ -266,11 +264,11 @@ impl Step for TryBindings {
 }
 
 fn record(run: &mut Run<'_>, subject: Subject, verdict: Verdict) {
-    run.state.is_scheduled &= matches!(verdict, Verdict::Passed | Verdict::Unproven);
     let trial = Trial {
         provider: run.planner().provider_state(&subject.id.provider),
         entries: subject.entries,
         verdict,
     };
-    run.progress.logins.trials.insert(subject.id, trial);
+    let trials = run.progress.logins.trials.edit(&mut run.state);
+    trials.insert(subject.id, trial);
 }

@@ -21,6 +21,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use self::holds::Trial;
 use self::provider_changes::ProviderUpdate;
 use self::subject::{Subject, held_on, is_testable};
+use super::cached_state::ScheduleInput;
 use super::rounds::batch::Send;
 use super::run::Run;
 use crate::state::health::BindingId;
@@ -29,7 +30,7 @@ use crate::store::Contents;
 #[derive(Debug, Default)]
 pub(super) struct LoginProgress {
     /// The last test of each changed binding before its send.
-    trials: BTreeMap<BindingId, Trial>,
+    trials: ScheduleInput<BTreeMap<BindingId, Trial>>,
     /// The new and changed bindings in the sends so far, whatever their outcome.
     sent: BTreeMap<BindingId, Subject>,
     /// The bindings to custom providers that a send has given a new address.

@@ -70,7 +70,7 @@ impl PushResult {
 pub(in crate::push) fn conclude(
     inputs: &Inputs<'_>,
     state: &CachedState,
-    mut progress: Progress,
+    progress: &Progress,
     left: &BTreeSet<NodeName>,
     services: ServiceReport,
 ) -> PushResult {
@@ -102,18 +102,16 @@ pub(in crate::push) fn conclude(
             inputs.note(finding);
         }
     }
-    let failed_after_move = report_pauses(inputs, &progress);
-    let proven_routes = std::mem::take(&mut progress.health.proven_routes);
-    let error_pages = std::mem::take(&mut progress.health.error_pages);
+    let failed_after_move = report_pauses(inputs, progress);
+    let proven_routes = progress.health.proven_routes.clone();
+    let error_pages = &progress.health.error_pages;
     retained::notes(&world, &inputs.extensions)
         .into_iter()
         .for_each(|note| inputs.note(FindingKind::Route.note(note)));
     for note in addresses::notes(&world, &inputs.extensions) {
         inputs.note_once(note);
     }
-    progress
-        .failed
-        .retain(|node, _| !is_only_retained(&world, node));
+
     let survey = state.survey(inputs.mesh, &inputs.composer);
     let mut report = report(&world, &survey, &inputs.options.named, inputs.options.today);
     report.rollouts = final_statuses(
@@ -124,13 +122,13 @@ pub(in crate::push) fn conclude(
     );
     report.push = state.push;
     report.out_of_rounds = left.clone();
-    let inspection_errors = std::mem::take(&mut progress.data.errors);
-    let failed_moves = std::mem::take(&mut progress.data.failed_moves);
+    let inspection_errors = &progress.data.errors;
+    let failed_moves = &progress.data.failed_moves;
     let is_declined = progress.data.is_declined;
-    let required_balancers = std::mem::take(&mut progress.handover.required_balancers);
+    let required_balancers = &progress.handover.required_balancers;
     let has_found_empty_machine =
         !progress.fence.emptied.is_empty() || !progress.fence.found_empty.is_empty();
-    add_progress(&mut report, progress);
+    add_progress(&mut report, &world, progress);
     if inputs.gate.is_shut() || inputs.gate.is_narrow() {
         let behind = report.behind.keys().filter(|node| !left.contains(*node));
         report.kept_back.extend(behind.cloned());
@@ -142,9 +140,9 @@ pub(in crate::push) fn conclude(
     let mut problems = open_problems(&world, &report);
     problems.retain(|problem| is_answerable(problem, &report));
     for node in required_balancers {
-        if report.on_hold.contains_key(&node) {
-            let problem = OpenProblem::of_held_balancer(&node);
-            inputs.note(FindingKind::Route.warning(&problem.message).on(&node));
+        if report.on_hold.contains_key(node) {
+            let problem = OpenProblem::of_held_balancer(node);
+            inputs.note(FindingKind::Route.warning(&problem.message).on(node));
             problems.push(problem);
         }
     }
@@ -161,7 +159,7 @@ pub(in crate::push) fn conclude(
         }
     }
     add_job_waits(&mut report, &world);
-    let address = |(name, expiry)| describe_address(inputs, &report, &name, expiry, &error_pages);
+    let address = |(name, expiry)| describe_address(inputs, &report, &name, expiry, error_pages);
     PushResult {
         addresses: proven_routes.into_iter().filter_map(address).collect(),
         report,
@@ -207,10 +205,12 @@ fn is_answerable(problem: &OpenProblem, report: &Report) -> bool {
     }
 }
 
-fn add_progress(report: &mut Report, progress: Progress) {
+fn add_progress(report: &mut Report, world: &World<'_>, progress: &Progress) {
     report.rounds = progress.round_number();
     report.minted = progress.accounts.minted;
-    for (node, problem) in progress.failed {
+    let mut failed = progress.failed.clone();
+    failed.retain(|node, _| !is_only_retained(world, node));
+    for (node, problem) in failed {
         let is_current = report.behind.remove(&node).is_none()
             && !report.rolled_back.contains(&node)
             && !report.on_hold.contains_key(&node);
@@ -227,7 +227,7 @@ fn add_progress(report: &mut Report, progress: Progress) {
     // A skipped machine may have been sent to later, once a consumer waited for it.
     report.kept_back = &(&progress.skipped - &progress.sent) - &failed;
     report.mended = &progress.verification.repaired - &progress.sent;
-    report.sent = progress.sent;
+    report.sent = progress.sent.clone();
 }
 
 /// The report has no field for runs, so their service counts as waiting for the provider's grant list.

@@ -242,7 +242,7 @@ impl Rollouts<'_, '_> {
             |name: &ServiceName| failure.service.as_ref().is_none_or(|failed| failed == name);
         let waves = self
             .state
-            .schedule
+            .schedule()
             .waves
             .iter()
             .filter(|(_, wave)| wave.nodes.contains(node));
@@ -262,7 +262,7 @@ impl Rollouts<'_, '_> {
         for (name, service) in sent.services.iter().filter(|(name, _)| is_at_fault(name)) {
             if self
                 .state
-                .schedule
+                .schedule()
                 .restarts
                 .get(name)
                 .is_some_and(|wave| wave.nodes.contains(node))

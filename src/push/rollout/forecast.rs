@@ -31,7 +31,7 @@ impl Planner<'_> {
 
     /// The service whose next wave is all the work that a dry run has.
     fn only_rollout(&self) -> Option<&ServiceName> {
-        let (schedule, progress) = (&self.state.schedule, self.progress);
+        let (schedule, progress) = (self.state.schedule(), self.progress);
         let (name, wave) = schedule.waves.first_key_value()?;
         let is_only_work = self.inputs.remote.machines.is_dry_run()
             && schedule.waves.len() == 1
@@ -58,7 +58,7 @@ impl Planner<'_> {
         let (_, middle) = waves
             .split_last()
             .filter(|(_, middle)| middle.len() >= MIN_MIDDLE_WAVES)?;
-        let mut schedule = self.state.schedule.clone();
+        let mut schedule = self.state.schedule().clone();
         schedule.open_wave(name, waves.iter().flatten().cloned());
         let world = self.state.world(self.mesh).with_schedule(&schedule);
         let mut all = Batch::default();
@@ -128,7 +128,7 @@ impl Planner<'_> {
     fn affects_no_other_machine(&self, name: &ServiceName, sends: &[Send]) -> bool {
         let state = self.state_after(sends);
         let nodes = BTreeSet::from_iter(sends.iter().map(Send::node));
-        let mut schedule = self.state.schedule.clone();
+        let mut schedule = self.state.schedule().clone();
         schedule.open_wave(name, nodes.iter().copied().cloned());
         let before = self.state.survey(self.mesh, self.composer);
         let after = survey(

@@ -12,12 +12,14 @@ mod steps;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::cached_state::ScheduleInput;
 use super::health::selection::Subjects;
 use crate::types::{NodeName, ServiceName};
 
 #[derive(Debug, Default)]
 pub(super) struct RolloutProgress {
     pub services: BTreeMap<ServiceName, ServiceProgress>,
+    pub restarts: ScheduleInput<BTreeMap<ServiceName, Restarts>>,
     /// The services that rule 7 holds.
     pub held: BTreeSet<ServiceName>,
     /// The rollbacks that this push ended, each with the push that it had returned to.
@@ -35,14 +37,20 @@ impl RolloutProgress {
 /// The waves of restarts and repairs of a service with `rollout`. Each push begins with the first wave.
 #[derive(Debug, Default)]
 pub(super) struct ServiceProgress {
-    pub restarted: BTreeSet<NodeName>,
     /// The machines whose restart in a wave has succeeded.
     pub waved: BTreeSet<NodeName>,
     /// The machines that have passed a health test since their last restart.
     pub tested: BTreeSet<NodeName>,
-    pub has_failed_restart: bool,
+
     pub verified: usize,
     pub has_failed_repair: bool,
     /// Whether a dry run has tried to plan the remaining waves together.
     pub is_forecast: bool,
+}
+
+/// The restarts that this push has tried, which decide on the next wave.
+#[derive(Debug, Default)]
+pub(super) struct Restarts {
+    pub nodes: BTreeSet<NodeName>,
+    pub has_failed: bool,
 }

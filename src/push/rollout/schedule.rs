@@ -87,7 +87,7 @@ impl Planner<'_> {
         let closed = Schedule {
             waves: BTreeMap::new(),
             restarts: BTreeMap::new(),
-            ..self.state.schedule.clone()
+            ..self.state.schedule().clone()
         };
         let waves = self.next_waves(
             &self.state.world(self.mesh).with_schedule(&closed),
@@ -136,11 +136,9 @@ impl Planner<'_> {
             if nodes.is_empty() {
                 continue;
             }
-            let progress = self.progress.rollout.services.get(&name);
-            let has_failed = progress.is_some_and(|progress| progress.has_failed_restart);
-            let restarted = progress
-                .into_iter()
-                .flat_map(|progress| &progress.restarted);
+            let restarts = self.progress.rollout.restarts.get(&name);
+            let has_failed = restarts.is_some_and(|it| it.has_failed);
+            let restarted = restarts.into_iter().flat_map(|it| &it.nodes);
             let done = restarted
                 .filter(|node| !pending.nodes.contains_key(*node))
                 .count();
@@ -190,7 +188,7 @@ impl Planner<'_> {
         }
         let world = self.world();
         for (name, goal) in self.composer.goals(&world) {
-            let wave = self.state.schedule.waves.get(name);
+            let wave = self.state.schedule().waves.get(name);
             let Some(service) = self
                 .mesh
                 .services
@@ -205,7 +203,7 @@ impl Planner<'_> {
             let leader_wave = goal
                 .held
                 .as_ref()
-                .and_then(|held| self.state.schedule.waves.get(&held.leader));
+                .and_then(|held| self.state.schedule().waves.get(&held.leader));
             let is_moving = wave
                 .or(leader_wave)
                 .is_some_and(|wave| !wave.nodes.is_disjoint(targets));
@@ -218,7 +216,7 @@ impl Planner<'_> {
                 let lacks_service = machine.holds_composed(name).is_none()
                     && select(&world, goal, service, node).is_none();
                 // Two rollouts must not postpone each other's waves, nor a follower its leader's provider.
-                let is_needed = self.state.schedule.is_in_version_wave(node)
+                let is_needed = self.state.schedule().is_in_version_wave(node)
                     || (goal.held.is_some()
                         && leader_wave.is_none()
                         && self.provides_any(node, awaited));

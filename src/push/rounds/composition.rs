@@ -52,7 +52,7 @@ impl Planner<'_> {
     /// Defers the sends in the open wave of `name`, and returns whether there were any. A machine that closes an account
     /// cannot wait, so it goes without the wave's change.
     fn defer_wave(&self, name: &ServiceName, batch: &mut Batch) -> bool {
-        let schedule = &self.state.schedule;
+        let schedule = self.state.schedule();
         let wave = Vec::from_iter(
             batch
                 .sends

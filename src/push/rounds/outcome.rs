@@ -61,9 +61,10 @@ impl Run<'_> {
                     }
                     _ => true,
                 };
-                let progress = self.progress.rollout.service(&name);
-                progress.restarted.insert(node.clone());
-                progress.has_failed_restart |= has_failed;
+                let restarts = self.progress.rollout.restarts.edit(&mut self.state);
+                let restarts = restarts.entry(name).or_default();
+                restarts.nodes.insert(node.clone());
+                restarts.has_failed |= has_failed;
             }
         }
         if let Outcome::Applied(applied) = &outcome {
@@ -91,7 +92,7 @@ impl Run<'_> {
                 });
                 machine.unwell = failed_checks;
                 self.progress.sent.insert(node.clone());
-                self.progress.isolation.record_send(node);
+                self.progress.isolation.record_send(&mut self.state, node);
                 self.leave_unverified(node, left.unverified);
                 self.drop_replaced_locations(node, replaced);
                 (self.emit)(Event::Sent {
@@ -155,7 +156,7 @@ impl Run<'_> {
             let deployment = self.state.deployments.services.get(&name);
             let is_in_wave = self
                 .state
-                .schedule
+                .schedule()
                 .restarts
                 .get(&name)
                 .is_some_and(|wave| wave.nodes.contains(node));

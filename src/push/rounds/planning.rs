@@ -72,7 +72,7 @@ impl Planner<'_> {
             Some(self.max_rounds())
         } else if pending
             .iter()
-            .any(|node| self.state.schedule.is_in_wave(node))
+            .any(|node| self.state.schedule().is_in_wave(node))
         {
             // Every wave updates or fails a machine, so waves need no limit.
             Some(last.remaining)
@@ -125,7 +125,7 @@ impl Planner<'_> {
                 awaited.extend(awaited_by(&summary.waits));
             }
             let is_requested = self.options.requests(node)
-                || (self.inputs.deploy.resume && self.state.schedule.is_in_wave(node));
+                || (self.inputs.deploy.resume && self.state.schedule().is_in_wave(node));
             if !has_failed
                 && summary.is_behind()
                 && !self.is_stalled(node)

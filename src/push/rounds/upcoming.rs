@@ -31,7 +31,7 @@ impl Planner<'_> {
         }
         let postponed = self.postponed(&candidates, &batch.awaited);
         let state = self.state_after(&batch.sends);
-        let world = state.world(self.mesh).with_schedule(&self.state.schedule);
+        let world = state.world(self.mesh).with_schedule(self.state.schedule());
         candidates
             .iter()
             .filter(|node| !postponed.contains_key(*node))

@@ -6,7 +6,7 @@ use super::drains::Drains;
 use crate::delivery::traffic::Member;
 use crate::mesh::extensions::drain::DrainMethod;
 use crate::mesh::{Extensions, Mesh};
-use crate::push::handover::retained::reach;
+
 use crate::push::inputs::Inputs;
 use crate::push::progress::Progress;
 use crate::push::{DeployOptions, Hooks, Ports, PushError, PushOptions};
@@ -39,7 +39,8 @@ pub(crate) fn set_drained(
         .retained
         .keys()
         .filter(|node| !inputs.is_on_hold(node));
-    reach(&inputs, &state.world(mesh), &retained.cloned().collect());
+    let retained = retained.cloned().collect();
+    inputs.reach_balancers(&mut state, &retained);
     let mut drains = Drains {
         inputs: &inputs,
         state: &mut state,

@@ -7,6 +7,7 @@ mod steps;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::cached_state::ScheduleInput;
 use super::report::Failures;
 use crate::compose::tunnel::Pair;
 use crate::types::NodeName;
@@ -18,7 +19,7 @@ pub(super) struct TunnelProgress {
     /// Whether a preflight has failed before the first round, which ends the push.
     pub is_refused: bool,
     /// The tested pairs, and whether each has passed.
-    pub handshakes: BTreeMap<Pair, bool>,
+    pub handshakes: ScheduleInput<BTreeMap<Pair, bool>>,
     /// The failed tests. They count only at the end, since their machines still need sends for other pairs.
     pub failures: Failures,
 }

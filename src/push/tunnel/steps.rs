@@ -95,14 +95,13 @@ impl Step for Preflight {
 fn join(run: &mut Run<'_>, node: NodeName) {
     let address = run.inputs.mesh.nodes.get(&node).and_then(tunnel_address);
     let progress = &mut run.progress.tunnel;
-    progress.handshakes.retain(|pair, _| {
+    progress.handshakes.edit(&mut run.state).retain(|pair, _| {
         pair.directions()
             .iter()
             .all(|(own, _)| Some(*own) != address)
     });
     progress.failures.retain(|(other, _)| *other != node);
     progress.joining.insert(node);
-    run.state.is_scheduled = false;
 }
 
 pub(in crate::push) struct RepairTunnels(pub BTreeSet<NodeName>);
@@ -156,17 +155,16 @@ impl Step for HandshakeTest {
             results.failures.extend(connected.failures);
         }
         let progress = &mut run.progress.tunnel;
+        let handshakes = progress.handshakes.edit(&mut run.state);
         for pair in self.pairs {
-            progress
-                .handshakes
-                .insert(pair, results.passed.contains(&pair));
+            handshakes.insert(pair, results.passed.contains(&pair));
         }
         for (node, failure) in results.failures {
             progress
                 .failures
                 .push((node, Problem::Unwell(failure.of_health_test())));
         }
-        run.state.is_scheduled = false;
+
         Ok(())
     }
 }

@@ -34,7 +34,7 @@ impl Planner<'_> {
                 && !progress.contacted.contains(*node)
                 && !progress.skipped.contains(*node)
                 && self.is_reachable(node)
-                && !self.state.schedule.restrictions.contains_key(*node)
+                && !self.state.schedule().restrictions.contains_key(*node)
                 // It failed, or the rounds ran out before it.
                 && !survey.get(*node).is_some_and(NodeSummary::is_behind)
         });

@@ -74,7 +74,7 @@ impl Send {
 
 impl Planner<'_> {
     pub fn early_builds(&self, batch: &Batch) -> Option<EarlyBuilds> {
-        let waves = &self.state.schedule.waves;
+        let waves = &self.state.schedule().waves;
         let (leader, names) = batch.sends.iter().find_map(|send| {
             let open = waves
                 .iter()
@@ -83,7 +83,7 @@ impl Planner<'_> {
             (!names.is_empty() && !names.is_disjoint(&send.built_services()))
                 .then_some((send, names))
         })?;
-        let mut schedule = self.state.schedule.without_waves();
+        let mut schedule = self.state.schedule().without_waves();
         let mut nodes = Vec::new();
         for name in names {
             let upcoming = Vec::from_iter(
