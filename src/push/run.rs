@@ -15,7 +15,7 @@ use super::report::conclusion::{PushResult, conclude};
 use super::report::event::Event;
 use super::report::{Failures, Problem};
 use super::rollout::migrations::start_migrations;
-use super::step::{Step, StepResult};
+use super::step::{Review, Step, StepResult};
 use super::step_history::{Revision, StepHistory};
 use super::stored_state::StoredState;
 use super::traffic::AssetExchanges;
@@ -90,7 +90,7 @@ impl Run<'_> {
     }
 
     fn run_step(&mut self, mut step: Box<dyn Step>, couriers: &mut dyn Dispatch) -> StepResult {
-        if !step.review(self)? {
+        if step.review(self)? == Review::PlanAgain {
             return Ok(());
         }
         if let Some(plan) = self.inputs.hooks.plan {

@@ -16,14 +16,20 @@ pub(super) trait Step: Any {
 
     fn describe(&self) -> Description<'_>;
 
-    /// Completes the step with facts from the store, which the planner cannot read. Returns false if those have
-    /// changed the state, so that the push must plan again.
-    fn review(&mut self, _: &mut Run<'_>) -> Result<bool, PushError> {
-        Ok(true)
+    /// Completes the step with facts from the store, which the planner cannot read.
+    fn review(&mut self, _: &mut Run<'_>) -> Result<Review, PushError> {
+        Ok(Review::Ready)
     }
 
     /// The couriers are no part of `run`, because their callbacks borrow the run mutably.
     fn execute(self: Box<Self>, run: &mut Run<'_>, couriers: &mut dyn Dispatch) -> StepResult;
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Review {
+    Ready,
+    /// The review has changed the state, so the step is outdated.
+    PlanAgain,
 }
 
 pub(super) type Steps = Vec<Box<dyn Step>>;

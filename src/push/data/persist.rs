@@ -5,6 +5,7 @@ use crate::push::inputs::Inputs;
 use crate::push::report::plan::ConditionalWork;
 use crate::push::rollout::migrations::note_skipped_migrations;
 use crate::push::rounds::batch::{Batch, Send};
+use crate::push::step::Review;
 use crate::push::stored_state::StoredState;
 use crate::state::images::marked;
 use crate::state::manifest::Manifest;
@@ -41,14 +42,18 @@ pub(crate) fn undelivered(old: &Manifest, new: &Manifest, extensions: &Extension
     notes.collect()
 }
 
-/// Shows the notes on `batch`. Returns false if the state changed, so that the batch must be planned again.
+/// Shows the notes on `batch`, and adds the work for changes of `persist`.
 pub(in crate::push) fn review(
     inputs: &Inputs<'_>,
     state: &mut StoredState<'_>,
     batch: &mut Batch,
-) -> Result<bool, StoreError> {
+) -> Result<Review, StoreError> {
+    let mut result = Review::Ready;
     for send in batch.sends.iter_mut().filter(|_| !batch.is_verification) {
-        review_paths(inputs, state, send)?;
+        for name in review_paths(inputs, state, send)? {
+            state.machine(send.node()).force_reapply([&name]);
+            result = Review::PlanAgain;
+        }
         note_skipped_migrations(inputs, state, send);
         let notes = send
             .base
@@ -59,17 +64,19 @@ pub(in crate::push) fn review(
         });
     }
     state.record_all()?;
-    Ok(state.is_scheduled)
+    Ok(result)
 }
 
-/// Adds the work for the paths that enter or leave `persist` to `send`.
+/// Adds the work for the paths that enter or leave `persist` to `send`. Returns the services that `send` must
+/// apply again, and does not.
 fn review_paths(
     inputs: &Inputs<'_>,
     state: &mut StoredState<'_>,
     send: &mut Send,
-) -> Result<(), StoreError> {
+) -> Result<Vec<ServiceName>, StoreError> {
+    let mut reapplied = Vec::new();
     let Some(base) = send.base.clone() else {
-        return Ok(());
+        return Ok(reapplied);
     };
     for (name, old) in &base.services {
         let file = old.command(name, persist::FILE);
@@ -109,10 +116,10 @@ fn review_paths(
         let machine = state.fleet.get(send.node());
         let again = machine.and_then(|machine| machine.again.get(name));
         if again.is_none_or(|again| *again == old.again) {
-            state.machine(send.node()).force_reapply([name]);
+            reapplied.push(name.clone());
         }
     }
-    Ok(())
+    Ok(reapplied)
 }
 
 /// Those of `paths` that are within none of `others`.

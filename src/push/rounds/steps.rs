@@ -8,7 +8,7 @@ use crate::delivery::Dispatch;
 use crate::push::PushError;
 use crate::push::data::persist;
 use crate::push::run::Run;
-use crate::push::step::{Description, Step, StepKey, StepResult};
+use crate::push::step::{Description, Review, Step, StepKey, StepResult};
 use crate::types::ServiceName;
 
 pub(in crate::push) struct OpenRound {
@@ -48,7 +48,7 @@ impl Step for Batch {
         Description::Batches(std::slice::from_ref(self))
     }
 
-    fn review(&mut self, run: &mut Run<'_>) -> Result<bool, PushError> {
+    fn review(&mut self, run: &mut Run<'_>) -> Result<Review, PushError> {
         Ok(persist::review(run.inputs, &mut run.state, self)?)
     }
 
