@@ -7,7 +7,7 @@ use std::sync::Arc;
 use super::PushOptions;
 #[cfg(debug_assertions)]
 use super::cache_check::CacheCheck;
-use super::rounds::behind::{Survey, survey};
+use super::survey::{Survey, survey};
 use crate::compose::schedule::Schedule;
 use crate::compose::{Composer, World};
 use crate::mesh::Mesh;

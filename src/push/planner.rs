@@ -6,10 +6,10 @@ use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::PushOptions;
+use super::batch::tasks::AssetTask;
 use super::cached_state::CachedState;
 use super::inputs::Inputs;
 use super::progress::Progress;
-use super::traffic::tasks::AssetTask;
 use crate::compose::{Composer, World};
 use crate::delivery::Gate;
 use crate::mesh::{Extensions, Mesh};

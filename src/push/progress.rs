@@ -12,9 +12,9 @@ use super::health::HealthProgress;
 use super::images::ImageProgress;
 use super::isolation::IsolationProgress;
 use super::logins::LoginProgress;
-use super::report::Problem;
+use super::problem::Problem;
 use super::rollout::RolloutProgress;
-use super::rounds::RoundProgress;
+use super::round::RoundState;
 use super::sites::SiteProgress;
 use super::traffic::TrafficProgress;
 use super::tunnel::TunnelProgress;
@@ -31,6 +31,11 @@ pub(super) struct Progress {
     pub skipped: BTreeSet<NodeName>,
     /// The services that a machine has applied.
     pub changed: BTreeSet<ServiceName>,
+    /// The machines whose drift was repaired.
+    pub repaired: BTreeSet<NodeName>,
+    /// The machines that a send has found without their token.
+    pub emptied: BTreeSet<NodeName>,
+    pub round: RoundState,
 
     pub accounts: AccountProgress,
     pub data: DataProgress,
@@ -42,7 +47,7 @@ pub(super) struct Progress {
     pub isolation: IsolationProgress,
     pub logins: LoginProgress,
     pub rollout: RolloutProgress,
-    pub rounds: RoundProgress,
+
     pub sites: SiteProgress,
     pub traffic: TrafficProgress,
     pub tunnel: TunnelProgress,
@@ -53,9 +58,5 @@ impl Progress {
     /// Whether `node` could not be reached in this push, or is in an unknown state.
     pub fn is_lost(&self, node: &NodeName) -> bool {
         self.failed.get(node).is_some_and(Problem::is_lost)
-    }
-
-    pub fn round_number(&self) -> usize {
-        self.rounds.current.as_ref().map_or(0, |round| round.number)
     }
 }

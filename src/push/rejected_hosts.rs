@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::report::{Failures, Problem};
+use super::problem::{Failures, Problem};
 use crate::delivery::Failure;
 use crate::mesh::Service;
 use crate::state::sent::Fleet;

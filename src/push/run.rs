@@ -3,17 +3,19 @@
 //! The planner always sees the result of the last step, and a step that changed nothing does not run again.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use super::accounts::load_reports::partial_loads;
-use super::fence::owner::fence_owner;
+use super::batch::Send;
+use super::conclusion::{PushResult, conclude};
+use super::fence_owner::fence_owner;
 use super::handover::addresses::advance_notes;
 use super::images::execution::outdated_machines;
 use super::inputs::Inputs;
 use super::planner::Planner;
+use super::problem::{Failures, Problem};
 use super::progress::Progress;
-use super::report::conclusion::{PushResult, conclude};
 use super::report::event::Event;
-use super::report::{Failures, Problem};
 use super::rollout::migrations::start_migrations;
 use super::step::{Review, Step, StepResult};
 use super::step_history::{Revision, StepHistory};
@@ -23,6 +25,7 @@ use super::traffic::maintenance::can_drain_remotely;
 use super::{PushError, versions};
 use crate::data::tracking;
 use crate::delivery::Dispatch;
+use crate::delivery::SendRequest;
 use crate::store::StoreError;
 use crate::types::{NodeName, RandomSource, ServiceName, Token};
 
@@ -157,6 +160,26 @@ impl Run<'_> {
         Token::draw(self.state.id, self.state.era, self.state.push, self.random)
     }
 
+    pub(super) fn standby_request(&mut self, send: Send) -> SendRequest {
+        let node = send.node().clone();
+        SendRequest {
+            secrets: self.inputs.secrets(&self.state, [&**send.bundle.manifest]),
+            token: self.draw_token(),
+            replaces: Vec::from_iter(
+                self.state
+                    .fleet
+                    .get(&node)
+                    .and_then(|machine| machine.token),
+            ),
+            take_over: self.inputs.options.takes_over(&node),
+            sender: self.inputs.options.sender.clone(),
+            awaited: true,
+            target: send.target,
+            bundle: Arc::new(send.bundle),
+            base: send.base,
+        }
+    }
+
     /// Records that a machine failed in this push.
     pub(super) fn fail(&mut self, node: &NodeName, mut problem: Problem) {
         if let Problem::NotReached(failure) | Problem::Uncertain(failure) = &mut problem {
@@ -165,7 +188,7 @@ impl Run<'_> {
         }
         (self.emit)(Event::Failed {
             node: node.clone(),
-            round: self.progress.round_number(),
+            round: self.progress.round.number(),
             problem: problem.clone(),
         });
         // The first failure stays the cause, unless the machine's state has become unknown.

@@ -4,8 +4,8 @@ use std::any::Any;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 use super::PushError;
-use super::report::plan::Action;
-use super::rounds::batch::Batch;
+use super::action::Action;
+use super::batch::Batch;
 use super::run::Run;
 use crate::delivery::Dispatch;
 

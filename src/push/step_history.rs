@@ -23,9 +23,8 @@ impl Revision {
                 + progress.failed.len()
                 + progress.skipped.len(),
             pending_machines: progress
-                .rounds
-                .current
-                .as_ref()
+                .round
+                .current()
                 .map_or(0, |round| round.pending.len()),
         }
     }
@@ -47,8 +46,8 @@ impl StepHistory {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::push::batch::Batch;
     use crate::push::health::steps::FinalTest;
-    use crate::push::rounds::batch::Batch;
 
     #[test]
     fn a_step_runs_again_only_after_a_change() {

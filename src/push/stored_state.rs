@@ -2,10 +2,13 @@
 
 use std::collections::BTreeSet;
 use std::ops::{Deref, DerefMut};
+use std::sync::Arc;
 
 use super::PushOptions;
+use super::batch::Send;
 use super::cached_state::CachedState;
 use super::versions::Catalog;
+use crate::state::bundle::Content;
 use crate::state::data::DataRecords;
 use crate::state::deployment::{Deployment, DeploymentUpdate};
 use crate::state::drains::OpenDrain;
@@ -56,6 +59,29 @@ impl<'a> StoredState<'a> {
             wanted,
         )?);
         Ok(found)
+    }
+
+    /// Loads the file contents of kept services from the store, in case a machine has lost them.
+    pub fn load_kept_contents(&mut self, sends: &mut [Send]) -> Result<(), StoreError> {
+        let is_kept = |content: &Content| matches!(content, Content::Kept);
+        let kept: BTreeSet<Digest> = sends
+            .iter()
+            .flat_map(|send| &send.bundle.contents)
+            .filter(|(_, content)| is_kept(content))
+            .map(|(digest, _)| *digest)
+            .collect();
+        if kept.is_empty() {
+            return Ok(());
+        }
+        let stored = self.contents(&kept)?;
+        for Send { bundle, .. } in sends {
+            for (digest, content) in &mut bundle.contents {
+                if let (true, Some(bytes)) = (is_kept(content), stored.get(digest)) {
+                    *content = Content::Bytes(Arc::clone(bytes));
+                }
+            }
+        }
+        Ok(())
     }
 
     /// Commits, and lets other processes use the store while the push waits for machines.

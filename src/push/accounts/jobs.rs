@@ -6,20 +6,19 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
-use crate::compose::World;
 use crate::compose::rules::jobs::{is_open, keeps_account, outlives_release};
 use crate::delivery::Dispatch;
 use crate::delivery::traffic::Results;
 use crate::delivery::traffic::runs::ScheduledRun;
+use crate::push::action::ActionKind;
+use crate::push::batch::Send;
 use crate::push::planner::Planner;
-use crate::push::report::plan::ActionKind;
-use crate::push::rounds::batch::Send;
 use crate::push::run::Run;
 use crate::push::step::{Description, Step, StepKey, StepResult};
 use crate::state::health::{BindingId, JobBinding};
 use crate::state::manifest::ServiceManifest;
 use crate::types::text::list;
-use crate::types::{Finding, FindingKind, NodeName, ServiceName};
+use crate::types::{FindingKind, NodeName, ServiceName};
 
 const WAIT: Duration = Duration::from_secs(60);
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -56,32 +55,6 @@ fn job_bindings(node: &NodeName, name: &ServiceName, held: &ServiceManifest) -> 
 /// Whether `held` makes the record `job` redundant. A run outlives a timer that moves or is removed.
 fn implies(held: &ServiceManifest, JobBinding { id, bound, .. }: &JobBinding) -> bool {
     keeps_account(held, id, bound) && has_timer(held)
-}
-
-/// The reason that the old account of `job` is still open.
-fn wait_of(world: &World<'_>, job: &JobBinding) -> Option<Finding> {
-    let BindingId {
-        node,
-        consumer,
-        provider,
-    } = &job.id;
-    let names = job
-        .runs
-        .values()
-        .map(|process| format!("{consumer}.{process}"));
-    let user = match job.runs.is_empty() {
-        true => format!("a scheduled run of {consumer} on {node} may still use it"),
-        false => format!("the run of {} on {node} still uses it", list(names)),
-    };
-    let found =
-        FindingKind::Process.warning(format!("the old account on {provider} stays open: {user}"));
-    let remedy = "`grid push --behind` closes it after the run".to_owned();
-    outlives_release(world, job).then(|| found.on(node).of(consumer).with_remedy(remedy))
-}
-
-pub(crate) fn waits(world: &World<'_>) -> Vec<Finding> {
-    let records = world.deployments.health.job_bindings.iter();
-    records.filter_map(|job| wait_of(world, job)).collect()
 }
 
 impl Run<'_> {

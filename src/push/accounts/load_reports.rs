@@ -9,7 +9,7 @@ use crate::delivery::{
     Failure, MAX_OUTPUT_LINES, Outcome, Progress, SendRequest, released_scripts,
 };
 use crate::kinds::{Account, FailedAccounts, LoadReport, Owner};
-use crate::push::report::{Failures, Problem};
+use crate::push::problem::{Failures, Problem};
 use crate::push::run::Run;
 use crate::state::data::ServiceData;
 use crate::state::manifest::{Grant, Grants, Step};
@@ -189,7 +189,7 @@ impl Run<'_> {
         let data = &mut self.progress.data;
         for name in request.bundle.manifest.services.keys() {
             let is_loaded = partial.contains_key(name);
-            if is_loaded || self.progress.verification.is_running {
+            if is_loaded || self.progress.round.is_verifying() {
                 data.loaded.insert(name.clone());
             }
             let records = self.state.deployments.data.services.get(name);

@@ -1,6 +1,5 @@
 //! Accounts, secrets and site identities: mints them, and follows them to their providers.
 
-pub(super) mod held_credentials;
 mod identities;
 pub(super) mod jobs;
 pub(super) mod load_reports;

@@ -15,8 +15,8 @@ use crate::data::{DataControl, DataError, Ledger};
 use crate::delivery::traffic::TrafficControl;
 use crate::delivery::{FailedStep, failure};
 use crate::push::inputs::Inputs;
+use crate::push::problem::{Failures, Problem};
 use crate::push::progress::Progress;
-use crate::push::report::{Failures, Problem};
 use crate::push::run::Run;
 use crate::push::stored_state::StoredState;
 use crate::state::data::Place;
@@ -110,7 +110,7 @@ impl DataSteps<'_, '_> {
     /// Moves the data of this service, and of the others in `step`. Returns whether any was copied.
     pub fn move_copies(&mut self, step: &MoveData) -> Result<(bool, Failures), StoreError> {
         let moves = &self.with_dropped_paths(&step.moves)?;
-        self.progress.rounds.has_released = true;
+        self.progress.round.record_release();
         for (name, relocations) in moves {
             for relocation in relocations {
                 self.progress

@@ -131,8 +131,8 @@ impl DataSteps<'_, '_> {
             decision => decision,
         };
         match decision {
-            Decision::Use | Decision::Accept => {
-                self.progress.rounds.has_released |= copy.finding_at(place) != CopyState::Usable
+            Decision::Use | Decision::Accept if copy.finding_at(place) != CopyState::Usable => {
+                self.progress.round.record_release();
             }
             Decision::Wait(CopyState::Empty)
                 if candidate.lacks_database() && candidate.usage == Usage::Installed =>

@@ -21,7 +21,9 @@ impl DataSteps<'_, '_> {
             .insert((place.node.clone(), name.clone()));
         let is_accepted = self.inputs.hooks.data.intent(name) == Intent::Accept;
         let is_redundant = !is_accepted && self.has_no_unique_file(place)?;
-        self.progress.rounds.has_released |= is_accepted || is_redundant;
+        if is_accepted || is_redundant {
+            self.progress.round.record_release();
+        }
         self.state.edit_data(|records| {
             let copies = records
                 .services

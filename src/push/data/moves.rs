@@ -14,11 +14,11 @@ use crate::compose::schedule::Outlook;
 use crate::data::moving::{Moves, Relocation};
 use crate::data::relocations::{group_of, relocated, relocations, users};
 use crate::mesh::Service;
-use crate::push::handover::planning::Arrivals;
 use crate::push::handover::steps::{RequireBalancers, TestRoutes};
-use crate::push::health::selection::Subjects;
 use crate::push::planner::Planner;
 use crate::push::step::{Step, Steps};
+use crate::push::subjects::Arrivals;
+use crate::push::subjects::Subjects;
 use crate::state::data::{CopyState, Place, ServiceData};
 use crate::types::{NodeName, ServiceName};
 

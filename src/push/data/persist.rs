@@ -1,10 +1,10 @@
 //! Reports the changes that `persist` keeps from a machine, and restarts a service that loses a persistent path.
 
 use crate::mesh::Extensions;
+use crate::push::batch::ConditionalWork;
+use crate::push::batch::{Batch, Send};
 use crate::push::inputs::Inputs;
-use crate::push::report::plan::ConditionalWork;
 use crate::push::rollout::migrations::note_skipped_migrations;
-use crate::push::rounds::batch::{Batch, Send};
 use crate::push::step::Review;
 use crate::push::stored_state::StoredState;
 use crate::state::images::marked;

@@ -6,7 +6,7 @@ use std::time::Duration;
 use crate::data::left_behind::LeftBehind;
 use crate::data::moving::{Moves, Relocation};
 use crate::delivery::Dispatch;
-use crate::push::report::plan::ActionKind;
+use crate::push::action::ActionKind;
 use crate::push::run::Run;
 use crate::push::step::{Description, Step, StepKey, StepResult};
 use crate::push::traffic::holds::RequestHold;

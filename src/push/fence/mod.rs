@@ -1,7 +1,6 @@
 //! The fence: settles uncertain machines, and explains unexpected tokens.
 
 mod aliases;
-pub(super) mod owner;
 mod planning;
 mod settle;
 mod steps;
@@ -12,7 +11,6 @@ use crate::types::NodeName;
 
 #[derive(Debug, Default)]
 pub(super) struct FenceProgress {
-    pub emptied: BTreeSet<NodeName>,
     /// The queried machines that had no release, as at a new address.
     pub found_empty: BTreeSet<NodeName>,
 }

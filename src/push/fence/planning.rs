@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::owner::FenceOwner;
 use super::steps::DetectClone;
+use crate::push::fence_owner::FenceOwner;
 use crate::push::planner::Planner;
-use crate::push::report::Problem;
+use crate::push::problem::Problem;
 use crate::types::NodeName;
 
 impl Planner<'_> {

@@ -7,7 +7,6 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use super::aliases::find_aliases;
-use super::owner::{FenceOwner, fence_owner};
 use crate::compose::is_uncertain;
 use crate::data::stamps::Disks;
 use crate::delivery::{
@@ -16,7 +15,8 @@ use crate::delivery::{
 use crate::mesh::Node;
 use crate::push::accounts::recovery::{RecordedLists, RecoveryNote, recover};
 use crate::push::data::snapshots::record_snapshot;
-use crate::push::report::Problem;
+use crate::push::fence_owner::{FenceOwner, fence_owner};
+use crate::push::problem::Problem;
 use crate::push::report::event::Event;
 use crate::push::run::Run;
 use crate::push::{Named, PushError};

@@ -6,9 +6,9 @@ use crate::compose::firewall::{Rules, rules_digest};
 use crate::delivery::traffic::firewall::{Connections, FirewallTest};
 use crate::delivery::{FailedStep, Failure, failure};
 use crate::mesh::extensions::firewall::FIREWALL_SERVICE;
+use crate::push::batch::Send;
 use crate::push::health::execution::HealthTests;
 use crate::push::planner::Planner;
-use crate::push::rounds::batch::Send;
 use crate::store::StoreError;
 use crate::types::{FindingKind, NodeName, ServiceName};
 

@@ -1,15 +1,13 @@
 //! Prepares a handover. Its sends change no release, so they record no attempt, and a failure leaves the machine certain.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use crate::compose::rules::data::{awaits_database, missing};
 use crate::delivery::{Failure, Outcome, SendRequest};
 use crate::push::PushError;
+use crate::push::batch::{Batch, Omission};
 use crate::push::images::execution::deliver_images;
-use crate::push::report::{Failures, Problem};
-use crate::push::rounds::batch::{Batch, Omission, Send};
-use crate::push::rounds::send::load_kept_contents;
+use crate::push::problem::{Failures, Problem};
 use crate::push::run::Run;
 use crate::state::steps::BUILD;
 use crate::types::{NodeName, ServiceName};
@@ -22,7 +20,7 @@ impl Run<'_> {
                 failures.push((node, problem));
             }
         }
-        load_kept_contents(&mut self.state, &mut batch.sends)?;
+        self.state.load_kept_contents(&mut batch.sends)?;
         let mut requests = Vec::new();
         for send in batch.sends {
             let names = send.bundle.manifest.services.keys();
@@ -53,26 +51,6 @@ impl Run<'_> {
         }
 
         Ok(failures)
-    }
-
-    pub fn standby_request(&mut self, send: Send) -> SendRequest {
-        let node = send.node().clone();
-        SendRequest {
-            secrets: self.inputs.secrets(&self.state, [&**send.bundle.manifest]),
-            token: self.draw_token(),
-            replaces: Vec::from_iter(
-                self.state
-                    .fleet
-                    .get(&node)
-                    .and_then(|machine| machine.token),
-            ),
-            take_over: self.inputs.options.takes_over(&node),
-            sender: self.inputs.options.sender.clone(),
-            awaited: true,
-            target: send.target,
-            bundle: Arc::new(send.bundle),
-            base: send.base,
-        }
     }
 
     /// A reinstalled machine can be prepared too. Its next regular send records the loss of its release.

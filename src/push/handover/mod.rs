@@ -9,7 +9,7 @@ pub(super) mod steps;
 use std::collections::BTreeSet;
 
 use super::cached_state::ScheduleInput;
-use super::health::selection::Subjects;
+use super::subjects::Subjects;
 use crate::types::NodeName;
 
 #[derive(Debug, Default)]

@@ -6,14 +6,11 @@ use super::steps::{ReachBalancers, StandBy};
 use crate::compose::rules::predecessors::{pending_nodes, removals_before};
 use crate::compose::rules::services::Placed;
 use crate::compose::schedule::{Outlook, Schedule};
-use crate::mesh::Service;
+use crate::push::batch::{Batch, Omission};
 use crate::push::planner::Planner;
-use crate::push::report::Problem;
-use crate::push::rounds::batch::{Batch, Omission};
+use crate::push::problem::Problem;
+use crate::push::subjects::Arrivals;
 use crate::types::{NodeName, ServiceName};
-
-/// Services, each with the machines on which it should start.
-pub(in crate::push) type Arrivals<'a> = Vec<(&'a Service, Vec<NodeName>)>;
 
 impl<'a> Planner<'a> {
     pub fn retained_balancers(&self) -> Option<ReachBalancers> {

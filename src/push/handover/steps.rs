@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::delivery::{Dispatch, FailedStep, failure};
-use crate::push::health::selection::Subjects;
-use crate::push::report::Problem;
-use crate::push::report::plan::ActionKind;
-use crate::push::rounds::batch::Batch;
+use crate::push::action::ActionKind;
+use crate::push::batch::Batch;
+use crate::push::problem::Problem;
 use crate::push::run::Run;
 use crate::push::step::{Description, Step, StepKey, StepResult};
+use crate::push::subjects::Subjects;
 use crate::types::{NodeName, ServiceName};
 
 const PREPARE_SERVICE: ActionKind = ActionKind {

@@ -9,7 +9,7 @@ pub(super) mod steps;
 
 use std::collections::BTreeMap;
 
-use self::selection::Subjects;
+use super::subjects::Subjects;
 use crate::delivery::traffic::health::HealthFailures;
 use crate::delivery::traffic::visit::ErrorPage;
 use crate::types::ServiceName;

@@ -5,13 +5,14 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::scope::Scope;
-use super::selection::{Subjects, health_test, visits};
+use super::selection::{health_test, visits};
 use super::steps::{FinalTest, VisitWebServices, Watch};
 use crate::compose::rules::rollouts::updated;
 use crate::delivery::traffic::health::HealthTest;
 use crate::push::Named;
+use crate::push::batch::Send;
 use crate::push::planner::Planner;
-use crate::push::rounds::batch::Send;
+use crate::push::subjects::Subjects;
 use crate::types::{NodeName, ServiceName};
 
 impl Planner<'_> {

@@ -1,6 +1,6 @@
 //! Selects the tests that decide whether services are healthy, for a push and for `grid status --probe`.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::compose::World;
@@ -12,14 +12,12 @@ use crate::delivery::traffic::visit::Visit;
 use crate::mesh::extensions::application::unit_prefix;
 use crate::mesh::extensions::drain::DrainMethod;
 use crate::mesh::{CourierKind, Extensions, Mesh};
+use crate::push::subjects::Subjects;
 use crate::state::images::marked;
 use crate::state::manifest::Step;
 use crate::state::persist;
 use crate::state::steps::{REQUIRE, RUNTIME};
 use crate::types::{NodeName, ServiceName};
-
-/// Services on machines.
-pub(crate) type Subjects = BTreeSet<(NodeName, ServiceName)>;
 
 /// The time in which a managed balancer must find a server healthy, whatever the limit of its drains.
 const MANAGED_SECONDS: u64 = 30;

@@ -3,13 +3,13 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use super::selection::Subjects;
 use crate::delivery::Dispatch;
 use crate::delivery::traffic::health::HealthTest;
 use crate::delivery::traffic::visit::Visit;
-use crate::push::plan::ActionKind;
+use crate::push::action::ActionKind;
 use crate::push::run::Run;
 use crate::push::step::{Description, Step, StepKey, StepResult};
+use crate::push::subjects::Subjects;
 use crate::types::{FindingKind, NodeName, ServiceName};
 
 /// The test of a service's earlier waves.

@@ -4,7 +4,7 @@ use crate::compose::ContainerLimits;
 use crate::mesh::Extensions;
 use crate::mesh::extensions::application::Application;
 use crate::mesh::extensions::image::{MAX_MOUNTS, MOUNTS_DIRECTORY};
-use crate::push::rounds::batch::Send;
+use crate::push::batch::Send;
 use crate::state::images::{CONTROL_FILE, marked};
 use crate::state::manifest::ServiceManifest;
 use crate::types::FindingKind::Declaration;

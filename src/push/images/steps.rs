@@ -2,7 +2,7 @@
 
 use super::execution::{locate, prepare};
 use crate::delivery::Dispatch;
-use crate::push::report::plan::ActionKind;
+use crate::push::action::ActionKind;
 use crate::push::run::Run;
 use crate::push::step::{Description, Step, StepKey, StepResult};
 use crate::types::{Digest, ServiceName};

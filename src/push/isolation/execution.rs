@@ -10,8 +10,8 @@ use super::held_versions::record_running_versions;
 use super::outcomes::ServiceReport;
 use crate::compose::rules::rollouts::has_files_of;
 use crate::delivery::FailedStep;
+use crate::push::problem::{Failures, Problem};
 use crate::push::report::event::Event;
-use crate::push::report::{Failures, Problem};
 use crate::push::run::Run;
 use crate::push::versions::Catalog;
 use crate::store::StoreError;
@@ -40,7 +40,7 @@ impl Run<'_> {
     /// Records that a send has failed, or could not be made.
     pub fn fail_send(&mut self, node: &NodeName, problem: Problem) {
         if let Some(failure) = service_failure(&problem)
-            && !self.progress.verification.is_running
+            && !self.progress.round.is_verifying()
             && self.planner().can_isolate(node, &failure.service)
         {
             self.progress.isolation.due.insert(node.clone(), failure);
@@ -90,9 +90,7 @@ impl Run<'_> {
                 .insert(node.clone(), neighbours.failed_changes);
         }
         drop(world);
-        if let Some(round) = &mut self.progress.rounds.current {
-            round.pending.extend(nodes.iter().cloned());
-        }
+        self.progress.round.send_again(nodes);
         self.state.edit_health(|it| *it = records);
 
         Ok(())
@@ -130,7 +128,7 @@ impl Run<'_> {
             {
                 (self.emit)(Event::Failed {
                     node: node.clone(),
-                    round: self.progress.round_number(),
+                    round: self.progress.round.number(),
                     problem: problem.clone(),
                 });
             }

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 
 use super::changes::ServiceChange;
-use crate::push::rounds::batch::Send;
+use crate::push::batch::Send;
 use crate::push::run::Run;
 use crate::state::health::HealthRecords;
 use crate::state::sent::Machine;

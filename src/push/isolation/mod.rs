@@ -7,14 +7,14 @@ mod dependents;
 mod execution;
 mod held_versions;
 pub(crate) mod outcomes;
-pub(super) mod planning;
+mod planning;
 pub(super) mod remedies;
 mod steps;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::cached_state::{CachedState, ScheduleInput};
-use super::health::selection::Subjects;
+use super::subjects::Subjects;
 use crate::compose::schedule::Restriction;
 use crate::delivery::{FailedStep, Progress, SendRequest};
 use crate::types::{NodeName, ServiceName};

@@ -1,17 +1,13 @@
 //! Decides which failed machines get a further send.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use super::steps::Isolate;
+use crate::compose::is_uncertain;
 use crate::compose::rules::closed_accounts::has_closed_account;
-use crate::compose::rules::services::Placed;
 use crate::compose::schedule::{Restriction, Schedule};
-use crate::compose::{Composer, World, is_uncertain};
 use crate::mesh::extensions::is_network_service;
 use crate::push::planner::Planner;
 use crate::push::report::diff::Difference;
-use crate::push::rollout::restarts::inputs;
-use crate::push::rounds::behind::Reason;
+use crate::push::survey::Reason;
 use crate::types::{NodeName, ServiceName};
 
 impl Planner<'_> {
@@ -91,28 +87,4 @@ impl Planner<'_> {
         }
         thawed
     }
-}
-
-/// For each machine with restrictions: the other services that it runs as declared.
-pub(in crate::push) fn current_neighbours(
-    composer: &Composer,
-    world: &World<'_>,
-) -> BTreeMap<NodeName, BTreeSet<ServiceName>> {
-    let mut found = BTreeMap::new();
-    for (node, restricted) in world.schedule.iter().flat_map(|it| &it.restrictions) {
-        let current: &mut BTreeSet<_> = found.entry(node.clone()).or_default();
-        let Ok((release, outline)) = composer.release(world, node) else {
-            continue;
-        };
-        for (name, wanted) in &release.services {
-            let held = world.machine(node).holds(name);
-            if !restricted.contains_key(name)
-                && matches!(outline.services.get(name), Some(Placed::Declared { .. }))
-                && held.is_some_and(|held| inputs(name, held) == inputs(name, wanted))
-            {
-                current.insert(name.clone());
-            }
-        }
-    }
-    found
 }

@@ -6,12 +6,12 @@ use crate::compose::World;
 use crate::compose::rules::serving::has_acknowledged;
 use crate::delivery::Dispatch;
 use crate::login::LoginErrorKind;
-use crate::push::handover::planning::Arrivals;
+use crate::push::action::ActionKind;
 use crate::push::planner::Planner;
-use crate::push::report::Problem;
-use crate::push::report::plan::ActionKind;
+use crate::push::problem::Problem;
 use crate::push::run::Run;
 use crate::push::step::{Description, Step, StepKey, StepResult};
+use crate::push::subjects::Arrivals;
 use crate::state::health::BindingId;
 use crate::state::manifest::Bound;
 

@@ -9,7 +9,7 @@ use crate::compose::World;
 use crate::compose::parts::{CLIENTS_FILE, Parts};
 use crate::mesh::extensions::setup::Setup;
 use crate::mesh::{Extensions, Mesh, Service};
-use crate::push::rounds::batch::Send;
+use crate::push::batch::Send;
 use crate::state::manifest::{FileEntry, ServiceManifest, Step};
 use crate::state::steps::{Effect, SETUP};
 use crate::store::Contents;

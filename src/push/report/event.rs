@@ -2,11 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Problem, Report};
+use super::Report;
 use crate::compose::rules::services::Wait;
 use crate::delivery::{Applied, Progress};
 use crate::provision::Need;
-use crate::push::rounds::behind::Reason;
+use crate::push::problem::Problem;
+use crate::push::survey::Reason;
 use crate::types::{MeshName, NodeName, ServiceName};
 
 /// Why a machine is sent to.

@@ -1,11 +1,13 @@
 //! The result of a push, with the reason for every machine that is not current.
 
 pub(super) mod blocker;
-pub(super) mod conclusion;
 pub(super) mod diff;
 pub(super) mod event;
+pub(super) mod held_credentials;
+pub(super) mod job_waits;
 pub(crate) mod plan;
 pub(crate) mod problems;
+pub(super) mod rollouts;
 pub(super) mod stopped;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -13,66 +15,20 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::civil::Date;
 
 use self::blocker::{Blocker, blockers};
+use self::held_credentials::{locked_out, still_granted};
+use self::rollouts::RolloutStatus;
 use super::Named;
-use super::accounts::held_credentials::{locked_out, still_granted};
-use super::fence::owner::FenceOwner;
-use super::rollout::status::RolloutStatus;
-use super::rounds::behind::{NodeSummary, Reason, Survey};
+use super::problem::Problem;
+use super::survey::{NodeSummary, Reason, Survey};
+use crate::compose::World;
 use crate::compose::rules::grants;
 use crate::compose::rules::identities::{Renewal, statuses};
 use crate::compose::rules::predecessors::is_only_retained;
 use crate::compose::rules::services::{Kept, Wait, revoked_accounts};
-use crate::compose::{ComposeError, World};
-use crate::delivery::Failure;
 use crate::mesh::Hold;
 use crate::provision::ProvisionId;
 use crate::state::sent::AcknowledgedGrants;
-use crate::types::{NodeName, ServiceName, Token};
-
-/// Why a machine failed in a push.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Problem {
-    /// The machine was uncertain, and querying it failed.
-    Unsettled(Failure),
-    /// Composition failed.
-    Uncomposable(Box<ComposeError>),
-    /// The connection failed.
-    NotReached(Failure),
-    /// The machine rejected the send before changing anything.
-    Refused(Failure),
-    /// The machine has the right release, but verification found a fault that could not be repaired.
-    Unwell(Failure),
-    /// The machine rolled back to its previous release.
-    RolledBack {
-        /// The cause.
-        failure: Failure,
-        /// The providers whose newer grant list stayed loaded.
-        lists: BTreeSet<ServiceName>,
-    },
-    /// The outcome of the send is unknown.
-    Uncertain(Failure),
-    /// The machine's token differs from the recorded one.
-    Fenced {
-        /// The token found, if any.
-        held: Option<Token>,
-        /// The token's origin.
-        whose: FenceOwner,
-        /// The last lines of the machine's log.
-        log: Vec<String>,
-    },
-}
-
-pub(super) type Failures = Vec<(NodeName, Problem)>;
-
-impl Problem {
-    /// Whether the machine's state is unknown, or it cannot be reached.
-    pub(super) fn is_lost(&self) -> bool {
-        matches!(
-            self,
-            Self::NotReached(_) | Self::Unsettled(_) | Self::Uncertain(_) | Self::Fenced { .. }
-        )
-    }
-}
+use crate::types::{NodeName, ServiceName};
 
 /// The reason a service waits, with the underlying causes.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -4,15 +4,21 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::diff::{Account, accounts};
 use crate::delivery::{applied_services, conditional_builds, skippable_steps};
-use crate::push::rollout::early_builds::planning::EarlyBuilds;
-use crate::push::rollout::restarts::restarted_services;
-use crate::push::rounds::batch::{Batch, Send};
+use crate::push::action::{Action, ActionKind};
+use crate::push::batch::ConditionalWork;
+use crate::push::batch::{Batch, Send};
+use crate::push::restarts::restarted_services;
 use crate::push::step::Description;
 use crate::state::manifest::{FileEntry, Grants, Manifest};
 use crate::state::steps::BUILD;
 use crate::types::{NodeName, ServiceName};
 
-pub(crate) use crate::push::rounds::batch::Deferral;
+pub(crate) use crate::push::batch::Deferral;
+
+const BUILD_EARLY: ActionKind = ActionKind {
+    name: "build-early",
+    verb: "meanwhile build",
+};
 
 /// One send to a machine.
 #[derive(Debug, Clone, serde::Serialize, schemars::JsonSchema)]
@@ -103,22 +109,6 @@ pub(crate) struct PlannedRound {
     pub deferred: BTreeMap<NodeName, Deferral>,
 }
 
-/// Work that a send does for a service if the machine turns out to need it.
-#[derive(Debug, Clone, serde::Serialize, schemars::JsonSchema)]
-pub(crate) struct ConditionalWork {
-    /// The kind of work, such as `copy-from-container` or `drop-paths`.
-    pub work: &'static str,
-    /// The service.
-    pub service: ServiceName,
-    /// The paths concerned.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub paths: Vec<String>,
-    /// The work in words.
-    pub description: String,
-    /// The condition under which the machine skips the work.
-    pub skipped_if: &'static str,
-}
-
 /// A step other than a send.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize, schemars::JsonSchema)]
 pub(crate) struct PlannedAction {
@@ -126,39 +116,6 @@ pub(crate) struct PlannedAction {
     pub action: Action,
     /// The number of entries in `rounds` that have begun by then.
     pub after_rounds: usize,
-}
-
-#[derive(Debug, Clone, PartialEq, Eq, serde::Serialize, schemars::JsonSchema)]
-pub(crate) struct Action {
-    /// The kind of action, such as `prepare-image`, `inspect-data` or `move-data`.
-    #[serde(rename = "action")]
-    pub name: &'static str,
-    /// The service concerned.
-    pub service: ServiceName,
-    /// The machine, if the action concerns one.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub node: Option<NodeName>,
-    /// The action in words.
-    pub description: String,
-}
-
-pub(in crate::push) struct ActionKind {
-    /// The name in JSON.
-    pub name: &'static str,
-    /// The words before the service's name.
-    pub verb: &'static str,
-}
-
-impl ActionKind {
-    pub fn of(&self, service: &ServiceName, node: Option<&NodeName>) -> Action {
-        let place = node.map(|node| format!(" on {node}")).unwrap_or_default();
-        Action {
-            name: self.name,
-            service: service.clone(),
-            node: node.cloned(),
-            description: format!("{} {service}{place}", self.verb),
-        }
-    }
 }
 
 #[derive(Debug, Default)]
@@ -175,7 +132,7 @@ impl Plan {
             Description::Batches(batches) => {
                 for batch in batches {
                     record_batch(&mut self.rounds, batch);
-                    self.add(batch.early_builds.iter().flat_map(EarlyBuilds::actions));
+                    self.add(early_builds(batch));
                 }
             }
         }
@@ -192,6 +149,14 @@ impl Plan {
             }
         }
     }
+}
+
+fn early_builds(batch: &Batch) -> impl Iterator<Item = Action> {
+    let sends = batch.early_builds.iter().flat_map(|builds| &builds.sends);
+    sends.flat_map(|send| {
+        let names = send.built_services().into_iter();
+        names.map(|name| BUILD_EARLY.of(name, Some(send.node())))
+    })
 }
 
 fn record_batch(rounds: &mut Vec<PlannedRound>, batch: &Batch) {

@@ -1,9 +1,11 @@
 //! The list of open problems. `grid push`, `grid plan` and `grid status` succeed exactly if their part of it is empty.
 
-use super::{Problem, Report, Verdict};
+use super::job_waits::job_waits;
+use super::{Report, Verdict};
 use crate::compose::World;
 use crate::compose::rules::predecessors::is_only_retained;
 use crate::data::problems::{DataProblem, DataState};
+use crate::push::problem::Problem;
 use crate::types::{Finding, FindingKind, NodeName, ServiceName};
 
 /// A reason that a command does not succeed.
@@ -176,7 +178,7 @@ pub(crate) fn verdict(problems: &[OpenProblem]) -> Verdict {
 /// All problems of `world`, whose machines and rollouts `report` describes.
 pub(crate) fn open_problems(world: &World<'_>, report: &Report) -> Vec<OpenProblem> {
     let mut problems = reported(report);
-    for wait in crate::push::job_waits(world) {
+    for wait in job_waits(world) {
         let (node, service) = (wait.node.as_ref(), wait.service.as_ref());
         if node.is_some_and(|node| !report.on_hold.contains_key(node)) {
             problems.push(OpenProblem::new(

@@ -3,15 +3,15 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::restarts::inputs;
 use crate::compose::World;
 use crate::compose::rules::rollouts::{Goal, identify, updated};
 use crate::compose::rules::waves::reachable;
 use crate::delivery::Failure;
 use crate::mesh::Service;
 use crate::push::inputs::Inputs;
+use crate::push::problem::Problem;
 use crate::push::progress::Progress;
-use crate::push::report::Problem;
+use crate::push::restarts::inputs;
 use crate::push::run::Run;
 use crate::push::stored_state::StoredState;
 use crate::push::versions::{Catalog, SizeLimit, store_files};
@@ -179,7 +179,9 @@ impl Rollouts<'_, '_> {
         let unused: Vec<ServiceName> = unused.map(|(name, _)| name.clone()).collect();
         let held = goals.iter().filter(|(_, goal)| goal.held.is_some());
         let held: BTreeSet<ServiceName> = held.map(|(name, _)| name.clone()).collect();
-        self.progress.rounds.has_released |= !self.progress.rollout.held.is_subset(&held);
+        if !self.progress.rollout.held.is_subset(&held) {
+            self.progress.round.record_release();
+        }
         self.progress.rollout.held = held;
         for name in &unused {
             self.state.set_deployment(name, None);

@@ -9,9 +9,9 @@ use super::steps::Forecast;
 use crate::compose::World;
 use crate::data::tracking;
 use crate::provision;
+use crate::push::batch::{Batch, Send};
 use crate::push::planner::Planner;
-use crate::push::rounds::batch::{Batch, Send};
-use crate::push::rounds::behind::survey;
+use crate::push::survey::survey;
 use crate::push::traffic::planning::Balancers;
 use crate::state::persist;
 use crate::types::{NodeName, ServiceName};
@@ -38,12 +38,11 @@ impl Planner<'_> {
             && schedule.restarts.keys().all(|other| other == name)
             && !wave.migrates
             && progress
-                .rounds
-                .current
-                .as_ref()
+                .round
+                .current()
                 .is_some_and(|round| round.pending.is_empty())
             && progress.failed.is_empty()
-            && !progress.rounds.has_released
+            && !progress.round.has_released()
             && !progress
                 .rollout
                 .services
@@ -82,7 +81,7 @@ impl Planner<'_> {
                 .take(index + 1 + WAVES_AHEAD)
                 .skip(first_unbuilt);
             batches.push(Batch {
-                round: self.progress.round_number() + 1 + index,
+                round: self.progress.round.number() + 1 + index,
                 early_builds: self.early_builds_on(&world, sends.first()?, ahead.flatten()),
                 sends,
                 ..Batch::default()

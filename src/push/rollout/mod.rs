@@ -4,16 +4,14 @@ pub(super) mod deployments;
 pub(super) mod early_builds;
 mod forecast;
 pub(super) mod migrations;
-pub(super) mod restarts;
 pub(super) mod rollback;
 mod schedule;
-pub(super) mod status;
 mod steps;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::cached_state::ScheduleInput;
-use super::health::selection::Subjects;
+use super::subjects::Subjects;
 use crate::types::{NodeName, ServiceName};
 
 #[derive(Debug, Default)]

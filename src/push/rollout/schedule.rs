@@ -2,15 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::restarts::pending_restarts;
 use crate::compose::World;
 use crate::compose::rules::rollouts::select;
 use crate::compose::rules::services::has_revoked_account;
 use crate::compose::rules::waves::next_waves;
 use crate::compose::schedule::{RestartWave, Schedule, Wave};
 use crate::push::accounts::provider_files::awaited_files;
+use crate::push::batch::Deferral;
 use crate::push::planner::Planner;
-use crate::push::rounds::batch::Deferral;
+use crate::push::restarts::pending_restarts;
 use crate::state::sent::Machine;
 use crate::types::{NodeName, ServiceName};
 

@@ -1,7 +1,7 @@
 //! The step that stands for several waves in a dry run.
 
 use crate::delivery::Dispatch;
-use crate::push::rounds::batch::Batch;
+use crate::push::batch::Batch;
 use crate::push::run::Run;
 use crate::push::step::{Description, Step, StepKey, StepResult};
 use crate::types::ServiceName;

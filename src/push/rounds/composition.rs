@@ -3,23 +3,23 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::batch::{Batch, Deferral, Omission, Send};
-use super::behind::{Reason, evaluate};
 use crate::compose::rules::provider_departure::continuing_providers;
 use crate::compose::rules::services::Wait;
 use crate::compose::{Composition, World};
 use crate::delivery::{FailedStep, Failure, failure};
+use crate::push::batch::tasks::Tasks;
+use crate::push::batch::{Batch, Deferral, Omission, Send};
 use crate::push::planner::Planner;
-use crate::push::report::Problem;
+use crate::push::problem::Problem;
 use crate::push::step::{Steps, boxed};
-use crate::push::traffic::tasks::Tasks;
+use crate::push::survey::{Reason, evaluate};
 use crate::types::{NodeName, ServiceName};
 
 impl Planner<'_> {
     pub(super) fn next_batch(&self, pending: &BTreeSet<NodeName>) -> Steps {
         let mut batch = Batch {
-            deferred: self.postponed(pending, &self.progress.rounds.awaited),
-            awaited: self.progress.rounds.awaited.clone(),
+            deferred: self.postponed(pending, self.progress.round.awaited()),
+            awaited: self.progress.round.awaited().clone(),
             ..Batch::default()
         };
         let world = self.world();

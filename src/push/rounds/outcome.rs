@@ -7,10 +7,10 @@ use crate::compose::rules::provider_departure::{closes, may_be_shared};
 use crate::delivery::{Applied, Outcome, SendRequest, SkippedServices, skipped_services};
 use crate::kinds::Provider;
 use crate::mesh::Mesh;
-use crate::push::report::Problem;
+use crate::push::problem::Problem;
 use crate::push::report::event::Event;
+use crate::push::restarts::restarted_services;
 use crate::push::rollout::migrations::record_migration;
-use crate::push::rollout::restarts::restarted_services;
 use crate::push::run::Run;
 use crate::state::bundle::Bundle;
 use crate::state::location::Location;
@@ -97,7 +97,7 @@ impl Run<'_> {
                 self.drop_replaced_locations(node, replaced);
                 (self.emit)(Event::Sent {
                     node: node.clone(),
-                    round: self.progress.round_number(),
+                    round: self.progress.round.number(),
                     applied,
                 });
                 None
@@ -120,9 +120,7 @@ impl Run<'_> {
                 Some(Problem::RolledBack { failure, lists })
             }
             Outcome::Uncertain(failure) => Some(Problem::Uncertain(failure)),
-            Outcome::Fenced { held: None, .. }
-                if self.progress.fence.emptied.insert(node.clone()) =>
-            {
+            Outcome::Fenced { held: None, .. } if self.progress.emptied.insert(node.clone()) => {
                 // No token means that the machine was wiped, not taken by another store. Resend everything.
                 *machine = emptied(machine, request);
                 (self.emit)(Event::Emptied { node: node.clone() });

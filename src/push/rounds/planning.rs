@@ -4,13 +4,13 @@
 
 use std::collections::BTreeSet;
 
-use super::Round;
 use super::composition::awaited_by;
 use super::steps::OpenRound;
 use crate::provision;
 use crate::push::Named;
 use crate::push::accounts::steps::Mint;
 use crate::push::planner::Planner;
+use crate::push::round::Round;
 use crate::push::step::{Steps, boxed};
 use crate::types::{NodeName, ServiceName};
 
@@ -21,7 +21,7 @@ const SPARE_ROUNDS: usize = 4;
 impl Planner<'_> {
     /// The next step of the open round: minting the accounts that it lacks, or else sending its next batch.
     pub fn continue_round(&self) -> Steps {
-        let round = self.progress.rounds.current.as_ref();
+        let round = self.progress.round.current();
         let Some(round) = round.filter(|round| !round.pending.is_empty()) else {
             return Steps::new();
         };
@@ -34,7 +34,7 @@ impl Planner<'_> {
 
     /// Opens the round of the machines that the operator asked for.
     pub fn first_round(&self) -> Option<OpenRound> {
-        if self.gate.is_shut() || self.progress.rounds.current.is_some() {
+        if self.gate.is_shut() || self.progress.round.has_begun() {
             return None;
         }
         let (pending, awaited) = self.first_targets();
@@ -52,7 +52,7 @@ impl Planner<'_> {
         if self.gate.is_shut() {
             return None;
         }
-        let last = self.progress.rounds.current.as_ref()?;
+        let last = self.progress.round.current()?;
         let (pending, awaited) = self.next_targets();
         if pending.is_empty() {
             return None;
@@ -67,8 +67,7 @@ impl Planner<'_> {
 
     /// The rounds that remain after one for `pending`. `None` if there is none for it.
     fn rounds_after(&self, last: &Round, pending: &BTreeSet<NodeName>) -> Option<usize> {
-        if self.progress.rounds.has_released {
-            // A released service may be the first of a chain of consumers.
+        if self.progress.round.has_released() {
             Some(self.max_rounds())
         } else if pending
             .iter()
@@ -83,7 +82,7 @@ impl Planner<'_> {
 
     /// The machines of a further round, and the providers that consumers wait for.
     pub fn next_targets(&self) -> (BTreeSet<NodeName>, BTreeSet<ServiceName>) {
-        if self.progress.rounds.current.is_none() {
+        if !self.progress.round.has_begun() {
             return Default::default();
         }
         let (mut pending, awaited) = self.behind();

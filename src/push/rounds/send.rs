@@ -2,28 +2,27 @@
 //!
 //! Attempts are committed before anything is sent, so a killed controller knows which machines are uncertain.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use zeroize::Zeroizing;
 
-use super::batch::{Batch, Omission, Send};
 use crate::compose::render::MAX_STORED_BYTES;
 use crate::delivery::{DeliveryEvent, Dispatch, Outcome, Progress, SendRequest, Target};
 use crate::push::PushError;
+use crate::push::batch::{Batch, Omission};
 use crate::push::images::execution::deliver_images;
-use crate::push::report::Failures;
+use crate::push::problem::Failures;
 use crate::push::report::event::{Event, SendReason};
 use crate::push::rollout::early_builds::execution::PendingBuilds;
 use crate::push::rollout::migrations::observe_migration;
 use crate::push::run::Run;
-use crate::push::stored_state::StoredState;
 use crate::push::traffic::{BatchHook, batch_hook};
 use crate::state::bundle::Content;
 use crate::state::location::Location;
 use crate::state::sent::Attempt;
 use crate::store::{Change, StoreError};
-use crate::types::{Digest, NodeName};
+use crate::types::NodeName;
 
 impl Run<'_> {
     pub fn run_batch(
@@ -31,11 +30,7 @@ impl Run<'_> {
         mut batch: Batch,
         couriers: &mut dyn Dispatch,
     ) -> Result<(), PushError> {
-        if let Some(round) = &mut self.progress.rounds.current {
-            (round.number, round.pending) = (batch.round, batch.rest());
-        }
-        self.progress.verification.is_running = batch.is_verification;
-        self.progress.rounds.awaited.append(&mut batch.awaited);
+        self.progress.round.begin_batch(&batch);
         let mut failures = Failures::new();
         for (node, omission) in batch.omitted {
             match omission {
@@ -78,7 +73,7 @@ impl Run<'_> {
         self.expect_runs(&batch.sends);
         self.record_held_versions(&batch.sends);
         self.health().expect_firewall_tests(&batch.sends);
-        load_kept_contents(&mut self.state, &mut batch.sends)?;
+        self.state.load_kept_contents(&mut batch.sends)?;
         let hook = batch_hook(self.inputs, &self.state, &self.assets, &mut batch.sends);
         let (mut requests, mut attempts) = (Vec::new(), Vec::new());
         for send in batch.sends {
@@ -157,7 +152,7 @@ impl Run<'_> {
             .iter()
             .map(|request| (&request.target.node.name, request))
             .collect();
-        let record = match self.progress.verification.is_running {
+        let record = match self.progress.round.is_verifying() {
             true => Self::record_verification,
             false => Self::record,
         };
@@ -264,30 +259,4 @@ fn stored_contents(requests: &[SendRequest]) -> impl Iterator<Item = Change> + '
 
 fn fits(bytes: &Zeroizing<Vec<u8>>) -> bool {
     u64::try_from(bytes.len()).is_ok_and(|size| size <= MAX_STORED_BYTES)
-}
-
-/// Loads the file contents of kept services from the store, in case a machine has lost them.
-pub(in crate::push) fn load_kept_contents(
-    state: &mut StoredState<'_>,
-    sends: &mut [Send],
-) -> Result<(), PushError> {
-    let is_kept = |content: &Content| matches!(content, Content::Kept);
-    let kept: BTreeSet<Digest> = sends
-        .iter()
-        .flat_map(|send| &send.bundle.contents)
-        .filter(|(_, content)| is_kept(content))
-        .map(|(digest, _)| *digest)
-        .collect();
-    if kept.is_empty() {
-        return Ok(());
-    }
-    let stored = state.contents(&kept)?;
-    for Send { bundle, .. } in sends {
-        for (digest, content) in &mut bundle.contents {
-            if let (true, Some(bytes)) = (is_kept(content), stored.get(digest)) {
-                *content = Content::Bytes(Arc::clone(bytes));
-            }
-        }
-    }
-    Ok(())
 }

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use super::batch::{Batch, Send};
-use super::{Round, RoundProgress};
 use crate::delivery::Dispatch;
 use crate::push::PushError;
+use crate::push::batch::{Batch, Send};
 use crate::push::data::persist;
+use crate::push::round::Round;
 use crate::push::run::Run;
 use crate::push::step::{Description, Review, Step, StepKey, StepResult};
 use crate::types::ServiceName;
@@ -28,12 +28,7 @@ impl Step for OpenRound {
     }
 
     fn execute(self: Box<Self>, run: &mut Run<'_>, _: &mut dyn Dispatch) -> StepResult {
-        run.progress.rounds = RoundProgress {
-            current: Some(self.round),
-            awaited: self.awaited,
-            has_released: false,
-        };
-        run.progress.verification.is_running = false;
+        run.progress.round.open(self.round, self.awaited);
         Ok(())
     }
 }

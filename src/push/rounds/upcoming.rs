@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::batch::{Batch, Send};
-use super::behind::{NodeSummary, Reason, summarize};
 use crate::delivery::Target;
 use crate::mesh::CourierKind;
+use crate::push::batch::{Batch, Send};
 use crate::push::planner::Planner;
+use crate::push::survey::{NodeSummary, Reason, summarize};
 use crate::state::location::Location;
 use crate::state::sent::Sent;
 use crate::store::State;
@@ -20,7 +20,7 @@ impl Planner<'_> {
     /// The machines whose first send of this push follows if `batch` succeeds. A later wave is not among them, since
     /// a health test decides on it.
     pub fn upcoming_targets(&self, batch: &Batch) -> Vec<Target> {
-        let round = self.progress.rounds.current.as_ref();
+        let round = self.progress.round.current();
         let may_continue = round.is_some_and(|round| round.remaining > 0) && !self.gate.is_narrow();
         if !may_continue || batch.sends.is_empty() || self.inputs.remote.machines.is_dry_run() {
             return Vec::new();

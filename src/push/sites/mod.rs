@@ -6,7 +6,7 @@ mod trust;
 
 use std::collections::BTreeSet;
 
-use super::rounds::batch::Send;
+use super::batch::Send;
 use crate::mesh::Mesh;
 use crate::types::NodeName;
 

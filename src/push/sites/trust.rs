@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 
 use crate::compose::site::file;
-use crate::push::rounds::batch::Send;
+use crate::push::batch::Send;
 use crate::push::run::Run;
 use crate::state::bundle::Content;
 use crate::store::StoreError;

@@ -6,9 +6,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
 
-use super::tasks::AssetTask;
 use crate::delivery::traffic::{AssetArchive, AssetDirectories, Results, TrafficControl};
 use crate::delivery::{SendRequest, Target};
+use crate::push::batch::tasks::AssetTask;
 use crate::types::{NodeName, ServiceName};
 
 /// Identifies the assets of a version by their names.

@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::planning::Balancers;
 use super::steps::{ListServers, RetryReturns};
+use crate::push::batch::{Batch, Deferral, Send};
 use crate::push::planner::Planner;
-use crate::push::rounds::batch::{Batch, Deferral, Send};
 use crate::push::step::{Steps, boxed};
 use crate::types::{NodeName, ServiceName};
 
@@ -19,7 +19,7 @@ impl Planner<'_> {
     pub fn divide(&self, mut batch: Batch) -> Steps {
         let traffic = &self.progress.traffic;
         let retry = (!traffic.unreturned.is_empty()).then_some(RetryReturns);
-        batch.round = self.progress.round_number();
+        batch.round = self.progress.round.number();
         let (mut serving, mut unlisted) = (Serving::new(), BTreeMap::new());
         for send in &mut batch.sends {
             send.tasks = self.tasks(send);

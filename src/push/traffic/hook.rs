@@ -5,11 +5,11 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use super::assets::AssetExchanges;
-use super::tasks::{DrainTask, Tasks};
 use crate::delivery::traffic::assets::{AssetDirectories, AssetReports, AssetScript};
 use crate::delivery::traffic::{Member, TrafficControl};
 use crate::delivery::{ActivationHook, Outcome, SendHook, SendRequest, Target};
 use crate::mesh::extensions::drain::DrainMethod;
+use crate::push::batch::tasks::{DrainTask, Tasks};
 use crate::types::{Finding, NodeName, ServiceName, Severity};
 
 /// The time allowed for all copies of one service's assets.

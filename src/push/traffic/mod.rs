@@ -10,13 +10,12 @@ mod hook;
 pub(crate) mod maintenance;
 pub(super) mod planning;
 mod steps;
-pub(super) mod tasks;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use super::batch::Send;
 use super::inputs::Inputs;
-use super::rounds::batch::Send;
 use crate::store::State;
 use crate::types::{NodeName, ServiceName};
 

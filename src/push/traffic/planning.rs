@@ -2,13 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use super::tasks::{AssetTask, DrainTask, Tasks};
 use crate::compose::rules::serving::{has_acknowledged, marker};
 use crate::delivery::Target;
 use crate::delivery::traffic::balancer::Endpoint;
+use crate::push::batch::Send;
+use crate::push::batch::tasks::{AssetTask, DrainTask, Tasks};
 use crate::push::health::selection::is_retained;
 use crate::push::planner::Planner;
-use crate::push::rounds::batch::Send;
 use crate::state::manifest::Manifest;
 use crate::state::steps::OVERLAP;
 use crate::types::{Digest, NodeName, ServiceName};

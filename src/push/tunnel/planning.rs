@@ -70,7 +70,7 @@ impl Planner<'_> {
 
     /// A verification would come too late, because a build or a migration needs the tunnel.
     pub fn tunnel_repairs(&self) -> Option<RepairTunnels> {
-        if self.progress.rounds.current.is_some() {
+        if self.progress.round.has_begun() {
             return None;
         }
         self.with_tunnels(|tunnels| {

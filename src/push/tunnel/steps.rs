@@ -7,8 +7,8 @@ use super::handshakes::{HandshakeTest, tunnel_failure};
 use crate::delivery::traffic::tunnel::TunnelAction;
 use crate::delivery::{Dispatch, FailedStep};
 use crate::mesh::extensions::tunnel::{TUNNEL_SERVICE, tunnel_address};
-use crate::push::report::Problem;
-use crate::push::report::plan::ActionKind;
+use crate::push::action::ActionKind;
+use crate::push::problem::Problem;
 use crate::push::run::Run;
 use crate::push::step::{Description, Step, StepKey, StepResult};
 use crate::store::StoreError;
@@ -79,8 +79,7 @@ impl Step for Preflight {
             refusals.insert(node, cause);
         }
         self.scripts.into_keys().for_each(|node| join(run, node));
-        run.progress.tunnel.is_refused =
-            !refusals.is_empty() && run.progress.rounds.current.is_none();
+        run.progress.tunnel.is_refused = !refusals.is_empty() && !run.progress.round.has_begun();
         for (node, cause) in refusals {
             run.fail(
                 &node,
@@ -122,7 +121,7 @@ impl Step for RepairTunnels {
                     .note(format!("repaired {TUNNEL_SERVICE} on {node}: {fault}"))
                     .on(&node),
             );
-            run.progress.verification.repaired.insert(node);
+            run.progress.repaired.insert(node);
         }
         Ok(())
     }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::delivery::{FailedStep, Outcome, SendRequest};
-use crate::push::report::Problem;
+use crate::push::problem::Problem;
 use crate::push::report::event::Event;
 use crate::push::rounds::outcome::{emptied, mark_refused};
 use crate::push::rounds::send::attempt_of;
@@ -80,7 +80,7 @@ impl Run<'_> {
                     .checked
                     .extend(names.map(|name| (node.clone(), name.clone())));
                 if applied.has_mended() {
-                    self.progress.verification.repaired.insert(node.clone());
+                    self.progress.repaired.insert(node.clone());
                 }
                 (self.emit)(Event::Contacted {
                     node: node.clone(),
@@ -104,9 +104,7 @@ impl Run<'_> {
                 };
                 self.fail(node, problem);
             }
-            Outcome::Fenced { held: None, .. }
-                if self.progress.fence.emptied.insert(node.clone()) =>
-            {
+            Outcome::Fenced { held: None, .. } if self.progress.emptied.insert(node.clone()) => {
                 let machine = self.state.machine(node);
                 *machine = emptied(machine, request);
                 (self.emit)(Event::Emptied { node: node.clone() });

@@ -9,9 +9,6 @@ use crate::types::{NodeName, ServiceName};
 
 #[derive(Debug, Default)]
 pub(super) struct VerificationProgress {
-    /// Whether a verification has started since the round opened.
-    pub is_running: bool,
-    pub repaired: BTreeSet<NodeName>,
     /// For each machine sent to, the services that no send of this push has verified.
     pub unverified: BTreeMap<NodeName, BTreeSet<ServiceName>>,
 }

@@ -7,16 +7,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::push::Named;
+use crate::push::batch::{Batch, Deferral, Omission};
 use crate::push::planner::Planner;
-use crate::push::rounds::batch::{Batch, Deferral, Omission};
-use crate::push::rounds::behind::NodeSummary;
 use crate::push::step::Steps;
+use crate::push::survey::NodeSummary;
 use crate::state::Release;
 use crate::types::{NodeName, ServiceName};
 
 impl Planner<'_> {
     pub fn continue_verification(&self) -> Steps {
-        match self.progress.verification.is_running {
+        match self.progress.round.is_verifying() {
             true => self.verification(),
             false => Steps::new(),
         }

@@ -1,19 +1,21 @@
 //! Records the versions of services without a deploy policy, at the end of a push.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::SizeLimit;
 use super::catalog::Catalog;
 use super::files::store_files;
+use crate::compose::rules::services::Placed;
+use crate::compose::{Composer, World};
 use crate::mesh::Service;
 use crate::push::inputs::Inputs;
-use crate::push::isolation::planning::current_neighbours;
-use crate::push::rounds::behind::Survey;
+use crate::push::restarts;
 use crate::push::stored_state::StoredState;
+use crate::push::survey::Survey;
 use crate::state::version::Version;
 use crate::store::StoreError;
-use crate::types::{FindingKind, NodeName};
+use crate::types::{FindingKind, NodeName, ServiceName};
 
 /// Adds each declared version that at least one machine runs to the catalog.
 pub(in crate::push) fn record_versions(
@@ -111,4 +113,30 @@ fn is_current(survey: &Survey, service: &Service, node: &NodeName) -> bool {
             && !summary.waits.contains_key(&service.name)
             && !summary.revoked.contains(&service.name)
     })
+}
+
+/// For each machine with restrictions: the other services that it runs as declared.
+fn current_neighbours(
+    composer: &Composer,
+    world: &World<'_>,
+) -> BTreeMap<NodeName, BTreeSet<ServiceName>> {
+    let mut found = BTreeMap::new();
+    for (node, restricted) in world.schedule.iter().flat_map(|it| &it.restrictions) {
+        let current: &mut BTreeSet<_> = found.entry(node.clone()).or_default();
+        let Ok((release, outline)) = composer.release(world, node) else {
+            continue;
+        };
+        for (name, wanted) in &release.services {
+            let held = world.machine(node).holds(name);
+            if !restricted.contains_key(name)
+                && matches!(outline.services.get(name), Some(Placed::Declared { .. }))
+                && held.is_some_and(|held| {
+                    restarts::inputs(name, held) == restarts::inputs(name, wanted)
+                })
+            {
+                current.insert(name.clone());
+            }
+        }
+    }
+    found
 }

@@ -4,12 +4,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::planning::EarlyBuilds;
 use crate::delivery::{DeliveryEvent, Outcome, Progress, SendRequest};
 use crate::push::PushError;
+use crate::push::batch::EarlyBuilds;
+use crate::push::batch::Send;
 use crate::push::inputs::Inputs;
-use crate::push::rounds::batch::Send;
-use crate::push::rounds::send::load_kept_contents;
 use crate::push::run::Run;
 use crate::store::StoreError;
 use crate::types::NodeName;
@@ -45,7 +44,7 @@ impl Run<'_> {
         planned: EarlyBuilds,
     ) -> Result<PendingBuilds, PushError> {
         let EarlyBuilds { after, mut sends } = planned;
-        load_kept_contents(&mut self.state, &mut sends)?;
+        self.state.load_kept_contents(&mut sends)?;
         let mut names = BTreeSet::new();
         for send in &sends {
             for name in send.built_services() {

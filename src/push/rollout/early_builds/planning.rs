@@ -5,49 +5,18 @@
 use std::collections::BTreeSet;
 
 use crate::compose::World;
-use crate::delivery::skippable_steps;
+use crate::push::batch::EarlyBuilds;
+use crate::push::batch::{Batch, Send};
 use crate::push::planner::Planner;
-use crate::push::report::plan::{Action, ActionKind};
-use crate::push::rounds::batch::{Batch, Send};
 use crate::state::persist;
-use crate::state::steps::{Effect, SETUP, USER_FILE};
+use crate::state::steps::{SETUP, USER_FILE};
 use crate::types::{NodeName, ServiceName};
 
 /// With one, builds that outlast an activation would still run one wave after the other. With more, a heavy build
 /// would load most machines at once.
 pub(in crate::push) const WAVES_AHEAD: usize = 2;
 
-const BUILD_EARLY: ActionKind = ActionKind {
-    name: "build-early",
-    verb: "meanwhile build",
-};
-
-#[derive(Debug)]
-pub(crate) struct EarlyBuilds {
-    /// The machine of the batch that must have built and migrated first.
-    pub after: NodeName,
-    pub sends: Vec<Send>,
-}
-
-impl EarlyBuilds {
-    pub fn actions(&self) -> impl Iterator<Item = Action> {
-        self.sends.iter().flat_map(|send| {
-            let names = send.built_services().into_iter();
-            names.map(|name| BUILD_EARLY.of(name, Some(send.node())))
-        })
-    }
-}
-
 impl Send {
-    /// The services whose `dependencies` or `build` may run.
-    pub fn built_services(&self) -> BTreeSet<&ServiceName> {
-        let steps = skippable_steps(&self.bundle, self.base.as_deref()).into_iter();
-        steps
-            .filter(|(step, _)| step.effect == Effect::Rebuild)
-            .map(|(_, name)| name)
-            .collect()
-    }
-
     /// Whether `name` can be prepared without `setup` and without its data, which a build may read or write.
     fn can_prepare_early(&self, name: &ServiceName) -> bool {
         let old = self.base.as_ref().and_then(|base| base.services.get(name));

@@ -1,17 +1,19 @@
 //! A batch of sends, as the planner describes it.
 
+pub(super) mod tasks;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::behind::Reason;
+use self::tasks::Tasks;
+use super::problem::Problem;
+use super::survey::Reason;
 use crate::compose::rules::services::Wait;
 use crate::delivery::Target;
-use crate::push::report::Problem;
-use crate::push::report::plan::ConditionalWork;
-use crate::push::rollout::early_builds::planning::EarlyBuilds;
-use crate::push::traffic::tasks::Tasks;
+use crate::delivery::skippable_steps;
 use crate::state::Release;
 use crate::state::bundle::Bundle;
+use crate::state::steps::Effect;
 use crate::types::{Digest, NodeName, ServiceName};
 
 /// The sends that run at the same time, and the reason that each other machine is left out.
@@ -72,6 +74,15 @@ impl Send {
         held != self.bundle.manifest.services.get(name)
     }
 
+    /// The services whose `dependencies` or `build` may run.
+    pub fn built_services(&self) -> BTreeSet<&ServiceName> {
+        let steps = skippable_steps(&self.bundle, self.base.as_deref()).into_iter();
+        steps
+            .filter(|(step, _)| step.effect == Effect::Rebuild)
+            .map(|(_, name)| name)
+            .collect()
+    }
+
     /// Whether the send removes an account from a grant list, or replaces a closed one.
     pub fn closes_account(&self) -> bool {
         let mut held = self.base.iter().flat_map(|base| &base.services);
@@ -118,4 +129,28 @@ pub(crate) enum Omission {
     Fails(Problem),
     /// The gate is closed, or an earlier repair of one of its services failed.
     Skipped,
+}
+
+/// The builds on the machines of later waves.
+#[derive(Debug)]
+pub(crate) struct EarlyBuilds {
+    /// The machine of the batch that must have built and migrated first.
+    pub after: NodeName,
+    pub sends: Vec<Send>,
+}
+
+/// Work that a send does for a service if the machine turns out to need it.
+#[derive(Debug, Clone, serde::Serialize, schemars::JsonSchema)]
+pub(crate) struct ConditionalWork {
+    /// The kind of work, such as `copy-from-container` or `drop-paths`.
+    pub work: &'static str,
+    /// The service.
+    pub service: ServiceName,
+    /// The paths concerned.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub paths: Vec<String>,
+    /// The work in words.
+    pub description: String,
+    /// The condition under which the machine skips the work.
+    pub skipped_if: &'static str,
 }

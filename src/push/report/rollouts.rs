@@ -5,7 +5,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use camino::Utf8PathBuf;
 use jiff::civil::Date;
 
-use super::restarts::pending_restarts;
 use crate::compose::rules::rollouts::{Goal, LeaderState, missing_provider, select, updated};
 use crate::compose::rules::services::has_revoked_account;
 use crate::compose::rules::waves::reachable;
@@ -13,6 +12,7 @@ use crate::compose::schedule::Schedule;
 use crate::compose::{Composer, World};
 use crate::mesh::Service;
 use crate::push::inputs::Inputs;
+use crate::push::restarts::pending_restarts;
 use crate::state::deployment::Halt;
 use crate::types::{Digest, NodeName, ServiceName};
 

@@ -4,13 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rayon::prelude::*;
 
+use super::report::diff::{Difference, differences};
 use crate::compose::rules::bindings::outdated;
 use crate::compose::rules::identities::lacks_identity;
 use crate::compose::rules::services::{Kept, Outline, Wait, outline};
 use crate::compose::{ComposeError, Composer, Composition, World};
 use crate::provision;
 use crate::provision::ProvisionId;
-use crate::push::report::diff::{Difference, differences};
 use crate::state::Release;
 use crate::state::manifest::Manifest;
 use crate::state::sent::{Machine, Sent};
@@ -107,7 +107,7 @@ pub fn survey(composer: &Composer, world: &World<'_>) -> Survey {
 }
 
 /// Evaluates each of `nodes`, in parallel if they are many.
-pub(in crate::push) fn map_nodes<T: Send>(
+pub(super) fn map_nodes<T: Send>(
     nodes: &[&NodeName],
     evaluate: impl Fn(&NodeName) -> T + Sync,
 ) -> BTreeMap<NodeName, T> {

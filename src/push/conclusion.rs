@@ -2,9 +2,21 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::problems::{OpenProblem, ProblemKind, open_problems, verdict};
-use super::stopped::StoppedProcess;
-use super::{Problem, Report, Verdict, Waiting, report};
+use super::accounts::open_accounts::open_accounts;
+use super::cached_state::CachedState;
+use super::handover::{addresses, retained};
+use super::health::address::describe_address;
+use super::inputs::Inputs;
+use super::outcomes::ServiceReport;
+use super::problem::Problem;
+use super::progress::Progress;
+use super::report::held_credentials::lockout_faults;
+use super::report::job_waits::job_waits;
+use super::report::problems::{OpenProblem, ProblemKind, open_problems, verdict};
+use super::report::rollouts::final_statuses;
+use super::report::stopped::StoppedProcess;
+use super::report::{Report, Verdict, Waiting, report};
+use super::rollout::migrations::migrations_ahead;
 use crate::compose::World;
 use crate::compose::rules::jobs::outlives_release;
 use crate::compose::rules::predecessors::is_only_retained;
@@ -12,16 +24,6 @@ use crate::compose::rules::services::Wait;
 use crate::compose::rules::singletons;
 use crate::compose::tunnel::{Tunnels, clear_pairs_note};
 use crate::mesh::Mesh;
-use crate::push::accounts::held_credentials::lockout_faults;
-use crate::push::accounts::open_accounts::open_accounts;
-use crate::push::cached_state::CachedState;
-use crate::push::handover::{addresses, retained};
-use crate::push::health::address::describe_address;
-use crate::push::inputs::Inputs;
-use crate::push::outcomes::ServiceReport;
-use crate::push::progress::Progress;
-use crate::push::rollout::migrations::migrations_ahead;
-use crate::push::rollout::status::final_statuses;
 use crate::state::health::JobBinding;
 use crate::types::{FindingKind, NodeName, ServiceName, Severity};
 
@@ -67,7 +69,7 @@ impl PushResult {
 }
 
 /// `left` has the machines for which the rounds ran out.
-pub(in crate::push) fn conclude(
+pub(super) fn conclude(
     inputs: &Inputs<'_>,
     state: &CachedState,
     progress: &Progress,
@@ -87,7 +89,7 @@ pub(in crate::push) fn conclude(
     }
     let stranded = singletons::stranded(&world, &inputs.extensions, inputs.options.today);
     let lockouts = lockout_faults(&world, inputs.options.today);
-    for finding in crate::push::job_waits(&world)
+    for finding in job_waits(&world)
         .into_iter()
         .chain(stranded)
         .chain(lockouts)
@@ -127,7 +129,7 @@ pub(in crate::push) fn conclude(
     let is_declined = progress.data.is_declined;
     let required_balancers = &progress.handover.required_balancers;
     let has_found_empty_machine =
-        !progress.fence.emptied.is_empty() || !progress.fence.found_empty.is_empty();
+        !progress.emptied.is_empty() || !progress.fence.found_empty.is_empty();
     add_progress(&mut report, &world, progress);
     if inputs.gate.is_shut() || inputs.gate.is_narrow() {
         let behind = report.behind.keys().filter(|node| !left.contains(*node));
@@ -206,7 +208,7 @@ fn is_answerable(problem: &OpenProblem, report: &Report) -> bool {
 }
 
 fn add_progress(report: &mut Report, world: &World<'_>, progress: &Progress) {
-    report.rounds = progress.round_number();
+    report.rounds = progress.round.number();
     report.minted = progress.accounts.minted;
     let mut failed = progress.failed.clone();
     failed.retain(|node, _| !is_only_retained(world, node));
@@ -226,7 +228,7 @@ fn add_progress(report: &mut Report, world: &World<'_>, progress: &Progress) {
     report.contacted = &progress.contacted - &failed;
     // A skipped machine may have been sent to later, once a consumer waited for it.
     report.kept_back = &(&progress.skipped - &progress.sent) - &failed;
-    report.mended = &progress.verification.repaired - &progress.sent;
+    report.mended = &progress.repaired - &progress.sent;
     report.sent = progress.sent.clone();
 }
 

@@ -7,20 +7,20 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::civil::Date;
 
+use super::survey::map_nodes;
 use crate::compose::parts::Parts;
 use crate::compose::rules::closed_accounts::has_closed_account;
 use crate::compose::rules::data::uses_closed_database;
 use crate::compose::rules::waves::reachable;
 use crate::compose::{Composer, World};
 use crate::delivery::applied_services;
-use crate::push::rounds::behind::map_nodes;
 use crate::state::deployment::RestartHalt;
 use crate::state::manifest::{Manifest, ServiceManifest};
 use crate::types::{Digest, NodeName, ServiceName};
 
 /// The machines on which one service needs a restart that can wait, each with the digest of its new files.
 #[derive(Debug, Default)]
-pub(in crate::push) struct PendingRestarts {
+pub(super) struct PendingRestarts {
     pub nodes: BTreeMap<NodeName, Digest>,
     /// The machines whose files are unknown, because the service waits or does not compose, or the machine is on hold.
     unknown: BTreeSet<NodeName>,
@@ -39,7 +39,7 @@ impl PendingRestarts {
 }
 
 /// The pending restarts of each service with `rollout`. The schedule of `world` must defer none.
-pub(in crate::push) fn pending_restarts(
+pub(super) fn pending_restarts(
     composer: &Composer,
     world: &World<'_>,
     today: Date,
@@ -104,7 +104,7 @@ fn can_wait(world: &World<'_>, name: &ServiceName, node: &NodeName) -> bool {
 
 /// The services of `old` that `new` applies again. A service without `apply` counts if its files change, because it may
 /// reload them by itself.
-pub(in crate::push) fn restarted_services(old: &Manifest, new: &Manifest) -> BTreeSet<ServiceName> {
+pub(super) fn restarted_services(old: &Manifest, new: &Manifest) -> BTreeSet<ServiceName> {
     let changed = new.services.iter().filter(|(name, new)| {
         let old = old.services.get(*name).filter(|old| old != new);
         old.is_some_and(|old| {
@@ -119,7 +119,7 @@ pub(in crate::push) fn restarted_services(old: &Manifest, new: &Manifest) -> BTr
 }
 
 /// The digest of a service's files and commands, without its grant list.
-pub(in crate::push) fn inputs(name: &ServiceName, service: &ServiceManifest) -> Digest {
+pub(super) fn inputs(name: &ServiceName, service: &ServiceManifest) -> Digest {
     let parts = Parts::of(name, service, false);
     let files: Vec<_> = parts.own.values().chain(parts.commands.values()).collect();
     // Cannot fail: there are no maps.
