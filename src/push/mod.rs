@@ -41,6 +41,7 @@ mod rollout;
 mod round;
 mod rounds;
 mod run;
+mod schedule;
 mod sites;
 mod stages;
 mod step;

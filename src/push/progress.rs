@@ -15,6 +15,7 @@ use super::logins::LoginProgress;
 use super::problem::Problem;
 use super::rollout::RolloutProgress;
 use super::round::RoundState;
+use super::rounds::RoundProgress;
 use super::sites::SiteProgress;
 use super::traffic::TrafficProgress;
 use super::tunnel::TunnelProgress;
@@ -48,6 +49,7 @@ pub(super) struct Progress {
     pub logins: LoginProgress,
     pub rollout: RolloutProgress,
 
+    pub rounds: RoundProgress,
     pub sites: SiteProgress,
     pub traffic: TrafficProgress,
     pub tunnel: TunnelProgress,

@@ -26,7 +26,6 @@ use super::{PushError, versions};
 use crate::data::tracking;
 use crate::delivery::Dispatch;
 use crate::delivery::SendRequest;
-use crate::store::StoreError;
 use crate::types::{NodeName, RandomSource, ServiceName, Token};
 
 /// Lives for one push, and owns all that the push changes. [`Run::execute`] prepares, then alternates between planning
@@ -119,36 +118,10 @@ impl Run<'_> {
         self.minter().prune_accounts()?;
         self.minter().prune_identities()?;
         versions::record_versions(self.inputs, &mut self.state, &self.progress.sent)?;
-        let services = self.end_isolation()?;
+        let services = self.end_isolation(|planner| planner.schedule().0)?;
         let result = conclude(self.inputs, &self.state, &self.progress, &left, services);
         (self.emit)(Event::Ended(Box::new(result.report.clone())));
         Ok(result)
-    }
-
-    /// Stores the progress of rollouts and recomputes the schedule, if the state has changed.
-    pub(super) fn update_schedule(&mut self) -> Result<(), StoreError> {
-        if self.state.has_current_schedule() {
-            #[cfg(debug_assertions)]
-            self.state
-                .check
-                .compare("schedule", self.state.schedule(), || {
-                    self.planner().schedule().0
-                });
-            return Ok(());
-        }
-        let records = tracking::track(self.inputs.mesh, &self.inputs.extensions, &self.state);
-        self.state.set_data(records);
-        if !self.state.deployments.services.is_empty() {
-            self.rollouts().record_progress()?;
-            self.rollouts().release_held_services();
-        }
-        let (schedule, lifted) = self.planner().schedule();
-        for name in lifted {
-            self.state
-                .edit_deployment(&name, |deployment| deployment.restart_halt = None);
-        }
-        self.state.set_schedule(schedule);
-        self.state.commit(Vec::new())
     }
 
     pub(super) fn fenced(&self, node: &NodeName, held: Option<Token>, log: Vec<String>) -> Problem {

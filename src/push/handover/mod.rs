@@ -2,9 +2,10 @@
 
 pub(crate) mod addresses;
 mod execution;
-pub(super) mod planning;
+mod moves;
+mod planning;
 pub(crate) mod retained;
-pub(super) mod steps;
+mod steps;
 
 use std::collections::BTreeSet;
 

@@ -52,7 +52,7 @@ impl<'a> Planner<'a> {
     }
 
     /// Those of `arrivals` that none of their machines has prepared.
-    pub fn unprepared(&self, arrivals: &Arrivals<'_>) -> BTreeSet<ServiceName> {
+    pub(super) fn unprepared(&self, arrivals: &Arrivals<'_>) -> BTreeSet<ServiceName> {
         let unprepared = arrivals.iter().filter(|(service, nodes)| {
             !nodes
                 .iter()
@@ -91,7 +91,7 @@ impl<'a> Planner<'a> {
     }
 
     /// The sends for those of `arrivals` that would start under `outlook`.
-    pub fn standby(&self, arrivals: &Arrivals<'_>, outlook: Outlook) -> Option<StandBy> {
+    pub(super) fn standby(&self, arrivals: &Arrivals<'_>, outlook: Outlook) -> Option<StandBy> {
         let mut wanted = BTreeMap::<&NodeName, BTreeSet<&ServiceName>>::new();
         for (service, nodes) in arrivals {
             for node in nodes

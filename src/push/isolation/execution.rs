@@ -9,7 +9,9 @@ use super::dependents::Neighbours;
 use super::held_versions::record_running_versions;
 use super::outcomes::ServiceReport;
 use crate::compose::rules::rollouts::has_files_of;
+use crate::compose::schedule::Schedule;
 use crate::delivery::FailedStep;
+use crate::push::planner::Planner;
 use crate::push::problem::{Failures, Problem};
 use crate::push::report::event::Event;
 use crate::push::run::Run;
@@ -136,7 +138,11 @@ impl Run<'_> {
     }
 
     /// Describes the restrictions and lifts them, so that the report compares the machines with the whole declaration.
-    pub fn end_isolation(&mut self) -> Result<ServiceReport, StoreError> {
+    /// `schedule` computes the schedule without them.
+    pub fn end_isolation(
+        &mut self,
+        schedule: impl FnOnce(&Planner<'_>) -> Schedule,
+    ) -> Result<ServiceReport, StoreError> {
         for (node, name) in &self.progress.isolation.down {
             if self
                 .state
@@ -163,7 +169,7 @@ impl Run<'_> {
                 .machines
                 .edit(&mut self.state)
                 .clear();
-            let (schedule, _) = self.planner().schedule();
+            let schedule = schedule(&self.planner());
             self.state.set_schedule(schedule);
             self.mark_rolled_back(&finished);
         }

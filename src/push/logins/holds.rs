@@ -61,12 +61,17 @@ fn configuration(release: &Manifest, provider: &ServiceName) -> u64 {
 }
 
 impl Planner<'_> {
-    /// The test that must precede `sends`.
-    pub fn trials_before(&self, world: &World<'_>, sends: &[Send]) -> Option<TryBindings> {
+    /// The test that must precede `sends`. `behind` gives the machines of a further round.
+    pub fn trials_before(
+        &self,
+        world: &World<'_>,
+        sends: &[Send],
+        behind: impl FnOnce() -> BTreeSet<NodeName>,
+    ) -> Option<TryBindings> {
         if !self.tests_health || self.has_transferred_data() {
             return None;
         }
-        let behind = LazyCell::new(|| self.next_targets().0);
+        let behind = LazyCell::new(behind);
         let (mut step, mut is_changing) = (TryBindings::default(), BTreeMap::new());
         for (send, change) in sends
             .iter()

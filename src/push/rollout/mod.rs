@@ -1,17 +1,13 @@
 //! Rollouts: the waves of versions and restarts, migrations, halts and rollbacks.
 
 pub(super) mod deployments;
-pub(super) mod early_builds;
-mod forecast;
 pub(super) mod migrations;
 pub(super) mod rollback;
-mod schedule;
-mod steps;
+mod waves;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::cached_state::ScheduleInput;
-use super::subjects::Subjects;
 use crate::types::{NodeName, ServiceName};
 
 #[derive(Debug, Default)]
@@ -22,8 +18,6 @@ pub(super) struct RolloutProgress {
     pub held: BTreeSet<ServiceName>,
     /// The rollbacks that this push ended, each with the push that it had returned to.
     pub ended_rollbacks: BTreeMap<ServiceName, u64>,
-    /// The services whose early build was planned.
-    pub built_early: Subjects,
 }
 
 impl RolloutProgress {
@@ -42,8 +36,6 @@ pub(super) struct ServiceProgress {
 
     pub verified: usize,
     pub has_failed_repair: bool,
-    /// Whether a dry run has tried to plan the remaining waves together.
-    pub is_forecast: bool,
 }
 
 /// The restarts that this push has tried, which decide on the next wave.

@@ -40,13 +40,37 @@ impl Planner<'_> {
         }
         let mut gates = self.gates();
         gates.retain(|gate| self.defer_wave(&gate.service, &mut batch));
-        if let Some(trials) = self.trials_before(&world, &batch.sends) {
+        if let Some(trials) = self.trials_before(&world, &batch.sends, || self.next_targets().0) {
             return boxed([trials]);
         }
         match gates.pop().filter(|_| batch.sends.is_empty()) {
             Some(gate) => boxed([gate]),
-            None => self.divide(batch),
+            None => self.batch_steps(batch),
         }
+    }
+
+    /// Completes `batch`. Returns the steps that must come first, and then the batch if it is ready.
+    pub fn batch_steps(&self, mut batch: Batch) -> Steps {
+        batch.round = self.progress.round.number();
+        for send in &mut batch.sends {
+            if !batch.deferred.contains_key(send.node()) {
+                send.soaks = self.soaks_after(send);
+            }
+        }
+        let retry = self.unreturned_machines();
+        if let Some(query) = self.arrange_drains(&mut batch) {
+            let mut steps = boxed(retry);
+            steps.push(Box::new(query));
+            return steps;
+        }
+        if !batch.is_verification {
+            batch.early_builds = self.early_builds(&batch);
+            batch.upcoming = self.upcoming_targets(&batch);
+        }
+        let mut steps = boxed(retry.filter(|_| !batch.sends.is_empty()));
+        steps.extend(self.data_steps_before(&batch));
+        steps.push(Box::new(batch));
+        steps
     }
 
     /// Defers the sends in the open wave of `name`, and returns whether there were any. A machine that closes an account

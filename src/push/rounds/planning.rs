@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 
 use super::composition::awaited_by;
 use super::steps::OpenRound;
+use crate::mesh::extensions::tunnel::TUNNEL_SECRET;
 use crate::provision;
 use crate::push::Named;
 use crate::push::accounts::steps::Mint;
@@ -17,6 +18,9 @@ use crate::types::{NodeName, ServiceName};
 /// Rounds allowed beyond two per link of the longest consumer chain. Moving a whole chain takes one round per link to
 /// start on the new machines and one to leave the old. Minting and an unrelated first round need the rest.
 const SPARE_ROUNDS: usize = 4;
+
+/// One round finds a machine reinstalled, one accepts, one routes, and one drops a former peer.
+const TUNNEL_ROUNDS: usize = 4;
 
 impl Planner<'_> {
     /// The next step of the open round: minting the accounts that it lacks, or else sending its next batch.
@@ -97,6 +101,13 @@ impl Planner<'_> {
             let network = self.firewall_rounds() + self.tunnel_rounds();
             start_and_leave.saturating_add(network + SPARE_ROUNDS)
         })
+    }
+
+    fn tunnel_rounds(&self) -> usize {
+        match self.state.provisions.secrets.contains_key(TUNNEL_SECRET) {
+            true => TUNNEL_ROUNDS,
+            false => 0,
+        }
     }
 
     /// The machines of the first round, and the providers that are known to be awaited.

@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use zeroize::Zeroizing;
 
+use super::early_builds::execution::PendingBuilds;
 use crate::compose::render::MAX_STORED_BYTES;
 use crate::delivery::{DeliveryEvent, Dispatch, Outcome, Progress, SendRequest, Target};
 use crate::push::PushError;
@@ -14,7 +15,6 @@ use crate::push::batch::{Batch, Omission};
 use crate::push::images::execution::deliver_images;
 use crate::push::problem::Failures;
 use crate::push::report::event::{Event, SendReason};
-use crate::push::rollout::early_builds::execution::PendingBuilds;
 use crate::push::rollout::migrations::observe_migration;
 use crate::push::run::Run;
 use crate::push::traffic::{BatchHook, batch_hook};

@@ -7,25 +7,20 @@ use super::planning::Balancers;
 use super::steps::{ListServers, RetryReturns};
 use crate::push::batch::{Batch, Deferral, Send};
 use crate::push::planner::Planner;
-use crate::push::step::{Steps, boxed};
 use crate::types::{NodeName, ServiceName};
 
 /// The serving machines of each drained service.
 type Serving = BTreeMap<ServiceName, BTreeSet<NodeName>>;
 
 impl Planner<'_> {
-    /// Defers the sends of `batch` that cannot run with the others. Returns the steps that must come first, and then
-    /// the batch if it is ready.
-    pub fn divide(&self, mut batch: Batch) -> Steps {
+    /// Gives the sends of `batch` their tasks, and defers those that cannot run with the others. Returns the query that
+    /// must come first instead, if there is one.
+    pub fn arrange_drains(&self, batch: &mut Batch) -> Option<ListServers> {
         let traffic = &self.progress.traffic;
-        let retry = (!traffic.unreturned.is_empty()).then_some(RetryReturns);
-        batch.round = self.progress.round.number();
         let (mut serving, mut unlisted) = (Serving::new(), BTreeMap::new());
         for send in &mut batch.sends {
             send.tasks = self.tasks(send);
-            if !batch.deferred.contains_key(send.node()) {
-                send.soaks = self.soaks_after(send);
-            }
+
             for (name, task) in &send.tasks.drains {
                 if !serving.contains_key(name) {
                     serving.insert(name.clone(), self.serving(name, Balancers::Every));
@@ -37,9 +32,7 @@ impl Planner<'_> {
         let mut deferred = self.around_reload(&batch.sends, &serving);
         if deferred.is_empty() {
             if !unlisted.is_empty() {
-                let mut steps = boxed(retry);
-                steps.push(Box::new(ListServers(unlisted)));
-                return steps;
+                return Some(ListServers(unlisted));
             }
             deferred = keep_serving(&batch.sends, serving.clone());
         }
@@ -59,14 +52,11 @@ impl Planner<'_> {
                     && is_alone(&self.serving(name, Balancers::Any));
             }
         }
-        if !batch.is_verification {
-            batch.early_builds = self.early_builds(&batch);
-            batch.upcoming = self.upcoming_targets(&batch);
-        }
-        let mut steps = boxed(retry.filter(|_| !batch.sends.is_empty()));
-        steps.extend(self.data_steps_before(&batch));
-        steps.push(Box::new(batch));
-        steps
+        None
+    }
+
+    pub fn unreturned_machines(&self) -> Option<RetryReturns> {
+        (!self.progress.traffic.unreturned.is_empty()).then_some(RetryReturns)
     }
 
     /// The sends that wait because one of `sends` reloads a balancer.

@@ -5,21 +5,10 @@ use std::collections::BTreeSet;
 use super::handshakes::HandshakeTest;
 use super::steps::{Preflight, RepairTunnels};
 use crate::compose::tunnel::{Pair, TunnelSchedule, Tunnels};
-use crate::mesh::extensions::tunnel::TUNNEL_SECRET;
 use crate::push::planner::Planner;
 use crate::types::NodeName;
 
-/// One round finds a machine reinstalled, one accepts, one routes, and one drops a former peer.
-const TUNNEL_ROUNDS: usize = 4;
-
 impl Planner<'_> {
-    pub fn tunnel_rounds(&self) -> usize {
-        match self.state.provisions.secrets.contains_key(TUNNEL_SECRET) {
-            true => TUNNEL_ROUNDS,
-            false => 0,
-        }
-    }
-
     pub fn tunnel_schedule(&self) -> TunnelSchedule {
         if !self.extensions.encryption.is_on() {
             return TunnelSchedule::default();

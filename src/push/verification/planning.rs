@@ -91,7 +91,7 @@ impl Planner<'_> {
         }
         match due.is_empty() {
             true => Steps::new(),
-            false => self.divide(batch),
+            false => self.batch_steps(batch),
         }
     }
 }

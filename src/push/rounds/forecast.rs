@@ -5,12 +5,14 @@
 use std::collections::BTreeSet;
 
 use super::early_builds::planning::WAVES_AHEAD;
-use super::steps::Forecast;
 use crate::compose::World;
 use crate::data::tracking;
+use crate::delivery::Dispatch;
 use crate::provision;
 use crate::push::batch::{Batch, Send};
 use crate::push::planner::Planner;
+use crate::push::run::Run;
+use crate::push::step::{Description, Step, StepKey, StepResult};
 use crate::push::survey::survey;
 use crate::push::traffic::planning::Balancers;
 use crate::state::persist;
@@ -43,11 +45,7 @@ impl Planner<'_> {
                 .is_some_and(|round| round.pending.is_empty())
             && progress.failed.is_empty()
             && !progress.round.has_released()
-            && !progress
-                .rollout
-                .services
-                .get(name)
-                .is_some_and(|service| service.is_forecast)
+            && !progress.rounds.forecasts.contains(name)
             && self.next_targets() == (wave.nodes.clone(), BTreeSet::new());
         is_only_work.then_some(name)
     }
@@ -143,5 +141,29 @@ impl Planner<'_> {
                         .get(node)
                         .is_some_and(|old| old.reasons == summary.reasons),
                 })
+    }
+}
+
+/// The next waves of a service, each of which is a round.
+pub(in crate::push) struct Forecast {
+    pub service: ServiceName,
+    pub batches: Vec<Batch>,
+}
+
+impl Step for Forecast {
+    fn key(&self) -> StepKey {
+        StepKey::repeatable(&self.service)
+    }
+
+    fn describe(&self) -> Description<'_> {
+        Description::Batches(&self.batches)
+    }
+
+    fn execute(self: Box<Self>, run: &mut Run<'_>, couriers: &mut dyn Dispatch) -> StepResult {
+        run.progress.rounds.forecasts.insert(self.service);
+        for batch in self.batches {
+            run.run_batch(batch, couriers)?;
+        }
+        Ok(())
     }
 }

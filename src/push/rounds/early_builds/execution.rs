@@ -49,7 +49,7 @@ impl Run<'_> {
         for send in &sends {
             for name in send.built_services() {
                 self.progress
-                    .rollout
+                    .rounds
                     .built_early
                     .insert((send.node().clone(), name.clone()));
                 names.insert(name.as_str());
@@ -72,7 +72,7 @@ impl Run<'_> {
     }
 
     pub fn finish_early_builds(&mut self, sends: &[Send]) -> Result<(), StoreError> {
-        if self.progress.rollout.built_early.is_empty() {
+        if self.progress.rounds.built_early.is_empty() {
             return Ok(());
         }
         self.state.before_contact()?;

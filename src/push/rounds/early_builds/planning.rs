@@ -87,7 +87,7 @@ impl Planner<'_> {
         for node in nodes {
             let has_begun = |name: &&ServiceName| {
                 self.progress
-                    .rollout
+                    .rounds
                     .built_early
                     .contains(&(node.clone(), (*name).clone()))
             };

@@ -1,4 +1,4 @@
-//! Computes the schedule, which limits composition to the open waves, from the acknowledged releases.
+//! Chooses the open waves of versions and restarts, from the acknowledged releases.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,69 +7,12 @@ use crate::compose::rules::rollouts::select;
 use crate::compose::rules::services::has_revoked_account;
 use crate::compose::rules::waves::next_waves;
 use crate::compose::schedule::{RestartWave, Schedule, Wave};
-use crate::push::accounts::provider_files::awaited_files;
 use crate::push::batch::Deferral;
 use crate::push::planner::Planner;
 use crate::push::restarts::pending_restarts;
-use crate::state::sent::Machine;
 use crate::types::{NodeName, ServiceName};
 
 impl Planner<'_> {
-    /// The schedule, and the services whose restart halt ends because its input has changed.
-    pub fn schedule(&self) -> (Schedule, Vec<ServiceName>) {
-        let has_deployments = !self.state.deployments.services.is_empty();
-        let mut schedule = Schedule {
-            unprepared: self.unprepared_for_removals(),
-            lost_balancers: self.inputs.lost_balancers(),
-            moves_data: !self.inputs.hooks.data.moves.is_empty(),
-            closed_databases: self.closed_databases(),
-            withheld_bindings: self.withheld_bindings(),
-            tunnels: self.tunnel_schedule(),
-            restrictions: self.progress.isolation.restrictions(),
-            ..Schedule::default()
-        };
-        if has_deployments {
-            schedule.waves = self.version_waves(&schedule);
-        }
-        if self.has_unbound_consumer()
-            || self.state.fleet.values().any(Machine::has_earlier_address)
-        {
-            let thawed = self.with_thawed_providers(&schedule);
-            let world = self.state.world(self.mesh).with_schedule(&thawed);
-            schedule.awaited_files = awaited_files(self.composer, &world);
-        }
-        self.await_admissions(&mut schedule);
-        if !has_deployments {
-            return (schedule, Vec::new());
-        }
-        if !schedule.awaited_files.is_empty() {
-            // A machine that waits must not take up a place in a wave.
-            schedule.waves.clear();
-            schedule.waves = self.version_waves(&schedule);
-        }
-        let lifted = self.schedule_restarts(&mut schedule);
-        (schedule, lifted)
-    }
-
-    /// Whether a machine has yet to bind one of its services. Cheaper than indexing a large mesh.
-    fn has_unbound_consumer(&self) -> bool {
-        let mut consumers = self
-            .mesh
-            .services
-            .values()
-            .filter(|service| !service.consumes.is_empty());
-        consumers.any(|service| {
-            service.nodes.iter().any(|node| {
-                let held = self
-                    .state
-                    .fleet
-                    .get(node)
-                    .and_then(|machine| machine.holds(&service.name));
-                held.is_none_or(|held| !held.bindings.keys().eq(service.consumes.keys()))
-            })
-        })
-    }
-
     /// `schedule` must have no waves.
     pub fn version_waves(&self, schedule: &Schedule) -> BTreeMap<ServiceName, Wave> {
         let world = self.state.world(self.mesh).with_schedule(schedule);
@@ -118,7 +61,7 @@ impl Planner<'_> {
     }
 
     /// Adds the restart waves to `schedule`, which has the version waves. Returns the services whose halt ends.
-    fn schedule_restarts(&self, schedule: &mut Schedule) -> Vec<ServiceName> {
+    pub fn schedule_restarts(&self, schedule: &mut Schedule) -> Vec<ServiceName> {
         let world = self.state.world(self.mesh).with_schedule(schedule);
         let (mut waves, mut lifted) = (BTreeMap::new(), Vec::new());
         for (name, pending) in pending_restarts(self.composer, &world, self.options.today) {

@@ -1,0 +1,95 @@
+//! Computes the schedule, which gathers the limits that all concerns put on composition.
+
+use super::accounts::provider_files::awaited_files;
+use super::planner::Planner;
+use super::run::Run;
+use crate::compose::schedule::Schedule;
+use crate::data::tracking;
+use crate::state::sent::Machine;
+use crate::store::StoreError;
+use crate::types::ServiceName;
+
+impl Run<'_> {
+    /// Stores the progress of rollouts and recomputes the schedule, if the state has changed.
+    pub fn update_schedule(&mut self) -> Result<(), StoreError> {
+        if self.state.has_current_schedule() {
+            #[cfg(debug_assertions)]
+            self.state
+                .check
+                .compare("schedule", self.state.schedule(), || {
+                    self.planner().schedule().0
+                });
+            return Ok(());
+        }
+        let records = tracking::track(self.inputs.mesh, &self.inputs.extensions, &self.state);
+        self.state.set_data(records);
+        if !self.state.deployments.services.is_empty() {
+            self.rollouts().record_progress()?;
+            self.rollouts().release_held_services();
+        }
+        let (schedule, lifted) = self.planner().schedule();
+        for name in lifted {
+            self.state
+                .edit_deployment(&name, |deployment| deployment.restart_halt = None);
+        }
+        self.state.set_schedule(schedule);
+        self.state.commit(Vec::new())
+    }
+}
+
+impl Planner<'_> {
+    /// The schedule, and the services whose restart halt ends because its input has changed.
+    pub fn schedule(&self) -> (Schedule, Vec<ServiceName>) {
+        let has_deployments = !self.state.deployments.services.is_empty();
+        let mut schedule = Schedule {
+            unprepared: self.unprepared_for_removals(),
+            lost_balancers: self.inputs.lost_balancers(),
+            moves_data: !self.inputs.hooks.data.moves.is_empty(),
+            closed_databases: self.closed_databases(),
+            withheld_bindings: self.withheld_bindings(),
+            tunnels: self.tunnel_schedule(),
+            restrictions: self.progress.isolation.restrictions(),
+            ..Schedule::default()
+        };
+        if has_deployments {
+            schedule.waves = self.version_waves(&schedule);
+        }
+        if self.has_unbound_consumer()
+            || self.state.fleet.values().any(Machine::has_earlier_address)
+        {
+            let thawed = self.with_thawed_providers(&schedule);
+            let world = self.state.world(self.mesh).with_schedule(&thawed);
+            schedule.awaited_files = awaited_files(self.composer, &world);
+        }
+        self.await_admissions(&mut schedule);
+        if !has_deployments {
+            return (schedule, Vec::new());
+        }
+        if !schedule.awaited_files.is_empty() {
+            // A machine that waits must not take up a place in a wave.
+            schedule.waves.clear();
+            schedule.waves = self.version_waves(&schedule);
+        }
+        let lifted = self.schedule_restarts(&mut schedule);
+        (schedule, lifted)
+    }
+
+    /// Whether a machine has yet to bind one of its services. Cheaper than indexing a large mesh.
+    fn has_unbound_consumer(&self) -> bool {
+        let mut consumers = self
+            .mesh
+            .services
+            .values()
+            .filter(|service| !service.consumes.is_empty());
+        consumers.any(|service| {
+            service.nodes.iter().any(|node| {
+                let held = self
+                    .state
+                    .fleet
+                    .get(node)
+                    .and_then(|machine| machine.holds(&service.name));
+                held.is_none_or(|held| !held.bindings.keys().eq(service.consumes.keys()))
+            })
+        })
+    }
+}
