@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::accounts::open_accounts::open_accounts;
 use super::cached_state::CachedState;
 use super::handover::{addresses, retained};
-use super::health::address::describe_address;
+
 use super::inputs::Inputs;
 use super::outcomes::ServiceReport;
 use super::problem::Problem;
@@ -105,8 +105,7 @@ pub(super) fn conclude(
         }
     }
     let failed_after_move = report_pauses(inputs, progress);
-    let proven_routes = progress.health.proven_routes.clone();
-    let error_pages = &progress.health.error_pages;
+
     retained::notes(&world, &inputs.extensions)
         .into_iter()
         .for_each(|note| inputs.note(FindingKind::Route.note(note)));
@@ -120,16 +119,11 @@ pub(super) fn conclude(
         inputs,
         &world,
         state.push,
-        &progress.rollout.ended_rollbacks,
+        progress.rollout.ended_rollbacks(),
     );
     report.push = state.push;
     report.out_of_rounds = left.clone();
-    let inspection_errors = &progress.data.errors;
-    let failed_moves = &progress.data.failed_moves;
-    let is_declined = progress.data.is_declined;
-    let required_balancers = &progress.handover.required_balancers;
-    let has_found_empty_machine =
-        !progress.emptied.is_empty() || !progress.fence.found_empty.is_empty();
+
     add_progress(&mut report, &world, progress);
     if inputs.gate.is_shut() || inputs.gate.is_narrow() {
         let behind = report.behind.keys().filter(|node| !left.contains(*node));
@@ -141,7 +135,7 @@ pub(super) fn conclude(
     }
     let mut problems = open_problems(&world, &report);
     problems.retain(|problem| is_answerable(problem, &report));
-    for node in required_balancers {
+    for node in progress.handover.required_balancers() {
         if report.on_hold.contains_key(node) {
             let problem = OpenProblem::of_held_balancer(node);
             inputs.note(FindingKind::Route.warning(&problem.message).on(node));
@@ -151,24 +145,28 @@ pub(super) fn conclude(
     problems.sort_by_key(|problem| problem.kind);
     for problem in &mut problems {
         if let (ProblemKind::Data, Some(name)) = (problem.kind, &problem.service) {
-            if let Some(error) = inspection_errors.get(name) {
+            if let Some(error) = progress.data.inspection_error(name) {
                 problem.message += &format!(" ({error})");
             }
-            let cause = failed_moves.get(name).or(inspection_errors.get(name));
+            let cause = progress
+                .data
+                .move_error(name)
+                .or(progress.data.inspection_error(name));
             problem.cause = cause.cloned();
             inputs.note(problem.data_finding());
             add_data_wait(&mut report, inputs.mesh, name);
         }
     }
     add_job_waits(&mut report, &world);
-    let address = |(name, expiry)| describe_address(inputs, &report, &name, expiry, error_pages);
+
     PushResult {
-        addresses: proven_routes.into_iter().filter_map(address).collect(),
+        addresses: progress.health.addresses(inputs, &report),
         report,
         problems,
-        has_found_empty_machine,
+        has_found_empty_machine: !progress.emptied.is_empty()
+            || progress.fence.has_found_empty_machine(),
         failed_after_move,
-        is_declined,
+        is_declined: progress.data.is_declined(),
         services,
     }
 }
@@ -176,7 +174,7 @@ pub(super) fn conclude(
 /// Gives the length of each pause, or says that it goes on. Returns the services whose own failure is the cause.
 fn report_pauses(inputs: &Inputs<'_>, progress: &Progress) -> BTreeSet<ServiceName> {
     let mut failed = BTreeSet::new();
-    for pause in &progress.data.pauses {
+    for pause in progress.data.pauses() {
         let is_cut_off = |node| progress.failed.contains_key(node) || inputs.gate.is_shut();
         let down = Vec::from_iter(pause.stopped().filter(|(node, _)| is_cut_off(node)));
         if let Some(show) = inputs.hooks.progress.filter(|_| down.is_empty()) {
@@ -209,7 +207,7 @@ fn is_answerable(problem: &OpenProblem, report: &Report) -> bool {
 
 fn add_progress(report: &mut Report, world: &World<'_>, progress: &Progress) {
     report.rounds = progress.round.number();
-    report.minted = progress.accounts.minted;
+    report.minted = progress.accounts.minted();
     let mut failed = progress.failed.clone();
     failed.retain(|node, _| !is_only_retained(world, node));
     for (node, problem) in failed {

@@ -22,7 +22,7 @@ use super::tunnel::TunnelProgress;
 use super::verification::VerificationProgress;
 use crate::types::{NodeName, ServiceName};
 
-/// The results of sends, which all concerns share, and the part of each concern.
+/// The results of sends, which all concerns share, and the part of each concern. The fields of a part are private.
 #[derive(Debug, Default)]
 pub(super) struct Progress {
     pub failed: ScheduleInput<BTreeMap<NodeName, Problem>>,

@@ -5,7 +5,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::accounts::load_reports::partial_loads;
 use super::batch::Send;
 use super::conclusion::{PushResult, conclude};
 use super::fence_owner::fence_owner;
@@ -105,8 +104,8 @@ impl Run<'_> {
     fn finish(mut self) -> Result<PushResult, PushError> {
         let (left, _) = self.planner().next_targets();
         self.forget_obsolete_runs();
-        let mut failures = partial_loads(&self.progress);
-        failures.append(&mut self.progress.tunnel.failures);
+        let mut failures = self.progress.accounts.partial_loads();
+        failures.extend_from_slice(self.progress.tunnel.failures());
         failures.extend(self.health().failures()?);
         let withheld = &self.state.schedule().withheld_bindings;
         failures.extend(self.progress.logins.failures(withheld));

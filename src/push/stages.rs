@@ -106,7 +106,7 @@ impl Planner<'_> {
     pub fn steps(&self) -> impl Iterator<Item = Box<dyn Step>> {
         STAGES
             .iter()
-            .filter(|_| !self.progress.tunnel.is_refused)
+            .filter(|_| !self.progress.tunnel.is_refused())
             .copied()
             .flatten()
             .flat_map(|stage| stage(self))

@@ -19,7 +19,7 @@ impl Revision {
         Self {
             edits,
             handled_machines: progress.contacted.len()
-                + progress.handover.prepared.len()
+                + progress.handover.prepared_count()
                 + progress.failed.len()
                 + progress.skipped.len(),
             pending_machines: progress

@@ -5,13 +5,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::AccountProgress;
 use crate::delivery::{
     Failure, MAX_OUTPUT_LINES, Outcome, Progress, SendRequest, released_scripts,
 };
 use crate::kinds::{Account, FailedAccounts, LoadReport, Owner};
 use crate::push::problem::{Failures, Problem};
 use crate::push::run::Run;
-use crate::state::data::ServiceData;
 use crate::state::manifest::{Grant, Grants, Step};
 use crate::state::steps::{OVERLAP, STOP};
 use crate::store::State;
@@ -54,7 +54,7 @@ struct Note {
 
 /// What the load scripts of one machine reported in this push.
 #[derive(Debug, Default)]
-pub(in crate::push) struct LoadReports {
+pub(super) struct LoadReports {
     /// The loads of the send in progress.
     loads: BTreeMap<ServiceName, Load>,
     /// Every note so far, of which the first `shown` were passed on. Several rounds may repeat a note.
@@ -65,11 +65,11 @@ pub(in crate::push) struct LoadReports {
     /// The warnings among the notes of the send in progress.
     warnings: Vec<Finding>,
     /// The partial loads of the last send, if its release is active.
-    pub failure: Option<Failure>,
+    failure: Option<Failure>,
 }
 
 impl LoadReports {
-    pub(in crate::push) fn observe(&mut self, progress: &Progress) {
+    fn observe(&mut self, progress: &Progress) {
         match progress {
             Progress::Step { step, service } => {
                 self.is_stopping = [STOP.name, OVERLAP.name].contains(&step.as_str());
@@ -179,6 +179,10 @@ impl Run<'_> {
         mut outcome: Outcome,
         record: fn(&mut Self, &NodeName, &SendRequest, Outcome),
     ) {
+        let reports = self.progress.accounts.load_reports.get(node);
+        let loaded =
+            BTreeSet::from_iter(reports.into_iter().flat_map(|it| it.loads.keys().cloned()));
+        self.outdate_inspections(request, &outcome, &loaded);
         let reports = self
             .progress
             .accounts
@@ -186,20 +190,7 @@ impl Run<'_> {
             .entry(node.clone())
             .or_default();
         let mut partial = std::mem::take(&mut reports.loads);
-        let data = &mut self.progress.data;
-        for name in request.bundle.manifest.services.keys() {
-            let is_loaded = partial.contains_key(name);
-            if is_loaded || self.progress.round.is_verifying() {
-                data.loaded.insert(name.clone());
-            }
-            let records = self.state.deployments.data.services.get(name);
-            let is_flagged = records.is_some_and(ServiceData::is_flagged);
-            // The send may have started the server.
-            let has_error = data.errors.contains_key(name);
-            if is_loaded || is_flagged || has_error || matches!(outcome, Outcome::Fenced { .. }) {
-                data.inspected.remove(&(node.clone(), name.clone()));
-            }
-        }
+
         partial.retain(|_, load| load.is_partial());
         reports.annotate(
             &mut outcome,
@@ -313,12 +304,24 @@ fn has_failed(
     load.all_failed || username().is_none_or(|name| load.failed_users.contains(&name))
 }
 
-/// The machines whose last send left a list partly loaded.
-pub(in crate::push) fn partial_loads(progress: &crate::push::progress::Progress) -> Failures {
-    let reports = progress.accounts.load_reports.iter();
-    reports
-        .filter_map(|(node, reports)| {
-            Some((node.clone(), Problem::Unwell(reports.failure.clone()?)))
-        })
-        .collect()
+impl AccountProgress {
+    pub fn observe(&mut self, node: &NodeName, progress: &Progress) {
+        let reports = self.load_reports.entry(node.clone()).or_default();
+        reports.observe(progress);
+    }
+
+    /// Whether the last send to `node` left a list partly loaded.
+    pub fn has_partial_load(&self, node: &NodeName) -> bool {
+        let reports = self.load_reports.get(node);
+        reports.is_some_and(|reports| reports.failure.is_some())
+    }
+
+    pub fn partial_loads(&self) -> Failures {
+        let reports = self.load_reports.iter();
+        reports
+            .filter_map(|(node, reports)| {
+                Some((node.clone(), Problem::Unwell(reports.failure.clone()?)))
+            })
+            .collect()
+    }
 }

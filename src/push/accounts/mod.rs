@@ -2,7 +2,7 @@
 
 mod identities;
 pub(super) mod jobs;
-pub(super) mod load_reports;
+mod load_reports;
 mod mint;
 pub(super) mod open_accounts;
 pub(super) mod provider_files;
@@ -16,8 +16,19 @@ use crate::types::NodeName;
 
 #[derive(Debug, Default)]
 pub(super) struct AccountProgress {
-    pub minted: usize,
+    minted: usize,
     /// The runs that have outlasted this push's wait.
-    pub awaited_jobs: std::collections::BTreeSet<crate::state::health::JobBinding>,
-    pub load_reports: BTreeMap<NodeName, LoadReports>,
+    awaited_jobs: std::collections::BTreeSet<crate::state::health::JobBinding>,
+    load_reports: BTreeMap<NodeName, LoadReports>,
+}
+
+impl AccountProgress {
+    /// The number of accounts and identities that the push has minted.
+    pub fn minted(&self) -> usize {
+        self.minted
+    }
+
+    pub fn count_minted(&mut self) {
+        self.minted = self.minted.saturating_add(1);
+    }
 }

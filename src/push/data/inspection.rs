@@ -2,6 +2,11 @@
 //!
 //! The decision is stored before any send relies on it.
 
+use crate::delivery::{Outcome, SendRequest};
+use crate::push::run::Run;
+use crate::types::ServiceName;
+use std::collections::BTreeSet;
+
 use super::execution::DataSteps;
 use super::owners::ownership_notes;
 use crate::compose::rules::data::{awaited, destination, is_served_on};
@@ -13,6 +18,32 @@ use crate::state::data::{CopyState, FormerCopy, Item, LiveCopy, Place, ServiceDa
 use crate::state::manifest::Grant;
 use crate::store::StoreError;
 use crate::types::FindingKind;
+
+impl Run<'_> {
+    /// Makes the inspections due again that a send may have outdated. It has loaded the grant lists of `loaded`.
+    pub fn outdate_inspections(
+        &mut self,
+        request: &SendRequest,
+        outcome: &Outcome,
+        loaded: &BTreeSet<ServiceName>,
+    ) {
+        let data = &mut self.progress.data;
+        for name in request.bundle.manifest.services.keys() {
+            let is_loaded = loaded.contains(name);
+            if is_loaded || self.progress.round.is_verifying() {
+                data.loaded.insert(name.clone());
+            }
+            let records = self.state.deployments.data.services.get(name);
+            let is_flagged = records.is_some_and(ServiceData::is_flagged);
+            // The send may have started the server.
+            let has_error = data.errors.contains_key(name);
+            if is_loaded || is_flagged || has_error || matches!(outcome, Outcome::Fenced { .. }) {
+                data.inspected
+                    .remove(&(request.target.node.name.clone(), name.clone()));
+            }
+        }
+    }
+}
 
 impl DataSteps<'_, '_> {
     pub fn inspect(&mut self, place: &Place) -> Result<(), StoreError> {

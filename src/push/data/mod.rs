@@ -24,6 +24,7 @@ use super::cached_state::ScheduleInput;
 use crate::data::decision::Intent;
 use crate::data::left_behind::LeftBehind;
 use crate::data::stamps::Disks;
+use crate::delivery::{Outcome, Progress, SendRequest};
 use crate::types::{NodeName, ServiceName};
 
 /// The operator's decisions about data.
@@ -52,27 +53,83 @@ impl DataOptions {
 #[derive(Debug, Default)]
 pub(super) struct DataProgress {
     /// The comparison of the old and the new address of each machine. `None` if only the new one has answered.
-    pub disks: BTreeMap<NodeName, Option<Disks>>,
+    disks: BTreeMap<NodeName, Option<Disks>>,
     /// The inspections that no send has outdated.
-    pub inspected: BTreeSet<(NodeName, ServiceName)>,
+    inspected: BTreeSet<(NodeName, ServiceName)>,
     /// The machines whose files were compared with those of the remaining ones.
-    pub compared: BTreeSet<(NodeName, ServiceName)>,
+    compared: BTreeSet<(NodeName, ServiceName)>,
     /// The databases of moves that are known to change their server, each after its provider and the new machine.
-    pub separate_targets: ScheduleInput<BTreeSet<(ServiceName, NodeName, String)>>,
+    separate_targets: ScheduleInput<BTreeSet<(ServiceName, NodeName, String)>>,
     /// Whether a move has shut out its writers.
-    pub has_paused: ScheduleInput<bool>,
-    pub pauses: Vec<Pause>,
+    has_paused: ScheduleInput<bool>,
+    pauses: Vec<Pause>,
     /// The servers whose keys or messages stay, each with its first count.
-    pub left_behind: Vec<(LeftBehind, Option<u64>)>,
+    left_behind: Vec<(LeftBehind, Option<u64>)>,
     /// Whether the operator has answered that the writers of a move are not stopped.
-    pub is_declined: bool,
+    is_declined: bool,
     /// The providers that have loaded or verified a grant list.
-    pub loaded: BTreeSet<ServiceName>,
+    loaded: BTreeSet<ServiceName>,
     /// The last failure of each service's inspection.
-    pub errors: BTreeMap<ServiceName, String>,
+    errors: BTreeMap<ServiceName, String>,
     /// The cause for each service whose move has failed.
-    pub failed_moves: BTreeMap<ServiceName, String>,
+    failed_moves: BTreeMap<ServiceName, String>,
     /// The migrations that must not run, each with the cause.
-    pub blocked_migrations: BTreeMap<ServiceName, String>,
-    pub killed_migrations: KilledMigrations,
+    blocked_migrations: BTreeMap<ServiceName, String>,
+    killed_migrations: KilledMigrations,
+}
+
+impl DataProgress {
+    pub fn observe(&mut self, progress: &Progress) {
+        self.killed_migrations.observe(progress);
+    }
+
+    pub fn record_outcome(&mut self, request: &SendRequest, outcome: &Outcome) {
+        self.killed_migrations.record(request, outcome);
+        if let (Outcome::Applied(applied), Some(pause)) = (outcome, self.pauses.last_mut()) {
+            pause.observe(request, &applied.applied);
+        }
+    }
+
+    /// Called before the earlier waves of `service` are watched.
+    pub fn observe_wave(&mut self, service: &ServiceName) {
+        for pause in &mut self.pauses {
+            pause.observe_wave(service);
+        }
+    }
+
+    /// Whether the new address of `node` leads to the same disk, if both addresses have answered.
+    pub fn disks_of(&self, node: &NodeName) -> Option<Disks> {
+        self.disks.get(node).copied().flatten()
+    }
+
+    pub fn has_paused(&self) -> bool {
+        *self.has_paused
+    }
+
+    pub fn pauses(&self) -> &[Pause] {
+        &self.pauses
+    }
+
+    /// Whether a move has stopped `name` on `node`, and no send has started it again.
+    pub fn is_paused(&self, node: &NodeName, name: &ServiceName) -> bool {
+        let mut stopped = self.pauses.iter().flat_map(Pause::stopped);
+        stopped.any(|instance| instance.0 == *node && instance.1 == *name)
+    }
+
+    pub fn is_declined(&self) -> bool {
+        self.is_declined
+    }
+
+    pub fn inspection_error(&self, name: &ServiceName) -> Option<&String> {
+        self.errors.get(name)
+    }
+
+    pub fn move_error(&self, name: &ServiceName) -> Option<&String> {
+        self.failed_moves.get(name)
+    }
+
+    /// The reason that the migration of `name` must not run.
+    pub fn migration_obstacle(&self, name: &ServiceName) -> Option<&String> {
+        self.blocked_migrations.get(name)
+    }
 }

@@ -56,7 +56,6 @@ impl Pause {
         }
     }
 
-    /// Called before the earlier waves of `service` are watched.
     pub fn observe_wave(&mut self, service: &ServiceName) {
         self.is_over |=
             self.services.contains(service) && self.stopped.iter().all(|(_, name)| name == service);

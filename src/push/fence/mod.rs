@@ -5,12 +5,14 @@ mod planning;
 mod settle;
 mod steps;
 
-use std::collections::BTreeSet;
-
-use crate::types::NodeName;
-
 #[derive(Debug, Default)]
 pub(super) struct FenceProgress {
-    /// The queried machines that had no release, as at a new address.
-    pub found_empty: BTreeSet<NodeName>,
+    has_found_empty_machine: bool,
+}
+
+impl FenceProgress {
+    /// Whether a queried machine had no release, as at a new address.
+    pub fn has_found_empty_machine(&self) -> bool {
+        self.has_found_empty_machine
+    }
 }

@@ -192,7 +192,7 @@ impl Run<'_> {
                 && !self.inputs.mesh.is_callee(&id.provider)
                 && old.is_none_or(|old| old.newest().generation != newest)
             {
-                self.progress.accounts.minted = self.progress.accounts.minted.saturating_add(1);
+                self.progress.accounts.count_minted();
                 (self.emit)(Event::Minted {
                     provider: id.provider.clone(),
                     consumer: id.consumer.clone(),
@@ -270,10 +270,10 @@ impl Run<'_> {
             self.reload_elsewhere(node, &attempt, &BTreeSet::new());
         }
         if release.is_none() {
-            self.progress.fence.found_empty.insert(node.clone());
+            self.progress.fence.has_found_empty_machine = true;
         }
         let matches_record = !is_uncertain && !is_foreign && remote.token.is_some();
-        let disks = self.progress.data.disks.get(node).copied().flatten();
+        let disks = self.progress.data.disks_of(node);
         let former = former_with_same_token(self.state.machine(node), &remote, declared, disks);
         settle(self.state.machine(node), remote, declared, origin);
         self.record_down_services(node);

@@ -60,10 +60,7 @@ impl HealthTests<'_, '_> {
     pub fn test_firewall(&mut self, test: &FirewallTest) -> Result<(), StoreError> {
         let node = &test.server.node.name;
         self.progress.firewall.tested.insert(node.clone());
-        self.progress
-            .health
-            .unhealthy
-            .retain(|(other, name), _| other != node || name.as_str() != FIREWALL_SERVICE);
+        self.progress.health.forget_failure(node, FIREWALL_SERVICE);
         self.state.before_contact()?;
         let found = match self.inputs.traffic_control(self.state).test_firewall(test) {
             Ok(connections) => self.record_connections(test, connections),

@@ -11,5 +11,5 @@ use crate::types::NodeName;
 #[derive(Debug, Default)]
 pub(super) struct FirewallProgress {
     /// The machines whose firewall this push has tested since its last change.
-    pub tested: BTreeSet<NodeName>,
+    tested: BTreeSet<NodeName>,
 }

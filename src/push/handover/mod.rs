@@ -16,9 +16,19 @@ use crate::types::NodeName;
 #[derive(Debug, Default)]
 pub(super) struct HandoverProgress {
     /// The services that a standby send has dealt with.
-    pub prepared: ScheduleInput<Subjects>,
+    prepared: ScheduleInput<Subjects>,
     /// The routes on new hosts that a move has tested before its pause.
-    pub tested_routes: Subjects,
+    tested_routes: Subjects,
     /// The balancers that a move must update. Each was tested, or is on hold.
-    pub required_balancers: BTreeSet<NodeName>,
+    required_balancers: BTreeSet<NodeName>,
+}
+
+impl HandoverProgress {
+    pub fn prepared_count(&self) -> usize {
+        self.prepared.len()
+    }
+
+    pub fn required_balancers(&self) -> &BTreeSet<NodeName> {
+        &self.required_balancers
+    }
 }

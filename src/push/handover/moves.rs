@@ -42,10 +42,10 @@ impl<'a> Planner<'a> {
         if !routes.is_subset(&self.progress.handover.tested_routes) {
             return Some(Box::new(TestRoutes(routes)));
         }
-        let unhealthy = &self.progress.health.unhealthy;
+        let health = &self.progress.health;
         if routes
             .iter()
-            .any(|route| unhealthy.contains_key(route) || self.has_failed(&route.0))
+            .any(|route| health.is_unhealthy(route) || self.has_failed(&route.0))
         {
             return None;
         }

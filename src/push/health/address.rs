@@ -2,17 +2,29 @@
 
 use std::collections::BTreeMap;
 
+use super::HealthProgress;
 use crate::delivery::traffic::visit::ErrorPage;
 use crate::push::inputs::Inputs;
 use crate::push::report::Report;
 use crate::types::ServiceName;
 
+impl HealthProgress {
+    pub fn addresses(&self, inputs: &Inputs<'_>, report: &Report) -> Vec<String> {
+        let routes = self.proven_routes.iter();
+        routes
+            .filter_map(|(name, expiry)| {
+                describe_address(inputs, report, name, expiry.as_deref(), &self.error_pages)
+            })
+            .collect()
+    }
+}
+
 /// `None` if a machine of the route `name`, of its service or of its parent has failed.
-pub(in crate::push) fn describe_address(
+fn describe_address(
     inputs: &Inputs<'_>,
     report: &Report,
     name: &ServiceName,
-    expiry: Option<String>,
+    expiry: Option<&str>,
     error_pages: &BTreeMap<ServiceName, Vec<ErrorPage>>,
 ) -> Option<String> {
     let route = inputs.extensions.service(name).route.as_ref()?;

@@ -89,11 +89,7 @@ impl HealthTests<'_, '_> {
 
     fn record_pass(&mut self, watch: &Watch) {
         let name = &watch.service;
-        self.progress
-            .rollout
-            .service(name)
-            .tested
-            .extend(watch.nodes.iter().cloned());
+        self.progress.rollout.record_passed_test(name, &watch.nodes);
         self.progress
             .health
             .checked
@@ -125,9 +121,9 @@ impl HealthTests<'_, '_> {
             .get(node)
             .and_then(|machine| machine.holds(name));
         let inputs = held.map(|held| inputs(name, held));
-        let restarts = self.progress.rollout.restarts.edit(self.state);
-        restarts.entry(name.clone()).or_default().has_failed |= watch.on_trial.is_empty();
-        self.progress.rollout.service(name).waved.clear();
+        self.progress
+            .rollout
+            .record_failed_test(self.state, name, watch.on_trial.is_empty());
         self.state
             .edit_deployment(name, |deployment| match watch.on_trial.is_empty() {
                 true => deployment.restart_halt = inputs.map(|inputs| RestartHalt { halt, inputs }),

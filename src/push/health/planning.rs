@@ -42,25 +42,18 @@ impl Planner<'_> {
     /// The test of the earlier waves of `name`, unless they have passed it.
     fn watch(&self, name: &ServiceName) -> Option<Watch> {
         let (progress, stored) = (
-            self.progress.rollout.services.get(name),
+            &self.progress.rollout,
             self.state.deployments.services.get(name)?,
         );
-        let restarts = self.progress.rollout.restarts.get(name);
-        let (on_trial, restarted) = (
-            self.on_trial(name),
-            progress.filter(|_| !restarts.is_some_and(|it| it.has_failed)),
-        );
+        let (on_trial, waved) = (self.on_trial(name), progress.waved(name));
         let mut earlier = on_trial.clone();
-        earlier.extend(
-            restarted
-                .into_iter()
-                .flat_map(|progress| progress.waved.iter().cloned()),
-        );
+        if !progress.has_failed_restart(name) {
+            earlier.extend(waved.iter().cloned());
+        }
         earlier.retain(|node| !self.is_on_hold(node));
-        let has_passed = |node: &NodeName| match progress {
-            Some(progress) if progress.tested.contains(node) => true,
-            Some(progress) if progress.waved.contains(node) => false,
-            _ => stored.soaked.contains(node),
+        let has_passed = |node: &NodeName| {
+            progress.is_tested(name, node)
+                || (!waved.contains(node) && stored.soaked.contains(node))
         };
         if !self.tests_health || self.gate.is_shut() || earlier.iter().all(has_passed) {
             return None;
@@ -92,12 +85,7 @@ impl Planner<'_> {
         let starts_wave = |name: &&ServiceName| {
             let done = match schedule.waves.contains_key(*name) {
                 true => self.on_trial(name).len(),
-                false => self
-                    .progress
-                    .rollout
-                    .services
-                    .get(*name)
-                    .map_or(0, |progress| progress.waved.len()),
+                false => self.progress.rollout.waved(name).len(),
             };
             self.composer.has_rollout(name)
                 && done

@@ -33,9 +33,7 @@ impl Step for Watch {
     }
 
     fn execute(self: Box<Self>, run: &mut Run<'_>, _: &mut dyn Dispatch) -> StepResult {
-        for pause in &mut run.progress.data.pauses {
-            pause.observe_wave(&self.service);
-        }
+        run.progress.data.observe_wave(&self.service);
         Ok(run.health().watch(&self)?)
     }
 }

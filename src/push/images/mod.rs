@@ -13,11 +13,11 @@ use crate::types::ServiceName;
 #[derive(Debug, Default)]
 pub(super) struct ImageProgress {
     /// The reason that a service cannot get its declared image.
-    pub errors: BTreeMap<ServiceName, String>,
+    errors: BTreeMap<ServiceName, String>,
     /// The services among those whose name stands for a newer image than the stored one.
     outdated: BTreeSet<ServiceName>,
     /// The services whose stored image exists nowhere.
     lost: BTreeSet<ServiceName>,
     /// The images that a dry run has left to the push.
-    pub assumed: BTreeSet<ServiceName>,
+    assumed: BTreeSet<ServiceName>,
 }

@@ -28,7 +28,7 @@ pub(super) struct IsolationProgress {
     /// The failures that have yet to restrict a service.
     due: BTreeMap<NodeName, ServiceFailure>,
     /// The services that a rollback has failed to restore.
-    pub down: Subjects,
+    down: Subjects,
     /// The services that a send was to change, by machine.
     attempts: BTreeMap<NodeName, BTreeMap<ServiceName, Attempts>>,
 }
@@ -93,6 +93,11 @@ impl IsolationProgress {
         {
             self.down.insert((node.clone(), name.clone()));
         }
+    }
+
+    /// A service that a send has applied is no longer down.
+    pub fn record_start(&mut self, node: &NodeName, service: &ServiceName) {
+        self.down.remove(&(node.clone(), service.clone()));
     }
 
     pub fn is_down(&self, node: &NodeName, service: &ServiceName) -> bool {

@@ -249,11 +249,11 @@ impl FailedMachine<'_> {
     pub fn state(&self, name: &ServiceName) -> ServiceState {
         let (machine, progress) = (self.world.machine(self.node), self.planner.progress);
         let is_unwell = machine.unwell.services.contains_key(name);
-        let mut paused = progress.data.pauses.iter().flat_map(|it| it.stopped());
+
         if machine.holds(name).is_none() {
             ServiceState::Absent
         } else if (is_unwell && progress.isolation.is_down(self.node, name))
-            || paused.any(|(node, other)| node == self.node && other == name)
+            || progress.data.is_paused(self.node, name)
         {
             ServiceState::Down
         } else if is_unwell {

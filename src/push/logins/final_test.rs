@@ -242,7 +242,7 @@ fn settle(run: &mut Run<'_>, settled: &BTreeSet<BindingId>) {
     });
     let instance = |id: &BindingId| (id.node.clone(), id.consumer.clone());
     let mut faulty = BTreeSet::from_iter(left.iter().map(instance));
-    faulty.extend(run.progress.health.unhealthy.keys().cloned());
+    faulty.extend(run.progress.health.unhealthy().cloned());
     for id in ended {
         if is_unhealthy(run, &id) && !faulty.contains(&instance(&id)) {
             run.state
@@ -266,8 +266,7 @@ fn record_refusals(
     reported.extend(
         run.progress
             .health
-            .unhealthy
-            .keys()
+            .unhealthy()
             .map(|(node, _)| node.clone()),
     );
     for (id, found) in &refused {
@@ -275,7 +274,7 @@ fn record_refusals(
             run.inputs.note(found.note());
         }
         let instance = (id.node.clone(), id.consumer.clone());
-        if !run.progress.health.unhealthy.contains_key(&instance) {
+        if !run.progress.health.is_unhealthy(&instance) {
             findings.entry(instance).or_insert_with(|| found.failure());
         }
         // No push verifies a machine that is behind, so the same send would fail every time.

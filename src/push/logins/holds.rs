@@ -103,7 +103,7 @@ impl Planner<'_> {
     /// The old binding may then lead to a former copy, or its consumer is stopped until the send.
     fn has_transferred_data(&self) -> bool {
         let options = &self.inputs.hooks.data;
-        *self.progress.data.has_paused || !options.moves.is_empty() || !options.accepted.is_empty()
+        self.progress.data.has_paused() || !options.moves.is_empty() || !options.accepted.is_empty()
     }
 
     fn may_hold_back(&self, world: &World<'_>, send: &Send, change: &BindingChange<'_>) -> bool {

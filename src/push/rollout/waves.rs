@@ -80,7 +80,7 @@ impl Planner<'_> {
                 continue;
             }
             let restarts = self.progress.rollout.restarts.get(&name);
-            let has_failed = restarts.is_some_and(|it| it.has_failed);
+            let has_failed = self.progress.rollout.has_failed_restart(&name);
             let restarted = restarts.into_iter().flat_map(|it| &it.nodes);
             let done = restarted
                 .filter(|node| !pending.nodes.contains_key(*node))

@@ -186,7 +186,7 @@ impl Planner<'_> {
 
     fn check_migrations(&self, send: &Send) -> Result<(), (ServiceName, String)> {
         let mut names = send.bundle.manifest.migrations().keys();
-        match names.find_map(|name| self.progress.data.blocked_migrations.get_key_value(name)) {
+        match names.find_map(|name| Some((name, self.progress.data.migration_obstacle(name)?))) {
             Some((name, cause)) => Err((name.clone(), cause.clone())),
             None => Ok(()),
         }

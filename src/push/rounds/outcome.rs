@@ -61,10 +61,9 @@ impl Run<'_> {
                     }
                     _ => true,
                 };
-                let restarts = self.progress.rollout.restarts.edit(&mut self.state);
-                let restarts = restarts.entry(name).or_default();
-                restarts.nodes.insert(node.clone());
-                restarts.has_failed |= has_failed;
+                self.progress
+                    .rollout
+                    .record_restart(&mut self.state, name, node, has_failed);
             }
         }
         if let Outcome::Applied(applied) = &outcome {
@@ -158,19 +157,10 @@ impl Run<'_> {
                 .restarts
                 .get(&name)
                 .is_some_and(|wave| wave.nodes.contains(node));
-            let progress = self.progress.rollout.service(&name);
-            progress.tested.remove(node);
-            progress.waved.extend(
-                (is_in_wave && deployment.is_some_and(|it| !it.is_reverted)).then(|| node.clone()),
-            );
-            self.progress
-                .health
-                .checked
-                .insert((node.clone(), name.clone()));
-            self.progress
-                .isolation
-                .down
-                .remove(&(node.clone(), name.clone()));
+            let is_waved = is_in_wave && deployment.is_some_and(|it| !it.is_reverted);
+            self.progress.rollout.record_applied(&name, node, is_waved);
+            self.progress.health.record_check(node, &name);
+            self.progress.isolation.record_start(node, &name);
             self.progress.changed.insert(name);
         }
     }

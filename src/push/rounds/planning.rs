@@ -152,13 +152,12 @@ impl Planner<'_> {
 
     /// Whether `node` is behind only because of a partial load in this push, which another send would repeat.
     fn is_stalled(&self, node: &NodeName) -> bool {
-        let reports = self.progress.accounts.load_reports.get(node);
         let sent = self
             .state
             .fleet
             .get(node)
             .and_then(|machine| machine.sent.as_ref());
-        sent.filter(|_| reports.is_some_and(|reports| reports.failure.is_some()))
+        sent.filter(|_| self.progress.accounts.has_partial_load(node))
             .is_some_and(|sent| {
                 let composed = self.composer.release(&self.world(), node);
                 composed.is_ok_and(|(release, _)| sent.manifest.digest() == release.digest())

@@ -9,7 +9,7 @@ use zeroize::Zeroizing;
 
 use super::early_builds::execution::PendingBuilds;
 use crate::compose::render::MAX_STORED_BYTES;
-use crate::delivery::{DeliveryEvent, Dispatch, Outcome, Progress, SendRequest, Target};
+use crate::delivery::{DeliveryEvent, Dispatch, Progress, SendRequest, Target};
 use crate::push::PushError;
 use crate::push::batch::{Batch, Omission};
 use crate::push::images::execution::deliver_images;
@@ -165,17 +165,11 @@ impl Run<'_> {
         let inputs = self.inputs;
         let mut on_event = |node: &NodeName, event| match event {
             DeliveryEvent::Progress(progress) => {
-                let reports = self
-                    .progress
-                    .accounts
-                    .load_reports
-                    .entry(node.clone())
-                    .or_default();
-                reports.observe(&progress);
+                self.progress.accounts.observe(node, &progress);
                 if let Some(request) = by_node.get(node) {
                     observe_migration(&mut self.state, request, &progress);
                 }
-                self.progress.data.killed_migrations.observe(&progress);
+                self.progress.data.observe(&progress);
                 self.progress.isolation.observe(node, &progress);
                 (self.emit)(Event::Progress {
                     node: node.clone(),
@@ -189,13 +183,7 @@ impl Run<'_> {
                 let Some(request) = by_node.get(node) else {
                     return;
                 };
-                let killed = &mut self.progress.data.killed_migrations;
-                killed.record(request, &outcome);
-                if let (Outcome::Applied(applied), Some(pause)) =
-                    (&outcome, self.progress.data.pauses.last_mut())
-                {
-                    pause.observe(request, &applied.applied);
-                }
+                self.progress.data.record_outcome(request, &outcome);
                 if store_error.is_none() {
                     self.record_with_loads(node, request, outcome, record);
                 }

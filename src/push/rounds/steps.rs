@@ -48,8 +48,8 @@ impl Step for Batch {
     }
 
     fn execute(self: Box<Self>, run: &mut Run<'_>, couriers: &mut dyn Dispatch) -> StepResult {
-        run.progress.traffic.servers.clear();
-        run.progress.health.checked.clear();
+        run.progress.traffic.forget_servers();
+        run.progress.health.forget_checks();
         run.progress.sites.record(run.inputs.mesh, &self.sends);
         let trust_changes = run.trust_changes(&self.sends)?;
         run.run_batch(*self, couriers)?;

@@ -26,9 +26,16 @@ pub(super) use self::hook::BatchHook;
 pub(super) struct TrafficProgress {
     /// By service: the names and addresses of the active servers, for each balancer that has answered since the last
     /// batch began.
-    pub servers: BTreeMap<ServiceName, Vec<BTreeSet<String>>>,
+    servers: BTreeMap<ServiceName, Vec<BTreeSet<String>>>,
     /// The working machines that a balancer failed to take back, each with the cause.
-    pub unreturned: BTreeMap<(ServiceName, NodeName), String>,
+    unreturned: BTreeMap<(ServiceName, NodeName), String>,
+}
+
+impl TrafficProgress {
+    /// A batch outdates the balancers' answers.
+    pub fn forget_servers(&mut self) {
+        self.servers.clear();
+    }
 }
 
 /// Takes the tasks of `sends`. `None` if no service has any.

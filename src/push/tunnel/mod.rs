@@ -15,11 +15,21 @@ use crate::types::NodeName;
 #[derive(Debug, Default)]
 pub(super) struct TunnelProgress {
     /// The machines that lacked their tunnel, and so had a preflight.
-    pub joining: BTreeSet<NodeName>,
+    joining: BTreeSet<NodeName>,
     /// Whether a preflight has failed before the first round, which ends the push.
-    pub is_refused: bool,
+    is_refused: bool,
     /// The tested pairs, and whether each has passed.
-    pub handshakes: ScheduleInput<BTreeMap<Pair, bool>>,
+    handshakes: ScheduleInput<BTreeMap<Pair, bool>>,
     /// The failed tests. They count only at the end, since their machines still need sends for other pairs.
-    pub failures: Failures,
+    failures: Failures,
+}
+
+impl TunnelProgress {
+    pub fn is_refused(&self) -> bool {
+        self.is_refused
+    }
+
+    pub fn failures(&self) -> &Failures {
+        &self.failures
+    }
 }

@@ -29,14 +29,14 @@ impl Run<'_> {
             .contacted
             .insert(request.target.node.name.clone());
         for name in request.bundle.manifest.services.keys() {
-            self.progress.rollout.service(name).verified += 1;
+            self.progress.rollout.count_verification(name);
         }
     }
 
     /// Notes the services that a failed verification may have left stopped.
     fn record_failed_repairs(&mut self, request: &SendRequest, outcome: &Outcome) {
         for name in request.bundle.manifest.services.keys() {
-            self.progress.rollout.service(name).has_failed_repair |= match outcome {
+            let has_failed = match outcome {
                 Outcome::Refused(failure) => {
                     matches!(failure.step, FailedStep::Apply | FailedStep::Check)
                         && failure.service.as_ref() == Some(name)
@@ -44,6 +44,9 @@ impl Run<'_> {
                 Outcome::Uncertain(_) | Outcome::RolledBack { .. } => true,
                 _ => false,
             };
+            if has_failed {
+                self.progress.rollout.record_failed_repair(name);
+            }
         }
     }
 
@@ -74,11 +77,9 @@ impl Run<'_> {
             Outcome::Applied(applied) => {
                 self.clear_failed_checks(node);
                 self.record_applied(request, &applied);
-                let names = request.bundle.manifest.services.keys();
-                self.progress
-                    .health
-                    .checked
-                    .extend(names.map(|name| (node.clone(), name.clone())));
+                for name in request.bundle.manifest.services.keys() {
+                    self.progress.health.record_check(node, name);
+                }
                 if applied.has_mended() {
                     self.progress.repaired.insert(node.clone());
                 }

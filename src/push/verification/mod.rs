@@ -10,5 +10,5 @@ use crate::types::{NodeName, ServiceName};
 #[derive(Debug, Default)]
 pub(super) struct VerificationProgress {
     /// For each machine sent to, the services that no send of this push has verified.
-    pub unverified: BTreeMap<NodeName, BTreeSet<ServiceName>>,
+    unverified: BTreeMap<NodeName, BTreeSet<ServiceName>>,
 }

@@ -61,10 +61,10 @@ impl Planner<'_> {
                     .keys()
                     .filter(|name| self.composer.has_rollout(name)),
             );
-            let mut waves = services
+            let has_failed_repair = services
                 .iter()
-                .filter_map(|name| progress.rollout.services.get(*name));
-            if !self.gate.admits(false) || waves.any(|wave| wave.has_failed_repair) {
+                .any(|name| progress.rollout.has_failed_repair(name));
+            if !self.gate.admits(false) || has_failed_repair {
                 batch.omitted.push((node.clone(), Omission::Skipped));
             } else if later.contains(&node) {
                 batch
@@ -76,11 +76,7 @@ impl Planner<'_> {
                     .insert(node.clone(), Deferral::LaterWave((*name).clone()));
             } else {
                 for name in services {
-                    let verified = progress
-                        .rollout
-                        .services
-                        .get(name)
-                        .map_or(0, |wave| wave.verified);
+                    let verified = progress.rollout.verified_count(name);
                     let left = places
                         .entry(name)
                         .or_insert_with(|| self.wave_size(name, verified));
