@@ -1,13 +1,13 @@
 //! Caches the schedule and the survey until the state changes, since surveying dominates a push's CPU time.
 
-use std::cell::OnceCell;
+use std::cell::{Cell, OnceCell};
 use std::ops::Deref;
 use std::sync::Arc;
 
 use super::PushOptions;
 #[cfg(debug_assertions)]
 use super::cache_check::CacheCheck;
-use super::survey::{Survey, survey};
+use super::survey::{Survey, complete_survey};
 use crate::compose::schedule::Schedule;
 use crate::compose::{Composer, World};
 use crate::mesh::Mesh;
@@ -18,6 +18,8 @@ use crate::store::State;
 pub(super) struct CachedState {
     state: State,
     survey: OnceCell<Arc<Survey>>,
+    /// The part of the survey that came with the schedule.
+    summaries: Cell<Survey>,
     schedule: Schedule,
     /// Whether the schedule was computed from this state and the current [`ScheduleInput`]s.
     is_scheduled: bool,
@@ -32,6 +34,7 @@ impl CachedState {
         Self {
             state,
             survey: OnceCell::new(),
+            summaries: Cell::default(),
             schedule: Schedule::default(),
             is_scheduled: false,
             edits: 0,
@@ -43,6 +46,7 @@ impl CachedState {
     /// Borrows the state mutably and invalidates the survey and the schedule.
     pub fn edit(&mut self) -> &mut State {
         self.survey.take();
+        self.summaries.take();
         self.is_scheduled = false;
         self.edits += 1;
         &mut self.state
@@ -62,12 +66,14 @@ impl CachedState {
         self.is_scheduled
     }
 
-    /// A different schedule counts as a change, because it changes the releases.
-    pub fn set_schedule(&mut self, schedule: Schedule) {
+    /// A different schedule counts as a change, because it changes the releases. `summaries` must be those of
+    /// this state and `schedule`.
+    pub fn set_schedule(&mut self, schedule: Schedule, summaries: Survey) {
         if schedule != self.schedule {
             self.edit();
             self.schedule = schedule;
         }
+        self.summaries.set(summaries);
         self.is_scheduled = true;
     }
 
@@ -81,12 +87,18 @@ impl CachedState {
     }
 
     pub fn survey(&self, mesh: &Mesh, composer: &Composer) -> Arc<Survey> {
-        let compute = || Arc::new(survey(composer, &self.scheduled_world(mesh)));
+        let complete = |known| {
+            Arc::new(complete_survey(
+                composer,
+                &self.scheduled_world(mesh),
+                known,
+            ))
+        };
+        let survey = self.survey.get_or_init(|| complete(self.summaries.take()));
         #[cfg(debug_assertions)]
-        if let Some(cached) = self.survey.get() {
-            self.check.compare("survey", cached, compute);
-        }
-        Arc::clone(self.survey.get_or_init(compute))
+        self.check
+            .compare("survey", survey, || complete(Survey::new()));
+        Arc::clone(survey)
     }
 }
 

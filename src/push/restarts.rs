@@ -7,43 +7,49 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::civil::Date;
 
-use super::survey::map_nodes;
+use super::survey::{NodeSummary, Survey, map_nodes, summary_of};
 use crate::compose::parts::Parts;
 use crate::compose::rules::closed_accounts::has_closed_account;
 use crate::compose::rules::data::uses_closed_database;
 use crate::compose::rules::waves::reachable;
 use crate::compose::{Composer, World};
 use crate::delivery::applied_services;
+use crate::mesh::Service;
 use crate::state::deployment::RestartHalt;
 use crate::state::manifest::{Manifest, ServiceManifest};
 use crate::types::{Digest, NodeName, ServiceName};
 
-/// The machines on which one service needs a restart that can wait, each with the digest of its new files.
-#[derive(Debug, Default)]
+/// The restarts of one service that can wait.
+#[derive(Debug)]
 pub(super) struct PendingRestarts {
-    pub nodes: BTreeMap<NodeName, Digest>,
-    /// The machines whose files are unknown, because the service waits or does not compose, or the machine is on hold.
-    unknown: BTreeSet<NodeName>,
-    /// The digest of the files on each machine that needs no restart.
-    restarted: BTreeMap<NodeName, Digest>,
-}
-
-impl PendingRestarts {
+    pub nodes: BTreeSet<NodeName>,
     /// Whether the restart that failed, or whose soak did, may still be pending with the same files.
-    pub fn is_halted_by(&self, failed: &RestartHalt) -> bool {
-        let node = &failed.halt.node;
-        self.nodes.get(node) == Some(&failed.inputs)
-            || ((self.unknown.contains(node) || self.restarted.get(node) == Some(&failed.inputs))
-                && !self.nodes.is_empty())
-    }
+    pub is_halted: bool,
 }
 
-/// The pending restarts of each service with `rollout`. The schedule of `world` must defer none.
-pub(super) fn pending_restarts(
+#[derive(Debug)]
+pub(super) struct RestartSurvey {
+    /// Has every service with `rollout`.
+    pub services: BTreeMap<ServiceName, PendingRestarts>,
+    /// The composed machines without a pending restart. No wave of restarts changes their releases.
+    pub summaries: Survey,
+}
+
+/// The result for one machine. Releases are large, so they are not kept.
+#[derive(Default)]
+struct MachineRestarts {
+    pending: BTreeSet<ServiceName>,
+    /// The services whose restart has failed here, and whose files have changed since.
+    corrected: BTreeSet<ServiceName>,
+    summary: Option<NodeSummary>,
+}
+
+/// The schedule of `world` must defer no restart.
+pub(super) fn survey_restarts(
     composer: &Composer,
     world: &World<'_>,
     today: Date,
-) -> BTreeMap<ServiceName, PendingRestarts> {
+) -> RestartSurvey {
     let goals = composer.goals(world).iter();
     let services: Vec<_> = goals
         .filter(|(_, goal)| goal.rollout().is_some())
@@ -53,46 +59,67 @@ pub(super) fn pending_restarts(
         .iter()
         .flat_map(|service| reachable(world, service, today))
         .collect();
-    // Releases are large, so only the result for each service is kept.
-    let restarts = map_nodes(&Vec::from_iter(nodes), |node| {
-        let mut found = BTreeMap::new();
-        let Some(sent) = &world.machine(node).sent else {
-            return found;
-        };
-        let Ok((release, outline)) = composer.release(world, node) else {
-            return found;
-        };
-        let restarted = match sent.is_foreign || release.digest() == sent.manifest.digest() {
-            true => BTreeSet::new(),
-            false => restarted_services(&sent.manifest, &release),
-        };
-        for (name, service) in release
-            .services
-            .iter()
-            .filter(|(name, _)| composer.has_rollout(name))
-        {
-            let can_wait = restarted.contains(name) && can_wait(world, name, node);
-            if can_wait || !outline.waits.contains_key(name) {
-                found.insert(name.clone(), (can_wait, inputs(name, service)));
-            }
-        }
-        found
+    let machines = map_nodes(&Vec::from_iter(nodes), |node| {
+        restarts_on(composer, world, node).unwrap_or_default()
     });
-    let pending = services.iter().map(|service| {
-        let mut pending = PendingRestarts::default();
-        for node in &service.nodes {
-            match restarts
+    let pending = |service: &Service| {
+        let name = &service.name;
+        let is_pending = |node: &&NodeName| {
+            machines
+                .get(*node)
+                .is_some_and(|it| it.pending.contains(name))
+        };
+        let nodes = BTreeSet::from_iter(service.nodes.iter().filter(is_pending).cloned());
+        let is_halted = halt_of(world, name).is_some_and(|failed| {
+            let node = &failed.halt.node;
+            let is_corrected = machines
                 .get(node)
-                .and_then(|found| found.get(&service.name))
-            {
-                Some((true, inputs)) => _ = pending.nodes.insert(node.clone(), *inputs),
-                Some((false, inputs)) => _ = pending.restarted.insert(node.clone(), *inputs),
-                None => _ = pending.unknown.insert(node.clone()),
-            }
+                .is_some_and(|it| it.corrected.contains(name));
+            !nodes.is_empty() && service.nodes.contains(node) && !is_corrected
+        });
+        (name.clone(), PendingRestarts { nodes, is_halted })
+    };
+    RestartSurvey {
+        services: services.into_iter().map(pending).collect(),
+        summaries: machines
+            .into_iter()
+            .filter_map(|(node, it)| Some((node, it.summary?)))
+            .collect(),
+    }
+}
+
+/// `None` if the machine has no release, or does not compose.
+fn restarts_on(composer: &Composer, world: &World<'_>, node: &NodeName) -> Option<MachineRestarts> {
+    let sent = world.machine(node).sent.as_ref()?;
+    let (release, outline) = composer.release(world, node).ok()?;
+    let restarted = match sent.is_foreign || release.digest() == sent.manifest.digest() {
+        true => BTreeSet::new(),
+        false => restarted_services(&sent.manifest, &release),
+    };
+    let mut found = MachineRestarts::default();
+    for (name, service) in release
+        .services
+        .iter()
+        .filter(|(name, _)| composer.has_rollout(name))
+    {
+        if restarted.contains(name) && can_wait(world, name, node) {
+            found.pending.insert(name.clone());
+        } else if outline.waits.contains_key(name) {
+            continue; // its files are unknown
         }
-        (service.name.clone(), pending)
-    });
-    pending.collect()
+        let failed = halt_of(world, name).filter(|failed| failed.halt.node == *node);
+        if failed.is_some_and(|failed| failed.inputs != inputs(name, service)) {
+            found.corrected.insert(name.clone());
+        }
+    }
+    if found.pending.is_empty() {
+        found.summary = Some(summary_of(world, node, Ok((release, outline))));
+    }
+    Some(found)
+}
+
+pub(super) fn halt_of<'a>(world: &World<'a>, name: &ServiceName) -> Option<&'a RestartHalt> {
+    world.deployments.services.get(name)?.restart_halt.as_ref()
 }
 
 /// A service cannot wait if its account or database is closed, or if another store delivered it.

@@ -117,7 +117,7 @@ impl Run<'_> {
         self.minter().prune_accounts()?;
         self.minter().prune_identities()?;
         versions::record_versions(self.inputs, &mut self.state, &self.progress.sent)?;
-        let services = self.end_isolation(|planner| planner.schedule().0)?;
+        let services = self.end_isolation(|planner| planner.schedule().schedule)?;
         let result = conclude(self.inputs, &self.state, &self.progress, &left, services);
         (self.emit)(Event::Ended(Box::new(result.report.clone())));
         Ok(result)

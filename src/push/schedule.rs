@@ -2,12 +2,22 @@
 
 use super::accounts::provider_files::awaited_files;
 use super::planner::Planner;
+use super::restarts::survey_restarts;
 use super::run::Run;
+use super::survey::Survey;
 use crate::compose::schedule::Schedule;
 use crate::data::tracking;
 use crate::state::sent::Machine;
 use crate::store::StoreError;
 use crate::types::ServiceName;
+
+pub(super) struct ScheduleUpdate {
+    pub schedule: Schedule,
+    /// The services whose restart halt ends because its input has changed.
+    lifted: Vec<ServiceName>,
+    /// The machines that were composed on the way, and that the survey need not compose again.
+    summaries: Survey,
+}
 
 impl Run<'_> {
     /// Stores the progress of rollouts and recomputes the schedule, if the state has changed.
@@ -17,7 +27,7 @@ impl Run<'_> {
             self.state
                 .check
                 .compare("schedule", self.state.schedule(), || {
-                    self.planner().schedule().0
+                    self.planner().schedule().schedule
                 });
             return Ok(());
         }
@@ -27,19 +37,19 @@ impl Run<'_> {
             self.rollouts().record_progress()?;
             self.rollouts().release_held_services();
         }
-        let (schedule, lifted) = self.planner().schedule();
-        for name in lifted {
+        let mut update = self.planner().schedule();
+        for name in update.lifted {
+            update.summaries.clear();
             self.state
                 .edit_deployment(&name, |deployment| deployment.restart_halt = None);
         }
-        self.state.set_schedule(schedule);
+        self.state.set_schedule(update.schedule, update.summaries);
         self.state.commit(Vec::new())
     }
 }
 
 impl Planner<'_> {
-    /// The schedule, and the services whose restart halt ends because its input has changed.
-    pub fn schedule(&self) -> (Schedule, Vec<ServiceName>) {
+    pub fn schedule(&self) -> ScheduleUpdate {
         let has_deployments = !self.state.deployments.services.is_empty();
         let mut schedule = Schedule {
             unprepared: self.unprepared_for_removals(),
@@ -63,15 +73,28 @@ impl Planner<'_> {
         }
         self.await_admissions(&mut schedule);
         if !has_deployments {
-            return (schedule, Vec::new());
+            return ScheduleUpdate {
+                schedule,
+                lifted: Vec::new(),
+                summaries: Survey::new(),
+            };
         }
         if !schedule.awaited_files.is_empty() {
             // A machine that waits must not take up a place in a wave.
             schedule.waves.clear();
             schedule.waves = self.version_waves(&schedule);
         }
-        let lifted = self.schedule_restarts(&mut schedule);
-        (schedule, lifted)
+        let world = self.state.world(self.mesh).with_schedule(&schedule);
+        let found = survey_restarts(self.composer, &world, self.options.today);
+        let (restarts, lifted) = self.restart_waves(&world, &schedule, found.services);
+        ScheduleUpdate {
+            schedule: Schedule {
+                restarts,
+                ..schedule
+            },
+            lifted,
+            summaries: found.summaries,
+        }
     }
 
     /// Whether a machine has yet to bind one of its services. Cheaper than indexing a large mesh.

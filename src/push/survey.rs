@@ -102,8 +102,17 @@ const PARALLEL_THRESHOLD: usize = 64;
 /// Evaluates every declared machine.
 #[must_use]
 pub fn survey(composer: &Composer, world: &World<'_>) -> Survey {
-    let nodes: Vec<&NodeName> = world.mesh.nodes.keys().collect();
-    map_nodes(&nodes, |node| summarize(composer, world, node))
+    complete_survey(composer, world, Survey::new())
+}
+
+/// Evaluates the declared machines that `known` lacks.
+pub(super) fn complete_survey(composer: &Composer, world: &World<'_>, mut known: Survey) -> Survey {
+    let nodes = world.mesh.nodes.keys();
+    let nodes = Vec::from_iter(nodes.filter(|node| !known.contains_key(*node)));
+    known.append(&mut map_nodes(&nodes, |node| {
+        summarize(composer, world, node)
+    }));
+    known
 }
 
 /// Evaluates each of `nodes`, in parallel if they are many.
@@ -120,7 +129,14 @@ pub(super) fn map_nodes<T: Send>(
 }
 
 pub(super) fn summarize(composer: &Composer, world: &World<'_>, node: &NodeName) -> NodeSummary {
-    let composed = composer.release(world, node);
+    summary_of(world, node, composer.release(world, node))
+}
+
+pub(super) fn summary_of(
+    world: &World<'_>,
+    node: &NodeName,
+    composed: Result<(Release, Outline), ComposeError>,
+) -> NodeSummary {
     let seen = composed
         .as_ref()
         .map(|(release, outline)| (release, outline));

@@ -15,6 +15,7 @@ use crate::push::planner::Planner;
 use crate::push::problem::{Failures, Problem};
 use crate::push::report::event::Event;
 use crate::push::run::Run;
+use crate::push::survey::Survey;
 use crate::push::versions::Catalog;
 use crate::store::StoreError;
 use crate::types::{FindingKind, NodeName, Severity};
@@ -170,7 +171,7 @@ impl Run<'_> {
                 .edit(&mut self.state)
                 .clear();
             let schedule = schedule(&self.planner());
-            self.state.set_schedule(schedule);
+            self.state.set_schedule(schedule, Survey::new());
             self.mark_rolled_back(&finished);
         }
         self.forget_ended_changes();

@@ -12,7 +12,7 @@ use crate::compose::schedule::Schedule;
 use crate::compose::{Composer, World};
 use crate::mesh::Service;
 use crate::push::inputs::Inputs;
-use crate::push::restarts::pending_restarts;
+use crate::push::restarts::{halt_of, survey_restarts};
 use crate::state::deployment::Halt;
 use crate::types::{Digest, NodeName, ServiceName};
 
@@ -211,12 +211,12 @@ fn restarts(
             .map(|(name, wave)| (name.clone(), &wave.nodes | &wave.deferred))
             .collect();
     }
-    let halt_of = |name: &ServiceName| world.deployments.services.get(name)?.restart_halt.as_ref();
+
     if !world
         .deployments
         .services
         .keys()
-        .any(|name| halt_of(name).is_some())
+        .any(|name| halt_of(world, name).is_some())
     {
         return BTreeMap::new();
     }
@@ -225,10 +225,11 @@ fn restarts(
         .with_identities(world.identities)
         .with_deployments(world.deployments)
         .with_schedule(&closed);
-    pending_restarts(composer, &world, today)
+    survey_restarts(composer, &world, today)
+        .services
         .into_iter()
-        .filter(|(name, pending)| halt_of(name).is_some_and(|halt| pending.is_halted_by(halt)))
-        .map(|(name, pending)| (name, pending.nodes.into_keys().collect()))
+        .filter(|(_, pending)| pending.is_halted)
+        .map(|(name, pending)| (name, pending.nodes))
         .collect()
 }
 

@@ -9,7 +9,7 @@ use crate::compose::rules::waves::next_waves;
 use crate::compose::schedule::{RestartWave, Schedule, Wave};
 use crate::push::batch::Deferral;
 use crate::push::planner::Planner;
-use crate::push::restarts::pending_restarts;
+use crate::push::restarts::{PendingRestarts, halt_of};
 use crate::types::{NodeName, ServiceName};
 
 impl Planner<'_> {
@@ -60,21 +60,24 @@ impl Planner<'_> {
             .unwrap_or_default()
     }
 
-    /// Adds the restart waves to `schedule`, which has the version waves. Returns the services whose halt ends.
-    pub fn schedule_restarts(&self, schedule: &mut Schedule) -> Vec<ServiceName> {
-        let world = self.state.world(self.mesh).with_schedule(schedule);
+    /// The restart waves beside the version waves of `schedule`, and the services whose halt ends.
+    pub fn restart_waves(
+        &self,
+        world: &World<'_>,
+        schedule: &Schedule,
+        restarts: BTreeMap<ServiceName, PendingRestarts>,
+    ) -> (BTreeMap<ServiceName, RestartWave>, Vec<ServiceName>) {
         let (mut waves, mut lifted) = (BTreeMap::new(), Vec::new());
-        for (name, pending) in pending_restarts(self.composer, &world, self.options.today) {
-            let stored = world.deployments.services.get(&name);
-            let halt = stored.and_then(|stored| stored.restart_halt.as_ref());
+        for (name, pending) in restarts {
+            let halt = halt_of(world, &name);
             let is_halted = halt.is_some_and(|halt| {
-                pending.is_halted_by(halt) || schedule.restriction(&name, &halt.halt.node).is_some()
+                pending.is_halted || schedule.restriction(&name, &halt.halt.node).is_some()
             });
             if halt.is_some() && !is_halted {
                 lifted.push(name.clone());
             }
             let version_wave = schedule.waves.get(&name);
-            let mut nodes: Vec<&NodeName> = pending.nodes.keys().collect();
+            let mut nodes: Vec<&NodeName> = pending.nodes.iter().collect();
             nodes.retain(|node| version_wave.is_none_or(|wave| !wave.nodes.contains(*node)));
             if nodes.is_empty() {
                 continue;
@@ -83,7 +86,7 @@ impl Planner<'_> {
             let has_failed = self.progress.rollout.has_failed_restart(&name);
             let restarted = restarts.into_iter().flat_map(|it| &it.nodes);
             let done = restarted
-                .filter(|node| !pending.nodes.contains_key(*node))
+                .filter(|node| !pending.nodes.contains(*node))
                 .count();
             let size = match is_halted || has_failed || version_wave.is_some() {
                 true => 0,
@@ -102,8 +105,7 @@ impl Planner<'_> {
             };
             waves.insert(name, wave);
         }
-        schedule.restarts = waves;
-        lifted
+        (waves, lifted)
     }
 
     /// Looks up the policy, which sizes the waves of versions, restarts and repairs alike.
