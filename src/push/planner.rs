@@ -2,7 +2,7 @@
 //!
 //! Each concern adds its methods in its own directory, and [`super::stages`] has their order.
 
-use std::cell::RefCell;
+use std::cell::{OnceCell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::PushOptions;
@@ -27,6 +27,7 @@ pub(super) struct Planner<'a> {
     pub progress: &'a Progress,
     pub gate: &'a Gate,
     pub tests_health: bool,
+    world: OnceCell<World<'a>>,
     /// The same for every send, and as large as the service.
     pub asset_tasks: RefCell<BTreeMap<ServiceName, AssetTask>>,
 }
@@ -43,12 +44,15 @@ impl<'a> Planner<'a> {
             progress,
             gate: &inputs.gate,
             tests_health: inputs.remote.machines.tests_health(),
+            world: OnceCell::new(),
             asset_tasks: RefCell::default(),
         }
     }
 
-    pub fn world(&self) -> World<'_> {
-        self.state.scheduled_world(self.mesh)
+    /// Indexing visits every machine, so all stages of a decision share the result.
+    pub fn world(&self) -> &World<'a> {
+        self.world
+            .get_or_init(|| self.state.scheduled_world(self.mesh))
     }
 
     pub fn is_on_hold(&self, node: &NodeName) -> bool {

@@ -118,7 +118,7 @@ impl Planner<'_> {
         }
         let world = self.world();
         let due = records.iter().filter(|job| {
-            outlives_release(&world, job)
+            outlives_release(world, job)
                 && self.is_reachable(&job.id.node)
                 && !self.progress.accounts.awaited_jobs.contains(*job)
         });

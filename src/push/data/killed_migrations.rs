@@ -95,7 +95,7 @@ impl Planner<'_> {
         Some(EndSessions {
             service: name.clone(),
             provider: provider.clone(),
-            place: places(&self.world(), server).into_iter().next()?,
+            place: places(self.world(), server).into_iter().next()?,
             database: bound.wants.database_of(name)?.to_owned(),
             account: server.provides.as_ref()?.provider.kind().username(&account),
             start: *self.progress.data.killed_migrations.starts.get(name)?,

@@ -75,8 +75,8 @@ impl Planner<'_> {
         }
         let world = self.world();
         // A merge into a live copy makes no service wait, so it needs no other data.
-        let is_awaited = |name: &ServiceName| !missing(&world, name, |_| true).is_empty();
-        let relocated = relocated(&world).into_iter().filter(is_awaited).collect();
+        let is_awaited = |name: &ServiceName| !missing(world, name, |_| true).is_empty();
+        let relocated = relocated(world).into_iter().filter(is_awaited).collect();
         let group = |name: &ServiceName| match is_awaited(name) {
             true => group_of(self.mesh, &relocated, name),
             false => BTreeSet::from([name.clone()]),
@@ -84,7 +84,7 @@ impl Planner<'_> {
         let groups = BTreeSet::from_iter(wanted.iter().map(group));
         let complete = groups.iter().filter(|group| group.is_subset(&wanted));
         complete
-            .filter_map(|group| self.moves_of(&world, group))
+            .filter_map(|group| self.moves_of(world, group))
             .collect()
     }
 
@@ -117,13 +117,13 @@ impl Planner<'_> {
         let is_still_used = |place: &Place| {
             let world = self.world();
             if place.server.is_none() {
-                return is_stopped_by_move(&world, name, name, &place.node)
+                return is_stopped_by_move(world, name, name, &place.node)
                     && world.machine(&place.node).holds(name).is_some();
             }
             let users = users(self.mesh, &BTreeSet::from([name.clone()]));
             users.iter().any(|user| {
                 let mut nodes = world.uses.holders(&user.name);
-                nodes.any(|node| uses_closed_database(&world, &user.name, node))
+                nodes.any(|node| uses_closed_database(world, &user.name, node))
             })
         };
         closed_places.any(is_still_used)

@@ -207,7 +207,7 @@ impl Planner<'_> {
     fn dump_waits(&self, name: &ServiceName) -> Vec<AwaitDumps> {
         let wait = |(provider, copy): (&ServiceName, &LiveCopy)| {
             let items = items(
-                &self.world(),
+                self.world(),
                 self.extensions,
                 self.mesh.services.get(provider)?,
             );

@@ -47,7 +47,7 @@ impl HealthTests<'_, '_> {
             old != rules_digest(&send.bundle.manifest) || planner.has_failed_firewall(send.node())
         };
         let clients = |send: &Send| {
-            let probes = Rules::of(&world, planner.extensions, send.node())?.probes();
+            let probes = Rules::of(world, planner.extensions, send.node())?.probes();
             (!probes.is_empty()).then(|| (send.node().clone(), probes.into_keys().collect()))
         };
         sends

@@ -107,13 +107,13 @@ impl Planner<'_> {
             return None;
         }
         let world = self.world();
-        let rules = Rules::of(&world, self.extensions, node)?;
+        let rules = Rules::of(world, self.extensions, node)?;
         rules_digest(&world.machine(node).sent.as_ref()?.manifest)?;
         let is_due = match self.has_failed_firewall(node) {
             // Even a failed send may have applied the rules that were undone.
             true => self.progress.contacted.contains(node),
             // Rules from before this push may rightly lack a client.
-            false => self.progress.sent.contains(node) || has_acknowledged(&world, node, &rules),
+            false => self.progress.sent.contains(node) || has_acknowledged(world, node, &rules),
         };
         let mut endpoints = rules.probes();
         endpoints.retain(|client, _| self.is_untested(node, client) && self.is_reachable(client));

@@ -79,10 +79,11 @@ impl<'a> Planner<'a> {
             .iter()
             .filter_map(|(web_service, _)| route_of(&web_service.name));
         for name in names.filter(|name| self.extensions.service(name).route.is_some()) {
-            let nodes =
-                self.mesh.nodes.keys().filter(|node| {
-                    self.is_assigned(&name, node) && replaces_balancer(&world, node)
-                });
+            let nodes = self
+                .mesh
+                .nodes
+                .keys()
+                .filter(|node| self.is_assigned(&name, node) && replaces_balancer(world, node));
             subjects.extend(nodes.map(|node| (node.clone(), name.clone())));
         }
         subjects
@@ -119,13 +120,13 @@ impl<'a> Planner<'a> {
             let name = &service.name;
             let is_running = world.uses.holders(name).next().is_some()
                 || world.handovers().successions.contains_key(name)
-                || has_former_instance(&world, name);
+                || has_former_instance(world, name);
             let waiting = service
                 .nodes
                 .iter()
-                .filter(|node| !awaited(&world, service, node).is_empty());
+                .filter(|node| !awaited(world, service, node).is_empty());
             let nodes = Vec::from_iter(waiting.cloned());
-            if is_running && !nodes.is_empty() && !has_revoked_account(&world, service) {
+            if is_running && !nodes.is_empty() && !has_revoked_account(world, service) {
                 arrivals.push((service, nodes));
             }
         }

@@ -18,7 +18,7 @@ use crate::types::{NodeName, ServiceName};
 impl Planner<'_> {
     pub fn health_test(&self, subjects: &Subjects) -> HealthTest {
         let is_reachable = |node: &NodeName| self.is_reachable(node);
-        health_test(&self.world(), self.extensions, subjects, is_reachable)
+        health_test(self.world(), self.extensions, subjects, is_reachable)
     }
 
     /// The machines that have the version of a rollout in progress, which a failed test would revert.
@@ -31,7 +31,7 @@ impl Planner<'_> {
             .filter(|stored| stored.is_on_trial() && stored.halt.is_none());
         let declared = stored.zip(self.mesh.services.get(name));
         declared.map_or_else(BTreeSet::new, |(stored, service)| {
-            updated(&self.world(), service, stored.target)
+            updated(self.world(), service, stored.target)
         })
     }
 
@@ -40,12 +40,12 @@ impl Planner<'_> {
     }
 
     /// The test of the earlier waves of `name`, unless they have passed it.
-    fn watch(&self, name: &ServiceName) -> Option<Watch> {
+    fn watch(&self, name: &ServiceName, on_trial: BTreeSet<NodeName>) -> Option<Watch> {
         let (progress, stored) = (
             &self.progress.rollout,
             self.state.deployments.services.get(name)?,
         );
-        let (on_trial, waved) = (self.on_trial(name), progress.waved(name));
+        let waved = progress.waved(name);
         let mut earlier = on_trial.clone();
         if !progress.has_failed_restart(name) {
             earlier.extend(waved.iter().cloned());
@@ -82,21 +82,19 @@ impl Planner<'_> {
     pub fn gates(&self) -> Vec<Watch> {
         let schedule = self.state.schedule();
         let names = BTreeSet::from_iter(schedule.waves.keys().chain(schedule.restarts.keys()));
-        let starts_wave = |name: &&ServiceName| {
-            let done = match schedule.waves.contains_key(*name) {
-                true => self.on_trial(name).len(),
+        let gate = |name: &ServiceName| {
+            let on_trial = self.on_trial(name);
+            let done = match schedule.waves.contains_key(name) {
+                true => on_trial.len(),
                 false => self.progress.rollout.waved(name).len(),
             };
-            self.composer.has_rollout(name)
-                && done
-                    .checked_sub(1)
-                    .is_some_and(|before| self.wave_size(name, before) == 1)
+            let starts_wave = self.wave_size(name, done.checked_sub(1)?) == 1;
+            starts_wave.then(|| self.watch(name, on_trial))?
         };
-        names
+        let names = names
             .into_iter()
-            .filter(starts_wave)
-            .filter_map(|name| self.watch(name))
-            .collect()
+            .filter(|name| self.composer.has_rollout(name));
+        names.filter_map(gate).collect()
     }
 
     /// The soak of a wave that no other follows.
@@ -106,7 +104,7 @@ impl Planner<'_> {
             .policies
             .keys()
             .filter(|name| self.soak(name).is_some());
-        names.find_map(|name| self.watch(name))
+        names.find_map(|name| self.watch(name, self.on_trial(name)))
     }
 
     /// The soaks that follow `send`, in seconds.

@@ -101,12 +101,12 @@ impl Run<'_> {
         for node in &nodes {
             let comparison = Comparison {
                 composer: planner.composer,
-                world: &world,
+                world: world,
                 node,
             };
             let machine = FailedMachine {
                 planner: &planner,
-                world: &world,
+                world: world,
                 catalog: &catalog,
                 node,
                 isolation: self.progress.isolation.machines.get(node),
@@ -119,7 +119,7 @@ impl Run<'_> {
                 failed.rollback_to = machine.rollback_target(name);
             }
         }
-        drop(world);
+
         drop(planner);
         let push = self.state.push;
         for name in &outside_version {
@@ -156,7 +156,7 @@ impl Planner<'_> {
                 Restriction::Frozen => "is left out",
             };
             let remedy = match cause {
-                Cause::ChangedWith(other) if is_halted(&world, other) => {
+                Cause::ChangedWith(other) if is_halted(world, other) => {
                     Some(format!("the next push delivers it without {other}"))
                 }
                 Cause::ChangedWith(other) => Some(format!("fix or revert the change of {other}")),
@@ -177,8 +177,8 @@ impl Planner<'_> {
     }
 }
 
-pub(super) struct FailedMachine<'a> {
-    pub planner: &'a Planner<'a>,
+pub(super) struct FailedMachine<'a, 'p> {
+    pub planner: &'a Planner<'p>,
     pub world: &'a World<'a>,
     pub catalog: &'a Catalog,
     pub node: &'a NodeName,
@@ -186,7 +186,7 @@ pub(super) struct FailedMachine<'a> {
     pub changes: BTreeMap<ServiceName, ServiceChange>,
 }
 
-impl FailedMachine<'_> {
+impl FailedMachine<'_, '_> {
     fn outcomes(&self) -> Vec<ServiceOutcome> {
         let attempts = self.planner.progress.isolation.attempts.get(self.node);
         let mut due = attempts.cloned().unwrap_or_default();

@@ -65,7 +65,7 @@ impl Planner<'_> {
         let machine = self.state.fleet.get(node).into_iter();
         machine.flat_map(|it| it.services()).any(|(name, held)| {
             self.progress.isolation.may_change(node, name)
-                && has_closed_account(&self.world(), name, held)
+                && has_closed_account(self.world(), name, held)
         })
     }
 

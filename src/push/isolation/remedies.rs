@@ -13,7 +13,7 @@ use crate::delivery::FailedStep;
 use crate::push::rollout::rollback::check_available;
 use crate::types::ServiceName;
 
-impl FailedMachine<'_> {
+impl FailedMachine<'_, '_> {
     /// The failed services whose previous version could not take the current secrets and settings either, and those
     /// that failed before their version ran.
     pub fn failed_outside_version(&self) -> BTreeSet<ServiceName> {

@@ -48,14 +48,14 @@ impl Planner<'_> {
         let mut due = self.unproven_in_scope();
         step.obsolete.extend(due.extract_if(.., |id| {
             !is_testable(self.mesh, self.extensions, id)
-                || !(world.is_uncertain(&id.node) || held_on(&world, &id.node).contains(id))
+                || !(world.is_uncertain(&id.node) || held_on(world, &id.node).contains(id))
         }));
-        due.extend(self.changed_callers(&world));
+        due.extend(self.changed_callers(world));
         due.retain(|id| self.is_reachable(&id.node));
-        self.add_named(&world, &mut due);
+        self.add_named(world, &mut due);
         step.undeployed_callees
-            .extend(due.iter().filter_map(|id| undeployed_warning(&world, id)));
-        for subject in due.iter().filter_map(|id| Subject::held(&world, id)) {
+            .extend(due.iter().filter_map(|id| undeployed_warning(world, id)));
+        for subject in due.iter().filter_map(|id| Subject::held(world, id)) {
             match self.has_passed_trial(&subject) {
                 true => _ = step.passed.insert(subject.id),
                 false => step.held.push(subject),
@@ -65,11 +65,11 @@ impl Planner<'_> {
             self.has_failed(&sent.id.node)
                 && self.is_reachable(&sent.id.node)
                 && !self.has_passed_trial(sent)
-                && Subject::held(&world, &sent.id).is_none_or(|held| held.entries != sent.entries)
+                && Subject::held(world, &sent.id).is_none_or(|held| held.entries != sent.entries)
         });
         step.undelivered.extend(undelivered.cloned());
         let tested = step.held.iter().map(|held| &held.id).chain(&step.passed);
-        step.retests = self.retests(&world, &tested.collect());
+        step.retests = self.retests(world, &tested.collect());
         (!due.is_empty() || !step.obsolete.is_empty() || !step.retests.is_empty()).then_some(step)
     }
 

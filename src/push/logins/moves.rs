@@ -62,7 +62,7 @@ impl Planner<'_> {
                 && self.is_available(&id.node)
                 && is_testable(self.mesh, self.extensions, id)
         });
-        let subjects = Vec::from_iter(due.iter().filter_map(|id| after_move(&world, id)));
+        let subjects = Vec::from_iter(due.iter().filter_map(|id| after_move(world, id)));
         (self.tests_health && !subjects.is_empty()).then_some(TestConnections(subjects))
     }
 

@@ -81,7 +81,7 @@ impl Planner<'_> {
         }
         let nodes = self.mesh.nodes.keys();
         let named = nodes.filter(|node| self.options.names(node) && self.is_reachable(node));
-        Some(StrangerLogins::on(&self.world(), self.extensions, named))
+        Some(StrangerLogins::on(self.world(), self.extensions, named))
             .filter(|step| !step.0.is_empty())
     }
 }

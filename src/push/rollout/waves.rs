@@ -132,7 +132,7 @@ impl Planner<'_> {
             return postponed;
         }
         let world = self.world();
-        for (name, goal) in self.composer.goals(&world) {
+        for (name, goal) in self.composer.goals(world) {
             let wave = self.state.schedule().waves.get(name);
             let Some(service) = self
                 .mesh
@@ -142,7 +142,7 @@ impl Planner<'_> {
             else {
                 continue;
             };
-            if has_revoked_account(&world, service) {
+            if has_revoked_account(world, service) {
                 continue; // no release has the service
             }
             let leader_wave = goal
@@ -159,7 +159,7 @@ impl Planner<'_> {
                     None => self.options.takes_over(node),
                 };
                 let lacks_service = machine.holds_composed(name).is_none()
-                    && select(&world, goal, service, node).is_none();
+                    && select(world, goal, service, node).is_none();
                 // Two rollouts must not postpone each other's waves, nor a follower its leader's provider.
                 let is_needed = self.state.schedule().is_in_version_wave(node)
                     || (goal.held.is_some()

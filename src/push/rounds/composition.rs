@@ -27,7 +27,7 @@ impl Planner<'_> {
             .iter()
             .filter(|node| !batch.deferred.contains_key(*node) && self.takes_send(node));
         for node in Vec::from_iter(nodes) {
-            self.add_send(&world, node, &mut batch);
+            self.add_send(world, node, &mut batch);
         }
         for mut send in std::mem::take(&mut batch.sends) {
             // `--max-failures` must not leave the neighbours of a failed service on closed accounts.
@@ -40,7 +40,7 @@ impl Planner<'_> {
         }
         let mut gates = self.gates();
         gates.retain(|gate| self.defer_wave(&gate.service, &mut batch));
-        if let Some(trials) = self.trials_before(&world, &batch.sends, || self.next_targets().0) {
+        if let Some(trials) = self.trials_before(world, &batch.sends, || self.next_targets().0) {
             return boxed([trials]);
         }
         match gates.pop().filter(|_| batch.sends.is_empty()) {

@@ -159,7 +159,7 @@ impl Planner<'_> {
             .and_then(|machine| machine.sent.as_ref());
         sent.filter(|_| self.progress.accounts.has_partial_load(node))
             .is_some_and(|sent| {
-                let composed = self.composer.release(&self.world(), node);
+                let composed = self.composer.release(self.world(), node);
                 composed.is_ok_and(|(release, _)| sent.manifest.digest() == release.digest())
             })
     }

@@ -65,7 +65,7 @@ impl Planner<'_> {
             let answers = self.progress.traffic.servers.get(service);
             let answers = (answers.into_iter().flatten())
                 .map(|servers| servers.contains(node.as_str()) || servers.contains(host));
-            has_acknowledged(&world, service, node)
+            has_acknowledged(world, service, node)
                 && (self.is_assigned(service, node) || by.have_listed(&lists, node))
                 && !world.machine(node).unwell.services.contains_key(service)
                 && !self.progress.is_lost(node)

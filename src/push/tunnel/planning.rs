@@ -28,7 +28,7 @@ impl Planner<'_> {
         if !self.extensions.encryption.is_on() || self.gate.is_shut() {
             return None;
         }
-        plan(&Tunnels::of(&self.world(), self.extensions)?)
+        plan(&Tunnels::of(self.world(), self.extensions)?)
     }
 
     /// The machines that are about to get a tunnel, or another address, port or key for it.

@@ -82,7 +82,7 @@ impl Planner<'_> {
                         .or_insert_with(|| self.wave_size(name, verified));
                     *left = left.saturating_sub(1);
                 }
-                self.add_send(&world, node, &mut batch);
+                self.add_send(world, node, &mut batch);
             }
         }
         match due.is_empty() {
