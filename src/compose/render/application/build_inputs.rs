@@ -1,0 +1,141 @@
+//! Renders the inputs of a service's build: its runtime, its dependencies and their digests.
+
+use std::collections::BTreeMap;
+
+use zeroize::Zeroizing;
+
+use super::Renderer;
+use crate::compose::application::{dependencies, named_files, runtime};
+use crate::compose::files::Files;
+use crate::compose::{ComposeError, environment};
+use crate::mesh::extensions::ServiceExtensions;
+use crate::mesh::extensions::application::{Application, Dependencies, InlineKey, is_template};
+use crate::mesh::extensions::web::OVERLAP_PACKAGES;
+use crate::mesh::{FileContent, FilePath};
+use crate::state::steps::{DEPENDENCIES, DEPENDENCY_FILES, RUNTIME, RUNTIME_INSTALLER_FILE};
+use crate::types::Digest;
+
+impl Renderer<'_> {
+    /// A digest of `env`, the templates in the service's directory and the variables that they mention. Their rendered
+    /// forms would also change with a rotation, which must not build again.
+    pub(super) fn build_inputs(&self, application: &Application) -> Result<Digest, ComposeError> {
+        let sources = &self.composer.sources;
+        let mut templates = Vec::new();
+        for file in &self.service.files {
+            if let (FilePath::Release(_), FileContent::Template(path)) = (&file.path, &file.content)
+            {
+                templates.push(
+                    sources
+                        .template(path)
+                        .map_err(|source| ComposeError::Source {
+                            service: self.service.name.clone(),
+                            source,
+                        })?,
+                );
+            }
+        }
+        let texts = || templates.iter().chain(application.env.values());
+        let variables = sources.variables();
+        let mut variables = variables.of(self.node);
+        variables.retain(|name, _| texts().any(|text| is_template(text) && text.contains(&**name)));
+        // Cannot fail: all map keys are strings.
+        let json =
+            serde_json::to_vec(&(&application.env, &templates, variables)).unwrap_or_default();
+        Ok(Digest::of(&json))
+    }
+
+    /// Adds the scripts of `runtime`.
+    pub(super) fn runtime(
+        &self,
+        settings: &ServiceExtensions,
+        files: &mut Files<'_>,
+    ) -> Result<(), ComposeError> {
+        let Some(declared) = &settings.application.runtime else {
+            return Ok(());
+        };
+        if let Some(seconds) = settings.setup.timeout_seconds {
+            files.command(&RUNTIME.timeout_file(), &format!("{seconds}\n"))?;
+        }
+        let extensions = self.composer.sources.extensions();
+        let mirrors = &extensions.node(&self.node.name).runtime_mirrors;
+        let installer = runtime::installer(settings.application.user.as_deref(), mirrors);
+        files.command(RUNTIME_INSTALLER_FILE, &installer)?;
+        files.command(RUNTIME.name, &runtime::script(&self.service.name, declared))
+    }
+
+    /// Adds the script, the key and the variables of `dependencies`.
+    pub(super) fn dependencies(
+        &self,
+        declared: &Dependencies,
+        settings: &ServiceExtensions,
+        files: &mut Files<'_>,
+    ) -> Result<(), ComposeError> {
+        let (service, setup, user) = (
+            self.service,
+            &settings.setup,
+            settings.application.user.as_deref(),
+        );
+        let (mut variables, mut public, mut has_secret) =
+            (Zeroizing::new(String::new()), BTreeMap::new(), false);
+        for (name, template) in &declared.env {
+            let value = self.render(InlineKey::DependencyVariable(name), template)?;
+            environment::append(&mut variables, name, &value.text);
+            has_secret |= value.holds_secret;
+            public.insert(
+                name,
+                if value.holds_secret {
+                    template.clone()
+                } else {
+                    value.text.to_string()
+                },
+            );
+        }
+        // `overlap` adds these, and must not upgrade libraries.
+        let packages = Vec::from_iter(
+            setup
+                .packages
+                .iter()
+                .filter(|package| !OVERLAP_PACKAGES.contains(&package.as_str())),
+        );
+        let system = (
+            packages,
+            &setup.commands,
+            named_files(service, setup, &files.entries),
+            user,
+        );
+        let definition = (
+            &declared.output,
+            &declared.build.commands,
+            &declared.revision,
+            public,
+            system,
+        );
+        let definition = Digest::of(&serde_json::to_vec(&definition).unwrap_or_default());
+        let (key, is_private) = dependencies::key(service, declared, &files.entries, definition);
+        let trigger = Digest::of(
+            format!(
+                "{definition}{}",
+                self.build_inputs(&Application::default())?
+            )
+            .as_bytes(),
+        );
+        files.command(
+            DEPENDENCIES.name,
+            &dependencies::script(service, &settings.application, declared, trigger),
+        )?;
+        if let Some(seconds) = declared.build.timeout_seconds {
+            files.command(&DEPENDENCIES.timeout_file(), &format!("{seconds}\n"))?;
+        }
+        let key = format!("{}\t{}\n", key.short(), declared.output);
+        for (name, (text, is_private)) in DEPENDENCY_FILES
+            .into_iter()
+            .zip([(&key, is_private), (&*variables, has_secret)])
+        {
+            files.command(name, text)?;
+            if is_private {
+                files.mask_last(|| None);
+            }
+        }
+        Ok(())
+    }
+}
