@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rayon::prelude::*;
 
-use super::report::diff::{Difference, differences};
+use super::diff::{Difference, differences};
 use crate::compose::rules::bindings::outdated;
 use crate::compose::rules::identities::lacks_identity;
 use crate::compose::rules::services::{Kept, Outline, Wait, outline};

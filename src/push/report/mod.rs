@@ -1,7 +1,6 @@
 //! The result of a push, with the reason for every machine that is not current.
 
 pub(super) mod blocker;
-pub(super) mod diff;
 pub(super) mod event;
 pub(super) mod held_credentials;
 pub(super) mod job_waits;

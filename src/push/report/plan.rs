@@ -2,11 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::diff::{Account, accounts};
 use crate::delivery::{applied_services, conditional_builds, skippable_steps};
 use crate::push::action::{Action, ActionKind};
 use crate::push::batch::ConditionalWork;
 use crate::push::batch::{Batch, Send};
+use crate::push::diff::{Account, accounts};
 use crate::push::restarts::restarted_services;
 use crate::push::step::Description;
 use crate::state::manifest::{FileEntry, Grants, Manifest};
