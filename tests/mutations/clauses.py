@@ -6,7 +6,7 @@ clause is the one that is out."""
 GRANTS, BINDINGS, SERVICES, SENT, USES, LOCATION, WORLD, GOES_ON = (f"src/{name}.rs" for name in ("compose/rules/grants", "compose/rules/bindings", "compose/rules/services", "state/sent", "compose/rules/uses", "state/location", "compose/world", "compose/rules/provider_departure"))
 OUTCOME = "src/push/rounds/outcome.rs"
 MANIFEST, MINT, GENERATION = "src/state/manifest.rs", "src/provision/mint.rs", "src/provision/generation.rs"
-BEHIND, CONTACT, KNOWN, SEND, RUN, SETTLE, PROBLEMS, PUSH = (f"src/push/{name}.rs" for name in ("rounds/behind", "verification/execution", "cached_state", "rounds/send", "run", "fence/settle", "report/problems", "mod"))
+BEHIND, CONTACT, KNOWN, SEND, RUN, SETTLE, PROBLEMS, PUSH = (f"src/push/{name}.rs" for name in ("survey", "verification/execution", "cached_state", "rounds/send", "run", "fence/settle", "report/problems", "mod"))
 PLANNER, VERIFICATION, BATCHES, TRAFFIC = (f"src/push/{name}.rs" for name in ("rounds/planning", "verification/planning", "traffic/batches", "traffic/planning"))
 VERSIONS, WAVES, LEADERS, SERVING = (f"src/compose/rules/{name}.rs" for name in ("rollouts", "waves", "leaders", "serving"))
 STORED, SCOPE, DATA_STEPS, HISTORY = (f"src/push/{name}.rs" for name in ("stored_state", "health/scope", "data/planning", "step_history"))
@@ -155,6 +155,7 @@ CLAUSES = [
      "if MUT { Token { random: [1; 8], ..Token::draw(self.state.id, self.state.era, 1, self.random) } } else { OLD }"),
 
     ("behind: looked at anew once something changed", KNOWN, "self.survey.take();", skipped()),
+    ("schedule: computed anew once an input changed", KNOWN, "state.is_scheduled = false;", skipped()),
 
     ("flush: whoever is behind, named or not", PLANNER, "!postponed.contains_key(node)", "OLD && (!MUT || self.options.names(node))"),
     ("flush: not one on hold", PLANNER, "|(node, _)| !self.is_on_hold(node)", "|(node, _)| MUT || !self.is_on_hold(node)"),
