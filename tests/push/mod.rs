@@ -1,6 +1,7 @@
 //! Whole pushes.
 
 mod assets;
+mod concerns;
 mod controller_faults;
 mod draining;
 mod drift;
