@@ -57,6 +57,7 @@ pub use protocol::prepared::transfer_size;
 pub use protocol::reader::MAX_OUTPUT_LINES;
 pub(crate) use receipt::failure;
 pub use receipt::{Answer, Applied, FailedStep, Failure, Outcome, ProbeResult, RemoteState};
+pub(crate) use redact::FormCache;
 pub use redact::Secrets;
 pub use remote::{CommandOutput, RemoteCommand};
 pub use settings::{AskPassphrase, CourierSettings};

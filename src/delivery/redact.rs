@@ -10,6 +10,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::{Arc, OnceLock};
 
+pub(crate) use self::forms::FormCache;
 use self::index::Index;
 use crate::types::Secret;
 
@@ -30,6 +31,7 @@ pub struct Secrets {
     others: Arc<BTreeSet<Text>>,
     /// Computed on first use, since most sends print nothing.
     index: Arc<OnceLock<Index>>,
+    cache: FormCache,
 }
 
 /// A secret that can be a set key.
@@ -78,7 +80,13 @@ impl Secrets {
             minted: Arc::new(minted),
             others: Arc::new(others),
             index: Arc::default(),
+            cache: FormCache::default(),
         }
+    }
+
+    pub(crate) fn with_cache(mut self, cache: &FormCache) -> Self {
+        self.cache = cache.clone();
+        self
     }
 
     /// Replaces each secret in `line` with `[redacted]`.
@@ -88,9 +96,11 @@ impl Secrets {
             return line;
         }
         let index = self.index.get_or_init(|| {
-            let [minted, others] =
-                [&self.minted, &self.others].map(|set| set.iter().map(|text| text.0.expose()));
-            Index::new(forms::all(minted, others))
+            let mut texts = self.cache.of_lines(&self.others);
+            for secret in self.minted.iter() {
+                texts.extend(forms::of_minted(secret.0.expose()));
+            }
+            Index::new(texts)
         });
         let found = index.find(line.as_bytes());
         if found.is_empty() {

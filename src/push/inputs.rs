@@ -11,7 +11,7 @@ use crate::compose::Composer;
 use crate::compose::rules::predecessors::is_only_retained;
 use crate::compose::sources::Sources;
 use crate::delivery::traffic::{Operation, TrafficControl};
-use crate::delivery::{Dispatch, Gate, Secrets, Target};
+use crate::delivery::{Dispatch, FormCache, Gate, Secrets, Target};
 use crate::mesh::{Extensions, Mesh};
 use crate::state::manifest::Manifest;
 use crate::state::sent::Fleet;
@@ -29,6 +29,7 @@ pub(super) struct Inputs<'a> {
     pub remote: Remote,
     pub hooks: Hooks<'a>,
     shown_notes: RefCell<BTreeSet<String>>,
+    secret_forms: FormCache,
     /// The retained balancers that did not answer at the start, and whether each has no other service.
     lost_balancers: RefCell<ScheduleInput<BTreeMap<NodeName, bool>>>,
 }
@@ -66,6 +67,7 @@ impl<'a> Inputs<'a> {
             remote,
             hooks,
             shown_notes: RefCell::default(),
+            secret_forms: FormCache::default(),
             lost_balancers: RefCell::default(),
         }
     }
@@ -184,6 +186,6 @@ impl<'a> Inputs<'a> {
                 all.extend(provision.generations().map(|g| g.secret.clone()));
             }
         }
-        Secrets::new(all)
+        Secrets::new(all).with_cache(&self.secret_forms)
     }
 }

@@ -1,13 +1,17 @@
 //! The forms of a secret that templates, generated files and common clients produce.
 
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex};
+
 use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD_NO_PAD, URL_SAFE_NO_PAD};
 use zeroize::Zeroizing;
 
-use super::MIN_PREFIX_LEN;
+use super::{MIN_PREFIX_LEN, Text};
 use crate::compose::environment;
 use crate::template::engine::engine;
 use crate::types::Secret;
+use crate::types::sync::MutexExt as _;
 
 /// One line for each escaping filter, without the quotes that the filter adds. A prefix forces a style of quotes.
 const ESCAPING_FILTERS: &str = r#"{{ secret }}
@@ -24,44 +28,54 @@ const ESCAPING_FILTERS: &str = r#"{{ secret }}
 {{ (secret | pprint)[1:-1] }}
 {{ (('"' ~ secret) | pprint)[2:-1] }}"#;
 
-/// Every form of the `minted` secrets, and of the `lines` of the others.
-pub(super) fn all<'a>(
-    minted: impl Iterator<Item = &'a str>,
-    lines: impl Iterator<Item = &'a str>,
-) -> Vec<Secret> {
-    let mut forms = Vec::new();
-    let mut add = |secret: &str, escaped: &str| {
-        let start = forms.len();
-        for form in escaped.split('\n').chain([secret]) {
-            let quoted = environment::escape(form);
-            // The output of a push has a space for each tab.
-            let shown = [form, quoted.as_str()].map(|it| Zeroizing::new(it.replace('\t', " ")));
-            for form in [form, quoted.as_str()]
-                .into_iter()
-                .chain(shown.iter().map(|it| it.as_str()))
-            {
-                let mut known = forms.iter().skip(start).map(Secret::expose);
-                if !known.any(|known| known == form) {
-                    forms.push(Secret::new(form.to_owned()));
-                }
+/// The forms of each line of a secret. Rendering them is slow, and every send of a push has the declared secrets.
+#[derive(Clone, Default)]
+pub(crate) struct FormCache(Arc<Mutex<BTreeMap<Text, Vec<Secret>>>>);
+
+impl FormCache {
+    /// Every form of the `lines` of secrets that are not minted.
+    pub(super) fn of_lines(&self, lines: &BTreeSet<Text>) -> Vec<Secret> {
+        let mut engine = engine(|_| None);
+        engine.set_fuel(None);
+        let filters = engine.template_from_str(ESCAPING_FILTERS).ok();
+        let (mut cache, mut forms) = (self.0.locked(), Vec::new());
+        for line in lines {
+            let known = cache.entry(line.clone()).or_insert_with(|| {
+                let secret = line.0.expose();
+                // A secret that is too large for the filters cannot have passed through them.
+                let escaped = filters
+                    .as_ref()
+                    .and_then(|filters| filters.render(minijinja::context! { secret }).ok());
+                all(secret, &Zeroizing::new(escaped.unwrap_or_default()))
+            });
+            forms.extend_from_slice(known);
+        }
+        forms
+    }
+}
+
+pub(super) fn of_minted(secret: &str) -> Vec<Secret> {
+    // Only `regex_escape` changes a character of this alphabet.
+    all(secret, &Zeroizing::new(secret.replace('-', r"\-")))
+}
+
+/// Every form of `secret`. `escaped` has a line for each filter.
+fn all(secret: &str, escaped: &str) -> Vec<Secret> {
+    let mut forms = Vec::<Secret>::new();
+    for form in escaped.split('\n').chain([secret]) {
+        let quoted = environment::escape(form);
+        // The output of a push has a space for each tab.
+        let shown = [form, quoted.as_str()].map(|it| Zeroizing::new(it.replace('\t', " ")));
+        for form in [form, quoted.as_str()]
+            .into_iter()
+            .chain(shown.iter().map(|it| it.as_str()))
+        {
+            if !forms.iter().any(|known| known.expose() == form) {
+                forms.push(Secret::new(form.to_owned()));
             }
         }
-        forms.extend(encoded(secret));
-    };
-    for secret in minted {
-        // Only `regex_escape` changes a character of this alphabet.
-        add(secret, &Zeroizing::new(secret.replace('-', r"\-")));
     }
-    let mut engine = engine(|_| None);
-    engine.set_fuel(None);
-    let filters = engine.template_from_str(ESCAPING_FILTERS).ok();
-    for secret in lines {
-        // A secret that is too large for the filters cannot have passed through them.
-        let escaped = filters
-            .as_ref()
-            .and_then(|filters| filters.render(minijinja::context! { secret }).ok());
-        add(secret, &Zeroizing::new(escaped.unwrap_or_default()));
-    }
+    forms.extend(encoded(secret));
     forms
 }
 
@@ -100,4 +114,28 @@ fn in_hexadecimal(secret: &str) -> Secret {
         }
     }
     Secret::new(digits)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::delivery::Secrets;
+
+    #[test]
+    fn sends_that_share_a_cache_render_each_line_once() {
+        let cache = FormCache::default();
+        let redact = |secret: &str, line: &str| {
+            let secrets = Secrets::new([Secret::new(secret.to_owned())]);
+            secrets.with_cache(&cache).redact(line.to_owned())
+        };
+        assert_eq!(redact("one+two", "one%2Btwo"), "[redacted]");
+        assert_eq!(redact("another", "one%2Btwo"), "one%2Btwo");
+        // Only the cache has this form.
+        let marker = Secret::new("cached".to_owned());
+        cache.0.locked().get_mut("one+two").unwrap().push(marker);
+        assert_eq!(
+            redact("one+two", "one%2Btwo cached"),
+            "[redacted] [redacted]"
+        );
+    }
 }
