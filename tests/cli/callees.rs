@@ -88,6 +88,24 @@ fn a_change_of_either_side_and_the_probe_test_the_connection() {
 }
 
 #[test]
+fn a_failed_connection_causes_no_login_to_a_machine_outside_the_push() {
+    let (bench, server) = declare();
+    bench.edit("root = 'a'", &format!("root = {:?}", bench.path("a")));
+    bench.grid(&["push", "--all"]).exits(0);
+    drop(server);
+    let sshd = TcpListener::bind("127.0.0.1:0").unwrap();
+    sshd.set_nonblocking(true).unwrap();
+    let port = sshd.local_addr().unwrap().port();
+    bench.edit("courier = 'local'", &format!("port = {port}"));
+    bench.edit("'caller'", "'changed'");
+    bench
+        .grid(&["push", "b", "--timeout", "20s"])
+        .exits(0)
+        .prints("cannot connect to search");
+    assert!(sshd.accept().is_err(), "the push has contacted a");
+}
+
+#[test]
 fn a_caller_waits_for_an_undeployed_callee_or_gets_a_warning() {
     let (bench, _server) = declare();
     bench.edit("[nodes.a]", "[nodes.a]\nhold = 'repair'");

@@ -92,12 +92,19 @@ fn remedy(callee: &Service, endpoint: &Endpoint, listeners: &[&Listener]) -> Opt
 
 impl Run<'_> {
     pub(super) fn explain(&self, outcomes: &Outcomes) -> Explanations {
-        let inputs = self.inputs;
+        let (inputs, planner) = (self.inputs, self.planner());
+        // A hint does not justify a login to a further machine, which may be silent or ask the operator.
+        let has_answered = |node: &NodeName| {
+            planner.is_reachable(node)
+                && (self.progress.sent.contains(node)
+                    || self.progress.contacted.contains(node)
+                    || planner.has_failed(node))
+        };
         explain(
             &*inputs.remote.machines,
             (inputs.mesh, &inputs.extensions),
             outcomes,
-            |node| self.planner().is_reachable(node),
+            has_answered,
         )
     }
 }
