@@ -342,8 +342,9 @@ impl Sources for FsSources {
             let command = lfs::fetch_command(&self.directory, path);
             return Err(SourceError {
                 what: path.to_string(),
-                why: "the file is a Git LFS pointer".to_owned(),
-                remedy: Some(format!("run `{command}`")),
+                // The template engine passes on only the text of this error.
+                why: format!("the file is a Git LFS pointer; run `{command}`"),
+                remedy: None,
             });
         }
         self.template(path)

@@ -285,6 +285,8 @@ fn a_template_includes_no_pointer() {
     bench.file("list", &pointer('a'));
     let text = bench.grid(&["push", "m"]).all();
     assert!(text.contains("the file is a Git LFS pointer"), "{text}");
+    assert!(text.contains("git lfs pull"), "{text}");
+    bench.grid(&["check"]).exits(3).prints("git lfs pull");
     assert_eq!(bench.read(&format!("{DEPLOYED}/rules")), "deny");
 }
 
