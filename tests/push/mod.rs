@@ -9,6 +9,7 @@ mod early_logins;
 mod early_sessions;
 mod fence;
 mod haproxy_draining;
+mod haproxy_ties;
 mod health;
 mod interrupt;
 mod leaders;

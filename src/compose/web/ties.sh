@@ -34,14 +34,13 @@ print_tie_action() {
 		local function list_candidates(backend, now)
 			local candidates = {}
 			for name, server in pairs(core.backends[backend].servers) do
-				local key, stats = backend .. "/" .. name, server:get_stats()
-				local failures, successes = count_recent(key, stats, now)
+				local stats = server:get_stats()
+				local failures, successes = count_recent(backend .. "/" .. name, stats, now)
 				-- One assumed success restores the rate of a server that gets no requests.
 				local responses = failures + successes + 1
 				if stats.status == "UP" and stats.bck == 0 and stats.weight > 0 then
 					table.insert(candidates, {
 						name = name,
-						key = key,
 						weight = stats.weight,
 						requests = stats.scur + stats.qcur,
 						has_room = stats.scur < (stats.slim or math.huge),
@@ -80,7 +79,8 @@ print_tie_action() {
 				-- A wait for a server at its `maxconn` is better than a failure.
 				if server.has_room or is_uneven then
 					local weight, requests = server.weight, server.requests
-					if is_reused then requests = txn.f:srv_conn(server.key) + txn.f:srv_queue(server.key) end
+					-- HAProxy would overwrite the slash of "BACKEND/SERVER" in Lua's own string.
+					if is_reused then requests = txn.f:srv_conn(server.name) + txn.f:srv_queue(server.name) end
 					if is_uneven then
 						weight = weight * server.success_rate
 						requests = requests + server.responses * (last.best_rate - server.success_rate)
