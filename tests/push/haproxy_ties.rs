@@ -12,6 +12,7 @@ const TIES: &str = include_str!("../../src/compose/web/ties.sh");
 const CONFIG: &str = "global
     nbthread 1
     maxconn 200
+    stats socket DIR/admin level admin
     lua-load DIR/ties.lua
 defaults
     mode http
@@ -77,6 +78,24 @@ impl Balancer {
         self.send(path).read_to_string(&mut response).unwrap();
         response.split(' ').nth(1).unwrap().to_owned()
     }
+
+    /// Makes the failures uneven, and the route busy for as long as the result lives.
+    fn load(&self) -> Vec<UnixStream> {
+        for _ in 0..30 {
+            assert_eq!(self.status("/broken"), "500");
+        }
+        let open = Vec::from_iter((0..21).map(|_| self.send("/slow")));
+        wait_until(|| self.status("/busy") == "204");
+        open
+    }
+
+    fn admin(&self, command: &str) {
+        let mut stream = UnixStream::connect(self.bench.path("admin")).unwrap();
+        stream.write_all(format!("{command}\n").as_bytes()).unwrap();
+        let mut answer = String::new();
+        stream.read_to_string(&mut answer).unwrap();
+        assert_eq!(answer.trim(), "");
+    }
 }
 
 impl Drop for Balancer {
@@ -90,12 +109,18 @@ impl Drop for Balancer {
 fn a_busy_route_avoids_a_server_that_fails_every_request() {
     require!("haproxy");
     let balancer = Balancer::start();
-    for _ in 0..30 {
-        assert_eq!(balancer.status("/broken"), "500");
-    }
-    let _open = Vec::from_iter((0..21).map(|_| balancer.send("/slow")));
-    wait_until(|| balancer.status("/busy") == "204");
+    let _open = balancer.load();
     for _ in 0..40 {
         assert_eq!(balancer.status("/"), "200");
     }
+}
+
+#[test]
+fn a_busy_route_sends_no_request_to_a_drained_server() {
+    require!("haproxy");
+    let balancer = Balancer::start();
+    let _open = balancer.load();
+    assert_eq!(balancer.status("/"), "200");
+    balancer.admin("set server app/good state drain");
+    assert_eq!(balancer.status("/"), "500");
 }

@@ -67,11 +67,15 @@ print_tie_action() {
 
 		core.register_action("break-tie", { "http-req" }, function(txn)
 			local backend, now = txn.f:be_name(), core.now().sec
-			local is_busy = txn.f:be_conn(backend) > 10 * txn.f:nbsrv(backend)
-			-- A survey costs more than ten requests.
-			local is_reused = is_busy and surveys[backend] and surveys[backend].time == now
-			if not is_reused then surveys[backend] = survey(backend, now) end
-			local last = surveys[backend]
+			local usable, last = txn.f:nbsrv(backend), surveys[backend]
+			local is_busy = txn.f:be_conn(backend) > 10 * usable
+			-- A survey costs more than ten requests. A drain ends its reuse, since `use-server` ignores drains.
+			local is_reused = is_busy and last and last.time == now and last.usable == usable
+			if not is_reused then
+				last = survey(backend, now)
+				last.usable = usable
+				surveys[backend] = last
+			end
 			local is_uneven = last.is_uneven
 			if not is_uneven and (is_busy or not last.has_idle) then return end
 			local total = 0
