@@ -44,6 +44,8 @@ pub struct Context {
     pub today: jiff::civil::Date,
     /// The command as typed, for the journal.
     pub typed: String,
+    /// Whether `grid try` runs the command.
+    pub(super) is_demo: bool,
     mesh_dir: Option<Utf8PathBuf>,
     environment: Option<EnvironmentName>,
     source_need: SourceNeed,
@@ -95,6 +97,7 @@ impl Context {
             started: Timestamp::now(),
             today: local_date(),
             typed,
+            is_demo: false,
             // An empty $GRID_MESH counts as unset.
             mesh_dir: global
                 .mesh

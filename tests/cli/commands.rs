@@ -22,6 +22,26 @@ fn try_runs_demo_and_keeps_mesh() {
 }
 
 #[test]
+fn notes_for_clusters_are_printed_by_render_but_not_by_the_signals_demo() {
+    let bench = Bench::bare();
+    let demo = bench.grid(&["try", "--signals", "demo"]).exits(0).all();
+    let render = ["--mesh", "demo", "signals", "render"];
+    let notes = bench
+        .grid_with(("GRID_IDENTITY", "demo/identity.txt"), &render)
+        .exits(0)
+        .stderr();
+    for note in [
+        "Kubernetes resources cannot hold",
+        "the flat layout omits",
+        "the definitions of the praxis-proxy/grid operator",
+        "does not route to a site without `gateway`",
+    ] {
+        assert!(notes.contains(note), "{notes}");
+        assert!(!demo.contains(note), "{demo}");
+    }
+}
+
+#[test]
 fn commands_printed_by_try_can_be_pasted_from_narrow_terminal() {
     slow!();
     let bench = Bench::bare();

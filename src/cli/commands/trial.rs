@@ -45,6 +45,7 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
     let identity = directory.join("identity.txt");
     Identity::generate().write_new(identity.as_std_path(), context.started)?;
     context.enter(&directory, &identity);
+    context.is_demo = true;
     if arguments.signals {
         signals::run(context, &directory)?;
     } else {

@@ -207,8 +207,11 @@ fn print(
             rendering
         }
     };
-    for note in rendering.notes.into_iter().chain(missing_gateways(mesh)) {
-        context.ui.note(&Line::of(note));
+    // The notes are about applying the resources to a cluster, and the demo has none.
+    if !context.is_demo {
+        for note in rendering.notes.into_iter().chain(missing_gateways(mesh)) {
+            context.ui.note(&Line::of(note));
+        }
     }
     let notation = match context.ui.json {
         true => Notation::Json,
