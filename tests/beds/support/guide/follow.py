@@ -36,9 +36,10 @@ def blocks(page):
 def declare(text):
     """Writes the guide's declaration for this bed's machines, and for an application with the second page's uploads."""
     text = re.sub(r"203\.0\.113\.(\d+)", lambda match: address(MACHINES[match[1]]), text)
-    text = text.replace('"nodejs"', '"postgresql-client"').replace('"node", "server.js"', '"perl", "server.pl"')
+    text = text.replace('"nodejs", "npm"', '"postgresql-client"').replace('"npm", "install"', '"touch", "built"')
+    text = text.replace('"node", "server.js"', '"perl", "server.pl"')
     text = text.replace("email =", f'acme = "{acme}", email =').replace('soak = "1m"', 'soak = "2s"')
-    (mesh / "mesh.toml").write_text(text + 'persist = ["uploads/"]\nbuild = ["touch", "built"]\n')
+    (mesh / "mesh.toml").write_text(text + 'persist = ["uploads/"]\n')
 
 
 def edit(text, diff):

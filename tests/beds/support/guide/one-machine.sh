@@ -7,15 +7,25 @@ GUIDE=$REPOSITORY/docs/guide
 block() { # PAGE INFO_STRING
   awk -v RS='```' -v start="^$2\n" 'sub(start, "") { printf "%s", $0; exit }' "$GUIDE/$1.md"
 }
+# The machines have neither Node nor a registry.
+adapt_declaration() {
+  sed -i -e "s/203.0.113.10/$(address box)/; s|email =|acme = \"$ACME\", &|" \
+    -e 's/"nodejs", "npm"/"postgresql-client"/; s/"npm", "install"[^]]*/"mkdir", "node_modules"/' \
+    -e 's/"npm", "run", "start"/"perl", "server.js"/; s/"node", "server.js"/"perl", "server.js"/' \
+    -e 's/"node", "worker.js"/"sleep", "infinity"/; s/"node", "report.js"/"true"/' "$MESH/mesh.toml"
+}
 declare_from() { # PAGE
-  block "$1" toml | sed -e "s/203.0.113.10/$(address box)/; s|email =|acme = \"$ACME\", &|" \
-    -e 's/"nodejs"/"postgresql-client"/; s/"node", "server.js"/"perl", "server.js"/' \
-    -e 's/"node", "worker.js"/"sleep", "infinity"/; s/"node", "report.js"/"true"/' >"$MESH/mesh.toml"
+  block "$1" toml >"$MESH/mesh.toml"
+  adapt_declaration
 }
 transcript() { # EXIT PAGE NUMBER: runs the command at that prompt of the page
   env -C "$MESH" python3 -B "$BEDS/support/guide/transcript.py" "$GRID" "$1" "$GUIDE/$2.md" "$3" "$(address box)"
 }
-write_server() { sed "s/hello/$1/" "$BEDS/support/guide/server.pl" >"$MESH/server.js"; } # GREETING
+# Like the guide's server, this one creates its table before it listens.
+write_server() { # GREETING
+  sed -e "s/hello/$1/" -e '/^my .listener/i sql "CREATE TABLE IF NOT EXISTS visits (id int)";' \
+    "$BEDS/support/guide/server.pl" >"$MESH/server.js"
+}
 visit() { # MACHINE URL CURL_OPTION...
   curl --noproxy '*' -fsS --max-time 90 --cacert "$B/root.pem" --connect-to "::$(address "$1"):" "${@:3}" "https://$2"
 }
@@ -25,14 +35,16 @@ start_authority
 trust_authority box
 point shop.example box
 
-write_server hello
+block getting-started 'json file=package.json' >"$MESH/package.json"
+block getting-started 'js file=server.js' >"$MESH/server.js"
 transcript 0 getting-started 1
 user=$(grep -o '^user = "app[^"]*"' "$MESH/mesh.toml")
-declare_from getting-started
-grep -qF "$user" "$MESH/mesh.toml" || fail "the guide lacks the line of grid init: $user"
+block getting-started toml | grep -qF "$user" || fail "the guide lacks the line of grid init: $user"
+adapt_declaration
+write_server hello
 transcript 0 getting-started 2
+! grep -E '^(to do|warning:) ' "$GUIDE/getting-started.md" || fail "the guide's first deploy is not clean"
 expect hello visit box shop.example
-visit box shop.example/schema -X POST
 
 write_server welcome
 transcript 0 everyday 1
@@ -49,6 +61,13 @@ expect welcome visit box shop.example
 transcript 0 data 1
 seen "the transcripts are current, and visitors got the right version after each step"
 
+write_server hello
+declare_from getting-started
+grid 0 push --behind
+silent warning:
+expect hello visit box shop.example
+seen "the hand-written declaration took the place of the generated one"
+
 [ "${GRID_TEST_TIER:-}" = all ] || return 0
 
 # shellcheck disable=SC2016 # the machine's shell expands it
@@ -58,7 +77,6 @@ deploy_staging() { # ENVIRONMENT MACHINE MORE_LINES
     sed "s/203.0.113.11/$(address "$2")/" >"$MESH/env/$1.toml"
   point staging.shop.example "$2"
   grid 0 --env "$1" push --all
-  visit "$2" staging.shop.example/schema -X POST
   visit "$2" staging.shop.example/2 -X POST
   expect 2 visit "$2" staging.shop.example/rows
   expect 1 visit box shop.example/rows
@@ -68,7 +86,6 @@ deploy_staging() { # ENVIRONMENT MACHINE MORE_LINES
 
 export MAIL_PASSWORD=mail-password-of-the-bed
 mkdir "$MESH/env"
-write_server hello
 declare_from everyday
 grid 0 push --behind
 visit box shop.example/1 -X POST
