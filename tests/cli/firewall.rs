@@ -43,6 +43,21 @@ fn open_ports_are_named_until_the_key_is_set_either_way() {
 }
 
 #[test]
+fn readme_and_webapp_example_leave_no_port_open() {
+    let (_, rest) = include_str!("../../README.md")
+        .split_once("```toml\n")
+        .unwrap();
+    let (readme, _) = rest.split_once("```").unwrap();
+    for declaration in [readme, include_str!("../../examples/webapp/mesh.toml")] {
+        let bench = Bench::new(declaration);
+        bench.file("server.js", "");
+        bench.file("app/server.py", "");
+        let output = bench.grid(&["check"]).exits(0).all();
+        assert!(!output.contains(WARNING), "{output}");
+    }
+}
+
+#[test]
 fn only_a_machine_with_a_port_to_close_gets_the_service() {
     let bench = declare("firewall = true");
     let count = || {

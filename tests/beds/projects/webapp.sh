@@ -14,7 +14,9 @@
 # shellcheck source=tests/beds/support/bare.sh
 . "$BEDS/support/bare.sh"
 
-versions() { for name in web1 web2 web3; do get "$name" :8080/health | cut -d' ' -f1; done | xargs; }
+# The firewall admits only the balancer to the application's port.
+health() { ip netns exec "$BM_PREFIX-edge" curl --noproxy '*' -fsS --max-time 30 "http://$(address "$1"):8080/health"; }
+versions() { for name in web1 web2 web3; do health "$name" | cut -d' ' -f1; done | xargs; }
 sql() {
   grid 0 exec web1 --service app -- psql -Atc "$1"
   sed 's/^web1 | //' "$OUT"
@@ -95,6 +97,8 @@ files = [{ path = "/etc/haproxy/haproxy.cfg", template = "haproxy.cfg.j2" }]
 units = ["haproxy"]
 END
 fi
+# 0.1.3 added the key.
+case $("${GRID_BASELINE:-$GRID}" --version) in *0.1.[012]) sed -i '/^firewall = /d' "$MESH/mesh.toml" ;; esac
 GRID=${GRID_BASELINE:-$GRID} grid 0 push --all
 expect "v1 v1 v1" versions
 for edge in "${edges[@]}"; do within 30 get "$edge" /health >/dev/null 2>&1; done
