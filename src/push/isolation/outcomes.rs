@@ -101,12 +101,12 @@ impl Run<'_> {
         for node in &nodes {
             let comparison = Comparison {
                 composer: planner.composer,
-                world: world,
+                world,
                 node,
             };
             let machine = FailedMachine {
                 planner: &planner,
-                world: world,
+                world,
                 catalog: &catalog,
                 node,
                 isolation: self.progress.isolation.machines.get(node),
