@@ -1,7 +1,7 @@
 //! Provider kinds. A kind renders the grant list, the shell scripts that load and check the list, and the consumer's
 //! binding. No kind does I/O.
 //!
-//! The list of kinds is closed, because callers match on [`Provider`] and [`Wants`]. docs/architecture.md has the alternative.
+//! The list of kinds is closed, because callers match on [`Provider`] and [`Wants`]. docs/internals/provider-kinds.md has the alternative.
 
 mod client_options;
 #[cfg(test)]

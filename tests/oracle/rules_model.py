@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""An executable model of rules 1 to 5 in docs/architecture.md and of the push loop, with random histories and faults.
+"""An executable model of rules 1 to 5 in docs/internals/composition.md and of the push loop, with random histories and faults.
 It shares no code with grid. tests/oracle/driver.py prints its states.
 
     rules_model.py [SEEDS] [FIRST]      runs SEEDS random histories (default 2000) from seed FIRST on

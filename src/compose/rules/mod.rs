@@ -1,4 +1,4 @@
-//! The composition rules, described in `docs/architecture.md`: [`grants`] (rule 1), [`bindings`] (rule 2),
+//! The composition rules, described in `docs/internals/composition.md`: [`grants`] (rule 1), [`bindings`] (rule 2),
 //! [`services`] (rules 3 to 5), `rollouts` (rule 6), `leaders` (rule 7) and `serving` (rule 8).
 
 pub mod bindings;
