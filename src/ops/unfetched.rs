@@ -11,9 +11,7 @@ use super::text::short_list;
 use crate::compose::Composer;
 use crate::mesh::extensions::image::{ImageSource, MOUNTS_DIRECTORY};
 use crate::mesh::{EmptySubmodule, FETCH_SUBMODULES, FileContent, Loaded, SITE_SERVICE, lfs};
-use crate::push::versions::Catalog;
 use crate::state::manifest::FileEntry;
-use crate::state::version::{Destination, Origin};
 use crate::store::{State, Store, StoreError};
 use crate::types::{Digest, NodeName, ServiceName};
 
@@ -119,18 +117,8 @@ impl<'a> Unfetched<'a> {
             let declared = HashSet::from_iter(
                 files.flat_map(|service| service.files.iter().map(|file| file.path.text())),
             );
-            let deployed = self.deployed_files(name, state, today);
-            let may_lose_files = deployed.iter().any(|(_, destination, _)| {
-                self.submodule_at(name, destination, &declared).is_some()
-            });
-            let unrelated = match may_lose_files {
-                true => self.unrelated_destinations(name, store, state)?,
-                false => HashSet::new(),
-            };
-            for (node, destination, file) in deployed {
-                if let Some(submodule) = self.submodule_at(name, destination, &declared)
-                    && !unrelated.contains(destination)
-                {
+            for (node, destination, file) in self.deployed_files(name, state, today) {
+                if let Some(submodule) = self.submodule_at(name, destination, &declared) {
                     return Ok(Some(deletion(name, node, destination, submodule)));
                 }
                 let pointer = self.pointers.get(name).and_then(|it| it.get(destination));
@@ -219,34 +207,6 @@ impl<'a> Unfetched<'a> {
             }
         }
         files
-    }
-
-    /// The destinations that a kept version filled from a directory source, outside the empty submodules.
-    fn unrelated_destinations(
-        &self,
-        name: &str,
-        store: &mut dyn Store,
-        state: &State,
-    ) -> Result<HashSet<String>, StoreError> {
-        let Some((name, submodules)) = self.loaded.empty_submodules.get_key_value(name) else {
-            return Ok(HashSet::new());
-        };
-        let is_fetched = |path: &Utf8Path| {
-            let contains = |it: &EmptySubmodule| shown(path).starts_with(shown(&it.path));
-            let mut directories = self.loaded.directories.iter();
-            directories.any(|it| path.starts_with(it)) && !submodules.iter().any(contains)
-        };
-        let catalog = Catalog::load(store, state)?;
-        let versions = Catalog::versions(store, catalog.entries(name))?;
-        let destinations = versions
-            .values()
-            .flat_map(|version| &version.definition.files)
-            .filter(|file| matches!(&file.content, Origin::Source { path, .. } if is_fetched(path)))
-            .map(|file| match &file.path {
-                Destination::Release(path) => path.as_str().to_owned(),
-                Destination::Absolute(path) => path.as_str().to_owned(),
-            });
-        Ok(destinations.collect())
     }
 
     /// The empty submodule that should have the file for `destination`, unless that is `declared` separately.

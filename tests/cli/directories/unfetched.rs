@@ -134,37 +134,6 @@ fn a_submodule_is_protected_at_an_absolute_path_and_with_a_partial_exclusion() {
 }
 
 #[test]
-fn another_source_may_delete_its_own_files_below_an_empty_submodule() {
-    let bench = one_service(
-        "files = [{ path = '.', source = 'app/' }, { path = 'ui/dist', source = 'built/' }]",
-    );
-    bench.file(".gitmodules", "[submodule \"ui\"]\n\tpath = app/ui\n");
-    bench.file("app/main", "v1");
-    fs::create_dir(bench.path("app/ui")).unwrap();
-    bench.file("built/first.js", "first");
-    bench.grid(&["push", "m"]).exits(0);
-    fs::remove_file(bench.path("built/first.js")).unwrap();
-    bench.file("built/second.js", "second");
-    bench.grid(&["push", "m"]).exits(0).prints(FETCH);
-    assert!(!bench.path(DEPLOYED).join("ui/dist/first.js").exists());
-
-    // The submodule's own files there stay protected.
-    bench.file("app/ui/dist/logo", "logo");
-    bench.grid(&["push", "m"]).exits(0);
-    fs::remove_dir_all(bench.path("app/ui/dist")).unwrap();
-    bench.grid(&["push", "m"]).exits(3).prints("ui/dist/logo");
-}
-
-#[test]
-fn a_submodule_is_protected_after_its_source_is_renamed() {
-    let bench = after_emptying(APP);
-    fs::rename(bench.path("app"), bench.path("web")).unwrap();
-    bench.edit("'app/'", "'web/'");
-    bench.file(".gitmodules", "[submodule \"lib\"]\n\tpath = web/lib\n");
-    bench.grid(&["push", "m"]).exits(3).prints("lib/src/code");
-}
-
-#[test]
 fn a_push_that_deletes_nothing_only_warns() {
     let bench = one_service(APP);
     bench.file("app/main", "v1");
