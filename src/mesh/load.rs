@@ -330,7 +330,7 @@ fn load_all(
         empty_submodules: drafts
             .iter()
             .filter(|(_, draft)| !draft.empty_submodules.is_empty())
-            .map(|(name, draft)| (name.clone(), draft.empty_submodules.clone()))
+            .map(|(name, draft)| (name.clone(), draft.resolved_submodules()))
             .collect(),
         missing_sources,
         source_need: need,

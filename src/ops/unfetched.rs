@@ -217,7 +217,7 @@ impl<'a> Unfetched<'a> {
         declared: &HashSet<&str>,
     ) -> Option<&EmptySubmodule> {
         let mut submodules = self.loaded.empty_submodules.get(name)?.iter();
-        let found = submodules.find(|it| Utf8Path::new(destination).starts_with(&it.destination));
+        let found = submodules.find(|it| it.provides(Utf8Path::new(destination)));
         found.filter(|_| !declared.contains(destination))
     }
 

@@ -73,12 +73,14 @@ impl<'a> DirectorySource<'a> {
             Vec::from_iter(listing.empty_submodules.iter().map(|path| EmptySubmodule {
                 path: Utf8Path::new(self.source).join(path).components().collect(),
                 destination: self.destination().join(path),
+                other_destinations: Vec::new(),
             }));
         // Usually a build that has not run. Deploying it would delete the application.
         if listing.files.is_empty() {
             problems.push(self.missing(directory, submodules.first()));
             draft.missing_destinations.push(self.destination());
         }
+        draft.directory_destinations.push(self.destination());
         draft.empty_submodules.extend(submodules);
         let files = self.check(&listing.files).and_then(|()| {
             let files = listing.files.into_iter();

@@ -52,6 +52,8 @@ pub(crate) struct Draft<'a> {
     pub files: Vec<FileSpans>,
     /// The `path` of each source that is missing or empty. The service's own directory is the empty path.
     pub missing_destinations: Vec<Utf8PathBuf>,
+    /// The same for every directory source.
+    pub directory_destinations: Vec<Utf8PathBuf>,
     pub empty_submodules: Vec<EmptySubmodule>,
     /// The span of each provider name in `consumes`.
     pub consumes: BTreeMap<ServiceName, Span>,
@@ -87,6 +89,7 @@ impl<'a> Draft<'a> {
             kind_sources: Vec::new(),
             files: Vec::new(),
             missing_destinations: Vec::new(),
+            directory_destinations: Vec::new(),
             empty_submodules: Vec::new(),
             consumes: BTreeMap::new(),
         }
@@ -96,6 +99,19 @@ impl<'a> Draft<'a> {
     pub fn known_files(&self) -> impl Iterator<Item = (&FileDeclaration, &FileSpans)> {
         let files = self.service.files.iter().zip(&self.files);
         files.filter(|(_, spans)| !spans.is_missing)
+    }
+
+    /// The empty submodules, each with the directories inside it that other sources fill.
+    pub fn resolved_submodules(&self) -> Vec<EmptySubmodule> {
+        let mut submodules = self.empty_submodules.clone();
+        for submodule in &mut submodules {
+            // A source for the submodule's whole directory says nothing about a file's origin.
+            let inside = self.directory_destinations.iter().filter(|other| {
+                other.starts_with(&submodule.destination) && **other != submodule.destination
+            });
+            submodule.other_destinations = inside.cloned().collect();
+        }
+        submodules
     }
 
     /// Whether a missing source may have a file at or below `path`.

@@ -17,6 +17,16 @@ pub(crate) struct EmptySubmodule {
     pub path: Utf8PathBuf,
     /// The directory that would get its files, in the form of a file's `path`.
     pub destination: Utf8PathBuf,
+    /// The directories inside `destination` that other sources of the service fill.
+    pub other_destinations: Vec<Utf8PathBuf>,
+}
+
+impl EmptySubmodule {
+    /// Whether a file at `path` would come from this submodule.
+    pub fn provides(&self, path: &Utf8Path) -> bool {
+        let mut others = self.other_destinations.iter();
+        path.starts_with(&self.destination) && !others.any(|other| path.starts_with(other))
+    }
 }
 
 /// The paths in each directory's `.gitmodules`, read on first use.

@@ -134,6 +134,54 @@ fn a_submodule_is_protected_at_an_absolute_path_and_with_a_partial_exclusion() {
 }
 
 #[test]
+fn another_source_may_delete_its_own_files_below_an_empty_submodule() {
+    let bench = one_service(
+        "files = [{ path = '.', source = 'app/' }, { path = 'ui/dist', source = 'built/' }]",
+    );
+    bench.file(".gitmodules", "[submodule \"ui\"]\n\tpath = app/ui\n");
+    bench.file("app/main", "v1");
+    fs::create_dir(bench.path("app/ui")).unwrap();
+    bench.file("built/first.js", "first");
+    bench.grid(&["push", "m"]).exits(0);
+    fs::remove_dir_all(bench.path("built")).unwrap();
+    bench.file("out/second.js", "second");
+    bench.edit("'built/'", "'out/'");
+    bench.grid(&["push", "m"]).exits(0).prints(FETCH);
+    assert!(!bench.path(DEPLOYED).join("ui/dist/first.js").exists());
+
+    // The submodule's own files beside that directory stay protected.
+    bench.file("app/ui/logo", "logo");
+    bench.grid(&["push", "m"]).exits(0);
+    fs::remove_file(bench.path("app/ui/logo")).unwrap();
+    bench.grid(&["push", "m"]).exits(3).prints("ui/logo");
+}
+
+#[test]
+fn a_source_for_the_whole_directory_of_a_submodule_leaves_it_protected() {
+    let bench = after_emptying(APP);
+    bench.file("overrides/settings", "local");
+    bench.edit(
+        "source = 'app/' }",
+        "source = 'app/' }, { path = 'lib', source = 'overrides/' }",
+    );
+    bench.grid(&["push", "m"]).exits(3).prints("lib/src/code");
+}
+
+#[test]
+fn a_submodule_is_protected_after_its_source_has_moved() {
+    let bench = one_service("files = [{ path = '.', source = 'app/src/' }]");
+    bench.file(".gitmodules", "[submodule \"lib\"]\n\tpath = app/src/lib\n");
+    bench.file("app/src/lib/code", "code");
+    bench.file("app/main", "v1");
+    bench.grid(&["push", "m"]).exits(0);
+    fs::remove_dir_all(bench.path("app/src")).unwrap();
+    fs::create_dir(bench.path("app/lib")).unwrap();
+    bench.file(".gitmodules", "[submodule \"lib\"]\n\tpath = app/lib\n");
+    bench.edit("'app/src/'", "'app/'");
+    bench.grid(&["push", "m"]).exits(3).prints("lib/code");
+}
+
+#[test]
 fn a_push_that_deletes_nothing_only_warns() {
     let bench = one_service(APP);
     bench.file("app/main", "v1");
