@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::fence_owner::FenceOwner;
 use crate::compose::ComposeError;
-use crate::delivery::Failure;
+use crate::delivery::{FailedStep, Failure};
 use crate::types::{NodeName, ServiceName, Token};
 
 /// Why a machine failed in a push.
@@ -49,5 +49,14 @@ impl Problem {
             self,
             Self::NotReached(_) | Self::Unsettled(_) | Self::Uncertain(_) | Self::Fenced { .. }
         )
+    }
+
+    /// Whether the controller could not produce the release, so that the machine may never have been contacted.
+    pub(super) fn is_on_controller(&self) -> bool {
+        match self {
+            Self::Uncomposable(_) => true,
+            Self::Refused(failure) => failure.step == FailedStep::Source,
+            _ => false,
+        }
     }
 }

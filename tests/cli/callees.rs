@@ -103,6 +103,18 @@ fn a_failed_connection_causes_no_login_to_a_machine_outside_the_push() {
         .exits(0)
         .prints("cannot connect to search");
     assert!(sshd.accept().is_err(), "the push has contacted a");
+
+    // A machine whose release cannot be composed fails without a login.
+    bench.file("broken.j2", "{{ undeclared.value }}");
+    let notes =
+        "[services.notes]\nnode = 'a'\nfiles = [{ path = 'text', template = 'broken.j2' }]\n";
+    bench.edit("[services.app]", &format!("{notes}[services.app]"));
+    bench.edit("'changed'", "'changed again'");
+    bench
+        .grid(&["push", "b", "--timeout", "20s"])
+        .exits(4)
+        .prints("cannot connect to search");
+    assert!(sshd.accept().is_err(), "the push has contacted a");
 }
 
 #[test]

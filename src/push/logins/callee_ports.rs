@@ -92,19 +92,25 @@ fn remedy(callee: &Service, endpoint: &Endpoint, listeners: &[&Listener]) -> Opt
 
 impl Run<'_> {
     pub(super) fn explain(&self, outcomes: &Outcomes) -> Explanations {
-        let (inputs, planner) = (self.inputs, self.planner());
+        let inputs = self.inputs;
         // A hint does not justify a login to a further machine, which may be silent or ask the operator.
-        let has_answered = |node: &NodeName| {
-            planner.is_reachable(node)
-                && (self.progress.sent.contains(node)
-                    || self.progress.contacted.contains(node)
-                    || planner.has_failed(node))
-        };
         explain(
             &*inputs.remote.machines,
             (inputs.mesh, &inputs.extensions),
             outcomes,
-            has_answered,
+            |node| self.planner().is_reachable(node) && self.logs_in_to(node),
         )
+    }
+
+    /// Whether the push has logged in to `node`, or is going to.
+    fn logs_in_to(&self, node: &NodeName) -> bool {
+        let progress = &self.progress;
+        if progress.sent.contains(node) {
+            return true;
+        }
+        match progress.failed.get(node) {
+            Some(problem) => !problem.is_on_controller(),
+            None => progress.contacted.contains(node) || self.inputs.options.names(node),
+        }
     }
 }

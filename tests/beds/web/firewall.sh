@@ -214,6 +214,8 @@ former_ports() {
 
   provided=7070 push_callee 4 b ::
   says "search listens on port 7700, so correct"
+  grid 4 push --all
+  says "search listens on port 7700, so correct"
   refuses_strangers 7700
   seen "a mistyped port opens nothing, and the hint names the right one"
 
