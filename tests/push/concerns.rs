@@ -19,6 +19,11 @@ fn concern_of(path: &str) -> &str {
     path.split(['/', '.']).next().unwrap()
 }
 
+/// The prefix that leads from the file to `crate::push`.
+fn path_to_push(path: &str) -> String {
+    "super::".repeat(path.trim_end_matches("/mod.rs").split('/').count())
+}
+
 fn without_comments_and_tests(source: &str) -> String {
     let code = source.split("#[cfg(test)]\nmod tests").next().unwrap();
     let lines = code.lines().filter(|it| !it.trim_start().starts_with("//"));
@@ -50,6 +55,7 @@ fn exports(files: &Files) -> BTreeMap<&str, &str> {
 fn extension_methods(files: &Files) -> BTreeMap<&str, BTreeSet<&str>> {
     let block = Regex::new(r"(?ms)^impl(?:<[^>]*>)? (\w+)(?:<[^>]*>)? \{$(.*?)^\}").unwrap();
     let method = Regex::new(r"(?m)^    pub(?:\(in crate::push\)|\(crate\))? fn (\w+)").unwrap();
+    let in_parent = Regex::new(r"(?m)^    pub\(super\) fn (\w+)").unwrap();
     let definition = Regex::new(r"struct (\w+)").unwrap();
     let types = BTreeSet::from_iter(files.iter().flat_map(|(path, code)| {
         let names = find(&definition, code).into_iter();
@@ -59,7 +65,12 @@ fn extension_methods(files: &Files) -> BTreeMap<&str, BTreeSet<&str>> {
     for (path, code) in files {
         for found in block.captures_iter(code) {
             if !types.contains(&(concern_of(path), &found[1])) {
-                for name in find(&method, found.get(2).unwrap().as_str()) {
+                let body = found.get(2).unwrap().as_str();
+                let mut names = find(&method, body);
+                if path_to_push(path) == "super::" {
+                    names.extend(find(&in_parent, body));
+                }
+                for name in names {
                     methods.entry(name).or_default().insert(concern_of(path));
                 }
             }
@@ -75,6 +86,7 @@ fn mutual_pairs(files: &Files) -> BTreeMap<(&str, &str), BTreeSet<String>> {
     let first_segment = Regex::new(r"(?:^|[{,])\s*(\w+)").unwrap();
     let call = Regex::new(r"(?:\b(?:self|run|planner)\s*\.|\)\s*\.|Self::)(\w+)\b").unwrap();
     let progress = Regex::new(r"\bprogress\s*\.(\w+)").unwrap();
+    let fields = Regex::new(r"let Progress (\{[^}]*\})").unwrap();
 
     let mut reasons = BTreeMap::<_, BTreeSet<_>>::new();
     for (path, code) in files {
@@ -83,7 +95,7 @@ fn mutual_pairs(files: &Files) -> BTreeMap<(&str, &str), BTreeSet<String>> {
             let known = reasons.entry((own, other)).or_default();
             known.insert(format!("{path} {reason}"));
         };
-        let to_push = "super::".repeat(path.trim_end_matches("/mod.rs").split('/').count());
+        let to_push = path_to_push(path);
         for found in path_start.captures_iter(code) {
             if found[1] == to_push || &found[1] == "crate::push::" {
                 for name in find(&first_segment, &found[2]) {
@@ -103,7 +115,9 @@ fn mutual_pairs(files: &Files) -> BTreeMap<(&str, &str), BTreeSet<String>> {
                 add(other, format!("calls {name}"));
             }
         }
-        for name in find(&progress, code) {
+        let patterns = find(&fields, code).into_iter();
+        let bound = patterns.flat_map(|pattern| find(&first_segment, pattern));
+        for name in find(&progress, code).into_iter().chain(bound) {
             if let Some(&other) = exports.get(name) {
                 add(other, format!("reads the progress of {name}"));
             }
@@ -144,6 +158,10 @@ fn imports_calls_and_reads_of_progress_are_dependencies() {
             "use crate::push::low::Item;\nimpl Planner<'_> {\n    pub fn waves(&self) {}\n}";
         let files = [
             ("mod.rs", "pub use high::planning::{Other, Wave};"),
+            (
+                "high/mod.rs",
+                "impl Run<'_> {\n    pub(super) fn halt(&self) {}\n}",
+            ),
             ("high/planning.rs", planning),
             (path, code),
         ];
@@ -156,6 +174,8 @@ fn imports_calls_and_reads_of_progress_are_dependencies() {
     assert!(is_mutual("low.rs", "use crate::push::Wave;"));
     assert!(is_mutual("low.rs", "run.planner()\n    .waves()"));
     assert!(is_mutual("low.rs", "self.progress\n    .high.count()"));
+    assert!(is_mutual("low.rs", "self.halt()"));
+    assert!(is_mutual("low.rs", "let Progress { sent, high, .. } = it;"));
     assert!(!is_mutual("low/steps.rs", "use super::high::Item;"));
     assert!(!is_mutual(
         "low.rs",
