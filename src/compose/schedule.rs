@@ -15,6 +15,7 @@ pub(crate) struct Schedule {
     /// The open wave of each rollout. Only its machines change version.
     pub waves: BTreeMap<ServiceName, Wave>,
     /// The pending restarts of each service with `rollout`, other than those for a new version.
+    /// A release may depend only on its own machine's entry, because the survey reuses releases composed without these.
     pub restarts: BTreeMap<ServiceName, RestartWave>,
     /// By consumer: the provider files that its new machines wait for.
     pub awaited_files: BTreeMap<ServiceName, Vec<AwaitedFiles>>,
