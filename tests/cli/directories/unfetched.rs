@@ -168,6 +168,15 @@ fn a_source_for_the_whole_directory_of_a_submodule_leaves_it_protected() {
 }
 
 #[test]
+fn a_submodule_is_protected_after_its_source_is_renamed() {
+    let bench = after_emptying(APP);
+    fs::rename(bench.path("app"), bench.path("web")).unwrap();
+    bench.edit("'app/'", "'web/'");
+    bench.file(".gitmodules", "[submodule \"lib\"]\n\tpath = web/lib\n");
+    bench.grid(&["push", "m"]).exits(3).prints("lib/src/code");
+}
+
+#[test]
 fn a_submodule_is_protected_after_its_source_has_moved() {
     let bench = one_service("files = [{ path = '.', source = 'app/src/' }]");
     bench.file(".gitmodules", "[submodule \"lib\"]\n\tpath = app/src/lib\n");
