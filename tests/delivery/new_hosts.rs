@@ -99,6 +99,26 @@ fn only_the_machines_of_the_push_are_asked_about() {
 }
 
 #[test]
+fn a_probe_names_an_unknown_host_key_before_the_waiting_accounts() {
+    require!("root", "sshd");
+    let Mesh { bench, sshd: _sshd } = &Mesh::new();
+    let details = |format: &str| {
+        let seen = bench.grid(&["status", "web", "--probe", format]).exits(0);
+        let text = String::from_utf8_lossy(&seen.bytes()).into_owned();
+        let (cause, wait) = (text.find("probe failed"), text.find("app waits"));
+        assert!(cause < wait, "{text}");
+        (cause.is_some(), text)
+    };
+    assert!(details("--format=overview").0);
+    let (_, text) = details("--format=plain");
+    let hint = text.lines().find(|line| line.starts_with("next: "));
+    let command = hint.and_then(|hint| hint.split_once("`grid trust ")?.1.split_once('`'));
+    let arguments = Vec::from_iter(["trust"].into_iter().chain(command.unwrap().0.split(' ')));
+    bench.grid(&arguments).exits(0);
+    assert!(!details("--format=plain").0);
+}
+
+#[test]
 fn declined_unreachable_and_changed_hosts_block_no_other() {
     require!("root", "sshd", "python3");
     let mesh = Mesh::new();

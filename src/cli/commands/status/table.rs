@@ -28,7 +28,13 @@ pub(super) fn details(
 ) -> Vec<String> {
     let mesh = &reading.loaded.mesh;
     let declared = mesh.nodes.get(node);
-    let mut details = Vec::new();
+    let is_observed = declared.is_none_or(Node::is_observed);
+    let is_duplicate =
+        |probe: &&ProbeView| row.fenced.is_some() && matches!(probe, ProbeView::OtherToken { .. });
+    let mut probe = row.probe.as_ref().filter(|probe| !is_duplicate(probe));
+    // Nothing else can change until the machine is reached.
+    let unreached = probe.take_if(|probe| matches!(probe, ProbeView::Unreached(_)));
+    let mut details = Vec::from_iter(unreached.map(|probe| describe_probe(probe, is_observed)));
     if row.state == MachineState::OnHold
         && let Some(hold) = declared.and_then(|declared| declared.hold.as_ref())
     {
@@ -95,14 +101,10 @@ pub(super) fn details(
         details.extend(phrases::expiry(identity, today, verbose));
         details.extend(identity.renewal.as_ref().map(phrases::renewal));
     }
-    let is_observed = declared.is_none_or(Node::is_observed);
     if !is_observed {
         details.push(crate::delivery::NOT_OBSERVED.to_owned());
     }
     details.extend(row.fenced.as_ref().map(describe_fence));
-    let is_duplicate =
-        |probe: &&ProbeView| row.fenced.is_some() && matches!(probe, ProbeView::OtherToken { .. });
-    let probe = row.probe.as_ref().filter(|probe| !is_duplicate(probe));
     details.extend(probe.map(|probe| describe_probe(probe, is_observed)));
     details.extend(row.set_aside.as_ref().map(set_aside::summary));
     let certificates = row.health.certificates.iter();
