@@ -42,7 +42,7 @@ files = [{ path = "server.pl", source = "app/server.pl" }, { path = "version", c
 provides = { kind = "custom", port = 7700 }
 limits.check = "3s"
 run.server = ["perl", "server.pl", "7700"]
-run.index.command = ["sh", "-c", "echo >>/srv/runs; until rm /srv/done 2>/dev/null; do sleep 0.1; done"]
+run.index.command = ["sh", "-c", "echo >>/srv/runs; until rm /srv/done 2>/dev/null; do sleep 0.1; done; ! grep -s . /srv/damaged"]
 run.index.schedule = "yearly"
 [services.local]
 node = "data"
@@ -97,6 +97,18 @@ within 5 is 3 runs
 at data touch /srv/done
 seen "a run that lasted past the next scheduled time was followed by another at once"
 
+within 5 is dead unit data search.index SubState
+grid 0 status --probe --exit-code
+silent "grid logs"
+at data sh -c 'echo the index is damaged >/srv/damaged && touch /srv/done'
+at data systemctl start grid.bed.search.index 2>/dev/null && fail "the job succeeded"
+at data journalctl --sync
+grid 6 status --probe --exit-code
+follow_advice 0 "logs search data --process index"
+says "the index is damaged"
+at data sh -c 'rm /srv/damaged && touch /srv/done && systemctl start grid.bed.search.index'
+seen "the advice for a failed job showed its output"
+
 at data systemctl stop grid.bed.search.server
 grid 4 push web1
 says "if search is down, \`grid push data\` starts it"
@@ -133,6 +145,8 @@ within 60 is 2 unit web1 app.web NRestarts
 grid 6 status --probe --exit-code
 silent "tries to repair"
 cp "$OUT" "$B/crashing"
+follow_advice 0 "logs app web1 --process web"
+says "a line of the application"
 at web1 systemctl stop grid.bed.app.web
 grid 6 status --probe --exit-code
 says "tries to repair"

@@ -12,7 +12,8 @@ use crate::cli::ui::{Line, clean};
 use crate::cli::view::{CurrentView, DriftView, MachineState, ProbeView};
 use crate::compose::rules::identities::needs_authority;
 use crate::compose::rules::services::revoked_accounts;
-use crate::mesh::{FileContent, FilePath, Mesh};
+use crate::mesh::{FileContent, FilePath, Loaded, Mesh};
+use crate::ops::processes::{ProcessState, ProcessStatus};
 use crate::ops::push::previous_name;
 use crate::store::Touch;
 use crate::types::{FindingKind, NodeName};
@@ -249,6 +250,7 @@ fn hints(
             "`grid push {arguments}` repairs the drift on {names}"
         ));
     }
+    hints.extend(log_hints(&reading.loaded, rows));
     hints.extend(repair_hint(rows));
     let crashing = BTreeSet::from_iter(rows.values().flat_map(|row| &row.crashing_versions));
     hints.extend(crashing.into_iter().map(|name| {
@@ -279,6 +281,38 @@ fn hints(
         hints.extend(accounts.map(|id| mesh_hints::reissue(&id)));
     }
     hints
+}
+
+/// The command that shows the output of each failed job and crashing process.
+fn log_hints(loaded: &Loaded, rows: &BTreeMap<NodeName, NodeStatus>) -> Vec<String> {
+    let mut failed = BTreeMap::<_, Vec<&str>>::new();
+    for (node, row) in rows {
+        let has_failed = |it: &&ProcessStatus| match it.state {
+            ProcessState::Failed | ProcessState::Restarting => true,
+            // A process in a crash loop runs between its failures.
+            ProcessState::Running if it.restarts > 0 => {
+                let mut faults = row.health.faults();
+                faults.any(|fault| fault.service.as_ref() == Some(&it.service))
+            }
+            _ => false,
+        };
+        for status in row.processes.iter().filter(has_failed) {
+            let nodes = failed.entry((&status.service, &status.process));
+            nodes.or_default().push(node.as_str());
+        }
+    }
+    let extensions = loaded.extensions();
+    let hints = failed.into_iter().filter_map(|((name, process), nodes)| {
+        // `grid logs` accepts only declared processes.
+        let declared = &extensions.service(name).application.run;
+        declared.contains_key(process.as_str()).then(|| {
+            let nodes = nodes.join(" ");
+            format!(
+                "`grid logs {name} {nodes} --process {process}` shows why {name}.{process} failed"
+            )
+        })
+    });
+    hints.collect()
 }
 
 /// For the unhealthy services on machines that no other hint sends a push to. No push repairs a site's faults,
