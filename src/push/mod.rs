@@ -76,6 +76,7 @@ pub use report::event::{Event, SendReason};
 pub use report::held_credentials::{locked_out, pending_lockouts, still_granted};
 pub(crate) use report::rollouts::rollout_statuses;
 pub use report::rollouts::{HeldService, RolloutStatus};
+pub(crate) use report::rollouts::{number_rollbacks, rollout_statuses};
 pub use report::{Report, Verdict, Waiting, owes};
 pub use rollout::rollback::{RollbackError, roll_back};
 pub(crate) use rollout::rollback::{

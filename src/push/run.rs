@@ -15,6 +15,7 @@ use super::planner::Planner;
 use super::problem::{Failures, Problem};
 use super::progress::Progress;
 use super::report::event::Event;
+use super::report::rollouts::number_rollbacks;
 use super::rollout::migrations::start_migrations;
 use super::step::{Review, Step, StepResult};
 use super::step_history::{Revision, StepHistory};
@@ -118,7 +119,8 @@ impl Run<'_> {
         self.minter().prune_identities()?;
         versions::record_versions(self.inputs, &mut self.state, &self.progress.sent)?;
         let services = self.end_isolation(|planner| planner.schedule().schedule)?;
-        let result = conclude(self.inputs, &self.state, &self.progress, &left, services);
+        let mut result = conclude(self.inputs, &self.state, &self.progress, &left, services);
+        number_rollbacks(&mut result.report.rollouts, || self.state.catalog())?;
         (self.emit)(Event::Ended(Box::new(result.report.clone())));
         Ok(result)
     }

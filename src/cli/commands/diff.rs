@@ -14,6 +14,7 @@ use crate::cli::view::AccessView;
 use crate::cli::view::diff::{DiffView, MachineDiff};
 use crate::compose::Composer;
 use crate::ops::{diff, status};
+use crate::push::{number_rollbacks, versions::Catalog};
 use crate::state::images;
 use crate::types::NodeName;
 
@@ -102,7 +103,10 @@ fn compare(
     let (before, after) = (state.world(mesh), pushed.world(mesh));
     let composer = Composer::new(mesh, sources);
     let rollouts = status::rollouts(&composer, mesh, &pushed, context.today);
-    let rollouts_before = status::rollouts(&composer, mesh, state, context.today);
+    let mut rollouts_before = status::rollouts(&composer, mesh, state, context.today);
+    if let Some(store) = &mut store {
+        number_rollbacks(&mut rollouts_before, || Catalog::load(store, state))?;
+    }
     let mut machines = Vec::new();
     for node in nodes {
         let next = composer.compose(&after, &node).map_err(|error| {

@@ -15,8 +15,8 @@ pub(crate) fn lines(rollouts: &BTreeMap<ServiceName, RolloutStatus>) -> Vec<Line
         let mut line = |style, subject: String, detail: String| {
             lines.push(Line::new().look(style, subject).plain(detail));
         };
-        if let Some(to) = status.ends_rollback_to {
-            line(TextStyle::Warn, rollback_ends(service, to), String::new());
+        if let Some(text) = rollback_ends(service, status) {
+            line(TextStyle::Warn, text, String::new());
         }
         if let Some(to) = status.rolled_back_to {
             let detail =
@@ -75,21 +75,23 @@ pub(crate) fn ending_rollbacks(
     node: &NodeName,
 ) -> Vec<String> {
     let note = |(name, status): (&ServiceName, &RolloutStatus)| {
-        let to = status.ends_rollback_to?;
-        mesh.services
-            .get(name)?
-            .nodes
-            .contains(node)
-            .then(|| rollback_ends(name, to))
+        let nodes = &mesh.services.get(name)?.nodes;
+        rollback_ends(name, status).filter(|_| nodes.contains(node))
     };
     rollouts.iter().filter_map(note).collect()
 }
 
-fn rollback_ends(service: &ServiceName, to: u64) -> String {
-    format!(
-        "the rollback of {service} to push {to} ends: the declaration changed, so its declared version is due again, \
-         including any rolled-back changes"
-    )
+fn rollback_ends(service: &ServiceName, status: &RolloutStatus) -> Option<String> {
+    let to = status.ends_rollback_to?;
+    let cause = match status.declares_rollback_target {
+        true => "that version is declared again",
+        false => {
+            "the declaration changed, so its declared version is due again, with any rolled-back changes that it still has"
+        }
+    };
+    Some(format!(
+        "the rollback of {service} to push {to} ends: {cause}"
+    ))
 }
 
 /// The notes for the diff of `node`, on the changes that a push does not deliver.

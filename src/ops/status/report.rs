@@ -16,6 +16,7 @@ use crate::ops::push::{previous_name, rename_warning};
 use crate::ops::store::{MAX_JOURNAL_ENTRIES, Reading, superseded_by};
 use crate::push::problems::{OpenProblem, ProblemKind};
 use crate::push::{RolloutStatus, Superseded};
+use crate::push::{number_rollbacks, versions::Catalog};
 use crate::store::{Holder, MeshStore, StoreError};
 use crate::types::{Finding, FindingKind, NodeName, ServiceName};
 
@@ -62,6 +63,9 @@ impl StatusReport {
         let (reading, open_store) = (request.reading, request.open_store);
         let (loaded, state) = (&reading.loaded, &reading.state);
         let mut report = evaluate(&request.composer, &loaded.mesh, state, request.today);
+        number_rollbacks(&mut report.rollouts, || {
+            Catalog::load(&mut open_store()?, state).map_err(E::from)
+        })?;
         report.running = request.running.take();
         if reading.has_store && report.nodes.values().any(NodeStatus::needs_push) {
             let (store, holder, nodes) = (

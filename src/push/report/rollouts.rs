@@ -13,7 +13,8 @@ use crate::compose::{Composer, World};
 use crate::mesh::Service;
 use crate::push::inputs::Inputs;
 use crate::push::restarts::{halt_of, survey_restarts};
-use crate::state::deployment::Halt;
+use crate::push::versions::Catalog;
+use crate::state::deployment::{Deployment, Halt};
 use crate::types::{Digest, NodeName, ServiceName};
 
 /// A service whose rollout is unfinished, or which is held or rolled back.
@@ -47,6 +48,9 @@ pub struct RolloutStatus {
     /// If a change of the declaration ends a rollback: the push that the rollback had returned to.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ends_rollback_to: Option<u64>,
+    /// Whether that change declares the rollback's own version.
+    #[serde(skip)]
+    pub(crate) declares_rollback_target: bool,
     /// The machines that have the version, and have yet to pass its soak.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub(crate) unsoaked: BTreeSet<NodeName>,
@@ -77,6 +81,23 @@ pub struct HeldService {
     pub nodes: BTreeSet<NodeName>,
 }
 
+/// A rollback that a change of the declaration ends.
+#[derive(Debug, Clone, Copy)]
+pub(in crate::push) struct EndedRollback {
+    to: u64,
+    is_target_declared: bool,
+}
+
+impl EndedRollback {
+    pub fn of(goal: &Goal, stored: Option<&Deployment>) -> Option<Self> {
+        let stored = stored.filter(|_| !goal.is_started)?;
+        Some(Self {
+            to: stored.rollback?.to,
+            is_target_declared: stored.target == goal.declared.id,
+        })
+    }
+}
+
 impl RolloutStatus {
     fn new(version: Digest, since: u64, updated: BTreeSet<NodeName>) -> Self {
         Self {
@@ -90,6 +111,7 @@ impl RolloutStatus {
             restart_halt: None,
             held: None,
             ends_rollback_to: None,
+            declares_rollback_target: false,
             can_roll_back: false,
             has_waves: false,
             unsoaked: BTreeSet::new(),
@@ -103,6 +125,11 @@ impl RolloutStatus {
         self.halted
             .as_ref()
             .filter(|_| self.halted != self.restart_halt)
+    }
+
+    fn end_rollback(&mut self, ended: Option<EndedRollback>) {
+        self.ends_rollback_to = ended.map(|it| it.to);
+        self.declares_rollback_target = ended.is_some_and(|it| it.is_target_declared);
     }
 
     fn is_notable(&self) -> bool {
@@ -143,6 +170,25 @@ pub(crate) fn rollout_statuses(
     composer.goals(world).iter().filter_map(status).collect()
 }
 
+/// A rollback stores the start of the period that it returned to, but a version that was declared again keeps its first
+/// number. `catalog` is called only if there is a rollback.
+pub(crate) fn number_rollbacks<E>(
+    statuses: &mut BTreeMap<ServiceName, RolloutStatus>,
+    catalog: impl FnOnce() -> Result<Catalog, E>,
+) -> Result<(), E> {
+    let pushes = Vec::from_iter(statuses.iter_mut().filter_map(|(name, status)| {
+        let push = status.rolled_back_to.as_mut();
+        Some((name, push.or(status.ends_rollback_to.as_mut())?))
+    }));
+    if !pushes.is_empty() {
+        let catalog = catalog()?;
+        for (name, push) in pushes {
+            *push = catalog.first_delivery(name, *push);
+        }
+    }
+    Ok(())
+}
+
 fn version_status(world: &World<'_>, goal: &Goal, service: &Service, today: Date) -> RolloutStatus {
     let mut status = RolloutStatus::new(goal.target.id, 0, updated(world, service, goal.target.id));
     let reachable = || reachable(world, service, today);
@@ -176,7 +222,7 @@ fn version_status(world: &World<'_>, goal: &Goal, service: &Service, today: Date
                 status.unsoaked = unsoaked.cloned().collect();
             }
         }
-        stored => status.ends_rollback_to = stored.and_then(|stored| Some(stored.rollback?.to)),
+        stored => status.end_rollback(EndedRollback::of(goal, stored)),
     }
     if let Some(held) = &goal.held {
         let lacks_target = |node: &&NodeName| {
@@ -238,14 +284,14 @@ pub(in crate::push) fn final_statuses(
     inputs: &Inputs<'_>,
     world: &World<'_>,
     push: u64,
-    ended_rollbacks: &BTreeMap<ServiceName, u64>,
+    ended_rollbacks: &BTreeMap<ServiceName, EndedRollback>,
 ) -> BTreeMap<ServiceName, RolloutStatus> {
     if world.deployments.services.is_empty() && ended_rollbacks.is_empty() {
         return BTreeMap::new();
     }
 
     let mut statuses = rollout_statuses(&inputs.composer, world, inputs.options.today);
-    for (name, to) in ended_rollbacks {
+    for (name, ended) in ended_rollbacks {
         let Some(service) = inputs.mesh.services.get(name) else {
             continue;
         };
@@ -260,7 +306,7 @@ pub(in crate::push) fn final_statuses(
             statuses
                 .entry(name.clone())
                 .or_insert_with(new)
-                .ends_rollback_to = Some(*to);
+                .end_rollback(Some(*ended));
         }
     }
     statuses

@@ -11,6 +11,7 @@ use crate::mesh::Service;
 use crate::push::inputs::Inputs;
 use crate::push::problem::Problem;
 use crate::push::progress::Progress;
+use crate::push::report::rollouts::EndedRollback;
 use crate::push::restarts::inputs;
 use crate::push::run::Run;
 use crate::push::stored_state::StoredState;
@@ -70,14 +71,11 @@ impl Rollouts<'_, '_> {
                 continue;
             }
             let stored = self.state.deployments.services.get(name);
-            if let Some(rollback) = stored
-                .and_then(|stored| stored.rollback)
-                .filter(|_| !goal.is_started)
-            {
+            if let Some(ended) = EndedRollback::of(goal, stored) {
                 self.progress
                     .rollout
                     .ended_rollbacks
-                    .insert(name.clone(), rollback.to);
+                    .insert(name.clone(), ended);
             }
             let mut next = match stored.filter(|_| goal.is_started) {
                 Some(stored) if goal.needs_deployment() || stored.rollback.is_some() => {

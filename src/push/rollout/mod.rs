@@ -8,6 +8,7 @@ mod waves;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::cached_state::{CachedState, ScheduleInput};
+use super::report::rollouts::EndedRollback;
 use crate::types::{NodeName, ServiceName};
 
 #[derive(Debug, Default)]
@@ -16,7 +17,7 @@ pub(super) struct RolloutProgress {
     restarts: ScheduleInput<BTreeMap<ServiceName, Restarts>>,
     /// The services that rule 7 holds.
     held: BTreeSet<ServiceName>,
-    ended_rollbacks: BTreeMap<ServiceName, u64>,
+    ended_rollbacks: BTreeMap<ServiceName, EndedRollback>,
 }
 
 impl RolloutProgress {
@@ -94,8 +95,8 @@ impl RolloutProgress {
             .is_some_and(|it| it.has_failed_repair)
     }
 
-    /// The rollbacks that this push ended, each with the push that it had returned to.
-    pub fn ended_rollbacks(&self) -> &BTreeMap<ServiceName, u64> {
+    /// The rollbacks that this push ended.
+    pub fn ended_rollbacks(&self) -> &BTreeMap<ServiceName, EndedRollback> {
         &self.ended_rollbacks
     }
 }

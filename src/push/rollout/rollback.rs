@@ -348,7 +348,7 @@ impl RollbackBatch<'_> {
         format!(
             "the rollback of {name} withdraws {withdrawn}, and returns to that of push {}. Secrets stay current: to undo \
              the change of a secret, restore its value and push",
-            target.since
+            self.catalog.first_delivery(name, target.since)
         )
     }
 

@@ -83,10 +83,16 @@ impl Catalog {
         let deployment = stored.filter(|it| it.target == id);
         // A version that is declared again keeps its number, since some machines may never have left it.
         let first = self.entries(service).iter().find(|entry| entry.id == id);
-        deployment
-            .and_then(|it| Some(it.rollback?.to))
-            .or(first.map(|entry| entry.since))
-            .or(deployment.map(|it| it.since))
+        first
+            .map(|entry| entry.since)
+            .or(deployment.map(|it| it.rollback.map_or(it.since, |rollback| rollback.to)))
+    }
+
+    /// The number of the version whose period starts with the push `since`.
+    pub fn first_delivery(&self, service: &ServiceName, since: u64) -> u64 {
+        let entry = self.entries(service).iter().find(|it| it.since == since);
+        let first = entry.and_then(|entry| self.number(service, entry.id, None));
+        first.unwrap_or(since)
     }
 
     /// The entry whose period includes `push`.

@@ -62,6 +62,61 @@ fn a_version_that_is_declared_again_keeps_its_number() {
 }
 
 #[test]
+fn a_rollback_to_a_version_that_was_declared_again_has_its_first_number() {
+    let bench = shop(2, "");
+    push_build(&bench, "2", 0);
+    bench.grid(&["rollback", "app"]).exits(0);
+    push_build(&bench, "1", 0).prints("0 machines sent");
+    push_build(&bench, "5", 0);
+    let rolled_back = "app is rolled back to the version of push 1";
+    for command in [&["rollback", "app"][..], &["status"], &["plan"]] {
+        bench.grid(command).exits(0).prints(rolled_back);
+    }
+    assert_versions(&bench, [1, 1]);
+    assert_eq!(json(&bench, &[])["rollouts"]["app"]["rolled_back_to"], 1);
+
+    bench.file("build", "7 bad for web1 web2");
+    let ends = "the rollback of app to push 1 ends";
+    bench.grid(&["diff"]).prints(ends);
+    (bench.grid(&["push", "--behind"]).exits(4))
+        .prints(ends)
+        .prints("runs the version of push 1")
+        .prints("`grid rollback app --to 1`");
+    (bench.grid(&["rollback", "app", "--to", "1"]).exits(0)).prints(rolled_back);
+}
+
+#[test]
+fn a_repeated_rollback_reaches_the_version_between_two_periods_of_another() {
+    let bench = shop(2, "rollout = { waves = [1] }");
+    for build in ["2", "1", "4"] {
+        push_build(&bench, build, 0);
+    }
+    for push in [1, 2] {
+        (bench.grid(&["rollback", "app"]).exits(0))
+            .prints(&format!("rolled back to the version of push {push}"));
+        assert_versions(&bench, [push; 2]);
+    }
+}
+
+#[test]
+fn the_end_of_a_rollback_warns_of_its_changes_only_for_another_version() {
+    for keys in ["", "rollout = { waves = [1] }"] {
+        let bench = shop(2, keys);
+        push_build(&bench, "2", 0);
+        bench.grid(&["rollback", "app"]).exits(0);
+        bench.file("build", "2 and more");
+        bench.grid(&["status"]).prints("any rolled-back changes");
+        bench.file("build", "1");
+        for command in [&["status"][..], &["plan"], &["push", "--behind"]] {
+            let seen = (bench.grid(command).exits(0))
+                .prints("the rollback of app to push 1 ends: that version is declared again");
+            assert!(!seen.all().contains("rolled-back"), "{}", seen.all());
+        }
+        assert_versions(&bench, [1, 1]);
+    }
+}
+
+#[test]
 fn a_service_named_site_has_a_version() {
     let bench = one_service("apply = ['true']");
     bench.edit("services.app", "services.site");
