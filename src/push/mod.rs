@@ -100,6 +100,7 @@ pub(crate) use conclusion::PushResult;
 pub(crate) use data::DataOptions;
 pub(crate) use data::persist::undelivered;
 pub(crate) use handover::{addresses, retained};
+pub(crate) use health::orders::dns_remedy;
 pub(crate) use health::selection::{health_test, visits};
 pub(crate) use images::execution::pending_images;
 use inputs::Inputs;

@@ -431,6 +431,9 @@ fn failed_command(loaded: &Loaded, problem: &Problem) -> Option<String> {
         FailedStep::Load => declared_key(loaded, service, "load")?,
         _ => return None,
     };
+    if let Some(route) = &loaded.extensions().service(service).route {
+        return Some(format!("`web` of {}", route.service));
+    }
     Some(match declared_key(loaded, service, step) {
         Some("load") => format!("`load` of {service} (it receives the grant list on stdin)"),
         Some(key) => format!("`{key}` of {service}"),

@@ -10,17 +10,31 @@ use crate::push::outcomes::{Arrival, ServiceOutcome, ServiceState};
 pub(super) fn lines(outcomes: &[ServiceOutcome]) -> Vec<Line> {
     let mut groups = BTreeMap::<_, Vec<_>>::new();
     for outcome in outcomes {
-        let text = format!(" {}: {}", state(outcome), change(outcome));
         groups
-            .entry((&outcome.service, text))
+            .entry((&outcome.service, describe(outcome)))
             .or_default()
             .push(&outcome.node);
     }
-    let lines = groups.into_iter().map(|((service, text), nodes)| {
-        let subject = format!("{service} on {}", list(nodes));
+    let lines = groups.into_iter().map(|((_, (subject, text)), nodes)| {
+        let subject = format!("{subject} on {}", list(nodes));
         Line::new().look(TextStyle::Strong, subject).plain(text)
     });
     lines.collect()
+}
+
+/// The subject of the line, and the text after its machines.
+fn describe(outcome: &ServiceOutcome) -> (String, String) {
+    match (&outcome.route_of, outcome.state, &outcome.cause) {
+        // The operator has declared neither this service nor a version of it.
+        (Some(service), ServiceState::Unhealthy, None) => (
+            format!("the route of {service}"),
+            " is up to date, but has failed its health test".to_owned(),
+        ),
+        _ => (
+            outcome.service.to_string(),
+            format!(" {}: {}", state(outcome), change(outcome)),
+        ),
+    }
 }
 
 fn state(outcome: &ServiceOutcome) -> String {

@@ -9,7 +9,7 @@ use crate::delivery::{Couriers, Secrets};
 use crate::mesh::Loaded;
 use crate::ops::exec::targets;
 use crate::push::site_diagnosis::{SiteHealth, diagnose};
-use crate::push::{HandshakeTest, health_test, probe_logins, visits};
+use crate::push::{HandshakeTest, dns_remedy, health_test, probe_logins, visits};
 use crate::store::{Contents, State};
 use crate::types::{Digest, Finding, FindingKind, NodeName, ServiceName, Severity};
 
@@ -94,7 +94,7 @@ pub(crate) fn probe(
         let cause = remedy.and_then(|it| failure.cause.strip_suffix(&format!("; {it}")));
         let found = FindingKind::Health
             .parse(Severity::Fault, cause.unwrap_or(&failure.cause))
-            .with_remedy(remedy.cloned());
+            .with_remedy(remedy.cloned().or_else(|| dns_remedy(failure)));
         findings.push(found.on(node).of(service));
     }
     let targets = targets(mesh, nodes);

@@ -4,6 +4,7 @@ use std::cell::LazyCell;
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
+use super::orders::dns_remedy;
 use super::scope::Scope;
 use super::selection::is_retained;
 use super::steps::Watch;
@@ -255,7 +256,8 @@ impl HealthTests<'_, '_> {
             failures.extend(self.earlier_failures());
         }
         self.remember_targets(failures.iter().map(|(node, _)| node))?;
-        let problem = |(node, failure): (NodeName, Failure)| {
+        let problem = |(node, mut failure): (NodeName, Failure)| {
+            failure.hint = dns_remedy(&failure).or(failure.hint);
             (node, Problem::Unwell(failure.of_health_test()))
         };
         Ok(failures.into_iter().map(problem).collect())

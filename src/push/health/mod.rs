@@ -2,6 +2,7 @@
 
 mod address;
 pub(super) mod execution;
+pub(super) mod orders;
 mod planning;
 pub(super) mod scope;
 pub(super) mod selection;

@@ -40,6 +40,9 @@ pub(crate) struct ServiceOutcome {
     /// The reason that the change has not arrived in full.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cause: Option<String>,
+    /// The web service, if this is its generated route.
+    #[serde(skip)]
+    pub route_of: Option<ServiceName>,
 }
 
 /// The state of a service after a push.
@@ -219,6 +222,7 @@ impl FailedMachine<'_, '_> {
         let cause = cause
             .map(Cause::to_string)
             .or_else(|| is_pending.then(|| self.obstacle(name)));
+        let route = self.planner.extensions.service(name).route.as_ref();
         Some(ServiceOutcome {
             node: self.node.clone(),
             service: name.clone(),
@@ -230,6 +234,7 @@ impl FailedMachine<'_, '_> {
                 (Some(_), false) => Arrival::None,
             },
             cause,
+            route_of: route.map(|it| it.service.clone()),
         })
     }
 

@@ -127,8 +127,26 @@ certificates() {
  CAA record for shop.example prevents issuance"
   grid 4 push --all
   says "failed to order a certificate for www.shop.example"
+  silent "DNS record"
+  says "next: fix \`web\` of shop"
   has_certificate box new.shop.example
   seen "a failed CAA recheck left out only its own name"
+
+  at ca sed -i.dns 's/^hosts:.*/hosts: files/' /etc/nsswitch.conf
+  edit_mesh "s/'new.shop.example'/&, 'absent.shop.example'/"
+  grid 4 push --all
+  says "finds no address for absent.shop.example: add a DNS record"
+  says "the route of shop on box, ca is up to date, but has failed its health test"
+  silent "fix shop-web"
+  cp "$OUT" "$B/advice"
+  grid 6 status --probe --exit-code
+  says "finds no address for absent.shop.example"
+  point absent.shop.example box
+  cp "$B/advice" "$OUT"
+  follow_advice 0 push
+  has_certificate box absent.shop.example
+  at ca mv /etc/nsswitch.conf{.dns,}
+  seen "a domain without a DNS record was named, and the advised push got its certificate"
   remove_services shop
 }
 
