@@ -249,12 +249,24 @@ impl DeliveryError {
 
 const HOLD_HINT: &str = "`grid hold NODE \"why\"` skips the machine until `grid unhold NODE`";
 const DRAIN_HINT: &str = "`grid hold NODE \"why\" --drain` skips the machine, and keeps it out of its balancers, until `grid unhold NODE`";
+const BALANCER_HINT: &str = "`grid hold NODE \"why\" --drain` skips the machine, and keeps it out of the other balancers, until \
+     `grid unhold NODE`; it exits with 4 because the machine's own balancer is unreachable, but the hold stands";
 
-impl Failure {
-    /// Adds `--drain` to the advice to hold the machine, which would otherwise return and serve an outdated version.
-    pub(crate) fn advise_drain(&mut self, can_drain: impl FnOnce() -> bool) {
-        if self.hint.as_deref() == Some(HOLD_HINT) && can_drain() {
-            self.hint = Some(DRAIN_HINT.to_owned());
+/// The hold that suits an unreachable machine. Without a drain, the machine would return and serve an outdated version.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum HoldAdvice {
+    Plain,
+    Drain,
+    /// The machine is one of its own balancers.
+    DrainElsewhere,
+}
+
+impl HoldAdvice {
+    pub fn hint(self) -> &'static str {
+        match self {
+            Self::Plain => HOLD_HINT,
+            Self::Drain => DRAIN_HINT,
+            Self::DrainElsewhere => BALANCER_HINT,
         }
     }
 }

@@ -46,6 +46,7 @@ pub use courier::{
 };
 pub(crate) use detail::split_cause;
 pub use dispatch::Couriers;
+pub(crate) use error::HoldAdvice;
 pub use error::fingerprint_command;
 pub use gate::Gate;
 pub use manifests::NOT_OBSERVED;

@@ -74,7 +74,6 @@ pub use problem::Problem;
 pub use report::blocker::{Blocker, blockers};
 pub use report::event::{Event, SendReason};
 pub use report::held_credentials::{locked_out, pending_lockouts, still_granted};
-pub(crate) use report::rollouts::rollout_statuses;
 pub use report::rollouts::{HeldService, RolloutStatus};
 pub(crate) use report::rollouts::{number_rollbacks, rollout_statuses};
 pub use report::{Report, Verdict, Waiting, owes};
@@ -115,7 +114,7 @@ pub(crate) use rollout::migrations::migrations_ahead;
 use run::Run;
 pub(crate) use sites::diagnosis as site_diagnosis;
 use stored_state::StoredState;
-pub(crate) use traffic::maintenance;
+pub(crate) use traffic::{maintenance, unreached_balancer};
 
 /// The targets of a push.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -21,7 +21,7 @@ use super::step::{Review, Step, StepResult};
 use super::step_history::{Revision, StepHistory};
 use super::stored_state::StoredState;
 use super::traffic::AssetExchanges;
-use super::traffic::maintenance::can_drain_remotely;
+use super::traffic::maintenance::advise_hold;
 use super::{PushError, versions};
 use crate::data::tracking;
 use crate::delivery::Dispatch;
@@ -156,9 +156,14 @@ impl Run<'_> {
 
     /// Records that a machine failed in this push.
     pub(super) fn fail(&mut self, node: &NodeName, mut problem: Problem) {
-        if let Problem::NotReached(failure) | Problem::Uncertain(failure) = &mut problem {
+        if let Problem::NotReached(failure)
+        | Problem::Uncertain(failure)
+        | Problem::Refused(failure)
+        | Problem::Unwell(failure)
+        | Problem::RolledBack { failure, .. } = &mut problem
+        {
             let (mesh, extensions) = (self.inputs.mesh, &self.inputs.extensions);
-            failure.advise_drain(|| can_drain_remotely(mesh, extensions, &self.state.fleet, node));
+            advise_hold(failure, (mesh, extensions), &self.state.fleet, node);
         }
         (self.emit)(Event::Failed {
             node: node.clone(),

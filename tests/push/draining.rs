@@ -222,11 +222,15 @@ fn an_unreachable_balancer_halts_the_rollout_until_it_is_put_on_hold() {
     let unreachable = format!("spare = {{ courier = \"ssh\", port = {port},");
     bench.edit("spare = {", &unreachable);
     bench.file("build", "v2");
+    let advice = "next: restore or hold spare, then run `grid push --resume`";
     (push(&bench).exits(4))
         .prints("failed to drain app from proxy on spare")
-        .prints("rollout of app halted");
+        .prints("rollout of app halted")
+        .prints("`grid hold spare \"why\"` skips the machine")
+        .prints(advice);
+    bench.grid(&["status"]).prints(advice);
     assert_eq!(log(&bench), "disable web1, enable web1");
-    bench.grid(&["hold", "spare", "down"]).exits(0);
+    bench.grid(&["hold", "spare", "why"]).exits(0);
     bench.grid(&["push", "--resume"]).exits(0);
     assert_eq!(log(&bench), both_drained("v2"));
 }

@@ -16,6 +16,7 @@ use crate::cli::view::Changed;
 use crate::compose::Composer;
 use crate::delivery::CourierSettings;
 use crate::mesh::{Hold, hold_reason, set_hold_in};
+use crate::ops::status;
 use crate::push::{Hooks, Named, Ports, PushOptions, maintenance, survey};
 use crate::store::{Store as _, SystemRandom};
 use crate::types::{FindingKind, NodeName};
@@ -81,7 +82,10 @@ pub(super) fn hold(context: &mut Context, arguments: HoldArguments) -> crate::cl
         .collect();
     let failures = match arguments.drain {
         true => set_drained(context, &mut writing, &nodes, true)?,
-        false => Vec::new(),
+        false => {
+            warn_if_undrained(context, &writing, &nodes);
+            Vec::new()
+        }
     };
     finish(context, writing, changed, &failures)
 }
@@ -107,6 +111,31 @@ pub(super) fn unhold(context: &mut Context, arguments: UnholdArguments) -> crate
         warn_if_behind(context, &writing, &drained);
     }
     finish(context, writing, changed, &failures)
+}
+
+/// Warns of the `held` machines that keep getting requests for an outdated release, although a drain could stop that.
+fn warn_if_undrained(context: &Context, writing: &Writing, held: &BTreeSet<NodeName>) {
+    let (mesh, extensions) = (&writing.loaded.mesh, writing.loaded.extensions());
+    let mut drainable = held.clone();
+    drainable.retain(|node| {
+        !writing.state.deployments.drains.contains_key(node)
+            && maintenance::can_drain_remotely(mesh, &extensions, &writing.state.fleet, node)
+    });
+    // A checkout without the sources cannot tell.
+    if drainable.is_empty() || !writing.loaded.missing_sources.is_empty() {
+        return;
+    }
+    let sources = context.sources_of(&writing.folder, &writing.loaded, &writing.sealed_for);
+    let composer = Composer::new(mesh, sources);
+    let outdated = status::outdated_machines(&composer, mesh, &writing.state, context.today);
+    for node in drainable.intersection(&outdated) {
+        let text = format!(
+            "{node} is behind, but stays in its balancers: it serves its earlier release whenever it is up"
+        );
+        let remedy = "repeat this command with `--drain`".to_owned();
+        let warning = FindingKind::Route.warning(text).with_remedy(remedy);
+        context.ui.report(warning.on(node));
+    }
 }
 
 fn warn_if_behind(context: &Context, writing: &Writing, returned: &BTreeSet<NodeName>) {

@@ -8,7 +8,7 @@ use crate::compose::rules::services::Wait;
 use crate::delivery::FailedStep;
 use crate::mesh::extensions::is_network_service;
 use crate::mesh::{Loaded, Mesh};
-use crate::push::{Blocker, FenceOwner, Problem, Report, Verdict};
+use crate::push::{Blocker, FenceOwner, Problem, Report, Verdict, unreached_balancer};
 use crate::types::{NodeName, ServiceName};
 
 /// The causes of an incomplete push that only the store knows.
@@ -365,10 +365,14 @@ pub(crate) fn describe_fix(loaded: &Loaded, report: &Report, nodes: BTreeSet<&No
     let mut sources = BTreeSet::new();
     let mut commands: BTreeMap<String, BTreeSet<&NodeName>> = BTreeMap::new();
     let (mut hinted, mut machines) = (BTreeSet::new(), BTreeSet::new());
+    let mut balancers = BTreeSet::new();
     for node in nodes {
         let problem = report.failed.get(node);
+        let failure = problem.and_then(phrases::failure_of);
         if let Some(Problem::Uncomposable(error)) = problem {
             sources.insert(error.remedy());
+        } else if let Some(balancer) = failure.and_then(|it| unreached_balancer(it.message())) {
+            balancers.insert(balancer);
         } else if let Some(command) = problem.and_then(|problem| failed_command(loaded, problem)) {
             commands.entry(command).or_default().insert(node);
         } else if let Some(Problem::Unwell(failure)) = problem
@@ -388,6 +392,10 @@ pub(crate) fn describe_fix(loaded: &Loaded, report: &Report, nodes: BTreeSet<&No
             phrases::list(nodes)
         )
     }));
+    machines.retain(|node| !balancers.contains(*node));
+    if !balancers.is_empty() {
+        parts.push(format!("restore or hold {}", phrases::list(&balancers)));
+    }
     if !hinted.is_empty() {
         parts.push(format!("follow the hint for {}", phrases::list(hinted)));
     }

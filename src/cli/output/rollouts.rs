@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::phrases::short_list;
 use super::ui::{Line, TextStyle};
 use crate::mesh::Mesh;
-use crate::push::{HeldService, LeaderState, RolloutStatus};
+use crate::push::{HeldService, LeaderState, RolloutStatus, unreached_balancer};
 use crate::state::deployment::Halt;
 use crate::types::{NodeName, ServiceName};
 
@@ -161,7 +161,14 @@ pub(crate) fn hints(
                 None if halt.cause.starts_with("receipt: ") && status.updated.contains(node) => {
                     format!("{node} has finished its update of {service}, so")
                 }
-                None => format!("fix {service} or the error on {node}, then"),
+                None => match halt
+                    .cause
+                    .split_once(": ")
+                    .and_then(|(_, it)| unreached_balancer(it))
+                {
+                    Some(balancer) => format!("restore or hold {balancer}, then"),
+                    None => format!("fix {service} or the error on {node}, then"),
+                },
             };
             let undo = match status.can_roll_back {
                 true => format!("; or run `grid rollback {service}`"),

@@ -340,6 +340,26 @@ pub(crate) fn rollouts(
     rollout_statuses(composer, &state.world(mesh), today)
 }
 
+/// The machines that are behind, or that only the halt of a rollout keeps from its version.
+pub(crate) fn outdated_machines(
+    composer: &Composer,
+    mesh: &Mesh,
+    state: &State,
+    today: Date,
+) -> BTreeSet<NodeName> {
+    let behind = survey(composer, &state.world(mesh)).into_iter();
+    let behind = behind.filter(|(_, summary)| summary.is_behind());
+    let mut nodes = BTreeSet::from_iter(behind.map(|(node, _)| node));
+    for (name, status) in rollouts(composer, mesh, state, today) {
+        if let Some(service) = mesh.services.get(&name)
+            && status.version_halt().is_some()
+        {
+            nodes.extend(service.nodes.difference(&status.updated).cloned());
+        }
+    }
+    nodes
+}
+
 /// The sites whose identity a push would renew today.
 fn renewals_due(world: &World<'_>, today: Date) -> BTreeSet<NodeName> {
     let needs = identities::needs(world, today).into_iter();

@@ -15,7 +15,7 @@ use crate::mesh::{Loaded, Mesh};
 use crate::ops::data::DataAccess;
 use crate::ops::processes::{ProcessState, ProcessStatus};
 use crate::ops::{exec, processes};
-use crate::push::maintenance::can_drain_remotely;
+use crate::push::maintenance::advise_hold;
 use crate::push::{fence_owner, has_previous_version};
 use crate::state::Release;
 use crate::store::{State, Store as _};
@@ -154,8 +154,7 @@ impl StatusReport {
             let found = match result {
                 Ok(result) => classify(&machine, result, owner),
                 Err(mut failure) => {
-                    failure
-                        .advise_drain(|| can_drain_remotely(mesh, &extensions, &state.fleet, node));
+                    advise_hold(&mut failure, (mesh, &extensions), &state.fleet, node);
                     ProbeView::Unreached(failure.into())
                 }
             };

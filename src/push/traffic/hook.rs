@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::assets::AssetExchanges;
 use crate::delivery::traffic::assets::{AssetDirectories, AssetReports, AssetScript};
-use crate::delivery::traffic::{Member, TrafficControl};
+use crate::delivery::traffic::{Member, ScriptError, TrafficControl};
 use crate::delivery::{ActivationHook, Outcome, SendHook, SendRequest, Target};
 use crate::mesh::extensions::drain::DrainMethod;
 use crate::push::batch::tasks::{DrainTask, Tasks};
@@ -14,6 +14,18 @@ use crate::types::{Finding, NodeName, ServiceName, Severity};
 
 /// The time allowed for all copies of one service's assets.
 const ASSETS_TIME: Duration = Duration::from_secs(3600);
+
+const DRAIN_FAILED: &str = "failed to drain ";
+const UNREACHABLE: &str = ", which is unreachable: ";
+
+/// The balancer that a drain failed to reach. The journal and a halt keep only the text of a failure's cause.
+pub(crate) fn unreached_balancer(cause: &str) -> Option<NodeName> {
+    let (drain, _) = cause.strip_prefix(DRAIN_FAILED)?.split_once(UNREACHABLE)?;
+    match Vec::from_iter(drain.split(' ')).as_slice() {
+        [_, "from", _, "on", balancer] => NodeName::new(balancer).ok(),
+        _ => None,
+    }
+}
 
 /// The course of one send.
 #[derive(Debug, Default)]
@@ -131,8 +143,10 @@ impl BatchHook {
             log.notes.push(note);
             return Ok(());
         }
-        let failed = |balancer: &NodeName, cause: &str| {
-            format!("failed to drain {service} from {via} on {balancer}: {cause}")
+        let failed = |balancer: &NodeName, error: &ScriptError| {
+            let separator = if error.has_started { ": " } else { UNREACHABLE };
+            let cause = &error.cause;
+            format!("{DRAIN_FAILED}{service} from {via} on {balancer}{separator}{cause}")
         };
         let answers = {
             let _turn = self.balancers.lock();
@@ -160,7 +174,7 @@ impl BatchHook {
                     disabled.insert(balancer);
                 }
                 Err(failure) => {
-                    let cause = failed(&balancer, &failure.cause);
+                    let cause = failed(&balancer, &failure);
                     if task.retained.contains(&balancer) {
                         watching.retain(|other| other.node.name != balancer);
                         log.notes.push(cause);
@@ -173,7 +187,7 @@ impl BatchHook {
         }
         error.map_or(Ok(()), Err)?;
         for (watcher, answer) in self.control.await_requests(member, &watching) {
-            let notes = match answer.map_err(|failure| failed(&watcher, &failure.cause)) {
+            let notes = match answer.map_err(|failure| failed(&watcher, &failure)) {
                 Err(cause) if task.retained.contains(&watcher) => {
                     log.notes.push(cause);
                     continue;

@@ -3,8 +3,10 @@
 use std::collections::BTreeSet;
 
 use super::drains::Drains;
+use super::hook::unreached_balancer;
 use crate::delivery::traffic::Member;
-use crate::mesh::extensions::drain::DrainMethod;
+use crate::delivery::{Failure, HoldAdvice};
+use crate::mesh::extensions::drain::{Drain, DrainMethod};
 use crate::mesh::{Extensions, Mesh};
 
 use crate::push::inputs::Inputs;
@@ -57,16 +59,48 @@ pub(crate) fn set_drained(
     Ok(failures)
 }
 
-/// Whether `node` can be drained without being reached: its balancers are on other machines, and have other servers.
+/// Advises the hold that suits the unreachable machine, which is `node` or a balancer that its drain needed.
+pub(crate) fn advise_hold(
+    failure: &mut Failure,
+    (mesh, extensions): (&Mesh, &Extensions),
+    fleet: &Fleet,
+    node: &NodeName,
+) {
+    let hint = |node: &NodeName| {
+        let machine = fleet.get(node);
+        let is_own_balancer = drains_of(extensions, fleet, node)
+            .any(|(_, drain)| machine.is_some_and(|it| it.holds(&drain.via).is_some()));
+        let advice = match can_drain_remotely(mesh, extensions, fleet, node) {
+            true if is_own_balancer => HoldAdvice::DrainElsewhere,
+            true => HoldAdvice::Drain,
+            false => HoldAdvice::Plain,
+        };
+        advice.hint()
+    };
+    if let Some(balancer) = unreached_balancer(failure.message()) {
+        let hint = hint(&balancer).replace("NODE", balancer.as_str());
+        failure.hint = Some(format!("its balancer on {balancer} is unreachable: {hint}"));
+    } else if failure.hint.as_deref() == Some(HoldAdvice::Plain.hint()) {
+        failure.hint = Some(hint(node).to_owned());
+    }
+}
+
+fn drains_of<'a>(
+    extensions: &'a Extensions,
+    fleet: &'a Fleet,
+    node: &NodeName,
+) -> impl Iterator<Item = (&'a ServiceName, &'a Drain)> + use<'a> {
+    let held = fleet.get(node).into_iter().flat_map(|it| it.services());
+    held.filter_map(move |(name, _)| Some((name, extensions.service(name).drain.as_ref()?)))
+}
+
+/// Whether `node` can be drained without being reached: other machines balance its services, and serve them.
 pub(crate) fn can_drain_remotely(
     mesh: &Mesh,
     extensions: &Extensions,
     fleet: &Fleet,
     node: &NodeName,
 ) -> bool {
-    let held = fleet.get(node).into_iter().flat_map(|it| it.services());
-    let drains =
-        held.filter_map(|(name, _)| Some((name, extensions.service(name).drain.as_ref()?)));
     let holds = |node: &NodeName, name: &ServiceName| {
         fleet.get(node).is_some_and(|it| it.holds(name).is_some())
     };
@@ -74,11 +108,10 @@ pub(crate) fn can_drain_remotely(
         let mut others = mesh.nodes.values().filter(|other| other.name != *node);
         others.any(|other| other.hold.is_none() && holds(&other.name, name))
     };
-    let drains = Vec::from_iter(drains);
+    let drains = Vec::from_iter(drains_of(extensions, fleet, node));
     !drains.is_empty()
         && drains.iter().all(|(name, drain)| {
             matches!(drain.method, DrainMethod::Haproxy { .. })
-                && !holds(node, &drain.via)
                 && runs_elsewhere(&drain.via)
                 && runs_elsewhere(name)
         })

@@ -21,6 +21,7 @@ use crate::types::{NodeName, ServiceName};
 
 pub(super) use self::assets::AssetExchanges;
 pub(super) use self::hook::BatchHook;
+pub(crate) use self::hook::unreached_balancer;
 
 #[derive(Debug, Default)]
 pub(super) struct TrafficProgress {

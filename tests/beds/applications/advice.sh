@@ -137,6 +137,43 @@ follow_advice 0 push
 expect 2 versions
 seen "an unreachable machine was drained as advised, and \`unhold\` warned that it was behind"
 
+cp -r "$MESH/app" "$MESH/pair"
+sed -i '/^.services.app.$/i [services.pair]\
+nodes = ["web1", "web2"]\
+files = [{ path = ".", source = "pair/" }]\
+rollout.waves = [1]\
+run.web = ["perl", "server.pl"]\
+check.http = "/health"\
+web = { domains = ["pair.example"], https = false, on = ["web1", "web2"] }' "$MESH/mesh.toml"
+pair_versions() { for _ in 1 2 3 4 5 6; do get "$1" / -H "Host: pair.example"; done | sort -u | xargs; }
+grid 0 push --behind
+grid 0 hold web2 current
+silent warning
+grid 0 unhold web2
+at web2 systemctl stop ssh
+release pair 3
+grid 4 push --behind
+silent "the error on web1"
+says "next: restore or hold web2, then run"
+says "it exits with 4 because the machine's own balancer is unreachable, but the hold stands"
+cp "$OUT" "$B/advice"
+grid 0 status
+silent "the error on web1"
+grid 0 hold web2 why
+matches "web2 is behind, but stays in its balancers.*repeat this command with .--drain"
+cp "$B/advice" "$OUT"
+follow_advice 4 'hold web2 "why" --drain'
+says "failed to drain pair on web2"
+cp "$B/advice" "$OUT"
+follow_advice 0 "push --resume"
+at web2 systemctl start ssh
+expect 3 pair_versions web1
+grid 0 unhold web2
+says "web2 is back in its balancers, but behind"
+follow_advice 0 push
+for name in web1 web2; do expect 3 pair_versions $name; done
+seen "an unreachable machine that is also a balancer was named, and the advised hold kept its old version from the other"
+
 edit '/^rollout/d; /^migrate/d'
 release app crash
 grid 0 push --behind
