@@ -20,9 +20,10 @@ const HINT_SOURCES: [&str; 3] = [
     "src/delivery/protocol/hints",
 ];
 /// The commands that `servers` or a bed runs.
-const NEED_A_SERVER: [&str; 7] = [
+const NEED_A_SERVER: [&str; 8] = [
     "hold",
     "hold --drain",
+    "logs --process",
     "signals crd",
     "store compact",
     "store export",
