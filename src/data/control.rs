@@ -123,7 +123,8 @@ impl DataControl<'_> {
     fn interpret(&self, call: Call<'_>, exit: Result<ScriptExit>) -> Result<Defects> {
         let exit = exit.map_err(|cause| self.action_error(call, cause))?;
         let (mut errors, mut defects) = (Vec::new(), Defects::new());
-        for line in exit.text.lines().filter(|line| !line.trim().is_empty()) {
+        let text = self.secrets.redact_cut_start(&exit.text);
+        for line in text.lines().filter(|line| !line.trim().is_empty()) {
             let redacted = self.secrets.redact(line.to_owned());
             let line = sanitize(&redacted);
             if let Some(defect) = line.strip_prefix(DEFECT_PREFIX) {

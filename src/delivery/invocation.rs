@@ -64,7 +64,8 @@ impl ScriptExit {
         if self.code == 0 {
             return Ok(self.text);
         }
-        let lines = Vec::from_iter(self.text.lines().filter(|line| !line.is_empty()));
+        let text = secrets.redact_cut_start(&self.text);
+        let lines = Vec::from_iter(text.lines().filter(|line| !line.is_empty()));
         if lines.is_empty() {
             return Err(format!("command exited with {}", self.code).into());
         }

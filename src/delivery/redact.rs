@@ -1,11 +1,23 @@
 //! Redacts secrets from command output. Clients often print their connection URI on failure, and databases the
 //! rejected statement.
 //!
-//! A secret is recognized in each of its [`forms`], and when one of them is truncated at the end of a line.
+//! A secret is recognized in each of its [`forms`], whether or not grid has changed the output before:
+//!
+//! | Change | Recognition |
+//! |---|---|
+//! | Unprintable characters are replaced | Lines and secrets are compared in their [`sanitized`] forms |
+//! | A NUL or carriage return is replaced or deleted, or the text before it is dropped | The parts of a secret between unprintable characters are secrets too |
+//! | The end of a line is cut, perhaps within a character | The start of a secret is redacted at the end of a line |
+//! | The start of a stream is cut | [`Secrets::redact_cut_start`] |
+//! | Lines are omitted | Each line of a secret is a secret |
+//!
+//! Lines are joined and wrapped only after their redaction.
 
 mod forms;
 mod index;
+mod sanitized;
 
+use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::{Arc, OnceLock};
@@ -19,6 +31,11 @@ const REDACTED: &str = "[redacted]";
 const MIN_SECRET_LEN: usize = 4;
 /// The shortest truncated secret that is recognized at the end of a line.
 const MIN_PREFIX_LEN: usize = 8;
+/// A line of this size may have been cut by grid, so any start of a secret is recognized at its end. The limit is 500
+/// bytes, including a prefix.
+const CUT_LINE_BYTES: usize = 400;
+/// A stream of this size may have lost its start.
+const CUT_STREAM_BYTES: usize = super::link::MAX_STDERR_BYTES;
 /// The length of a minted secret, which consists of `[A-Za-z0-9_-]`.
 const MINTED_LEN: usize = 43;
 
@@ -72,7 +89,8 @@ impl Secrets {
                 minted.insert(Text(secret));
                 continue;
             }
-            let lines = secret.expose().lines().map(str::trim);
+            let parts = secret.expose().split(sanitized::is_unprintable);
+            let lines = secret.expose().lines().chain(parts).map(str::trim);
             let lines = lines.filter(|line| line.len() >= MIN_SECRET_LEN);
             others.extend(lines.map(|line| Text(Secret::new(line.to_owned()))));
         }
@@ -89,20 +107,29 @@ impl Secrets {
         self
     }
 
-    /// Replaces each secret in `line` with `[redacted]`.
-    #[must_use]
-    pub fn redact(&self, line: String) -> String {
-        if self.minted.is_empty() && self.others.is_empty() {
-            return line;
-        }
-        let index = self.index.get_or_init(|| {
+    /// `None` without secrets.
+    fn index(&self) -> Option<&Index> {
+        let build = || {
             let mut texts = self.cache.of_lines(&self.others);
             for secret in self.minted.iter() {
                 texts.extend(forms::of_minted(secret.0.expose()));
             }
             Index::new(texts)
-        });
-        let found = index.find(line.as_bytes());
+        };
+        (!self.minted.is_empty() || !self.others.is_empty()).then(|| self.index.get_or_init(build))
+    }
+
+    /// Replaces each secret in `line` with `[redacted]`.
+    #[must_use]
+    pub fn redact(&self, line: String) -> String {
+        let Some(index) = self.index() else {
+            return line;
+        };
+        let min_prefix = match line.len() {
+            CUT_LINE_BYTES.. => MIN_SECRET_LEN,
+            _ => MIN_PREFIX_LEN,
+        };
+        let found = sanitized::search(&line, |text| index.find(text, min_prefix));
         if found.is_empty() {
             return line;
         }
@@ -112,6 +139,20 @@ impl Secrets {
             copied = range.end;
         }
         kept + line.get(copied..).unwrap_or_default()
+    }
+
+    /// Redacts the end of a secret at the start of `stream`, of which only the last bytes were kept. Its lines still
+    /// need [`Self::redact`].
+    pub(crate) fn redact_cut_start<'a>(&self, stream: &'a str) -> Cow<'a, str> {
+        let index = (stream.len() >= CUT_STREAM_BYTES).then(|| self.index());
+        let line = stream.lines().next().unwrap_or_default();
+        let found = sanitized::search(line, |text| {
+            Vec::from_iter(index.flatten().and_then(|index| index.find_end(text)))
+        });
+        match found.first().and_then(|range| stream.get(range.end..)) {
+            Some(rest) => [REDACTED, rest].concat().into(),
+            None => stream.into(),
+        }
     }
 
     /// The offset and length of the secrets in `text` that are long enough to search for. At most 256.
@@ -228,8 +269,23 @@ mod tests {
                 "ü password [redacted]"
             );
         }
-        assert_eq!(redacted("it is hunter2 and"), "it is [redacted] and");
+        assert_eq!(redacted("it is hunter2 and"), "it is [redacted]");
         assert_eq!(redacted("it is hunter"), "it is hunter");
+    }
+
+    #[test]
+    fn secret_at_the_cut_start_of_a_stream_is_redacted() {
+        let secrets = Secrets::new([Secret::new("größer\u{200e}als\tzwölf".to_owned())]);
+        let rest = format!(" is wrong\n{}", "x".repeat(CUT_STREAM_BYTES));
+        let secret = "größer\u{200e}als\tzwölf".as_bytes();
+        for cut in 0..=secret.len() - MIN_SECRET_LEN {
+            let stream = String::from_utf8_lossy(&secret[cut..]).into_owned() + &rest;
+            assert_eq!(
+                secrets.redact_cut_start(&stream),
+                format!("[redacted]{rest}")
+            );
+        }
+        assert_eq!(secrets.redact_cut_start("zwölf is short"), "zwölf is short");
     }
 
     #[test]

@@ -17,6 +17,7 @@ mod machine_changes;
 mod neighbours;
 mod provider_files;
 mod reapply;
+mod redaction;
 mod restarts;
 mod rollouts;
 mod secret_leaks;

@@ -296,19 +296,19 @@ fn is_label(text: &str) -> bool {
 
 /// Truncates `text` and replaces control and bidirectional characters, so that it is safe to print.
 pub(crate) fn sanitize(text: &str) -> String {
-    text.chars()
-        .take(MAX_TEXT_CHARS)
-        .map(|c| match c {
-            '\t' => ' ',
-            c if c.is_control() => '\u{fffd}',
-            '\u{61c}'
-            | '\u{200e}'
-            | '\u{200f}'
-            | '\u{2028}'..='\u{202e}'
-            | '\u{2066}'..='\u{2069}' => '\u{fffd}',
-            c => c,
-        })
-        .collect()
+    text.chars().take(MAX_TEXT_CHARS).map(printable).collect()
+}
+
+/// The character that sanitized text has in place of `c`.
+pub(crate) fn printable(c: char) -> char {
+    match c {
+        '\t' => ' ',
+        c if c.is_control() => '\u{fffd}',
+        '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}' => {
+            '\u{fffd}'
+        }
+        c => c,
+    }
 }
 
 /// Like [`sanitize`], but keeps the separator of a remedy.

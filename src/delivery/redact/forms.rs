@@ -7,7 +7,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD_NO_PAD, URL_SAFE_NO_PAD};
 use zeroize::Zeroizing;
 
-use super::{MIN_PREFIX_LEN, Text};
+use super::{MIN_PREFIX_LEN, Text, sanitized};
 use crate::compose::environment;
 use crate::template::engine::engine;
 use crate::types::Secret;
@@ -59,19 +59,14 @@ pub(super) fn of_minted(secret: &str) -> Vec<Secret> {
     all(secret, &Zeroizing::new(secret.replace('-', r"\-")))
 }
 
-/// Every form of `secret`. `escaped` has a line for each filter.
+/// Every form of `secret`, sanitized. `escaped` has a line for each filter.
 fn all(secret: &str, escaped: &str) -> Vec<Secret> {
     let mut forms = Vec::<Secret>::new();
     for form in escaped.split('\n').chain([secret]) {
         let quoted = environment::escape(form);
-        // The output of a push has a space for each tab.
-        let shown = [form, quoted.as_str()].map(|it| Zeroizing::new(it.replace('\t', " ")));
-        for form in [form, quoted.as_str()]
-            .into_iter()
-            .chain(shown.iter().map(|it| it.as_str()))
-        {
-            if !forms.iter().any(|known| known.expose() == form) {
-                forms.push(Secret::new(form.to_owned()));
+        for form in [form, quoted.as_str()].map(sanitized::secret) {
+            if !forms.contains(&form) {
+                forms.push(form);
             }
         }
     }

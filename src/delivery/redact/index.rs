@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use super::{MIN_PREFIX_LEN, MIN_SECRET_LEN};
+use super::MIN_SECRET_LEN;
 use crate::types::Secret;
 
 const SLOT_BITS: u32 = 16;
@@ -35,13 +35,18 @@ impl Index {
         Self { texts, slots }
     }
 
-    /// The ranges of the texts in `line`, in order. Ranges that overlap are merged.
-    pub fn find(&self, line: &[u8]) -> Vec<Range<usize>> {
+    /// The ranges of the texts in `line`, in order. Ranges that overlap are merged. At the end of the line, the first
+    /// `min_prefix` bytes of a text suffice.
+    pub fn find(&self, line: &str, min_prefix: usize) -> Vec<Range<usize>> {
+        // A cut within a character leaves a replacement character.
+        let damaged = line.len() - line.trim_end_matches(char::REPLACEMENT_CHARACTER).len();
+        let line = line.as_bytes();
         let (mut found, mut rest) = (Vec::<Range<usize>>::new(), line);
         while let [a, b, c, d, ..] = *rest {
             let head = [a, b, c, d];
             if let Some(true) = self.slots.get(slot(head))
-                && let Some(length) = self.match_length(head, rest)
+                && let Some(intact) = rest.get(..rest.len().saturating_sub(damaged))
+                && let Some(length) = self.match_length(head, rest, intact, min_prefix)
             {
                 let start = line.len() - rest.len();
                 match found.last_mut() {
@@ -56,19 +61,42 @@ impl Index {
         found
     }
 
-    /// The length of the longest text at the start of `rest`, or else that of `rest` if it is a truncated text.
-    fn match_length(&self, head: Head, rest: &[u8]) -> Option<usize> {
+    /// The length of the longest text at the start of `rest`, or else that of `rest` if its `intact` part is a
+    /// truncated text.
+    fn match_length(
+        &self,
+        head: Head,
+        rest: &[u8],
+        intact: &[u8],
+        min_prefix: usize,
+    ) -> Option<usize> {
         let first = self
             .texts
             .partition_point(|text| text.expose().as_bytes() < head.as_slice());
         let texts = self.texts.get(first..)?.iter();
-        let mut candidates = texts
+        let candidates = texts
             .map(|text| text.expose().as_bytes())
             .take_while(|text| text.starts_with(&head));
-        let whole = candidates.clone().filter(|text| rest.starts_with(text));
-        whole.map(<[u8]>::len).max().or_else(|| {
-            (rest.len() >= MIN_PREFIX_LEN && candidates.any(|text| text.starts_with(rest)))
-                .then_some(rest.len())
-        })
+        let is_truncated = |text: &[u8]| text.len() > intact.len() && text.starts_with(intact);
+        if intact.len() >= min_prefix && candidates.clone().any(is_truncated) {
+            return Some(rest.len());
+        }
+        let whole = candidates.filter(|text| rest.starts_with(text));
+        whole.map(<[u8]>::len).max()
+    }
+
+    /// The longest end of a text with which `line` starts, after the remains of a cut character.
+    pub fn find_end(&self, line: &str) -> Option<Range<usize>> {
+        let intact = line.trim_start_matches(char::REPLACEMENT_CHARACTER);
+        let ends = self.texts.iter().flat_map(|text| {
+            let text = text.expose();
+            text.char_indices().filter_map(|(at, _)| text.get(at..))
+        });
+        let length = ends
+            .filter(|end| intact.starts_with(end))
+            .map(str::len)
+            .max()?;
+        let end = line.len() - intact.len() + length;
+        (end >= MIN_SECRET_LEN).then_some(0..end)
     }
 }

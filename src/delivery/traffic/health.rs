@@ -203,7 +203,9 @@ impl TrafficControl {
                 let route = (node.clone(), service.clone());
                 report.certificates.insert(route, sanitize(expiry));
             }
-            let mut warnings = Vec::from_iter(lines("warning").map(sanitize_finding));
+            let redact = |line: &str| self.secrets.redact(line.to_owned());
+            let warnings = lines("warning").map(|line| sanitize_finding(&redact(line)));
+            let mut warnings = Vec::from_iter(warnings);
             if has_address {
                 let ports = PublicPorts::parse(lines("ports"));
                 warnings.extend(ports.warnings(host, |port| self.machines.connect(host, port)));
@@ -212,13 +214,14 @@ impl TrafficControl {
                 let found = FindingKind::Health.parse_note(Severity::Warning, &warning);
                 report.findings.push(found.on(node).of(service));
             }
-            if let Some((_, remedy)) = lines("unhealthy")
-                .last()
+            let cause = lines("unhealthy").last().map(redact);
+            if let Some((_, remedy)) = cause
+                .as_ref()
                 .and_then(|line| line.rsplit_once(REMEDY_SEPARATOR))
             {
                 report
                     .remedies
-                    .insert((node.clone(), service.clone()), self.printable(remedy));
+                    .insert((node.clone(), service.clone()), sanitize(remedy));
             }
         }
     }
