@@ -42,7 +42,7 @@ pub use redis::{Redis, RedisWants};
 pub(crate) use report::{FailedAccounts, LoadReport};
 pub(crate) use tls::CaBundle;
 pub use tls::TlsProvider;
-pub(crate) use traits::{DatabaseTraits, Traits, is_built_in};
+pub(crate) use traits::{DatabaseTraits, SessionControl, Traits, is_built_in};
 
 use serde::{Deserialize, Serialize};
 

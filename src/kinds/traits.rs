@@ -11,8 +11,8 @@ pub(crate) struct Traits {
     pub contents: Option<&'static str>,
     /// Each consumer has a database, which its migrations change.
     pub has_schemas: bool,
-    /// A statement keeps its locks, and goes on, after its client has been killed.
-    pub outlives_client: bool,
+    /// Set if a statement keeps its locks, and goes on, after its client has been killed.
+    pub sessions: Option<SessionControl>,
     /// A new server listens only on the loopback interface, until grid opens it.
     pub starts_closed: bool,
     /// The setting without which the operator's own configuration leaves it so.
@@ -34,6 +34,17 @@ pub(crate) struct Traits {
     pub is_callee: bool,
 }
 
+/// The means to end a statement whose client has been killed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct SessionControl {
+    /// Whether the kind's data script ends such sessions.
+    pub is_automatic: bool,
+    /// The view or statement that lists the sessions.
+    pub list: &'static str,
+    /// The function or statement that ends one.
+    pub end: &'static str,
+}
+
 /// Whether grid speaks the protocol of the kind with this name, also over TLS, and knows its client.
 pub(crate) fn is_built_in(kind: &str) -> bool {
     kind != "custom" && super::NAMES.contains(&kind)
@@ -51,7 +62,11 @@ impl Provider {
             Self::Postgresql(_) => Traits {
                 units: &["postgresql"],
                 listen_setting: Some("listen-addresses"),
-                outlives_client: true,
+                sessions: Some(SessionControl {
+                    is_automatic: true,
+                    list: "pg_stat_activity",
+                    end: "pg_terminate_backend",
+                }),
                 admits_by_address: true,
                 uses_system_locales: true,
                 compresses_dumps: true,
@@ -60,6 +75,11 @@ impl Provider {
             Self::Mysql(_) => Traits {
                 units: &["mariadb", "mysql", "mysqld"],
                 listen_setting: Some("bind-address"),
+                sessions: Some(SessionControl {
+                    is_automatic: false,
+                    list: "SHOW PROCESSLIST",
+                    end: "KILL",
+                }),
                 has_socket_unit: true,
                 has_removal_list: true,
                 loads_dumps_in_place: true,

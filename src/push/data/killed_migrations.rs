@@ -1,11 +1,11 @@
-//! Ends the statements of a migration that has timed out. They would block the application, and commit later.
+//! Ends the statements of a migration that has timed out, or warns of them. They would block the application, and commit later.
 
 use std::collections::BTreeMap;
 use std::time::Instant;
 
 use crate::data::tracking::places;
 use crate::delivery::{Dispatch, FailedStep, Outcome, Progress, SendRequest};
-use crate::kinds::{Account, Owner};
+use crate::kinds::{Account, Owner, SessionControl};
 use crate::push::action::ActionKind;
 use crate::push::planner::Planner;
 use crate::push::run::Run;
@@ -59,6 +59,7 @@ pub(in crate::push) struct EndSessions {
     database: String,
     account: String,
     start: Instant,
+    sessions: SessionControl,
 }
 
 impl Planner<'_> {
@@ -77,8 +78,8 @@ impl Planner<'_> {
         provider: &ServiceName,
         bound: &Bound,
     ) -> Option<EndSessions> {
-        let server = self.mesh.services.get(provider);
-        let server = server.filter(|server| server.traits().outlives_client)?;
+        let server = self.mesh.services.get(provider)?;
+        let sessions = server.traits().sessions?;
         let provision = self.state.provisions.get(provider, name)?;
         let credential = provision.get(bound.generation)?;
         let account = Account {
@@ -99,6 +100,7 @@ impl Planner<'_> {
             database: bound.wants.database_of(name)?.to_owned(),
             account: server.provides.as_ref()?.provider.kind().username(&account),
             start: *self.progress.data.killed_migrations.starts.get(name)?,
+            sessions,
         })
     }
 }
@@ -109,6 +111,9 @@ impl Step for EndSessions {
     }
 
     fn describe(&self) -> Description<'_> {
+        if !self.sessions.is_automatic {
+            return Description::Silent;
+        }
         Description::Actions(vec![
             END_SESSIONS.of(&self.provider, Some(&self.place.node)),
         ])
@@ -121,6 +126,9 @@ impl Step for EndSessions {
             account: self.account.clone(),
         };
         let ended = match run.inputs.is_on_hold(&place.node) {
+            _ if !self.sessions.is_automatic => Err(
+                "the server continues it without its client, and may commit it later".to_owned(),
+            ),
             true => Err(format!("{} is on hold", place.node)),
             false => run
                 .data(provider)
@@ -143,8 +151,8 @@ impl Step for EndSessions {
                     "a statement of the migration of {service} may still block a table on {provider}: {cause}"
                 ))
                 .with_remedy(format!(
-                    "look for it among the sessions of {} in `pg_stat_activity`, and end it with `pg_terminate_backend`",
-                    self.account
+                    "look for it among the sessions of {} in `{}`, and end it with `{}`",
+                    self.account, self.sessions.list, self.sessions.end
                 )),
         };
         run.inputs.note(finding.of(service).on(&place.node));

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# bed: a migration that times out leaves no lock on PostgreSQL, and MariaDB is ready with a root password
+# bed: a migration that times out leaves no silent lock, and MariaDB is ready with a root password
 # needs: root ip nsenter cgroup2 curl bare
 # slow
 # all: debian-12
@@ -166,3 +166,26 @@ grid 0 push box
 grid 0 status --probe --exit-code
 expect '*' at box env MYSQL_PWD=correct-horse mariadb -BNe 'SELECT @@bind_address'
 seen "with root as its admin, a closed server was opened again"
+
+maria() { at box env MYSQL_PWD=correct-horse mariadb -BNe "$1"; }
+statements() { maria "SELECT count(*) FROM information_schema.processlist WHERE info LIKE '$1%'"; }
+cat >>"$MESH/mesh.toml" <<'END'
+files = [{ path = ".", source = "app/" }]
+migrate = ["sh", "-c", 'cd bindings/db && MYSQL_PWD=$(cat password) mariadb -h "$(cat host)" -u "$(cat username)" shop <../../migration.sql']
+limits.migrate = "4s"
+END
+maria 'CREATE TABLE shop.items AS SELECT 1 AS id'
+migration app 'ALTER TABLE missing ADD COLUMN note text;'
+grid 4 push box
+says "doesn't exist"
+silent "may still block"
+# The statement must be busy for longer than the push.
+maria 'INSERT INTO shop.items SELECT seq FROM shop.seq_1_to_100000'
+migration app "ALTER TABLE items ADD COLUMN digest text DEFAULT (sha2(repeat(id, 1000000), 512)), ALGORITHM = COPY;"
+grid 4 push box
+says "a statement of the migration of shop may still block a table on db"
+says "among the sessions of other.shop.1 in \`SHOW PROCESSLIST\`, and end it with \`KILL\`"
+expect 1 statements ALTER
+maria "KILL $(maria 'SHOW PROCESSLIST' | awk '$2 == "other.shop.1" { print $1 }')"
+within 20 is 0 statements ALTER
+seen "on MariaDB, the push warned of a running ALTER and ended no session; the advice ended it; an error got no warning"
