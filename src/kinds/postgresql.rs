@@ -67,6 +67,7 @@ impl DatabaseKind for Postgresql {
     const CONNECT: &'static str = include_str!("postgresql/connect.sh");
     const SCRIPT: &'static str = include_str!("postgresql/load.sh");
     const PROGRAMS: &'static [(&'static str, &'static str)] = &[
+        ("settings_sql", include_str!("postgresql/settings.sql")),
         ("session_sql", include_str!("postgresql/session.sql")),
         ("close_sql", include_str!("postgresql/close.sql")),
         ("accounts_sql", include_str!("postgresql/accounts.sql")),

@@ -26,7 +26,7 @@ choose_template() {
 
 # Sets $tasks to the output of accounts.sql. The list is sent as COPY data, which the server does not log.
 reconcile_accounts() {
-	tasks=$(printf '%s\n' "$session_sql" \
+	tasks=$(printf '%s\n' "$settings_sql" "$session_sql" \
 		'CREATE TEMP TABLE listed (login name, db name, access text, origin text, writer name, reader name, verifier text, extensions text);' \
 		"COPY listed FROM STDIN (DELIMITER ' ');" ${rows:+"$rows"} '\.' "$close_sql" "$accounts_sql" "$warnings_sql" '\echo end' |
 		"$@" -v template="$template" -v pooler="$pooler" -v require_tls="$require_tls" -v replicas="$replicas" -v dropping="$dropping") || exit

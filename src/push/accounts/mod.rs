@@ -6,12 +6,14 @@ mod load_reports;
 mod mint;
 pub(super) mod open_accounts;
 pub(super) mod provider_files;
+mod read_back_warnings;
 pub(super) mod recovery;
 pub(super) mod steps;
 
 use std::collections::BTreeMap;
 
 use self::load_reports::LoadReports;
+use self::read_back_warnings::ReadBackWarnings;
 use crate::types::NodeName;
 
 #[derive(Debug, Default)]
@@ -20,6 +22,7 @@ pub(super) struct AccountProgress {
     /// The runs that have outlasted this push's wait.
     awaited_jobs: std::collections::BTreeSet<crate::state::health::JobBinding>,
     load_reports: BTreeMap<NodeName, LoadReports>,
+    pub read_back_warnings: ReadBackWarnings,
 }
 
 impl AccountProgress {

@@ -166,6 +166,8 @@ impl Run<'_> {
         let mut on_event = |node: &NodeName, event| match event {
             DeliveryEvent::Progress(progress) => {
                 self.progress.accounts.observe(node, &progress);
+                let warnings = &mut self.progress.accounts.read_back_warnings;
+                warnings.observe(node, &progress);
                 if let Some(request) = by_node.get(node) {
                     observe_migration(&mut self.state, request, &progress);
                 }
@@ -184,9 +186,12 @@ impl Run<'_> {
                     return;
                 };
                 self.progress.data.record_outcome(request, &outcome);
+                let warnings = &mut self.progress.accounts.read_back_warnings;
+                let warnings = warnings.take(node, &outcome);
                 if store_error.is_none() {
                     self.record_with_loads(node, request, outcome, record);
                 }
+                warnings.into_iter().for_each(|it| inputs.note_once(it));
             }
             DeliveryEvent::Lull => {
                 if store_error.is_none() {

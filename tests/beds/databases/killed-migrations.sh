@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# bed: a migration that times out leaves no silent lock, and MariaDB is ready with a root password
+# bed: a migration that times out leaves no silent lock, PostgreSQL's settings are checked, and MariaDB is ready with a root password
 # needs: root ip nsenter cgroup2 curl bare
 # slow
 # all: debian-12
@@ -126,6 +126,73 @@ wait $!
 says "a statement of the migration of batch may still block a table on managed"
 says "among the sessions of bed.batch.1 in \`pg_stat_activity\`"
 seen "without a login, the push said what to check"
+
+rm -r "$MESH/.grid"
+version=$(at box ls /etc/postgresql)
+tuning=/etc/postgresql/$version/main/conf.d/tuning.conf
+tune() { printf '%s\n' "$@" >"$MESH/tuning.conf"; }
+postgresql_start() { sql postgres "SELECT pg_postmaster_start_time()"; }
+no_setting_is_named() { silent "is invalid" && silent "waits for a restart"; }
+declare_tuned() {
+  printf '%s\n' 'mesh.name = "tuned"' 'secrets.admin.command = ["echo", "correct-horse"]' \
+    "nodes.box = { address = \"$(address box)\", user = \"root\", firewall = false }" \
+    'services.till = { node = "box", consumes = ["db"] }' >"$MESH/mesh.toml"
+  cat >>"$MESH/mesh.toml"
+}
+sql postgres "ALTER ROLE manager LOGIN"
+declare_tuned <<END
+[services.unprivileged]
+node = "box"
+provides = { kind = "postgresql", host = "localhost", admin = { user = "manager", secret = "admin" } }
+[services.db]
+node = "box"
+packages = ["postgresql"]
+provides = { kind = "postgresql" }
+units = ["postgresql"]
+files = [{ path = "$tuning", source = "tuning.conf" }]
+END
+tune 'work_mem = 7MB'
+GRID=${GRID_BASELINE:-$GRID} grid 0 push box
+before=$(postgresql_start)
+grid 0 push box
+silent applied
+tune 'work_mem = 9MB' 'temp_buffers = 16MB'
+grid 0 push box
+no_setting_is_named
+expect 9MB sql postgres "SHOW work_mem"
+seen "settings that a reload applies got no warning"
+
+tune 'max_connections = 201' 'shared_buffers = 77MB'
+grid 0 push box
+says "the change of max_connections in $tuning, line 1 waits for a restart"
+silent "is invalid"
+silent 77MB
+expect 100 sql postgres "SHOW max_connections"
+tune 'max_connections = 201' 'shared_buffers = 1G'
+grid 0 push box
+says "warning: db on box: the setting shared_buffers in $tuning, line 2 is invalid"
+silent 1G
+grid 0 status --probe --exit-code --json
+says "the setting shared_buffers in $tuning, line 2 is invalid"
+says "correct the invalid settings, and then restart PostgreSQL"
+expect "$before" postgresql_start
+seen "a pending and an invalid setting were named without their values; an admin without the privilege passed its check"
+
+sed -n '/^## Tuning/,/^## PgBouncer/p' "$BEDS/../../docs/reference/postgresql.md" | sed -n '/^\[services/,/^apply/p' |
+  sed "s/atlas/box/; s/17/$version/" | declare_tuned
+grid 0 push box
+no_setting_is_named
+expect 200 sql postgres "SHOW max_connections"
+edit 's/256MB/1G/'
+grid 4 push box
+says "rolled back"
+expect 256MB sql postgres "SHOW shared_buffers"
+edit 's/1G/256MB/'
+at box sh -c "echo \"pg_ctl_options = '-o --max_connections=150'\" >${tuning%/*/*}/pg_ctl.conf && systemctl restart postgresql@$version-main"
+expect 150 sql postgres "SHOW max_connections"
+grid 0 status --probe --exit-code
+no_setting_is_named
+seen "the manual's example restarted the server and survived a typo; a setting from the command line got no warning"
 
 rm -r "$MESH/.grid"
 cat >"$MESH/mesh.toml" <<END

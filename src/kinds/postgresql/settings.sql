@@ -1,0 +1,45 @@
+-- Prints "warning MESSAGE" for settings in the server's files that are invalid, or wait for a restart. A value may be a
+-- secret, so none is printed. This comes first, because `temp_buffers` counts as invalid once a temporary table is used.
+SET search_path = pg_catalog, pg_temp;
+SELECT :'mode' = 'check' AND has_table_privilege('pg_file_settings', 'SELECT')
+  AND has_function_privilege('pg_show_all_file_settings()', 'EXECUTE')
+  AND pg_has_role('pg_read_all_settings', 'USAGE') AS reads_settings \gset
+\if :reads_settings
+-- Both cases have the same error here. Reading the view sets `pending_restart`, which the next statement sees.
+SELECT count(*) AS entries FROM pg_file_settings \gset
+
+WITH entry AS (
+  -- A setting that has left the files is named only in its error.
+  SELECT lower(coalesce(name, substring(error FROM '^parameter "(.*)" cannot be changed'))) AS name,
+    setting AS value, sourcefile AS file, sourceline AS line
+  FROM pg_file_settings WHERE error IS NOT NULL
+), problems AS (
+  SELECT entry.name, source, file, line,
+    ' in ' || regexp_replace(right(file, 200), '[[:cntrl:];]', '?', 'g') || ', line ' || line AS place,
+    -- The flag outlasts the valid value that set it, so the usual mistakes in a later value are tested here.
+    coalesce(pending_restart, false) AND CASE
+      WHEN value IS NULL THEN true
+      WHEN vartype IN ('bool', 'enum') THEN
+        lower(value) = ANY (enumvals || '{on,off,of,true,false,t,f,yes,no,y,n,1,0,archive,hot_standby}')
+      WHEN vartype <> 'integer' THEN true
+      WHEN value ~ '^-?(0|[1-9][0-9]{0,30})$' THEN value::numeric = -1 AND boot_val = '-1'
+        OR value::numeric BETWEEN min_val::numeric AND max_val::numeric
+      ELSE value ~ ('^\s*[-+]?(0[xX][0-9a-fA-F]+|[0-9.]+([eE][-+]?[0-9]+)?)\s*'
+        || CASE WHEN unit IS NULL THEN '' WHEN unit LIKE '%B' THEN '([kMGT]?B)?' ELSE '([um]?s|min|h|d)?' END || '\s*$')
+    END AS is_pending
+  FROM entry LEFT JOIN pg_settings ON lower(pg_settings.name) = entry.name
+  -- These name objects of a database, which this one may lack. The server starts regardless.
+  WHERE coalesce(entry.name, '') NOT IN
+    ('default_tablespace', 'temp_tablespaces', 'default_text_search_config', 'default_table_access_method')
+)
+SELECT 'warning', CASE
+  WHEN is_pending THEN format('the change of %s%s waits for a restart; %srestart PostgreSQL, or give the provider an `apply` that does',
+    name, place, CASE WHEN bool_and(is_pending) OVER () THEN '' ELSE 'correct the invalid settings, and then ' END)
+  ELSE format('%s%s is invalid, so PostgreSQL will fail at its next start; correct it before a restart or reboot (see `pg_file_settings`)',
+    coalesce('the setting ' || left(name, 63), 'the configuration'), place)
+END
+FROM problems
+-- The command line overrides a valid setting in a file, as in a container. An invalid one still prevents the start.
+WHERE NOT (is_pending AND source = 'command line')
+ORDER BY is_pending, file, line LIMIT 12;
+\endif
