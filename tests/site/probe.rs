@@ -147,6 +147,45 @@ fn a_peer_on_hold_is_no_fault_but_an_empty_scrape_and_a_dead_daemon_are() {
 }
 
 #[test]
+fn the_probe_waits_once_for_the_daemon_to_load_a_renewed_certificate() {
+    let provider = Provider::new("tgi_queue_size 0\n");
+    let (bench, mut atlas, _borealis) = mesh("poll", &provider.url);
+    bench.edit("[nodes.borealis]\n", "[nodes.borealis]\nhold = 'away'\n");
+    bench.edit("[signals]\n", "[signals]\nsettings.reread_ms = 3000\n");
+    let authority = Authority::new();
+    atlas.kill();
+    atlas.settings.retain(|(key, _)| *key != "reread_ms");
+    atlas.settings.push(("reread_ms", "3000".to_owned()));
+    (atlas.trust, atlas.authorities) = ("spiffe", authority.pem.clone());
+    atlas.identity = authority.site("atlas");
+    atlas.start();
+    let renew = |site: &mut Site| {
+        site.identity = authority.site("atlas");
+        site.write();
+    };
+    // The second renewal follows a reread, so that the next one is a whole interval away.
+    renew(&mut atlas);
+    until("the certificate is loaded", || {
+        (atlas.json("status.json")?["certificate"] == atlas.identity.pin()).then_some(())
+    });
+    renew(&mut atlas);
+    let healthy = bench.grid(&["status", "--probe"]).exits(0).all();
+    assert!(!healthy.contains("unhealthy"), "{healthy}");
+
+    let pid = atlas.pid().to_string();
+    let stopped = std::process::Command::new("kill")
+        .args(["-STOP", &pid])
+        .status();
+    assert!(stopped.unwrap().success());
+    renew(&mut atlas);
+    bench
+        .grid(PROBE)
+        .exits(6)
+        .prints("is not using the delivered certificate");
+    atlas.kill();
+}
+
+#[test]
 fn an_older_daemon_is_judged_by_the_fields_that_it_writes() {
     let (bench, mut atlas, _borealis) = mesh("poll", &Provider::new("tgi_queue_size 0\n").url);
     wait_for_lasting_faults(&atlas, 1);

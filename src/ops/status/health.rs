@@ -5,8 +5,9 @@ use std::sync::Arc;
 
 use crate::compose::tunnel::Tunnels;
 use crate::delivery::traffic::TrafficControl;
+use crate::delivery::traffic::health::{HealthFailures, HealthTest};
 use crate::delivery::{Couriers, Secrets};
-use crate::mesh::Loaded;
+use crate::mesh::{Loaded, Mesh};
 use crate::ops::exec::targets;
 use crate::push::site_diagnosis::{SiteHealth, diagnose};
 use crate::push::{HandshakeTest, dns_remedy, health_test, probe_logins, visits};
@@ -15,6 +16,8 @@ use crate::types::{Digest, Finding, FindingKind, NodeName, ServiceName, Severity
 
 /// Long enough for the first health check after a reload of the balancer.
 const BALANCER_SECONDS: u64 = 5;
+/// The words of `grid site check` for a daemon whose certificate or other files have changed.
+const NOT_RELOADED: &str = "has not reloaded";
 
 #[derive(Debug, Clone, Default)]
 pub(crate) struct MachineHealth {
@@ -63,7 +66,8 @@ pub(crate) fn probe(
         machines: Arc::new(couriers.clone()),
         secrets,
     };
-    let report = control.health_report(&test);
+    let mut report = control.health_report(&test);
+    retest_reloading_sites(&control, mesh, &test, &mut report.failures);
     let (mut findings, mut failures) = (report.findings, report.failures);
     let is_healthy =
         |node: &NodeName, name: &ServiceName| !failures.contains_key(&(node.clone(), name.clone()));
@@ -121,4 +125,35 @@ pub(crate) fn probe(
         machine.certificates.insert(route, expiry);
     }
     machines
+}
+
+/// Waits once for the site daemons that have yet to reread their files, as after an agent's renewal.
+fn retest_reloading_sites(
+    control: &TrafficControl,
+    mesh: &Mesh,
+    test: &HealthTest,
+    failures: &mut HealthFailures,
+) {
+    let Some((signals, site)) = mesh.site_service() else {
+        return;
+    };
+    let mut retest = HealthTest::default();
+    for (node, (target, services)) in &test.machines {
+        let instance = (node.clone(), site.clone());
+        if let Some((failure, seconds)) = failures.get(&instance).zip(services.get(&site))
+            && failure.cause.contains(NOT_RELOADED)
+        {
+            let services = BTreeMap::from([(site.clone(), *seconds)]);
+            retest
+                .machines
+                .insert(node.clone(), (target.clone(), services));
+            failures.remove(&instance);
+        }
+    }
+    if !retest.is_empty() {
+        control
+            .machines
+            .sleep(signals.settings.reread_ms.duration());
+        failures.extend(control.test_health(&retest));
+    }
 }
