@@ -59,27 +59,37 @@ resume_dpkg() (
 )
 apt_install() (
 	never_ask
-	# apt does not wait for the lock on its lists. After another error, such as one dead mirror, they may still suffice.
-	waiting=""
-	until output=$(apt-get -qq update 2>&1); do
-		case $output in *"Could not get lock"*) ;; *) printf '%s\n' "$output" && break ;; esac
-		[ "$waiting" ] || echo "waiting for the lock on apt's package lists"
-		waiting=1
-		sleep 2
-	done
+	# After an error, such as one dead mirror, the lists may still suffice.
+	retry_while_locked "package lists" apt-get -qq update || printf '%s\n' "$output"
 	# Packages that were unpacked without their dependencies block every other installation. apt fetches those
 	# dependencies only if no package is named.
-	[ -z "$(dpkg --audit)" ] || run_apt_install --fix-broken
+	[ -z "$(dpkg --audit)" ] || download_and_install --fix-broken
 	# A package that another of them stands in for cannot be installed beside that one.
 	substituted=$(apt-cache show --no-all-versions -o APT::Cmd::Pattern-Only=true "$@" 2>/dev/null | print_substituted)
 	first="" rest=""
 	for package; do printf '%s\n' "$substituted" | grep -qxF "$package" || first="$first $package"; done
 	record_installation $first || exit
 	trap settle_installations EXIT
-	run_apt_install $first || exit
+	download_and_install $first || exit
 	for package; do has_package "$package" || rest="$rest $package"; done
-	[ -z "$rest" ] || run_apt_install $rest
+	[ -z "$rest" ] || download_and_install $rest
 )
+# apt waits only for the locks of dpkg, not for those on its lists and downloads. Sets $output.
+retry_while_locked() { # SUBJECT COMMAND...
+	lock_subject=$1 waiting=""
+	shift
+	until output=$("$@" 2>&1); do
+		case $output in *"Could not get lock"*) ;; *) return 1 ;; esac
+		[ "$waiting" ] || echo "waiting for the lock on apt's $lock_subject"
+		waiting=1
+		sleep 2
+	done
+}
+# The installation repeats and reports a download that has failed for another reason.
+download_and_install() {
+	retry_while_locked packages run_apt_install --download-only -o DPkg::Lock::Timeout=0 "$@" || :
+	run_apt_install "$@"
+}
 run_apt_install() {
 	# Without Pattern-Only, an unknown name is tried as a regular expression. The step's timeout bounds the wait.
 	apt-get install -qq --no-upgrade --no-remove -o APT::Cmd::Pattern-Only=true -o DPkg::Lock::Timeout=-1 -o Dpkg::Use-Pty=0 \

@@ -19,9 +19,11 @@ fn the_markers_and_accounts_stay_as_they_are() {
             fixture.json_file(&format!("expected/{command}.json"))
         );
     }
-    fixture
-        .grid(&["plan"])
-        .prints("0 machines to send, 0 failed, 2 already current");
+    // grid's functions in `setup` have changed since.
+    let plan = fixture.grid(&["plan"]).stdout();
+    let mut steps = plan.lines().filter_map(|line| line.strip_prefix("    "));
+    assert!(steps.all(|step| step.starts_with("setup ")), "{plan}");
+    assert!(plan.contains("1 machine to send, 0 failed, 1 already current"));
     fixture
         .grid(&["status"])
         .prints("app.report is stopped on edge")

@@ -51,15 +51,39 @@ node = "box"
 consumes = ["db", "cache"]
 packages = ["suite"]
 END
+cat >>"$MESH/mesh.toml" <<'END'
+files = [{ path = "lock", content = "1" }]
+setup = ["sh", "-c", "echo setup >>/srv/steps"]
+dependencies = { inputs = ["lock"], output = "vendor", build = ["sh", "-c", "mkdir -p vendor && echo dependencies >>/srv/steps"] }
+build = ["sh", "-c", "echo build >>/srv/steps"]
+apply = ["sh", "-c", "echo apply >>/srv/steps"]
+END
 GRID=${GRID_BASELINE:-$GRID} grid 0 push --all
 before=$(invocations)
 expect 2 grep -c . <<<"$before"
+history=$(at box cat /var/log/apt/history.log)
+grid 0 push --all
+expect "setup dependencies build apply" at box xargs -a /srv/steps
+expect "$history" at box cat /var/log/apt/history.log
+seen "the next push installed, built and applied nothing"
 
 sed -i 's/"suite"/&, "nodejs", "npm"/' "$MESH/mesh.toml"
 grid 0 push --all
 is_installed nodejs
 sed -i 's/"suite"/&, "editor", "viewer"/' "$MESH/mesh.toml"
-grid 0 push --all
+# A transport that stalls. During a download, apt holds the lock on its archives, but not those of dpkg.
+at box install /dev/stdin /srv/stall <<'END'
+#!/bin/sh
+printf '100 Capabilities\nVersion: 1.0\n\n'
+grep -q '^600 URI' && touch /srv/downloading && exec sleep 600
+END
+at box systemd-run --quiet --unit download apt-get install -y --download-only -o Dir::Bin::Methods::file=/srv/stall viewer
+within 60 at box test -e /srv/downloading
+grid 0 push --all -v &
+within 120 grep -qs "waiting for the lock on apt's packages" "$OUT"
+at box systemctl stop download
+wait $!
+seen "the installation waited for another download"
 is_installed editor
 is_installed viewer
 ! is_installed npm || fail "npm was installed"
