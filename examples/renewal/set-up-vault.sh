@@ -5,19 +5,23 @@
 #   VAULT_ADDR=URL VAULT_TOKEN=TOKEN [LIFETIME=24h] set-up-vault.sh SITE...
 set -eu
 
-# A later run only adds logins.
+# Each step runs only if Vault lacks its result, so a later run completes an interrupted one, or only adds logins.
+methods=$(vault auth list)
 mounts=$(vault secrets list)
-if ! echo "$mounts" | grep -q '^sites/'; then
-	{
-		vault secrets enable -path=root -max-lease-ttl=3650d pki
-		vault write root/root/generate/internal common_name="Root CA" ttl=3650d
-		vault secrets enable -path=sites -max-lease-ttl=1825d pki
-		vault auth enable approle
-	} >/dev/null
+{
+	echo "$methods" | grep -q '^approle/' || vault auth enable approle
+	echo "$mounts" | grep -q '^sites/' || vault secrets enable -path=sites -max-lease-ttl=1825d pki
+} >/dev/null
+intermediate=$(vault read -field=default sites/config/issuers)
+if [ -z "$intermediate" ]; then
+	echo "$mounts" | grep -q '^root/' || vault secrets enable -path=root -max-lease-ttl=3650d pki >/dev/null
+	root=$(vault read -field=default root/config/issuers)
+	[ "$root" ] || vault write root/root/generate/internal common_name="Root CA" ttl=3650d >/dev/null
 	request=$(vault write -field=csr sites/intermediate/generate/internal common_name="Sites CA")
 	vault write -field=certificate root/root/sign-intermediate csr="$request" ttl=1825d >authorities.pem
 	vault write sites/intermediate/set-signed certificate=@authorities.pem >/dev/null
 fi
+[ -s authorities.pem ] || vault read -field=certificate sites/cert/ca >authorities.pem
 
 for site; do
 	{

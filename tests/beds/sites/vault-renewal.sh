@@ -62,6 +62,23 @@ VAULT_DEV_ROOT_TOKEN_ID=$VAULT_TOKEN timeout 1800 vault server -dev -dev-no-stor
 for name in "${SITES[@]}"; do at "$name" install /dev/stdin /usr/local/bin/vault <"$TOOLS/vault/bin/vault"; done
 within 60 vault status >/dev/null
 
+set_up_and_issue() (
+  cd "$B"
+  "$REPOSITORY/examples/renewal/set-up-vault.sh" atlas >/dev/null
+  vault write -field=certificate sites/issue/atlas uri_sans=spiffe://grid.internal/site/atlas |
+    openssl verify -partial_chain -CAfile authorities.pem >/dev/null
+)
+set_up_and_issue
+rm "$B/authorities.pem"
+set_up_and_issue
+expect 1 grep -c - <(vault list -format=json sites/issuers)
+{ vault secrets disable sites && vault secrets enable -path=sites -max-lease-ttl=1825d pki; } >/dev/null
+set_up_and_issue
+expect 1 grep -c - <(vault list -format=json root/issuers)
+# From here on, Vault has only AppRole.
+for mount in sites root; do vault secrets disable $mount >/dev/null; done
+seen "the script set up a new Vault, kept its CAs, and completed a run that had left no intermediate"
+
 cp "$REPOSITORY"/examples/renewal/* "$MESH"
 edit "s/10.0.0.1/$(address atlas)/; s/10.0.0.2/$(address borealis)/; s|https://vault.example:8200|$VAULT_ADDR|"
 edit 's/^managed.*/&\nsettings.poll_interval_ms = 1000/'
