@@ -56,6 +56,8 @@ impl fmt::Display for Rejection {
     }
 }
 
+impl std::error::Error for Rejection {}
+
 impl Rejection {
     pub(super) fn remedy(&self) -> &'static str {
         match self.problem {
