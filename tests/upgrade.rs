@@ -6,6 +6,7 @@ mod deployments;
 mod handovers;
 mod health;
 mod jobs;
+mod mysql_admin;
 mod neighbours;
 mod overview;
 mod paths;

@@ -139,6 +139,8 @@ inside_volume() {
   grid 4 push --all
   says "failed to copy /srv/in-photos"
   at box umount $photos
+  expect "$(tar -xOf "$REPOSITORY/tests/fixtures/upgrade/c34a39f1-mysql-admin.tar.gz" ./records/unfinished)" \
+    at box cat /var/lib/grid/inside/images/app/.unfinished
   within 30 in_app 'echo later >/www/empty/file' >/dev/null
   grid 0 push --all
   says "/srv/in-photos is no longer used for /www/photos/, which is persistent: its files are copied"

@@ -1,0 +1,20 @@
+//! The script that asks a MySQL server as its `admin` survives an upgrade from c34a39f1.
+//! `fixtures/upgrade/generate-mysql-admin.sh` describes the fixture.
+
+use super::Fixture;
+
+#[test]
+fn a_server_with_an_admin_stays_as_it_is() {
+    require!("faketime");
+    let fixture = Fixture::unpack_at("c34a39f1-mysql-admin", "/tmp/grid-upgrade-mysql-admin");
+    for command in ["history", "provisions"] {
+        assert_eq!(
+            fixture.json(&[command]),
+            fixture.json_file(&format!("expected/{command}.json"))
+        );
+    }
+    fixture
+        .grid(&["plan"])
+        .prints("0 machines to send, 0 failed, 1 already current");
+    fixture.assert_stored(&["commands/db/bind-address"]);
+}
