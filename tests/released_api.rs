@@ -7,3 +7,10 @@ mod release_7864271;
 
 // The output of generate.py for eb4ae43c, 095922ea and 6750782d adds only this implementation.
 const _: fn() -> grid::cli::view::MachineState = Default::default;
+
+// generate.py skips the types that have no public path, but a pattern can bind their values.
+const _: fn(grid::site::CheckError) -> Option<Box<dyn std::error::Error + Send + Sync>> =
+    |error| match error {
+        grid::site::CheckError::Unfit(cause) => Some(Box::new(cause)),
+        _ => None,
+    };
