@@ -1,12 +1,16 @@
 //! Finds the outside SQL accounts whose name a service has taken. The service gets the account, so the password that a
 //! person holds gets the service's access.
 
+use std::collections::BTreeSet;
+
+use crate::compose::rules::data::{database_of, missing};
 use crate::kinds::{DatabaseAccess, Wants};
 use crate::mesh::Mesh;
 use crate::provision::{Provision, ProvisionId};
+use crate::state::data::LiveCopy;
 use crate::state::sent::Fleet;
 use crate::store::State;
-use crate::types::{Finding, FindingKind};
+use crate::types::{Finding, FindingKind, ServiceName};
 
 #[derive(Debug)]
 pub(crate) struct ReusedAccount {
@@ -32,6 +36,7 @@ pub(crate) fn find(mesh: &Mesh, state: &State) -> Vec<ReusedAccount> {
         let exceeded = issued.filter(|issued| {
             !issued.covers(wants, &id.consumer)
                 && !is_widened(&state.fleet, (&id, provision), issued, wants)
+                && !is_recovering(mesh, state, &id.provider, declared.database())
         });
         Some(ReusedAccount {
             id,
@@ -63,6 +68,20 @@ fn is_widened(
             // A cut generation counts too, or `rotate --cut` would block every push.
             || bindings.any(|bound| !issued.covers(&bound.wants, consumer))
     })
+}
+
+/// Whether `provider` has lost data, or has yet to grant the restored `database`. The loss has emptied the records that
+/// [`is_widened`] reads.
+fn is_recovering(mesh: &Mesh, state: &State, provider: &ServiceName, database: &str) -> bool {
+    let machines = state.fleet.values();
+    let grants = machines.flat_map(|machine| machine.possible_lists(provider).flatten());
+    let granted = BTreeSet::from_iter(grants.map(database_of));
+    let lacks_grants = |copy: &LiveCopy| !granted.contains(&copy.database.as_deref());
+    let data = state.deployments.data.services.get(provider);
+    let restored = data.filter(|data| data.restored_backup.is_some());
+    let mut restored = restored.into_iter().flat_map(|data| &data.copies);
+    restored.any(|copy| copy.database.as_deref() == Some(database) && lacks_grants(copy))
+        || !missing(&state.world(mesh), provider, lacks_grants).is_empty()
 }
 
 impl ReusedAccount {

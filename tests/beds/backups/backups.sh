@@ -126,6 +126,43 @@ grid 0 push --behind
 is_refused laptop/admin || fail "a revoked account is open"
 seen "outside accounts kept their access through the restore and the move, and were reduced, rotated and revoked"
 
+lose_db2() {
+  server_stop "$B/db2"
+  rm -rf "$B/db2" "$B/machines/db2"
+  start_server db2
+}
+recovers_with_warning() {
+  grid 0 "$@"
+  says "shares the outside account db/billing"
+  has_total billing 20
+}
+# Leaves the records of a release that let a service widen an outside account.
+cp "$MESH/mesh.toml" "$B/unshared.toml"
+printf '[services.billing]\nnode = "web"\nconsumes.db.database = "shop"\n' >>"$MESH/mesh.toml"
+cp "$MESH/mesh.toml" "$B/shared.toml"
+grid 0 push --behind
+cp "$B/unshared.toml" "$MESH/mesh.toml"
+grid 0 issue db/billing --outside --database shop --access read
+cp "$B/shared.toml" "$MESH/mesh.toml"
+grid 0 backup --all "$B/backups"
+lose_db2
+recovers_with_warning restore --all "$B/backups" --yes
+lose_db2
+grid 4 push --all
+grid 4 push --all
+kill_at switching restore --all "$B/backups" --yes
+recovers_with_warning restore --all "$B/backups" --yes
+lose_db2
+grid 4 push --all
+grid 0 restore db "$B"/backups/*/db.age --yes
+recovers_with_warning push --behind
+printf '[services.analyst]\nnode = "web"\nconsumes.db.database = "shop"\n' >>"$MESH/mesh.toml"
+grid 3 push --behind
+cp "$B/unshared.toml" "$MESH/mesh.toml"
+grid 0 revoke db/billing --yes
+grid 0 push --behind
+seen "a shared outside account blocked no recovery, and a new one was refused again afterwards"
+
 [ "${GRID_TEST_TIER:-}" = all ] || exit 0
 
 grid 0 assign db db1
