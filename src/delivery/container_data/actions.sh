@@ -5,7 +5,7 @@
 #   check       fails if a container has an SQLite database that a restart would delete, or files that find no room
 #   review      fails for such a database, and warns of the other written directories and of unwritable volumes
 #   check-room  fails if the databases could not be set aside
-#   set-aside   stops each container that has written files, and saves those
+#   set-aside   stops each container that has written files, and saves those; empties the mount points of new volumes
 #   end-overlap does the same for the temporary instance of the web process
 #   copy-early  sets aside a copy of the paths that become persistent, while the container runs
 #   drop-early  deletes that copy, unless the container's own files are gone and never reached their volume
@@ -259,7 +259,7 @@ case $action in
 check) for_each_container check ;;
 review) for_each_container review ;;
 check-room) for_each_container require_room_for_databases ;;
-set-aside) for_each_container set_aside; remember_directories ;;
+set-aside) for_each_container set_aside; remember_directories; (clear_mount_points) || : ;;
 end-overlap) prefix=grid-overlap && for_each_container end_overlap ;;
 copy-early) for_each_container copy_early ;;
 drop-early) drop_early ;;

@@ -22,6 +22,7 @@ pub(crate) fn define_in(script: &mut ShellScript) -> &mut ShellScript {
         .include(include_str!("egress.sh"))
         .include(include_str!("mounts.sh"))
         .include(include_str!("mount_copies.sh"))
+        .include(include_str!("remaining_mounts.sh"))
         .include(include_str!("actions.sh"))
         .with_prelude();
     script.set("container_script", &text)

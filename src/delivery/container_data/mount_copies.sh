@@ -158,7 +158,7 @@ copy_mounts() {
 	needed=0
 	for_each_copy open_source
 	redirect_launcher
-	await 60 has_no_job ||
+	[ -z "$copied_mounts" ] || await 60 has_no_job ||
 		fail "$(list_units job | print_first 3) may write to a mount that becomes persistent; push again after its run"
 	say "grid-note: the containers of $service stop for the copy to a new volume, and then restart"
 	for_each_container stop_and_set_aside 6>&-
@@ -204,6 +204,7 @@ replace_mounts() {
 	key=$(print_key)
 	require_idle_keepers
 	find_replaced_mounts
+	for_each skip_if_named "$(list_remaining_mounts)"
 	needs_stop=$copied_mounts
 	[ -z "$skips_named_volume" ] || for_each_container detect_written_paths
 	[ -z "$needs_stop" ] || run_copy

@@ -84,11 +84,11 @@ select_image_of() { # RELEASE
 	image=localhost/grid/${key%.*}/$service:${1##*.} scratch=$root/data/.copy.$service
 	read -r user <"$records/${1##*.}"
 }
-# After any error, the volume counts as having other files.
+# Compares with the image of release $1. After any error, the volume counts as having other files.
 has_only_image_files() (
 	[ -d "$current/$volume_path" ] && cd "$current/$volume_path" || { [ ! -e "$current/$volume_path" ]; exit; }
 	[ "$(find . ! -type d | head -n 1)" ] || exit 0
-	select_image_of "$running" && copy_from_image "/$volume_path" >/dev/null 2>&1 || exit
+	select_image_of "$1" && copy_from_image "/$volume_path" >/dev/null 2>&1 || exit
 	differences=$(find . ! -type d ! -exec diff -q --no-dereference {} "$scratch/copy/{}" \; -print -quit 2>&1)
 	rm -rf "$scratch"
 	[ -z "$differences" ]
@@ -96,7 +96,7 @@ has_only_image_files() (
 # Whether the volume has files of its own under the selected mount. Those of an unfinished copy are not its own.
 hides_data() {
 	! is_copied && ! has_line "$(cat "$unfinished_copies" 2>/dev/null)" "$volume_path" &&
-		was_persistent "$volume_path" && ! has_only_image_files
+		was_persistent "$volume_path" && ! has_only_image_files "$running"
 }
 # Prints the reason to copy nothing from the selected mount.
 print_exemption() {
