@@ -7,8 +7,9 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 
 use crate::compose::World;
+use crate::mesh::extensions::application::Process;
 use crate::mesh::extensions::firewall::{BROKER_CLUSTER_PORTS, FIREWALL_SERVICE, is_closable};
-use crate::mesh::{Extensions, Mesh, Node};
+use crate::mesh::{Extensions, Mesh, Node, Signals};
 
 use crate::state::sent::{Fleet, Machine};
 
@@ -109,6 +110,23 @@ fn is_declared(world: &World<'_>, extensions: &Extensions, node: &Node, number: 
     })
 }
 
+/// Whether the site daemon, or a `socket` of another service than the callee, listens to the network on `port`.
+fn has_other_listener(
+    world: &World<'_>,
+    extensions: &Extensions,
+    node: &Node,
+    port: &Port,
+) -> bool {
+    let services = world.services_on(&node.name);
+    let others = services.filter(|service| service.name != port.service);
+    let processes = others.flat_map(|it| extensions.service(&it.name).application.run.values());
+    let site = world.mesh.signals.iter().flat_map(Signals::network_ports);
+    processes
+        .filter_map(Process::network_port)
+        .chain(site)
+        .any(|number| number == port.number)
+}
+
 /// Whether a recorded port may still have a listener that the declaration does not show.
 fn may_listen(port: &Port, world: &World<'_>, extensions: &Extensions, node: &Node) -> bool {
     match port.kind {
@@ -117,7 +135,8 @@ fn may_listen(port: &Port, world: &World<'_>, extensions: &Extensions, node: &No
         // `provides` need not match the running version, and a rollback may return to any former port.
         PortKind::Callee => {
             return has_callee(world, node, &port.service)
-                && !is_declared(world, extensions, node, port.number);
+                && !is_declared(world, extensions, node, port.number)
+                && !has_other_listener(world, extensions, node, port);
         }
         PortKind::Web => {}
     }

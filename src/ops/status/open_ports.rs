@@ -108,7 +108,7 @@ impl ProbedMachine<'_> {
             Some(service) if service.name == *callee => return None,
             Some(service) => (
                 service.name.as_str(),
-                "to release the port, declare it in that service's `web`, `provides` or `image.publish`",
+                "to release the port, declare it in that service's `web`, `provides`, `socket` or `image.publish`",
             ),
             None => (
                 listeners()

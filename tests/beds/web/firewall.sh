@@ -240,6 +240,13 @@ run.server = ["perl", "server.pl"]' listens=7702 provided=7702 push_callee 0 b :
 check.http = '/'
 web = { domains = ['taker.example'], on = 'b', https = false, port = 7700 }"
   expect "" markers_with "image = { name = 'taker.example/taker:1', port = 80, publish = '0.0.0.0:7700' }"
+  expect "" markers_with "run.api = { command = ['true'], socket = 7700 }"
+  expect "" markers_with "run.api = { command = ['true'], socket = '[::]:7700' }"
+  expect port.callee.7700.search markers_with "run.api = { command = ['true'], socket = '[::1]:7700' }"
+  expect port.callee.7700.search markers_with "[services.search.run.api]"$'\n'"command = ['true']"$'\n'"socket = 7700"
+  expect "" markers_with $'[signals]\nmode = "poll"\nport = 7700'
+  expect "" markers_with $'[signals]\nrouting.agent = "0.0.0.0:7700"'
+  expect port.callee.7700.search markers_with $'[signals]\nport = 7700'
   seen "the probe names another listener on a former port, and a declaration releases the port"
 }
 

@@ -1,10 +1,12 @@
 //! A machine's `firewall`. It concerns only the ports that grid has opened.
 
 use std::collections::BTreeSet;
+use std::net::SocketAddr;
 
 use super::ServiceExtensions;
-use crate::mesh::{Node, Service};
-use crate::types::is_loopback;
+use super::application::Process;
+use crate::mesh::{Node, Service, Signals};
+use crate::types::{SignalMode, is_loopback};
 
 /// The generated service that has a machine's rules.
 pub(crate) const FIREWALL_SERVICE: &str = "grid-firewall";
@@ -28,6 +30,26 @@ pub(crate) struct Firewall {
 /// Whether the firewall may close `port` on `node`.
 pub(crate) fn is_closable(port: u16, node: &Node) -> bool {
     ![22, 80, 443].contains(&port) && node.port != Some(port)
+}
+
+impl Process {
+    /// The TCP port of `socket`, unless that is on the loopback interface or a template gives the port.
+    pub(crate) fn network_port(&self) -> Option<u16> {
+        let socket = self.socket.as_deref()?;
+        let (host, port) = socket.rsplit_once(':').unwrap_or(("0.0.0.0", socket));
+        port.parse().ok().filter(|_| !is_loopback(host))
+    }
+}
+
+impl Signals {
+    /// The TCP ports on which a site daemon listens to the network.
+    pub(crate) fn network_ports(&self) -> impl Iterator<Item = u16> {
+        let is_polled = self.mode == Some(SignalMode::Poll);
+        let polled = is_polled.then(|| SocketAddr::new(self.settings.listen, self.port));
+        let agent = self.routing.as_ref().and_then(|routing| routing.agent);
+        let listeners = polled.into_iter().chain(agent);
+        listeners.filter_map(|address| (!address.ip().is_loopback()).then_some(address.port()))
+    }
 }
 
 impl ServiceExtensions {
