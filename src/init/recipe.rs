@@ -141,7 +141,7 @@ fn draft<'a>(
     let image = match builds.first() {
         _ if !is_allowed("dockerfile") => None,
         Some(build) => {
-            let arguments = build_arguments::values(root, &survey);
+            let arguments = build_arguments::values(root, &survey, build);
             Some(Image::read(root, build.clone(), arguments))
         }
         None => stack::published_image(root, &survey.compose).map(Image::named),

@@ -124,6 +124,18 @@ impl Dockerfile {
         Ok(stage)
     }
 
+    /// Whether an `ARG`, or a reference like `${NAME:-VALUE}`, gives the argument `name` a default.
+    pub fn has_default(&self, name: &str) -> bool {
+        let stages = self.sections.iter().flat_map(|it| &it.instructions);
+        self.preamble.iter().chain(stages).any(|instruction| {
+            let pattern = match instruction.keyword.as_str() {
+                "ARG" => r#"(\w+)=["']?[^\s"']"#,
+                _ => r"\$\{(\w+):?-",
+            };
+            instruction.arguments.captures(pattern).contains(&name)
+        })
+    }
+
     /// The variables of `ENV` whose values depend on one of the build's `arguments`.
     pub fn variables_from<'a>(
         &self,

@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 
 use crate::init::draft::{Draft, string_table};
+use crate::init::formats::compose::Build;
+use crate::init::formats::dockerfile::Dockerfile;
 use crate::init::formats::document::Document as _;
 use crate::init::formats::dotenv::is_variable_name;
 use crate::init::formats::kamal::is_literal;
@@ -35,9 +37,18 @@ fn is_plain(name: &str, value: &str) -> bool {
         && !value.has_match("://[^/]*:[^/]*@")
 }
 
-/// The values with which to read the Dockerfile. Those of Compose are left out, because the draft does not copy them.
-pub(crate) fn values(root: &Project, survey: &Survey) -> Arguments {
-    let (_, mut arguments) = of_platform(root, survey);
+/// The values with which to read the Dockerfile of `build`. The draft does not copy those of Compose, so they count only
+/// where the build cannot do without them.
+pub(crate) fn values(root: &Project, survey: &Survey, build: &Build) -> Arguments {
+    let dockerfile = Dockerfile::parse(&root.read(&build.file));
+    let services = survey.compose.services.iter().filter(|service| {
+        service.build.as_ref() == Some(build)
+            && !service.has_profile
+            && !service.is_for_development(root)
+    });
+    let composed = services.flat_map(|service| service.build_arguments.clone());
+    let needed = composed.filter(|(name, _)| !dockerfile.has_default(name));
+    let mut arguments = Arguments::from_iter(needed.chain(of_platform(root, survey).1));
     // A build often gets a dummy database.
     arguments.retain(|name, value| is_plain(name, value) && !name.ends_with("DATABASE_URL"));
     arguments

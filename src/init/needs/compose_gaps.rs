@@ -69,7 +69,7 @@ fn report_keys(root: &Project, service: &Service, draft: &mut Draft) {
     if !service.build_arguments.is_empty() {
         draft.task(format!(
             "Compose builds {name} with the arguments {}: set them in `image.args`, and adjust any port or path that they change",
-            listed(&service.build_arguments)
+            listed(service.build_arguments.keys())
         ));
     }
     if let Some(count) = service.replicas.as_ref().filter(|count| *count != "1") {

@@ -154,6 +154,32 @@ fn a_former_address_in_a_build_argument_is_named() {
 }
 
 #[test]
+fn an_argument_without_a_default_takes_the_value_of_compose() {
+    let compose =
+        "services: { web: { build: { context: ., args: [APP_HOME=/srv/shop, PORT=4000] } } }";
+    for (arguments, expected) in [
+        (
+            "FROM a\nARG APP_HOME\nARG PORT\nEXPOSE $PORT",
+            ["\"/srv/shop/files/\"", "port = 4000"],
+        ),
+        (
+            "FROM a\nARG APP_HOME=\"\"\nARG PORT\nEXPOSE ${PORT:-3000}",
+            ["\"/srv/shop/files/\"", "port = 3000"],
+        ),
+        (
+            "ARG APP_HOME=/app\nFROM a\nARG APP_HOME\nARG PORT\nEXPOSE $PORT",
+            ["\"/app/files/\"", "port = 4000"],
+        ),
+    ] {
+        let text = format!("{arguments}\nWORKDIR $APP_HOME\nCOPY . .\nVOLUME $APP_HOME/files");
+        init(
+            &[("Dockerfile", &text), ("compose.yaml", compose)],
+            &expected,
+        );
+    }
+}
+
+#[test]
 fn data_stays_where_the_project_has_it() {
     let databases = (
         "config/database.yml",

@@ -46,7 +46,7 @@ pub(crate) struct Service {
     pub is_job: bool,
     pub image: String,
     pub build: Option<Build>,
-    pub build_arguments: Vec<String>,
+    pub build_arguments: BTreeMap<String, String>,
     pub replicas: Option<String>,
     pub entrypoint: Option<Vec<String>>,
     pub command: Option<Vec<String>>,
@@ -159,7 +159,6 @@ impl Service {
             list => list.is_array().then(|| list.texts("")),
         });
         let files = table.items("/env_file").iter();
-        let arguments = table.entries("/build/args").into_iter();
         Self {
             name: name.to_owned(),
             has_profile: !table.items("/profiles").is_empty(),
@@ -168,7 +167,7 @@ impl Service {
             is_job: table.text("/restart").as_deref() == Some("no"),
             image: table.text("/image").unwrap_or_default(),
             build: table.get("build").and_then(build),
-            build_arguments: arguments.map(|(name, _)| name.clone()).collect(),
+            build_arguments: table.text_entries("/build/args").into_iter().collect(),
             replicas: table.text("/deploy/replicas").or(table.text("/scale")),
             entrypoint,
             command,
