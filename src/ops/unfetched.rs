@@ -9,8 +9,11 @@ use jiff::civil::Date;
 use super::sources::FsSources;
 use super::text::short_list;
 use crate::compose::Composer;
+use crate::compose::rules::services::has_revoked_account;
 use crate::mesh::extensions::image::{ImageSource, MOUNTS_DIRECTORY};
-use crate::mesh::{EmptySubmodule, FETCH_SUBMODULES, FileContent, Loaded, SITE_SERVICE, lfs};
+use crate::mesh::{
+    EmptySubmodule, FileContent, Loaded, SITE_SERVICE, fetch_submodule_command, lfs,
+};
 use crate::state::manifest::FileEntry;
 use crate::store::{State, Store, StoreError};
 use crate::types::{Digest, NodeName, ServiceName};
@@ -76,36 +79,40 @@ impl<'a> Unfetched<'a> {
                 pointers.extend(context.lfs_pointers.iter().cloned());
             }
         }
-        let mut warnings = Vec::new();
-        if !submodules.is_empty() {
-            warnings.push(format!(
-                "the checkout has empty submodules in place of source files: {}; run `{FETCH_SUBMODULES}`",
-                short_list(submodules.iter().map(|path| shown(path)))
-            ));
+        let mut groups = BTreeMap::<_, Vec<Utf8PathBuf>>::new();
+        for path in submodules {
+            let key = (
+                "empty submodules",
+                fetch_submodule_command(self.directory, &path),
+            );
+            groups.entry(key).or_default().push(path);
         }
-        let mut by_command = BTreeMap::<_, Vec<Utf8PathBuf>>::new();
         for path in pointers {
-            let command = lfs::fetch_command(self.directory, &path);
-            by_command.entry(command).or_default().push(path);
+            let key = (
+                "Git LFS pointers",
+                lfs::fetch_command(self.directory, &path).to_owned(),
+            );
+            groups.entry(key).or_default().push(path);
         }
-        warnings.extend(by_command.iter().map(|(command, paths)| {
+        let warnings = groups.iter().map(|((kind, command), paths)| {
             format!(
-                "the checkout has Git LFS pointers in place of source files: {}; run `{command}`",
+                "the checkout has {kind} in place of source files: {}; run `{command}`",
                 short_list(paths.iter().map(|path| shown(path)))
             )
-        }));
-        warnings
+        });
+        warnings.collect()
     }
 
     /// The first deployed file that a push would delete, or replace by a pointer.
     ///
-    /// A rollback is no exception. It lasts while the declared version stays the same, so the next push from a
+    /// A rollback, of the services `rolled_back`, is no exception. It lasts while the declared version stays the same, so the next push from a
     /// complete checkout would end it.
     pub fn loss(
         &self,
         store: &mut dyn Store,
         state: &State,
         today: Date,
+        rolled_back: &BTreeSet<ServiceName>,
     ) -> Result<Option<FileLoss>, StoreError> {
         let submodules = self.loaded.empty_submodules.keys().map(ServiceName::as_str);
         let names = BTreeSet::from_iter(submodules.chain(self.pointers.keys().copied()));
@@ -117,15 +124,23 @@ impl<'a> Unfetched<'a> {
             let declared = HashSet::from_iter(
                 files.flat_map(|service| service.files.iter().map(|file| file.path.text())),
             );
+            let is_rollback = rolled_back.contains(name);
             for (node, destination, file) in self.deployed_files(name, state, today) {
                 if let Some(submodule) = self.submodule_at(name, destination, &declared) {
-                    return Ok(Some(deletion(name, node, destination, submodule)));
+                    return Ok(Some(match is_rollback {
+                        true => unstable_rollback(name, &submodule.path, &submodule.fetch_command),
+                        false => deletion(name, node, destination, submodule),
+                    }));
                 }
                 let pointer = self.pointers.get(name).and_then(|it| it.get(destination));
                 if let Some(pointer) = pointer
                     && !is_pointer(store, file, pointer)?
                 {
-                    return Ok(Some(self.replacement(name, node, destination, pointer)));
+                    let command = lfs::fetch_command(self.directory, pointer.path);
+                    return Ok(Some(match is_rollback {
+                        true => unstable_rollback(name, pointer.path, command),
+                        false => replacement(name, node, destination, pointer.path, command),
+                    }));
                 }
             }
             if let Some(loss) = self.ended_rollback(name, state) {
@@ -147,9 +162,9 @@ impl<'a> Unfetched<'a> {
             .flat_map(BTreeMap::values);
         let pointers = BTreeMap::from_iter(pointers.map(|it| (it.path, it.digest)));
         withdrawn.sources().find_map(|(path, digest, _)| {
-            let contains = |it: &EmptySubmodule| shown(path).starts_with(shown(&it.path));
-            let command = if submodules.clone().any(contains) {
-                FETCH_SUBMODULES
+            let contains = |it: &&EmptySubmodule| shown(path).starts_with(shown(&it.path));
+            let command = if let Some(submodule) = submodules.clone().find(contains) {
+                submodule.fetch_command.as_str()
             } else {
                 pointers.get(path).filter(|pointer| **pointer != digest)?;
                 lfs::fetch_command(self.directory, path)
@@ -164,19 +179,19 @@ impl<'a> Unfetched<'a> {
         })
     }
 
-    /// Whether machines get the service's files from the checkout: it is neither unassigned nor rolled back.
+    /// Whether machines get the service's files from the checkout: it is not unassigned, revoked or rolled back.
     fn is_delivered(&self, name: &str, state: &State) -> bool {
         let mesh = &self.loaded.mesh;
         let Some(service) = mesh.services.get(name) else {
             return true; // the site daemon
         };
-        let deployment = state.deployments.services.get(name);
+        let (deployment, world) = (state.deployments.services.get(name), state.world(mesh));
         let stays_rolled_back = deployment.is_some_and(|it| it.rollback.is_some()) && {
-            let (composer, world) = (Composer::new(mesh, self.sources.clone()), state.world(mesh));
+            let composer = Composer::new(mesh, self.sources.clone());
             let goal = composer.goals(&world).get(name);
             goal.is_some_and(|goal| goal.target.id != goal.declared.id)
         };
-        !service.nodes.is_empty() && !stays_rolled_back
+        !service.nodes.is_empty() && !has_revoked_account(&world, service) && !stays_rolled_back
     }
 
     /// The service's files on the machines that the push may send to, each with its destination.
@@ -220,21 +235,32 @@ impl<'a> Unfetched<'a> {
         let found = submodules.find(|it| it.provides(Utf8Path::new(destination)));
         found.filter(|_| !declared.contains(destination))
     }
+}
 
-    fn replacement(
-        &self,
-        name: &str,
-        node: &NodeName,
-        destination: &str,
-        pointer: &Pointer<'_>,
-    ) -> FileLoss {
-        FileLoss {
-            message: format!(
-                "cannot push: {} is a Git LFS pointer, and would replace {destination} of {name} on {node}",
-                shown(pointer.path)
-            ),
-            hint: format!("run `{}`", lfs::fetch_command(self.directory, pointer.path)),
-        }
+fn unstable_rollback(name: &str, path: &Utf8Path, command: &str) -> FileLoss {
+    FileLoss {
+        message: format!(
+            "cannot roll back {name}: the checkout has not fetched {}, so the next push from a complete checkout would \
+             end the rollback",
+            shown(path)
+        ),
+        hint: format!("run `{command}`"),
+    }
+}
+
+fn replacement(
+    name: &str,
+    node: &NodeName,
+    destination: &str,
+    pointer: &Utf8Path,
+    command: &str,
+) -> FileLoss {
+    FileLoss {
+        message: format!(
+            "cannot push: {} is a Git LFS pointer, and would replace {destination} of {name} on {node}",
+            shown(pointer)
+        ),
+        hint: format!("run `{command}`"),
     }
 }
 
@@ -250,7 +276,8 @@ fn deletion(
             shown(&submodule.path)
         ),
         hint: format!(
-            "run `{FETCH_SUBMODULES}`; to delete the files, add the submodule to `exclude` or remove it with `git rm`"
+            "run `{}`; to delete the files, add {:?} to the `exclude` of its source, or remove the submodule with `git rm`",
+            submodule.fetch_command, submodule.exclude_pattern
         ),
     }
 }

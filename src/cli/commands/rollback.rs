@@ -55,6 +55,7 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
         allows_older: arguments.older,
         wait: arguments.wait,
         keeps_image_names: true,
+        rolled_back: affected.iter().map(|it| it.name.clone()).collect(),
         ..PushRequest::new(Targets::selected(nodes.map(|node| &node.name)))
     };
     let has_small_store = context.location(&directory)?.has_small_quota();

@@ -69,11 +69,10 @@ impl<'a> DirectorySource<'a> {
         problems: &mut Vec<Problem>,
     ) -> Option<Vec<FileDeclaration>> {
         let listing = self.list(directory, private, problems)?;
+        let submodules = listing.empty_submodules.iter();
         let submodules =
-            Vec::from_iter(listing.empty_submodules.iter().map(|path| EmptySubmodule {
-                path: Utf8Path::new(self.source).join(path).components().collect(),
-                destination: self.destination().join(path),
-                other_destinations: Vec::new(),
+            Vec::from_iter(submodules.map(|path| {
+                EmptySubmodule::new(directory, self.source, &self.destination(), path)
             }));
         // Usually a build that has not run. Deploying it would delete the application.
         if listing.files.is_empty() {
@@ -103,7 +102,7 @@ impl<'a> DirectorySource<'a> {
             true => format!("directory {source:?} has no files to deliver"),
             false => format!("directory {source:?} not found"),
         };
-        let hint = submodule.map(|submodule| tree::empty_submodule_hint(&submodule.path));
+        let hint = submodule.map(|it| tree::empty_submodule_hint(&it.path, &it.fetch_command));
         Problem {
             help: hint.or_else(|| tree::fetch_hint(directory, source)),
             ..Problem::bare(self.spans.content, message).missing_source()

@@ -59,7 +59,7 @@ impl IgnoredFile<'_> {
 }
 
 /// The pattern that matches only `path`.
-fn pattern(path: &Utf8Path) -> String {
+pub(super) fn pattern(path: &Utf8Path) -> String {
     let mut pattern = String::from("/");
     for c in path.as_str().chars() {
         match c {

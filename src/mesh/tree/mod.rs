@@ -26,7 +26,7 @@ use self::exclude::Matcher;
 pub(crate) use self::ignored::{GitignoreSource, IgnoredFile};
 pub(crate) use self::private::PrivateFiles;
 use self::submodules::Submodules;
-pub(crate) use self::submodules::{EmptySubmodule, FETCH_SUBMODULES};
+pub(crate) use self::submodules::{EmptySubmodule, fetch_submodule_command};
 pub(super) use self::submodules::{empty_submodule_hint, fetch_hint};
 use crate::types::ReleasePath;
 

@@ -6,8 +6,9 @@ use std::io::Read as _;
 
 use camino::{Utf8Path, Utf8PathBuf};
 
-/// The remedy for an empty submodule. It works in every directory of the repository.
-pub(crate) const FETCH_SUBMODULES: &str = "git submodule update --init --recursive";
+use crate::types::text::quoted;
+
+const FETCH: &str = "submodule update --init --recursive";
 const MAX_GITMODULES_BYTES: u64 = 1024 * 1024;
 
 /// An empty submodule inside a directory source.
@@ -15,6 +16,9 @@ const MAX_GITMODULES_BYTES: u64 = 1024 * 1024;
 pub(crate) struct EmptySubmodule {
     /// Relative to the declaration.
     pub path: Utf8PathBuf,
+    /// The pattern that skips it in the `exclude` of its source.
+    pub exclude_pattern: String,
+    pub fetch_command: String,
     /// The directory that would get its files, in the form of a file's `path`.
     pub destination: Utf8PathBuf,
     /// The directories inside `destination` that other sources of the service fill.
@@ -22,6 +26,18 @@ pub(crate) struct EmptySubmodule {
 }
 
 impl EmptySubmodule {
+    /// The submodule at `path` inside `source`, whose files go to `destination`.
+    pub fn new(directory: &Utf8Path, source: &str, destination: &Utf8Path, path: &str) -> Self {
+        let full: Utf8PathBuf = Utf8Path::new(source).join(path).components().collect();
+        Self {
+            exclude_pattern: super::ignored::pattern(Utf8Path::new(path)),
+            fetch_command: fetch_submodule_command(directory, &full),
+            path: full,
+            destination: destination.join(path),
+            other_destinations: Vec::new(),
+        }
+    }
+
     /// Whether a file at `path` would come from this submodule.
     pub fn provides(&self, path: &Utf8Path) -> bool {
         let mut others = self.other_destinations.iter();
@@ -31,7 +47,7 @@ impl EmptySubmodule {
 
 /// The paths in each directory's `.gitmodules`, read on first use.
 #[derive(Default)]
-pub(super) struct Submodules(HashMap<Utf8PathBuf, Vec<Utf8PathBuf>>);
+pub(super) struct Submodules(HashMap<Utf8PathBuf, Vec<String>>);
 
 impl Submodules {
     /// Whether `directory` is a submodule without files.
@@ -57,7 +73,7 @@ impl Submodules {
         let directory = directory.canonicalize_utf8().ok()?;
         for parent in directory.ancestors().skip(1) {
             let paths = self.0.entry(parent.to_owned());
-            let paths = paths.or_insert_with(|| read_paths(&parent.join(".gitmodules")));
+            let paths = paths.or_insert_with(|| read_values(&parent.join(".gitmodules"), "path"));
             if paths.iter().any(|path| parent.join(path) == directory) {
                 return Some(parent.to_owned());
             }
@@ -69,19 +85,38 @@ impl Submodules {
     }
 }
 
+/// The command that fetches the submodule at `path`, which is relative to the declaration's `directory`.
+pub(crate) fn fetch_submodule_command(directory: &Utf8Path, path: &Utf8Path) -> String {
+    let superproject = Submodules::default().superproject(&directory.join(path));
+    let canonical = |path: &Utf8Path| path.canonicalize_utf8().unwrap_or_default();
+    let top = superproject.unwrap_or_default();
+    let settings =
+        [".gitmodules", ".git/config"].map(|file| read_values(&top.join(file), "update"));
+    if settings.iter().flatten().any(|mode| mode == "none") {
+        // Without a path, `--checkout` would also fetch the submodules that are skipped on purpose.
+        let path = quoted(canonical(&directory.join(path)).as_str());
+        format!("git -C {} {FETCH} --checkout {path}", quoted(top.as_str()))
+    } else if canonical(directory).starts_with(&top) {
+        format!("git {FETCH}")
+    } else {
+        format!("git -C {} {FETCH}", quoted(top.as_str()))
+    }
+}
+
 /// The hint for a missing or empty `path`, if an empty submodule is the cause.
 pub(in crate::mesh) fn fetch_hint(directory: &Utf8Path, path: &str) -> Option<String> {
     let mut parents = Utf8Path::new(path).ancestors();
     let existing = parents.find(|parent| directory.join(parent).exists())?;
     let is_empty = Submodules::default().is_empty(&directory.join(existing));
-    is_empty.then(|| empty_submodule_hint(existing))
+    is_empty.then(|| empty_submodule_hint(existing, &fetch_submodule_command(directory, existing)))
 }
 
-pub(in crate::mesh) fn empty_submodule_hint(path: &Utf8Path) -> String {
-    format!("the submodule {path} is empty: run `{FETCH_SUBMODULES}`")
+pub(in crate::mesh) fn empty_submodule_hint(path: &Utf8Path, fetch_command: &str) -> String {
+    format!("the submodule {path} is empty: run `{fetch_command}`")
 }
 
-fn read_paths(file: &Utf8Path) -> Vec<Utf8PathBuf> {
+/// The values of the setting `name` in all sections of a configuration file of git.
+fn read_values(file: &Utf8Path, name: &str) -> Vec<String> {
     let mut bytes = Vec::new();
     // Opening a FIFO would block.
     if file.is_file() {
@@ -91,8 +126,8 @@ fn read_paths(file: &Utf8Path) -> Vec<Utf8PathBuf> {
     let text = String::from_utf8_lossy(&bytes);
     let settings = text.lines().filter_map(|line| line.split_once('='));
     settings
-        .filter(|(key, _)| key.trim().eq_ignore_ascii_case("path"))
-        .map(|(_, value)| unquote(value).into())
+        .filter(|(key, _)| key.trim().eq_ignore_ascii_case(name))
+        .map(|(_, value)| unquote(value))
         .collect()
 }
 

@@ -51,7 +51,12 @@ impl<'a> DryRun<'a> {
         sources.preload(loaded, &state.fleet);
         let unfetched = Unfetched::find(directory, loaded, &sources);
         if let Some(store) = &mut real {
-            refuse_file_loss(unfetched.loss(store, state, frontend.today())?)?;
+            refuse_file_loss(unfetched.loss(
+                store,
+                state,
+                frontend.today(),
+                &request.rolled_back,
+            )?)?;
         }
         let sources: Arc<dyn Sources> = sources;
         let mut findings =

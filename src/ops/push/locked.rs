@@ -71,7 +71,7 @@ pub(crate) fn run_push<F: Frontend>(
     )?;
     let unfetched = Unfetched::find(directory, loaded, &files);
     let (store, state) = (&mut writing.store, &writing.state);
-    refuse_file_loss(unfetched.loss(store, state, options.today)?)?;
+    refuse_file_loss(unfetched.loss(store, state, options.today, &request.rolled_back)?)?;
     let sources: Arc<dyn Sources> = files.clone();
     for warning in warnings(directory, loaded, state, request, &sources, &unfetched) {
         frontend.notify(Notice::Finding(warning));

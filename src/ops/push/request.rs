@@ -9,7 +9,7 @@ use jiff::civil::Date;
 use crate::delivery::{CourierSettings, Gate};
 use crate::mesh::{Mesh, SelectError, Selector, select};
 use crate::push::{DataOptions, DeployOptions, Hooks, Named, PushOptions};
-use crate::types::{Finding, NodeName};
+use crate::types::{Finding, NodeName, ServiceName};
 
 pub(crate) const DEFAULT_PARALLEL: u16 = 16;
 
@@ -87,6 +87,8 @@ pub(crate) struct PushRequest {
     pub keeps_image_names: bool,
     /// Whether the site daemons of the targets are restarted.
     pub restarts_site_daemons: bool,
+    /// The services that the command rolls back.
+    pub rolled_back: BTreeSet<ServiceName>,
 }
 
 impl PushRequest {
@@ -105,6 +107,7 @@ impl PushRequest {
             data: DataOptions::default(),
             keeps_image_names: false,
             restarts_site_daemons: false,
+            rolled_back: BTreeSet::new(),
         }
     }
 

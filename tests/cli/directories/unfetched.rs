@@ -37,6 +37,10 @@ fn after_emptying(keys: &str) -> Bench {
     bench.file(".gitmodules", "[submodule \"lib\"]\n\tpath = app/lib\n");
     bench.file("app/main", "v1");
     bench.file("app/lib/src/code", "library");
+    bench.file(
+        "list.j2",
+        "{% for it in accounts %}{{ it.username }}{% endfor %}",
+    );
     assert_no_warning(bench.grid(&["push", "m"]));
     fs::remove_dir_all(bench.path("app/lib/src")).unwrap();
     bench
@@ -103,6 +107,95 @@ fn a_clone_without_its_submodule_is_refused_until_it_fetches_or_removes_it() {
     git(&bench, "ci", "rm ops/app/c#/lib");
     assert_no_warning(grid("ci", &["push", "--behind"]));
     assert_eq!(deployed("c#/lib/code"), "");
+}
+
+/// The text of `seen` between `before` and the next `end`.
+fn printed(seen: &Seen, before: &str, end: char) -> String {
+    let text = seen.all();
+    let (_, rest) = text.rsplit_once(before).unwrap();
+    rest.split(end).next().unwrap().to_owned()
+}
+
+#[test]
+fn the_printed_command_fetches_in_a_separate_clone_and_despite_update_none() {
+    require!("git");
+    for (top, skipping_file) in [
+        ("app", None),
+        (".", Some(".gitmodules")),
+        ("app", Some(".git/config")),
+    ] {
+        let bench = one_service(APP);
+        bench.file("app/main", "v1");
+        bench.file("library/code", "library");
+        for command in ["init -b main", "add .", "commit -m first"] {
+            git(&bench, "library", command);
+        }
+        let path = if top == "app" { "lib" } else { "app/lib" };
+        git(&bench, top, "init -b main");
+        git(
+            &bench,
+            top,
+            &format!("submodule add {} {path}", bench.path("library").display()),
+        );
+        assert_no_warning(bench.grid(&["push", "m"]));
+        git(&bench, top, &format!("submodule deinit -f {path}"));
+        if let Some(file) = skipping_file {
+            git(
+                &bench,
+                top,
+                &format!("config -f {file} submodule.{path}.update none"),
+            );
+        }
+        let refused = bench.command(&["push", "m"]).output().unwrap();
+        assert_eq!(refused.status.code(), Some(3));
+        let error = String::from_utf8(refused.stderr).unwrap();
+        git(
+            &bench,
+            "",
+            error
+                .split('`')
+                .nth(1)
+                .unwrap()
+                .strip_prefix("git ")
+                .unwrap(),
+        );
+        assert_no_warning(bench.grid(&["push", "m"]));
+        assert_eq!(bench.read(&format!("{DEPLOYED}/lib/code")), "library");
+    }
+}
+
+#[test]
+fn the_printed_pattern_excludes_the_submodule_of_a_removed_source() {
+    for name in ["lib", "vendor/[old] lib"] {
+        let second = format!(", {{ path = 'www/{name}/dist', source = 'built/' }}");
+        let bench = one_service(&format!(
+            "files = [{{ path = 'www', source = 'app/' }}{second}]"
+        ));
+        bench.file(
+            ".gitmodules",
+            &format!("[submodule \"lib\"]\n\tpath = app/{name}\n"),
+        );
+        bench.file("app/main", "v1");
+        bench.file("built/code", "built");
+        fs::create_dir_all(bench.path(&format!("app/{name}"))).unwrap();
+        bench.grid(&["push", "m"]).exits(0);
+        bench.edit(&second, "");
+        let pattern = printed(&bench.grid(&["push", "m"]).exits(3), "add \"", '"');
+        bench.edit("'app/'", &format!("'app/', exclude = [\"{pattern}\"]"));
+        assert_no_warning(bench.grid(&["push", "m"]));
+    }
+}
+
+#[test]
+fn an_empty_submodule_does_not_keep_a_revoked_account_open() {
+    let bench = after_emptying(&format!(
+        "{APP}\nconsumes = ['db']\n[services.db]\nnode = 'm'\nprovides = {{ kind = 'custom', port = 1, \
+         template = 'list.j2', load = ['true'], check = ['true'] }}"
+    ));
+    bench.grid(&["push", "m"]).exits(3);
+    bench.grid(&["revoke", "db/app", "--yes"]).exits(0);
+    bench.grid(&["push", "--behind"]).exits(0).prints("-app");
+    assert!(!bench.path(DEPLOYED).exists());
 }
 
 #[test]
@@ -247,7 +340,13 @@ fn a_rollback_that_a_complete_checkout_would_undo_is_refused() {
     bench.file("app/lib/src/code", "broken");
     bench.grid(&["push", "m"]).exits(0);
     fs::remove_dir_all(bench.path("app/lib/src")).unwrap();
-    bench.grid(&["rollback", "app"]).exits(3).prints(FETCH);
+    for command in [&["rollback", "app"][..], &["rollback", "app", "--dry-run"]] {
+        let refused = bench.grid(command).exits(3).prints(FETCH);
+        let text = refused
+            .prints("a complete checkout would end the rollback")
+            .all();
+        assert!(!text.contains("lose"), "{text}");
+    }
 
     bench.file("app/lib/src/code", "broken");
     bench.grid(&["rollback", "app"]).exits(0);

@@ -92,7 +92,8 @@ pub(super) fn validate(draft: &Draft<'_>, problems: &mut Vec<Problem>) {
         });
         problems.push(match submodule {
             Some(it) => {
-                Problem::new(span, message, empty_submodule_hint(&it.path)).missing_source()
+                let hint = empty_submodule_hint(&it.path, &it.fetch_command);
+                Problem::new(span, message, hint).missing_source()
             }
             None => Problem::bare(span, message).recoverable(),
         });
