@@ -39,6 +39,13 @@ pub(crate) struct FileLoss {
     pub hint: String,
 }
 
+impl FileLoss {
+    fn new(message: String, fetch_command: &str) -> Self {
+        let hint = format!("run `{fetch_command}`");
+        Self { message, hint }
+    }
+}
+
 impl<'a> Unfetched<'a> {
     /// Preload `sources` first, so that no file is read twice.
     pub fn find(directory: &'a Utf8Path, loaded: &'a Loaded, sources: &Arc<FsSources>) -> Self {
@@ -81,18 +88,14 @@ impl<'a> Unfetched<'a> {
         }
         let mut groups = BTreeMap::<_, Vec<Utf8PathBuf>>::new();
         for path in submodules {
-            let key = (
-                "empty submodules",
-                fetch_submodule_command(self.directory, &path),
-            );
-            groups.entry(key).or_default().push(path);
+            let command = fetch_submodule_command(self.directory, &path);
+            let group = groups.entry(("empty submodules", command));
+            group.or_default().push(path);
         }
         for path in pointers {
-            let key = (
-                "Git LFS pointers",
-                lfs::fetch_command(self.directory, &path).to_owned(),
-            );
-            groups.entry(key).or_default().push(path);
+            let command = lfs::fetch_command(self.directory, &path).to_owned();
+            let group = groups.entry(("Git LFS pointers", command));
+            group.or_default().push(path);
         }
         let warnings = groups.iter().map(|((kind, command), paths)| {
             format!(
@@ -105,8 +108,8 @@ impl<'a> Unfetched<'a> {
 
     /// The first deployed file that a push would delete, or replace by a pointer.
     ///
-    /// A rollback, of the services `rolled_back`, is no exception. It lasts while the declared version stays the same, so the next push from a
-    /// complete checkout would end it.
+    /// A rollback, of the services `rolled_back`, is no exception. It lasts while the declared version stays the same,
+    /// so the next push from a complete checkout would end it.
     pub fn loss(
         &self,
         store: &mut dyn Store,
@@ -137,9 +140,13 @@ impl<'a> Unfetched<'a> {
                     && !is_pointer(store, file, pointer)?
                 {
                     let command = lfs::fetch_command(self.directory, pointer.path);
+                    let message = format!(
+                        "cannot push: {} is a Git LFS pointer, and would replace {destination} of {name} on {node}",
+                        shown(pointer.path)
+                    );
                     return Ok(Some(match is_rollback {
                         true => unstable_rollback(name, pointer.path, command),
-                        false => replacement(name, node, destination, pointer.path, command),
+                        false => FileLoss::new(message, command),
                     }));
                 }
             }
@@ -169,13 +176,11 @@ impl<'a> Unfetched<'a> {
                 pointers.get(path).filter(|pointer| **pointer != digest)?;
                 lfs::fetch_command(self.directory, path)
             };
-            Some(FileLoss {
-                message: format!(
-                    "cannot push: the checkout has not fetched {}, and would end the rollback of {name}",
-                    shown(path)
-                ),
-                hint: format!("run `{command}`"),
-            })
+            let message = format!(
+                "cannot push: the checkout has not fetched {}, and would end the rollback of {name}",
+                shown(path)
+            );
+            Some(FileLoss::new(message, command))
         })
     }
 
@@ -238,30 +243,12 @@ impl<'a> Unfetched<'a> {
 }
 
 fn unstable_rollback(name: &str, path: &Utf8Path, command: &str) -> FileLoss {
-    FileLoss {
-        message: format!(
-            "cannot roll back {name}: the checkout has not fetched {}, so the next push from a complete checkout would \
-             end the rollback",
-            shown(path)
-        ),
-        hint: format!("run `{command}`"),
-    }
-}
-
-fn replacement(
-    name: &str,
-    node: &NodeName,
-    destination: &str,
-    pointer: &Utf8Path,
-    command: &str,
-) -> FileLoss {
-    FileLoss {
-        message: format!(
-            "cannot push: {} is a Git LFS pointer, and would replace {destination} of {name} on {node}",
-            shown(pointer)
-        ),
-        hint: format!("run `{command}`"),
-    }
+    let message = format!(
+        "cannot roll back {name}: the checkout has not fetched {}, so the next push from a complete checkout would \
+         end the rollback",
+        shown(path)
+    );
+    FileLoss::new(message, command)
 }
 
 fn deletion(

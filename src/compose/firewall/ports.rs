@@ -7,7 +7,6 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 
 use crate::compose::World;
-use crate::mesh::extensions::application::Process;
 use crate::mesh::extensions::firewall::{BROKER_CLUSTER_PORTS, FIREWALL_SERVICE, is_closable};
 use crate::mesh::{Extensions, Mesh, Node, Signals};
 
@@ -95,36 +94,25 @@ fn has_callee(world: &World<'_>, node: &Node, name: &ServiceName) -> bool {
         || held.any(|(other, held)| other == name && held.is_callee())
 }
 
-/// Whether `web`, `provides` or `image.publish` gives the port to a service on `node`.
-fn is_declared(world: &World<'_>, extensions: &Extensions, node: &Node, number: u16) -> bool {
+/// Whether the declaration gives a callee's port to a service on `node`, or to the site daemon.
+fn is_declared(world: &World<'_>, extensions: &Extensions, node: &Node, port: &Port) -> bool {
+    let number = port.number;
     let is_local = |host: &str| host == node.host() || crate::types::is_loopback(host);
-    world.services_on(&node.name).any(|service| {
+    let mut site_ports = world.mesh.signals.iter().flat_map(Signals::network_ports);
+    let has_service = world.services_on(&node.name).any(|service| {
         let settings = extensions.service(&service.name);
         let published = settings.application.network().and_then(|it| it.publish);
+        let mut processes = settings.application.run.values();
+        let has_socket = processes.any(|it| it.network_port() == Some(number));
         settings.web_ports().contains(&number)
+            || (has_socket && service.name != port.service)
             || service
                 .provides
                 .as_ref()
                 .is_some_and(|it| it.port == number && it.host.as_deref().is_none_or(is_local))
             || published.is_some_and(|it| it.port() == number)
-    })
-}
-
-/// Whether the site daemon, or a `socket` of another service than the callee, listens to the network on `port`.
-fn has_other_listener(
-    world: &World<'_>,
-    extensions: &Extensions,
-    node: &Node,
-    port: &Port,
-) -> bool {
-    let services = world.services_on(&node.name);
-    let others = services.filter(|service| service.name != port.service);
-    let processes = others.flat_map(|it| extensions.service(&it.name).application.run.values());
-    let site = world.mesh.signals.iter().flat_map(Signals::network_ports);
-    processes
-        .filter_map(Process::network_port)
-        .chain(site)
-        .any(|number| number == port.number)
+    });
+    has_service || site_ports.any(|it| it == number)
 }
 
 /// Whether a recorded port may still have a listener that the declaration does not show.
@@ -135,8 +123,7 @@ fn may_listen(port: &Port, world: &World<'_>, extensions: &Extensions, node: &No
         // `provides` need not match the running version, and a rollback may return to any former port.
         PortKind::Callee => {
             return has_callee(world, node, &port.service)
-                && !is_declared(world, extensions, node, port.number)
-                && !has_other_listener(world, extensions, node, port);
+                && !is_declared(world, extensions, node, port);
         }
         PortKind::Web => {}
     }

@@ -51,12 +51,8 @@ impl<'a> DryRun<'a> {
         sources.preload(loaded, &state.fleet);
         let unfetched = Unfetched::find(directory, loaded, &sources);
         if let Some(store) = &mut real {
-            refuse_file_loss(unfetched.loss(
-                store,
-                state,
-                frontend.today(),
-                &request.rolled_back,
-            )?)?;
+            let loss = unfetched.loss(store, state, frontend.today(), &request.rolled_back)?;
+            refuse_file_loss(loss)?;
         }
         let sources: Arc<dyn Sources> = sources;
         let mut findings =
