@@ -16,5 +16,11 @@ fn a_server_with_an_admin_stays_as_it_is() {
     fixture
         .grid(&["plan"])
         .prints("0 machines to send, 0 failed, 1 already current");
-    fixture.assert_stored(&["commands/db/bind-address"]);
+    fixture.grid(&["compose", "box", "--out", "composed"]);
+    assert!(
+        fixture
+            .bench
+            .path("composed/commands/db/bind-address")
+            .exists()
+    );
 }
