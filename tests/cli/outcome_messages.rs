@@ -110,3 +110,21 @@ fn a_failed_restore_or_backup_prints_one_json_document() {
         schema::hold(arguments[0], &[document]);
     }
 }
+
+#[test]
+fn a_rollback_ends_the_retries_that_keep_a_neighbour_back_under_max_failures() {
+    let bench = crate::support::one_service(
+        "apply = ['true']\n[services.notes]\nnode = 'm'\nfiles = [{ path = 'text', content = 'first' }]",
+    );
+    let notes = || bench.read("m/current/services/notes/text");
+    let push = || bench.grid(&["push", "m", "--max-failures", "1"]);
+    push().exits(0);
+    bench.edit("['true']", "['false']");
+    push().exits(4);
+    bench.edit("'first'", "'second'");
+    push().exits(4).prints("grid rollback app --to 1");
+    assert_eq!(notes(), "first");
+    bench.grid(&["rollback", "app", "--to", "1"]).exits(0);
+    push().exits(0);
+    assert_eq!(notes(), "second");
+}
