@@ -55,6 +55,28 @@ pub(crate) fn ignored_untracked_files(
     list(directory, &arguments)
 }
 
+/// The tracked files and submodules below `directory` that a sparse checkout leaves out.
+pub(crate) fn skipped_files(directory: &Utf8Path) -> Vec<String> {
+    let entries = list(directory, &["ls-files", "-z", "-t"]).unwrap_or_default();
+    let skipped = entries.iter().filter_map(|entry| entry.strip_prefix("S "));
+    skipped.map(str::to_owned).collect()
+}
+
+/// The number of `paths` that an ignore rule matches. They need not exist, and may lie in a submodule.
+pub(crate) fn count_ignored(directory: &Utf8Path, paths: &[&str]) -> usize {
+    let command = ["--no-literal-pathspecs", "check-ignore", "--no-index", "--"];
+    let output = run(
+        directory,
+        &[&command, paths].concat(),
+        LIST_TIMEOUT,
+        MAX_LIST_BYTES,
+    );
+    // git quotes a line break in a name.
+    String::from_utf8_lossy(&output.unwrap_or_default())
+        .lines()
+        .count()
+}
+
 fn list(directory: &Utf8Path, arguments: &[&str]) -> Option<Vec<String>> {
     let output = run(directory, arguments, LIST_TIMEOUT, MAX_LIST_BYTES)?;
     let text = String::from_utf8_lossy(&output);

@@ -25,7 +25,7 @@ use super::parse::{
     consumption, extensions, misplaced_keys, provider_options, raw, service, signals, syntax,
     variables,
 };
-use super::tree::{EmptySubmodule, PrivateFiles};
+use super::tree::{EmptySubmodule, PrivateFiles, SourceDirectory};
 use super::validate;
 use super::validate::{sites, source_files};
 use crate::types::{
@@ -65,6 +65,7 @@ pub struct Loaded {
     pub(crate) directories: BTreeSet<String>,
     /// The source paths of the files that were found in directories.
     pub(crate) directory_files: HashSet<Utf8PathBuf>,
+    pub(crate) source_directories: BTreeMap<ServiceName, Vec<SourceDirectory>>,
     /// The empty submodules inside directory sources. A service without one has no entry.
     pub(crate) empty_submodules: BTreeMap<ServiceName, Vec<EmptySubmodule>>,
     /// The errors that [`SourceNeed::Optional`] has tolerated. With one, the services' files are incomplete.
@@ -327,6 +328,11 @@ fn load_all(
     let loaded = Loaded {
         directories,
         directory_files,
+        source_directories: drafts
+            .iter()
+            .filter(|(_, draft)| !draft.source_directories.is_empty())
+            .map(|(name, draft)| (name.clone(), draft.source_directories.clone()))
+            .collect(),
         empty_submodules: drafts
             .iter()
             .filter(|(_, draft)| !draft.empty_submodules.is_empty())

@@ -40,7 +40,8 @@ pub use parse::strings::reason as hold_reason;
 pub(crate) use parse::{calendar, corrections, strings};
 pub(crate) use store_setting::declared_store;
 pub(crate) use tree::{
-    DockerIgnore, EmptySubmodule, GitignoreSource, IgnoredFile, fetch_submodule_command, lfs,
+    DockerIgnore, EmptySubmodule, Gap, GitignoreSource, IgnoredFile, SourceDirectory,
+    fetch_submodule_command, lfs,
 };
 
 // Paths released in 0.1.0.

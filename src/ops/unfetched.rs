@@ -1,5 +1,7 @@
 //! Finds the empty submodules and Git LFS pointers among the sources, and the deployed files that they would destroy.
 
+mod deletions;
+
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::Arc;
 

@@ -1,6 +1,7 @@
 //! Directory sources, and checkouts that lack sources.
 
 mod missing_sources;
+mod partial_checkouts;
 mod unfetched;
 
 use std::fs::{self, Permissions};

@@ -9,7 +9,7 @@ use crate::mesh::diagnostics::span::{At, Problem};
 use crate::mesh::model::{FileContent, FileDeclaration, FileMode};
 use crate::mesh::tree::{
     self, EmptySubmodule, Exclusions, FileKind, Filter, GitignoreSource, Listing, PrivateFiles,
-    Tree,
+    SourceDirectory, Tree,
 };
 
 /// The limit at an absolute path, where each file is backed up and replaced separately.
@@ -79,7 +79,12 @@ impl<'a> DirectorySource<'a> {
             problems.push(self.missing(directory, submodules.first()));
             draft.missing_destinations.push(self.destination());
         }
-        draft.directory_destinations.push(self.destination());
+        draft.source_directories.push(SourceDirectory {
+            path: self.source.to_owned(),
+            destination: self.destination(),
+            exclude: self.raw.exclude.iter().map(|it| it.value.clone()).collect(),
+            repositories: listing.repositories,
+        });
         draft.empty_submodules.extend(submodules);
         let files = self.check(&listing.files).and_then(|()| {
             let files = listing.files.into_iter();

@@ -21,7 +21,7 @@ use crate::kinds::{Custom, ExecOptions, Provider};
 use crate::mesh::diagnostics::span::{At, Problem, Span};
 use crate::mesh::model::extensions::ServiceExtensions;
 use crate::mesh::model::{FileDeclaration, Limits, Move, Owner, Provides, Service};
-use crate::mesh::tree::{EmptySubmodule, PrivateFiles};
+use crate::mesh::tree::{EmptySubmodule, PrivateFiles, SourceDirectory};
 use crate::mesh::{DeployPolicy, WaveSize};
 use crate::types::{NodeName, ReleasePath, ServiceName, Tag, nearest};
 
@@ -52,8 +52,7 @@ pub(crate) struct Draft<'a> {
     pub files: Vec<FileSpans>,
     /// The `path` of each source that is missing or empty. The service's own directory is the empty path.
     pub missing_destinations: Vec<Utf8PathBuf>,
-    /// The same for every directory source.
-    pub directory_destinations: Vec<Utf8PathBuf>,
+    pub source_directories: Vec<SourceDirectory>,
     pub empty_submodules: Vec<EmptySubmodule>,
     /// The span of each provider name in `consumes`.
     pub consumes: BTreeMap<ServiceName, Span>,
@@ -89,7 +88,7 @@ impl<'a> Draft<'a> {
             kind_sources: Vec::new(),
             files: Vec::new(),
             missing_destinations: Vec::new(),
-            directory_destinations: Vec::new(),
+            source_directories: Vec::new(),
             empty_submodules: Vec::new(),
             consumes: BTreeMap::new(),
         }
@@ -106,7 +105,8 @@ impl<'a> Draft<'a> {
         let mut submodules = self.empty_submodules.clone();
         for submodule in &mut submodules {
             // A source for the submodule's whole directory says nothing about a file's origin.
-            let inside = self.directory_destinations.iter().filter(|other| {
+            let destinations = self.source_directories.iter().map(|it| &it.destination);
+            let inside = destinations.filter(|other| {
                 other.starts_with(&submodule.destination) && **other != submodule.destination
             });
             submodule.other_destinations = inside.cloned().collect();

@@ -95,7 +95,7 @@ impl GitignoreSource {
     }
 }
 
-fn highest_skipped<'a>(
+pub(super) fn highest_skipped<'a>(
     matcher: &mut Matcher<'_>,
     root: &Utf8Path,
     file: &'a Utf8Path,

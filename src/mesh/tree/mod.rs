@@ -5,6 +5,7 @@
 
 mod dockerignore;
 mod exclude;
+mod gaps;
 mod ignored;
 pub(crate) mod lfs;
 mod links;
@@ -23,6 +24,7 @@ use walkdir::{DirEntry, WalkDir};
 pub(crate) use self::dockerignore::DockerIgnore;
 pub(super) use self::exclude::Exclusions;
 use self::exclude::Matcher;
+pub(crate) use self::gaps::{Gap, SourceDirectory};
 pub(crate) use self::ignored::{GitignoreSource, IgnoredFile};
 pub(crate) use self::private::PrivateFiles;
 use self::submodules::Submodules;
@@ -44,6 +46,8 @@ pub(super) struct Listing {
     pub files: Tree,
     /// By relative path, which is empty for the directory itself. Excluded ones are left out.
     pub empty_submodules: Vec<String>,
+    /// The directories with a `.git`, by relative path.
+    pub repositories: Vec<String>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -80,8 +84,12 @@ pub(super) fn list(
     // A symbolic link can also lead to the declaration's directory, or above it.
     let canonical = root.canonicalize().ok();
     let around_declaration = canonical.filter(|root| filter.private.is_below(root));
-    let mut unread = None;
+    let (mut unread, mut repositories) = (None, Vec::new());
     let is_included = |entry: &DirEntry| {
+        if entry.file_name() == ".git" {
+            repositories.extend(entry.path().parent().map(below));
+            return false;
+        }
         let skipped = matcher.skips(entry.path(), entry.file_type().is_dir());
         let is_private = |root: &PathBuf| {
             let path = root.join(below(entry.path()));
@@ -90,8 +98,7 @@ pub(super) fn list(
         let is_ignored = |patterns: &DockerIgnore| {
             patterns.skips(&below(entry.path()), entry.file_type().is_dir())
         };
-        entry.file_name() != ".git"
-            && !filter.build_context.is_some_and(is_ignored)
+        !filter.build_context.is_some_and(is_ignored)
             && skipped.map_err(|cause| unread = Some(cause)) == Ok(false)
             && !around_declaration.as_ref().is_some_and(is_private)
     };
@@ -146,6 +153,7 @@ pub(super) fn list(
         Ok(Listing {
             files: tree,
             empty_submodules,
+            repositories,
         })
     } else {
         Err(errors)

@@ -116,7 +116,7 @@ pub(in crate::mesh) fn empty_submodule_hint(path: &Utf8Path, fetch_command: &str
 }
 
 /// The values of the setting `name` in all sections of a configuration file of git.
-fn read_values(file: &Utf8Path, name: &str) -> Vec<String> {
+pub(super) fn read_values(file: &Utf8Path, name: &str) -> Vec<String> {
     let mut bytes = Vec::new();
     // Opening a FIFO would block.
     if file.is_file() {

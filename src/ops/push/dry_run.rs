@@ -55,8 +55,15 @@ impl<'a> DryRun<'a> {
             refuse_file_loss(loss)?;
         }
         let sources: Arc<dyn Sources> = sources;
-        let mut findings =
-            super::locked::warnings(directory, loaded, state, request, &sources, &unfetched);
+        let mut findings = super::locked::warnings(
+            directory,
+            loaded,
+            state,
+            request,
+            &sources,
+            &unfetched,
+            frontend.today(),
+        );
         drop(unfetched);
         let images = pending_images(&state.world(mesh), &loaded.extensions());
         findings.extend(images.iter().map(|text| FindingKind::General.note(text)));

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use camino::Utf8Path;
+use jiff::civil::Date;
 
 use super::journal::PushLog;
 use super::journaling_store::JournalingStore;
@@ -73,7 +74,15 @@ pub(crate) fn run_push<F: Frontend>(
     let (store, state) = (&mut writing.store, &writing.state);
     refuse_file_loss(unfetched.loss(store, state, options.today, &request.rolled_back)?)?;
     let sources: Arc<dyn Sources> = files.clone();
-    for warning in warnings(directory, loaded, state, request, &sources, &unfetched) {
+    for warning in warnings(
+        directory,
+        loaded,
+        state,
+        request,
+        &sources,
+        &unfetched,
+        options.today,
+    ) {
         frontend.notify(Notice::Finding(warning));
     }
     drop(unfetched);
@@ -173,6 +182,7 @@ pub(super) fn warnings(
     request: &PushRequest,
     sources: &Arc<dyn Sources>,
     unfetched: &Unfetched<'_>,
+    today: Date,
 ) -> Vec<Finding> {
     let mut warnings = Vec::new();
     let mut add = |kind: FindingKind, texts: Vec<String>| {
@@ -180,6 +190,8 @@ pub(super) fn warnings(
     };
     let (mesh, extensions, fleet) = (&loaded.mesh, loaded.extensions(), &state.fleet);
     add(FindingKind::Declaration, unfetched.warnings());
+    let deletions = unfetched.deletion_warnings(state, today, &request.rolled_back);
+    add(FindingKind::Declaration, deletions);
     add(
         FindingKind::Declaration,
         push_warnings(directory, loaded, sources),

@@ -13,7 +13,7 @@ pub(super) fn pointer(digit: char) -> String {
     format!("version https://git-lfs.github.com/spec/v1\noid sha256:{oid}\nsize 4096\n")
 }
 
-fn git(bench: &Bench, directory: &str, arguments: &str) {
+pub(super) fn git(bench: &Bench, directory: &str, arguments: &str) {
     let output = bench
         .around("git")
         .current_dir(bench.path(directory))
