@@ -82,6 +82,18 @@ expect 0 sessions "query LIKE 'ALTER%'"
 expect id columns app
 seen "a running ALTER ended too"
 
+migration app '\! touch /tmp/migrating; sleep 600'
+{
+  within 60 at box test -e /tmp/migrating
+  begin_query job "$(at box cat /var/lib/grid/bed/current/services/app/bindings/db/uri)" "CREATE TEMP TABLE batch (n int)"
+} &
+grid 4 push box
+wait $!
+silent "ended the statements"
+expect 1 sessions "application_name = 'job'"
+end_query job
+seen "a job with an uncommitted table outlasted a migration that timed out outside the database"
+
 analyse app
 migration app 'CREATE INDEX CONCURRENTLY IF NOT EXISTS by_id ON items (id);'
 grid 4 push box
