@@ -381,6 +381,7 @@ fn machine_sent_despite_max_failures_is_not_reported_as_skipped() {
     failed      aquila    failed at test of fails: command exited with 1
     behind      borealis  never sent; skipped because --max-failures was reached
     behind      cygnus    never sent; skipped because --max-failures was reached
+    fails on aquila is not installed: its change did not arrive, because it failed
     ");
 }
 
