@@ -4,6 +4,7 @@
 //! cause, such as ` [grid:timeout]`, which [`Failure::message`] removes.
 
 use super::receipt::{FailedStep, Failure, failure};
+use super::released_scripts::{failed_unit, process_of};
 use crate::state::steps::{DeployStep, Phase};
 use crate::types::ServiceName;
 
@@ -12,6 +13,9 @@ const TIMEOUT: &str = "timeout";
 const HEALTH: &str = "health";
 const LOGIN: &str = "login";
 const PARTIAL: &str = "partial";
+const CRASH: &str = "crash";
+/// Precedes the time from which the journal has the output of the service's processes.
+const SINCE: &str = "since-";
 
 /// The released step with the receiver's name `name`.
 pub(super) fn released_step(name: &str) -> Option<FailedStep> {
@@ -53,7 +57,11 @@ fn split(cause: &str) -> (&str, Vec<&str>) {
     let (mut message, mut details) = (cause, Vec::new());
     while let Some((rest, detail)) = (message.strip_suffix(']'))
         .and_then(|open| open.rsplit_once(TAG_START))
-        .filter(|(_, detail)| [TIMEOUT, PARTIAL].contains(detail) || nearest_step(detail).is_some())
+        .filter(|(_, detail)| {
+            [TIMEOUT, PARTIAL, CRASH].contains(detail)
+                || detail.starts_with(SINCE)
+                || nearest_step(detail).is_some()
+        })
     {
         message = rest;
         details.push(detail);
@@ -124,6 +132,25 @@ impl Failure {
 
     pub(crate) fn is_partial_load(&self) -> bool {
         split(&self.cause).1.contains(&PARTIAL)
+    }
+
+    /// If the output has that of a process: a time before its start, in seconds since 1970.
+    pub(crate) fn process_start(&self) -> Option<u64> {
+        let mut details = split(&self.cause).1.into_iter();
+        details.find_map(|detail| detail.strip_prefix(SINCE)?.parse().ok())
+    }
+
+    /// The process or job that a health test found at fault.
+    pub(crate) fn failed_process(&self) -> Option<&str> {
+        process_of(failed_unit(self.message())?)
+    }
+
+    pub(super) fn with_process(mut self, since: u64, has_exited: bool) -> Self {
+        self.cause.push_str(&format!("{TAG_START}{SINCE}{since}]"));
+        if has_exited {
+            self.cause.push_str(&format!("{TAG_START}{CRASH}]"));
+        }
+        self
     }
 
     /// Records the receiver's name for the step, if [`FailedStep`] lacks it, and whether the step timed out.

@@ -82,7 +82,7 @@ pub struct Failure {
     pub service: Option<ServiceName>,
     /// The cause, one line. To display it, use [`Failure::message`].
     pub cause: String,
-    /// The last lines that the step printed; at most 20 of at most 500 characters.
+    /// An excerpt of the output of the step and its processes; at most 25 lines of at most 500 characters.
     pub output: Vec<String>,
     /// A suggested fix.
     pub hint: Option<String>,

@@ -36,6 +36,83 @@ pub(super) fn failed_unit(cause: &str) -> Option<&str> {
     unit.starts_with("grid.").then_some(unit)
 }
 
+/// The name in `run` of a generated unit, which is `grid.MESH.SERVICE.PROCESS.TYPE`.
+pub(super) fn process_of(unit: &str) -> Option<&str> {
+    let (origin, rest) = unit.split_once('.')?;
+    rest.split('.')
+        .nth(2)
+        .filter(|_| ["grid", "grid-overlap"].contains(&origin))
+}
+
+/// The last line of a generated `apply`, `check` or `overlap` that has found a fault.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Verdict<'a> {
+    /// This unit, named without `.service`, is not running properly.
+    Unit(&'a str),
+    /// Nothing listens on this port of the machine.
+    ClosedPort(u16),
+    /// The container listens on the ports `others` instead.
+    WrongContainerPort { port: u16, others: &'a str },
+    /// Any other failure of a request or a container's check.
+    Unready,
+}
+
+impl<'a> Verdict<'a> {
+    pub fn parse(line: &'a str) -> Option<Self> {
+        const OF_UNIT: [&str; 7] = [
+            "is not running",
+            "exited right after starting",
+            "failed twice in ten minutes",
+            "restarted less than 10 seconds ago",
+            "failed to ",
+            "stopped after a ",
+            "kept its old workers ",
+        ];
+        const OF_URL: [&str; 3] = [
+            "answered with status ",
+            "gave no HTTP response: ",
+            "still redirects after ",
+        ];
+        const OTHERS: [&str; 4] = [
+            "no HTTP response from ",
+            "the response from ",
+            "the container listens on port ",
+            "the image's HEALTHCHECK fails in ",
+        ];
+        if let Some(rest) = line.strip_prefix("nothing listens on port ") {
+            let port = rest.split([' ', ';']).next()?.parse().ok()?;
+            return Some(match rest.split_once(" in the container") {
+                None => Self::ClosedPort(port),
+                Some((_, rest)) => {
+                    (rest.strip_prefix(", but on ")).map_or(Self::Unready, |others| {
+                        Self::WrongContainerPort { port, others }
+                    })
+                }
+            });
+        }
+        if let Some(port) = refused_port(line) {
+            return Some(Self::ClosedPort(port));
+        }
+        let (subject, rest) = line.split_once(' ')?;
+        let is_unit = subject.contains('.') && !subject.contains(':');
+        if is_unit && OF_UNIT.iter().any(|text| rest.starts_with(text)) {
+            return Some(Self::Unit(subject.trim_end_matches(".service")));
+        }
+        let is_of_url = subject.starts_with("http") && OF_URL.iter().any(|it| rest.contains(it));
+        (is_of_url || OTHERS.iter().any(|text| line.starts_with(text))).then_some(Self::Unready)
+    }
+}
+
+/// The port of an HTTP check whose connection bash, wget or curl found refused.
+fn refused_port(line: &str) -> Option<u16> {
+    let (url, cause) = line
+        .strip_prefix("no HTTP response from ")?
+        .split_once(": ")?;
+    let is_refused = cause.contains("refused") || cause.contains("Failed to connect");
+    let authority = url.split('/').nth(2).filter(|_| is_refused)?;
+    authority.rsplit_once(':')?.1.parse().ok()
+}
+
 /// The time, in UTC, in a route's report of its certificate.
 pub(crate) fn certificate_expiry(report: &str) -> Option<DateTime> {
     let time = report.strip_prefix("certificate expires ")?;

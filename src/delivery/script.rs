@@ -77,6 +77,7 @@ const RECEIVER: &[&str] = &[
     include_str!("receive/overlap.sh"),
     include_str!("receive/holds.sh"),
     include_str!("receive/processes.sh"),
+    include_str!("receive/crashes.sh"),
     include_str!("receive/jobs.sh"),
     include_str!("receive/retries.sh"),
     include_str!("receive/groups.sh"),

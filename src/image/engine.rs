@@ -11,12 +11,12 @@ use super::error::EngineFailure;
 use super::{ImageError, ImageFiles, Result};
 use crate::delivery::sanitize;
 use crate::mesh::extensions::image::{BuildContext, ContextFile, ImageName};
+use crate::types::excerpt::{MAX_LINES, excerpt};
 use crate::types::{Digest, Secret, child};
 
 const TIMEOUT: Duration = Duration::from_secs(600);
 const MAX_OUTPUT_BYTES: u64 = 1 << 20;
-const MAX_LOG_BYTES: i64 = 8192;
-const MAX_LOG_LINES: usize = 15;
+const MAX_LOG_BYTES: i64 = 65_536;
 
 /// The values of the build secrets, by their IDs.
 pub(super) type BuildSecrets<'a> = Vec<(&'a str, Secret)>;
@@ -224,7 +224,7 @@ fn build_options(context: &BuildContext) -> Vec<String> {
     options
 }
 
-/// The end of `log`, without the `secrets` that a build has printed.
+/// An excerpt of the end of `log`, without the `secrets` that a build has printed.
 fn last_lines(mut log: File, secrets: &[(&str, Secret)]) -> Vec<String> {
     let is_cut = log.seek(io::SeekFrom::End(-MAX_LOG_BYTES)).is_ok();
     if !is_cut {
@@ -243,9 +243,8 @@ fn last_lines(mut log: File, secrets: &[(&str, Secret)]) -> Vec<String> {
     }
     // The first line may start inside a secret.
     let whole = text.lines().skip(usize::from(is_cut));
-    let lines = Vec::from_iter(whole.filter(|line| !line.trim().is_empty()));
-    let omitted = lines.len().saturating_sub(MAX_LOG_LINES);
-    Vec::from_iter(lines.into_iter().skip(omitted).map(sanitize))
+    let lines = whole.filter(|line| !line.trim().is_empty()).map(sanitize);
+    excerpt(&Vec::from_iter(lines), MAX_LINES)
 }
 
 impl ImageFiles {

@@ -17,7 +17,7 @@ pub struct FailureView {
     #[serde(flatten, serialize_with = "Cause::serialize_split")]
     #[schemars(with = "Cause")]
     pub cause: String,
-    /// The last lines that the step printed.
+    /// An excerpt of the output of the step and its processes.
     pub output: Vec<String>,
     /// The suggested next step.
     #[serde(skip_serializing_if = "Option::is_none")]

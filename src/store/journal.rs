@@ -11,6 +11,7 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
+use crate::types::excerpt::{MAX_LINES, excerpt};
 use crate::types::{Digest, NodeName, StoreId, Token};
 
 /// The record format. Only optional fields may be added to it.
@@ -72,7 +73,7 @@ pub struct Touched {
     /// The suggested next step after a failure; at most 500 characters.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub hint: Option<String>,
-    /// The end of the failed step's output; at most 20 lines of 500 characters.
+    /// An excerpt of the failed step's output; at most 25 lines of 500 characters.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub output: Vec<String>,
     /// The state found on a fenced machine.
@@ -81,8 +82,6 @@ pub struct Touched {
 }
 
 impl Touched {
-    const MAX_OUTPUT_LINES: usize = 20;
-
     /// A result without details.
     #[must_use]
     pub const fn new(how: Touch) -> Self {
@@ -104,11 +103,10 @@ impl Touched {
         self.how == Touch::Forgotten && self.why.is_none()
     }
 
-    /// Adds the last lines of the failed step's output.
+    /// Adds an excerpt of the failed step's output.
     #[must_use]
     pub fn printed(mut self, lines: &[String]) -> Self {
-        let first = lines.len().saturating_sub(Self::MAX_OUTPUT_LINES);
-        self.output = lines.iter().skip(first).cloned().collect();
+        self.output = excerpt(lines, MAX_LINES);
         self
     }
 }

@@ -9,6 +9,7 @@ mod command;
 mod digest;
 pub(crate) mod duration;
 mod etcd_url;
+pub(crate) mod excerpt;
 pub(crate) mod file;
 mod finding;
 mod gateway;

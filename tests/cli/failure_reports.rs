@@ -244,7 +244,7 @@ fn provider_that_cannot_close_accounts_gets_forget_hint() {
 }
 
 #[test]
-fn truncated_repeated_output_is_labelled_as_last_lines() {
+fn truncated_repeated_output_is_counted_after_a_marked_gap() {
     let bench = all_current();
     bench.edit(
         NOTICE,
@@ -252,7 +252,7 @@ fn truncated_repeated_output_is_labelled_as_last_lines() {
     );
     let seen = bench.grid(&["push", "cygnus"]).exits(4).all();
     assert!(
-        seen.contains("notice | no  (the last 20 times)\n"),
+        seen.contains("notice | [lines omitted]\n") && seen.contains("notice | no  (24 times)\n"),
         "{seen}"
     );
 }

@@ -1,5 +1,6 @@
 //! Couriers and the script that runs on a machine.
 
+mod failure_output;
 mod large_files;
 mod machine_faults;
 mod manifests;

@@ -2,6 +2,7 @@
 
 pub(super) mod fences;
 pub(super) mod intended_command;
+pub(super) mod logs;
 pub(super) mod mesh;
 pub(super) mod push;
 pub(super) mod rollout;

@@ -58,6 +58,8 @@ struct ActiveSend {
     seen: BTreeSet<String>,
     /// Whether the current step can take minutes.
     is_slow: bool,
+    /// Whether the current step is repeated until it passes.
+    is_retried: bool,
 }
 
 impl<'a> Narrator<'a> {
@@ -176,6 +178,7 @@ impl<'a> Narrator<'a> {
                 );
                 let active = ActiveSend {
                     is_slow: false,
+                    is_retried: false,
                     summons: *summons,
                     why: why.join("; "),
                     reasons_length: why.first().map_or(0, String::len),
@@ -358,16 +361,22 @@ impl<'a> Narrator<'a> {
                     // The output of a package manager is long, and a failure shows its end.
                     active.is_slow = DeployStep::named(step)
                         .is_some_and(|step| step.skipped_if.is_some() && *step != SETUP);
+                    active.is_retried = ["check", "overlap", "read-back"].contains(&step.as_str());
                 }
                 self.ui.verbose
             }
-            // A retried check repeats its output.
             Progress::Output { service, line } => {
                 let line = format!("{service} | {line}");
                 // Without a terminal, no progress bar shows the line.
-                let is_slow = self.active.get(node).is_some_and(|active| active.is_slow);
+                let active = self.active.get(node);
+                let is_slow = active.is_some_and(|active| active.is_slow);
+                let is_retried = active.is_some_and(|active| active.is_retried);
                 let is_hidden = !self.ui.quiet && !std::io::stderr().is_terminal();
-                !self.is_repeat(node, Some(line)) && (self.ui.verbose || (is_slow && is_hidden))
+                let is_new = !self.is_repeat(node, Some(line));
+                match self.ui.verbose {
+                    true => is_new || !is_retried,
+                    false => is_new && is_slow && is_hidden,
+                }
             }
         };
         if show {

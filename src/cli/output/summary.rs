@@ -129,6 +129,9 @@ pub(crate) fn print(
         };
         ui.note(&Line::of(format!("exit {}: {meaning}", exit.code())));
     }
+    for hint in hints::logs::after_push(report) {
+        ui.hint(&hint);
+    }
     for hint in after_push(loaded, report, stored) {
         ui.hint(&hint);
     }

@@ -14,6 +14,7 @@ pub(super) mod reader;
 mod request;
 pub(super) mod send;
 mod step_inputs;
+mod step_output;
 mod tar;
 
 // The fuzz target also compiles `message.rs`, and supplies its own `super::redact`.

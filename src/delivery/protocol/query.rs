@@ -102,7 +102,7 @@ pub(in crate::delivery) fn ask(
                 Ok(())
             }
             Message::Note(line) => {
-                reader.keep(None, line);
+                reader.login_output.push(line);
                 Ok(())
             }
             Message::Fail {

@@ -1,15 +1,16 @@
 //! Reads the receiving script's messages with deadlines, and turns timeouts and disconnects into failures.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::time::{Duration, Instant};
 
 use zeroize::Zeroizing;
 
 use super::encoder::WRITE_BYTES;
-use super::hints::{failure_hint, generated_service_hint, login_hint, removal_hint};
+use super::hints::{failure_hint, generated_service_hint, login_hint, process_hint, removal_hint};
 use super::message::{ErrorCode, Message, sanitize};
 use super::parser::Parser;
+use super::step_output::{JOURNAL_STEP, StepOutput};
 use super::tar::Tar;
 use crate::delivery::compression::Codec;
 use crate::delivery::courier::Progress;
@@ -22,9 +23,10 @@ use crate::mesh::extensions::is_network_service;
 use crate::state::manifest::Manifest;
 use crate::state::steps::{CERTIFICATE, STOP};
 use crate::types::ServiceName;
+use crate::types::excerpt::{self, excerpt};
 
-/// The maximum number of trailing output lines in a failure.
-pub const MAX_OUTPUT_LINES: usize = 20;
+/// The maximum number of output lines in a failure.
+pub const MAX_OUTPUT_LINES: usize = excerpt::MAX_LINES;
 /// The time limit for recovering from an interrupted send, regardless of the services' limits.
 const RECOVERY_TIMEOUT: Duration = Duration::from_secs(3600);
 /// Caps the duration that a step announces, in seconds. The reader waits for twice the announced time.
@@ -59,8 +61,10 @@ pub(super) struct MessageReader<'a> {
     pub end: Instant,
     /// The time allowed for the current step.
     step: Duration,
-    /// The last output lines of each service. The key `None` holds other output, such as the login shell's.
-    output: BTreeMap<Option<ServiceName>, VecDeque<String>>,
+    /// The output of each service's last step.
+    output: BTreeMap<ServiceName, StepOutput>,
+    /// Other output, such as the login shell's.
+    pub login_output: Vec<String>,
     begun: bool,
     /// Whether the machine has begun to store the send's token, after which it may change services.
     pub has_committed: bool,
@@ -92,6 +96,7 @@ impl<'a> MessageReader<'a> {
             end,
             step: Duration::ZERO,
             output: BTreeMap::new(),
+            login_output: Vec::new(),
             begun: false,
             has_committed: false,
             secrets,
@@ -121,7 +126,7 @@ impl<'a> MessageReader<'a> {
                 }
                 Message::Hello => self.begun = true,
                 Message::Noise(line) if line.is_empty() => {}
-                Message::Noise(line) => self.keep(None, line),
+                Message::Noise(line) => self.login_output.push(line),
                 Message::Recovering => {
                     self.end = self.end.max(Instant::now() + RECOVERY_TIMEOUT);
                 }
@@ -137,15 +142,18 @@ impl<'a> MessageReader<'a> {
                     if step == STOP.name {
                         self.end += self.step;
                     }
-                    // These run no command, and may come between the output of one and its failure.
-                    if !["activated", "tidy"].contains(&step.as_str()) {
-                        self.output.remove(&service);
+                    match &service {
+                        Some(name) => self.output.entry(name.clone()).or_default().begin(&step),
+                        None => self.login_output.clear(),
                     }
-                    (self.on_progress)(Progress::Step { step, service });
+                    if step != JOURNAL_STEP {
+                        (self.on_progress)(Progress::Step { step, service });
+                    }
                 }
                 Message::Out { service, line } => {
-                    self.keep(Some(service.clone()), line.clone());
-                    (self.on_progress)(Progress::Output { service, line });
+                    if self.output.entry(service.clone()).or_default().push(&line) {
+                        (self.on_progress)(Progress::Output { service, line });
+                    }
                 }
                 other => return Ok(other),
             }
@@ -202,14 +210,6 @@ impl<'a> MessageReader<'a> {
         }
     }
 
-    pub(super) fn keep(&mut self, service: Option<ServiceName>, line: String) {
-        let lines = self.output.entry(service).or_default();
-        if lines.len() >= MAX_OUTPUT_LINES {
-            lines.pop_front();
-        }
-        lines.push_back(line);
-    }
-
     /// The failure that the machine reports.
     pub(super) fn reported(
         &mut self,
@@ -217,12 +217,10 @@ impl<'a> MessageReader<'a> {
         service: Option<ServiceName>,
         cause: String,
     ) -> Failure {
-        let output = service.as_ref().map_or_else(Vec::new, |_| {
-            self.output
-                .remove(&service)
-                .map(Vec::from)
-                .unwrap_or_default()
-        });
+        let printed = service.as_ref().and_then(|name| self.output.remove(name));
+        let printed = printed.unwrap_or_default();
+        let (output, run) = printed.shown(step);
+        let last_lines = printed.last_lines();
         let (step_name, step) = (step, step_of(step));
         let removed = service.as_ref().filter(|service| {
             let wanted = self.wanted;
@@ -242,24 +240,29 @@ impl<'a> MessageReader<'a> {
             service.as_ref().is_some_and(is_network_service) || has_command(CERTIFICATE.name);
         let hint = match removed {
             Some(service) => Some(removal_hint(service)),
-            None if is_generated => generated_service_hint(step_name, &codes, &cause, &output),
+            None if is_generated => generated_service_hint(step_name, &codes, &cause, last_lines),
             None => failure_hint(
                 provider,
                 step_name,
                 service.as_ref(),
                 &codes,
                 &cause,
-                &output,
+                last_lines,
             ),
         };
-        Failure {
+        let hint = process_hint(hint, &printed, run);
+        let failure = Failure {
             step,
             service,
             hint,
             cause,
             output,
         }
-        .with_details(step_name, codes.contains(&ErrorCode::Timeout))
+        .with_details(step_name, codes.contains(&ErrorCode::Timeout));
+        match run {
+            Some(run) => failure.with_process(run.since, run.has_ended()),
+            None => failure,
+        }
     }
 
     /// Describes a read error, with the exit status and standard error.
@@ -277,9 +280,9 @@ impl<'a> MessageReader<'a> {
             .filter(|line| !line.is_empty())
         {
             let line = self.secrets.redact(sanitize(line));
-            self.keep(None, line);
+            self.login_output.push(line);
         }
-        let login_output = self.output.remove(&None).map(Vec::from).unwrap_or_default();
+        let login_output = excerpt(&std::mem::take(&mut self.login_output), MAX_OUTPUT_LINES);
         let cause = match (&read_error, &exit_status) {
             _ if self.begun => None,
             (ReadError::Ended, Some(status)) => {

@@ -18,12 +18,13 @@ use crate::delivery::courier::{Progress, SendRequest};
 use crate::delivery::link::Link;
 use crate::delivery::receipt::{Applied, FailedStep, Failure, Outcome, failure};
 use crate::delivery::traffic::assets::AssetReports;
+use crate::types::excerpt::{MAX_LINES, excerpt, heading};
 use crate::types::{ServiceName, Token};
 
 /// The slowest accepted transfer, in bytes per second.
 const MIN_TRANSFER_RATE: u64 = 16 * 1024;
-/// The number of output lines shown for a failed step, and again for its rollback.
-const MAX_LINES_PER_FAILURE: usize = 9;
+/// The part of a failure's output that a failed rollback may take.
+const MAX_ROLLBACK_LINES: usize = 9;
 
 /// The results reported so far.
 #[derive(Default)]
@@ -361,11 +362,11 @@ fn with_rollback(mut failure: Failure, rollback: Failure) -> Failure {
         .filter(|hint| failure.output.is_empty() || !hint.ends_with(PRINTED_NOTHING));
     failure.hint = failure.hint.or(rollback_hint);
     if !rollback.output.is_empty() {
-        let last = |lines: &[String]| lines.len().saturating_sub(MAX_LINES_PER_FAILURE);
-        failure.output.drain(..last(&failure.output));
-        failure.output.push("[rollback output:]".to_owned());
-        let rollback = rollback.output.iter().skip(last(&rollback.output));
-        failure.output.extend(rollback.cloned());
+        let rollback = excerpt(&rollback.output, MAX_ROLLBACK_LINES);
+        let room = MAX_LINES.saturating_sub(rollback.len() + 1);
+        failure.output = excerpt(&failure.output, room);
+        failure.output.push(heading("rollback output"));
+        failure.output.extend(rollback);
     }
     failure
 }

@@ -10,20 +10,23 @@ output_used=0 retry_budget="" run_count=0 is_cancellable="" is_expendable=""
 # holds pending lines. Input beyond 8 MiB is ignored. Avoid "%%" and "##" with "*" here: they take quadratic time.
 relay_output() {
 	local forwarded=0 received=0 complete="" room=$(($1 - 12000)) text=. selection=+1 block line count=0 kept_from
+	local kept=0 tail_room=12000 tail_size=0
 	exec 4>&- 6>&-
+	# An error may precede a long trace. The limit of a send has room for this, since the full budget ends at 700,000 bytes.
+	[ "$1" -lt 65536 ] || tail_room=32000
 	[ "$room" -gt 0 ] || { room=0 && exec >"$scratch/held"; }
 	while [ $received -lt 8388608 ] && block=$(dd bs=65536 count=1 5>&- | tr "\000" "?" && echo .) && [ "$block" != . ]; do
 		text=${text%.}$block received=$((received + ${#block}))
 		case $selection$nl$text in
 		*"$nl$end_marker$nl"*) complete=1 && break ;;
 		+1"$nl"*"$nl"*) ;;
-		*) [ ${#text} -gt 49152 ] || continue ;;
+		*) [ ${#text} -gt $((kept + 49152)) ] || continue ;;
 		esac
 		shorten_text
-		[ $selection = +1 ] || continue
+		[ $selection = +1 ] || { kept=${#text} && continue; }
 		set -- $text
 		while [ $# -gt 1 ] && [ $forwarded -lt $room ]; do forward_line "$1" && shift; done
-		[ $# -le 1 ] || selection=22
+		[ $# -le 1 ] || selection=302
 		text="$*"
 	done
 	kept_from=$selection selection=+1
@@ -34,12 +37,13 @@ relay_output() {
 	done
 	for line; do
 		[ "$line" != "$end_marker" ] || break
-		count=$((count + 1))
+		count=$((count + 1)) tail_size=$((tail_size + ${#line} + ${#svc} + 6))
 	done
-	[ $count -le 20 ] || {
-		say "out $svc [lines omitted]"
-		shift $((count - 20))
-	}
+	[ $count -le 300 ] && [ $tail_size -le $tail_room ] || say "out $svc [lines omitted]"
+	while [ $count -gt 300 ] || [ $tail_size -gt $tail_room ]; do
+		count=$((count - 1)) tail_size=$((tail_size - ${#1} - ${#svc} - 6))
+		shift
+	done
 	for line; do
 		[ "$line" != "$end_marker" ] || break
 		forward_line "$line"
@@ -62,6 +66,7 @@ has_long_line() {
 forward_line() {
 	[ "$1" != grid-verified ] || { true >"$scratch/verified.$run_count"; return 0; }
 	record_failed_account "$1"
+	record_down_unit "$1"
 	printf "out %s %.500s\n" "$svc" "$1"
 	forwarded=$((forwarded + ${#1} + 80))
 }
@@ -127,6 +132,7 @@ retry_script() {
 		[ "$run_code" = timeout ] || exit_error=$run_error exit_code=$run_code
 		read_clock
 		[ "$now" -lt "$deadline" ] && [ ! -f "$scratch/cancelled" ] || break
+		! is_crash_loop "$1" $((deadline - now)) || { show_withheld_output && return 1; }
 		short_sleep $pause
 		read_clock
 		case $pause in 0.2) pause=0.5 ;; *) pause=1 ;; esac

@@ -103,6 +103,7 @@ await_turn() {
 	fi
 	is_web_service || await_jobs no_request_is_held
 	collect_jobs
+	expect_company
 	await_jobs has_room
 	[ "$rolling_back" ] || no_retry_is_pending || await_jobs
 }
@@ -141,7 +142,7 @@ on_job_end() {
 start_check() {
 	may_go_on && ! awaits_retry || return 1
 	begin_check "$own_release" || { end_turn; return; }
-	start_job check retry_script "$releases/$own_release/commands/$svc/check" "$svc_check_timeout" "$workdir"
+	start_job check retry_check "$releases/$own_release/commands/$svc/check" "$svc_check_timeout" "$workdir"
 }
 # The codes are those of compose/application/ready.sh. A rollback has no other version to turn to, so it keeps watching.
 on_ready_end() {

@@ -3,7 +3,7 @@
 # A line "PID STEP SERVICE" for each job.
 jobs="" job_count=0 cores="" last_job_start=0
 
-# start_job STEP FUNCTION SCRIPT TIMEOUT DIRECTORY: FUNCTION is run_script or retry_script.
+# start_job STEP FUNCTION SCRIPT TIMEOUT DIRECTORY: FUNCTION is run_script or retry_check.
 start_job() {
 	read_clock
 	job_count=$((job_count + 1)) last_job_start=$now

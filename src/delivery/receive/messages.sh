@@ -15,7 +15,7 @@
 #                             rollback if a balancer cannot reach it. Without an answer it is kept
 #   step STEP SERVICE SECONDS
 #                             A step starts, and may be silent for that long. `step migrated SERVICE` reports a
-#                             successful migration
+#                             successful migration. The steps `output` and `journal` report processes (crashes.sh)
 #   out SERVICE LINE          Output of a command, wrapped so that it cannot forge a message
 #   settling                  An interrupted send is being completed or rolled back
 #   loaded, applied, removed, kept SERVICE
@@ -69,6 +69,7 @@ fail() {
 }
 clear_failure() { failure_step="" failure_service=- failure_text="" failure_codes=""; }
 report_failure() {
+	report_processes
 	local IFS=" " code
 	case $failure_codes in *exit-*) ! { true >"$scratch/program" && chmod 700 "$scratch/program" && [ ! -x "$scratch/program" ]; } || say "code noexec" ;; esac
 	case $failure_codes in *exit-*) ! has_run_out_of_memory || say "code out-of-memory" ;; esac

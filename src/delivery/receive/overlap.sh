@@ -27,9 +27,10 @@ start_overlap() {
 	{ make_private "$root/overlap" && cp "$releases/$new/commands/$svc/overlap" "$root/overlap/$svc" &&
 		select_incoming_workdir; } 2>&6 || read_error || fail overlap "$svc" "$error" root-io || return
 	overlaps=1 is_slow=1
+	mark_start overlap
 	run_overlap start 90 "$workdir" || return 1
 	IFS=" " read -r overlap_started _ </proc/uptime
-	run_overlap check "$svc_check_timeout" / retry_script
+	run_overlap check "$svc_check_timeout" / retry_check
 }
 start_overlap_if_applied() {
 	! is_paused || return 0

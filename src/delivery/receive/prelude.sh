@@ -87,6 +87,8 @@
 #   is_cancellable              flag: this process is such a job
 #   concurrent_services         started beside another service, and so may get a second try
 #   retries, retried_services   the services that await that try, and those that have had it
+#   watches_crashes             flag: a crash loop ends the retries of this check (retry_check)
+#   checked_step                "apply" or "overlap": the step that started the checked processes (retry_check)
 #   run_count, output_used      the number of the last script, and the bytes of output so far
 #
 # The disk

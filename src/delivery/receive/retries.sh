@@ -14,6 +14,14 @@ allow_retry() {
 	[ -z "$rolling_back" ] || concurrent_services="$concurrent_services $svc"
 	for job in $jobs; do concurrent_services="$concurrent_services $svc ${job##* }"; done
 }
+# Tells the running jobs, which cannot see a later $concurrent_services, that another service may start beside them.
+expect_company() {
+	local job
+	for job in $jobs; do true >"$scratch/company.${job##* }" || :; done
+}
+may_get_second_try() {
+	! has "$retried_services" "$svc" && { has "$concurrent_services" "$svc" || [ -f "$root/run/company.$svc" ]; }
+}
 has_held_requests_for() {
 	[ -z "$rolling_back" ] && has_line "$drained_services" "$svc" || return 1
 	read_line "$scratch/first-try.$svc"

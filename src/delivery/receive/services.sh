@@ -60,6 +60,7 @@ begin_apply() {
 	has_step a || return 0
 	[ "$rolling_back" ] || reload_units_after_pause
 	mark_applying "$1"
+	mark_start apply
 	select_workdir "$1" active
 	#@ apply
 	return 0
@@ -124,7 +125,7 @@ begin_check() {
 	return 0
 }
 # Runs the check until it passes or times out.
-passes_check() { ! begin_check "$@" || retry_script "$releases/$1/commands/$svc/check" "$svc_check_timeout" "$workdir"; }
+passes_check() { ! begin_check "$@" || retry_check "$releases/$1/commands/$svc/check" "$svc_check_timeout" "$workdir"; }
 check_service() {
 	passes_check "$1" || fail check "$svc" "$run_error" "$run_code" || return
 	watch_overlap

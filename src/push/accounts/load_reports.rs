@@ -15,6 +15,7 @@ use crate::push::run::Run;
 use crate::state::manifest::{Grant, Grants, Step};
 use crate::state::steps::{OVERLAP, STOP};
 use crate::store::State;
+use crate::types::excerpt::excerpt;
 use crate::types::{Finding, FindingKind, NodeName, ServiceName, Severity};
 
 /// Limits the notes and failures that are kept for one machine.
@@ -24,7 +25,7 @@ const MAX_REPORTS: usize = 100;
 #[derive(Debug, Default)]
 struct Load {
     is_running: bool,
-    /// The last lines, without their prefixes.
+    /// The lines, without their prefixes.
     output: Vec<String>,
     all_failed: bool,
     failed_users: BTreeSet<String>,
@@ -39,9 +40,6 @@ impl Load {
         // Accounts that share a database share its error.
         if self.output.last().is_none_or(|last| last != line) {
             self.output.push(line.to_owned());
-        }
-        if self.output.len() > MAX_OUTPUT_LINES {
-            self.output.remove(0);
         }
     }
 }
@@ -154,15 +152,14 @@ impl LoadReports {
                 }));
                 let errors = partial
                     .values()
-                    .flat_map(|load| load.output.iter().cloned());
+                    .flat_map(|load| excerpt(&load.output, MAX_OUTPUT_LINES));
                 let room = MAX_OUTPUT_LINES.saturating_sub(failure.output.len());
                 let new = errors
                     .chain(notes.map(|note| note.line.clone()))
                     .filter(|line| !failure.output.contains(line));
                 let new = Vec::from_iter(new.take(room.max(MAX_OUTPUT_LINES / 4)));
                 failure.output.extend(new);
-                let excess = failure.output.len().saturating_sub(MAX_OUTPUT_LINES);
-                failure.output.drain(..excess);
+                failure.output = excerpt(&failure.output, MAX_OUTPUT_LINES);
             }
             Outcome::KeptBack | Outcome::NotReached(_) | Outcome::Fenced { .. } => return,
         }
@@ -243,14 +240,11 @@ fn partial_failure(
         .services
         .get(first)
         .and_then(|service| service.provides.as_ref());
-    let share = (MAX_OUTPUT_LINES / partial.len()).max(1);
+    let share = (MAX_OUTPUT_LINES / partial.len()).max(2);
     let output = partial.iter().flat_map(|(provider, load)| {
-        let lines = load
-            .output
-            .iter()
-            .skip(load.output.len().saturating_sub(share));
+        let lines = excerpt(&load.output, share).into_iter();
         lines.map(move |line| match provider == first {
-            true => line.clone(),
+            true => line,
             false => format!("{provider}: {line}"),
         })
     });

@@ -214,6 +214,27 @@ END
   seen "HEALTHCHECK failed a container that crashes after 9 s, and awaited a slow one"
 }
 
+failed_starts() {
+  new_mesh failed <<'END'
+[services.app]
+node = "box"
+image = { build = ".", port = 80 }
+env.START = "echo Error: no database; seq 60; exit 3"
+limits.check = "15s"
+END
+  dockerfile 'CMD eval "$START"' >"$MESH/Dockerfile"
+  grid 4 push --all
+  expect 1 grep -c "Error: no database" "$OUT"
+  silent ".service: "
+  follow_advice 0 logs
+  says "Error: no database"
+  edit_mesh 's/^env.START.*/env.START = "httpd -f -p 8080"/'
+  grid 4 push --all
+  says "the container listens on 8080, not on 80"
+  silent limits.check
+  seen "a container's crash showed its error once, and a wrong port was named"
+}
+
 held_requests() {
   new_mesh held <<END
 [services.app]
@@ -309,5 +330,5 @@ END
 machines box
 install_engine box
 build_on box
-scenarios like_docker_run late_persist late_persist_of_a_server entrypoint healthcheck held_requests from_kamal \
-  ${GRID_BASELINE:+upgrade}
+scenarios like_docker_run late_persist late_persist_of_a_server entrypoint healthcheck failed_starts held_requests \
+  from_kamal ${GRID_BASELINE:+upgrade}

@@ -145,10 +145,10 @@ fn long_output_keeps_first_and_last_lines(shell: Shell) {
     // What is left out is left out in one place, and said.
     let gap = shown.iter().position(|line| line.contains("lines omitted"));
     let (first, last) = shown.split_at(gap.unwrap());
-    assert_eq!(last.len(), 21);
+    assert_eq!(last.len(), 301);
     let lines = |from: usize, n: usize| (from..from + n).map(|n| format!("line {n} of many"));
     assert!(lines(1, first.len()).eq(first.iter().copied()));
-    assert!(lines(11982, 19).eq(last[1..20].iter().copied()));
+    assert!(lines(11702, 299).eq(last[1..300].iter().copied()));
 }
 
 /// A line of so many bytes, as a command prints it.

@@ -1,20 +1,13 @@
 //! Collapses repeated command output, such as that of a retried check.
 
-use crate::delivery::MAX_OUTPUT_LINES;
-
 /// The longest block of lines that is checked for repetition.
 const MAX_BLOCK_LINES: usize = 5;
 
 /// Returns each run of repeated lines once, with its count.
 pub(crate) fn folded(lines: &[String]) -> Vec<String> {
-    // If the output was truncated, there may have been earlier repetitions.
-    let last = match lines.len() < MAX_OUTPUT_LINES {
-        true => "",
-        false => "the last ",
-    };
     let collapsed = runs(lines).into_iter().map(|(line, times)| match times {
         1 => line.to_owned(),
-        times => format!("{line}  ({last}{times} times)"),
+        times => format!("{line}  ({times} times)"),
     });
     collapsed.collect()
 }

@@ -5,8 +5,10 @@ mod not_run;
 
 use super::message::ErrorCode;
 use super::reader::step_of;
+use super::step_output::{Run, StepOutput};
 use crate::delivery::Failure;
 use crate::delivery::receipt::FailedStep;
+use crate::delivery::released_scripts::Verdict;
 use crate::kinds::Provider;
 use crate::mesh::SITE_SERVICE;
 use crate::state::steps::{DeployStep, Effect, SETUP};
@@ -106,7 +108,7 @@ fn command_hint(
     }
     if step.timeout_key == "check" && output.last().is_some_and(|line| is_still_starting(line)) {
         return Some(format!(
-            "if {service} needs longer to start, raise `limits.check` in {}",
+            "if {service} {MAY_BE_SLOW} in {}",
             table_of(service)
         ));
     }
@@ -139,6 +141,38 @@ fn command_hint(
         ));
     }
     None
+}
+
+/// Corrects the `hint` of a check with the state of the processes. More time cures neither a crash nor a wrong port.
+pub(super) fn process_hint(
+    hint: Option<String>,
+    output: &StepOutput,
+    shown: Option<&Run>,
+) -> Option<String> {
+    if shown.is_some_and(Run::has_ended) {
+        let blames_check =
+            |hint: &String| hint.contains(MAY_BE_SLOW) || hint.ends_with(PRINTED_NOTHING);
+        return hint.filter(|hint| !blames_check(hint));
+    }
+    let verdict = output.last_lines().last();
+    match verdict.and_then(|line| Verdict::parse(line)) {
+        Some(Verdict::WrongContainerPort { port, others }) => Some(format!(
+            "the container listens on {others}, not on {port}: correct `image.port`, or the application's port"
+        )),
+        Some(Verdict::ClosedPort(port)) => {
+            let listens_elsewhere =
+                |run: &&Run| !run.ports.is_empty() && !run.ports.contains(&port);
+            let Some(run) = output.runs.iter().find(listens_elsewhere) else {
+                return hint;
+            };
+            let ports = Vec::from_iter(run.ports.iter().map(u16::to_string)).join(" ");
+            Some(format!(
+                "{} listens on {ports}, not on {port}: make it use port {port}, or correct the port in the declaration",
+                run.process()
+            ))
+        }
+        _ => hint,
+    }
 }
 
 fn lacks_supervisor(line: &str) -> bool {
@@ -305,6 +339,7 @@ impl Failure {
     }
 }
 
+const MAY_BE_SLOW: &str = "needs longer to start, raise `limits.check`";
 pub(super) const PRINTED_NOTHING: &str = "printed nothing: make it print the cause of the failure";
 const APPLY_MUST_EXIT: &str = "; `apply` must exit, so start a daemon in the background, for example with `[\"sh\", \"-c\", \"… &\"]`";
 

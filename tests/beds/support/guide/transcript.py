@@ -17,6 +17,7 @@ GUIDE_ADDRESS = "203.0.113.10"
 TRANSCRIPT = re.compile(r"^\$ grid (?P<arguments>.*)\n(?P<output>(?:.*\n)*?)(?=\n\$ |```)", re.MULTILINE)
 VOLATILE = [
     r"\bage1\w+",
+    r"--since @\d+",
     r"[\d.]+ (s|bytes|[KM]iB)\b",
     r"\d{4}-\d\d-\d\d(T\d+Z| \d\d:\d\d)",
 ]

@@ -1,0 +1,178 @@
+//! The output of a service's step, and that of its processes, which `receive/crashes.sh` sends before a failure.
+//!
+//! After `step output`, the first line is `UNIT SINCE RESULT [PORT...]`, and the others are one run's output.
+//! After `step journal`, the lines are the end of a unit's journal, which is never shown.
+
+use std::collections::BTreeSet;
+
+use crate::delivery::released_scripts::{Verdict, process_of};
+use crate::types::excerpt::{MAX_LINES, excerpt, heading, is_error};
+
+const OUTPUT_STEP: &str = "output";
+pub(super) const JOURNAL_STEP: &str = "journal";
+const MAX_SHOWN_RUNS: usize = 3;
+/// The lines of the step itself, beside those of a process.
+const MAX_STEP_LINES: usize = 10;
+/// Hints look no further back, since a command may have recovered from an earlier error.
+const HINT_LINES: usize = 20;
+
+/// One run of a process.
+#[derive(Debug)]
+pub(super) struct Run {
+    unit: String,
+    /// A time before its start, in seconds since 1970 on the machine's clock.
+    pub since: u64,
+    /// How the run ended, as a predicate. `None` if it still runs.
+    ending: Option<String>,
+    pub ports: Vec<u16>,
+    lines: Vec<String>,
+}
+
+impl Run {
+    fn parse(line: &str) -> Option<Self> {
+        let mut words = line.split(' ');
+        let (unit, since, result) = (words.next()?, words.next()?, words.next()?);
+        Some(Self {
+            unit: unit.to_owned(),
+            since: since.split('.').next()?.parse().ok()?,
+            ending: match result.split_once(':') {
+                None if result == "running" => None,
+                None => Some("has stopped".to_owned()),
+                Some(("exited", status)) => Some(format!("exited with status {status}")),
+                Some(("killed" | "dumped", signal)) => Some(format!("died of signal {signal}")),
+                Some((_, "oom-kill")) => Some("was killed for lack of memory".to_owned()),
+                Some((_, result)) => Some(format!("failed with the result {result}")),
+            },
+            ports: words.filter_map(|port| port.parse().ok()).collect(),
+            lines: Vec::new(),
+        })
+    }
+
+    pub fn process(&self) -> &str {
+        process_of(&self.unit).unwrap_or(&self.unit)
+    }
+
+    pub fn has_ended(&self) -> bool {
+        self.ending.is_some()
+    }
+
+    fn heading(&self) -> String {
+        let process = self.process();
+        match &self.ending {
+            Some(ending) if self.lines.is_empty() => {
+                format!("[{process} {ending}, without output]")
+            }
+            Some(ending) => heading(&format!("output of {process}, which {ending}")),
+            None => heading(&format!("output of {process}, which was still running")),
+        }
+    }
+}
+
+/// The destination of the next line.
+#[derive(Debug, Default, Clone, Copy)]
+enum Section {
+    #[default]
+    Step,
+    RunHeader,
+    Run,
+    Journal,
+}
+
+/// Redacted lines. The parser limits their total size.
+#[derive(Debug, Default)]
+pub(super) struct StepOutput {
+    section: Section,
+    lines: Vec<String>,
+    pub runs: Vec<Run>,
+    journal: BTreeSet<String>,
+}
+
+impl StepOutput {
+    pub fn begin(&mut self, step: &str) {
+        match step {
+            OUTPUT_STEP => self.section = Section::RunHeader,
+            JOURNAL_STEP => self.section = Section::Journal,
+            // These run no command, and may come between the output of one and its failure.
+            "activated" | "tidy" => self.section = Section::Step,
+            _ => *self = Self::default(),
+        }
+    }
+
+    /// Adds a line, and returns whether it is output to show.
+    pub fn push(&mut self, line: &str) -> bool {
+        let lines = match (self.section, self.runs.last_mut()) {
+            (Section::RunHeader, _) => {
+                let run = Run::parse(line);
+                self.section = run.as_ref().map_or(Section::Journal, |_| Section::Run);
+                self.runs.extend(run);
+                return false;
+            }
+            (Section::Journal, _) => {
+                self.journal.insert(line.to_owned());
+                return false;
+            }
+            (Section::Run, Some(run)) => &mut run.lines,
+            _ => &mut self.lines,
+        };
+        lines.push(line.to_owned());
+        true
+    }
+
+    pub fn last_lines(&self) -> &[String] {
+        let first = self.lines.len().saturating_sub(HINT_LINES);
+        self.lines.get(first..).unwrap_or_default()
+    }
+
+    /// The step's own lines. A generated script prints the end of the journal before each verdict.
+    fn last_try(&self) -> Vec<String> {
+        let is_verdict = |line: &String| Verdict::parse(line).is_some();
+        if !self.lines.iter().any(is_verdict) {
+            return self.lines.clone();
+        }
+        let is_of_journal = |line: &String| {
+            self.journal.contains(line) || self.runs.iter().any(|run| run.lines.contains(line))
+        };
+        let own = self.lines.iter();
+        let mut own = Vec::from_iter(
+            own.filter(|it| is_verdict(it) || !is_of_journal(it))
+                .cloned(),
+        );
+        let previous = own.iter().rev().skip(1).position(is_verdict);
+        own.split_off(previous.map_or(0, |distance| own.len().saturating_sub(distance + 1)))
+    }
+
+    /// The runs that may explain the failure of `step`, the likeliest first.
+    /// `None` if the step failed for another reason, or only systemd's lines have the cause.
+    fn suspects(&self, step: &str, last_try: &[String]) -> Option<Vec<&Run>> {
+        let runs = self.runs.iter();
+        let mut runs = Vec::from_iter(runs.filter(|run| run.has_ended() || !run.lines.is_empty()));
+        match last_try.last().and_then(|line| Verdict::parse(line)) {
+            Some(Verdict::Unit(unit)) => {
+                runs.retain(|run| run.unit.strip_suffix(".service") == Some(unit));
+                runs.first()?;
+            }
+            None if step == "apply" => return None,
+            _ => _ = self.runs.first()?,
+        }
+        runs.sort_by_key(|run| (!run.has_ended(), !run.lines.iter().any(|it| is_error(it))));
+        runs.truncate(MAX_SHOWN_RUNS);
+        Some(runs)
+    }
+
+    /// The lines to show for the failure of `step`, and the first run among them.
+    pub fn shown(&self, step: &str) -> (Vec<String>, Option<&Run>) {
+        let last_try = self.last_try();
+        let Some(runs) = self.suspects(step, &last_try) else {
+            return (excerpt(&self.lines, MAX_LINES), None);
+        };
+        let needed: usize = runs.iter().map(|run| run.lines.len() + 1).sum();
+        let limit = MAX_LINES.saturating_sub(needed).max(MAX_STEP_LINES);
+        let mut shown = excerpt(&last_try, limit);
+        for (done, run) in runs.iter().enumerate() {
+            let share = MAX_LINES.saturating_sub(shown.len()) / (runs.len() - done);
+            shown.push(run.heading());
+            shown.extend(excerpt(&run.lines, share.saturating_sub(1)));
+        }
+        (shown, runs.first().copied())
+    }
+}

@@ -1,0 +1,137 @@
+# Reports the processes of a service that has failed, and detects a crash loop during its check. The scripts of a release
+# cannot do this, since an edit of them would restart every service.
+#
+# The files started.STEP.SERVICE have the time at which this send began `apply` or `overlap`.
+
+has_reported_processes="" watches_crashes=""
+
+mark_start() { [ "$rolling_back$recovering" ] || true >"$root/run/started.$1.$svc" || :; }
+# Sets $units to the daemons that step $1 of $svc starts or checks.
+list_daemons() {
+	local IFS="$IFS" unit all
+	if [ "$1" = overlap ]; then
+		units=$(sed -n "s/^unit='\(grid-overlap\..*\)'$/\1/p" "$root/overlap/$svc")
+		return 0
+	fi
+	list_processes "$current"
+	all=$units units=""
+	for unit in $all; do grep -qsx Type=oneshot "$unit_directory/$unit" || units=$units$unit$nl; done
+	read_line "$releases/$current/commands/$svc/units"
+	IFS=" "
+	for unit in $first_line; do units=$units$unit$nl; done
+}
+
+# Precedes the report of the first failure. protocol/step_output.rs reads these messages.
+report_processes() {
+	local svc="$failure_service" mark="$root/run/started.apply.$failure_service" since="" units unit run_code run_error
+	[ -z "$has_reported_processes$rolling_back$recovering" ] && [ -d /run/systemd/system ] || return 0
+	has_reported_processes=1
+	case $failure_step in
+	overlap) mark=$root/run/started.overlap.$svc ;;
+	apply | check) ! has "$failure_codes" read-back || return 0 ;;
+	*) return 0 ;;
+	esac
+	list_daemons "$failure_step"
+	[ "$units" ] || return 0
+	[ ! -f "$mark" ] || since=$(date -r "$mark" +%s.%6N)
+	timeout 5 journalctl --sync
+	for unit in $units; do report_run; done
+	# The scripts print the last lines of each unit's journal, which the controller must recognise in order to drop them.
+	for unit in $units; do
+		announce journal "$svc" 20
+		relay_journal --lines 100 --unit "$unit"
+	done
+}
+# Reports the first run of $unit that has ended since the time $since, or else the present one.
+report_run() {
+	local run ports=""
+	announce output "$svc" 30
+	run=$([ -z "$since" ] || print_first_ended_run)
+	[ "$run" ] || run=$(print_present_run)
+	case $run in *" running")
+		# A worker's port says nothing about the check.
+		[ "$units" != "$unit$nl" ] && [ "$units" != "$unit" ] && ! grep -qs "export PORT=" "$unit_directory/$unit" || ports=$(print_ports)
+		;;
+	esac
+	say "out $svc $unit ${since:-$(($(date +%s) - 600))} ${run#* }$ports"
+	run=${run%% *}
+	[ "$run" ] || return 0
+	if [ "$since" ]; then set -- --since "@$since"; else set -- --lines 200; fi
+	# The message of this ID is "Failed at step", as for a missing user.
+	relay_journal "$@" "_SYSTEMD_INVOCATION_ID=$run" + "INVOCATION_ID=$run" MESSAGE_ID=641257651c1b4ec9a8624d7a40a9e1e7
+}
+# Prints "INVOCATION RESULT". A failure comes before an exit with status 0, and a run that was stopped does not count.
+# The messages are "Starting", "Started", "Stopping", "Process exited", "Failed with result" and "Deactivated".
+print_first_ended_run() {
+	timeout 5 journalctl --quiet --output export --since "@$since" "UNIT=$unit" | awk -F = '
+		NF { field[$1] = $2; next }
+		{ run = field["INVOCATION_ID"]; message = field["MESSAGE_ID"] }
+		message == "7d4958e842da4a758f6c1cdc7b36dcc5" || message == "39f53479d3a045ac8e11786248231fbf" { started[run] = 1 }
+		message == "de5b426a63be47a7b6ac3eaac82e2f6f" { started[run] = 0 }
+		message == "98e322203f7a4ed290d09fe03c09fe15" && (!status[run] || field["COMMAND"] == "ExecStart") {
+			status[run] = field["EXIT_CODE"] ":" field["EXIT_STATUS"]
+		}
+		message == "d9b373ed55a64feb8242e02dbe79a49c" && started[run] {
+			result = field["UNIT_RESULT"]
+			found = run " " (status[run] && result ~ /^(exit-code|signal|core-dump)$/ ? status[run] : "failed:" result)
+			exit
+		}
+		message == "7ad2d189f7e94e70a38c781354912448" && started[run] && !found { found = run " exited:0" }
+		{ split("", field) }
+		END { if (found) print found }'
+}
+print_present_run() {
+	timeout 5 systemctl show --property InvocationID,SubState -- "$unit" | awk -F = '
+		{ field[$1] = $2 }
+		END { print field["InvocationID"], (field["SubState"] ~ /^(dead|failed|auto-restart)/ ? "stopped" : "running") }'
+}
+# Prints the TCP ports on which the processes of $unit listen, each after a space.
+print_ports() {
+	local group pid sockets port
+	group=$(timeout 5 systemctl show --value --property ControlGroup -- "$unit") && [ "$group" ] || return 0
+	sockets=$(while read -r pid; do ls -l "/proc/$pid/fd"; done <"/sys/fs/cgroup$group/cgroup.procs" |
+		sed -n 's/.*socket:\[\([0-9]*\)\]$/\1/p' | head -n 5000 | tr "\n" " ")
+	for port in $(cat /proc/net/tcp /proc/net/tcp6 |
+		awk -v own=" $sockets" '$4 == "0A" && index(own, " " $10 " ") { print substr($2, length($2) - 3) }' | sort -u | head -n 8); do
+		printf " %d" "0x$port"
+	done
+}
+# Forwards the entries that the arguments select. The script fails, so that they are shown even beyond the budget.
+relay_journal() {
+	local IFS=" " GRID_QUERY
+	GRID_QUERY=$* IFS=$nl
+	export GRID_QUERY
+	say "set -f; journalctl --quiet --no-pager --output cat \$GRID_QUERY 2>/dev/null; exit 1" >"$scratch/journal" &&
+		run_script "$scratch/journal" 5 /
+}
+
+# Like retry_script, for the check or the `overlap` of $svc. A version that this send has started may fail early.
+retry_check() {
+	local watches_crashes="" checked_step=apply
+	[ "$1" != "$root/overlap/$svc" ] || checked_step=overlap
+	[ "$rolling_back" ] || [ ! -f "$root/run/started.$checked_step.$svc" ] || watches_crashes=1
+	retry_script "$@"
+}
+# The relay calls this for each line of output, so that only a check that has found a process down costs more processes.
+record_down_unit() {
+	case $watches_crashes:$1 in
+	1:*.service" is not running" | 1:*.service" failed twice in ten minutes") say "${1%% *}" >"$scratch/down-unit" ;;
+	esac
+}
+# Whether script $1 will fail for $2 more seconds, because of `is_crashing` in compose/application/unit_state.sh.
+# Sets $run_error.
+is_crash_loop() {
+	local unit units prefix clock start failures
+	[ "$watches_crashes" ] && [ -s "$scratch/down-unit" ] && ! may_get_second_try || return 1
+	read -r unit <"$scratch/down-unit" && true >"$scratch/down-unit"
+	case $(timeout 5 systemctl show --value --property NRestarts -- "$unit") in "" | 0 | 1) return 1 ;; esac
+	list_daemons "$checked_step"
+	has_line "$units" "$unit" || return 1
+	prefix=$(sed -n "s/^prefix='\(grid\..*\)'$/\1/p" "$1" | head -n 1) clock=$(date +%s)
+	# The failures must not age out before the last try has ended.
+	start=$((clock + $2 + 15 - 600))
+	read_line "/run/${prefix}applied"
+	[ "${first_line:-0}" -lt $start ] || start=$first_line
+	failures=$(timeout 5 journalctl --quiet --output cat --since "@$start" "UNIT=$unit" MESSAGE_ID=d9b373ed55a64feb8242e02dbe79a49c | wc -l)
+	[ "$failures" -ge 2 ] && run_error="$unit failed twice in ten minutes, so the check cannot pass"
+}

@@ -1,0 +1,98 @@
+#!/usr/bin/env bash
+# bed: a failed start, check or overlap shows the output of its own run, and a crash loop ends the wait
+# needs: root ip nsenter cgroup2 curl bare
+# all: debian-12
+# shellcheck source=tests/beds/support/bed.sh
+. "$(dirname "$0")/../support/bed.sh"
+# shellcheck source=tests/beds/support/bare.sh
+. "$BEDS/support/bare.sh"
+
+machines box
+grid 0 init "$B/fresh"
+tail -n +2 "$BEDS/../fixtures/failures/held-out/module-js.txt" >"$MESH/trace"
+cat >"$MESH/server.pl" <<'END'
+use IO::Socket;
+$| = 1;
+$SIG{PIPE} = "IGNORE";
+chomp(my $version = `cat version`);
+my $run = `echo >>/srv/$version; wc -l </srv/$version` + 0;
+print "run $run of $version has the key $ENV{KEY}\n";
+sleep 3 if $version =~ /late/;
+if ($version =~ /crash/ || $version =~ /once/ && $run == 1) { print `cat trace`; exit 3 }
+exit 0 if $version =~ /exits/ && $run <= 2;
+my $listener = IO::Socket::INET->new(LocalPort => $version =~ /elsewhere/ ? 3000 : $ENV{PORT}, Listen => 64, ReuseAddr => 1) or die $!;
+while (my $client = $listener->accept) {
+  my $head = do { local $/ = "\r\n\r\n"; <$client> };
+  print "answering as $version\n";
+  print $client "HTTP/1.0 ", $version =~ /faulty/ ? 500 : 200, " -\r\n\r\nthe page of $version";
+}
+END
+cat >"$MESH/mesh.toml" <<END
+mesh.name = "shop"
+secrets.key.generate = 32
+nodes.box = { address = "$(address box)", user = "root", firewall = false }
+[services.app]
+node = "box"
+files = [{ path = "server.pl", source = "server.pl" }, { path = "trace", source = "trace" }, { path = "version", source = "version" }]
+env = { PORT = 8000, KEY = "{{ secrets.key }}" }
+run.web = ["perl", "server.pl"]
+check.http = "http://127.0.0.1:8000/"
+limits.check = "90s"
+END
+
+edit() { sed -i "$1" "$MESH/mesh.toml"; }
+deploy() { # EXIT_CODE VERSION [OPTION]
+  echo "$2" >"$MESH/version"
+  grid "$1" push --behind "${@:3}"
+}
+starts() { at box sh -c "wc -l </srv/$1"; }
+shows_the_crash() { # VERSION
+  expect 1 grep -c "Cannot find module 'express'" "$OUT"
+  says "[output of web, which exited with status 3:]"
+  says "run 1 of $1 has the key [redacted]"
+  silent "run 2 of"
+  silent "of good"
+  silent ".service: "
+  silent limits.check
+}
+
+deploy 0 good
+deploy 4 crash
+shows_the_crash crash
+cp "$OUT" "$B/push"
+follow_advice 0 logs
+says "Cannot find module 'express'"
+grid 0 history 2
+diff <(grep -o '| .*' "$B/push") <(grep -o '| .*' "$OUT") || fail "the history has other lines than the push"
+seen "a crash at the start showed its error once, and so did the history and the advised command"
+
+deploy 4 late-crash
+shows_the_crash late-crash
+says "web.service failed twice in ten minutes, so the check cannot pass"
+[ "$(starts late-crash)" -le 3 ] || fail "the version started $(starts late-crash) times"
+expect "the page of good" get box :8000
+seen "a crash loop ended the check after three starts"
+
+deploy 0 late-once
+edit 's/"90s"/"3s"/'
+deploy 4 elsewhere
+says "web listens on 3000, not on 8000"
+silent limits.check
+deploy 4 faulty
+expect 1 grep -c "answered with status 500" "$OUT"
+says "[output of web, which was still running:]"
+says "run 1 of faulty"
+says "the page of faulty"
+silent "of late-once"
+seen "one failure deployed; a wrong port was named, and a running process showed its output since its start"
+
+edit 's/"3s"/"90s"/; s/PORT = 8000, //; s|"http://127.0.0.1:8000/"|"/"|'
+echo 'web = { domains = ["shop.example"], https = false, overlap = true }' >>"$MESH/mesh.toml"
+deploy 0 good-again
+deploy 4 overlap-crash -v
+says "so the check cannot pass"
+says "[output of web, which exited with status 3:]"
+while read -r line; do says "$line"; done <"$MESH/trace"
+follow_advice 0 logs
+says "run 1 of overlap-crash"
+seen "a crash of the temporary instance ended its check, and -v showed its whole output"

@@ -1,0 +1,88 @@
+//! The lines that a failed step shows and stores. `tests/fixtures/failures` has the output of real programs.
+
+use std::fs;
+use std::path::Path;
+
+use grid::delivery::{MAX_OUTPUT_LINES, Progress};
+use grid::store::{Touch, Touched};
+
+use crate::support::delivery::{Bed, Shell, service};
+
+const GAP: &str = "[lines omitted]";
+
+fn stored(lines: &[String]) -> Vec<String> {
+    Touched::new(Touch::Applied).printed(lines).output
+}
+
+/// The names of the samples whose excerpt lacks the cause.
+fn misses(half: &str) -> Vec<String> {
+    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/failures");
+    let files = Vec::from_iter(fs::read_dir(directory.join(half)).unwrap());
+    assert_eq!(files.len(), 20);
+    let mut misses = Vec::new();
+    for file in files {
+        let file = file.unwrap();
+        let text = fs::read_to_string(file.path()).unwrap().replace('\t', " ");
+        let (cause, output) = text.split_once('\n').unwrap();
+        let lines = output.lines().filter(|line| !line.is_empty());
+        let lines = Vec::from_iter(lines.map(str::to_owned));
+        let shown = stored(&lines);
+        assert!(shown.len() <= MAX_OUTPUT_LINES, "{shown:#?}");
+        assert_eq!(shown.last(), lines.last());
+        assert_eq!(shown.iter().any(|it| it == GAP), shown != lines);
+        if !shown.iter().any(|line| line.contains(cause)) {
+            misses.push(file.file_name().into_string().unwrap());
+        }
+    }
+    misses
+}
+
+#[test]
+fn every_development_sample_shows_its_cause() {
+    assert_eq!(misses("development"), [""; 0]);
+}
+
+#[test]
+fn at_least_18_held_out_samples_show_their_cause() {
+    let misses = misses("held-out");
+    println!("misses: {misses:?}");
+    assert!(misses.len() <= 2, "{misses:?}");
+}
+
+/// The progress exceeds the part of the output that the receiver forwards as it comes.
+#[test]
+fn an_error_between_long_progress_and_a_long_trace_is_shown_and_stored() {
+    let script = "seq -f 'applied migration %g' 3000; echo 'ERROR: column email exists'; \
+                  seq -f '    at frame (file:%g)' 200; exit 1";
+    let mut bed = Bed::new(Shell::Dash);
+    let failure = bed.refused(&[service("app").command("test", script)]);
+    let shown = &failure.output;
+    assert!(shown.len() <= MAX_OUTPUT_LINES, "{shown:#?}");
+    let error = shown.iter().position(|it| it.starts_with("ERROR: column"));
+    let (before, after) = shown.split_at(error.unwrap());
+    assert_eq!(before, [GAP, "applied migration 3000"]);
+    assert_eq!(after[1], "    at frame (file:1)");
+    assert!(after.iter().any(|line| line == GAP), "{shown:#?}");
+    assert_eq!(after.last().unwrap(), "    at frame (file:200)");
+    assert_eq!(&stored(shown), shown);
+    let is_frame =
+        |it: &&Progress| matches!(it, Progress::Output { line, .. } if line.contains("frame"));
+    assert_eq!(bed.progress.iter().filter(is_frame).count(), 200);
+}
+
+#[test]
+fn a_failed_rollback_leaves_room_for_the_first_error() {
+    let mut bed = Bed::new(Shell::Dash);
+    let broken = bed.state().join("broken").display().to_string();
+    let trace = "seq -f '  frame %g' 60; exit 1";
+    let old = format!("[ -e '{broken}' ] || exit 0; echo 'IOError: old'; {trace}");
+    bed.applied(&[service("app").command("apply", old)]);
+    let new = format!(": >'{broken}'; echo 'KeyError: new'; {trace}");
+    let (failure, _) = bed.rolled_back(&[service("app").command("apply", new)]);
+    assert!(failure.output.len() <= MAX_OUTPUT_LINES, "{failure:#?}");
+    let marks = failure.output.iter().filter(|line| line.contains(':'));
+    assert!(
+        marks.eq(["KeyError: new", "[rollback output:]", "IOError: old"]),
+        "{failure:#?}"
+    );
+}
