@@ -168,6 +168,18 @@ fn the_last_test_covers_earlier_machines_and_a_retry_does_not_pass_by_itself() {
 }
 
 #[test]
+fn a_failed_health_test_shows_the_error_before_its_trace() {
+    let bench = deployed();
+    let fails_later = "test ! -e checked && exec touch checked; echo \"IOError: $(cat key)\"; seq -f '  at %g' 60; exit 1";
+    bench.file("check.sh", fails_later);
+    bench.file("build", "v2");
+    push(&bench)
+        .exits(4)
+        .prints("app is unhealthy")
+        .prints("app | IOError: [redacted]");
+}
+
+#[test]
 fn the_probe_runs_checks_and_reads_accounts_back_except_on_hold() {
     let bench = deployed();
     let probe = || bench.grid(&["status", "--probe", "--exit-code"]);

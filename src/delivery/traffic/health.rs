@@ -13,6 +13,7 @@ use crate::delivery::worker::uses_ssh;
 use crate::delivery::{FailedStep, Failure, Target, container_data, failure};
 use crate::mesh::extensions::drain::Drain;
 use crate::shell_library;
+use crate::types::excerpt::{MAX_LINES, excerpt};
 use crate::types::shell::ShellScript;
 use crate::types::{Finding, FindingKind, NodeName, REMEDY_SEPARATOR, ServiceName, Severity};
 
@@ -239,7 +240,7 @@ impl TrafficControl {
             None => last,
         };
         Some(Failure {
-            output: lines,
+            output: excerpt(&lines, MAX_LINES),
             ..failure(FailedStep::Check, cause)
         })
     }

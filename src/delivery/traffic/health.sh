@@ -10,7 +10,7 @@ shift
 passes() {
 	[ -f "$1" ] || return 0
 	output=$({ timeout -k 5 "$limit" sh "$1" <"$2" 2>&1; printf '\nexit %s\n' $?; } |
-		cut -c-1000 | grep . | tail -n 21)
+		cut -c-1000 | grep . | tail -n 120)
 	case $output in *"exit 0") ;; *) return 1 ;; esac
 }
 is_healthy() {
