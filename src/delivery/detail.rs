@@ -134,6 +134,11 @@ impl Failure {
         split(&self.cause).1.contains(&PARTIAL)
     }
 
+    /// Whether a process of the service has exited.
+    pub(crate) fn is_crash(&self) -> bool {
+        split(&self.cause).1.contains(&CRASH)
+    }
+
     /// If the output has that of a process: a time before its start, in seconds since 1970.
     pub(crate) fn process_start(&self) -> Option<u64> {
         let mut details = split(&self.cause).1.into_iter();

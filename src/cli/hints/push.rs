@@ -430,6 +430,9 @@ fn declared_key<'a>(loaded: &Loaded, name: &ServiceName, step: &'a str) -> Optio
 fn failed_command(loaded: &Loaded, problem: &Problem) -> Option<String> {
     let failure = phrases::failure_of(problem).filter(|failure| failure.hint.is_none())?;
     let service = failure.service.as_ref()?;
+    if failure.is_crash() {
+        return Some(service.to_string());
+    }
     let step = match failure.step {
         FailedStep::Test => failure.exact_step().unwrap_or("test"),
         FailedStep::Migrate => "migrate",

@@ -20,9 +20,10 @@ const HINT_SOURCES: [&str; 3] = [
     "src/delivery/protocol/hints",
 ];
 /// The commands that `servers` or a bed runs.
-const NEED_A_SERVER: [&str; 8] = [
+const NEED_A_SERVER: [&str; 9] = [
     "hold",
     "hold --drain",
+    "logs",
     "logs --process",
     "signals crd",
     "store compact",
