@@ -8,6 +8,10 @@ mod release_7864271;
 // The output of generate.py for eb4ae43c, 095922ea and 6750782d adds only this implementation.
 const _: fn() -> grid::cli::view::MachineState = Default::default;
 
+// That for c34a39f1 adds only this module.
+#[allow(unused_imports, reason = "only the paths are tested")]
+use grid::push::whose::{FenceOwner as _, fence_owner as _};
+
 // generate.py skips the types that have no public path, but a pattern can bind their values.
 const _: fn(grid::site::CheckError) -> Option<Box<dyn std::error::Error + Send + Sync>> =
     |error| match error {
