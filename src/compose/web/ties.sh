@@ -6,13 +6,13 @@
 # servers then share sequential requests, and a full one gets too few to affect the p99 in benches/balancing.py.
 # Weights differ at most tenfold, so `leastconn` is right beyond ten requests for each server.
 #
-# A server that fails requests at once looks idle too, so the action also draws while failures are uneven. Only then
-# does a server's recent success rate scale its weight. That rate falls slowly after many successes, so the failures
-# that the best server would have avoided also count as open requests. Requests that fail everywhere favour no server.
-# HAProxy's `observe` would let such requests mark all servers down.
+# A server that fails requests at once looks idle too. So each request first skips servers at random, by their excess
+# of failures. HAProxy's `observe` would let requests that fail everywhere mark all servers down.
+#
+# docs/internals/balancer.md explains the rule. Any change to it needs a run of benches/balancer_matrix.lua.
 print_tie_action() {
 	cat <<-'END'
-		local half_life_seconds, histories = 30, {}
+		local half_life_seconds, max_successes, histories = 30, 20, {}
 		-- The last result of `survey` for each backend.
 		local surveys = {}
 
@@ -25,6 +25,8 @@ print_tie_action() {
 			-- An operator may have cleared the counters.
 			local failures = (last.failures + math.max(failed - last.failed, 0)) * decay
 			local successes = (last.successes + math.max(served - last.served, 0)) * decay
+			-- With a longer history, a busy route would shun a server for rare failures, and notice an outage late.
+			if successes > max_successes then failures, successes = failures * max_successes / successes, max_successes end
 			histories[key] = {
 				time = now, failed = failed, served = served, failures = failures, successes = successes,
 			}
@@ -36,33 +38,46 @@ print_tie_action() {
 			for name, server in pairs(core.backends[backend].servers) do
 				local stats = server:get_stats()
 				local failures, successes = count_recent(backend .. "/" .. name, stats, now)
-				-- One assumed success restores the rate of a server that gets no requests.
-				local responses = failures + successes + 1
-				if stats.status == "UP" and stats.bck == 0 and stats.weight > 0 then
+				-- After one failed check, the status is "UP 1/2".
+				if stats.status:find("^UP") and stats.bck == 0 and stats.weight > 0 then
 					table.insert(candidates, {
 						name = name,
 						weight = stats.weight,
 						requests = stats.scur + stats.qcur,
 						has_room = stats.scur < (stats.slim or math.huge),
 						failures = failures,
-						responses = responses,
-						success_rate = 1 - failures / responses,
+						successes = successes,
 					})
 				end
 			end
 			return candidates
 		end
 
+		-- The probability that a request considers the server. It is 1 unless the server has an excess of failures.
+		local function trust(server, all_failures, all_successes)
+			local other_failures = all_failures - server.failures
+			local rate = other_failures / (other_failures + all_successes - server.successes + 1)
+			local expected = rate * (server.failures + server.successes)
+			-- Chance grows with the root of the successes, so a quiet route acts on one failure.
+			local chance = 0.5 * math.sqrt(server.successes)
+			-- A failing client's requests gather on the idle server, although that server works.
+			local bias = 0.75 * rate * server.successes
+			local excess = math.max(server.failures - expected - chance - bias, 0)
+			return (1 + 2 * excess / math.sqrt(server.successes + 1)) ^ -3
+		end
+
 		local function survey(backend, now)
 			local candidates = list_candidates(backend, now)
-			local has_idle, fewest, most, best_rate = false, math.huge, 0, 0
+			local has_idle, failures, successes, least, most = false, 0, 0, 1, 0
 			for _, server in ipairs(candidates) do
 				has_idle = has_idle or server.requests == 0
-				fewest, most = math.min(fewest, server.failures), math.max(most, server.failures)
-				best_rate = math.max(best_rate, server.success_rate)
+				failures, successes = failures + server.failures, successes + server.successes
 			end
-			local is_uneven = most > 2 * fewest + 3
-			return { time = now, candidates = candidates, has_idle = has_idle, is_uneven = is_uneven, best_rate = best_rate }
+			for _, server in ipairs(candidates) do
+				server.trust = trust(server, failures, successes)
+				least, most = math.min(least, server.trust), math.max(most, server.trust)
+			end
+			return { time = now, candidates = candidates, has_idle = has_idle, least_trust = least, most_trust = most }
 		end
 
 		core.register_action("break-tie", { "http-req" }, function(txn)
@@ -76,20 +91,18 @@ print_tie_action() {
 				last.usable = usable
 				surveys[backend] = last
 			end
-			local is_uneven = last.is_uneven
-			if not is_uneven and (is_busy or not last.has_idle) then return end
+			-- The most trusted server is never skipped.
+			local needed_trust = math.random() * last.most_trust
+			local skips = last.least_trust < needed_trust
+			if not skips and (is_busy or not last.has_idle) then return end
 			local total = 0
 			for _, server in ipairs(last.candidates) do
 				-- A wait for a server at its `maxconn` is better than a failure.
-				if server.has_room or is_uneven then
-					local weight, requests = server.weight, server.requests
+				if server.trust >= needed_trust and (server.has_room or skips) then
+					local requests = server.requests
 					-- HAProxy would overwrite the slash of "BACKEND/SERVER" in Lua's own string.
 					if is_reused then requests = txn.f:srv_conn(server.name) + txn.f:srv_queue(server.name) end
-					if is_uneven then
-						weight = weight * server.success_rate
-						requests = requests + server.responses * (last.best_rate - server.success_rate)
-					end
-					local odds = (weight / (requests + 1)) ^ 4
+					local odds = (server.weight / (requests + 1)) ^ 4
 					total = total + odds
 					if math.random() * total < odds then txn:set_var("txn.drawn", server.name) end
 				end
