@@ -165,6 +165,37 @@ avoid_failing_server() {
   seen "the recovered server got requests again, and those that fail everywhere cost the others none"
 }
 
+count_generating() { for name in atlas borealis; do at $name pgrep -x generating || :; done | wc -l; }
+count_failures() { for name in atlas borealis; do statistic $name 15,44; done; } # eresp, hrsp_5xx
+abandon_request() { # OPTION...
+  local client
+  curl --noproxy '*' -s --max-time 120 --cacert "$B/root.pem" --resolve "llm.example:443:$(address atlas)" "$@" \
+    --json '{"stream": false}' https://llm.example/v1/completions &
+  client=$!
+  within 30 is 1 count_generating
+  kill $client
+  wait $client || :
+}
+stop_abandoned_requests() {
+  local line failures protocols=(--http2)
+  abandon_request --http2
+  completes 1
+  expect 1 count_generating
+  for name in atlas borealis; do order "shutdown sessions server models.llm/$name" >/dev/null; done
+  within 30 is 0 count_generating
+  line=$(grep -o 'haproxy = \["option abortonclose"]' "$REPOSITORY/docs/tasks/load-balancing.md")
+  edit "s/haproxy = [^]]*], //; s/email =/$line, &/"
+  grid 0 push --behind
+  failures=$(count_failures)
+  [ "${BED_VARIANT-}" = debian-12 ] || protocols+=(--http1.1)
+  for protocol in "${protocols[@]}"; do
+    abandon_request "$protocol"
+    within 30 is 0 count_generating
+  done
+  expect "$failures" count_failures
+  seen "an abandoned request ended on its server only with abortonclose, and counted as no failure"
+}
+
 deploy_under_load() {
   local daemon
   daemon=$(daemon_id borealis)
@@ -343,6 +374,7 @@ if ! is_real; then
   avoid_failing_server
   reject_bad_files
   survive_zero_weights
+  stop_abandoned_requests
 fi
 bare reboot atlas
 within 90 sees_both atlas
