@@ -13,9 +13,11 @@ fn a_server_with_an_admin_stays_as_it_is() {
             fixture.json_file(&format!("expected/{command}.json"))
         );
     }
-    fixture
-        .grid(&["plan"])
-        .prints("0 machines to send, 0 failed, 1 already current");
+    // grid's functions in `setup` have changed since.
+    let plan = fixture.grid(&["plan"]).stdout();
+    let mut steps = plan.lines().filter_map(|line| line.strip_prefix("    "));
+    assert!(steps.all(|step| step.starts_with("setup ")), "{plan}");
+    assert!(plan.contains("1 machine to send, 0 failed"), "{plan}");
     fixture.grid(&["compose", "box", "--out", "composed"]);
     assert!(
         fixture
