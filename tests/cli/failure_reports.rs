@@ -256,3 +256,19 @@ fn truncated_repeated_output_is_counted_after_a_marked_gap() {
         "{seen}"
     );
 }
+
+#[test]
+fn the_error_of_a_migration_is_shown_and_stored_and_verbose_shows_its_whole_trace() {
+    let bench = all_current();
+    bench.edit(
+        NOTICE,
+        "[services.notice]\nmigrate = ['sh', '-c', 'echo KeyError: tax; yes \"  at frame\" | head -n 60; exit 1']\n",
+    );
+    let pushed = bench.grid(&["push", "cygnus"]).exits(4).all();
+    for seen in [pushed, bench.grid(&["history", "2"]).exits(0).all()] {
+        assert!(seen.contains("| KeyError: tax\n"), "{seen}");
+        assert!(seen.contains("| [lines omitted]\n"), "{seen}");
+    }
+    let seen = bench.grid(&["push", "--resume", "-v"]).exits(4).all();
+    assert_eq!(seen.matches("  at frame\n").count(), 60, "{seen}");
+}

@@ -18,7 +18,7 @@ chomp(my $version = `cat version`);
 my $run = `echo >>/srv/$version; wc -l </srv/$version` + 0;
 print "run $run of $version has the key $ENV{KEY}\n";
 sleep 3 if $version =~ /late/;
-if ($version =~ /crash/ || $version =~ /once/ && $run == 1) { print `cat trace`; exit 3 }
+if ($version =~ /crash/ && !-e "/srv/$version.cured" || -e "/srv/$version.doomed" || $version =~ /once/ && $run == 1) { print `cat trace`; exit 3 }
 exit 0 if $version =~ /exits/ && $run <= 2;
 my $listener = IO::Socket::INET->new(LocalPort => $version =~ /elsewhere/ ? 3000 : $ENV{PORT}, Listen => 64, ReuseAddr => 1) or die $!;
 while (my $client = $listener->accept) {
@@ -69,10 +69,12 @@ seen "a crash at the start showed its error once, and so did the history and the
 deploy 4 late-crash
 shows_the_crash late-crash
 says "web.service failed twice in ten minutes, so the check cannot pass"
+says "next: fix app or the error"
 [ "$(starts late-crash)" -le 3 ] || fail "the version started $(starts late-crash) times"
 expect "the page of good" get box :8000
 seen "a crash loop ended the check after three starts"
 
+deploy 0 late-exits
 deploy 0 late-once
 edit 's/"90s"/"3s"/'
 deploy 4 elsewhere
@@ -84,7 +86,51 @@ says "[output of web, which was still running:]"
 says "run 1 of faulty"
 says "the page of faulty"
 silent "of late-once"
-seen "one failure deployed; a wrong port was named, and a running process showed its output since its start"
+seen "one failure and two exits with 0 deployed; a wrong port was named, and a running process showed its output since its start"
+
+if [ "${GRID_TEST_TIER-}" = all ]; then
+  edit 's/"3s"/"20s"/'
+  deploy 0 late-mortal
+  at box touch /srv/late-mortal.doomed
+  deploy 4 crash-again
+  says "the rollback failed: app: still failing after 20 s"
+  at box rm /srv/late-mortal.doomed
+  deploy 0 late-mortal
+  at box touch /srv/late-mortal.doomed
+  at box systemctl kill grid.shop.app.web
+  edit 's|8000/"|8000/other"|'
+  deploy 4 late-mortal
+  says "failed at check of app: still failing after 20 s"
+  edit 's|8000/other"|8000/"|'
+  seen "a rollback, and a check without \`apply\`, waited for the whole limit"
+
+  deploy 0 good
+  cp "$MESH/mesh.toml" "$B/alone.toml"
+  cat >>"$MESH/mesh.toml" <<'END'
+[services.needy]
+node = "box"
+run.main = ["sh", "-c", "echo >>/srv/needy; [ -e /srv/helped ] || { sleep 3; exit 1; }; sleep 1d"]
+check = ["test", "-e", "/srv/helped"]
+limits.check = "36s"
+[services.helper]
+node = "box"
+run.main = ["sh", "-c", "until [ $(cat /srv/needy | wc -l) -ge 7 ]; do sleep 0.2; done; touch /srv/helped; sleep 1d"]
+END
+  deploy 0 good
+  says "needy failed while other services were starting"
+  cp "$B/alone.toml" "$MESH/mesh.toml"
+  edit 's/"20s"/"11m"/'
+  deploy 0 good
+  echo late-crash-aging >"$MESH/version"
+  grid 0 push --behind &
+  within 90 is 5 starts late-crash-aging
+  # This stands in for ten minutes without a failure.
+  at box touch /srv/late-crash-aging.cured
+  at box sh -c "systemctl restart grid.shop.app.web && systemctl reset-failed grid.shop.app.web"
+  wait $!
+  seen "a service that was due its second try, and a limit in which failures age out, kept waiting"
+  edit 's/"11m"/"3s"/'
+fi
 
 edit 's/"3s"/"90s"/; s/PORT = 8000, //; s|"http://127.0.0.1:8000/"|"/"|'
 echo 'web = { domains = ["shop.example"], https = false, overlap = true }' >>"$MESH/mesh.toml"

@@ -100,4 +100,6 @@ done"""]
 END
 deploy 4 fourth
 says "$MAIN failed twice in ten minutes"
+follow_advice 0 "logs app box --process web"
+says "status=9/KILL"
 seen "the final test saw a main instance that had crashed after its check"
