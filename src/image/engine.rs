@@ -232,14 +232,15 @@ fn last_lines(mut log: File, secrets: &[(&str, Secret)]) -> Vec<String> {
     }
     let mut bytes = Vec::new();
     let _ = io::Read::read_to_end(&mut log, &mut bytes);
-    // Docker colours the errors of a step.
-    let mut text = anstream::adapter::strip_str(&String::from_utf8_lossy(&bytes)).to_string();
+    // Docker colours the errors of a step. This also removes a secret's own control characters.
+    let plain = |text: &str| anstream::adapter::strip_str(text).to_string();
+    let mut text = plain(&String::from_utf8_lossy(&bytes));
     // An engine puts a prefix before each line.
     let parts = secrets
         .iter()
         .flat_map(|(_, secret)| secret.expose().lines());
-    for part in parts.map(str::trim).filter(|part| !part.is_empty()) {
-        text = text.replace(part, "[secret]");
+    for part in parts.map(plain).filter(|part| !part.trim().is_empty()) {
+        text = text.replace(part.trim(), "[secret]");
     }
     // The first line may start inside a secret.
     let whole = text.lines().skip(usize::from(is_cut));

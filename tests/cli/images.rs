@@ -144,10 +144,13 @@ fn a_build_gets_its_options_and_its_log_hides_the_secret() {
     bench.file("engine", "#!/bin/sh\n[ $1 = build ] || exit 0\nshift 6\necho $1 $2 ${3%,*} $(cat ${3#*src=})\nexit 1");
     let engine = bench.path("engine");
     std::fs::set_permissions(&engine, std::os::unix::fs::PermissionsExt::from_mode(0o755)).unwrap();
-    bench
-        .grid_with(("GRID_ENGINE", engine.to_str().unwrap()), &["push", "m"])
-        .exits(4)
-        .prints("--target=web --build-arg=N=1 --secret=id=npm [secret]");
+    for secret in ["'hunter2'", r#""hun\u0001ter\u200e2""#] {
+        bench.edit("'hunter2'", secret);
+        bench
+            .grid_with(("GRID_ENGINE", engine.to_str().unwrap()), &["push", "m"])
+            .exits(4)
+            .prints("--target=web --build-arg=N=1 --secret=id=npm [secret]");
+    }
 }
 
 #[test]
