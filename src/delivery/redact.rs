@@ -24,7 +24,7 @@ use std::sync::{Arc, OnceLock};
 
 pub(crate) use self::forms::FormCache;
 use self::index::Index;
-use crate::types::Secret;
+use crate::types::{Secret, ServiceName};
 
 const REDACTED: &str = "[redacted]";
 /// Shorter secrets are not redacted, because they would match ordinary output.
@@ -49,6 +49,8 @@ pub struct Secrets {
     /// Computed on first use, since most sends print nothing.
     index: Arc<OnceLock<Index>>,
     cache: FormCache,
+    /// The services whose previous release may hold a value that the controller no longer knows.
+    unknown: BTreeSet<ServiceName>,
 }
 
 /// A secret that can be a set key.
@@ -99,12 +101,23 @@ impl Secrets {
             others: Arc::new(others),
             index: Arc::default(),
             cache: FormCache::default(),
+            unknown: BTreeSet::new(),
         }
     }
 
     pub(crate) fn with_cache(mut self, cache: &FormCache) -> Self {
         self.cache = cache.clone();
         self
+    }
+
+    pub(crate) fn with_unknown(mut self, services: BTreeSet<ServiceName>) -> Self {
+        self.unknown = services;
+        self
+    }
+
+    /// Whether the previous release of `service` may hold a secret that cannot be redacted.
+    pub(crate) fn has_unknown(&self, service: &ServiceName) -> bool {
+        self.unknown.contains(service)
     }
 
     /// `None` without secrets.

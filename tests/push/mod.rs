@@ -8,6 +8,7 @@ mod drift;
 mod early_logins;
 mod early_sessions;
 mod fence;
+mod former_secrets;
 mod haproxy_draining;
 mod haproxy_ties;
 mod health;

@@ -61,6 +61,20 @@ fn a_secret_is_redacted_among_omitted_lines_and_on_a_narrow_terminal() {
     assert_hidden(&bench.grid(&["push", "m", "--json"]).exits(4).all());
 }
 
+/// The machine cuts the lines of a long output before it chooses its end, and the controller then takes an excerpt.
+#[test]
+fn a_cut_secret_is_redacted_in_the_end_and_the_excerpt_of_a_long_output() {
+    let check = r#"seq 30000; key=$(cat key)
+for width in $(seq 470 502); do printf "Error: %$((width - 7))s%s and more\n" "$width" "$key"; seq 5; done; exit 1"#;
+    let bench = with_secret("abcqZ€qZ\u{200e}qZüqZ\u{1}qZ😀qZ-qZ-end", check);
+    bench.edit("check = [", "apply = [");
+    for arguments in [&["push", "m"][..], &["push", "m", "-v"]] {
+        let push = bench.grid(arguments).exits(4);
+        assert_hidden(&push.prints("[lines omitted]").all());
+    }
+    assert_hidden(&bench.grid(&["history", "--json"]).exits(0).all());
+}
+
 #[test]
 fn the_probe_and_exec_redact_a_secret_in_a_cause_a_remedy_and_a_warning() {
     let check = r#"[ -f ../../../../warns ] && echo "grid-warning: $(cat key) is weak"

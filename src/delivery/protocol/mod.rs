@@ -16,6 +16,7 @@ pub(super) mod send;
 mod step_inputs;
 mod step_output;
 mod tar;
+mod withholding;
 
 // The fuzz target also compiles `message.rs`, and supplies its own `super::redact`.
 use super::redact;

@@ -12,6 +12,7 @@ use super::message::{ErrorCode, Message, sanitize};
 use super::parser::Parser;
 use super::step_output::{JOURNAL_STEP, StepOutput};
 use super::tar::Tar;
+use super::withholding::{Disclosure, Withholding};
 use crate::delivery::compression::Codec;
 use crate::delivery::courier::Progress;
 use crate::delivery::detail;
@@ -69,6 +70,7 @@ pub(super) struct MessageReader<'a> {
     /// Whether the machine has begun to store the send's token, after which it may change services.
     pub has_committed: bool,
     secrets: &'a Secrets,
+    withholding: Withholding,
     pub on_progress: &'a mut dyn FnMut(Progress),
     /// The manifest being sent; `None` for a query.
     pub wanted: Option<&'a Manifest>,
@@ -100,6 +102,7 @@ impl<'a> MessageReader<'a> {
             begun: false,
             has_committed: false,
             secrets,
+            withholding: Withholding::default(),
             on_progress,
             wanted: None,
         }
@@ -142,6 +145,7 @@ impl<'a> MessageReader<'a> {
                     if step == STOP.name {
                         self.end += self.step;
                     }
+                    self.withholding.begin(&step, service.as_ref());
                     match &service {
                         Some(name) => self.output.entry(name.clone()).or_default().begin(&step),
                         None => self.login_output.clear(),
@@ -151,8 +155,15 @@ impl<'a> MessageReader<'a> {
                     }
                 }
                 Message::Out { service, line } => {
-                    if self.output.entry(service.clone()).or_default().push(&line) {
-                        (self.on_progress)(Progress::Output { service, line });
+                    let output = self.output.entry(service.clone()).or_default();
+                    match self.withholding.disclose(self.secrets, &service, line) {
+                        Disclosure::Show(line) => {
+                            if output.push(&line) {
+                                (self.on_progress)(Progress::Output { service, line });
+                            }
+                        }
+                        Disclosure::Record(line) => _ = output.push(&line),
+                        Disclosure::Drop => {}
                     }
                 }
                 other => return Ok(other),
@@ -274,7 +285,9 @@ impl<'a> MessageReader<'a> {
             _ => None,
         };
         let stderr = String::from_utf8_lossy(self.link.stderr()).into_owned();
-        for line in stderr
+        for line in self
+            .secrets
+            .redact_cut_start(&stderr)
             .lines()
             .map(str::trim)
             .filter(|line| !line.is_empty())

@@ -42,11 +42,14 @@ impl Run<'_> {
             .filter(|node| !self.inputs.is_on_hold(node))
             .cloned()
             .collect();
+        let mut withheld = self.former_secrets_in_attempts(&queried);
         let queries: Vec<QueryRequest> = queried
             .iter()
             .filter_map(|node| self.inputs.target(node))
             .map(|target| QueryRequest {
-                secrets: self.secrets_of(&target.node.name),
+                secrets: self
+                    .secrets_of(&target.node.name)
+                    .with_unknown(withheld.remove(&target.node.name).unwrap_or_default()),
                 target,
                 manner: QueryMode::Settle,
             })

@@ -36,6 +36,8 @@ pub(super) struct ServiceChange {
     /// Whether a route's backend changes, which names the agent of the site daemon.
     pub has_new_backend: bool,
     can_render_running: bool,
+    /// Whether the running version was rendered, without which `has_new_inputs` is false.
+    pub is_compared: bool,
     pub is_rollback: bool,
     /// Whether the running version would get other files, as it does for a new secret.
     pub has_new_inputs: bool,
@@ -119,7 +121,7 @@ impl Comparison<'_> {
         self.composer.versions.get(declaration, service, None).ok()
     }
 
-    fn change(&self, service: &Service, kept: &[Arc<Version>]) -> ServiceChange {
+    pub fn change(&self, service: &Service, kept: &[Arc<Version>]) -> ServiceChange {
         let name = &service.name;
         let stored = self.world.deployments.services.get(name);
         let mut change = ServiceChange {
@@ -152,6 +154,7 @@ impl Comparison<'_> {
         let Some(rendered) = self.render(service, running) else {
             return change;
         };
+        change.is_compared = true;
         // A restart before a repeated migration would meet a database without its tables.
         change.can_render_running = missing_provider(running, service).is_none()
             && stored.is_none_or(|it| it.migrates_on.is_none());

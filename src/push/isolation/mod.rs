@@ -5,6 +5,7 @@
 mod changes;
 mod dependents;
 mod execution;
+mod former_secrets;
 mod held_versions;
 pub(crate) mod outcomes;
 mod planning;

@@ -75,6 +75,7 @@ impl Run<'_> {
         self.health().expect_firewall_tests(&batch.sends);
         self.state.load_kept_contents(&mut batch.sends)?;
         let hook = batch_hook(self.inputs, &self.state, &self.assets, &mut batch.sends);
+        let mut withheld = self.former_secrets_in_sends(&batch.sends);
         let (mut requests, mut attempts) = (Vec::new(), Vec::new());
         for send in batch.sends {
             let node = send.node().clone();
@@ -83,8 +84,9 @@ impl Run<'_> {
                 .fleet
                 .get(&node)
                 .and_then(|machine| machine.token);
+            let secrets = self.inputs.secrets(&self.state, [&**send.bundle.manifest]);
             let request = SendRequest {
-                secrets: self.inputs.secrets(&self.state, [&**send.bundle.manifest]),
+                secrets: secrets.with_unknown(withheld.remove(&node).unwrap_or_default()),
                 // A verification repeats the machine's token.
                 token: held
                     .filter(|_| batch.is_verification)

@@ -1,0 +1,68 @@
+//! Withholds the output of a rollback's commands, if it may contain a secret that the controller no longer knows.
+
+use std::collections::BTreeSet;
+
+use crate::delivery::redact::Secrets;
+use crate::delivery::released_scripts::Verdict;
+use crate::kinds::{FailedAccounts, LoadReport};
+use crate::types::ServiceName;
+
+const ROLLBACK_STEP: &str = "roll-back";
+
+/// The treatment of a line of output.
+pub(super) enum Disclosure {
+    Show(String),
+    /// The line belongs to the step's failure, but is no news.
+    Record(String),
+    Drop,
+}
+
+#[derive(Default)]
+pub(super) struct Withholding {
+    is_rolling_back: bool,
+    /// The services that have had the notice, and those whose present step has it.
+    notified: BTreeSet<ServiceName>,
+    in_step: BTreeSet<ServiceName>,
+}
+
+impl Withholding {
+    pub fn begin(&mut self, step: &str, service: Option<&ServiceName>) {
+        self.is_rolling_back |= step == ROLLBACK_STEP;
+        self.in_step.retain(|name| Some(name) != service);
+    }
+
+    pub fn disclose(
+        &mut self,
+        secrets: &Secrets,
+        service: &ServiceName,
+        line: String,
+    ) -> Disclosure {
+        if !self.is_rolling_back || !secrets.has_unknown(service) {
+            return Disclosure::Show(line);
+        }
+        let notice = format!(
+            "[output withheld, because it may contain the former value of a secret; see `grid logs {service}`]"
+        );
+        match LoadReport::parse(&line) {
+            LoadReport::Note(_) => Disclosure::Show(line),
+            // The push must still learn which accounts have failed to load.
+            LoadReport::Failed(FailedAccounts::All, _) => {
+                Disclosure::Show(format!("grid-failed: * {notice}"))
+            }
+            LoadReport::Failed(FailedAccounts::Named(user), _) => {
+                Disclosure::Show(format!("grid-failed: {user} {notice}"))
+            }
+            LoadReport::Text(text) if is_own_verdict(text) => Disclosure::Show(line),
+            LoadReport::Text(_) if !self.in_step.insert(service.clone()) => Disclosure::Drop,
+            LoadReport::Text(_) if self.notified.insert(service.clone()) => {
+                Disclosure::Show(notice)
+            }
+            LoadReport::Text(_) => Disclosure::Record(notice),
+        }
+    }
+}
+
+/// Whether a generated script reports a generated unit. Its other verdicts quote a response.
+fn is_own_verdict(line: &str) -> bool {
+    matches!(Verdict::parse(line), Some(Verdict::Unit(unit)) if unit.starts_with("grid."))
+}
