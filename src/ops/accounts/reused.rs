@@ -1,16 +1,13 @@
 //! Finds the outside SQL accounts whose name a service has taken. The service gets the account, so the password that a
 //! person holds gets the service's access.
 
-use std::collections::BTreeSet;
-
-use crate::compose::rules::data::{database_of, missing};
+use crate::compose::rules::data::database_of;
 use crate::kinds::{DatabaseAccess, Wants};
 use crate::mesh::Mesh;
 use crate::provision::{Provision, ProvisionId};
-use crate::state::data::LiveCopy;
 use crate::state::sent::Fleet;
 use crate::store::State;
-use crate::types::{Finding, FindingKind, ServiceName};
+use crate::types::{Finding, FindingKind};
 
 #[derive(Debug)]
 pub(crate) struct ReusedAccount {
@@ -36,7 +33,7 @@ pub(crate) fn find(mesh: &Mesh, state: &State) -> Vec<ReusedAccount> {
         let exceeded = issued.filter(|issued| {
             !issued.covers(wants, &id.consumer)
                 && !is_widened(&state.fleet, (&id, provision), issued, wants)
-                && !is_recovering(mesh, state, &id.provider, declared.database())
+                && !is_recovering(state, &id, [issued.database(), declared.database()])
         });
         Some(ReusedAccount {
             id,
@@ -70,18 +67,18 @@ fn is_widened(
     })
 }
 
-/// Whether `provider` has lost data, or has yet to grant the restored `database`. The loss has emptied the records that
-/// [`is_widened`] reads.
-fn is_recovering(mesh: &Mesh, state: &State, provider: &ServiceName, database: &str) -> bool {
+/// Whether the provider has lost one of the account's `databases`, and has yet to grant it again. The loss has emptied
+/// the records that [`is_widened`] reads.
+fn is_recovering(state: &State, id: &ProvisionId, databases: [&str; 2]) -> bool {
     let machines = state.fleet.values();
-    let grants = machines.flat_map(|machine| machine.possible_lists(provider).flatten());
-    let granted = BTreeSet::from_iter(grants.map(database_of));
-    let lacks_grants = |copy: &LiveCopy| !granted.contains(&copy.database.as_deref());
-    let data = state.deployments.data.services.get(provider);
-    let restored = data.filter(|data| data.restored_backup.is_some());
-    let mut restored = restored.into_iter().flat_map(|data| &data.copies);
-    restored.any(|copy| copy.database.as_deref() == Some(database) && lacks_grants(copy))
-        || !missing(&state.world(mesh), provider, lacks_grants).is_empty()
+    let grants = machines.flat_map(|machine| machine.possible_lists(&id.provider).flatten());
+    let grants = Vec::from_iter(grants);
+    let is_granted = |name| grants.iter().any(|grant| database_of(grant) == Some(name));
+    let data = state.deployments.data.services.get(&id.provider);
+    let copies = data.into_iter().flat_map(|data| &data.copies);
+    let mut recorded = copies.filter_map(|copy| copy.database.as_deref());
+    grants.iter().all(|grant| grant.consumer != id.consumer)
+        && recorded.any(|name| databases.contains(&name) && !is_granted(name))
 }
 
 impl ReusedAccount {

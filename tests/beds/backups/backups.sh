@@ -156,11 +156,17 @@ lose_db2
 grid 4 push --all
 grid 0 restore db "$B"/backups/*/db.age --yes
 recovers_with_warning push --behind
-printf '[services.analyst]\nnode = "web"\nconsumes.db.database = "shop"\n' >>"$MESH/mesh.toml"
-grid 3 push --behind
-cp "$B/unshared.toml" "$MESH/mesh.toml"
+# A database whose consumer has left lacks grants, as a lost one does.
+printf '[services.wiki]\nnode = "web"\nconsumes = ["db"]\n' >>"$MESH/mesh.toml"
 grid 0 revoke db/billing --yes
 grid 0 push --behind
+cp "$B/unshared.toml" "$MESH/mesh.toml"
+grid 0 push --behind
+for database in shop wiki; do
+  printf '[services.analyst]\nnode = "web"\nconsumes.db.database = "%s"\n' $database >>"$MESH/mesh.toml"
+  grid 3 plan
+  cp "$B/unshared.toml" "$MESH/mesh.toml"
+done
 seen "a shared outside account blocked no recovery, and a new one was refused again afterwards"
 
 [ "${GRID_TEST_TIER:-}" = all ] || exit 0
