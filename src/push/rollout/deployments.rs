@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use crate::compose::World;
 use crate::compose::rules::rollouts::{Goal, identify, updated};
+use crate::compose::rules::services::has_revoked_account;
 use crate::compose::rules::waves::reachable;
 use crate::delivery::Failure;
 use crate::mesh::Service;
@@ -72,6 +73,10 @@ impl Rollouts<'_, '_> {
             }
             let stored = self.state.deployments.services.get(name);
             if let Some(ended) = EndedRollback::of(goal, stored) {
+                // A revocation may be pushed from an incomplete checkout, which only looks like a new version.
+                if has_revoked_account(&self.state.world(mesh), service) {
+                    continue;
+                }
                 self.progress
                     .rollout
                     .ended_rollbacks

@@ -192,10 +192,24 @@ fn an_empty_submodule_does_not_keep_a_revoked_account_open() {
         "{APP}\nconsumes = ['db']\n[services.db]\nnode = 'm'\nprovides = {{ kind = 'custom', port = 1, \
          template = 'list.j2', load = ['true'], check = ['true'] }}"
     ));
-    bench.grid(&["push", "m"]).exits(3);
-    bench.grid(&["revoke", "db/app", "--yes"]).exits(0);
-    bench.grid(&["push", "--behind"]).exits(0).prints("-app");
-    assert!(!bench.path(DEPLOYED).exists());
+    let code = bench.path("app/lib/src");
+    for is_rolled_back in [false, true] {
+        if is_rolled_back {
+            bench.file("app/main", "broken");
+            bench.grid(&["push", "m"]).exits(0);
+            bench.grid(&["rollback", "app"]).exits(0);
+            fs::remove_dir_all(&code).unwrap();
+        }
+        bench.grid(&["push", "m"]).exits(3);
+        bench.grid(&["revoke", "db/app", "--yes"]).exits(0);
+        bench.grid(&["push", "--behind"]).exits(0).prints("-app");
+        assert!(!bench.path(DEPLOYED).exists());
+
+        bench.file("app/lib/src/code", "library");
+        bench.grid(&["issue", "db/app"]).exits(0);
+        bench.grid(&["push", "--behind"]).exits(0);
+        assert_eq!(bench.read(&format!("{DEPLOYED}/main")), "v1");
+    }
 }
 
 #[test]
