@@ -128,11 +128,8 @@ impl Dockerfile {
     pub fn has_default(&self, name: &str) -> bool {
         let stages = self.sections.iter().flat_map(|it| &it.instructions);
         self.preamble.iter().chain(stages).any(|instruction| {
-            let pattern = match instruction.keyword.as_str() {
-                "ARG" => r#"(\w+)=["']?[^\s"']"#,
-                _ => r"\$\{(\w+):?-",
-            };
-            instruction.arguments.captures(pattern).contains(&name)
+            let has = |pattern| instruction.arguments.captures(pattern).contains(&name);
+            has(r"\$\{(\w+):?-") || (instruction.keyword == "ARG" && has(r#"(\w+)=["']?[^\s"']"#))
         })
     }
 

@@ -167,6 +167,10 @@ fn an_argument_without_a_default_takes_the_value_of_compose() {
             ["\"/srv/shop/files/\"", "port = 3000"],
         ),
         (
+            "FROM a\nARG APP_HOME\nARG PORT\nARG LISTEN=${PORT:-8000}\nEXPOSE $LISTEN",
+            ["\"/srv/shop/files/\"", "port = 8000"],
+        ),
+        (
             "ARG APP_HOME=/app\nFROM a\nARG APP_HOME\nARG PORT\nEXPOSE $PORT",
             ["\"/app/files/\"", "port = 4000"],
         ),
