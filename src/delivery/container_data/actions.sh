@@ -5,13 +5,14 @@
 #   check       fails if a container has an SQLite database that a restart would delete, or files that find no room
 #   review      fails for such a database, and warns of the other written directories and of unwritable volumes
 #   check-room  fails if the databases could not be set aside
-#   set-aside   stops each container that has written files, and saves those; empties the mount points of new volumes
+#   set-aside   stops each container that has written files, and saves those
 #   end-overlap does the same for the temporary instance of the web process
 #   copy-early  sets aside a copy of the paths that become persistent, while the container runs
 #   drop-early  deletes that copy, unless the container's own files are gone and never reached their volume
 #   mounts      copies the mounts that become persistent, through `copy-mounts` and `end-copy` in a unit. It needs this
 #               script in $GRID_SCRIPT, and "accept", "roll-back" or "deploy" in $GRID_INTENT
 #   end-mounts  clears the records of that copy
+#   new-volumes empties them below the mounts that stay, once NEXT is active
 #   connect     restores the containers' connections to other hosts
 #   check-net   fails without those connections
 #
@@ -259,7 +260,7 @@ case $action in
 check) for_each_container check ;;
 review) for_each_container review ;;
 check-room) for_each_container require_room_for_databases ;;
-set-aside) for_each_container set_aside; remember_directories; (clear_mount_points) || : ;;
+set-aside) for_each_container set_aside; remember_directories ;;
 end-overlap) prefix=grid-overlap && for_each_container end_overlap ;;
 copy-early) for_each_container copy_early ;;
 drop-early) drop_early ;;
@@ -267,6 +268,7 @@ mounts) replace_mounts ;;
 copy-mounts) copy_mounts ;;
 end-copy) end_copy ;;
 end-mounts) end_redirection ;;
+new-volumes) read_mounts "$next" && for_each clear_mount_point "$(list_remaining_mounts)" ;;
 esac
 [ "$action" != review ] || { warn_of_directories; warn_of_unwritable_volumes; warn_of_stranded_files; }
 report_databases

@@ -79,16 +79,16 @@ select_replaced() {
 	select_mount "${1#*"$tab"*"$tab"}"
 }
 is_copied() { is_redirected && has_line "$(cut -f2 "$redirections" 2>/dev/null)" "$volume_path"; }
-select_image_of() { # RELEASE
-	set -- "$1/commands/$service"/image.*
-	image=localhost/grid/${key%.*}/$service:${1##*.} scratch=$root/data/.copy.$service
-	read -r user <"$records/${1##*.}"
+select_image() { # ID
+	image=localhost/grid/${key%.*}/$service:$1 scratch=$root/data/.copy.$service
+	read -r user <"$records/$1"
 }
-# Compares with the image of release $1. After any error, the volume counts as having other files.
+select_image_of() { set -- "$1/commands/$service"/image.* && select_image "${1##*.}"; } # RELEASE
+# Compares with the image that the command "$@" selects. After any error, the volume counts as having other files.
 has_only_image_files() (
 	[ -d "$current/$volume_path" ] && cd "$current/$volume_path" || { [ ! -e "$current/$volume_path" ]; exit; }
 	[ "$(find . ! -type d | head -n 1)" ] || exit 0
-	select_image_of "$1" && copy_from_image "/$volume_path" >/dev/null 2>&1 || exit
+	"$@" && copy_from_image "/$volume_path" >/dev/null 2>&1 || exit
 	differences=$(find . ! -type d ! -exec diff -q --no-dereference {} "$scratch/copy/{}" \; -print -quit 2>&1)
 	rm -rf "$scratch"
 	[ -z "$differences" ]
@@ -96,7 +96,7 @@ has_only_image_files() (
 # Whether the volume has files of its own under the selected mount. Those of an unfinished copy are not its own.
 hides_data() {
 	! is_copied && ! has_line "$(cat "$unfinished_copies" 2>/dev/null)" "$volume_path" &&
-		was_persistent "$volume_path" && ! has_only_image_files "$running"
+		was_persistent "$volume_path" && ! has_only_image_files select_image_of "$running"
 }
 # Prints the reason to copy nothing from the selected mount.
 print_exemption() {
@@ -136,13 +136,18 @@ classify_replaced() {
 	fi
 }
 remember_root() { container_root=$files; }
+# $1 is the release whose containers are running.
+read_mounts() {
+	container_root=/dev/null
+	read -r engine <"$root/engine" || exit
+	key=$(running=$1 print_key)
+	for_each_container remember_root
+	next_mounts=$(list_resolved_mounts "$next")
+}
 # Sets $replaced_mounts to the lines of `list_replaced_by`, and $copied_mounts to those that still need their copy.
 find_replaced_mounts() {
-	container_root=/dev/null copied_mounts="" skips_named_volume=""
-	read -r engine <"$root/engine" || exit
-	key=$(print_key)
-	for_each_container remember_root
-	running_mounts=$(list_resolved_mounts "$running") next_mounts=$(list_resolved_mounts "$next")
+	read_mounts "$running"
+	running_mounts=$(list_resolved_mounts "$running") copied_mounts="" skips_named_volume=""
 	replaced_mounts=$(for_each list_replaced_by "$volumes") || exit
 	for_each classify_replaced "$replaced_mounts"
 }

@@ -146,6 +146,7 @@ clean_up() {
 	leave_servers "$old" "$new_services"
 	delete_backups "$old_installs" "$new_installs"
 	each_new_service end_mount_copies
+	each_new_service clear_new_volumes
 	each_new_service report_dropped_paths
 	each_new_service report_stray_data
 	[ ! -d "$releases/$current/view" ] || discard "$releases/$current/view"

@@ -82,6 +82,12 @@ end_mount_copies() {
 	[ -f "$root/images/$svc/.redirected" ] && has_image "$old" "$old" && has "$changes" apply || return 0
 	run_on_containers end-mounts 60 "$old" "$new" || clear_failure
 }
+# Follows the activation, because a rollback may need the files.
+clear_new_volumes() {
+	[ -f "$releases/$new/commands/$svc/persist" ] && has_image "$new" "$new" && is_changed &&
+		[ "$(print_mount_options "$new")" ] && [ "$(print_persistent_in "$old")" != "$(print_persistent_in "$new")" ] || return 0
+	run_on_containers new-volumes 300 "$old" "$new" || clear_failure
+}
 # Runs the step `remove` of release $1, which deletes every image that has a record. A revoked service returns with the
 # image of its rollback, which may exist nowhere else.
 run_remove() {

@@ -150,6 +150,51 @@ inside_volume() {
   seen "a mount inside a volume replaced only the image's files, and those of a failed copy"
 }
 
+around_mount() {
+  at box mkdir /srv/around /srv/refill
+  application around <<'END'
+test = ["true"]
+check = ["cat", "/www/photos/sample"]
+limits.check = "3s"
+END
+  echo first >"$MESH/base/www/photos/sample"
+  release v1
+  grid 0 push --all
+  persist /www/
+  options -v /srv/refill:/www/photos
+  grid 4 push --all
+  options
+  grid 0 push --all
+  expect first in_app 'cat /www/photos/sample'
+
+  application refill </dev/null
+  echo first >"$MESH/base/www/photos/sample"
+  release v1
+  grid 0 push --all
+  persist /www/
+  options -v /srv/refill:/www/photos
+  grid 0 push --all
+  expect "" at box ls -A /var/lib/grid/refill/data/app/www/photos
+  grid 0 rollback app
+  expect first in_app 'cat /www/photos/sample'
+  seen "the image's files were below a mount again after a failed push, and after a rollback"
+
+  application retried -v /srv/around:/www/photos <<<'test = ["true"]'
+  grid 0 push --all
+  in_app 'echo upload >/www/photos/file' >/dev/null
+  persist /www/
+  edit_mesh 's/"true"/"false"/'
+  echo second >"$MESH/base/www/photos/sample" && release v2
+  grid 4 push --all
+  edit_mesh 's/"false"/"true"/'
+  echo third >"$MESH/base/www/photos/sample" && release v3
+  grid 0 push --all
+  options
+  grid 0 push --all
+  expect upload in_app 'cat /www/photos/file'
+  seen "the placeholder of a failed version did not outrank the mount's uploads"
+}
+
 accepted() {
   at box mkdir /srv/skipped
   application accept -v /srv/skipped:/bind -v skipped:/named </dev/null
@@ -281,4 +326,4 @@ END
 
 machines box
 install_engine box
-scenarios album spellings inside_volume accepted second_attempt conflicts unwritable console revoked_rollback
+scenarios album spellings inside_volume around_mount accepted second_attempt conflicts unwritable console revoked_rollback
