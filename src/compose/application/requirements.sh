@@ -1,4 +1,4 @@
-# shellcheck shell=sh disable=SC2034,SC2154
+# shellcheck shell=sh disable=SC2034,SC2120,SC2154
 # Tests that the results of `setup` still exist. Exits with 3 if `setup` must run again, and with 2 after a repair of
 # its own. With $GRID_READ_ONLY it repairs nothing.
 missing() {
