@@ -10,7 +10,7 @@ use super::encoder::WRITE_BYTES;
 use super::hints::{failure_hint, generated_service_hint, login_hint, process_hint, removal_hint};
 use super::message::{ErrorCode, Message, sanitize};
 use super::parser::Parser;
-use super::step_output::{JOURNAL_STEP, StepOutput};
+use super::step_output::{StepOutput, is_report};
 use super::tar::Tar;
 use super::withholding::{Disclosure, Withholding};
 use crate::delivery::compression::Codec;
@@ -150,19 +150,20 @@ impl<'a> MessageReader<'a> {
                         Some(name) => self.output.entry(name.clone()).or_default().begin(&step),
                         None => self.login_output.clear(),
                     }
-                    if step != JOURNAL_STEP {
+                    if !is_report(&step) {
                         (self.on_progress)(Progress::Step { step, service });
                     }
                 }
                 Message::Out { service, line } => {
                     let output = self.output.entry(service.clone()).or_default();
+                    let has_new_secret = self.secrets.has_unknown(&service);
                     match self.withholding.disclose(self.secrets, &service, line) {
                         Disclosure::Show(line) => {
-                            if output.push(&line) {
+                            if output.push(&line, has_new_secret) {
                                 (self.on_progress)(Progress::Output { service, line });
                             }
                         }
-                        Disclosure::Record(line) => _ = output.push(&line),
+                        Disclosure::Record(line) => _ = output.push(&line, has_new_secret),
                         Disclosure::Drop => {}
                     }
                 }

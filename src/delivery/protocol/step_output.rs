@@ -1,6 +1,6 @@
 //! The output of a service's step, and that of its processes, which `receive/crashes.sh` sends before a failure.
 //!
-//! After `step output`, the first line is `UNIT SINCE RESULT [PORT...]`, and the others are one run's output.
+//! After `step output`, the first line is `UNIT SINCE RESULT [earlier] [PORT...]`, and the others are one run's output.
 //! After `step journal`, the lines are the end of a unit's journal, which is never shown.
 
 use std::collections::BTreeSet;
@@ -9,7 +9,7 @@ use crate::delivery::released_scripts::{Verdict, process_of};
 use crate::types::excerpt::{MAX_LINES, excerpt, heading, is_error};
 
 const OUTPUT_STEP: &str = "output";
-pub(super) const JOURNAL_STEP: &str = "journal";
+const JOURNAL_STEP: &str = "journal";
 const MAX_SHOWN_RUNS: usize = 3;
 /// The lines of the step itself, beside those of a process.
 const MAX_STEP_LINES: usize = 10;
@@ -24,6 +24,10 @@ pub(super) struct Run {
     pub since: u64,
     /// How the run ended, as a predicate. `None` if it still runs.
     ending: Option<String>,
+    /// Whether the process itself has ended. Otherwise only systemd's lines tell why the unit is down.
+    has_status: bool,
+    /// Whether the run began before this send.
+    is_earlier: bool,
     pub ports: Vec<u16>,
     lines: Vec<String>,
 }
@@ -43,6 +47,9 @@ impl Run {
                 Some((_, "oom-kill")) => Some("was killed for lack of memory".to_owned()),
                 Some((_, result)) => Some(format!("failed with the result {result}")),
             },
+            has_status: result.ends_with("oom-kill")
+                || (result.contains(':') && !result.starts_with("failed:")),
+            is_earlier: words.clone().any(|word| word == "earlier"),
             ports: words.filter_map(|port| port.parse().ok()).collect(),
             lines: Vec::new(),
         })
@@ -63,6 +70,7 @@ impl Run {
                 format!("[{process} {ending}, without output]")
             }
             Some(ending) => heading(&format!("output of {process}, which {ending}")),
+            None if self.lines.is_empty() => format!("[{process} was running, without output]"),
             None => heading(&format!("output of {process}, which was still running")),
         }
     }
@@ -87,6 +95,11 @@ pub(super) struct StepOutput {
     journal: BTreeSet<String>,
 }
 
+/// Whether `step` only introduces the output of a process, and so is no step of the push.
+pub(super) fn is_report(step: &str) -> bool {
+    [OUTPUT_STEP, JOURNAL_STEP].contains(&step)
+}
+
 impl StepOutput {
     pub fn begin(&mut self, step: &str) {
         match step {
@@ -99,7 +112,8 @@ impl StepOutput {
     }
 
     /// Adds a line, and returns whether it is output to show.
-    pub fn push(&mut self, line: &str) -> bool {
+    /// With `has_new_secret`, a run from before this send may print the former value, which nothing redacts.
+    pub fn push(&mut self, line: &str, has_new_secret: bool) -> bool {
         let lines = match (self.section, self.runs.last_mut()) {
             (Section::RunHeader, _) => {
                 let run = Run::parse(line);
@@ -111,6 +125,7 @@ impl StepOutput {
                 self.journal.insert(line.to_owned());
                 return false;
             }
+            (Section::Run, Some(run)) if run.is_earlier && has_new_secret => return false,
             (Section::Run, Some(run)) => &mut run.lines,
             _ => &mut self.lines,
         };
@@ -144,17 +159,23 @@ impl StepOutput {
     /// The runs that may explain the failure of `step`, the likeliest first.
     /// `None` if the step failed for another reason, or only systemd's lines have the cause.
     fn suspects(&self, step: &str, last_try: &[String]) -> Option<Vec<&Run>> {
-        let runs = self.runs.iter();
-        let mut runs = Vec::from_iter(runs.filter(|run| run.has_ended() || !run.lines.is_empty()));
+        let was_restarted =
+            |run: &Run| self.runs.iter().filter(|it| it.unit == run.unit).count() > 1;
+        let is_telling = |run: &&Run| run.has_status || !run.lines.is_empty() || was_restarted(run);
+        let mut runs = Vec::from_iter(self.runs.iter().filter(is_telling));
         match last_try.last().and_then(|line| Verdict::parse(line)) {
             Some(Verdict::Unit(unit)) => {
                 runs.retain(|run| run.unit.strip_suffix(".service") == Some(unit));
-                runs.first()?;
+                return Some(vec![*runs.first()?]);
             }
             None if step == "apply" => return None,
             _ => _ = self.runs.first()?,
         }
-        runs.sort_by_key(|run| (!run.has_ended(), !run.lines.iter().any(|it| is_error(it))));
+        runs.sort_by_key(|run| {
+            let has_recovered = run.has_ended() && was_restarted(run);
+            let has_error = run.lines.iter().any(|it| is_error(it));
+            (has_recovered, !run.has_ended(), !has_error)
+        });
         runs.truncate(MAX_SHOWN_RUNS);
         Some(runs)
     }

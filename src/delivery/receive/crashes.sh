@@ -35,25 +35,38 @@ report_processes() {
 	[ "$units" ] || return 0
 	[ ! -f "$mark" ] || since=$(date -r "$mark" +%s.%6N)
 	timeout 5 journalctl --sync
-	for unit in $units; do report_run; done
+	for unit in $units; do report_runs; done
 	# The scripts print the last lines of each unit's journal, which the controller must recognise in order to drop them.
 	for unit in $units; do
 		announce journal "$svc" 20
 		relay_journal --lines 100 --unit "$unit"
 	done
 }
-# Reports the first run of $unit that has ended since the time $since, or else the present one.
-report_run() {
-	local run ports=""
+# Reports the first run of $unit that has ended since the time $since, and the present one if that is still up.
+report_runs() {
+	local ended present
 	announce output "$svc" 30
-	run=$([ -z "$since" ] || print_first_ended_run)
-	[ "$run" ] || run=$(print_present_run)
+	ended=$([ -z "$since" ] || print_first_ended_run)
+	present=$(print_present_run)
+	report_run "${ended:-$present}"
+	[ "$ended" ] && [ "${present#* }" = running ] && [ "${present% *}" != "${ended% *}" ] || return 0
+	announce output "$svc" 30
+	report_run "$present"
+}
+# Whether run $1 has started since the time $since. The messages are "Starting" and "Started".
+is_new_run() {
+	[ "$since" ] && [ "$(timeout 5 journalctl --quiet --output cat --since "@$since" "INVOCATION_ID=$1" \
+		MESSAGE_ID=7d4958e842da4a758f6c1cdc7b36dcc5 MESSAGE_ID=39f53479d3a045ac8e11786248231fbf)" ]
+}
+report_run() {
+	local run="$1" age="" ports=""
+	is_new_run "${run%% *}" || age=" earlier"
 	case $run in *" running")
 		# A worker's port says nothing about the check.
 		[ "$units" != "$unit$nl" ] && [ "$units" != "$unit" ] && ! grep -qs "export PORT=" "$unit_directory/$unit" || ports=$(print_ports)
 		;;
 	esac
-	say "out $svc $unit ${since:-$(($(date +%s) - 600))} ${run#* }$ports"
+	say "out $svc $unit ${since:-$(($(date +%s) - 600))} ${run#* }$age$ports"
 	run=${run%% *}
 	[ "$run" ] || return 0
 	if [ "$since" ]; then set -- --since "@$since"; else set -- --lines 200; fi

@@ -88,6 +88,45 @@ says "the page of faulty"
 silent "of late-once"
 seen "one failure and two exits with 0 deployed; a wrong port was named, and a running process showed its output since its start"
 
+edit 's/"3s"/"9s"/'
+deploy 4 late-once-elsewhere --json
+says "run 1 of late-once-elsewhere"
+says "run 2 of late-once-elsewhere"
+says "web listens on 3000, not on 8000"
+silent '"step":"output"'
+edit 's/"9s"/"3s"/'
+cp "$MESH/mesh.toml" "$B/alone.toml"
+edit 's|^run.web = \(.*\)|run.web = { command = \1, systemd.Service.EnvironmentFile = "/etc/missing.env" }|'
+deploy 4 late-once
+says "Failed to load environment files"
+cp "$B/alone.toml" "$MESH/mesh.toml"
+seen "a passing crash did not hide the next run, and systemd's lines stayed where they had the only cause"
+
+at box sh -c 'cat >/etc/systemd/system/keeper.service' <<'END'
+[Service]
+ExecStart=sh -c 'key=$$(cat /etc/keeper.conf); while sleep 0.5; do echo "connecting with $$key"; done'
+ExecReload=true
+[Install]
+WantedBy=multi-user.target
+END
+cat >>"$MESH/mesh.toml" <<'END'
+[secrets.kept]
+env = "KEPT"
+[services.keeper]
+node = "box"
+units = ["keeper"]
+files = [{ path = "/etc/keeper.conf", template = "keeper.j2", mode = "0600" }]
+check = ["grep", "-q", "first", "/etc/keeper.conf"]
+limits.check = "2s"
+END
+echo '{{ secrets.kept }}' >"$MESH/keeper.j2"
+KEPT=first-value-of-the-key deploy 0 late-once
+KEPT=second-value-of-the-key deploy 4 late-once -v
+silent first-value
+cp "$B/alone.toml" "$MESH/mesh.toml"
+deploy 0 late-once
+seen "a reloaded daemon did not reveal the former value of a secret"
+
 if [ "${GRID_TEST_TIER-}" = all ]; then
   edit 's/"3s"/"20s"/'
   deploy 0 late-mortal
