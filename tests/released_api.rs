@@ -5,12 +5,9 @@
 #[path = "released_api/7864271.rs"]
 mod release_7864271;
 
-// The output of generate.py for eb4ae43c, 095922ea and 6750782d adds only this implementation.
+// The output of generate.py for eb4ae43c, 095922ea, 6750782d and c34a39f1 adds only this implementation.
+// For c34a39f1 it also lists the private module `push::whose`, which shares its name with a public function.
 const _: fn() -> grid::cli::view::MachineState = Default::default;
-
-// That for c34a39f1 adds only this module.
-#[allow(unused_imports, reason = "only the paths are tested")]
-use grid::push::whose::{FenceOwner as _, fence_owner as _};
 
 // generate.py skips the types that have no public path, but a pattern can bind their values.
 const _: fn(grid::site::CheckError) -> Option<Box<dyn std::error::Error + Send + Sync>> =
