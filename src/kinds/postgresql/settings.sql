@@ -24,6 +24,11 @@ WITH entry AS (
       WHEN vartype <> 'integer' THEN true
       WHEN value ~ '^-?(0|[1-9][0-9]{0,30})$' THEN value::numeric = -1 AND boot_val = '-1'
         OR value::numeric BETWEEN min_val::numeric AND max_val::numeric
+      WHEN unit LIKE '%B' AND value ~ '^[0-9]{1,15} *[kMGT]?B$' THEN
+        round(substring(value FROM '^[0-9]+')::float8 / coalesce(substring(unit FROM '^[0-9]+'), '1')::float8 * 1024 ^ (
+          array_position('{B,kB,MB,GB,TB}', substring(value FROM '[kMGT]?B'))
+          - array_position('{B,kB,MB,GB,TB}', substring(unit FROM '[kMGT]?B'))
+        )) BETWEEN min_val::float8 AND max_val::float8
       ELSE value ~ ('^\s*[-+]?(0[xX][0-9a-fA-F]+|[0-9.]+([eE][-+]?[0-9]+)?)\s*'
         || CASE WHEN unit IS NULL THEN '' WHEN unit LIKE '%B' THEN '([kMGT]?B)?' ELSE '([um]?s|min|h|d)?' END || '\s*$')
     END AS is_pending
@@ -31,10 +36,13 @@ WITH entry AS (
   -- These name objects of a database, which this one may lack. The server starts regardless.
   WHERE coalesce(entry.name, '') NOT IN
     ('default_tablespace', 'temp_tablespaces', 'default_text_search_config', 'default_table_access_method')
+    -- The server replaces these values at its start, so they differ after any restart.
+    AND NOT coalesce(source = 'override' AND rtrim(value, '/') IN (boot_val, setting), false)
 )
 SELECT 'warning', CASE
   WHEN is_pending THEN format('the change of %s%s waits for a restart; %srestart PostgreSQL, or give the provider an `apply` that does',
     name, place, CASE WHEN bool_and(is_pending) OVER () THEN '' ELSE 'correct the invalid settings, and then ' END)
+  WHEN name LIKE '%.%' THEN format('the setting %s%s is invalid, so its extension ignores it; correct or remove it', left(name, 63), place)
   ELSE format('%s%s is invalid, so PostgreSQL will fail at its next start; correct it before a restart or reboot (see `pg_file_settings`)',
     coalesce('the setting ' || left(name, 63), 'the configuration'), place)
 END

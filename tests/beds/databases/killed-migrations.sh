@@ -168,7 +168,7 @@ GRID=${GRID_BASELINE:-$GRID} grid 0 push box
 before=$(postgresql_start)
 grid 0 push box
 silent applied
-tune 'work_mem = 9MB' 'temp_buffers = 16MB'
+tune 'work_mem = 9MB' 'temp_buffers = 16MB' "data_directory = '/var/lib/postgresql/$version/main/'"
 grid 0 push box
 no_setting_is_named
 expect 9MB sql postgres "SHOW work_mem"
@@ -180,6 +180,9 @@ says "the change of max_connections in $tuning, line 1 waits for a restart"
 silent "is invalid"
 silent 77MB
 expect 100 sql postgres "SHOW max_connections"
+tune 'max_connections = 201' 'shared_buffers = 64kB'
+grid 0 push box
+says "the setting shared_buffers in $tuning, line 2 is invalid"
 tune 'max_connections = 201' 'shared_buffers = 1G'
 grid 0 push box
 says "warning: db on box: the setting shared_buffers in $tuning, line 2 is invalid"
