@@ -153,3 +153,11 @@ fn a_rollback_that_a_later_push_resumes_is_withheld_too() {
     assert_withheld(&push, FORMER);
     assert_eq!(push.all().matches("withheld").count(), 2, "{}", push.all());
 }
+
+#[test]
+fn the_value_of_a_removed_secret_is_withheld() {
+    let bench = deployed("command = ['cat', 'secret']\n[secrets.other]\ngenerate = 16");
+    bench.edit("[secrets.key]\ncommand = ['cat', 'secret']", "");
+    bench.file("key.j2", "bad");
+    assert_withheld(&failed_push(&bench, "-v"), FORMER);
+}

@@ -77,6 +77,12 @@ pub(crate) fn secrets_read_by<'a>(mesh: &'a Mesh, version: &Version) -> BTreeSet
     mesh.secrets.keys().filter(is_read).collect()
 }
 
+/// Whether a template of `version` names a secret, declared or not.
+pub(crate) fn names_secret(version: &Version) -> bool {
+    let mut templates = version.templates.values();
+    templates.any(|text| keys_of("secrets", text).is_some_and(|keys| !keys.is_empty()))
+}
+
 /// The names that follow `vars` in `templates`, or `None` if one of them uses `vars` as a whole.
 /// They enter the ID of a version, so this search of the text must keep its results.
 pub(super) fn variable_names<'a>(

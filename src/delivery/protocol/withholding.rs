@@ -41,7 +41,7 @@ impl Withholding {
             return Disclosure::Show(line);
         }
         let notice = format!(
-            "[output withheld, because it may contain the former value of a secret; see `grid logs {service}`]"
+            "[output withheld, because it may contain the former value of a secret; `grid logs {service}` shows that of any units]"
         );
         match LoadReport::parse(&line) {
             LoadReport::Note(_) => Disclosure::Show(line),

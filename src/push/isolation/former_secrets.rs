@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::changes::{Comparison, ServiceChange};
 use crate::compose::parts::Parts;
-use crate::compose::secrets_read_by;
+use crate::compose::{names_secret, secrets_read_by};
 use crate::mesh::Mesh;
 use crate::push::batch::Send;
 use crate::push::run::Run;
@@ -75,12 +75,13 @@ impl Run<'_> {
 }
 
 fn may_change_secret(mesh: &Mesh, change: &ServiceChange) -> bool {
-    let reads_secret =
-        |version: Option<&Version>| version.is_some_and(|it| !secrets_read_by(mesh, it).is_empty());
+    let reads_secret = |version: Option<&Version>| {
+        version.is_some_and(|it| names_secret(it) || !secrets_read_by(mesh, it).is_empty())
+    };
     let (running, target) = (change.running.as_deref(), change.target.as_deref());
     match change.is_compared {
         true => change.has_new_inputs && reads_secret(running),
-        // The running version is unknown, or it reads a secret that has been renamed.
+        // The running version is unknown, or it reads a secret that has been renamed or removed.
         false => reads_secret(running) || reads_secret(target),
     }
 }
