@@ -329,3 +329,24 @@ fn earlier_successes_do_not_hide_an_outage_and_a_recovered_server_returns() {
     balancer.advance(180_000);
     assert!((36..64).contains(&share()));
 }
+
+/// At 12 requests a second, both servers fail for 30 s, and `broken` for some seconds more.
+#[test]
+fn the_last_server_to_recover_from_a_shared_outage_regains_its_share() {
+    require!("haproxy");
+    for lag_seconds in [3, 10, 60] {
+        let balancer = Balancer::start();
+        let share_during = |seconds: usize, path| {
+            percent_of(12 * seconds, |_| {
+                balancer.advance(83);
+                balancer.reaches_broken(path)
+            })
+        };
+        share_during(10, "/fine");
+        share_during(30, "/bad");
+        share_during(lag_seconds, "/");
+        share_during(30, "/fine");
+        let share = share_during(20, "/fine");
+        assert!(share >= 36, "{share}% after a lag of {lag_seconds} s");
+    }
+}

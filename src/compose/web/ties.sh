@@ -13,8 +13,12 @@
 print_tie_action() {
 	cat <<-'END'
 		local half_life_seconds, max_successes, histories = 30, 20, {}
-		-- The last result of `survey` for each backend.
-		local surveys = {}
+		-- A server is shunned below this share of the best server's trust.
+		local shunned_trust = 0.01
+		-- The least distance between two retries. A prime, so that retries do not follow a client's pattern.
+		local retry_requests, retry_seconds = 61, 3
+		-- The last result of `survey`, and the last retry, for each backend.
+		local surveys, retries = {}, {}
 
 		local function count_recent(key, stats, now)
 			-- `eresp` has the timeouts and closed connections.
@@ -22,22 +26,24 @@ print_tie_action() {
 			local served = (stats.hrsp_2xx or 0) + (stats.hrsp_3xx or 0)
 			local last = histories[key] or { time = now, failed = 0, served = 0, failures = 0, successes = 0 }
 			local decay = 0.5 ^ (math.max(now - last.time, 0) / half_life_seconds)
+			-- A shunned server gets too few requests to outweigh its old failures, so one success stands for many.
+			local kept = served > last.served and last.kept_after_success or 1
 			-- An operator may have cleared the counters.
-			local failures = (last.failures + math.max(failed - last.failed, 0)) * decay
+			local failures = (last.failures * kept + math.max(failed - last.failed, 0)) * decay
 			local successes = (last.successes + math.max(served - last.served, 0)) * decay
 			-- With a longer history, a busy route would shun a server for rare failures, and notice an outage late.
 			if successes > max_successes then failures, successes = failures * max_successes / successes, max_successes end
 			histories[key] = {
 				time = now, failed = failed, served = served, failures = failures, successes = successes,
 			}
-			return failures, successes
+			return histories[key]
 		end
 
 		local function list_candidates(backend, now)
 			local candidates = {}
 			for name, server in pairs(core.backends[backend].servers) do
 				local stats = server:get_stats()
-				local failures, successes = count_recent(backend .. "/" .. name, stats, now)
+				local history = count_recent(backend .. "/" .. name, stats, now)
 				-- After one failed check, the status is "UP 1/2".
 				if stats.status:find("^UP") and stats.bck == 0 and stats.weight > 0 then
 					table.insert(candidates, {
@@ -45,8 +51,7 @@ print_tie_action() {
 						weight = stats.weight,
 						requests = stats.scur + stats.qcur,
 						has_room = stats.scur < (stats.slim or math.huge),
-						failures = failures,
-						successes = successes,
+						history = history,
 					})
 				end
 			end
@@ -54,16 +59,16 @@ print_tie_action() {
 		end
 
 		-- The probability that a request considers the server. It is 1 unless the server has an excess of failures.
-		local function trust(server, all_failures, all_successes)
-			local other_failures = all_failures - server.failures
-			local rate = other_failures / (other_failures + all_successes - server.successes + 1)
-			local expected = rate * (server.failures + server.successes)
+		local function trust(history, all_failures, all_successes)
+			local other_failures = all_failures - history.failures
+			local rate = other_failures / (other_failures + all_successes - history.successes + 1)
+			local expected = rate * (history.failures + history.successes)
 			-- Chance grows with the root of the successes, so a quiet route acts on one failure.
-			local chance = 0.5 * math.sqrt(server.successes)
+			local chance = 0.5 * math.sqrt(history.successes)
 			-- A failing client's requests gather on the idle server, although that server works.
-			local bias = 0.75 * rate * server.successes
-			local excess = math.max(server.failures - expected - chance - bias, 0)
-			return (1 + 2 * excess / math.sqrt(server.successes + 1)) ^ -3
+			local bias = 0.75 * rate * history.successes
+			local excess = math.max(history.failures - expected - chance - bias, 0)
+			return (1 + 2 * excess / math.sqrt(history.successes + 1)) ^ -3
 		end
 
 		local function survey(backend, now)
@@ -71,13 +76,25 @@ print_tie_action() {
 			local has_idle, failures, successes, least, most = false, 0, 0, 1, 0
 			for _, server in ipairs(candidates) do
 				has_idle = has_idle or server.requests == 0
-				failures, successes = failures + server.failures, successes + server.successes
+				failures, successes = failures + server.history.failures, successes + server.history.successes
 			end
 			for _, server in ipairs(candidates) do
-				server.trust = trust(server, failures, successes)
+				server.trust = trust(server.history, failures, successes)
 				least, most = math.min(least, server.trust), math.max(most, server.trust)
 			end
+			for _, server in ipairs(candidates) do
+				server.history.kept_after_success = math.min(server.trust / most / shunned_trust, 1)
+			end
 			return { time = now, candidates = candidates, has_idle = has_idle, least_trust = least, most_trust = most }
+		end
+
+		-- Counts a request that finds a shunned server, and returns whether the request should skip no server.
+		local function claim_retry(backend, now)
+			local last = retries[backend] or { time = now, requests = 0 }
+			last.requests = last.requests + 1
+			local is_due = last.requests >= retry_requests and math.abs(now - last.time) >= retry_seconds
+			retries[backend] = is_due and { time = now, requests = 0 } or last
+			return is_due
 		end
 
 		core.register_action("break-tie", { "http-req" }, function(txn)
@@ -93,6 +110,7 @@ print_tie_action() {
 			end
 			-- The most trusted server is never skipped.
 			local needed_trust = math.random() * last.most_trust
+			if last.least_trust < shunned_trust * last.most_trust and claim_retry(backend, now) then needed_trust = 0 end
 			local skips = last.least_trust < needed_trust
 			if not skips and (is_busy or not last.has_idle) then return end
 			local total = 0
