@@ -2,10 +2,11 @@
 //! value, so it cannot redact the output of the commands with which a rollback restores them.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use super::changes::{Comparison, ServiceChange};
 use crate::compose::parts::Parts;
-use crate::compose::{names_secret, secrets_read_by};
+use crate::compose::{reads_removed_secret, secrets_read_by};
 use crate::mesh::Mesh;
 use crate::push::batch::Send;
 use crate::push::run::Run;
@@ -67,22 +68,25 @@ impl Run<'_> {
             names.retain(|name| {
                 let kept = kept.get(name).map_or(&[][..], Vec::as_slice);
                 let service = mesh.services.get(name);
-                service.is_some_and(|it| may_change_secret(mesh, &comparison.change(it, kept)))
+                service
+                    .is_some_and(|it| may_change_secret(mesh, &comparison.change(it, kept), kept))
             });
         }
         suspects
     }
 }
 
-fn may_change_secret(mesh: &Mesh, change: &ServiceChange) -> bool {
-    let reads_secret = |version: Option<&Version>| {
-        version.is_some_and(|it| names_secret(it) || !secrets_read_by(mesh, it).is_empty())
-    };
+fn may_change_secret(mesh: &Mesh, change: &ServiceChange, kept: &[Arc<Version>]) -> bool {
+    let reads_secret =
+        |version: Option<&Version>| version.is_some_and(|it| !secrets_read_by(mesh, it).is_empty());
     let (running, target) = (change.running.as_deref(), change.target.as_deref());
+    // Such a version cannot be rendered, so another one may have been taken for the running one.
+    let mut earlier = kept.iter().chain(&change.running);
+    let has_removed_secret = earlier.any(|version| reads_removed_secret(mesh, version));
     match change.is_compared {
-        true => change.has_new_inputs && reads_secret(running),
+        true => change.has_new_inputs && (reads_secret(running) || has_removed_secret),
         // The running version is unknown, or it reads a secret that has been renamed or removed.
-        false => reads_secret(running) || reads_secret(target),
+        false => reads_secret(running) || reads_secret(target) || has_removed_secret,
     }
 }
 
