@@ -1,5 +1,6 @@
 //! The command line: parses arguments, runs a command, prints its output and returns an exit code.
 
+mod backup_path;
 pub mod commands;
 mod complete;
 pub mod context;

@@ -7,7 +7,7 @@ use super::action::Action;
 use crate::compose::sources::SourceError;
 use crate::delivery::invocation::ScriptError;
 use crate::state::data::Place;
-use crate::store::StoreError;
+use crate::store::{BackendError, S3Error, StoreError};
 use crate::types::{NodeName, ServiceName};
 
 #[derive(Debug, thiserror::Error)]
@@ -98,6 +98,20 @@ impl DataError {
             verb,
             path: path.to_owned(),
             source,
+        }
+    }
+
+    /// The failed request, if the cause is the bucket of a backup.
+    pub fn bucket_failure(&self) -> Option<&S3Error> {
+        match self {
+            Self::File { source, .. } | Self::Io(source) => match BackendError::of(source)? {
+                BackendError::S3(failure) => Some(failure),
+                _ => None,
+            },
+            Self::Archive { source, .. } | Self::Unsettled { source, .. } => {
+                source.bucket_failure()
+            }
+            _ => None,
         }
     }
 

@@ -3,18 +3,19 @@
 pub(crate) mod directory;
 mod mesh;
 pub(crate) mod retention;
+pub(crate) mod storage;
 
 use std::collections::BTreeSet;
-use std::fs::File;
 use std::io::Write;
 use std::path::{Path, PathBuf};
 
 use jiff::Timestamp;
 
 pub(crate) use self::mesh::unsupported;
+use self::storage::Storage;
 use super::data::{DataAccess, DataFailure};
 use crate::compose::rules::data::{is_data_server, place_on};
-use crate::data::archive::{Archive, Header};
+use crate::data::archive::Header;
 use crate::data::backup::{Progress, Source, Survey};
 use crate::data::inventory::{Inventory, kind_of};
 use crate::data::{DataError, Ledger, Result};
@@ -22,7 +23,6 @@ use crate::mesh::{Recipient, Service};
 use crate::state::deployment::DeploymentUpdate;
 use crate::state::images::marked;
 use crate::store::{Change, Identity, MeshStore, Store, StoreError};
-use crate::types::atomic_file::{StagedFile, sync_parent};
 use crate::types::{FindingKind, NodeName, ServiceName};
 
 pub(crate) const NO_DATA: &str = "no machine has its data yet";
@@ -69,7 +69,7 @@ pub(crate) struct BackupReport {
 }
 
 pub(crate) enum Destination<'a> {
-    File(&'a Path),
+    File(&'a Storage, &'a Path),
     Stream(&'a mut dyn Write),
 }
 
@@ -111,9 +111,15 @@ impl Backup<'_> {
         if sources.is_empty() {
             return Err(DataError::Missing(NO_DATA.to_owned()));
         }
+        let storage = match destination {
+            Destination::File(storage, _) => Some(storage),
+            Destination::Stream(_) => None,
+        };
         let mut archive = self.write(service, &sources, destination, &mut Progress::default())?;
         archive.complete &= nodes.is_none_or(|nodes| *nodes == service.nodes);
-        self.verify(service, &sources, &mut archive);
+        if let Some(storage) = storage {
+            self.verify(service, &sources, storage, &mut archive);
+        }
         self.report.archives.push(archive);
         Ok(())
     }
@@ -224,8 +230,8 @@ impl Backup<'_> {
             })
         };
         let file = match destination {
-            Destination::File(path) => {
-                write_atomically(path, write).map(|()| Some(path.to_owned()))?
+            Destination::File(storage, path) => {
+                storage.write(path, write).map(|()| Some(path.to_owned()))?
             }
             Destination::Stream(output) => write(output).map(|()| None)?,
         };
@@ -234,15 +240,18 @@ impl Backup<'_> {
     }
 
     /// Rehearses the restore of the file that was written, if the operator asked for that.
-    fn verify(&mut self, service: &Service, sources: &[Source], saved: &mut SavedArchive) {
+    fn verify(
+        &mut self,
+        service: &Service,
+        sources: &[Source],
+        storage: &Storage,
+        saved: &mut SavedArchive,
+    ) {
         let (Some(identity), Some(path)) = (&self.verifier, &saved.file) else {
             return;
         };
         let control = self.access.control(service);
-        let failures = match File::open(path)
-            .map_err(DataError::Io)
-            .and_then(|file| Archive::verify(file, identity.clone()))
-        {
+        let failures = match storage.open_archive(path, identity.clone()) {
             Ok(archive) => {
                 let rehearse = |(index, source)| control.rehearse(&archive, index, source).err();
                 let errors = sources.iter().enumerate().filter_map(rehearse);
@@ -305,19 +314,4 @@ pub(crate) fn record(
         ..DeploymentUpdate::default()
     };
     store.commit(&[Change::Deployments(update)])
-}
-
-/// Replaces the file at `path` only once `write` has succeeded. A pipe or device is written directly.
-fn write_atomically(path: &Path, write: impl FnOnce(&mut dyn Write) -> Result<()>) -> Result<()> {
-    let failed = DataError::file("write", path);
-    let target = std::fs::canonicalize(path).unwrap_or_else(|_| path.to_owned());
-    if target.metadata().is_ok_and(|found| !found.is_file()) {
-        return write(&mut File::options().write(true).open(&target).map_err(failed)?);
-    }
-    let temporary = target.with_file_name(format!(".grid-backup-{:016x}", rand::random::<u64>()));
-    let (staged, mut file) = StagedFile::create(&temporary, 0o600).map_err(failed)?;
-    write(&mut file)?;
-    file.sync_all().map_err(failed)?;
-    staged.rename(&target).map_err(failed)?;
-    sync_parent(&target).map_err(failed)
 }

@@ -11,6 +11,7 @@ use std::path::Path;
 use jiff::Timestamp;
 
 use self::health::EarlierFault;
+use super::backup::storage::Storage;
 use super::data::DataFailure;
 use crate::compose::rules::data::is_data_server;
 use crate::data::archive::Archive;
@@ -50,15 +51,18 @@ pub(crate) struct RestoredEntry {
 }
 
 /// Opens and verifies the archive at `path`, or on standard input for `-`.
-pub(crate) fn open_archive(path: &Path, identity: Identity) -> Result<Archive> {
+pub(crate) fn open_archive(storage: &Storage, path: &Path, identity: Identity) -> Result<Archive> {
     let source = if path == Path::new("-") {
         Path::new("/dev/stdin")
     } else {
         path
     };
-    let archive = File::open(source)
-        .map_err(DataError::Io)
-        .and_then(|file| verify(file, identity));
+    let archive = match storage {
+        Storage::Local => File::open(source)
+            .map_err(DataError::Io)
+            .and_then(|file| verify(file, identity)),
+        Storage::Bucket(_) => storage.open_archive(path, identity),
+    };
     archive.map_err(|cause| DataError::Archive {
         path: path.to_owned(),
         source: Box::new(cause),

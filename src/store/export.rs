@@ -15,7 +15,7 @@ use super::age_header::{AgeInput, check_recipient_count};
 use super::backend::{RowVisitor, Rows};
 use super::files::FILE_MODE;
 use super::vault::Vault;
-use super::{BackendError, Identity, StoreError};
+use super::{BackendError, Identity, Objects, StoreError};
 use crate::types::atomic_file::{self, StagedFile};
 
 const MAGIC: &str = "grid-store-export ";
@@ -29,20 +29,31 @@ pub(super) fn write(vault: &Vault<'_>, path: &Path) -> Result<(), StoreError> {
     let target = replaceable(path).map_err(failed)?;
     let temporary = target.with_file_name(format!(".grid-export-{:016x}", rand::random::<u64>()));
     let (staged, file) = StagedFile::create(&temporary, FILE_MODE).map_err(failed)?;
-    let mut stream = encrypt(vault, BufWriter::new(&file)).map_err(failed)?;
-    vault.rows.scan("", &mut |name, row| {
-        write_field(&mut stream, name.as_bytes())
-            .and_then(|()| write_field(&mut stream, row))
-            .map_err(failed)
-    })?;
+    write_to(vault, path, BufWriter::new(&file))?;
     let finish = || {
-        write_field(&mut stream, &[])?;
-        stream.finish()?.flush()?;
         file.sync_all()?;
         staged.rename(&target)?;
         atomic_file::sync_parent(&target)
     };
     finish().map_err(failed)
+}
+
+/// Writes all rows to `output`, which `path` names.
+pub(super) fn write_to(
+    vault: &Vault<'_>,
+    path: &Path,
+    output: impl Write,
+) -> Result<(), StoreError> {
+    let failed = |error| StoreError::io("failed to write", path)(error);
+    let mut stream = encrypt(vault, output).map_err(failed)?;
+    vault.rows.scan("", &mut |name, row| {
+        write_field(&mut stream, name.as_bytes())
+            .and_then(|()| write_field(&mut stream, row))
+            .map_err(failed)
+    })?;
+    write_field(&mut stream, &[]).map_err(failed)?;
+    let mut output = stream.finish().map_err(failed)?;
+    output.flush().map_err(failed)
 }
 
 pub(super) fn exists(path: &Path) -> bool {
@@ -64,7 +75,7 @@ fn replaceable(path: &Path) -> io::Result<PathBuf> {
     Err(io::Error::other("the path exists and is not an export"))
 }
 
-fn header(file: &mut BufReader<File>) -> io::Result<String> {
+fn header(file: &mut BufReader<impl Read>) -> io::Result<String> {
     let mut line = Vec::new();
     file.take(MAX_HEADER_BYTES).read_until(b'\n', &mut line)?;
     Ok(String::from_utf8_lossy(&line).into_owned())
@@ -118,11 +129,28 @@ pub(crate) struct Export {
 impl Export {
     /// Reads and authenticates the whole file.
     pub(super) fn read(path: &Path, identity: &Identity) -> Result<Self, StoreError> {
+        let file = File::open(path).map_err(StoreError::io("failed to read", path))?;
+        Self::read_from(path, file, identity)
+    }
+
+    pub(super) fn read_object(
+        objects: &Objects,
+        path: &Path,
+        identity: &Identity,
+    ) -> Result<Self, StoreError> {
+        let unreadable = |error: io::Error| StoreError::io("failed to read", path)(error);
+        let object = objects.open(path).map_err(unreadable)?;
+        let mut reader = object.reader();
+        let export = Self::read_from(path, &mut reader, identity);
+        export.map_err(|error| reader.failure().map_or(error, unreadable))
+    }
+
+    fn read_from(path: &Path, input: impl Read, identity: &Identity) -> Result<Self, StoreError> {
         let unreadable = |error| StoreError::io("failed to read", path)(error);
         let corrupt = |cause: &dyn std::fmt::Display| {
             invalid(path, format!("the file is truncated or corrupt ({cause})"))
         };
-        let mut file = BufReader::new(File::open(path).map_err(unreadable)?);
+        let mut file = BufReader::new(input);
         match header(&mut file).map_err(unreadable)?.strip_prefix(MAGIC) {
             Some(VERSION) => {}
             Some("1\r\n") => return Err(corrupt(&"its line endings were converted")),

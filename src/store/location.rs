@@ -8,6 +8,7 @@ use std::time::Duration;
 use super::backend::{Backend, Location, Lock};
 use super::{
     BackendError, Compacted, Holder, LockError, MeshLock, StoreDir, StoreError, Unlocked, etcd, s3,
+    variables,
 };
 use crate::types::{EtcdUrl, S3Url, StoreUrl};
 
@@ -40,10 +41,9 @@ impl StoreLocation {
 
     /// A shared store for one command, with the credentials in the environment.
     pub fn shared(url: &StoreUrl) -> Result<Self, StoreError> {
-        let variable = |name: &str| Some(std::env::var_os(name)?.to_string_lossy().into_owned());
         match url {
             StoreUrl::Etcd(url) => Self::etcd(url),
-            StoreUrl::S3(url) => Self::s3(url, &variable, MAX_STALENESS),
+            StoreUrl::S3(url) => Self::s3(url, &variables::lookup, MAX_STALENESS),
         }
     }
 

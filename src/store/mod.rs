@@ -57,7 +57,7 @@ pub use random::SystemRandom;
 pub(crate) use record::access::AddedRecipient;
 pub(crate) use record::checkout::{CheckoutRecord, FileVersion, FileVersions};
 pub(crate) use record::owner::StoreOwner;
-pub(crate) use s3::S3Error;
+pub(crate) use s3::{Objects, S3Error, StoredObject};
 pub use sled::directory::StoreDir;
 pub use sled::lock::{LockError, LockRecord, MeshLock, Unlocked, running, unlock};
 pub use sled::newest_push;

@@ -9,3 +9,8 @@ pub(super) fn seconds(name: &str, text: &str, range: RangeInclusive<u32>) -> Res
     let value = value.filter(|value| range.contains(value));
     value.ok_or_else(|| format!("${name} must be a number of seconds from {min} to {max}"))
 }
+
+/// The value of a variable in this process's environment.
+pub(super) fn lookup(name: &str) -> Option<String> {
+    Some(std::env::var_os(name)?.to_string_lossy().into_owned())
+}

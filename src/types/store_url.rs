@@ -80,7 +80,8 @@ impl FromStr for StoreUrl {
 }
 
 impl S3Url {
-    fn parse(text: &str) -> Result<Self, StoreUrlError> {
+    /// `text` follows `s3://`.
+    pub fn parse(text: &str) -> Result<Self, StoreUrlError> {
         // HTTP clients would resolve `.` and `..`.
         let is_segment = |text: &str| is_word(text) && !matches!(text, "." | "..");
         let (bucket, prefix) = text.split_once('/').unwrap_or((text, ""));

@@ -5,11 +5,12 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::Args;
-use jiff::Timestamp;
 
 use super::data::{
-    access, choose_deployed, confirm, confirm_stopped, report_problems, with_json_failure,
+    access, choose_deployed, confirm, confirm_stopped, failure, failure_with, report_problems,
+    with_json_failure,
 };
+use crate::cli::backup_path;
 use crate::cli::context::{Context, Reading};
 use crate::cli::exit::{CommandError, Exit};
 use crate::cli::output::phrases::{bytes, short_list};
@@ -19,6 +20,8 @@ use crate::compose::rules::data::is_data_server;
 use crate::data::DataError;
 use crate::data::archive::FILES;
 use crate::mesh::Service;
+use crate::ops::backup::directory::BackupDirectory;
+use crate::ops::backup::storage::Storage;
 use crate::ops::backup::{self, Backup, BackupReport, Destination, NO_DATA, SavedArchive};
 use crate::ops::data::{DataFailure, services_with_data};
 use crate::store::{Change, MeshStore, Store as _};
@@ -31,6 +34,7 @@ use crate::types::FindingKind;
 )]
 #[command(after_help = "Examples:\n  \
     grid backup --all backups         all data and the store, into a new dated directory\n  \
+    grid backup --all s3://b/prod     the same, into a bucket\n  \
     grid backup db db.age --verify    the databases of a provider, with a trial restore\n  \
     grid backup app app.age --stop    the `persist` paths, while the service is stopped\n  \
     grid backup db > db.age           to standard output\n\n\
@@ -42,9 +46,9 @@ pub(in crate::cli) struct Arguments {
     /// A provider with data, or a service with `persist`
     #[arg(value_name = "SERVICE", required_unless_present = "all")]
     service: Option<String>,
-    /// The file to write. Default: standard output
+    /// The file to write, or s3://BUCKET/PATH. Default: standard output
     file: Option<PathBuf>,
-    /// Save every database, all `persist` data and the store in a new directory below DIR
+    /// Save every database, all `persist` data and the store in a new directory below DIR, which may be s3://BUCKET/PATH
     #[arg(long, value_name = "DIR", conflicts_with_all = ["service", "node"], value_hint = clap::ValueHint::DirPath)]
     all: Option<PathBuf>,
     /// With --all: after a complete backup, delete those that are older than the newest N complete ones
@@ -78,11 +82,14 @@ pub(in crate::cli) fn run(context: &mut Context, arguments: &Arguments) -> crate
 
 fn back_up(context: &mut Context, arguments: &Arguments) -> crate::cli::Result {
     let reading = context.reading()?;
-    let (mut view, order) = match &arguments.all {
-        Some(parent) => save_mesh(context, &reading, arguments, parent)?,
+    let (mut view, directory) = match &arguments.all {
+        Some(parent) => {
+            let (view, directory) = save_mesh(context, &reading, arguments, parent)?;
+            (view, Some(directory))
+        }
         None => (save_service(context, &reading, arguments)?, None),
     };
-    if let Err(error) = record(context, &reading, &view.archives, order) {
+    if let Err(error) = record(context, &reading, &view.archives, directory.as_ref()) {
         context.ui.report(FindingKind::Backup.note(format!(
             "`grid status` will not show this backup: {}",
             error.cause
@@ -103,18 +110,21 @@ fn save_service(
     let declaration = (reading.folder.as_path(), &reading.loaded);
     let (service, nodes) =
         choose_deployed(context, declaration, &reading.state, name, &arguments.node)?;
-    let file = arguments
-        .file
-        .as_deref()
-        .filter(|file| *file != Path::new("-"));
-    check_destination(context, arguments, file)?;
+    let file = match arguments.file.as_deref() {
+        Some(file) if file != Path::new("-") => Some(backup_path::file(&context.ui, file)?),
+        _ => None,
+    };
+    check_destination(context, arguments, file.as_ref())?;
     let failed =
-        |cause: DataError| CommandError::failed(format!("failed to back up {name}: {cause}"));
+        |cause: DataError| failure_with(format!("failed to back up {name}: {cause}"), &cause);
     if !reading.has_store {
         return Err(failed(DataError::Missing(NO_DATA.to_owned())));
     }
     let mut output = super::exec::binary_output().map_err(|error| failed(DataError::Io(error)))?;
-    let destination = file.map_or(Destination::Stream(&mut output), Destination::File);
+    let destination = match &file {
+        Some((storage, path)) => Destination::File(storage, path),
+        None => Destination::Stream(&mut output),
+    };
     let ((), view) = with_backup(context, reading, arguments, &[service], |backup| {
         backup
             .save_service(service, nodes.as_ref(), destination)
@@ -126,10 +136,11 @@ fn save_service(
 fn check_destination(
     context: &mut Context,
     arguments: &Arguments,
-    file: Option<&Path>,
+    file: Option<&(Storage, PathBuf)>,
 ) -> Result<(), CommandError> {
-    let existing = file.and_then(|file| file.metadata().ok());
-    let is_stream = file.is_none() || existing.as_ref().is_some_and(|found| !found.is_file());
+    let is_stream = file.is_none_or(|(storage, path)| {
+        !storage.is_bucket() && path.metadata().is_ok_and(|found| !found.is_file())
+    });
     if is_stream && (arguments.verify || context.ui.json) {
         return Err(CommandError::usage(
             "with --verify or --json, name a regular file for the archive",
@@ -139,7 +150,7 @@ fn check_destination(
         None if io::stdout().is_terminal() => Err(CommandError::usage(
             "the archive is binary: name a file, or redirect the output",
         )),
-        Some(file) if !is_stream && existing.is_some_and(|found| found.len() > 0) => {
+        Some((storage, file)) if storage.has_content(file).map_err(failure)? => {
             let statement = format!(
                 "{} exists, and may be the only copy of its data",
                 file.display()
@@ -150,13 +161,13 @@ fn check_destination(
     }
 }
 
-/// Also returns the order of the new backup.
 fn save_mesh(
     context: &mut Context,
     reading: &Reading,
     arguments: &Arguments,
     parent: &Path,
-) -> Result<(BackupView, Option<Timestamp>), CommandError> {
+) -> Result<(BackupView, BackupDirectory), CommandError> {
+    let (storage, parent) = backup_path::directory(&context.ui, parent)?;
     let (loaded, state) = (&reading.loaded, &reading.state);
     let names = services_with_data(loaded, state);
     let services = Vec::from_iter(
@@ -165,8 +176,8 @@ fn save_mesh(
             .filter_map(|name| loaded.mesh.services.get(name)),
     );
     let (directory, mut view) = with_backup(context, reading, arguments, &services, |backup| {
-        let saved = backup.save_mesh(parent, arguments.accept_empty);
-        saved.map_err(CommandError::failed)
+        let saved = backup.save_mesh(&storage, &parent, arguments.accept_empty);
+        saved.map_err(failure)
     })?;
     let records = &state.deployments.data;
     let pruned = directory.earlier(loaded).and_then(|mut earlier| {
@@ -185,8 +196,8 @@ fn save_mesh(
         .0
         .extend(pruned.err().map(|error| DataFailure::new(None, error)));
     view.unsupported.extend(backup::unsupported(loaded, state));
-    view.directory = Some(directory.path);
-    Ok((view, directory.index.order))
+    view.directory = Some(directory.path.clone());
+    Ok((view, directory))
 }
 
 /// Runs `work`. Only a backup that stops one of the `services` takes the mesh lock, and is journaled.
@@ -258,15 +269,18 @@ fn record(
     context: &mut Context,
     reading: &Reading,
     archives: &[SavedArchive],
-    order: Option<Timestamp>,
+    directory: Option<&BackupDirectory>,
 ) -> Result<(), CommandError> {
-    if !archives.iter().any(|archive| archive.complete) {
+    if !archives.iter().any(|archive| archive.complete)
+        || directory.is_some_and(BackupDirectory::is_unfinished_upload)
+    {
         return Ok(());
     }
     let location = context.location(&reading.folder)?;
     let lock = context.lock(&location, "backup", Duration::ZERO)?;
     location.check_not_moved()?;
     let mut store = MeshStore::under(lock, context.identity()?, &[]);
+    let order = directory.and_then(|directory| directory.index.order);
     Ok(backup::record(&mut store, archives, order)?)
 }
 

@@ -1,14 +1,17 @@
 //! The arguments, questions and hints that `grid backup`, `grid restore` and `grid move` share.
 
 use std::collections::BTreeSet;
+use std::fmt::Display;
 
 use camino::Utf8Path;
 
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandError, Exit};
+use crate::cli::hints::store::backup_bucket;
 use crate::cli::output::phrases;
 use crate::cli::ui::causes;
 use crate::cli::view::backup::Problems;
+use crate::data::DataError;
 use crate::data::problems::{DataProblem, DataState};
 use crate::delivery::{CourierSettings, Gate};
 use crate::mesh::{Loaded, Recipient, Service};
@@ -108,6 +111,17 @@ pub(super) fn access<'a>(
         store: state.id,
         note: Box::new(context.ui.reporter()),
     }
+}
+
+/// An error with `message`, and a hint if the `cause` is a bucket.
+pub(super) fn failure_with(message: impl Display, cause: &DataError) -> CommandError {
+    let hint = cause.bucket_failure().and_then(backup_bucket);
+    hint.into_iter()
+        .fold(CommandError::failed(message), CommandError::hint)
+}
+
+pub(super) fn failure(cause: DataError) -> CommandError {
+    failure_with(&cause, &cause)
 }
 
 /// Prints the problems of a backup or restore, and returns its exit code.

@@ -8,9 +8,10 @@ use std::time::Duration;
 use clap::Args;
 
 use super::data::{
-    access, choose, choose_deployed, confirm, confirm_stopped, hints, report_problems,
+    access, choose, choose_deployed, confirm, confirm_stopped, failure, hints, report_problems,
     with_json_failure,
 };
+use crate::cli::backup_path;
 use crate::cli::context::{Context, Writing};
 use crate::cli::duration::parse_wait;
 use crate::cli::exit::CommandError;
@@ -34,7 +35,8 @@ use crate::types::FindingKind;
     grid restore db db.age                  each database goes to the one that its consumer has now\n  \
     grid --env staging restore db db.age    into another environment\n  \
     grid restore app app.age --from web1    the files of one machine, to each of the service's machines\n  \
-    grid restore --all backups              after losing machines or the store\n\n\
+    grid restore --all backups              after losing machines or the store\n  \
+    grid restore --all s3://b/prod          the same, from a bucket\n\n\
     Verifies the whole archive first, asks before it replaces data, and keeps the replaced data. Writers are shut out \
     meanwhile. The exit status is 4 if the service or a consumer is unhealthy afterwards, or if the data may lack a \
     migration.\n\n\
@@ -44,10 +46,11 @@ pub(in crate::cli) struct Arguments {
     /// A provider with data, or a service with `persist`
     #[arg(value_name = "SERVICE", required_unless_present = "all")]
     service: Option<String>,
-    /// The file that `grid backup` wrote, or - for standard input
+    /// The file that `grid backup` wrote, s3://BUCKET/PATH, or - for standard input
     #[arg(required_unless_present = "all")]
     file: Option<PathBuf>,
-    /// Recover the mesh from this directory of a whole backup, or from the newest complete one below it
+    /// Recover the mesh from this directory of a whole backup, or from the newest complete one below it. DIR may be
+    /// s3://BUCKET/PATH
     #[arg(long, value_name = "DIR", conflicts_with_all = ["service", "node", "from", "only"], value_hint = clap::ValueHint::DirPath)]
     all: Option<PathBuf>,
     /// Restore files only on this machine or @TAG
@@ -108,7 +111,8 @@ fn restore_service(
             &arguments.node,
         )?;
     }
-    let archive = open_archive(file, context.identity()?).map_err(CommandError::failed)?;
+    let (storage, file) = backup_path::file(&context.ui, file)?;
+    let archive = open_archive(&storage, &file, context.identity()?).map_err(failure)?;
     let wait = arguments.wait.unwrap_or_default();
     let mut writing = context.writing_to(directory, loaded, "restore", wait)?;
     let result = restore_locked(context, &mut writing, arguments, name, &archive);

@@ -9,6 +9,7 @@ use std::time::Duration;
 use camino::Utf8Path;
 use clap::{Args, Subcommand};
 
+use crate::cli::backup_path;
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandError, Exit};
 use crate::cli::output::phrases::{bytes, count};
@@ -41,7 +42,7 @@ enum Action {
     #[command(after_help = "Example:\n  grid store import backup.grid\n\n\
         If there were pushes after the export, continue with `grid push --all --take-over`.")]
     Import {
-        /// The file that `grid store export` wrote
+        /// The file that `grid store export` wrote, or s3://BUCKET/PATH
         file: PathBuf,
         /// Replace the current store even if it is newer, different or damaged
         #[arg(long)]
@@ -85,6 +86,7 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
     let location = context.location(&folder)?;
     match &arguments.action {
         Action::Export { file } => {
+            backup_path::require_local(&context.ui, file)?;
             let mut store = open_own(context, &folder, "store export")?;
             if !store.supersedes_export(require_path(file)?)? {
                 let statement = format!(

@@ -177,6 +177,16 @@ fn backend_error(error: &BackendError) -> Option<&'static str> {
     })
 }
 
+/// The hint for the bucket of a backup, which needs no right to delete.
+pub(crate) fn backup_bucket(error: &S3Error) -> Option<&'static str> {
+    match error {
+        S3Error::AccessDenied(_) => {
+            Some("a restore needs s3:GetObject and s3:ListBucket; a backup also needs s3:PutObject")
+        }
+        other => s3_error(other),
+    }
+}
+
 fn s3_error(error: &S3Error) -> Option<&'static str> {
     Some(match error {
         S3Error::Authentication(_) => {

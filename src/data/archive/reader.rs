@@ -2,35 +2,56 @@
 //! starts, so that it takes neither memory nor disk space.
 
 use std::fs::File;
-use std::io::{self, BufReader, Read, Seek, Write};
+use std::io::{self, BufReader, Read, Seek, SeekFrom, Write};
 
 use age::stream::StreamReader;
 
 use super::tar_limits::TarLimits;
 use super::{END, FILES, FORMAT, HEADER, Header};
 use crate::data::{DataError, Result};
-use crate::store::Identity;
 use crate::store::age_header::AgeInput;
+use crate::store::{Identity, StoredObject};
 
 const MAX_HEADER_BYTES: u64 = 16 << 20;
 const MAX_PADDING_BYTES: u64 = 1 << 20;
 
 /// An archive that was read to its end.
 pub(crate) struct Archive {
-    file: File,
+    source: Source,
     identity: Identity,
     pub header: Header,
+    /// The position of each entry's first member in the decrypted stream.
+    offsets: Vec<u64>,
+}
+
+enum Source {
+    File(File),
+    Object(StoredObject),
 }
 
 impl Archive {
     /// Authenticates every byte of `file`.
     pub fn verify(mut file: File, identity: Identity) -> Result<Self> {
         file.rewind().map_err(DataError::Io)?;
-        let header = authenticate(&file, &identity)?;
+        let (header, offsets) = authenticate(&file, &identity)?;
         Ok(Self {
-            file,
+            source: Source::File(file),
             identity,
             header,
+            offsets,
+        })
+    }
+
+    /// Like [`Self::verify`], for an object in a bucket.
+    pub fn verify_object(object: StoredObject, identity: Identity) -> Result<Self> {
+        let mut reader = object.reader();
+        let (header, offsets) = authenticate(&mut reader, &identity)
+            .map_err(|error| reader.failure().map_or(error, DataError::Io))?;
+        Ok(Self {
+            source: Source::Object(object),
+            identity,
+            header,
+            offsets,
         })
     }
 
@@ -43,30 +64,42 @@ impl Archive {
             max_bytes,
             error: None,
         };
-        let header =
+        let (header, offsets) =
             authenticate(&mut spool, &identity).map_err(|error| spool.error.unwrap_or(error))?;
         Ok(Self {
-            file,
+            source: Source::File(file),
             identity,
             header,
+            offsets,
         })
     }
 
     /// Writes the stream of the entry at `index`.
     pub fn extract(&self, index: usize, output: &mut dyn Write) -> Result<()> {
-        self.copy_members(index, output)
-            .map_err(DataError::stream("read the archive"))
+        let copied = match &self.source {
+            Source::File(file) => self.copy_members(file, index, output),
+            Source::Object(object) => self.copy_members(object.reader(), index, output),
+        };
+        copied.map_err(DataError::stream("read the archive"))
     }
 
-    fn copy_members(&self, index: usize, output: &mut dyn Write) -> io::Result<()> {
-        (&self.file).rewind()?;
-        let stream = decrypt(&self.file, &self.identity).map_err(io::Error::other)?;
+    fn copy_members(
+        &self,
+        mut input: impl Read + Seek,
+        index: usize,
+        output: &mut dyn Write,
+    ) -> io::Result<()> {
+        let offset = self.offsets.get(index).ok_or(io::ErrorKind::NotFound)?;
+        input.rewind()?;
+        let mut stream = decrypt(input, &self.identity).map_err(io::Error::other)?;
+        stream.seek(SeekFrom::Start(*offset))?;
         let mut archive = tar::Archive::new(stream);
-        for member in archive.entries_with_seek()?.raw(true) {
+        for member in archive.entries()?.raw(true) {
             let mut member = member?;
-            if entry_index(&member.path_bytes()) == Some(index) {
-                io::copy(&mut member, output)?;
+            if entry_index(&member.path_bytes()) != Some(index) {
+                break;
             }
+            io::copy(&mut member, output)?;
         }
         Ok(())
     }
@@ -88,7 +121,8 @@ fn decrypt<R: Read>(input: R, identity: &Identity) -> Result<StreamReader<AgeInp
     })
 }
 
-fn authenticate(input: impl Read, identity: &Identity) -> Result<Header> {
+/// Also returns the offsets of the entries.
+fn authenticate(input: impl Read, identity: &Identity) -> Result<(Header, Vec<u64>)> {
     let mut archive = tar::Archive::new(decrypt(input, identity)?);
 
     // Raw members, because the tar crate would read a long name into memory.
@@ -99,12 +133,12 @@ fn authenticate(input: impl Read, identity: &Identity) -> Result<Header> {
             "its format is unknown: upgrade grid to read it".to_owned(),
         ));
     }
-    check_entries(&mut members, &header).map_err(corrupt)?;
+    let offsets = check_entries(&mut members, &header).map_err(corrupt)?;
 
     let mut padding = archive.into_inner().take(MAX_PADDING_BYTES);
     match io::copy(&mut padding, &mut io::sink()).map_err(corrupt)? {
         MAX_PADDING_BYTES => Err(corrupt("data follows its end")),
-        _ => Ok(header),
+        _ => Ok((header, offsets)),
     }
 }
 
@@ -119,14 +153,19 @@ fn read_header(members: &mut tar::Entries<'_, impl Read>) -> io::Result<Header> 
     Ok(serde_json::from_reader(BufReader::new(member))?)
 }
 
-/// Requires the members of each entry in turn, and then the last member.
-fn check_entries(members: &mut tar::Entries<'_, impl Read>, header: &Header) -> io::Result<()> {
+/// Requires the members of each entry in turn, and then the last member. Returns the offsets of the entries.
+fn check_entries(
+    members: &mut tar::Entries<'_, impl Read>,
+    header: &Header,
+) -> io::Result<Vec<u64>> {
+    let mut offsets = Vec::new();
     let missing = || io::Error::other("a part is missing");
     let mut member = members.next().ok_or_else(missing)??;
     for index in 0..header.entries.len() {
         if entry_index(&member.path_bytes()) != Some(index) {
             return Err(missing());
         }
+        offsets.push(member.raw_header_position());
         let mut limits = TarLimits::default();
         while entry_index(&member.path_bytes()) == Some(index) {
             if header.kind == FILES {
@@ -136,7 +175,7 @@ fn check_entries(members: &mut tar::Entries<'_, impl Read>, header: &Header) -> 
         }
     }
     match member.path_bytes() == END.as_bytes() && member.size() == 0 && members.next().is_none() {
-        true => Ok(()),
+        true => Ok(offsets),
         false => Err(io::Error::other("it has an unknown part")),
     }
 }

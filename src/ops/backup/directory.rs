@@ -1,10 +1,11 @@
 //! The dated directories of `grid backup --all`: `index.json`, `store.grid`, and `SERVICE.age` for each service.
 //!
-//! A directory is marked incomplete, in its index and its name, until every part is on disk.
+//! A directory is marked incomplete, in its index and its name, until every part is on disk. A bucket cannot rename,
+//! so there the index is the only mark. It is written first and last, and deleted last.
 
 use std::collections::BTreeSet;
-use std::fs::{self, File};
-use std::io::{self, BufReader, Read as _};
+use std::fs;
+use std::io;
 use std::path::{Path, PathBuf};
 
 use jiff::civil::DateTime;
@@ -13,16 +14,20 @@ use jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use super::SavedArchive;
+use super::storage::Storage;
 use crate::data::{DataError, Result};
 use crate::kinds::DatabaseTraits;
 use crate::mesh::Loaded;
-use crate::types::atomic_file::{replace, sync_parent};
-use crate::types::{MeshName, NodeName, ServiceName};
+use crate::store::BackendError;
+use crate::types::atomic_file::sync_parent;
+use crate::types::{MeshName, NodeName, ServiceName, parallel};
 
 const FORMAT: u32 = 1;
 const INDEX: &str = "index.json";
+const STORE: &str = "store.grid";
 const INCOMPLETE: &str = "incomplete";
 const MAX_INDEX_BYTES: u64 = 16 << 20;
+const MAX_PARALLEL_READS: usize = 8;
 const CLOCK_TOLERANCE: SignedDuration = SignedDuration::from_mins(10);
 
 /// Stored, so it may only gain optional fields.
@@ -51,6 +56,11 @@ pub(crate) type Position = (Timestamp, Timestamp);
 impl Index {
     pub(super) fn position(&self) -> Position {
         (self.order.unwrap_or(self.time), self.time)
+    }
+
+    fn file_names(&self) -> impl Iterator<Item = String> {
+        let archives = self.services.iter().map(archive_name);
+        archives.chain([STORE.to_owned()])
     }
 }
 
@@ -84,20 +94,26 @@ pub(crate) struct Choice {
 
 #[derive(Debug)]
 pub(crate) struct BackupDirectory {
+    pub storage: Storage,
     pub path: PathBuf,
     pub index: Index,
+    /// Those of the index's files that exist.
+    files: BTreeSet<String>,
 }
 
 impl BackupDirectory {
     /// `recorded` is the order of the last backup in the store, which may have gone to another directory.
     pub(super) fn create(
+        storage: &Storage,
         parent: &Path,
         loaded: &Loaded,
         recorded: Option<Timestamp>,
     ) -> Result<Self> {
-        fs::create_dir_all(parent).map_err(DataError::file("create", parent))?;
+        if !storage.is_bucket() {
+            fs::create_dir_all(parent).map_err(DataError::file("create", parent))?;
+        }
         let time = Timestamp::now();
-        let others = Self::scan(parent, loaded)?.into_iter();
+        let others = Self::scan(storage, parent, loaded)?.into_iter();
         let orders = others.filter_map(|(path, opened)| match opened {
             Ok(other) => Some(other.index.position().0),
             Err(_) => time_in_name(&path, &loaded.mesh.name),
@@ -115,10 +131,35 @@ impl BackupDirectory {
             parts: Some(Vec::new()),
             accepts_omissions: false,
         };
-        let path = unused_path(parent, &index).with_added_extension(INCOMPLETE);
-        fs::create_dir(&path).map_err(DataError::file("create", &path))?;
-        let directory = Self { path, index };
+        let mut path =
+            unused_path(storage, parent, &index).map_err(DataError::file("read", parent))?;
+        if !storage.is_bucket() {
+            path.add_extension(INCOMPLETE);
+            fs::create_dir(&path).map_err(DataError::file("create", &path))?;
+        }
+        let directory = Self {
+            storage: storage.clone(),
+            path,
+            index,
+            files: BTreeSet::new(),
+        };
         directory.write_index().map(|()| directory)
+    }
+
+    /// Without conditional writes, a backup that started in the same second may take this name in a bucket.
+    pub(super) fn require_own(&self) -> Result<()> {
+        if !self.storage.is_bucket() {
+            return Ok(());
+        }
+        let stored = read_index(&self.storage, &self.path)
+            .map_err(DataError::file("read", &self.path.join(INDEX)))?;
+        match stored.time == self.index.time {
+            true => Ok(()),
+            false => Err(DataError::Refused(format!(
+                "another backup is writing to {}",
+                self.path.display()
+            ))),
+        }
     }
 
     pub(super) fn finish(
@@ -147,7 +188,15 @@ impl BackupDirectory {
         }
         self.index.complete = is_complete;
         self.index.accepts_omissions = accepts_empty && is_complete;
+        let files = self
+            .storage
+            .files_among(&self.path, self.index.file_names());
+        self.files = files.map_err(DataError::file("read", &self.path))?;
+        self.require_own()?;
         self.write_index()?;
+        if self.storage.is_bucket() {
+            return Ok(());
+        }
         if is_complete {
             let path = self.path.with_extension("");
             fs::rename(&self.path, &path).map_err(DataError::file("rename", &self.path))?;
@@ -160,38 +209,42 @@ impl BackupDirectory {
         let path = self.path.join(INDEX);
         let text =
             serde_json::to_vec_pretty(&self.index).map_err(|error| DataError::Io(error.into()))?;
-        replace(&path, &path.with_extension("new"), &text, 0o600)
-            .map_err(DataError::file("write", &path))
+        let written = self.storage.replace(&path, text);
+        written.map_err(DataError::file("write", &path))
     }
 
-    fn open(path: &Path) -> io::Result<Self> {
-        let file = File::open(path.join(INDEX))?.take(MAX_INDEX_BYTES);
-        let index: Index = serde_json::from_reader(BufReader::new(file))?;
-        match index.format {
-            FORMAT => Ok(Self {
-                path: path.to_owned(),
-                index,
-            }),
-            _ => Err(io::Error::other(
-                "its format is unknown: upgrade grid to read it",
-            )),
-        }
+    fn open(storage: &Storage, path: &Path) -> io::Result<Self> {
+        let index = read_index(storage, path)?;
+        Ok(Self {
+            storage: storage.clone(),
+            path: path.to_owned(),
+            files: storage.files_among(path, index.file_names())?,
+            index,
+        })
+    }
+
+    pub(super) fn remove(&self) -> Result<()> {
+        let removed = self.storage.remove_directory(&self.path, INDEX);
+        removed.map_err(DataError::file("remove", &self.path))
     }
 
     /// The backup at `path`, or else the newest complete one of this mesh below it. A newer one that is damaged is an
     /// error, since only the operator can decide to lose its data.
-    pub fn choose(path: &Path, loaded: &Loaded) -> Result<Choice> {
-        if path.join(INDEX).exists() {
+    pub fn choose(storage: &Storage, path: &Path, loaded: &Loaded) -> Result<Choice> {
+        let has_index = storage.exists(path, INDEX);
+        if has_index.map_err(DataError::file("read", path))? {
             return Ok(Choice {
-                directory: Self::open(path).map_err(DataError::file("read", &path.join(INDEX)))?,
+                directory: Self::open(storage, path)
+                    .map_err(DataError::file("read", &path.join(INDEX)))?,
                 passed_over: Vec::new(),
                 earlier: Vec::new(),
             });
         }
         let mut passed_over = Vec::new();
-        let mut all = Self::scan(path, loaded)?.into_iter();
+        let mut all = Self::scan(storage, path, loaded)?.into_iter();
         while let Some((path, opened)) = all.next() {
-            let is_incomplete = path.extension().is_some_and(|end| end == INCOMPLETE);
+            let is_incomplete = path.extension().is_some_and(|end| end == INCOMPLETE)
+                || opened.as_ref().is_ok_and(Self::is_unfinished_upload);
             let cause = match opened {
                 Ok(directory) if directory.is_complete() => {
                     let earlier = Vec::from_iter(all.filter_map(|(_, opened)| opened.ok()));
@@ -246,21 +299,37 @@ impl BackupDirectory {
     }
 
     /// The backups of this mesh and environment below `parent`, newest first, with those that only their name
-    /// identifies.
-    fn scan(parent: &Path, loaded: &Loaded) -> Result<Vec<(PathBuf, io::Result<Self>)>> {
+    /// identifies. A failed request is no sign of damage, and so fails the scan.
+    fn scan(
+        storage: &Storage,
+        parent: &Path,
+        loaded: &Loaded,
+    ) -> Result<Vec<(PathBuf, io::Result<Self>)>> {
         let environment = loaded.environment().map(ToString::to_string);
         let is_own = |one: &Self| {
             one.has_dated_name()
                 && one.index.mesh == loaded.mesh.name
                 && one.index.environment == environment
         };
+        let directories = storage.directories(parent);
+        let mut paths = directories.map_err(DataError::file("read", parent))?;
+        let start = format!("{}-", loaded.mesh.name);
+        paths.retain(|path| {
+            let name = path.file_name().unwrap_or_default();
+            name.to_string_lossy().starts_with(&start)
+        });
+        let open = |path: PathBuf| (Self::open(storage, &path), path);
         let mut found = Vec::new();
-        for entry in fs::read_dir(parent).map_err(DataError::file("read", parent))? {
-            let path = entry.map_err(DataError::file("read", parent))?.path();
-            let opened = Self::open(&path);
+        for (opened, path) in parallel::map(paths, MAX_PARALLEL_READS, open) {
+            let opened = match opened {
+                Err(error) if BackendError::of(&error).is_some() => {
+                    return Err(DataError::file("read", &path)(error));
+                }
+                opened => opened,
+            };
             let time = match &opened {
                 Ok(one) => is_own(one).then_some(one.index.time),
-                Err(_) => time_in_name(&path, &loaded.mesh.name).filter(|_| path.is_dir()),
+                Err(_) => time_in_name(&path, &loaded.mesh.name),
             };
             found.extend(time.map(|time| (time, path, opened)));
         }
@@ -287,7 +356,7 @@ impl BackupDirectory {
         let Some(parent) = self.path.parent() else {
             return Ok(Vec::new());
         };
-        let all = Self::scan(parent, loaded)?.into_iter();
+        let all = Self::scan(&self.storage, parent, loaded)?.into_iter();
         let readable = all.filter_map(|(_, opened)| opened.ok());
         Ok(readable
             .filter(|other| other.index.position() < self.index.position())
@@ -304,20 +373,45 @@ impl BackupDirectory {
     }
 
     pub fn archive(&self, service: &ServiceName) -> PathBuf {
-        self.path.join(format!("{service}.age"))
+        self.path.join(archive_name(service))
+    }
+
+    pub(super) fn has_archive(&self, service: &ServiceName) -> bool {
+        self.files.contains(&archive_name(service))
     }
 
     pub fn store(&self) -> PathBuf {
-        self.path.join("store.grid")
+        self.path.join(STORE)
     }
 
     fn missing_file(&self) -> Option<PathBuf> {
-        let archives = self.index.services.iter().map(|name| self.archive(name));
-        archives.chain([self.store()]).find(|file| !file.is_file())
+        let mut names = self.index.file_names();
+        let missing = names.find(|name| !self.files.contains(name));
+        missing.map(|name| self.path.join(name))
+    }
+
+    /// Whether this backup is in a bucket, and was interrupted or lacks a part.
+    pub fn is_unfinished_upload(&self) -> bool {
+        self.storage.is_bucket() && !self.index.complete
     }
 
     pub fn is_complete(&self) -> bool {
         self.index.complete && self.missing_file().is_none()
+    }
+}
+
+fn archive_name(service: &ServiceName) -> String {
+    format!("{service}.age")
+}
+
+fn read_index(storage: &Storage, directory: &Path) -> io::Result<Index> {
+    let text = storage.read(&directory.join(INDEX), MAX_INDEX_BYTES)?;
+    let index: Index = serde_json::from_reader(text.as_slice())?;
+    match index.format {
+        FORMAT => Ok(index),
+        _ => Err(io::Error::other(
+            "its format is unknown: upgrade grid to read it",
+        )),
     }
 }
 
@@ -342,10 +436,9 @@ fn dated_names(index: &Index) -> [String; 2] {
     [name, exact]
 }
 
-fn unused_path(parent: &Path, index: &Index) -> PathBuf {
-    let [usual, exact] = dated_names(index).map(|name| parent.join(name));
-    match usual.exists() || usual.with_added_extension(INCOMPLETE).exists() {
-        true => exact,
-        false => usual,
-    }
+fn unused_path(storage: &Storage, parent: &Path, index: &Index) -> io::Result<PathBuf> {
+    let [usual, exact] = dated_names(index);
+    let is_used = storage.exists(parent, &format!("{usual}.{INCOMPLETE}"))?
+        || storage.exists(parent, &usual)?;
+    Ok(parent.join(if is_used { exact } else { usual }))
 }

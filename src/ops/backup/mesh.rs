@@ -1,10 +1,12 @@
 //! `grid backup --all`. A part that fails becomes a problem, and never keeps another part from being saved.
+//! Only a failure of the bucket ends the backup.
 
 use std::collections::BTreeSet;
 use std::fmt::Display;
 use std::path::Path;
 
 use super::directory::BackupDirectory;
+use super::storage::Storage;
 use super::{Backup, Destination};
 use crate::data::backup::{Progress, Survey};
 use crate::data::{DataError, Result};
@@ -17,21 +19,38 @@ use crate::types::ServiceName;
 impl Backup<'_> {
     /// Saves all data and the store in a new directory below `parent`. `accepts_empty`: no earlier backup needs to be
     /// kept for the parts that are empty now.
-    pub fn save_mesh(&mut self, parent: &Path, accepts_empty: bool) -> Result<BackupDirectory> {
+    pub fn save_mesh(
+        &mut self,
+        storage: &Storage,
+        parent: &Path,
+        accepts_empty: bool,
+    ) -> Result<BackupDirectory> {
         let loaded = self.access.loaded;
         let before = self.store.load()?;
-        let mut directory =
-            BackupDirectory::create(parent, loaded, before.deployments.data.backup_order)?;
+        let mut directory = BackupDirectory::create(
+            storage,
+            parent,
+            loaded,
+            before.deployments.data.backup_order,
+        )?;
         self.review_files(|_, _| true)?;
         for name in services_with_data(loaded, &before) {
-            if let Err(cause) = self.save_readable_data(name, &directory.archive(name)) {
-                self.add_failure(name, cause);
+            directory.require_own()?;
+            match self.save_readable_data(name, storage, &directory.archive(name)) {
+                Err(cause) if cause.bucket_failure().is_some() => return Err(cause),
+                Err(cause) => self.add_failure(name, cause),
+                Ok(()) => {}
             }
         }
         // The store comes last, so that it has every secret that the data may depend on.
-        if let Err(error) = self.store.export(&directory.store()) {
-            let problem = DataFailure::new(None, error).during("failed to export the store");
-            self.report.problems.push(problem);
+        directory.require_own()?;
+        match storage.export(self.store, &directory.store()) {
+            Err(cause) if cause.bucket_failure().is_some() => return Err(cause),
+            Err(cause) => {
+                let problem = DataFailure::new(None, cause).during("failed to export the store");
+                self.report.problems.push(problem);
+            }
+            Ok(()) => {}
         }
         let is_complete = self.report.problems.is_empty();
         directory.finish(&self.report.archives, accepts_empty, is_complete)?;
@@ -48,7 +67,12 @@ impl Backup<'_> {
     }
 
     /// An archive lists its entries first, so it is written again without a dump that fails.
-    fn save_readable_data(&mut self, name: &ServiceName, file: &Path) -> Result<()> {
+    fn save_readable_data(
+        &mut self,
+        name: &ServiceName,
+        storage: &Storage,
+        file: &Path,
+    ) -> Result<()> {
         let service = self.access.loaded.mesh.services.get(name);
         let service = service.ok_or_else(|| {
             DataError::Refused("it is deployed, but no longer declared".to_owned())
@@ -69,13 +93,15 @@ impl Backup<'_> {
         while !sources.is_empty() {
             self.access.control(service).check_gate()?;
             let mut progress = Progress::default();
-            match self.write(service, &sources, Destination::File(file), &mut progress) {
+            let destination = Destination::File(storage, file);
+            match self.write(service, &sources, destination, &mut progress) {
                 Ok(mut archive) => {
                     archive.complete &= self.report.problems.len() == earlier_problems;
-                    self.verify(service, &sources, &mut archive);
+                    self.verify(service, &sources, storage, &mut archive);
                     self.report.archives.push(archive);
                     break;
                 }
+                Err(cause) if cause.bucket_failure().is_some() => return Err(cause),
                 Err(cause) if progress.sizes.len() < sources.len() => {
                     let failed = sources.remove(progress.sizes.len());
                     self.add_failure(name, format!("{} is left out: {cause}", failed.entry));

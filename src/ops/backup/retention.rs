@@ -1,11 +1,10 @@
 //! Decides which backups may go. A backup with less data never displaces the last one that has that data.
 
 use std::fmt;
-use std::fs;
 use std::path::PathBuf;
 
 use super::directory::{BackupDirectory, Content, Part, Position};
-use crate::data::{DataError, Result};
+use crate::data::Result;
 use crate::state::data::DataRecords;
 use crate::types::{Finding, FindingKind, NodeName, ServiceName};
 
@@ -156,7 +155,7 @@ impl BackupDirectory {
     /// The parts that can replace those of an earlier backup.
     fn settled_parts(&self) -> impl Iterator<Item = &Part> {
         self.parts()
-            .filter(|part| part.content != Content::Empty && self.archive(&part.service).is_file())
+            .filter(|part| part.content != Content::Empty && self.has_archive(&part.service))
     }
 
     /// `service` is the name in this backup.
@@ -182,7 +181,7 @@ impl BackupDirectory {
     ) -> Option<(&'b ServiceName, Content)> {
         let mut services = backup.index.services.iter();
         let service = services.find(|name| {
-            current_name(name) == current_name(&part.service) && backup.archive(name).is_file()
+            current_name(name) == current_name(&part.service) && backup.has_archive(name)
         })?;
         let Some(parts) = &backup.index.parts else {
             return Some((service, Content::Present));
@@ -220,10 +219,11 @@ impl BackupDirectory {
         let Some(oldest_kept) = oldest_kept.filter(|_| self.is_complete()) else {
             return Ok(());
         };
-        for Self { path, index } in earlier {
+        for backup in earlier {
+            let Self { path, index, .. } = backup;
             let is_needed = emptied.iter().any(|part| part.last_content == *path);
             if index.position() < oldest_kept.index.position() && !is_needed {
-                fs::remove_dir_all(path).map_err(DataError::file("remove", path))?;
+                backup.remove()?;
                 removed.push(path.clone());
             }
         }

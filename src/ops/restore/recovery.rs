@@ -73,7 +73,8 @@ impl Recovery {
             let parts = Vec::from_iter(emptied.iter().filter(|part| part.service == *name));
             let file = choose_archive(directory, name, &parts);
             notes.extend(parts.iter().map(|part| describe_emptied(part, &file)));
-            archives.insert(name.clone(), open_archive(&file, identity.clone())?);
+            let archive = open_archive(&directory.storage, &file, identity.clone())?;
+            archives.insert(name.clone(), archive);
         }
         Ok(Self {
             archives,

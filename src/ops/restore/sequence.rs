@@ -2,7 +2,6 @@
 //!
 //! Each step skips the work that is done, so a recovery can be repeated.
 
-use std::path::Path;
 use std::time::Duration;
 
 use camino::Utf8Path;
@@ -26,8 +25,12 @@ use crate::types::Finding;
 pub(crate) trait RecoveryFrontend: Frontend {
     fn declaration(&self) -> Result<Declaration, Self::Error>;
 
-    /// Imports the export, unless its store still exists. Returns whether it did.
-    fn import_store(&mut self, file: &Path, wait: Duration) -> Result<bool, Self::Error>;
+    /// Imports the backup's store, unless that store still exists. Returns whether it did.
+    fn import_store(
+        &mut self,
+        backup: &BackupDirectory,
+        wait: Duration,
+    ) -> Result<bool, Self::Error>;
 
     fn data_access<'a>(
         &self,
@@ -65,7 +68,7 @@ pub(crate) fn recover<F: RecoveryFrontend>(
         let declaration = frontend.declaration()?;
         run_push(frontend, declaration, &request, &no_preparation)
     };
-    let is_imported = frontend.import_store(&directory.store(), wait.unwrap_or_default())?;
+    let is_imported = frontend.import_store(directory, wait.unwrap_or_default())?;
     let (mut writing, pushed) = push_all(frontend, Purpose::Installation)?;
     let is_found = is_imported || pushed.has_found_empty_machine;
     let has_loss = track_loss(&mut writing.store, |was_found| was_found || is_found)?;

@@ -1,5 +1,6 @@
 //! Checks, exports, imports and migrates a store. These work on rows, so they cover every record type.
 
+use std::io::Write;
 use std::path::Path;
 
 use jiff::Timestamp;
@@ -14,7 +15,7 @@ use crate::store::recipients::{self, RecipientChanges};
 use crate::store::record::owner::{OwnerRecord, StoreOwner};
 use crate::store::record::{self, Meta, name};
 use crate::store::vault::{self, Vault};
-use crate::store::{Identity, StoreError};
+use crate::store::{Identity, Objects, StoreError};
 use crate::types::Era;
 
 /// The contents of a verified store.
@@ -90,11 +91,34 @@ impl Export {
         identity: &Identity,
         now: Timestamp,
     ) -> Result<(Self, StoreSummary), StoreError> {
+        Self::start_era(Self::read(path, identity)?, path, identity, now)
+    }
+
+    /// Like [`Self::open`], for an export in a bucket.
+    pub(crate) fn open_object(
+        objects: &Objects,
+        path: &Path,
+        identity: &Identity,
+        now: Timestamp,
+    ) -> Result<(Self, StoreSummary), StoreError> {
+        Self::start_era(
+            Self::read_object(objects, path, identity)?,
+            path,
+            identity,
+            now,
+        )
+    }
+
+    fn start_era(
+        mut export: Self,
+        path: &Path,
+        identity: &Identity,
+        now: Timestamp,
+    ) -> Result<(Self, StoreSummary), StoreError> {
         let in_export = |error| match error {
             StoreError::Damaged { why, .. } => export::invalid(path, why),
             other => other,
         };
-        let mut export = Self::read(path, identity)?;
         let vault = Vault::open(&export, path, identity, None).map_err(in_export)?;
         let summary = verify(&vault).map_err(in_export)?;
         let era = Era(u64::try_from(now.as_second())
@@ -166,6 +190,14 @@ impl MeshStore {
             let summary = verify(vault)?;
             export::write(vault, path)?;
             Ok(summary)
+        })
+    }
+
+    /// Like [`Self::export`], to the stream that `path` names.
+    pub(crate) fn export_to(&mut self, path: &Path, output: impl Write) -> Result<(), StoreError> {
+        self.read(|vault| {
+            verify(vault)?;
+            export::write_to(vault, path, output)
         })
     }
 

@@ -25,7 +25,7 @@ const MIN_ATTEMPTS: u32 = 3;
 const FIRST_DELAY: Duration = Duration::from_millis(100);
 const MAX_DELAY: Duration = Duration::from_secs(2);
 /// The slowest supported link, which extends the timeout of a large transfer.
-const MIN_BYTES_PER_SECOND: u64 = 128 * 1024;
+pub(super) const MIN_BYTES_PER_SECOND: u64 = 128 * 1024;
 const CONCURRENT_READS: usize = 16;
 /// S3's limit for one DeleteObjects request.
 const MAX_DELETES: usize = 1000;
@@ -48,6 +48,8 @@ pub(super) struct Bucket {
 
 pub(super) struct Object {
     pub bytes: Bytes,
+    /// The size of the whole object, also if `bytes` is a range.
+    pub size: u64,
     pub etag: Option<String>,
     pub times: ServerTimes,
 }
@@ -89,6 +91,16 @@ impl Bucket {
         wait(Arc::clone(self).read(self.key(name), None, 0))
     }
 
+    /// Reads as much of `range` as the object has. `None` if the object is missing, or has none of it.
+    pub fn get_range(
+        self: &Arc<Self>,
+        name: &str,
+        range: Range<u64>,
+    ) -> Result<Option<Object>, Failure> {
+        let length = range.end.saturating_sub(range.start);
+        wait(Arc::clone(self).read(self.key(name), Some(range), length))
+    }
+
     /// Reads parts of objects concurrently. A part is `None` if its object is missing or too short.
     pub fn get_ranges(
         self: &Arc<Self>,
@@ -109,7 +121,7 @@ impl Bucket {
         Ok(complete.collect())
     }
 
-    /// Writes an object whose name nothing else uses, and returns its ETag.
+    /// Writes an object that has no other writer, and returns its ETag.
     pub fn put(self: &Arc<Self>, name: &str, bytes: Bytes) -> Result<Option<String>, Failure> {
         wait(Arc::clone(self).write(self.key(name), bytes, PutMode::Overwrite))
     }
@@ -168,11 +180,31 @@ impl Bucket {
             .ok_or_else(|| Failure::Other("the response has no ETag".to_owned()))
     }
 
-    /// Lists the objects whose names start with `directory`, following every page.
+    /// Lists the objects whose names start with `directory`.
     pub fn list(self: &Arc<Self>, directory: &str) -> Result<Vec<Listed>, Failure> {
+        Ok(self.list_pages(directory, None)?.0)
+    }
+
+    /// Lists the objects directly in `directory`, and the names of its subdirectories.
+    pub fn list_children(
+        self: &Arc<Self>,
+        directory: &str,
+    ) -> Result<(Vec<Listed>, Vec<String>), Failure> {
+        self.list_pages(directory, Some("/"))
+    }
+
+    fn list_pages(
+        self: &Arc<Self>,
+        directory: &str,
+        delimiter: Option<&'static str>,
+    ) -> Result<(Vec<Listed>, Vec<String>), Failure> {
         let (bucket, prefix) = (Arc::clone(self), format!("{}{directory}", self.prefix));
+        let mut options = PaginatedListOptions {
+            delimiter: delimiter.map(Into::into),
+            ..PaginatedListOptions::default()
+        };
         wait(async move {
-            let (mut all, mut options) = (Vec::new(), PaginatedListOptions::default());
+            let (mut all, mut directories) = (Vec::new(), Vec::new());
             // The count of pages also ends a listing whose pages are empty.
             for _ in 0..MAX_LISTED / 100 {
                 let store = &bucket.settings.store;
@@ -192,9 +224,13 @@ impl Bucket {
                         });
                     }
                 }
+                for key in page.result.common_prefixes {
+                    let name = key.as_ref().strip_prefix(prefix.as_str());
+                    directories.extend(name.map(str::to_owned));
+                }
                 match page.page_token {
-                    None => return Ok(all),
-                    Some(_) if all.len() > MAX_LISTED => break,
+                    None => return Ok((all, directories)),
+                    Some(_) if all.len() + directories.len() > MAX_LISTED => break,
                     token => options.page_token = token,
                 }
             }
@@ -212,8 +248,10 @@ impl Bucket {
         Ok(())
     }
 
-    fn key(&self, name: &str) -> Key {
-        Key::from(format!("{}{name}", self.prefix))
+    pub fn key(&self, name: &str) -> Key {
+        let key = format!("{}{name}", self.prefix);
+        // `from` escapes some characters, and so would miss a listed object that has them.
+        Key::parse(&key).unwrap_or_else(|_| Key::from(key.as_str()))
     }
 
     fn observe(&self, response: &Extensions) -> ServerTimes {
@@ -245,10 +283,16 @@ impl Bucket {
             self.observe(&response.extensions),
             response.meta.e_tag.clone(),
         );
+        let size = response.meta.size;
         // The transport has already received the body.
         let bytes = response.bytes().await;
         let bytes = bytes.map_err(|error| Failure::of(&error))?;
-        Ok(Some(Object { bytes, etag, times }))
+        Ok(Some(Object {
+            bytes,
+            size,
+            etag,
+            times,
+        }))
     }
 
     async fn write(
@@ -303,7 +347,7 @@ impl Bucket {
     }
 
     /// Gets the credentials separately, so that their failure is not blamed on S3. They are cached until they expire.
-    async fn send<T, F: Future<Output = object_store::Result<T>>>(
+    pub async fn send<T, F: Future<Output = object_store::Result<T>>>(
         &self,
         transfer_bytes: u64,
         request: impl Fn() -> F,
@@ -358,13 +402,15 @@ fn unquoted(etag: &str) -> &str {
     etag.trim_matches('"')
 }
 
+pub(super) fn runtime() -> Result<&'static Runtime, Failure> {
+    let runtime = RUNTIME.as_ref();
+    runtime.map_err(|error| Failure::Other(format!("failed to start a thread: {error}")))
+}
+
 /// Unlike `block_on`, this also works on a thread of another runtime.
-fn wait<T: Send + 'static>(
+pub(super) fn wait<T: Send + 'static>(
     future: impl Future<Output = Result<T, Failure>> + Send + 'static,
 ) -> Result<T, Failure> {
-    let runtime = RUNTIME
-        .as_ref()
-        .map_err(|error| Failure::Other(format!("failed to start a thread: {error}")))?;
-    runtime::wait(runtime, future)
+    runtime::wait(runtime()?, future)
         .unwrap_or_else(|| Err(Failure::Other("the S3 client stopped".to_owned())))
 }

@@ -1,6 +1,7 @@
 //! The ways in which a request to S3 fails.
 
 use std::error::Error;
+use std::io;
 use std::path::Path;
 
 use crate::store::error::root_cause;
@@ -183,6 +184,12 @@ impl From<Failure> for object_store::Error {
             store: "S3",
             source: Box::new(failure),
         }
+    }
+}
+
+impl From<Failure> for io::Error {
+    fn from(failure: Failure) -> Self {
+        Self::other(BackendError::S3(failure.into()))
     }
 }
 

@@ -5,8 +5,8 @@ use std::time::Duration;
 use std::{fmt, io};
 
 use http_body_util::{BodyExt as _, Limited};
-use hyper::HeaderMap;
 use hyper::header::{DATE, HeaderName, LAST_MODIFIED};
+use hyper::{HeaderMap, Method};
 use hyper_rustls::HttpsConnector;
 use hyper_util::client::legacy::connect::proxy::Tunnel;
 use hyper_util::client::legacy::connect::{Connect, HttpConnector as Tcp};
@@ -115,6 +115,8 @@ impl Transport {
         let authority = request.uri().authority();
         let server = authority.map(ToString::to_string).unwrap_or_default();
         let is_bulk_delete = request.uri().query() == Some("delete");
+        let query = request.uri().query().unwrap_or_default();
+        let is_completion = request.method() == Method::POST && query.starts_with("uploadId=");
         let response = self.start(request)?.await;
         let (mut head, body) = response
             .map_err(|error| connection_failure(&server, &error))?
@@ -131,6 +133,11 @@ impl Transport {
         // DeleteObjects reports the failure of a key in a successful response.
         let failure = is_bulk_delete.then(|| Failure::response(head.status.as_u16(), &body, None));
         if let Some(failure) = failure.filter(Failure::is_transient) {
+            return Err(failure);
+        }
+        // CompleteMultipartUpload sends its status before it knows the result.
+        let failure = is_completion.then(|| Failure::response(head.status.as_u16(), &body, None));
+        if let Some(failure) = failure.filter(|failure| !failure.code().is_empty()) {
             return Err(failure);
         }
         head.extensions.insert(ServerTimes {

@@ -6,7 +6,8 @@ use std::time::Duration;
 use camino::Utf8Path;
 
 use super::{Arguments, print_restored};
-use crate::cli::commands::data::{access, confirm, report_problems};
+use crate::cli::backup_path;
+use crate::cli::commands::data::{access, confirm, failure, failure_with, report_problems};
 use crate::cli::commands::push;
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandError, Exit};
@@ -27,20 +28,21 @@ use crate::ops::store::import::Import;
 use crate::ops::store::ownership;
 use crate::ops::text::quoted;
 use crate::push::Event;
-use crate::store::{Change, Export, MeshStore, State, Store as _, StoreError};
+use crate::store::{Change, MeshStore, State, Store as _, StoreError};
 use crate::types::{Finding, FindingKind};
 
 pub(super) fn run(context: &mut Context, path: &Path, arguments: &Arguments) -> crate::cli::Result {
     let (_, loaded) = context.load()?;
+    let (storage, path) = backup_path::directory(&context.ui, path)?;
     context.share_sessions();
     let Choice {
         directory,
         passed_over,
         earlier,
-    } = BackupDirectory::choose(path, &loaded).map_err(refusal)?;
+    } = BackupDirectory::choose(&storage, &path, &loaded).map_err(refusal)?;
     let emptied = directory.emptied_parts(&earlier, Clone::clone);
     let recovery = Recovery::open(&directory, &emptied, &context.identity()?, arguments.force)
-        .map_err(CommandError::failed)?;
+        .map_err(failure)?;
     let skipped = passed_over.iter().map(|path| {
         let path = path.display();
         FindingKind::Backup.note(format!(
@@ -66,7 +68,7 @@ pub(super) fn run(context: &mut Context, path: &Path, arguments: &Arguments) -> 
 }
 
 fn refusal(error: DataError) -> CommandError {
-    let refusal = CommandError::failed(&error);
+    let refusal = failure_with(&error, &error);
     match error {
         DataError::DamagedBackup {
             older: Some(older), ..
@@ -83,9 +85,13 @@ impl RecoveryFrontend for Terminal<'_> {
         self.context.load()
     }
 
-    fn import_store(&mut self, file: &Path, wait: Duration) -> Result<bool, CommandError> {
+    fn import_store(
+        &mut self,
+        backup: &BackupDirectory,
+        wait: Duration,
+    ) -> Result<bool, CommandError> {
         let folder = self.context.folder()?;
-        import_store(self.context, &folder, file, wait)
+        import_store(self.context, &folder, backup, wait)
     }
 
     fn data_access<'a>(
@@ -110,13 +116,16 @@ impl RecoveryFrontend for Terminal<'_> {
 fn import_store(
     context: &mut Context,
     folder: &Utf8Path,
-    file: &Path,
+    backup: &BackupDirectory,
     wait: Duration,
 ) -> Result<bool, CommandError> {
     let (identity, location) = (context.identity()?, context.location(folder)?);
-    let (export, _) = Export::open(file, &identity, context.started)?;
+    let file = backup.store();
+    let (export, _) = backup
+        .storage
+        .open_export(&file, &identity, context.started)?;
     let owner = ownership::selected(folder, context.environment());
-    let import = Import::new((file, export), &identity, folder, owner, false)?;
+    let import = Import::new((&file, export), &identity, folder, owner, false)?;
     let mut store = MeshStore::under(context.lock(&location, "restore", wait)?, identity, &[]);
     location.check_not_moved()?;
     if store

@@ -5,6 +5,7 @@ use std::path::Path;
 use camino::Utf8Path;
 
 use super::{open, print};
+use crate::cli::backup_path;
 use crate::cli::context::{Context, recipients};
 use crate::cli::exit::{CommandError, Exit};
 use crate::cli::output::phrases::list;
@@ -12,7 +13,7 @@ use crate::cli::ui::Line;
 use crate::mesh;
 use crate::ops::store::import::{Comparison, Import, ImportedAccess};
 use crate::ops::store::ownership;
-use crate::store::{Export, StoreError, StoreLocation};
+use crate::store::{StoreError, StoreLocation};
 use crate::types::FindingKind;
 
 pub(super) fn run(
@@ -22,10 +23,11 @@ pub(super) fn run(
     force: bool,
     adopt: bool,
 ) -> crate::cli::Result {
+    let (storage, file) = backup_path::file(&context.ui, file)?;
     let identity = context.identity()?;
-    let (export, summary) = Export::open(file, &identity, context.started)?;
+    let (export, summary) = storage.open_export(&file, &identity, context.started)?;
     let owner = ownership::selected(folder, context.environment());
-    let import = Import::new((file, export), &identity, folder, owner, adopt)?;
+    let import = Import::new((&file, export), &identity, folder, owner, adopt)?;
     if import.is_unlabelled() && !mesh::environments(folder).is_empty() {
         context.ui.note(&Line::note(
             "the export is from an earlier version of grid and does not record its environment",

@@ -1,0 +1,192 @@
+//! The files of backups, on this computer or in a bucket. In a bucket, a path is a URL.
+
+use std::collections::BTreeSet;
+use std::fs::{self, File};
+use std::io::{self, Read as _, Write};
+use std::path::{Path, PathBuf};
+
+use jiff::Timestamp;
+
+use crate::data::archive::Archive;
+use crate::data::{DataError, Result};
+use crate::store::{Export, Identity, MeshStore, Objects, StoreError, StoreSummary};
+use crate::types::atomic_file::{StagedFile, replace, sync_parent};
+
+#[derive(Debug, Clone)]
+pub(crate) enum Storage {
+    Local,
+    Bucket(Objects),
+}
+
+impl Storage {
+    pub fn is_bucket(&self) -> bool {
+        matches!(self, Self::Bucket(_))
+    }
+
+    /// Whether a write to `path` would replace a regular file or an object that has content.
+    pub fn has_content(&self, path: &Path) -> Result<bool> {
+        let Self::Bucket(objects) = self else {
+            let found = path.metadata();
+            return Ok(found.is_ok_and(|found| found.is_file() && found.len() > 0));
+        };
+        let failed = DataError::file("write", path);
+        // On some servers, an object hides those below its name.
+        let below = objects.children(path).map_err(failed)?;
+        if !below.files.is_empty() || !below.directories.is_empty() {
+            return Err(failed(io::ErrorKind::IsADirectory.into()));
+        }
+        match objects.open(path) {
+            Ok(_) => Ok(true),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(false),
+            Err(error) => Err(failed(error)),
+        }
+    }
+
+    pub(super) fn exists(&self, directory: &Path, name: &str) -> io::Result<bool> {
+        let Self::Bucket(objects) = self else {
+            return Ok(directory.join(name).exists());
+        };
+        let found = objects.children(directory)?;
+        Ok(found.files.contains(name) || found.directories.iter().any(|one| one == name))
+    }
+
+    /// Those of `names` that are files in `directory`.
+    pub(super) fn files_among(
+        &self,
+        directory: &Path,
+        names: impl Iterator<Item = String>,
+    ) -> io::Result<BTreeSet<String>> {
+        Ok(match self {
+            Self::Local => names
+                .filter(|name| directory.join(name).is_file())
+                .collect(),
+            Self::Bucket(objects) => {
+                let files = objects.children(directory)?.files;
+                names.filter(|name| files.contains(name)).collect()
+            }
+        })
+    }
+
+    /// The directories directly below `parent`.
+    pub(super) fn directories(&self, parent: &Path) -> io::Result<Vec<PathBuf>> {
+        match self {
+            Self::Local => {
+                let entries = fs::read_dir(parent)?.map(|entry| Ok(entry?.path()));
+                let mut paths = entries.collect::<io::Result<Vec<_>>>()?;
+                paths.retain(|path| path.is_dir());
+                Ok(paths)
+            }
+            Self::Bucket(objects) => {
+                let names = objects.children(parent)?.directories.into_iter();
+                Ok(names.map(|name| parent.join(name)).collect())
+            }
+        }
+    }
+
+    /// A bucket loses the file `last` only after all others.
+    pub(super) fn remove_directory(&self, path: &Path, last: &str) -> io::Result<()> {
+        match self {
+            Self::Local => fs::remove_dir_all(path),
+            Self::Bucket(objects) => objects.remove_directory(path, last),
+        }
+    }
+
+    /// Reads the first `max_bytes` of a file.
+    pub(super) fn read(&self, path: &Path, max_bytes: u64) -> io::Result<Vec<u8>> {
+        let mut bytes = Vec::new();
+        match self {
+            Self::Local => File::open(path)?.take(max_bytes).read_to_end(&mut bytes)?,
+            Self::Bucket(objects) => {
+                let object = objects.open(path)?;
+                object.reader().take(max_bytes).read_to_end(&mut bytes)?
+            }
+        };
+        Ok(bytes)
+    }
+
+    /// Replaces a small file atomically.
+    pub(super) fn replace(&self, path: &Path, bytes: Vec<u8>) -> io::Result<()> {
+        match self {
+            Self::Local => replace(path, &path.with_extension("new"), &bytes, 0o600),
+            Self::Bucket(objects) => objects.put(path, bytes),
+        }
+    }
+
+    /// Replaces the file at `path` only once `write` has succeeded.
+    pub(super) fn write(
+        &self,
+        path: &Path,
+        write: impl FnOnce(&mut dyn Write) -> Result<()>,
+    ) -> Result<()> {
+        match self {
+            Self::Local => write_file(path, write),
+            Self::Bucket(objects) => upload(objects, path, write),
+        }
+    }
+
+    /// Opens and verifies the archive in a regular file or an object.
+    pub fn open_archive(&self, path: &Path, identity: Identity) -> Result<Archive> {
+        match self {
+            Self::Local => Archive::verify(File::open(path).map_err(DataError::Io)?, identity),
+            Self::Bucket(objects) => {
+                Archive::verify_object(objects.open(path).map_err(DataError::Io)?, identity)
+            }
+        }
+    }
+
+    pub(super) fn export(&self, store: &mut MeshStore, path: &Path) -> Result<()> {
+        match self {
+            Self::Local => Ok(store.export(path).map(drop)?),
+            Self::Bucket(objects) => {
+                upload(objects, path, |output| Ok(store.export_to(path, output)?))
+            }
+        }
+    }
+
+    pub fn open_export(
+        &self,
+        path: &Path,
+        identity: &Identity,
+        now: Timestamp,
+    ) -> std::result::Result<(Export, StoreSummary), StoreError> {
+        match self {
+            Self::Local => Export::open(path, identity, now),
+            Self::Bucket(objects) => Export::open_object(objects, path, identity, now),
+        }
+    }
+}
+
+/// A pipe or device is written directly.
+fn write_file(path: &Path, write: impl FnOnce(&mut dyn Write) -> Result<()>) -> Result<()> {
+    let failed = DataError::file("write", path);
+    let target = fs::canonicalize(path).unwrap_or_else(|_| path.to_owned());
+    if target.metadata().is_ok_and(|found| !found.is_file()) {
+        return write(&mut File::options().write(true).open(&target).map_err(failed)?);
+    }
+    let temporary = target.with_file_name(format!(".grid-backup-{:016x}", rand::random::<u64>()));
+    let (staged, mut file) = StagedFile::create(&temporary, 0o600).map_err(failed)?;
+    write(&mut file)?;
+    file.sync_all().map_err(failed)?;
+    staged.rename(&target).map_err(failed)?;
+    sync_parent(&target).map_err(failed)
+}
+
+/// A failure of the bucket replaces the error that it has caused in `write`.
+fn upload(
+    objects: &Objects,
+    path: &Path,
+    write: impl FnOnce(&mut dyn Write) -> Result<()>,
+) -> Result<()> {
+    let failed = DataError::file("write", path);
+    let mut upload = objects.start_upload(path).map_err(failed)?;
+    let written = write(&mut upload);
+    match (upload.failure().map(failed), written) {
+        (None, written) => written.and_then(|()| upload.finish().map_err(failed)),
+        // The service may still be stopped.
+        (Some(cause), Err(DataError::Unsettled { settling, .. })) => Err(DataError::Unsettled {
+            source: Box::new(cause),
+            settling,
+        }),
+        (Some(cause), _) => Err(cause),
+    }
+}
