@@ -1,5 +1,9 @@
 //! Backups, restores and moves of `persist` paths. tests/beds/backups/backups.sh covers databases.
 
+#[macro_use]
+mod locations;
+
+mod buckets;
 mod inputs;
 mod interruptions;
 mod layouts;

@@ -14,15 +14,21 @@ s3() { # PATH CURL_OPTION...
 # During a graceful shutdown, MinIO would still write to the directory that the bed deletes.
 minio_close() { [ -z "${minio_pid:-}" ] || kill -KILL "$minio_pid"; }
 
-# Starts MinIO behind s3_proxy.py, which logs to $B/requests, and points grid at the proxy.
-minio_start() { # PROXY_OPTION...
+# Starts MinIO, and points grid at it.
+minio_start_directly() {
   MINIO_ROOT_USER=$AWS_ACCESS_KEY_ID MINIO_ROOT_PASSWORD=$AWS_SECRET_ACCESS_KEY \
     MINIO_UPDATE=off MINIO_BROWSER=off MINIO_CALLHOME_ENABLE=off \
     "$TOOLS/minio/bin/minio" server --quiet --address "127.0.0.1:$MINIO_PORT" --certs-dir "$B/certs" "$B/minio" >"$B/minio.log" 2>&1 &
   minio_pid=$!
   disown
+  export AWS_ENDPOINT_URL=http://127.0.0.1:$MINIO_PORT
+  within 90 s3 grid -X PUT
+}
+
+# Starts MinIO behind s3_proxy.py, which logs to $B/requests, and points grid at the proxy.
+minio_start() { # PROXY_OPTION...
+  minio_start_directly
   python3 "$BEDS/support/s3_proxy.py" "$MINIO_PROXY_PORT" "$MINIO_PORT" "$@" >>"$B/requests" 2>"$B/proxy.log" &
   export AWS_ENDPOINT_URL=http://127.0.0.1:$MINIO_PROXY_PORT
-  within 90 s3 grid -X PUT
   within 30 curl -fs --noproxy '*' "$AWS_ENDPOINT_URL/minio/health/live"
 }

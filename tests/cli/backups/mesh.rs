@@ -1,5 +1,6 @@
 //! `grid backup --all` and `grid restore --all`.
 
+use super::locations::Location;
 use super::{assert_data, json, on_two_machines, with_data, wrap, write};
 use crate::support::{Bench, one_service};
 
@@ -168,21 +169,22 @@ fn a_dump_that_fails_leaves_the_other_entries() {
     bench.grid(&["status"]).prints("last backup: app none");
 }
 
-#[test]
-fn retention_counts_only_complete_backups() {
-    let bench = with_data("");
-    let exists = |directory: &String| bench.path(directory).exists();
-    let complete = [save(&bench, 0), save(&bench, 0)];
-    bench.copy(&complete[0], "safe/before-upgrade");
+on_both_locations!(retention_counts_only_complete_backups);
+
+fn retention_counts_only_complete_backups(location: Location) {
+    let bench = location.of(with_data(""));
+    let exists = |directory: &String| bench.has(directory);
+    let complete = [bench.save(0), bench.save(0)];
+    bench.copy_backup(&complete[0], &format!("{}/before-upgrade", bench.parent));
     bench.edit("services.app", "services.renamed");
-    let incomplete = [save(&bench, 4), save(&bench, 4)];
+    let incomplete = [bench.save(4), bench.save(4)];
     assert!(complete.iter().all(exists));
     bench.edit("services.renamed", "services.app");
-    save(&bench, 0);
+    bench.save(0);
     assert_eq!(complete.each_ref().map(exists), [false, true]);
-    save(&bench, 0);
+    bench.save(0);
     assert!(!complete.iter().chain(&incomplete).any(exists));
-    assert_eq!(bench.path("safe").read_dir().unwrap().count(), 3);
+    assert_eq!(bench.count(), 3);
 }
 
 #[test]
