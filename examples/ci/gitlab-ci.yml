@@ -32,7 +32,7 @@ push:
     - if: $CI_PIPELINE_SOURCE == "push" && $CI_COMMIT_BRANCH == $CI_DEFAULT_BRANCH
     # A weekly push renews the certificates of sites. It also deploys everything that is pending on the default branch.
     # Besides this rule, it needs a pipeline schedule with an interval like "17 9 * * 2".
-    # - if: $CI_PIPELINE_SOURCE == "schedule" && $CI_COMMIT_BRANCH == $CI_DEFAULT_BRANCH
+    # - if: $CI_PIPELINE_SOURCE == "schedule" && $CI_COMMIT_BRANCH == $CI_DEFAULT_BRANCH && $GRID_TASK != "backup"
   # Protect the SSH key and the role with write access, and scope them to this environment.
   environment: production
   resource_group: production
@@ -44,3 +44,20 @@ push:
     - printenv SSH_KNOWN_HOSTS >>~/.ssh/known_hosts
     - grid push --behind --wait=10m
     - grid status --exit-code
+
+backup:
+  stage: deploy
+  rules:
+    # Needs a pipeline schedule with an interval like "43 2 * * *", and with the variable GRID_TASK set to "backup".
+    - if: $CI_PIPELINE_SOURCE == "schedule" && $CI_COMMIT_BRANCH == $CI_DEFAULT_BRANCH && $GRID_TASK == "backup"
+  environment:
+    name: production
+    # Gets the environment's variables, and does not count as a deployment.
+    action: access
+  resource_group: production
+  script:
+    - umask 077
+    - mkdir -p ~/.ssh
+    - printenv SSH_PRIVATE_KEY >~/.ssh/id_ed25519
+    - printenv SSH_KNOWN_HOSTS >>~/.ssh/known_hosts
+    - grid backup --all "$BACKUP_URL" --verify --keep 14

@@ -7,7 +7,7 @@ use super::s3::proxy::{self, Proxy};
 use super::s3::server::{Minio, minio};
 
 #[test]
-fn the_examples_plan_and_push_from_an_empty_home() {
+fn the_examples_plan_push_and_back_up_from_an_empty_home() {
     require!(minio(), "curl");
     let github: Value =
         serde_yaml_ng::from_str(include_str!("../../examples/ci/github-actions.yml")).unwrap();
@@ -18,6 +18,13 @@ fn the_examples_plan_and_push_from_an_empty_home() {
         let step = steps.iter().find(|step| step["name"] == name).unwrap();
         step["run"].as_str().unwrap().to_owned()
     };
+    let nightly: Value =
+        serde_yaml_ng::from_str(include_str!("../../examples/ci/github-backup.yml")).unwrap();
+    let last_step = nightly["jobs"]["backup"]["steps"]
+        .as_sequence()
+        .unwrap()
+        .last();
+    let backup = last_step.unwrap()["run"].as_str().unwrap();
     let lines = |list: &Value| serde_yaml_ng::from_value::<Vec<String>>(list.clone()).unwrap();
     let job = |name: &str| {
         let mut script = lines(&gitlab["default"]["before_script"]);
@@ -48,6 +55,7 @@ fn the_examples_plan_and_push_from_an_empty_home() {
     };
     let github_plan = format!("{}\n{}", exports(&reader), step("Plan"));
     let github_push = format!("{}\n{}", exports(&writer), step("Push"));
+    let github_backup = format!("{}\n{backup}", exports(&writer));
     let sts = Proxy::new(&server, move |request| match &request.line {
         line if !line.ends_with("WebIdentityToken=jwt") => {
             proxy::error(400, "InvalidIdentityToken")
@@ -55,12 +63,12 @@ fn the_examples_plan_and_push_from_an_empty_home() {
         line if line.contains("RoleArn=writer") => proxy::response(200, &writer),
         _ => proxy::response(200, &reader),
     });
-    for (system, plan, push) in [
-        ("github", github_plan, github_push),
-        ("gitlab", job("plan"), job("push")),
+    for (system, plan, push, backup) in [
+        ("github", github_plan, github_push, github_backup),
+        ("gitlab", job("plan"), job("push"), job("backup")),
     ] {
         let f = Fixture::on_s3(&server, system);
-        for (script, role) in [(plan, "reader"), (push, "writer")] {
+        for (script, role) in [(plan, "reader"), (push, "writer"), (backup, "writer")] {
             let home = tempfile::tempdir().unwrap();
             let output = std::process::Command::new("sh")
                 .args([
@@ -78,6 +86,7 @@ fn the_examples_plan_and_push_from_an_empty_home() {
                     ("AWS_ENDPOINT_URL", server.endpoint.as_str()),
                     ("AWS_ENDPOINT_URL_STS", sts.endpoint.as_str()),
                     ("AWS_ROLE_ARN", role),
+                    ("BACKUP_URL", &format!("s3://grid/backups/{system}")),
                     ("OIDC_TOKEN", "jwt"),
                     ("SSH_PRIVATE_KEY", "unused"),
                     ("SSH_KNOWN_HOSTS", "unused"),
@@ -90,6 +99,8 @@ fn the_examples_plan_and_push_from_an_empty_home() {
                 "{system}"
             );
         }
+        let backups = server.path(&format!("backups/{system}")).read_dir();
+        assert_eq!(backups.unwrap().count(), 1);
     }
 }
 
@@ -112,7 +123,33 @@ fn the_weekly_push_runs_the_deploy_job_once_it_is_uncommented() {
     assert!(parse(text)["push"]["rules"][1].is_null());
     let gitlab = parse(&text.replace("# - if:", "- if:"));
     let rule = |index: usize| gitlab["push"]["rules"][index]["if"].as_str().unwrap();
-    assert_eq!(rule(1), rule(0).replace("push", "schedule"));
+    let weekly = rule(0).replace("push", "schedule");
+    assert_eq!(rule(1), format!("{weekly} && $GRID_TASK != \"backup\""));
+}
+
+#[test]
+fn the_nightly_backup_never_deploys() {
+    let parse = |text: &str| serde_yaml_ng::from_str::<Value>(text).unwrap();
+    let text = include_str!("../../examples/ci/github-backup.yml");
+    assert!(parse(text)["on"]["schedule"][0]["cron"].is_string());
+    assert_eq!(text.matches("  grid ").count(), 1);
+    assert!(text.contains("  grid backup "));
+
+    let text = include_str!("../../examples/ci/gitlab-ci.yml");
+    let gitlab = parse(&text.replace("# - if:", "- if:"));
+    let conditions = |job: &str| {
+        let rules = gitlab[job]["rules"].as_sequence().unwrap().iter();
+        Vec::from_iter(rules.map(|rule| rule["if"].as_str().unwrap()))
+    };
+    assert!(conditions("backup")[0].ends_with(r#"$GRID_TASK == "backup""#));
+    for condition in conditions("push") {
+        assert!(
+            !condition.contains("schedule") || condition.ends_with(r#"$GRID_TASK != "backup""#)
+        );
+    }
+    let script = serde_yaml_ng::to_string(&gitlab["backup"]["script"]).unwrap();
+    assert_eq!(script.matches("grid ").count(), 1);
+    assert!(script.contains("grid backup "));
 }
 
 #[test]
