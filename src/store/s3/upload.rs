@@ -13,7 +13,7 @@ use super::bucket::{self, Bucket, MIN_BYTES_PER_SECOND, wait};
 use super::error::Failure;
 
 /// Some servers require all parts but the last to have one size.
-const PART_BYTES: usize = 16 << 20;
+const PART_BYTES: usize = 10 << 20;
 /// S3's limit.
 const MAX_PARTS: usize = 10_000;
 const CONCURRENT_PARTS: usize = 3;

@@ -67,7 +67,7 @@ grid 0 push --all
 create_schema
 order shop 20
 # More than one part.
-head -c 17M /dev/urandom >"$app/media/video"
+head -c 11M /dev/urandom >"$app/media/video"
 digests=$(sha256sum "$app/media/video" "$app/key")
 
 # A clone has no local store.

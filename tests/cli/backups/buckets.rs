@@ -260,7 +260,7 @@ fn a_backup_that_is_killed_during_its_upload_is_passed_over() {
 fn an_archive_of_several_parts_survives_the_loss_of_each_response() {
     require!(minio(), "curl");
     let mut bench = in_bucket();
-    let large = String::from_iter((0..17 * 1024).map(|line| format!("{line:01023}\n")));
+    let large = String::from_iter((0..11 * 1024).map(|line| format!("{line:01023}\n")));
     bench.file(LARGE, &large);
     let seen = Mutex::new(std::collections::BTreeSet::new());
     let proxy = intercept(&mut bench, move |request| {
@@ -314,12 +314,7 @@ fn a_failed_part_ends_the_backup_and_aborts_its_upload() {
     require!(minio(), "curl");
     let mut bench = in_bucket();
     // The failure arrives during the dump, once a fourth part is full.
-    let large = std::fs::File::create(bench.path(LARGE)).unwrap();
-    std::io::copy(
-        &mut std::io::Read::take(std::io::repeat(b'x'), 66 << 20),
-        &mut &large,
-    )
-    .unwrap();
+    bench.file(LARGE, &"x".repeat(42 << 20));
     let proxy = intercept(&mut bench, |request| match is_part(request) {
         true => proxy::error(403, "QuotaExceeded"),
         false => request.forward(),

@@ -20,7 +20,8 @@ const HINT_SOURCES: [&str; 3] = [
     "src/delivery/protocol/hints",
 ];
 /// The commands that `servers` or a bed runs.
-const NEED_A_SERVER: [&str; 9] = [
+const NEED_A_SERVER: [&str; 10] = [
+    "backup --all",
     "hold",
     "hold --drain",
     "logs",
