@@ -1,12 +1,30 @@
 #!/usr/bin/env bash
 # Compares the time of `grid backup` with that of `ssh DUMP | age`, and prints the peak memory of each.
 #
-#   GRID=PROGRAM benches/backup.sh [MEBIBYTES]     pg_dump, by default of 1024 MiB
-#   GRID=PROGRAM benches/backup.sh redis [KEYS]    redis-cli --rdb, by default of a million keys, and of a tenth
+#   GRID=PROGRAM benches/backup.sh [MEBIBYTES]           pg_dump, by default of 1024 MiB
+#   GRID=PROGRAM benches/backup.sh bucket [MEBIBYTES]    the same to MinIO, against `| rclone rcat`
+#   GRID=PROGRAM benches/backup.sh redis [KEYS]          redis-cli --rdb, by default of a million keys, and of a tenth
 #
-# Needs root, the programs of tests/setup, and three times the size in temporary space.
+# Needs root, the programs of tests/setup, and three times the size in temporary space. `bucket` also needs rclone.
 . "$(dirname "$0")/../tests/beds/support/bed.sh"
 recipient=$(age-keygen 2>/dev/null | age-keygen -y)
+place=$B sink="-o $B/peer.age && sync $B/peer.age"
+clear_place() { rm -f "$B"/*.age; }
+sizes() { du -m "$B"/*.age; }
+if [ "${1-}" = bucket ]; then
+  shift
+  # shellcheck source=tests/beds/support/minio.sh
+  . "$BEDS/support/minio.sh"
+  # The database takes the usual port.
+  MINIO_PORT=$((PORT_BASE + 5))
+  minio_start_directly
+  export AWS_EC2_METADATA_DISABLED=true RCLONE_CONFIG=/dev/null RCLONE_S3_PROVIDER=Minio RCLONE_S3_ENV_AUTH=true
+  export RCLONE_S3_ENDPOINT=$AWS_ENDPOINT_URL
+  unset AWS_CA_BUNDLE
+  place=s3://grid sink="| rclone rcat :s3:grid/peer.age"
+  clear_place() { rclone delete :s3:grid; }
+  sizes() { rclone ls :s3:grid; }
+fi
 
 measure() { # COMMAND...: prints seconds and MiB
   python3 -c 'import resource, subprocess, sys, time
@@ -16,13 +34,13 @@ print(f"{time.monotonic() - started:.2f}", resource.getrusage(resource.RUSAGE_CH
 }
 compare() { # LABEL SSH_ARGUMENTS
   local peer="ssh -i $HOME/.ssh/id_ed25519 -o UserKnownHostsFile=$HOME/.ssh/known_hosts $2"
-  peer+=" | age -r $recipient -o $B/peer.age && sync $B/peer.age"
+  peer+=" | age -r $recipient $sink"
   for _ in 1 2 3; do
-    rm -f "$B"/*.age
-    echo "$(measure bash -o pipefail -c "$peer") $(measure "$GRID" --mesh "$MESH" backup db "$B/grid.age")" | awk \
+    clear_place
+    echo "$(measure bash -o pipefail -c "$peer") $(measure "$GRID" --mesh "$MESH" backup db "$place/grid.age")" | awk \
       -v label="$1" '{ printf "%s | age: %s s, %s MiB   grid: %s s, %s MiB   ratio %.2f\n", label, $1, $2, $3, $4, $3 / $1 }'
   done
-  du -m "$B"/*.age
+  sizes
 }
 
 if [ "${1-}" = redis ]; then
