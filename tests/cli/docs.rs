@@ -445,7 +445,39 @@ fn without_variable_parts(transcript: &str) -> String {
     padding.replace_all(&text, " ").into_owned()
 }
 
-/// In the README, a blank line separates commands, and a line of `...` stands for omitted output.
+/// The README's transcript that contains `text`.
+fn readme_transcript(text: &str) -> String {
+    let readme = read("README.md");
+    let (_, transcript) = code_blocks(&readme)
+        .find(|(info, body)| *info == "console" && body.contains(text))
+        .unwrap();
+    transcript.to_owned()
+}
+
+/// Checks that `source` has the parts of `transcript` in order, and returns the text after them.
+/// A blank line separates commands, and a line of `...` stands for omitted output.
+fn after_excerpts<'a>(transcript: &str, source: &'a str) -> &'a str {
+    let mut rest = source;
+    for excerpt in transcript
+        .split("\n\n")
+        .flat_map(|command| command.split("..."))
+    {
+        let Some((_, after)) = rest.split_once(excerpt.trim()) else {
+            panic!("the README has:\n{excerpt}\n\nIts source has:\n{source}");
+        };
+        rest = after;
+    }
+    rest
+}
+
+/// The bed `guide@one-machine` compares the guide's transcripts with grid's output.
+#[test]
+fn readme_first_deploy_is_an_excerpt_of_the_guide() {
+    let transcript = readme_transcript("$ grid init");
+    after_excerpts(&transcript, &read("docs/guide/getting-started.md"));
+    assert!(transcript.contains("app is at https://"), "{transcript}");
+}
+
 #[test]
 fn readme_signals_transcript_is_an_excerpt_of_the_demo() {
     let bench = Bench::bare();
@@ -453,21 +485,8 @@ fn readme_signals_transcript_is_an_excerpt_of_the_demo() {
         .grid(&["try", "--signals", "a 'quoted' \"name\""])
         .exits(0);
     let printed = without_variable_parts(&String::from_utf8_lossy(demo.raw()));
-    let readme = read("README.md");
-    let (_, transcript) = code_blocks(&readme)
-        .find(|(info, body)| *info == "console" && body.contains("signalTransport"))
-        .unwrap();
-    let transcript = without_variable_parts(transcript);
-    let mut rest = printed.as_str();
-    for excerpt in transcript
-        .split("\n\n")
-        .flat_map(|command| command.split("..."))
-    {
-        let Some((_, after)) = rest.split_once(excerpt.trim()) else {
-            panic!("the demo does not print:\n{excerpt}\n\nIt prints:\n{printed}");
-        };
-        rest = after;
-    }
+    let transcript = without_variable_parts(&readme_transcript("signalTransport"));
+    let rest = after_excerpts(&transcript, &printed);
     assert!(transcript.contains("GatewayIngest False Rejected"));
     assert!(rest.contains("GatewayIngest True Clean"), "{printed}");
 }
