@@ -13,7 +13,7 @@
 . "$BEDS/support/projects.sh"
 
 PAGE=/admin/notes/note/1/change/ STYLESHEET=$MESH/notes/static/notes.css
-# A tenth more than the count in docs/internals/performance.md.
+# About a tenth more than the processes and threads that a one-line change starts.
 MAX_STARTS=800
 python() { (cd "$MESH" && PYTHONPATH=$TOOLS/django python3 "$@" >/dev/null); }
 post() { submit "$1" "$1" csrfmiddlewaretoken "${@:2}"; }
