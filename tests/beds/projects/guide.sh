@@ -4,6 +4,7 @@
 # slow
 # tier: all
 # default: one-machine
+# needs@one-machine: root ip nsenter cgroup2 curl openssl python3 bare conda:minio
 # shellcheck source=tests/beds/support/bed.sh
 . "$(dirname "$0")/../support/bed.sh"
 # shellcheck source=tests/beds/support/bare.sh

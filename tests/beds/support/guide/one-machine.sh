@@ -2,6 +2,9 @@
 # Follows the guide's pages for one machine, and compares their transcripts with grid's output.
 # GRID_UPDATE=1 rewrites the stale ones. A Perl server stands in for the guide's Node server.
 
+# shellcheck source=tests/beds/support/minio.sh
+. "$BEDS/support/minio.sh"
+
 GUIDE=$REPOSITORY/docs/guide
 
 block() { # PAGE INFO_STRING
@@ -58,6 +61,8 @@ grid 0 push --behind
 expect faulty visit box shop.example
 transcript 0 everyday 4
 expect welcome visit box shop.example
+minio_start_directly
+s3 my-bucket -X PUT
 transcript 0 data 1
 seen "the transcripts are current, and visitors got the right version after each step"
 
