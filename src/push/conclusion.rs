@@ -6,9 +6,9 @@ use super::accounts::open_accounts::open_accounts;
 use super::cached_state::CachedState;
 use super::handover::{addresses, retained};
 
+use super::failures::Problem;
 use super::inputs::Inputs;
 use super::outcomes::ServiceReport;
-use super::problem::Problem;
 use super::progress::Progress;
 use super::report::held_credentials::lockout_faults;
 use super::report::job_waits::job_waits;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::problem::{Failures, Problem};
+use super::failures::{Failures, Problem};
 use crate::delivery::Failure;
 use crate::mesh::Service;
 use crate::state::sent::Fleet;

@@ -7,12 +7,12 @@ use std::sync::Arc;
 
 use super::batch::Send;
 use super::conclusion::{PushResult, conclude};
-use super::fence_owner::fence_owner;
+use super::failures::fence_owner::fence_owner;
+use super::failures::{Failures, Problem};
 use super::handover::addresses::advance_notes;
 use super::images::execution::outdated_machines;
 use super::inputs::Inputs;
 use super::planner::Planner;
-use super::problem::{Failures, Problem};
 use super::progress::Progress;
 use super::report::event::Event;
 use super::report::rollouts::number_rollbacks;

@@ -10,7 +10,7 @@ use crate::delivery::{
     Failure, MAX_OUTPUT_LINES, Outcome, Progress, SendRequest, released_scripts,
 };
 use crate::kinds::{Account, FailedAccounts, LoadReport, Owner};
-use crate::push::problem::{Failures, Problem};
+use crate::push::failures::{Failures, Problem};
 use crate::push::run::Run;
 use crate::state::manifest::{Grant, Grants, Step};
 use crate::state::steps::{OVERLAP, STOP};

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use self::tasks::Tasks;
-use super::problem::Problem;
+use super::failures::Problem;
 use super::survey::Reason;
 use crate::compose::rules::services::Wait;
 use crate::delivery::Target;

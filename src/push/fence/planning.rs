@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::steps::DetectClone;
-use crate::push::fence_owner::FenceOwner;
+use crate::push::failures::Problem;
+use crate::push::failures::fence_owner::FenceOwner;
 use crate::push::planner::Planner;
-use crate::push::problem::Problem;
 use crate::types::NodeName;
 
 impl Planner<'_> {

@@ -15,8 +15,8 @@ use crate::delivery::{
 use crate::mesh::Node;
 use crate::push::accounts::recovery::{RecordedLists, RecoveryNote, recover};
 use crate::push::data::snapshots::record_snapshot;
-use crate::push::fence_owner::{FenceOwner, fence_owner};
-use crate::push::problem::Problem;
+use crate::push::failures::Problem;
+use crate::push::failures::fence_owner::{FenceOwner, fence_owner};
 use crate::push::report::event::Event;
 use crate::push::run::Run;
 use crate::push::{Named, PushError};

@@ -7,8 +7,8 @@ use crate::compose::rules::predecessors::{pending_nodes, removals_before};
 use crate::compose::rules::services::Placed;
 use crate::compose::schedule::{Outlook, Schedule};
 use crate::push::batch::{Batch, Omission};
+use crate::push::failures::Problem;
 use crate::push::planner::Planner;
-use crate::push::problem::Problem;
 use crate::push::subjects::Arrivals;
 use crate::types::{NodeName, ServiceName};
 

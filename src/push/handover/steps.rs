@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::delivery::{Dispatch, FailedStep, failure};
 use crate::push::action::ActionKind;
 use crate::push::batch::Batch;
-use crate::push::problem::Problem;
+use crate::push::failures::Problem;
 use crate::push::run::Run;
 use crate::push::step::{Description, Step, StepKey, StepResult};
 use crate::push::subjects::Subjects;

@@ -6,7 +6,7 @@ use super::Report;
 use crate::compose::rules::services::Wait;
 use crate::delivery::{Applied, Progress};
 use crate::provision::Need;
-use crate::push::problem::Problem;
+use crate::push::failures::Problem;
 use crate::push::survey::Reason;
 use crate::types::{MeshName, NodeName, ServiceName};
 

@@ -17,7 +17,7 @@ use self::blocker::{Blocker, blockers};
 use self::held_credentials::{locked_out, still_granted};
 use self::rollouts::RolloutStatus;
 use super::Named;
-use super::problem::Problem;
+use super::failures::Problem;
 use super::survey::{NodeSummary, Reason, Survey};
 use crate::compose::World;
 use crate::compose::rules::grants;

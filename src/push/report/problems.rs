@@ -5,7 +5,7 @@ use super::{Report, Verdict};
 use crate::compose::World;
 use crate::compose::rules::predecessors::is_only_retained;
 use crate::data::problems::{DataProblem, DataState};
-use crate::push::problem::Problem;
+use crate::push::failures::Problem;
 use crate::types::{Finding, FindingKind, NodeName, ServiceName};
 
 /// A reason that a command does not succeed.

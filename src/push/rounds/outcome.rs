@@ -7,7 +7,7 @@ use crate::compose::rules::provider_departure::{closes, may_be_shared};
 use crate::delivery::{Applied, Outcome, SendRequest, SkippedServices, skipped_services};
 use crate::kinds::Provider;
 use crate::mesh::Mesh;
-use crate::push::problem::Problem;
+use crate::push::failures::Problem;
 use crate::push::report::event::Event;
 use crate::push::restarts::restarted_services;
 use crate::push::rollout::migrations::record_migration;

@@ -11,7 +11,7 @@ use crate::provision;
 use crate::push::Named;
 use crate::push::accounts::steps::Mint;
 use crate::push::planner::Planner;
-use crate::push::round::Round;
+use crate::push::progress::round::Round;
 use crate::push::step::{Steps, boxed};
 use crate::types::{NodeName, ServiceName};
 

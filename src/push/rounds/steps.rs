@@ -6,7 +6,7 @@ use crate::delivery::Dispatch;
 use crate::push::PushError;
 use crate::push::batch::{Batch, Send};
 use crate::push::data::persist;
-use crate::push::round::Round;
+use crate::push::progress::round::Round;
 use crate::push::run::Run;
 use crate::push::step::{Description, Review, Step, StepKey, StepResult};
 use crate::types::ServiceName;

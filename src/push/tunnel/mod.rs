@@ -8,7 +8,7 @@ mod steps;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::cached_state::ScheduleInput;
-use super::problem::Failures;
+use super::failures::Failures;
 use crate::compose::tunnel::Pair;
 use crate::types::NodeName;
 

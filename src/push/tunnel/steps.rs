@@ -8,7 +8,7 @@ use crate::delivery::traffic::tunnel::TunnelAction;
 use crate::delivery::{Dispatch, FailedStep};
 use crate::mesh::extensions::tunnel::{TUNNEL_SERVICE, tunnel_address};
 use crate::push::action::ActionKind;
-use crate::push::problem::Problem;
+use crate::push::failures::Problem;
 use crate::push::run::Run;
 use crate::push::step::{Description, Step, StepKey, StepResult};
 use crate::store::StoreError;

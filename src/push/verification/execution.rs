@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::delivery::{FailedStep, Outcome, SendRequest};
-use crate::push::problem::Problem;
+use crate::push::failures::Problem;
 use crate::push::report::event::Event;
 use crate::push::rounds::outcome::{emptied, mark_refused};
 use crate::push::rounds::send::attempt_of;

@@ -1,10 +1,14 @@
 //! The facts that a push has gathered so far. The executor records them, and the planner reads them.
 
+pub(super) mod round;
+
 use std::collections::{BTreeMap, BTreeSet};
 
+use self::round::RoundState;
 use super::accounts::AccountProgress;
 use super::cached_state::ScheduleInput;
 use super::data::DataProgress;
+use super::failures::Problem;
 use super::fence::FenceProgress;
 use super::firewall::FirewallProgress;
 use super::handover::HandoverProgress;
@@ -12,9 +16,7 @@ use super::health::HealthProgress;
 use super::images::ImageProgress;
 use super::isolation::IsolationProgress;
 use super::logins::LoginProgress;
-use super::problem::Problem;
 use super::rollout::RolloutProgress;
-use super::round::RoundState;
 use super::rounds::RoundProgress;
 use super::sites::SiteProgress;
 use super::traffic::TrafficProgress;

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use super::batch::Batch;
+use crate::push::batch::Batch;
 use crate::types::{NodeName, ServiceName};
 
 #[derive(Debug, Clone, Default)]
-pub(super) struct Round {
+pub(in crate::push) struct Round {
     pub number: usize,
     /// The round's machines that no batch has dealt with.
     pub pending: BTreeSet<NodeName>,
@@ -15,7 +15,7 @@ pub(super) struct Round {
 }
 
 #[derive(Debug, Default)]
-pub(super) struct RoundState {
+pub(in crate::push) struct RoundState {
     /// `None` before the first round.
     current: Option<Round>,
     awaited: BTreeSet<ServiceName>,

@@ -1,8 +1,10 @@
 //! The failures of machines in a push.
 
+pub(super) mod fence_owner;
+
 use std::collections::BTreeSet;
 
-use super::fence_owner::FenceOwner;
+use self::fence_owner::FenceOwner;
 use crate::compose::ComposeError;
 use crate::delivery::{FailedStep, Failure};
 use crate::types::{NodeName, ServiceName, Token};
