@@ -10,12 +10,12 @@ type Stage = fn(&Planner<'_>) -> Steps;
 
 /// Composition needs the places of data, the IDs of images and the reachable balancers. These are planned once.
 const PREPARATIONS: &[Stage] = &[
-    |planner| boxed(planner.unfinished_transfers()),
-    |planner| boxed(planner.relocated_machines()),
-    |planner| boxed(planner.first_counts()),
-    |planner| planner.image_steps(),
-    |planner| boxed(planner.retained_balancers()),
-    |planner| boxed(planner.cut_runs()),
+    |planner| boxed(planner.resume_transfers()),
+    |planner| boxed(planner.compare_relocated_disks()),
+    |planner| boxed(planner.count_data_left_behind()),
+    |planner| planner.prepare_images(),
+    |planner| boxed(planner.reach_retained_balancers()),
+    |planner| boxed(planner.warn_of_runs_losing_accounts()),
 ];
 
 const STAGES: &[&[Stage]] = &[
@@ -32,25 +32,25 @@ const STAGES: &[&[Stage]] = &[
 ];
 
 /// This comes first, because the application may hang until it has run.
-const LOCKS: &[Stage] = &[|planner| boxed(planner.killed_migrations())];
+const LOCKS: &[Stage] = &[|planner| boxed(planner.end_migration_sessions())];
 
 /// This contacts no machine, and changes the releases on which all other steps depend.
-const ISOLATION: &[Stage] = &[|planner| boxed(planner.next_isolation())];
+const ISOLATION: &[Stage] = &[|planner| boxed(planner.isolate_failed_services())];
 
 /// These come next, because any later step may connect one machine to another.
 const TUNNELS: &[Stage] = &[
-    |planner| boxed(planner.tunnel_preflight()),
-    |planner| boxed(planner.tunnel_repairs()),
-    |planner| boxed(planner.first_handshakes()),
+    |planner| boxed(planner.check_tunnel_requirements()),
+    |planner| boxed(planner.repair_tunnels()),
+    |planner| boxed(planner.test_new_tunnels()),
 ];
 
 /// These precede every send, because the send depends on their result, or would remove the data or service in question.
 const SAFEGUARDS: &[Stage] = &[
-    |planner| boxed(planner.next_firewall_test()),
-    |planner| boxed(planner.awaited_inspections()),
-    |planner| planner.leftover_steps(),
-    |planner| boxed(planner.merges()),
-    |planner| boxed(planner.standby_for_removals()),
+    |planner| boxed(planner.test_firewalls()),
+    |planner| boxed(planner.inspect_awaited_data()),
+    |planner| planner.inspect_leftover_data(),
+    |planner| boxed(planner.merge_data()),
+    |planner| boxed(planner.prepare_successors()),
 ];
 
 /// Mints, composes and sends for the named machines, and then flushes until no machine is behind.
@@ -59,42 +59,42 @@ const ROUNDS: &[Stage] = &[
     |planner| planner.continue_round(),
     |planner| planner.continue_verification(),
     // In a dry run, this replaces the rounds of a rollout's middle waves.
-    |planner| boxed(planner.forecast()),
-    |planner| boxed(planner.first_round()),
+    |planner| boxed(planner.forecast_waves()),
+    |planner| boxed(planner.open_first_round()),
     |planner| boxed(planner.flush()),
     // All waves share one wait, after which a flush closes the old accounts.
-    |planner| boxed(planner.awaited_runs()),
+    |planner| boxed(planner.await_scheduled_runs()),
 ];
 
 /// A move pauses its services, so it follows every send that can go without it. A flush then starts them.
-const MOVES: &[Stage] = &[|planner| planner.move_steps()];
+const MOVES: &[Stage] = &[|planner| planner.move_data()];
 
 /// Only after the rounds is it known which wave was the last, and which named machines no send has verified.
 const CONFIRMATIONS: &[Stage] = &[
-    |planner| boxed(planner.last_soak()),
-    |planner| planner.verification(),
+    |planner| boxed(planner.soak_last_wave()),
+    |planner| planner.verify_machines(),
 ];
 
 /// These record the effect of starts and migrations on databases, so they follow all sends and repairs.
 const DATA_RECORDS: &[Stage] = &[
-    |planner| boxed(planner.first_contents()),
-    |planner| boxed(planner.unstamped_migrations()),
+    |planner| boxed(planner.record_first_contents()),
+    |planner| boxed(planner.stamp_migrations()),
 ];
 
 /// `grid restart site` follows the sends, so that each daemon starts with its final program and files.
-const RESTARTS: &[Stage] = &[|planner| boxed(planner.daemon_restarts())];
+const RESTARTS: &[Stage] = &[|planner| boxed(planner.restart_site_daemons())];
 
 /// These come last, because the report must describe the state that the push leaves.
 const FINAL_TESTS: &[Stage] = &[
-    |planner| boxed(planner.last_handshakes()),
-    |planner| boxed(planner.final_test()),
-    |planner| boxed(planner.login_test()),
-    |planner| boxed(planner.stranger_logins()),
-    |planner| boxed(planner.address_test()),
-    |planner| boxed(planner.web_visits()),
-    |planner| boxed(planner.daemon_faults()),
-    |planner| boxed(planner.possible_clones()),
-    |planner| boxed(planner.last_counts()),
+    |planner| boxed(planner.test_remaining_tunnels()),
+    |planner| boxed(planner.test_affected_services()),
+    |planner| boxed(planner.test_logins()),
+    |planner| boxed(planner.test_logins_without_account()),
+    |planner| boxed(planner.test_callee_addresses()),
+    |planner| boxed(planner.visit_web_services()),
+    |planner| boxed(planner.read_site_daemon_faults()),
+    |planner| boxed(planner.detect_clones()),
+    |planner| boxed(planner.recount_data_left_behind()),
 ];
 
 impl Planner<'_> {

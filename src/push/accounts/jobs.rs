@@ -111,7 +111,7 @@ fn describe(kind: &ActionKind, jobs: &[JobBinding]) -> Description<'static> {
 }
 
 impl Planner<'_> {
-    pub fn awaited_runs(&self) -> Option<AwaitRuns> {
+    pub fn await_scheduled_runs(&self) -> Option<AwaitRuns> {
         let records = &self.state.deployments.health.job_bindings;
         if records.is_empty() || !self.tests_health || self.gate.is_shut() {
             return None;
@@ -126,7 +126,7 @@ impl Planner<'_> {
     }
 
     /// Precedes the sends, after which such a run may have died already.
-    pub fn cut_runs(&self) -> Option<NameCutRuns> {
+    pub fn warn_of_runs_losing_accounts(&self) -> Option<WarnOfLostAccounts> {
         let mut jobs = Vec::from_iter(self.state.deployments.health.job_bindings.clone());
         for (node, machine) in &self.state.fleet {
             jobs.extend(
@@ -137,7 +137,7 @@ impl Planner<'_> {
         }
         let world = std::cell::LazyCell::new(|| self.world());
         jobs.retain(|job| !is_open(&world, &job.id, &job.bound) && self.is_reachable(&job.id.node));
-        (self.tests_health && !jobs.is_empty()).then_some(NameCutRuns(jobs))
+        (self.tests_health && !jobs.is_empty()).then_some(WarnOfLostAccounts(jobs))
     }
 }
 
@@ -206,9 +206,9 @@ fn with_runs(job: JobBinding, found: &[ScheduledRun]) -> Option<JobBinding> {
     (!runs.is_empty()).then_some(JobBinding { runs, ..job })
 }
 
-pub(in crate::push) struct NameCutRuns(Vec<JobBinding>);
+pub(in crate::push) struct WarnOfLostAccounts(Vec<JobBinding>);
 
-impl Step for NameCutRuns {
+impl Step for WarnOfLostAccounts {
     fn key(&self) -> StepKey {
         StepKey::once(())
     }

@@ -14,7 +14,7 @@ use crate::types::FindingKind;
 
 impl Planner<'_> {
     /// The live copies whose machine is declared with another address or root, and the other machines with a new address.
-    pub fn relocated_machines(&self) -> Vec<CompareDisks> {
+    pub fn compare_relocated_disks(&self) -> Vec<CompareDisks> {
         let mut steps: Vec<CompareDisks> = Vec::new();
         for (name, data) in &self.state.deployments.data.services {
             let Some(service) = self.mesh.services.get(name) else {

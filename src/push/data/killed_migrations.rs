@@ -63,7 +63,7 @@ pub(in crate::push) struct EndSessions {
 }
 
 impl Planner<'_> {
-    pub fn killed_migrations(&self) -> Vec<EndSessions> {
+    pub fn end_migration_sessions(&self) -> Vec<EndSessions> {
         let mut steps = Vec::new();
         for (name, bindings) in &self.progress.data.killed_migrations.bindings {
             let step = |(provider, bound)| self.end_sessions(name, provider, bound);

@@ -9,7 +9,7 @@ use crate::store::StoreError;
 use crate::types::FindingKind;
 
 impl Planner<'_> {
-    pub fn first_counts(&self) -> Vec<CountLeftBehind> {
+    pub fn count_data_left_behind(&self) -> Vec<CountLeftBehind> {
         let find =
             |service| left_behind::find(self.mesh, self.extensions, &self.state.fleet, service);
         let found = self.mesh.services.values().flat_map(find);
@@ -23,7 +23,7 @@ impl Planner<'_> {
     }
 
     /// The consumers kept writing until they switched.
-    pub fn last_counts(&self) -> Vec<CountLeftBehind> {
+    pub fn recount_data_left_behind(&self) -> Vec<CountLeftBehind> {
         let counted = self
             .progress
             .data

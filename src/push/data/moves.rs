@@ -16,7 +16,7 @@ use crate::types::{NodeName, ServiceName};
 
 impl Planner<'_> {
     /// The moves into copies that are live already. They come before the sends that would remove their sources.
-    pub fn merges(&self) -> Vec<MoveData> {
+    pub fn merge_data(&self) -> Vec<MoveData> {
         let is_merge = |moves: &Moves| {
             moves
                 .values()

@@ -19,7 +19,7 @@ use crate::types::ServiceName;
 
 impl Planner<'_> {
     /// Finishes or undoes the transfers that earlier commands left.
-    pub fn unfinished_transfers(&self) -> Vec<ResumeTransfer> {
+    pub fn resume_transfers(&self) -> Vec<ResumeTransfer> {
         let records = self.state.deployments.data.services.iter();
         let unfinished = records.filter(|(name, data)| {
             data.transfer.is_some() && self.mesh.services.contains_key(*name)
@@ -33,7 +33,7 @@ impl Planner<'_> {
     }
 
     /// The inspections that rule 9 waits for.
-    pub fn awaited_inspections(&self) -> Vec<InspectData> {
+    pub fn inspect_awaited_data(&self) -> Vec<InspectData> {
         let (world, none) = (
             std::cell::LazyCell::new(|| self.world()),
             ServiceData::default(),
@@ -72,7 +72,7 @@ impl Planner<'_> {
     }
 
     /// The inspections of the data that services would leave behind.
-    pub fn leftover_steps(&self) -> Steps {
+    pub fn inspect_leftover_data(&self) -> Steps {
         if self.gate.is_shut() {
             return Vec::new();
         }
@@ -226,7 +226,7 @@ impl Planner<'_> {
     }
 
     /// Inspects the databases that were empty before this push started or migrated their consumers.
-    pub fn first_contents(&self) -> Vec<RecordContent> {
+    pub fn record_first_contents(&self) -> Vec<RecordContent> {
         let databases = self
             .progress
             .changed

@@ -55,7 +55,7 @@ fn token_push(state: &State, node: &NodeName) -> Option<u64> {
 
 impl Planner<'_> {
     /// The machines whose token and stamp are older than a migration of their database.
-    pub fn unstamped_migrations(&self) -> Vec<StampMigration> {
+    pub fn stamp_migrations(&self) -> Vec<StampMigration> {
         let mut steps = Vec::new();
         for name in &self.progress.changed {
             let deployment = self.state.deployments.services.get(name);

@@ -33,7 +33,7 @@ impl Planner<'_> {
             .collect()
     }
 
-    pub fn possible_clones(&self) -> Vec<DetectClone> {
+    pub fn detect_clones(&self) -> Vec<DetectClone> {
         let failed = self.progress.failed.iter();
         failed
             .filter_map(|(node, problem)| self.clone_step(node, problem))

@@ -92,7 +92,7 @@ impl Planner<'_> {
         clients
     }
 
-    pub fn next_firewall_test(&self) -> Option<TestFirewall> {
+    pub fn test_firewalls(&self) -> Option<TestFirewall> {
         if !self.tests_health {
             return None;
         }

@@ -19,7 +19,7 @@ use crate::types::{NodeName, ServiceName};
 
 impl<'a> Planner<'a> {
     /// The moves other than merges. They come after every possible send, so that none of those adds to the pause.
-    pub fn move_steps(&self) -> Steps {
+    pub fn move_data(&self) -> Steps {
         let step = |moves| self.next_move_step(moves);
         self.possible_moves().into_iter().filter_map(step).collect()
     }

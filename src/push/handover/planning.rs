@@ -13,7 +13,7 @@ use crate::push::subjects::Arrivals;
 use crate::types::{NodeName, ServiceName};
 
 impl<'a> Planner<'a> {
-    pub fn retained_balancers(&self) -> Option<ReachBalancers> {
+    pub fn reach_retained_balancers(&self) -> Option<ReachBalancers> {
         let retained = self.state.deployments.data.handovers.retained.keys();
         let nodes = BTreeSet::from_iter(retained.filter(|node| !self.is_on_hold(node)).cloned());
         (!nodes.is_empty()).then_some(ReachBalancers(nodes))
@@ -67,7 +67,7 @@ impl<'a> Planner<'a> {
         self.unprepared(&self.stop_first_arrivals())
     }
 
-    pub fn standby_for_removals(&self) -> Option<StandBy> {
+    pub fn prepare_successors(&self) -> Option<StandBy> {
         if self.state.schedule().unprepared.is_empty() || self.gate.is_narrow() {
             return None;
         }

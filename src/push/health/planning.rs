@@ -98,7 +98,7 @@ impl Planner<'_> {
     }
 
     /// The soak of a wave that no other follows.
-    pub fn last_soak(&self) -> Option<Watch> {
+    pub fn soak_last_wave(&self) -> Option<Watch> {
         let mut names = self
             .composer
             .policies
@@ -184,7 +184,7 @@ impl Planner<'_> {
     }
 
     /// The visit of the web services that the push has changed or repaired.
-    pub fn web_visits(&self) -> Option<VisitWebServices> {
+    pub fn visit_web_services(&self) -> Option<VisitWebServices> {
         let progress = self.progress;
         if !self.tests_health || self.gate.is_shut() {
             return None;
@@ -225,7 +225,7 @@ impl Planner<'_> {
         self.progress.changed.contains(name) && web.is_some_and(|web| web.overlap.is_some())
     }
 
-    pub fn final_test(&self) -> Option<FinalTest> {
+    pub fn test_affected_services(&self) -> Option<FinalTest> {
         let progress = self.progress;
         if !self.tests_health || self.gate.is_shut() {
             return None;

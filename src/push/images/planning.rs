@@ -15,7 +15,7 @@ use crate::state::images::marked;
 use crate::types::{Digest, NodeName, ServiceName};
 
 impl Planner<'_> {
-    pub fn image_steps(&self) -> Steps {
+    pub fn prepare_images(&self) -> Steps {
         let assigned = self
             .mesh
             .services

@@ -11,7 +11,7 @@ use crate::push::survey::Reason;
 use crate::types::{NodeName, ServiceName};
 
 impl Planner<'_> {
-    pub fn next_isolation(&self) -> Option<Isolate> {
+    pub fn isolate_failed_services(&self) -> Option<Isolate> {
         let due = &self.progress.isolation.due;
         (!due.is_empty()).then(|| Isolate(due.keys().cloned().collect()))
     }

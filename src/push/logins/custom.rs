@@ -46,7 +46,7 @@ pub(super) fn is_due(inputs: &Inputs<'_>, change: &BindingChange<'_>) -> bool {
 pub(in crate::push) struct TestAddresses(Calls);
 
 impl Planner<'_> {
-    pub fn address_test(&self) -> Option<TestAddresses> {
+    pub fn test_callee_addresses(&self) -> Option<TestAddresses> {
         let due = self.progress.logins.custom.iter();
         let due = due.filter(|id| self.is_reachable(&id.node));
         let with_endpoint = |id: &BindingId| Some((id.clone(), self.mesh.endpoint(&id.provider)?));

@@ -40,7 +40,7 @@ pub(in crate::push) struct TestLogins {
 }
 
 impl Planner<'_> {
-    pub fn login_test(&self) -> Option<TestLogins> {
+    pub fn test_logins(&self) -> Option<TestLogins> {
         if !self.tests_health || self.gate.is_shut() {
             return None;
         }

@@ -75,7 +75,7 @@ impl StrangerLogins {
 }
 
 impl Planner<'_> {
-    pub fn stranger_logins(&self) -> Option<StrangerLogins> {
+    pub fn test_logins_without_account(&self) -> Option<StrangerLogins> {
         if !self.tests_health || self.gate.is_shut() {
             return None;
         }

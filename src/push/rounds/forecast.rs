@@ -23,7 +23,7 @@ const MIN_MIDDLE_WAVES: usize = 2;
 
 impl Planner<'_> {
     /// A forecast without batches tells the push to plan the waves one by one.
-    pub fn forecast(&self) -> Option<Forecast> {
+    pub fn forecast_waves(&self) -> Option<Forecast> {
         let name = self.only_rollout()?;
         Some(Forecast {
             service: name.clone(),

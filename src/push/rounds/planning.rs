@@ -37,7 +37,7 @@ impl Planner<'_> {
     }
 
     /// Opens the round of the machines that the operator asked for.
-    pub fn first_round(&self) -> Option<OpenRound> {
+    pub fn open_first_round(&self) -> Option<OpenRound> {
         if self.gate.is_shut() || self.progress.round.has_begun() {
             return None;
         }

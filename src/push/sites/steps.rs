@@ -43,13 +43,13 @@ impl Daemons {
 }
 
 impl Planner<'_> {
-    pub fn daemon_restarts(&self) -> Option<RestartDaemons> {
+    pub fn restart_site_daemons(&self) -> Option<RestartDaemons> {
         let is_requested = self.inputs.hooks.restarts_site_daemons;
         self.daemons(|node| is_requested && self.options.names(node))
             .map(RestartDaemons)
     }
 
-    pub fn daemon_faults(&self) -> Option<ReadDaemons> {
+    pub fn read_site_daemon_faults(&self) -> Option<ReadDaemons> {
         let changed = &self.progress.sites.changed;
         self.daemons(|node| self.options.names(node) || changed.contains(node))
             .map(ReadDaemons)

@@ -32,7 +32,7 @@ impl Planner<'_> {
     }
 
     /// The machines that are about to get a tunnel, or another address, port or key for it.
-    pub fn tunnel_preflight(&self) -> Option<Preflight> {
+    pub fn check_tunnel_requirements(&self) -> Option<Preflight> {
         self.with_tunnels(|tunnels| {
             let mut step = Preflight::default();
             for (address, name) in tunnels.members() {
@@ -58,7 +58,7 @@ impl Planner<'_> {
     }
 
     /// A verification would come too late, because a build or a migration needs the tunnel.
-    pub fn tunnel_repairs(&self) -> Option<RepairTunnels> {
+    pub fn repair_tunnels(&self) -> Option<RepairTunnels> {
         if self.progress.round.has_begun() {
             return None;
         }
@@ -73,7 +73,7 @@ impl Planner<'_> {
     }
 
     /// The test of the pairs that are about to switch, and those of a machine that has just got its tunnel.
-    pub fn first_handshakes(&self) -> Option<HandshakeTest> {
+    pub fn test_new_tunnels(&self) -> Option<HandshakeTest> {
         let joining = &self.progress.tunnel.joining;
         self.handshake_test(|tunnels, pair, nodes| {
             !tunnels.is_routed(pair) || nodes.iter().any(|node| joining.contains(*node))
@@ -81,7 +81,7 @@ impl Planner<'_> {
     }
 
     /// The test of the named machines' other pairs.
-    pub fn last_handshakes(&self) -> Option<HandshakeTest> {
+    pub fn test_remaining_tunnels(&self) -> Option<HandshakeTest> {
         let is_named = |node: &NodeName| self.options.names(node);
         let mut test = self.handshake_test(|_, _, nodes| nodes.into_iter().any(is_named))?;
         let others = test

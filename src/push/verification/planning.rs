@@ -17,13 +17,13 @@ use crate::types::{NodeName, ServiceName};
 impl Planner<'_> {
     pub fn continue_verification(&self) -> Steps {
         match self.progress.round.is_verifying() {
-            true => self.verification(),
+            true => self.verify_machines(),
             false => Steps::new(),
         }
     }
 
     /// The next steps of the verification, unless it is complete.
-    pub fn verification(&self) -> Steps {
+    pub fn verify_machines(&self) -> Steps {
         let Named::Nodes(named) = &self.options.named else {
             return Steps::new();
         };
