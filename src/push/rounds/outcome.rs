@@ -21,7 +21,10 @@ use crate::types::{NodeName, ServiceName, Token};
 
 impl Run<'_> {
     /// Records the outcome of a send. A crash before the next commit only leaves the machine uncertain.
-    pub fn record(&mut self, node: &NodeName, request: &SendRequest, mut outcome: Outcome) {
+    ///
+    /// The order is fixed by the machine's record: first the concerns that compare it with the request, then the update
+    /// of the record, and last the consequences of a failure, which start from the release that the machine has now.
+    pub fn record_outcome(&mut self, node: &NodeName, request: &SendRequest, mut outcome: Outcome) {
         if let Outcome::Refused(failure)
         | Outcome::RolledBack { failure, .. }
         | Outcome::Uncertain(failure) = &mut outcome
@@ -33,6 +36,8 @@ impl Run<'_> {
         {
             failure.omit_advice_on_apply();
         }
+
+        // The record still describes the machine before the send.
         self.progress
             .isolation
             .record_attempt(request, matches!(outcome, Outcome::Applied(_)));
@@ -40,32 +45,7 @@ impl Run<'_> {
             let bundle = &request.bundle;
             self.reload_elsewhere(node, &bundle.manifest, &bundle.goes_on);
         }
-        if let Some(base) = &request.base
-            && base
-                .services
-                .keys()
-                .any(|name| self.inputs.composer.has_rollout(name))
-            && !matches!(
-                outcome,
-                Outcome::KeptBack | Outcome::Fenced { held: None, .. }
-            )
-        {
-            for name in restarted_services(base, &request.bundle.manifest) {
-                let has_failed = match &outcome {
-                    Outcome::Applied(_) => false,
-                    // A further send repeats the restart without the other service.
-                    Outcome::Refused(failure) | Outcome::RolledBack { failure, .. } => {
-                        failure.service.as_ref().is_none_or(|failed| {
-                            *failed == name || !self.planner().can_isolate(node, failed)
-                        })
-                    }
-                    _ => true,
-                };
-                self.progress
-                    .rollout
-                    .record_restart(&mut self.state, name, node, has_failed);
-            }
-        }
+        self.record_restarts(node, request, &outcome);
         if let Outcome::Applied(applied) = &outcome {
             self.record_applied(request, applied);
             for name in request.bundle.manifest.migrations().keys() {
@@ -75,6 +55,7 @@ impl Run<'_> {
         let external_consumer_notes =
             external_consumer_notes(self.inputs.mesh, &self.state, node, &request.bundle);
 
+        // Update the record.
         let redelivered = self.redelivered.remove(node).unwrap_or_default();
         let machine = self.state.machine(node);
         let problem = match outcome {
@@ -131,10 +112,41 @@ impl Run<'_> {
                 Some(self.fenced(node, held, log))
             }
         };
+
         if let Some(problem) = problem {
             self.rollouts().halt(&request.bundle.manifest, &problem);
             self.record_down_services(node);
             self.fail_send(node, problem);
+        }
+    }
+
+    /// Notes the restarts that count for the waves of a rollout.
+    fn record_restarts(&mut self, node: &NodeName, request: &SendRequest, outcome: &Outcome) {
+        if let Some(base) = &request.base
+            && base
+                .services
+                .keys()
+                .any(|name| self.inputs.composer.has_rollout(name))
+            && !matches!(
+                outcome,
+                Outcome::KeptBack | Outcome::Fenced { held: None, .. }
+            )
+        {
+            for name in restarted_services(base, &request.bundle.manifest) {
+                let has_failed = match outcome {
+                    Outcome::Applied(_) => false,
+                    // A further send repeats the restart without the other service.
+                    Outcome::Refused(failure) | Outcome::RolledBack { failure, .. } => {
+                        failure.service.as_ref().is_none_or(|failed| {
+                            *failed == name || !self.planner().can_isolate(node, failed)
+                        })
+                    }
+                    _ => true,
+                };
+                self.progress
+                    .rollout
+                    .record_restart(&mut self.state, name, node, has_failed);
+            }
         }
     }
 

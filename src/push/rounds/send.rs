@@ -11,7 +11,7 @@ use super::early_builds::execution::PendingBuilds;
 use crate::compose::render::MAX_STORED_BYTES;
 use crate::delivery::{DeliveryEvent, Dispatch, Progress, SendRequest, Target};
 use crate::push::PushError;
-use crate::push::batch::{Batch, Omission};
+use crate::push::batch::{Batch, Omission, Send};
 use crate::push::failures::Failures;
 use crate::push::images::execution::deliver_images;
 use crate::push::report::event::{Event, SendReason};
@@ -25,28 +25,16 @@ use crate::store::{Change, StoreError};
 use crate::types::NodeName;
 
 impl Run<'_> {
+    /// Has four phases: take out the machines that get no send, note the tests that the sends make due, store the
+    /// attempts, and send. The first three change no running service, so the push may end anywhere in them.
     pub fn run_batch(
         &mut self,
         mut batch: Batch,
         couriers: &mut dyn Dispatch,
     ) -> Result<(), PushError> {
         self.progress.round.begin_batch(&batch);
-        let mut failures = Failures::new();
-        for (node, omission) in batch.omitted {
-            match omission {
-                Omission::Fails(problem) => failures.push((node, problem)),
-                Omission::Skipped => _ = self.progress.skipped.insert(node),
-                Omission::Waits(waits) => {
-                    let (round, summons) = (batch.round, self.send_reason(&node));
-                    (self.emit)(Event::Waits {
-                        node,
-                        round,
-                        summons,
-                        waits,
-                    });
-                }
-            }
-        }
+        let mut failures = self.report_omissions(batch.round, batch.omitted);
+        // Images go first, because a machine that lacks one must get neither an attempt nor a test.
         failures.extend(deliver_images(
             self.inputs,
             &mut self.state,
@@ -63,16 +51,15 @@ impl Run<'_> {
         if batch.sends.is_empty() {
             return Ok(());
         }
+
+        // A send takes the directory of its early build, so that build must have ended.
         self.finish_early_builds(&batch.sends)?;
         let early = batch
             .early_builds
             .map(|planned| self.prepare_early_builds(planned))
             .transpose()?;
-        self.health().expect_tests(&batch.sends);
-        self.expect_logins(&batch.sends);
-        self.expect_runs(&batch.sends);
-        self.record_held_versions(&batch.sends);
-        self.health().expect_firewall_tests(&batch.sends);
+        self.note_consequences(&batch.sends);
+
         self.state.load_kept_contents(&mut batch.sends)?;
         let hook = batch_hook(self.inputs, &self.state, &self.assets, &mut batch.sends);
         let mut withheld = self.former_secrets_in_sends(&batch.sends);
@@ -123,14 +110,46 @@ impl Run<'_> {
             self.state
                 .commit_in_batches(stored_contents(&requests).chain(attempts))?;
         }
+
         let Some(hook) = hook else {
             return self.deliver(&requests, couriers, None, early, batch.upcoming);
         };
+        // The drains are stored before the sends, and closed even after an error, so that none is forgotten.
         let earlier = self.state.deployments.drains.clone();
         self.drains().open_drains(&hook)?;
         let sent = self.deliver(&requests, couriers, Some(&hook), early, batch.upcoming);
         let closed = self.drains().close_drains(&requests, &hook, &earlier);
         sent.and(closed.map_err(PushError::from))
+    }
+
+    /// Announces the machines that wait, and returns those that fail.
+    fn report_omissions(&mut self, round: usize, omitted: Vec<(NodeName, Omission)>) -> Failures {
+        let mut failures = Failures::new();
+        for (node, omission) in omitted {
+            match omission {
+                Omission::Fails(problem) => failures.push((node, problem)),
+                Omission::Skipped => _ = self.progress.skipped.insert(node),
+                Omission::Waits(waits) => {
+                    let summons = self.send_reason(&node);
+                    (self.emit)(Event::Waits {
+                        node,
+                        round,
+                        summons,
+                        waits,
+                    });
+                }
+            }
+        }
+        failures
+    }
+
+    /// Precedes the sends, so that the next push has these records if this one is killed.
+    fn note_consequences(&mut self, sends: &[Send]) {
+        self.health().expect_tests(sends);
+        self.expect_logins(sends);
+        self.expect_runs(sends);
+        self.record_held_versions(sends);
+        self.health().expect_firewall_tests(sends);
     }
 
     fn send_reason(&self, node: &NodeName) -> SendReason {
@@ -156,7 +175,7 @@ impl Run<'_> {
             .collect();
         let record = match self.progress.round.is_verifying() {
             true => Self::record_verification,
-            false => Self::record,
+            false => Self::record_outcome,
         };
         let (machines, pause) = (
             Arc::clone(&self.inputs.remote.machines),
