@@ -59,7 +59,10 @@ fn parse(ui: &Ui, given: &Path) -> Result<Option<S3Url>, CommandError> {
 /// Splits text that is meant as a URL, even a mistyped one, at its colon.
 fn scheme(text: &str) -> Option<(&str, &str)> {
     let (scheme, rest) = text.trim().split_once(':')?;
-    let is_url = rest.starts_with("//") && !scheme.contains('/');
+    // Other tools nest schemes, as in `rest:https://`.
+    let is_url = text
+        .split_once("://")
+        .is_some_and(|(start, _)| !start.contains('/'));
     (is_url || scheme.eq_ignore_ascii_case("s3")).then_some((scheme, rest))
 }
 

@@ -64,6 +64,7 @@ fn no_url_becomes_a_local_path() {
     for url in [
         "gs://b/x",
         "https://me:hunter2@b/x",
+        "rest:https://me:hunter2@b/x",
         "s3:/x",
         "S3:x",
         "s3://me:hunter2@b/x",
