@@ -143,7 +143,25 @@ impl BackupDirectory {
             index,
             files: BTreeSet::new(),
         };
-        directory.write_index().map(|()| directory)
+        directory.write_index()?;
+        directory.require_listed(parent)?;
+        Ok(directory)
+    }
+
+    /// A recovery and `--keep` find a backup only through the listing of its parent.
+    fn require_listed(&self, parent: &Path) -> Result<()> {
+        if !self.storage.is_bucket() {
+            return Ok(());
+        }
+        let name = self.path.file_name().unwrap_or_default().to_string_lossy();
+        let is_listed = self.storage.exists(parent, &name);
+        match is_listed.map_err(DataError::file("read", parent))? {
+            true => Ok(()),
+            false => Err(DataError::Refused(format!(
+                "the server hides the objects below {}, as MinIO does if an object has that name; use another path",
+                parent.display()
+            ))),
+        }
     }
 
     /// Without conditional writes, a backup that started in the same second may take this name in a bucket.
@@ -193,6 +211,12 @@ impl BackupDirectory {
             .files_among(&self.path, self.index.file_names());
         self.files = files.map_err(DataError::file("read", &self.path))?;
         self.require_own()?;
+        if is_complete && let Some(file) = self.missing_file() {
+            return Err(DataError::Missing(format!(
+                "{} has disappeared during the backup",
+                file.display()
+            )));
+        }
         self.write_index()?;
         if self.storage.is_bucket() {
             return Ok(());
@@ -221,6 +245,17 @@ impl BackupDirectory {
             files: storage.files_among(path, index.file_names())?,
             index,
         })
+    }
+
+    fn open_unless_deleted(storage: &Storage, path: &Path) -> io::Result<Option<Self>> {
+        match Self::open(storage, path) {
+            Err(error)
+                if error.kind() == io::ErrorKind::NotFound && storage.is_empty_prefix(path)? =>
+            {
+                Ok(None)
+            }
+            opened => opened.map(Some),
+        }
     }
 
     pub(super) fn remove(&self) -> Result<()> {
@@ -311,21 +346,19 @@ impl BackupDirectory {
                 && one.index.mesh == loaded.mesh.name
                 && one.index.environment == environment
         };
-        let directories = storage.directories(parent);
+        let directories = storage.directories(parent, &format!("{}-", loaded.mesh.name));
         let mut paths = directories.map_err(DataError::file("read", parent))?;
-        let start = format!("{}-", loaded.mesh.name);
-        paths.retain(|path| {
-            let name = path.file_name().unwrap_or_default();
-            name.to_string_lossy().starts_with(&start)
-        });
-        let open = |path: PathBuf| (Self::open(storage, &path), path);
+        paths.retain(|path| time_in_name(path, &loaded.mesh.name).is_some());
+        let open = |path: PathBuf| (Self::open_unless_deleted(storage, &path), path);
         let mut found = Vec::new();
         for (opened, path) in parallel::map(paths, MAX_PARALLEL_READS, open) {
             let opened = match opened {
                 Err(error) if BackendError::of(&error).is_some() => {
                     return Err(DataError::file("read", &path)(error));
                 }
-                opened => opened,
+                Err(error) => Err(error),
+                Ok(Some(one)) => Ok(one),
+                Ok(None) => continue,
             };
             let time = match &opened {
                 Ok(one) => is_own(one).then_some(one.index.time),

@@ -31,8 +31,7 @@ impl Storage {
         };
         let failed = DataError::file("write", path);
         // On some servers, an object hides those below its name.
-        let below = objects.children(path).map_err(failed)?;
-        if !below.files.is_empty() || !below.directories.is_empty() {
+        if !objects.children(path, "").map_err(failed)?.is_empty() {
             return Err(failed(io::ErrorKind::IsADirectory.into()));
         }
         match objects.open(path) {
@@ -46,8 +45,16 @@ impl Storage {
         let Self::Bucket(objects) = self else {
             return Ok(directory.join(name).exists());
         };
-        let found = objects.children(directory)?;
+        let found = objects.children(directory, name)?;
         Ok(found.files.contains(name) || found.directories.iter().any(|one| one == name))
+    }
+
+    /// Whether `directory` is a prefix without objects. A bucket with versions may still list a deleted one.
+    pub(super) fn is_empty_prefix(&self, directory: &Path) -> io::Result<bool> {
+        match self {
+            Self::Local => Ok(false),
+            Self::Bucket(objects) => Ok(objects.children(directory, "")?.is_empty()),
+        }
     }
 
     /// Those of `names` that are files in `directory`.
@@ -61,14 +68,14 @@ impl Storage {
                 .filter(|name| directory.join(name).is_file())
                 .collect(),
             Self::Bucket(objects) => {
-                let files = objects.children(directory)?.files;
+                let files = objects.children(directory, "")?.files;
                 names.filter(|name| files.contains(name)).collect()
             }
         })
     }
 
-    /// The directories directly below `parent`.
-    pub(super) fn directories(&self, parent: &Path) -> io::Result<Vec<PathBuf>> {
+    /// The directories directly below `parent`. A bucket lists only those whose names begin with `start`.
+    pub(super) fn directories(&self, parent: &Path, start: &str) -> io::Result<Vec<PathBuf>> {
         match self {
             Self::Local => {
                 let entries = fs::read_dir(parent)?.map(|entry| Ok(entry?.path()));
@@ -77,7 +84,7 @@ impl Storage {
                 Ok(paths)
             }
             Self::Bucket(objects) => {
-                let names = objects.children(parent)?.directories.into_iter();
+                let names = objects.children(parent, start)?.directories.into_iter();
                 Ok(names.map(|name| parent.join(name)).collect())
             }
         }

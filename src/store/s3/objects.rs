@@ -22,6 +22,12 @@ pub(crate) struct Children {
     pub directories: Vec<String>,
 }
 
+impl Children {
+    pub fn is_empty(&self) -> bool {
+        self.files.is_empty() && self.directories.is_empty()
+    }
+}
+
 impl fmt::Debug for Objects {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Objects({})", self.0.path.display())
@@ -47,11 +53,13 @@ impl Objects {
         Ok(if key.is_empty() { key } else { key + "/" })
     }
 
-    pub fn children(&self, directory: &Path) -> io::Result<Children> {
-        let (objects, directories) = self.0.list_children(&self.prefix(directory)?)?;
+    /// Lists only the names that begin with `start`. Others may be many, or have characters that fail a listing.
+    pub fn children(&self, directory: &Path, start: &str) -> io::Result<Children> {
+        let (objects, directories) = self.0.list_children(&(self.prefix(directory)? + start))?;
+        let name = |rest: &String| format!("{start}{rest}");
         Ok(Children {
-            files: objects.into_iter().map(|object| object.name).collect(),
-            directories,
+            files: objects.iter().map(|object| name(&object.name)).collect(),
+            directories: directories.iter().map(name).collect(),
         })
     }
 

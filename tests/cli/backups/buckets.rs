@@ -206,6 +206,66 @@ fn keep_deletes_only_below_the_names_of_direct_children_and_the_index_last() {
 }
 
 #[test]
+fn foreign_objects_block_neither_a_backup_nor_a_recovery() {
+    require!(minio(), "curl");
+    let mut bench = in_bucket();
+    bench.put("s3://grid/safe/Icon%0D", b"text");
+    bench.put("s3://grid/safe/shop-site/index.json", b"{}");
+    intercept(&mut bench, |request| {
+        match request.line.contains("shop-site") {
+            true => proxy::error(403, "AccessDenied"),
+            false => request.forward(),
+        }
+    });
+    bench.back_up(&["--keep", "1"]).exits(0);
+    assert_eq!(bench.count(), 3);
+    lose(&bench, &["m"]);
+    bench.recover().exits(0);
+    assert_data(&bench, "m", "first");
+}
+
+#[test]
+fn a_deleted_backup_in_a_bucket_with_versions_is_not_damage() {
+    require!(minio(), "curl");
+    let bench = in_bucket();
+    bench.server().enable_versioning();
+    bench.save(0);
+    write(&bench, "m", "second");
+    let newer = bench.save(0);
+    for name in bench.names_in(&newer) {
+        bench.delete(&format!("{newer}/{name}"));
+    }
+    lose(&bench, &["m"]);
+    bench.recover().exits(0);
+    assert_data(&bench, "m", "first");
+}
+
+#[test]
+fn a_backup_that_a_recovery_could_not_use_fails() {
+    require!(minio(), "curl");
+    let mut bench = in_bucket();
+    bench.put(OBJECT, b"text");
+    bench
+        .grid(&["backup", "--all", OBJECT])
+        .exits(1)
+        .prints(&format!("hides the objects below {OBJECT}"));
+
+    intercept(&mut bench, |request| {
+        let result =
+            "<CompleteMultipartUploadResult><ETag>x</ETag></CompleteMultipartUploadResult>";
+        match is_completion(request) && request.line.contains("app.age") {
+            true => proxy::response(200, result),
+            false => request.forward(),
+        }
+    });
+    bench
+        .back_up(&[])
+        .exits(1)
+        .prints("app.age has disappeared");
+    bench.grid(&["status"]).prints("last backup: app none");
+}
+
+#[test]
 fn a_backup_that_is_killed_during_its_upload_is_passed_over() {
     require!(minio(), "curl");
     let mut bench = in_bucket();

@@ -129,6 +129,12 @@ impl Minio {
             .unwrap();
     }
 
+    pub fn enable_versioning(&self) {
+        let setting = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>";
+        self.curl("s3", "grid?versioning=", &["-X", "PUT", "-d", setting])
+            .unwrap();
+    }
+
     /// The directory in which MinIO keeps an object or a prefix.
     pub fn path(&self, key: &str) -> PathBuf {
         self.directory.path().join("data/grid").join(key)
