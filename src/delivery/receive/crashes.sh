@@ -69,9 +69,19 @@ report_run() {
 	say "out $svc $unit ${since:-$(($(date +%s) - 600))} ${run#* }$age$ports"
 	run=${run%% *}
 	[ "$run" ] || return 0
-	if [ "$since" ]; then set -- --since "@$since"; else set -- --lines 200; fi
+	if [ "$since" ]; then set -- --since "@$since" "$(print_late_stream)"; else set -- --lines 200; fi
 	# The message of this ID is "Failed at step", as for a missing user.
 	relay_journal "$@" "_SYSTEMD_INVOCATION_ID=$run" + "INVOCATION_ID=$run" MESSAGE_ID=641257651c1b4ec9a8624d7a40a9e1e7
+}
+# Output that journald has read after the end of $run lacks its ID. Prints an alternative that selects such output.
+print_late_stream() {
+	timeout 5 journalctl --quiet --output export --output-fields INVOCATION_ID,_SYSTEMD_INVOCATION_ID,_STREAM_ID \
+		--since "@$since" "_SYSTEMD_UNIT=$unit" + "INVOCATION_ID=$run" | awk -F = -v run="$run" '
+		NF { field[$1] = $2; next }
+		field["INVOCATION_ID"] == run { started = 1 }
+		field["_SYSTEMD_INVOCATION_ID"] == run && field["_STREAM_ID"] { exit }
+		started && field["_STREAM_ID"] && !field["_SYSTEMD_INVOCATION_ID"] { print "_STREAM_ID=" field["_STREAM_ID"] " +"; exit }
+		{ split("", field) }'
 }
 # Prints "INVOCATION RESULT". A failure comes before an exit with status 0, and a run that was stopped does not count.
 # The messages are "Starting", "Started", "Stopping", "Process exited", "Failed with result" and "Deactivated".

@@ -102,6 +102,16 @@ says "Failed to load environment files"
 cp "$B/alone.toml" "$MESH/mesh.toml"
 seen "a passing crash did not hide the next run, and systemd's lines stayed where they had the only cause"
 
+at box sh -c 'cat >/srv/stall-journal' <<'END'
+systemctl kill --signal STOP systemd-journald
+systemd-run --quiet sh -c 'sleep 2; systemctl kill --signal CONT systemd-journald'
+END
+edit 's|^run.web = \(.*\)|run.web = { command = \1, systemd.Service = { ExecStartPre = "+sh /srv/stall-journal", RestartSec = "30" } }|'
+deploy 4 unseen-crash
+says "run 1 of unseen-crash has the key [redacted]"
+cp "$B/alone.toml" "$MESH/mesh.toml"
+seen "a crash showed its output, although journald read that only afterwards"
+
 at box sh -c 'cat >/etc/systemd/system/keeper.service' <<'END'
 [Service]
 ExecStart=sh -c 'key=$$(cat /etc/keeper.conf); while sleep 0.5; do echo "connecting with $$key"; done'
