@@ -34,6 +34,8 @@ impl Command {
 #[derive(PartialEq)]
 pub(crate) enum Secret {
     Generated,
+    /// For a key of a fixed length.
+    GeneratedBytes(usize),
     /// A variable of the operator's computer.
     Variable(String),
     File(String),
@@ -68,6 +70,8 @@ pub(crate) struct Draft {
     pub database_options: Vec<(&'static str, String)>,
     /// The option in `consumes` that grants the keys, if Redis is needed.
     pub redis: Option<(&'static str, &'static str)>,
+    /// The framework's settings say whether Redis is needed, so other signs of it do not count.
+    pub is_redis_decided: bool,
     pub has_job_queue: bool,
     pub has_broker: bool,
     /// A service whose `setup` tests the machine, in TOML.
@@ -99,8 +103,8 @@ pub(crate) struct Draft {
     pub is_exclusive: bool,
     secrets: BTreeMap<String, Secret>,
     env: Vec<(String, String)>,
-    /// The variables whose value in the image must stay.
-    from_image: BTreeSet<String>,
+    /// The variables that keep the value of the image or the framework.
+    left_unset: BTreeSet<String>,
     findings: Vec<RecipeOutput>,
     tasks: BTreeSet<String>,
     comments: Vec<String>,
@@ -153,11 +157,11 @@ impl Draft {
     }
 
     pub fn is_set(&self, variable: &str) -> bool {
-        self.from_image.contains(variable) || self.env.iter().any(|(name, _)| name == variable)
+        self.left_unset.contains(variable) || self.env.iter().any(|(name, _)| name == variable)
     }
 
-    pub fn leave_to_image(&mut self, variable: &str) {
-        self.from_image.insert(variable.to_owned());
+    pub fn leave_unset(&mut self, variable: &str) {
+        self.left_unset.insert(variable.to_owned());
     }
 
     /// Sets a variable to literal text. The first value of a variable stays.
@@ -189,7 +193,7 @@ impl Draft {
     pub fn exported_variables(&self) -> Vec<String> {
         let variables = self.secrets.values().filter_map(|secret| match secret {
             Secret::Variable(name) => Some(name.clone()),
-            Secret::Generated | Secret::File(_) => None,
+            Secret::Generated | Secret::GeneratedBytes(_) | Secret::File(_) => None,
         });
         variables.collect()
     }
@@ -235,6 +239,7 @@ impl Draft {
         let secrets = self.secrets.iter().map(|(name, secret)| {
             let source = match secret {
                 Secret::Generated => "generate = 64".to_owned(),
+                Secret::GeneratedBytes(count) => format!("generate = {count}"),
                 Secret::Variable(variable) => format!("env = {}", string(variable)),
                 Secret::File(path) => format!("command = {}", list(["cat", path])),
             };

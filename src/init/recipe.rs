@@ -10,13 +10,23 @@ use super::needs::{
 };
 use super::placement::{Flags, Placement};
 use super::project::Project;
-use super::recipes::{django, example, image, node, python, rails, static_site};
+use super::recipes::{django, example, image, laravel, node, python, rails, static_site};
 use super::stack::{self, Stack};
 use super::survey::{Image, Survey};
 use super::variables::Role;
 use crate::types::MeshName;
 
-pub(crate) const RECIPES: [&str; 6] = ["dockerfile", "django", "rails", "python", "static", "node"];
+pub(crate) const RECIPES: [&str; 7] = [
+    "dockerfile",
+    "django",
+    "rails",
+    "python",
+    "static",
+    "node",
+    "laravel",
+];
+/// These recipes yield to any image.
+const LAST_RESORTS: [&str; 1] = ["laravel"];
 
 /// Stands for a command that only the user knows. `grid check` names it.
 pub(crate) const PLACEHOLDER: &str = "FILL-IN";
@@ -51,7 +61,7 @@ struct Recipe {
 }
 
 /// The first that recognises a project is used.
-const NATIVE: [Recipe; 5] = [
+const NATIVE: [Recipe; 6] = [
     Recipe {
         name: "django",
         recognises: |survey| survey.django.is_some(),
@@ -81,6 +91,12 @@ const NATIVE: [Recipe; 5] = [
         recognises: node::recognises,
         declare: |survey, _, draft| node::declare(survey, draft),
         command: Some(node::command),
+    },
+    Recipe {
+        name: "laravel",
+        recognises: laravel::recognises,
+        declare: laravel::declare,
+        command: Some(|line, _| Command::line(line)),
     },
 ];
 
@@ -147,7 +163,7 @@ fn draft<'a>(
         None => stack::published_image(root, &survey.compose).map(Image::named),
     };
     let image = image.filter(|image| {
-        native.is_none()
+        native.is_none_or(|recipe| LAST_RESORTS.contains(&recipe.name))
             || survey.kamal.is_some()
             || prefers_image(root, image, &survey, &mut draft)
     });

@@ -38,7 +38,10 @@ impl Stack {
                             || its.target == own.target
                             || service.is_for_development(root))
                 }
-                (Some(its), None) if image.is_none() => its.context.is_empty(),
+                (Some(its), None) if image.is_none() => {
+                    // Laravel's Sail mounts the project into an image of its own.
+                    its.context.is_empty() || service.image.starts_with("sail-")
+                }
                 _ => Some(service.image.as_str()) == tag,
             };
             if !is_own {

@@ -1,10 +1,11 @@
-//! `grid init` recognises a project. The beds `django`, `rails` and `express` deploy its declarations.
+//! `grid init` recognises a project. The beds `django`, `rails`, `express` and `laravel` deploy its declarations.
 
 mod compose;
 mod django;
 mod evidence;
 mod images;
 mod kamal;
+mod laravel;
 mod libraries;
 mod limits;
 mod services;

@@ -2,6 +2,7 @@
 
 pub(super) mod code;
 pub(super) mod compose;
+pub(super) mod composer;
 pub(super) mod django_settings;
 pub(crate) mod dockerfile;
 pub(super) mod document;

@@ -84,7 +84,7 @@ pub(crate) fn protect_variables(root: &Project, survey: &Survey, domain: &str, d
             (Some(value), Some(old)) if value.contains(old.as_str()) => {
                 draft.set(name, &value.replace(old.as_str(), domain));
             }
-            _ if derived.contains(name) => draft.leave_to_image(name),
+            _ if derived.contains(name) => draft.leave_unset(name),
             (Some(value), _) => draft.set(name, value),
             (None, _) => {}
         }

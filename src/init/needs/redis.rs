@@ -20,6 +20,9 @@ const JOB_LIBRARIES: &[&str] = &[
 ];
 
 pub(crate) fn declare(survey: &Survey, draft: &mut Draft) {
+    if draft.is_redis_decided {
+        return;
+    }
     if draft.image_has_redis {
         return draft.found("a Redis server inside the image");
     }

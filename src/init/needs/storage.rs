@@ -75,7 +75,11 @@ pub(crate) fn declare(survey: &Survey, draft: &mut Draft) {
         .project
         .on_disk("uploads storage public/uploads static/uploads");
     for path in usual.iter().filter(|path| can_keep(path, survey)) {
-        guess(path, survey, draft);
+        // Versions must not share their caches.
+        let prefix = format!("/{path}/");
+        if !draft.caches.iter().any(|cache| cache.starts_with(&prefix)) {
+            guess(path, survey, draft);
+        }
     }
     summarize(survey, draft);
 }

@@ -9,7 +9,7 @@ mod startup;
 
 pub(crate) use self::source::{candidates, report_unused_scripts};
 use self::startup::Startup;
-use super::{django, node, python, rails};
+use super::{django, laravel, node, python, rails};
 use crate::init::draft::{Check, Draft};
 use crate::init::formats::compose::Build;
 use crate::init::formats::dockerfile::Stage;
@@ -68,6 +68,9 @@ pub(crate) fn declare(root: &Project, survey: &Survey, candidates: &[Build], dra
 }
 
 fn declare_framework(stage: &Stage, startup: &str, survey: &Survey, draft: &mut Draft) {
+    if laravel::recognises(survey) {
+        laravel::configure(survey, draft);
+    }
     if rails::recognises(survey) {
         rails::configure(survey, draft);
     } else if let Some(settings) = &survey.django {

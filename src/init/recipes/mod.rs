@@ -4,6 +4,7 @@ pub(super) mod django;
 pub(super) mod example;
 mod generators;
 pub(super) mod image;
+pub(super) mod laravel;
 pub(super) mod node;
 pub(super) mod python;
 pub(super) mod rails;

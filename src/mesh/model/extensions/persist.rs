@@ -2,6 +2,8 @@
 
 use std::fmt;
 
+use camino::Utf8Path;
+
 use crate::types::ReleasePath;
 
 /// A path that outlives the versions of its service.
@@ -22,6 +24,11 @@ impl fmt::Display for PersistentPath {
 
 /// Whether the name of a directory is usual for uploads, which two instances can share.
 pub(crate) fn suggests_uploads(path: &str) -> bool {
+    let has_suffix = |suffix| Utf8Path::new(path).ends_with(suffix);
+    // Laravel's directories for uploads and sessions.
+    if has_suffix("storage/app") || has_suffix("storage/framework/sessions") {
+        return true;
+    }
     let name = path
         .trim_end_matches('/')
         .rsplit('/')

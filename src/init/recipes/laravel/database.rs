@@ -1,0 +1,196 @@
+//! The database and Redis. `config/database.php` describes every kind, so only the selected connections count.
+
+use super::settings::{self, CACHE, QUEUE, SESSION};
+use super::{configuration, has_defaults};
+use crate::init::draft::{Command, Draft};
+use crate::init::formats::composer::Composer;
+use crate::init::needs::database::{self, Engine};
+use crate::init::pattern::Search as _;
+use crate::init::project::{join, parent};
+use crate::init::survey::Survey;
+
+const SQLITE_FILE: &str = "database/database.sqlite";
+
+pub(super) fn declare(survey: &Survey, composer: &Composer, draft: &mut Draft) {
+    declare_database(survey, draft);
+    declare_redis(survey, composer, draft);
+}
+
+fn connection_name(survey: &Survey) -> Option<&str> {
+    let selected = settings::driver("database", &["DB_CONNECTION"], survey);
+    let choice = settings::choice("database", survey);
+    let is_open = settings::stated("DB_CONNECTION", survey).is_none()
+        && choice.is_none_or(|text| text.contains("DB_CONNECTION"));
+    match dumped_connections(survey).as_slice() {
+        // A dump replaces the early migrations, so no other connection gets their tables.
+        [only] if is_open => Some(*only),
+        _ => selected.or((choice.is_none() && has_defaults(survey)).then_some("sqlite")),
+    }
+}
+
+/// The connections for which `schema:dump` has written a file.
+fn dumped_connections(survey: &Survey) -> Vec<&str> {
+    let files = survey.project.files_in("database/schema");
+    files
+        .filter_map(|file| file.capture(r"\A(\w+)-schema\.(?:sql|dump)\z"))
+        .collect()
+}
+
+fn declare_database(survey: &Survey, draft: &mut Draft) {
+    let Some(name) = connection_name(survey) else {
+        return draft.task("the default connection of config/database.php was not found: declare its database, and `migrate`");
+    };
+    let connection = Connection::find(name, survey);
+    let driver = connection
+        .setting("driver")
+        .and_then(|it| it.capture(r#"\A['"](\w+)"#));
+    let Some(engine) = Engine::of(driver.unwrap_or(name)) else {
+        return draft.task(format!(
+            "the project uses the connection {name}, for which no server is declared: provide one, its settings in `env`, and `migrate`"
+        ));
+    };
+    draft.set("DB_CONNECTION", name);
+    match engine {
+        Engine::Sqlite => keep_sqlite(&connection, draft),
+        _ => bind(engine, &connection, draft),
+    }
+    draft.packages.push(match engine {
+        Engine::Postgresql => "php-pgsql",
+        Engine::Mysql => "php-mysql",
+        Engine::Sqlite => "php-sqlite3",
+    });
+    draft
+        .migrate
+        .push(Command::line("php artisan migrate --force"));
+    // Sail and Heroku's add-ons select their database outside the project's files.
+    let servers = Vec::from_iter(
+        survey
+            .hosting
+            .servers
+            .iter()
+            .filter_map(|image| Engine::of(image)),
+    );
+    if let Some(other) = servers.first().filter(|_| !servers.contains(&engine)) {
+        draft.task(format!(
+            "the project selects {name}, but also runs {} elsewhere: to use that, set DB_CONNECTION in .env.example, delete mesh.toml and repeat the command",
+            other.name()
+        ));
+    }
+}
+
+fn bind(engine: Engine, connection: &Connection<'_>, draft: &mut Draft) {
+    draft.database = Some(engine);
+    draft.assume_with_risk(format!(
+        "production uses a new {} database, without your local data",
+        engine.name()
+    ));
+    for entry in ["host", "port", "database", "username", "password"] {
+        let usual = format!("DB_{}", entry.to_uppercase());
+        let variable = match connection.setting(entry) {
+            // Another expression may read the usual variable elsewhere.
+            Some(text) if text.has_match(r#"\A['"]"#) && entry != "port" => {
+                draft.task(format!(
+                    "config/database.php has a constant `{entry}`: make it read {usual}"
+                ));
+                None
+            }
+            Some(text) => text.capture(r#"\Aenv\(\s*['"]([A-Z][A-Z0-9_]*)['"]"#),
+            None => None,
+        };
+        draft.set_template(
+            variable.unwrap_or(&usual),
+            &format!("{{{{ bindings.db.{entry} }}}}"),
+        );
+    }
+}
+
+/// The file stays at the project's default path. A relative DB_DATABASE would start at public/ for php-fpm.
+fn keep_sqlite(connection: &Connection<'_>, draft: &mut Draft) {
+    database::use_sqlite(draft);
+    let path = match connection.setting("database") {
+        Some(text) => default_path(text),
+        None => Some(SQLITE_FILE.to_owned()),
+    };
+    let Some(path) = path else {
+        return draft.task("the path of the SQLite database was not found: create the file in `build`, and add it to `persist`");
+    };
+    draft.assume_with_risk(format!(
+        "production uses a new SQLite database at {path}, without your local data"
+    ));
+    draft.excluded.push(format!("/{path}*"));
+    draft.leave_unset("DB_DATABASE");
+    // Laravel refuses a missing file.
+    let directory = parent(&path);
+    if !directory.is_empty() && directory != "database" {
+        draft.build.push(Command::new(["mkdir", "-p", directory]));
+    }
+    draft.build.push(Command::new(["touch", &path]));
+    draft.persist.insert(path);
+}
+
+/// The path of the last call like `storage_path('a')` in `expression`, relative to the project.
+pub(super) fn default_path(expression: &str) -> Option<String> {
+    let call = expression
+        .captures(r#"\b(?:base|database|public|storage)_path\(\s*['"][\w./-]+['"]\s*\)"#)
+        .pop()?;
+    let directory = call
+        .capture(r"\A(database|public|storage)")
+        .unwrap_or_default();
+    join(directory, call.capture(r#"['"]/?([\w./-]+)"#)?)
+}
+
+fn declare_redis(survey: &Survey, composer: &Composer, draft: &mut Draft) {
+    draft.is_redis_decided = true;
+    let selects = |file, variables| settings::driver(file, variables, survey) == Some("redis");
+    draft.has_job_queue = selects("queue", QUEUE);
+    if !draft.has_job_queue && !selects("cache", CACHE) && !selects("session", SESSION) {
+        let calls = survey.search("Redis", r"\bRedis::[a-z]\w*\(");
+        if !calls.is_empty() {
+            draft.task("the code calls Redis, but no cache, queue or session selects it, so no server is declared: add one if production needs it");
+        }
+        return;
+    }
+    draft.redis = Some(("prefix", ""));
+    draft.assume_with_risk(
+        "no other project uses the machine's Redis, since they would share keys and queues",
+    );
+    // Older projects do not read REDIS_URL.
+    for entry in ["host", "port", "username", "password"] {
+        draft.set_template(
+            &format!("REDIS_{}", entry.to_uppercase()),
+            &format!("{{{{ bindings.redis.{entry} }}}}"),
+        );
+    }
+    let code = configuration("database", survey);
+    if !code.is_empty() && !code.has_match("REDIS_(?:URL|USERNAME)") {
+        draft.task(
+            "config/database.php reads no URL or user name for Redis: make it connect to REDIS_URL",
+        );
+    }
+    match settings::value("REDIS_CLIENT", survey) {
+        Some("predis") if composer.requires("predis/predis") => draft.set("REDIS_CLIENT", "predis"),
+        _ => draft.packages.push("php-redis"),
+    }
+}
+
+/// The settings of a connection in `config/database.php`, before any nested list. Empty if the file lacks it.
+struct Connection<'a>(&'a str);
+
+impl<'a> Connection<'a> {
+    fn find(name: &str, survey: &'a Survey) -> Self {
+        let code = configuration("database", survey);
+        let mut after_name = code.match_indices(name).filter_map(|(start, _)| {
+            code.get(..start)?.strip_suffix(['\'', '"'])?;
+            code.get(start + name.len()..)
+        });
+        let settings = after_name.find_map(|rest| rest.capture(r#"\A['"]\s*=>\s*\[([^\]]*)"#));
+        Self(settings.unwrap_or_default())
+    }
+
+    /// The expression after `'key' =>`, up to the next key or the end of its line.
+    fn setting(&self, key: &str) -> Option<&'a str> {
+        let is_key = |text: &str| text.capture(r#"['"](\w+)['"]\s*\z"#) == Some(key);
+        let mut pieces = self.0.split("=>").skip_while(|text| !is_key(text));
+        pieces.nth(1)?.trim_start().lines().next()
+    }
+}
