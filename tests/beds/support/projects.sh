@@ -7,16 +7,17 @@
 #   $STYLESHEET     the source of a stylesheet, to which the page $PAGE links
 #   $MAX_STARTS     optional: the processes and threads that `box` may start for a deploy
 
+DOMAIN=shop.example
 site() { # PATH CURL_OPTION...
   curl --noproxy '*' -fsS --max-time 90 --cacert "$B/root.pem" --connect-to "::$(address box):" \
-    --cookie "$B/cookies" --cookie-jar "$B/cookies" "${@:2}" "https://shop.example${1#https://shop.example}"
+    --cookie "$B/cookies" --cookie-jar "$B/cookies" "${@:2}" "https://$DOMAIN${1#"https://$DOMAIN"}"
 }
 first_match() { site "$1" | grep -oP "$2" | sed -n 1p; } # PATH PATTERN
 # Posts a form with the token from its page, as a browser does, and expects a redirect.
 submit() { # PAGE ACTION TOKEN_NAME CURL_OPTION...
   local token
   token=$(first_match "$1" "name=\"$3\" value=\"\K[^\"]+")
-  expect 302 site "$2" --header 'Origin: https://shop.example' --form-string "$3=$token" \
+  expect 302 site "$2" --header "Origin: https://$DOMAIN" --form-string "$3=$token" \
     --output "$OUT" --write-out '%{http_code}' "${@:4}"
 }
 has_styles() { # SELECTOR

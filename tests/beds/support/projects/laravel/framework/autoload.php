@@ -1,0 +1,2 @@
+<?php
+require_once '/usr/share/php/Illuminate/autoload.php';

@@ -1,0 +1,3 @@
+@vite('resources/css/app.css')
+<form method="post" action="{{ url('/login') }}">@csrf</form>
+<p>user={{ auth()->user()?->name }}</p>
