@@ -16,11 +16,13 @@ is_live_database() {
 
 # Prints the databases that were written in the selected directory. The listing omits persistent paths.
 print_written_databases() {
-	local listing candidates path caches
+	local listing written candidates path caches
 	! is_untouched || return 0
 	listing=$(print_listing /dev/null)
 	has_line "$listing" "*" || return 0
-	candidates=$(for path in $(print_written "$listing" ""); do
+	written=$(print_later_files "$listing")
+	[ "$written" ] || return 0
+	candidates=$(for path in $written; do
 		# A held web process had started before the deployment ended, so its later rows come from requests.
 		is_from_start "$path" && [ ! -s "$record.started" ] || say "${path%-wal}"
 	done | LC_ALL=C sort -u)

@@ -75,15 +75,19 @@ record_files() {
 }
 has_new_files() { ! is_untouched && case $nl$(print_listing /dev/null) in *"$nl+"*) ;; *) return 1 ;; esac }
 
-# Prints the files in listing $1 that were written after the deployment or differ from the sums file $2.
+# Prints the files in listing $1 that were written after the deployment.
+print_later_files() {
+	local path
+	if [ -f "$record.files" ]; then
+		{ say "$1" | LC_ALL=C sort -u && cat "$record.files" "$record.files"; } | select_lines -u | cut -b2-
+	else
+		for path in $1; do case $path in +*) say "${path#+}" ;; esac done | LC_ALL=C sort -u
+	fi
+}
+# Like print_later_files, but a delivered file counts only if it differs from the sums file $2.
 print_written() {
 	local written delivered="" rewritten="" path files
-	if [ -f "$record.files" ]; then
-		written=$({ say "$1" | LC_ALL=C sort -u && cat "$record.files" "$record.files"; } | select_lines -u)
-	else
-		written=$(for path in $1; do case $path in +*) say "$path" ;; esac done | LC_ALL=C sort -u)
-	fi
-	written=$(say "$written" | cut -b2-)
+	written=$(print_later_files "$1")
 	if [ -f "$2" ]; then
 		delivered=$({ for path in $1; do say "services/$svc/${path#?}"; done | LC_ALL=C sort -u && cut -b69- "$2"; } |
 			select_lines -d)
