@@ -86,18 +86,17 @@ print_later_files() {
 }
 # Like print_later_files, but a delivered file counts only if it differs from the sums file $2.
 print_written() {
-	local written delivered="" rewritten="" path files
+	local written delivered path
 	written=$(print_later_files "$1")
-	if [ -f "$2" ]; then
-		delivered=$({ for path in $1; do say "services/$svc/${path#?}"; done | LC_ALL=C sort -u && cut -b69- "$2"; } |
-			select_lines -d)
-		[ ! -s "$record.rewritten" ] || rewritten=$(cat "$record.rewritten")
-	fi
-	# A delivered file counts if its content changed, unless the build changed it.
-	files=$(print_difference "$delivered" "$(for path in $rewritten; do say "services/$svc/$path"; done)")
-	for path in $(print_modified "${directory%/services/*}" "$2" "$files"); do say "${path#services/"$svc"/}"; done
-	for path in $files; do path=${path#services/"$svc"/} && say "$path$nl$path"; done |
-		{ cat && say "$written"; } | select_lines -u
+	[ -f "$2" ] || { say "$written"; return; }
+	delivered=$({ for path in $1; do say "services/$svc/${path#?}"; done | LC_ALL=C sort -u && cut -b69- "$2"; } |
+		select_lines -d)
+	# The checksums do not apply to the files that the build changed.
+	# shellcheck disable=SC2013 # IFS is a newline
+	[ ! -s "$record.rewritten" ] ||
+		delivered=$(print_difference "$delivered" "$(for path in $(cat "$record.rewritten"); do say "services/$svc/$path"; done)")
+	for path in $(print_modified "${directory%/services/*}" "$2" "$delivered"); do say "${path#services/"$svc"/}"; done
+	[ -z "$written" ] || print_difference "$written" "$(for path in $delivered; do say "${path#services/"$svc"/}"; done)"
 }
 
 # --- the end of a deployment
@@ -154,6 +153,7 @@ is_recreated() { is_from_start "$1" && is_file "$releases/$current/services/$svc
 # Prints the files $1, except for those that were recreated with the same content.
 print_without_recreated() {
 	local path early side copies="" live="$releases/$current/services/$svc"
+	[ "$1" ] || return 0
 	early=$(for path in $1; do ! is_recreated "$path" || say "./$path"; done)
 	if [ "$early" ] && ! is_live "$directory"; then
 		copies=$(for side in "$directory" "$live"; do cd "$side" && in_chunks print_sums "$early"; done |
