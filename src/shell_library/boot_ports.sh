@@ -9,14 +9,14 @@ print_balancer_ports() {
 	[ ! -f /var/lib/grid-balancer/haproxy.cfg ] ||
 		sed -n 's/^bind [0-9.:]*:\([0-9][0-9]*\).*/\1/p' /var/lib/grid-balancer/haproxy.cfg
 }
-# Prints the names of the enabled web servers and sockets.
-print_enabled_listeners() (
+# Prints the names of the enabled web servers and sockets. Runs in a subshell.
+print_enabled_listeners() {
 	set +f
 	cd /etc/systemd/system || exit 0
 	for link in *.wants/apache2.service *.wants/nginx.service *.wants/haproxy.service *.wants/*.socket; do
 		[ ! -L "$link" ] || printf '%s\n' "${link#*/}"
 	done
-)
+}
 
 # Each of the following prints a line "UNIT PORT" for every TCP port in a configuration. A server with an invalid
 # configuration has none, since it would not start.

@@ -6,12 +6,13 @@
 
 needrestart_file=/etc/needrestart/conf.d/grid.conf
 
-print_system() (
+# Runs in a subshell.
+print_system() {
 	# shellcheck source=/dev/null
 	[ ! -r /etc/os-release ] || . /etc/os-release
 	system=${ID-linux}${VERSION_ID-${VERSION_CODENAME-}}
 	case $system in *[!a-z0-9.]*) say "$system" | tr -cd "a-z0-9." ;; *) printf %s "$system" ;; esac
-)
+}
 # Whether `build` of $svc runs on the machine's own system. $1 is the release directory.
 builds_on_system() { [ -f "$1/commands/$svc/build" ] && [ ! -f "$1/services/$svc/.container" ]; }
 # Whether the selected directory has a virtual environment whose interpreter is gone, or has another version by now.

@@ -14,11 +14,11 @@ run_overlap() {
 	announce overlap "$svc" "$2"
 	"${4:-run_script}" "$root/overlap/$svc" "$2" "$3" || fail overlap "$svc" "$run_error" "$run_code"
 }
-# Prints $1 seconds plus the time for which the script waits for open requests.
-with_drain_time() {
+# Runs the action $1 for $2 seconds, plus the time for which the script waits for open requests.
+run_with_drain() {
 	local seconds
 	seconds=$(sed -n "s/^drain_seconds=\([0-9]*\)$/\1/p" "$root/overlap/$svc")
-	say $(($1 + ${seconds:-30}))
+	run_overlap "$1" $(($2 + ${seconds:-30})) /
 }
 # The balancers reach both instances only if the running release has `overlap` too.
 can_overlap() { [ -f "$releases/$new/commands/$svc/overlap" ] && [ -f "$releases/$old/commands/$svc/overlap" ]; }
@@ -45,7 +45,7 @@ watch_overlap() { ! counts_overlap || run_overlap watch 30 /; }
 switch_overlap() {
 	[ -f "$root/overlap/$svc" ] || return 0
 	expose_overlap
-	run_overlap switch "$(with_drain_time 90)" /
+	run_with_drain switch 90
 }
 # A repair goes ahead without a temporary instance that fails as well.
 overlap_repair() {
@@ -68,7 +68,7 @@ end_overlaps() {
 		[ "${1-}" != applied ] || ! can_detach || GRID_DETACH=1
 		stop_time=0
 		[ "$GRID_DETACH" ] || allow_for_stop "$current"
-		if run_overlap end "$(with_drain_time $((120 + stop_time)))" /; then
+		if run_with_drain end $((120 + stop_time)); then
 			if [ "$GRID_DETACH" ]; then make_private "$root/stopping" && mv -T "$path" "$root/stopping/$svc"; else rm -f "$path"; fi
 			continue
 		fi

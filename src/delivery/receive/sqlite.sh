@@ -14,9 +14,10 @@ is_live_database() {
 	(locate_directory "$1" && read_caches "$2" && is_written_database "${3#services/"$svc"/}" "$2/sums")
 }
 
-# Prints the databases that were written in the selected directory. The listing omits persistent paths.
-print_written_databases() {
+# Sets $databases to those that were written in the selected directory. The listing omits persistent paths.
+find_written_databases() {
 	local listing written candidates path caches
+	databases=""
 	! is_untouched || return 0
 	listing=$(print_listing /dev/null)
 	has_line "$listing" "*" || return 0
@@ -28,7 +29,7 @@ print_written_databases() {
 	done | LC_ALL=C sort -u)
 	read_caches "$releases/$new" "$releases/$old"
 	for path in $(in_chunks print_paged_files "$candidates"); do
-		! is_written_database "$path" "$releases/$old/sums" || say "$path"
+		! is_written_database "$path" "$releases/$old/sums" || databases=$databases$path$nl
 	done
 }
 
@@ -38,7 +39,7 @@ refuse_directory_loss() {
 	! has "$kept_services" "$svc" || is_prebuilt || return 0
 	! has "$request_rolled_back" "$svc" && locate_directory "$releases/$old" || return 0
 	announce verify - 300
-	databases=$(print_written_databases)
+	find_written_databases
 	[ "$databases" ] || return 0
 	paths=$(print_toml_items "$(each_persistent "$releases/$new" print_declared_path)$nl$databases")
 	databases="the SQLite data that $svc has written in $(print_toml_items "$databases")"

@@ -28,8 +28,8 @@ print_files() {
 		fi
 	done
 }
-# Prints the files of the selected directory, as print_files does. $1 is the value of $live.
-print_listing() (
+# Prints the files of the selected directory, as print_files does. $1 is the value of $live. Runs in a subshell.
+print_listing() {
 	since=$record.time live=$1
 	read_caches "$releases/$new" "$releases/$old"
 	find_pinned
@@ -37,7 +37,7 @@ print_listing() (
 	# Only a directory without a build has hard links into the live one.
 	{ [ "$live" = /dev/null ] || [ -s "$record.built" ]; } && [ -z "$pinned" ] && read_deployed_time && find_files ||
 		print_files ""
-)
+}
 # Sets $time for "-newermt", which then matches the entries that are not clearly older than the record. Fails without
 # GNU find, and for a small directory, which the shell lists faster than a process starts.
 read_deployed_time() {
@@ -70,7 +70,7 @@ is_untouched() {
 # Records the files of the selected directory as deployed. Without room for the names, only the time is known.
 record_files() {
 	umask 077
-	print_listing /dev/null >"$record.files" || rm -f "$record.files"
+	(print_listing /dev/null) >"$record.files" || rm -f "$record.files"
 	umask 022
 }
 has_new_files() { ! is_untouched && case $nl$(print_listing /dev/null) in *"$nl+"*) ;; *) return 1 ;; esac }
