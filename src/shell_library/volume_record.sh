@@ -11,8 +11,9 @@ observe_volumes() (
 	record=$1/volumes/$2 list=$1/current/commands/$2/persist
 	[ -f "$record" ] || [ -f "$list" ] || exit 0
 	set -f
-	IFS=$(printf '\n\t') recorded="" volumes=""
-	newline=${IFS%?}
+	newline="
+"
+	IFS="$newline	" recorded="" volumes=""
 	# An automounter attaches a volume on its first use.
 	places=$(print_data_directories "$1/data/$2" "$list")
 	mounted=$(print_mount_points)

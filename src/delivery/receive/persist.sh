@@ -309,9 +309,11 @@ verify_volumes() { ! may_have_volumes || error=$(observe_volumes "$root" "$svc")
 # Otherwise the new version would start on an empty mount point.
 require_volumes() { [ ! -f "$root/volumes/$svc" ] || ! is_changed || verify_volumes; }
 update_volume_records() {
-	local line
+	local line observed=""
 	for line in $new_services $old_services; do
 		parse_service "$line"
+		! has "$observed" "$svc" || continue
+		observed="$observed $svc"
 		! may_have_volumes || observe_volumes "$root" "$svc" >/dev/null || :
 	done
 }
