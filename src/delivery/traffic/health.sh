@@ -22,8 +22,8 @@ is_healthy() {
 	output=$(observe_volumes "${release%/*}" "$service" 2>&1) || return 1
 	for step in require runtime check; do passes "$commands/$step" /dev/null || return 1; done
 	# A grant list that outlasted a rollback replaces that of the release.
-	list=$(readlink "$release") && list=${release%/*}/lists/${list##*/}/$service
-	if [ -f "$list/list" ]; then
+	lists=${release%/*}/lists
+	if [ -d "$lists" ] && list=$(readlink "$release") && list=$lists/${list##*/}/$service && [ -f "$list/list" ]; then
 		output="its server has the grant list of a failed push, so closed accounts may still log in"
 		case " $kept_lists " in *" $service "*) ;; *) cmp -s grants.* "$list/list" || return 1 ;; esac
 		passes "$list/verify" "$list/list"
@@ -39,7 +39,7 @@ serves_visitors() {
 	passes "$commands/certificate" /dev/null
 	status=$?
 	printf '%s\n' "$output" | sed -nE "s/^certificate /info $service &/p; s/^(warning|ports) /&$service /p"
-	output=$(printf '%s\n' "$output" | grep -vE '^(warning|ports) ')
+	[ $status = 0 ] || output=$(printf '%s\n' "$output" | grep -vE '^(warning|ports) ')
 	return $status
 }
 keeps_its_ports() {
