@@ -41,10 +41,11 @@ search_directory() {
 # Runs before the build, which may rewrite the files.
 collect_secrets() { each_position "$request_secrets" print_secret >"$scratch/secrets"; }
 report_copied_secrets() {
-	local path matches delivered
+	local path matches delivered count=0
 	search_directory && [ "$matches" ] || return 0
 	delivered=$(each_position "$request_secrets" print_secret_file)
-	for path in $(say "$matches" | head -n 100); do
+	for path in $matches; do
+		[ $((count += 1)) -le 100 ] || break
 		has_line "$delivered" "${path#./}" ||
 			note "the build of $svc copied a secret into ${path#./}, so a change of that secret builds again"
 	done
