@@ -44,8 +44,9 @@ stop() { kill -TERM "-$command" || kill "$command"; }
 # Reports the command's status $1. A durable command has succeeded only once its writes are on disk.
 report_end() {
 	if [ "$is_durable" ] && [ "$1" = 0 ] && [ -d "$root" ] && command -v sync >/dev/null; then
-		# shellcheck disable=SC2046 # plain paths
-		timeout -s KILL "$limit" sync -f "$root" $(print_other_disks "$root") </dev/null 2>&1 ||
+		find_other_disks "$root"
+		# shellcheck disable=SC2086 # plain paths
+		timeout -s KILL "$limit" sync -f "$root" $other_disks </dev/null 2>&1 ||
 			{ ! sync -f /proc 2>/dev/null && timeout -s KILL "$limit" sync; } || { echo "sync failed" && set -- 1; }
 	fi
 	printf '%s end %d\n' "$mark" "$1"

@@ -59,8 +59,9 @@ read_back() (
 		trap '"$engine" rm --volumes "$container" >/dev/null' EXIT
 		ids=$(resolve_user "$container" "$user") || exit
 	fi
-	# shellcheck disable=SC2046 # plain paths
-	mkdir -p "$records" && sync -f "$root" $(print_other_disks "$root") && echo "$ids" >"$records/$id"
+	find_other_disks "$root"
+	# shellcheck disable=SC2086 # plain paths
+	mkdir -p "$records" && sync -f "$root" $other_disks && echo "$ids" >"$records/$id"
 )
 is_present() {
 	has_tag "$tag" || return

@@ -39,7 +39,7 @@ mark_unsynced() { has_line "$unsynced" "$1" || unsynced=$unsynced$1$nl; }
 # Precedes a script that may write anywhere.
 mark_system_unsynced() {
 	local directory
-	[ "$other_disks" != - ] || other_disks=$(print_other_disks "$root")
+	[ "$other_disks" != - ] || find_other_disks "$root"
 	for directory in $other_disks; do mark_unsynced "$directory"; done
 }
 # Syncs the file systems of the root and of $unsynced. Sets $sync_error on failure.
