@@ -42,6 +42,16 @@ pub struct SendRequest {
     pub secrets: Secrets,
 }
 
+impl SendRequest {
+    /// A clone to dispatch. The index of its secrets takes over 64 KiB, and is freed when the send ends.
+    pub(crate) fn for_dispatch(&self) -> Self {
+        Self {
+            secrets: self.secrets.with_own_index(),
+            ..self.clone()
+        }
+    }
+}
+
 /// The kind of query.
 #[derive(Debug, Clone)]
 pub enum QueryMode {

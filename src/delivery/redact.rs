@@ -115,6 +115,14 @@ impl Secrets {
         self
     }
 
+    /// A clone that shares no index, and so frees its own when it is dropped.
+    pub(super) fn with_own_index(&self) -> Self {
+        Self {
+            index: Arc::default(),
+            ..self.clone()
+        }
+    }
+
     /// Whether the previous release of `service` may hold a secret that cannot be redacted.
     pub(crate) fn has_unknown(&self, service: &ServiceName) -> bool {
         self.unknown.contains(service)

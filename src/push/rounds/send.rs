@@ -227,7 +227,8 @@ impl Run<'_> {
             DeliveryEvent::Answered(_) => {}
         };
         let mut upcoming = Some(upcoming);
-        machines.send(couriers, requests.to_vec(), pause, &mut |node, event| {
+        let dispatched = Vec::from_iter(requests.iter().map(SendRequest::for_dispatch));
+        machines.send(couriers, dispatched, pause, &mut |node, event| {
             if let Some(due) = early.take_if(|early| early.is_due(node, &event)) {
                 due.start(inputs);
             }
