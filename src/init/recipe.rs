@@ -10,13 +10,13 @@ use super::needs::{
 };
 use super::placement::{Flags, Placement};
 use super::project::Project;
-use super::recipes::{django, example, image, laravel, node, python, rails, static_site};
+use super::recipes::{django, example, go, image, laravel, node, python, rails, static_site};
 use super::stack::{self, Stack};
 use super::survey::{Image, Survey};
 use super::variables::Role;
 use crate::types::MeshName;
 
-pub(crate) const RECIPES: [&str; 7] = [
+pub(crate) const RECIPES: [&str; 8] = [
     "dockerfile",
     "django",
     "rails",
@@ -24,9 +24,10 @@ pub(crate) const RECIPES: [&str; 7] = [
     "static",
     "node",
     "laravel",
+    "go",
 ];
 /// These recipes yield to any image.
-const LAST_RESORTS: [&str; 1] = ["laravel"];
+const LAST_RESORTS: [&str; 2] = ["laravel", "go"];
 
 /// Stands for a command that only the user knows. `grid check` names it.
 pub(crate) const PLACEHOLDER: &str = "FILL-IN";
@@ -61,7 +62,7 @@ struct Recipe {
 }
 
 /// The first that recognises a project is used.
-const NATIVE: [Recipe; 6] = [
+const NATIVE: [Recipe; 7] = [
     Recipe {
         name: "django",
         recognises: |survey| survey.django.is_some(),
@@ -97,6 +98,12 @@ const NATIVE: [Recipe; 6] = [
         recognises: laravel::recognises,
         declare: laravel::declare,
         command: Some(|line, _| Command::line(line)),
+    },
+    Recipe {
+        name: "go",
+        recognises: go::recognises,
+        declare: |survey, _, draft| go::declare(survey, draft),
+        command: Some(go::command),
     },
 ];
 
@@ -215,6 +222,7 @@ fn draft<'a>(
     if let Some(kamal) = &survey.outranked_kamal {
         kamal::report_outranked(kamal, &mut draft);
     }
+    image::report_other_files(root, &survey, &builds, &mut draft);
     compose_gaps::report(root, &survey, &mut draft);
     for failure in root.take_failures() {
         draft.task(format!("{failure}; the declaration does not cover it"));
@@ -241,7 +249,7 @@ fn prefers_image(root: &Project, image: &Image, survey: &Survey, draft: &mut Dra
         "it is in a subdirectory"
     } else if survey.django.is_some() && !reads_url {
         // The web service could keep its data inside the container.
-        "the settings ignore DATABASE_URL"
+        "no read of DATABASE_URL was found"
     } else if survey.django.is_some() && !has_server {
         "it has no start command"
     } else {

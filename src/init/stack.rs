@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::formats::compose::{Compose, Service};
+use super::formats::compose::{Build, Compose, Service};
 use super::formats::hosting::{Hosting, Setting};
 use super::needs::processes::MIGRATION;
 use super::pattern::Search as _;
@@ -12,6 +12,11 @@ use super::survey::{Image, ImageSource};
 /// The images whose work a declaration does with its own providers and balancer.
 const PROVIDED: &str = r"(?x) ^(?:postgres(?:ql)?|postgis|pgvector|mysql(?:-server)?|mariadb|redis|valkey
     |nginx|caddy|traefik|haproxy|certbot)(?:[:@]|$)";
+
+const PROXY: &str = "nginx|caddy|traefik|envoy|proxy";
+pub(crate) const SERVER_DIRECTORY: &str = r"\b(?:backend|server|api|app|django)/";
+const SERVER_COMMAND: &str = r"(?x) corn\b|daphne|[aw]sgi|puma|passenger|fpm|serve|http|\bport\b|PORT|\bbind\b
+    | \b(?:start|web|api|www|app|index|main)(?:[.:]\w+)?$ | entrypoint";
 
 #[derive(Default)]
 pub(crate) struct Stack {
@@ -30,6 +35,7 @@ impl Stack {
         let mut services = compose.services.clone();
         services.sort_by_key(rank);
         let mut stack = Self::default();
+        let has_server = !built_servers(root, compose).is_empty();
         for service in services {
             let is_own = match (&service.build, image.and_then(Image::build)) {
                 (Some(its), Some(own)) => {
@@ -54,13 +60,16 @@ impl Stack {
             } else if image.is_none() {
                 stack.skipped.push((service, "its image is not used"));
             } else {
-                stack.add(service);
+                let is_background = has_server
+                    && !service.command_line().is_empty()
+                    && works_in_background(&service);
+                stack.add(service, is_background);
             }
         }
         stack
     }
 
-    fn add(&mut self, service: Service) {
+    fn add(&mut self, service: Service, is_background: bool) {
         let line = service.command_line();
         let migrates = service.name.has_match(MIGRATION) || line.has_match(MIGRATION);
         if service.has_profile {
@@ -68,13 +77,14 @@ impl Stack {
         } else if is_job(&service) && migrates && self.migration.is_none() {
             self.migration = Some(service);
         } else if is_job(&service) {
-            self.skipped.push((service, "it does not keep running"));
+            self.skipped.push((service, "it seems to run only once"));
         } else if self.web.is_none()
             && self
                 .skipped
                 .iter()
                 .all(|(other, _)| other.has_profile || rank(other) >= rank(&service))
             && !is_worker(&service)
+            && !is_background
         {
             self.web = Some(service);
         } else if line.is_empty() || !service.ports.is_empty() {
@@ -125,10 +135,45 @@ fn has_web_name(service: &Service) -> bool {
         .has_match("^(?:web|app|server|site|api|backend)$")
 }
 
-fn is_worker(service: &Service) -> bool {
+pub(crate) fn is_worker(service: &Service) -> bool {
     service.name.has_match(
         r"(?:\b|_)(?:workers?|queue|celery\w*|sidekiq|scheduler|cron|beat|flower)(?:\b|_)",
     )
+}
+
+/// Whether the service has the name of a worker, or else no sign of a server.
+pub(crate) fn works_in_background(service: &Service) -> bool {
+    let file = service.build.as_ref().map_or("", |build| &build.file);
+    is_worker(service)
+        || (service.ports.is_empty()
+            && !service.is_dependency
+            && !has_web_name(service)
+            && !file.has_match(SERVER_DIRECTORY)
+            && !service.command_line().has_match(SERVER_COMMAND))
+}
+
+/// The services, other than proxies and workers, that are built from the project and publish a port. The likeliest is first.
+pub(crate) fn built_servers<'a>(root: &Project, compose: &'a Compose) -> Vec<&'a Service> {
+    let is_own_program = |service: &Service, build: &Build| {
+        let code = root.code(&build.file);
+        // An image with several stages builds a site for its web server.
+        let is_stock = match code.captures(r"(?i)^FROM +(?:--\S+ +)?(\S+)").as_slice() {
+            [base] => file_name(base).has_match(PROVIDED),
+            _ => false,
+        };
+        !is_stock && !service.name.has_match(PROXY)
+    };
+    let mut servers = Vec::from_iter(compose.services.iter().filter(|service| {
+        !service.ports.is_empty()
+            && !service.has_profile
+            && !is_worker(service)
+            && service
+                .build
+                .as_ref()
+                .is_some_and(|build| is_own_program(service, build))
+    }));
+    servers.sort_by_key(|service| rank(service));
+    servers
 }
 
 fn is_job(service: &Service) -> bool {

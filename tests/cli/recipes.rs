@@ -3,11 +3,14 @@
 mod compose;
 mod django;
 mod evidence;
+mod go;
+mod image_choice;
 mod images;
 mod kamal;
 mod laravel;
 mod libraries;
 mod limits;
+mod scopes;
 mod services;
 mod statements;
 mod static_sites;
@@ -271,7 +274,7 @@ fn django_settings_are_found_without_a_name_in_manage_py() {
         &[manage, base, other],
         &[
             "settings shop.settings.base",
-            "names none",
+            "no name of settings was found",
             "!CI_TOKEN",
             r#"["data/", "media/"]"#,
         ],

@@ -30,7 +30,7 @@ use crate::types::MeshName;
     grid init ops/mesh --name prod\n  \
         grid init --inventory hosts.ini\n  \
         ansible-inventory -i aws_ec2.yml --list | grid init --inventory -\n\n\
-        With --host and --domain, recognises a Dockerfile, a static site, or a Django, Rails, Python, Node or Laravel project, \
+        With --host and --domain, recognises a Dockerfile, a static site, or a Django, Rails, Python, Node, Laravel or Go project, \
         and declares it for production. A Django project also gets a settings module that imports its own. \
         Kamal's config/deploy.yml is read too, and gives the defaults of both flags.\n\n\
         Writes mesh.toml, its JSON Schema for your editor, and a .gitignore. If you have no identity (the \

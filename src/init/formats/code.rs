@@ -19,6 +19,16 @@ pub(crate) struct SourceFile {
     pub code: String,
 }
 
+impl SourceFile {
+    pub fn is_go(&self) -> bool {
+        self.path.ends_with(".go")
+    }
+
+    pub fn is_elixir(&self) -> bool {
+        self.path.ends_with(".ex") || self.path.ends_with(".exs")
+    }
+}
+
 impl Language {
     pub fn of(path: &str) -> Option<Self> {
         Some(match path.rsplit_once('.')?.1 {

@@ -1,7 +1,9 @@
 //! Environment files, such as `.env.example`.
 
+pub(crate) const MAX_NAME_BYTES: usize = 128;
+
 pub(crate) fn is_variable_name(name: &str) -> bool {
-    name.len() <= 128
+    name.len() <= MAX_NAME_BYTES
         && name.starts_with(|c: char| c.is_ascii_alphabetic())
         && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_')
 }

@@ -55,7 +55,7 @@ pub(crate) fn report(root: &Project, survey: &Survey, draft: &mut Draft) {
     let packages = packages.filter(|file| Some(*file) != own.as_deref());
     let unbuilt = listed(packages.take(MAX_PACKAGES).filter(is_unbuilt));
     if !unbuilt.is_empty() {
-        draft.task(format!("nothing runs the script `build` of {unbuilt}: add it to {place} if the application needs its output"));
+        draft.task(format!("no command was found that runs the script `build` of {unbuilt}: add it to {place} if the application needs its output"));
     }
 }
 

@@ -66,8 +66,8 @@ pub(crate) fn declare(survey: &Survey, draft: &mut Draft) {
     let other = other.or(uses_mongodb.then_some("mongodb"));
     if let Some(name) = other {
         draft.task(format!(
-            "the project uses {name}, for which no server is declared: \
-             provide one, and its address in `env`"
+            "the project names {name}, for which no server is declared: \
+             if production needs one, provide it, and its address in `env`"
         ));
     }
     match choose(survey, draft) {
@@ -76,21 +76,21 @@ pub(crate) fn declare(survey: &Survey, draft: &mut Draft) {
             declare_server(engine, survey, draft);
             select_engine(engine, survey, draft);
             if !has_variable(survey) {
-                draft.task("no variable has the address of the database: make the application read DATABASE_URL");
+                draft.task("no variable for the address of the database was found: make sure that the application reads DATABASE_URL");
             }
         }
         Some(engine) => draft.task(format!(
-            "the project uses {}, but reads no variable with its address, so no database is declared: \
-             make it read DATABASE_URL, delete mesh.toml and repeat the command",
+            "the project names {}, but no variable for its address was found, so no database is declared: \
+             if production needs one, list the variable in .env.example with an example URL, delete mesh.toml and repeat the command",
             engine.name()
         )),
         None if other.is_some() => {}
         None if has_address(survey) => {
-            draft.task("no file names the kind of database: confirm that it is postgresql");
+            draft.task("the kind of database was not found: confirm that it is postgresql");
             declare_server(Engine::Postgresql, survey, draft);
         }
         None if survey.has_role(Role::DatabaseFile) || !sqlite_literals(survey).is_empty() => declare_sqlite(survey, draft),
-        None => draft.assume_with_risk("the application needs no database, since no file names a driver or an address"),
+        None => draft.assume_with_risk("the application needs no database, since no driver or address was found"),
     }
 }
 
@@ -283,7 +283,8 @@ fn place_sqlite(name: &str, variable: &Variable, survey: &Survey, draft: &mut Dr
         (None, base) => "../".repeat(base.split_terminator('/').count()),
     };
     storage::keep(directory, survey, draft);
-    draft.set(name, &format!("{scheme}{base}{directory}/{file}"));
+    let options = value.capture(r"\?.*").unwrap_or_default();
+    draft.set(name, &format!("{scheme}{base}{directory}/{file}{options}"));
 }
 
 /// The directory from which the project's library resolves a relative path.

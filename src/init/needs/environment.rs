@@ -7,7 +7,7 @@ use super::{MAX_LISTED, listed};
 use crate::init::draft::{Draft, Secret};
 use crate::init::pattern::Search as _;
 use crate::init::survey::Survey;
-use crate::init::variables::{Role, Variable, is_confidential, is_site_address};
+use crate::init::variables::{Role, Variable, is_confidential, is_of_other_host, is_site_address};
 
 const CONSTANT_KEY: &str =
     r#"\b(?:secret:|secret_key *=|(?:SECRET_KEY|JWT_SECRET)['"\]]* *=) *b?['"][^'"]+['"]"#;
@@ -57,9 +57,7 @@ pub(crate) fn declare(survey: &Survey, domain: &str, draft: &mut Draft) {
             }
             Source::Unset => {
                 draft.optional_variables.push(name.clone());
-                if doubt.is_none()
-                    && (variable.is_required_by_script || may_be_needed(name, variable))
-                {
+                if doubt.is_none() && may_be_needed(name, variable) {
                     open.push(name.as_str());
                 }
             }
@@ -93,13 +91,13 @@ pub(crate) fn declare(survey: &Survey, domain: &str, draft: &mut Draft) {
     }
     if !required.is_empty() {
         draft.task(format!(
-            "the application requires these variables, so set them in `env`: {}",
+            "the application expects these variables at its start, so set them in `env`: {}",
             required.join(", ")
         ));
     }
     if !open.is_empty() {
         draft.task(format!(
-            "these variables have no default, so set each one that production needs: {}",
+            "no default was found for these variables, so set each one that production needs: {}",
             open.join(", ")
         ));
     }
@@ -131,7 +129,7 @@ fn doubt(name: &str, variable: &Variable, source: &Source, domain: &str) -> Opti
             return Some("the default is an expression that cannot be evaluated");
         }
         _ if variable.role == Role::Mode && variable.built_in().is_none() => {
-            return Some("no file has the value");
+            return Some("no value was found");
         }
         _ => variable.built_in()?,
     };
@@ -157,8 +155,12 @@ fn has_unknown_default(variable: &Variable) -> bool {
         }
 }
 
-/// Whether an environment file lists a variable that has no default. Libraries often read their keys themselves.
+/// Whether a feature may fail without the variable. Libraries often read the keys of an environment file themselves.
 fn may_be_needed(name: &str, variable: &Variable) -> bool {
+    let is_secret_of_function = variable.is_read_in_function && is_confidential(name);
+    if variable.may_be_required || is_secret_of_function {
+        return variable.fallback.is_none() && variable.image.is_none();
+    }
     let is_local = variable.is_set_locally && (variable.is_read || is_confidential(name));
     let is_expected = |example: &String| match variable.is_read {
         true => !example.is_empty(),
@@ -181,7 +183,7 @@ fn report_constant_keys(survey: &Survey, draft: &mut Draft) {
     let paths = Vec::from_iter(files.map(|file| &file.path));
     if !paths.is_empty() {
         draft.task(format!(
-            "a signing key is written in {}: read it from a variable with a generated secret",
+            "a signing key seems to be written in {}: read it from a variable with a generated secret",
             listed(paths)
         ));
     }
@@ -218,6 +220,9 @@ fn source(name: &str, variable: &Variable, survey: &Survey, domain: &str) -> Sou
     match variable.role {
         Role::Irrelevant if is_in_compose && !name.ends_with("PORT") && !is_confidential(name) => {
             plain_source(name, variable, survey)
+        }
+        Role::Irrelevant if variable.is_required && variable.is_read && is_of_other_host(name) => {
+            Source::Unset
         }
         Role::Irrelevant => Source::Elsewhere,
         Role::SiteHost if survey.django.is_some() && name.ends_with("ALLOWED_HOSTS") => {

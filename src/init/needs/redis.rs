@@ -71,8 +71,8 @@ pub(crate) fn declare(survey: &Survey, draft: &mut Draft) {
     );
     if !survey.has_role(Role::Redis("uri")) && !survey.has_role(Role::Redis("username")) {
         return draft.task(
-            "the project uses Redis, but reads no variable with a URL or a user name: \
-             make it connect to REDIS_URL",
+            "the project names Redis, but no variable for its URL or user name was found: \
+             make sure that the application logs in as REDIS_URL says",
         );
     }
     for (name, variable) in survey

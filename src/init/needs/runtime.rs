@@ -197,7 +197,7 @@ impl Interpreter {
         match exact.or(own) {
             Some(_) => draft.found(format!("its version of {name}, {chosen}")),
             None => draft.assume(format!(
-                "{name} {chosen} suits the project, which names no single version"
+                "{name} {chosen} suits the project, for which no single version was found"
             )),
         }
         draft.runtime.push((name, chosen.to_owned()));

@@ -23,7 +23,9 @@ pub(crate) fn declare(survey: &Survey, domain: &str, draft: &mut Draft) {
         settings.module
     ));
     if !settings.is_named {
-        draft.assume("production uses these settings, although manage.py names none");
+        draft.assume(
+            "production uses these settings, although no name of settings was found in manage.py",
+        );
     }
     review_settings(settings, "grid_settings.py", draft);
     draft.set("DJANGO_SETTINGS_MODULE", "grid_settings");
@@ -56,7 +58,7 @@ pub(super) fn declare_in_image(settings: &Settings, survey: &Survey, draft: &mut
     draft.set("DJANGO_SETTINGS_MODULE", &settings.module);
     if !survey.has_role(Role::SigningKey) {
         draft
-            .task("the settings read no variable for SECRET_KEY: make them use a generated secret");
+            .task("no variable for SECRET_KEY was found: make sure that the settings use a generated secret");
     }
     draft.database_options.push(("client", "django".to_owned()));
     database::declare(survey, draft);
@@ -156,7 +158,7 @@ fn install(settings: &Settings, survey: &Survey, draft: &mut Draft) {
     let mut additions = Vec::new();
     if requirements.source.is_none() {
         draft.assume(
-            "Django is the only library, since there is no requirements.txt: \
+            "Django is the only library, since no list of libraries was found: \
              add others to grid_requirements.txt",
         );
         additions.push(django.as_str());

@@ -1,12 +1,16 @@
 //! The declaration for a project that no recipe recognises. It assumes no language.
 
+use super::image;
 use crate::init::draft::{Command, Draft};
 use crate::init::needs::{database, listed, processes};
 use crate::init::recipe::PLACEHOLDER;
 use crate::init::survey::Survey;
 
 pub(crate) fn declare(survey: &Survey, draft: &mut Draft) {
-    draft.found("no Dockerfile, no static site, and no Django, Rails, Python or Node server");
+    draft.found(match image::dockerfiles(&survey.project).next() {
+        Some(_) => "no project that a recipe recognises",
+        None => "no Dockerfile, and no project that a recipe recognises",
+    });
     let nested = survey
         .project
         .delivered("*/manage.py */package.json */Gemfile */requirements.txt */pyproject.toml");

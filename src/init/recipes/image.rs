@@ -6,8 +6,9 @@ mod mounts;
 mod port;
 mod source;
 mod startup;
+mod workers;
 
-pub(crate) use self::source::{candidates, report_unused_scripts};
+pub(crate) use self::source::{candidates, dockerfiles, report_other_files, report_unused_scripts};
 use self::startup::Startup;
 use super::{django, laravel, node, python, rails};
 use crate::init::draft::{Check, Draft};

@@ -3,6 +3,7 @@
 pub(super) mod django;
 pub(super) mod example;
 mod generators;
+pub(super) mod go;
 pub(super) mod image;
 pub(super) mod laravel;
 pub(super) mod node;

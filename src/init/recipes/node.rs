@@ -122,7 +122,7 @@ pub(crate) fn declare(survey: &Survey, draft: &mut Draft) {
     install_managers(survey, draft);
     declare_migration(survey, draft);
     let Some(line) = server(survey) else {
-        draft.found("a start script that runs a development server");
+        draft.found("no start script that runs a server for production");
         return example::ask_for_server(draft);
     };
     match survey
@@ -133,7 +133,7 @@ pub(crate) fn declare(survey: &Survey, draft: &mut Draft) {
             "the code listens on the fixed port {port}: make `{line}` listen on $PORT"
         )),
         None if ignores_port(&line, survey) => draft.task(format!(
-            "the code does not read PORT: make `{line}` listen on $PORT"
+            "no read of PORT was found: make sure that `{line}` listens on $PORT"
         )),
         None => draft.assume(format!("`{line}` listens on $PORT")),
     }
@@ -188,8 +188,9 @@ fn declare_migration(survey: &Survey, draft: &mut Draft) {
         .extend(migration(survey).map(|line| command(&line, survey)));
     if draft.database.is_some() && survey.hosting.release.is_none() {
         match migration(survey).as_deref() {
-            None => draft
-                .assume("the application creates its own tables, since no script migrates them"),
+            None => draft.assume(
+                "the application creates its own tables, since no migration script was found",
+            ),
             Some(PRISMA_PUSH)
                 if survey
                     .package

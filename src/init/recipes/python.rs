@@ -119,7 +119,7 @@ fn missing_driver(survey: &Survey, draft: &mut Draft) -> Option<&'static str> {
     let named = drivers().find(|(name, ..)| text.contains(name.trim_end_matches("-binary")));
     let (name, _, scheme) = named.or(drivers().next())?;
     draft.assume(format!(
-        "the driver is {name}, which the libraries of production lack"
+        "the driver is {name}, since none was found among the libraries of production"
     ));
     set_scheme(scheme, survey, draft);
     Some(name)

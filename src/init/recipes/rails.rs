@@ -147,7 +147,7 @@ pub(super) fn configure(survey: &Survey, draft: &mut Draft) {
         draft.check = Check::Path(format!("/{route}"));
     } else if project.has("public/robots.txt") {
         draft.assume(
-            "the application is healthy once it serves /robots.txt, since it has no health route",
+            "the application is healthy once it serves /robots.txt, since no health route was found",
         );
         draft.check = Check::Path("/robots.txt".to_owned());
     }
@@ -170,7 +170,7 @@ fn declare_database(survey: &Survey, draft: &mut Draft) {
         .filter(|engine| drivers.is_empty() || drivers.contains(engine));
     let Some(engine) = named.or(drivers.iter().copied().min()) else {
         return draft
-            .assume_with_risk("the application needs no database, since it has no adapter");
+            .assume_with_risk("the application needs no database, since no adapter was found");
     };
     if named.is_none() && drivers.iter().any(|other| *other != engine) {
         draft.task(format!(

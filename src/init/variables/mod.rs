@@ -6,7 +6,9 @@ mod side_scripts;
 
 use std::collections::BTreeMap;
 
-pub(super) use self::role::{Role, binding_entry, is_confidential, is_site_address};
+pub(super) use self::role::{
+    Role, binding_entry, is_confidential, is_of_other_host, is_site_address,
+};
 use super::formats::variable_reads::Fallback;
 use super::formats::{dotenv, variable_reads};
 use super::pattern::Search as _;
@@ -23,8 +25,10 @@ pub(crate) struct Variable {
     pub role: Role,
     /// The application fails to start without a value.
     pub is_required: bool,
-    /// Whether a side script fails without a value.
-    pub is_required_by_script: bool,
+    /// Whether code that may never run, such as a function or a side script, fails without a value.
+    pub may_be_required: bool,
+    /// Whether a function of the application reads the variable.
+    pub is_read_in_function: bool,
     /// Whether the files for another host require a value, and not just a scan of the code.
     pub is_demanded: bool,
     /// Whether the project's own code reads the variable.
@@ -72,7 +76,11 @@ impl Variable {
 }
 
 #[derive(Default)]
-struct Variables(BTreeMap<String, Variable>);
+struct Variables {
+    named: BTreeMap<String, Variable>,
+    /// The project's own start of names, which says nothing about their roles.
+    prefix: String,
+}
 
 pub(super) fn collect(root: &Project, survey: &Survey) -> BTreeMap<String, Variable> {
     let mut all = Variables::default();
@@ -87,7 +95,7 @@ pub(super) fn collect(root: &Project, survey: &Survey) -> BTreeMap<String, Varia
         .filter(|it| it.build.is_some())
         .flat_map(|it| &it.environment)
     {
-        if let Some(variable) = all.0.get_mut(name) {
+        if let Some(variable) = all.named.get_mut(name) {
             variable.example.get_or_insert(value.clone());
         }
     }
@@ -101,17 +109,22 @@ pub(super) fn collect(root: &Project, survey: &Survey) -> BTreeMap<String, Varia
         }
     }
     all.add_deployments(survey);
-    all.0.retain(|name, _| dotenv::is_variable_name(name));
-    if all.0.len() > MAX_VARIABLES {
+    all.named.retain(|name, _| dotenv::is_variable_name(name));
+    if all.named.len() > MAX_VARIABLES {
         root.fail("all variables", format!("the limit is {MAX_VARIABLES}"));
     }
     let classified = all
-        .0
+        .named
         .into_iter()
         .take(MAX_VARIABLES)
         .map(|(name, mut variable)| {
-            if variable.role == Role::Other {
-                variable.role = Role::of(&name, &variable);
+            for name in [
+                name.as_str(),
+                name.strip_prefix(&all.prefix).unwrap_or(&name),
+            ] {
+                if variable.role == Role::Other {
+                    variable.role = Role::of(name, &variable);
+                }
             }
             (name, variable)
         });
@@ -120,7 +133,7 @@ pub(super) fn collect(root: &Project, survey: &Survey) -> BTreeMap<String, Varia
 
 impl Variables {
     fn entry(&mut self, name: &str) -> &mut Variable {
-        self.0.entry(name.to_owned()).or_default()
+        self.named.entry(name.to_owned()).or_default()
     }
 
     fn add_code(&mut self, root: &Project, survey: &Survey) {
@@ -130,17 +143,24 @@ impl Variables {
             .sources
             .iter()
             .filter(|file| !absent.contains(file.path.as_str()));
-        let reads = files.flat_map(|file| {
+        let (go, files): (Vec<_>, Vec<_>) = files.partition(|file| file.is_go());
+        let go = variable_reads::go::find(&survey.project, &go);
+        self.prefix = go.prefix;
+        let reads = files.into_iter().flat_map(|file| {
             let is_script = scripts.contains(file.path.as_str());
             variable_reads::find(file)
                 .into_iter()
                 .map(move |read| (read, is_script))
         });
-        for ((name, read), is_script) in reads {
+        for ((name, read), is_script) in reads.chain(go.all.into_iter().map(|read| (read, false))) {
             let variable = self.entry(&name);
             variable.is_read = true;
             variable.is_required |= read.is_required && !is_script;
-            variable.is_required_by_script |= read.is_required && is_script;
+            variable.may_be_required |= match is_script {
+                true => read.is_required,
+                false => read.may_be_required,
+            };
+            variable.is_read_in_function |= read.is_in_function && !is_script;
             variable.has_computed_fallback |= matches!(read.fallback, Some(Fallback::Expression));
             let fallback = read.fallback.map(|fallback| match fallback {
                 Fallback::Literal(text) => text,

@@ -30,7 +30,7 @@ const FRAMEWORK_PREFIX: &str =
     "^(?:(?:NEXT|NUXT)_PUBLIC_|NUXT_|VITE_|REACT_APP_|DJANGO_|FLASK_|RAILS_)?(.*)";
 const IRRELEVANT: &str = r"(?x)
     ^(?:(?:APP_|HTTP_)?PORT|HOSTNAME|HOME|PATH|PWD|USER|CI|DYNO|NODE_ENV|PIDFILE|DJANGO_SETTINGS_MODULE)$
-    | ^(?:VERCEL|FLY|HEROKU|RENDER|RAILWAY|COMPOSE|BUNDLE)(?:_|$) | (?:^|_)(?:TEST|DEV|SHADOW)(?:_|$)";
+    | ^(?:COMPOSE|BUNDLE)(?:_|$) | (?:^|_)(?:TEST|DEV|SHADOW)(?:_|$)";
 /// A key with any other word in its name, such as `STRIPE_SECRET_KEY`, may come from another party.
 const SIGNING_KEY: &str = r"(?x) ^(?:
     (?:(?:ACCESS|ADMIN|APP|AUTH|BETTER|COOKIES?|CSRF|EXPRESS|HASH|JWT|NEXTAUTH|PASSWORD|PAYLOAD|REFRESH|RESET|SECURITY
@@ -45,7 +45,7 @@ const OWN_ADDRESS: &str = r"(?x) ^(?:
 const DATABASE_SUFFIX: &str = r"(?x) (?:^|_) (?:PG_? | (?:DATABASE|DB|POSTGRESQL|POSTGRES|MYSQL|MARIADB|SQLITE|SQL)_)
     (?:DB_|DATABASE_)? (.*)";
 const DATA_DIRECTORY: &str = r"(?x) (?:^|_) (?:UPLOADS?|UPLOADED_[A-Z]+|DATA|STORAGE|MEDIA|ATTACHMENTS?)
-    _(?:DIR|DIRECTORY|FOLDER|PATH|ROOT|DEST)$";
+    _(?:DIR|DIRECTORY|FOLDER|PATH|ROOT|DEST)$ | ^FILES_DIR(?:ECTORY)?$";
 const CONFIDENTIAL: &str = r"(?ix) ^SECRET_
     | (?:SECRETS?|KEYS?|TOKEN|PASSWORD|PASSWD|_PASS|_PWD|PASSPHRASE|SALT|PEPPER|DSN|CREDENTIALS)$
     | (?:^|_) (?:PIN|PW|PASSCODE|BASIC_AUTH|(?:ACCESS|ADMIN|AUTH|INVITE|INVITATION|REGISTRATION|SIGNUP)_CODE)$";
@@ -54,7 +54,7 @@ impl Role {
     pub(super) fn of(name: &str, variable: &Variable) -> Self {
         let short = name.capture(FRAMEWORK_PREFIX).unwrap_or(name);
         let value = variable.values().next().unwrap_or_default();
-        if name.has_match(IRRELEVANT) {
+        if name.has_match(IRRELEVANT) || is_of_other_host(name) {
             Self::Irrelevant
         } else if short.has_match(OWN_ADDRESS) {
             own_address(
@@ -132,7 +132,7 @@ fn database(name: &str, value: &str) -> Option<Role> {
     if name == "DB" && value.has_match("^(?:postgres|mysql|mariadb|sqlite)") {
         return Some(Role::DatabaseEngine);
     }
-    if value.has_match(r"^[^:]*\.(?:db|sqlite3?)$") && !name.has_match("ENGINE$|BACKEND$") {
+    if value.has_match(r"^[^:]*\.(?:db|sqlite3?)(?:$|\?)") && !name.has_match("ENGINE$|BACKEND$") {
         return Some(Role::DatabaseFile);
     }
     match name.capture(DATABASE_SUFFIX)? {
@@ -159,6 +159,11 @@ pub(crate) fn binding_entry(suffix: &str) -> Option<&'static str> {
 /// Whether the name is that of a key or a password.
 pub(crate) fn is_confidential(name: &str) -> bool {
     name.has_match(CONFIDENTIAL) && !name.has_match("PUBLIC|PUBLISHABLE")
+}
+
+/// Whether a hosting platform sets the variable.
+pub(crate) fn is_of_other_host(name: &str) -> bool {
+    name.has_match("^(?:VERCEL|FLY|HEROKU|RENDER|RAILWAY)(?:_|$)")
 }
 
 /// Whether the name is usual for the address of the web service itself.

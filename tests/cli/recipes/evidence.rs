@@ -120,7 +120,8 @@ fn a_build_script_that_nothing_runs_is_a_task() {
         "ui/client/package.json",
         r#"{"scripts": {"build": "vite build"}}"#,
     );
-    let task = "to do  nothing runs the script `build` of ui/client/package.json:";
+    let task =
+        "to do  no command was found that runs the script `build` of ui/client/package.json:";
     let flask = [
         ("requirements.txt", "flask"),
         ("app.py", "app = Flask(__name__)"),
@@ -146,11 +147,11 @@ fn a_build_script_that_nothing_runs_is_a_task() {
         ),
         (
             r#""build": "npm run ui", "ui": "cd ui/client && npm run build""#,
-            "!nothing runs",
+            "!no command was found that runs",
         ),
         (
             r#""postinstall": "npm run build --workspaces""#,
-            "!nothing runs",
+            "!no command was found that runs",
         ),
     ] {
         let package = format!(r#"{{"scripts": {{"start": "node .", {scripts}}}}}"#);
@@ -162,18 +163,18 @@ fn a_build_script_that_nothing_runs_is_a_task() {
             ("Dockerfile", "FROM a\nCOPY ui/client .\nRUN yarn build"),
             nested,
         ],
-        &["!nothing runs"],
+        &["!no command was found that runs"],
     );
 }
 
 #[test]
 fn a_guess_that_would_fail_the_push_is_a_task() {
     let image = ("Dockerfile", "FROM a\nCMD serve");
-    init(&[image], &["to do  no file names the container's port"]);
+    init(&[image], &["to do  the container's port was not found"]);
     init(&[image, ("main.go", "os.Getenv(\"PORT\")")], &["!to do"]);
     init(
         &[NODE, ("index.js", "const PORT = 4000\napp.listen(PORT)")],
-        &["to do  the code does not read PORT"],
+        &["to do  no read of PORT was found"],
     );
     init(
         &[RAILS[1], ("Gemfile", "ruby '3.3.0'")],

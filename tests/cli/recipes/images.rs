@@ -20,7 +20,7 @@ fn the_database_is_the_one_that_the_image_uses() {
     );
     init(
         &[NODE, ("Dockerfile", "FROM node")],
-        &["to do  the project uses postgresql", "!services.db"],
+        &["to do  the project names postgresql", "!services.db"],
     );
 }
 
@@ -42,7 +42,7 @@ fn ignore_files_are_read_as_for_the_build() {
 #[test]
 fn instructions_are_read_in_all_their_forms() {
     for (text, expected) in [
-        ("EXPOSE 5001/TCP", ["port = 5001", "!exposes none"]),
+        ("EXPOSE 5001/TCP", ["port = 5001", "!no exposed port"]),
         ("EXPOSE 22 4000", ["port = 4000", "!port 22"]),
         (
             "VOLUME $HOME/data",

@@ -71,7 +71,7 @@ fn conflicting_or_missing_evidence_is_a_task() {
         ],
         &[
             "to do  the project names several databases (postgresql, mysql)",
-            "make it connect to REDIS_URL",
+            "logs in as REDIS_URL says",
         ],
     );
 }

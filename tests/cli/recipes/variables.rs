@@ -122,7 +122,7 @@ fn local_values_stay_local_and_production_values_stay_text() {
 fn a_constant_signing_key_is_named() {
     init(
         &[NODE, ("a.js", "session({ secret: 'cat' })")],
-        &["to do  a signing key is written in a.js"],
+        &["to do  a signing key seems to be written in a.js"],
     );
 }
 

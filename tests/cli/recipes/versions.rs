@@ -117,7 +117,7 @@ fn an_exact_requirement_gets_that_release() {
             ("pyproject.toml", project),
             ("app.py", "app = Flask(__name__)"),
         ],
-        &["\"3.12.4\"", "!names no single version"],
+        &["\"3.12.4\"", "!no single version"],
     );
 }
 

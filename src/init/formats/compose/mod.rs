@@ -44,6 +44,8 @@ pub(crate) struct Service {
     pub is_in_production_file: bool,
     /// Whether the service is meant to exit.
     pub is_job: bool,
+    /// Whether another service depends on this one.
+    pub is_dependency: bool,
     pub image: String,
     pub build: Option<Build>,
     pub build_arguments: BTreeMap<String, String>,
@@ -88,12 +90,18 @@ impl Compose {
         let dependencies = tables
             .iter()
             .flat_map(|(_, table)| table.entries("/depends_on"));
+        let needed = BTreeSet::from_iter(tables.iter().flat_map(|(_, table)| {
+            let keys = table.entries("/depends_on").into_iter();
+            keys.map(|(name, _)| name.clone())
+                .chain(table.texts("/depends_on"))
+        }));
         let awaited = BTreeSet::from_iter(dependencies.filter_map(|(name, options)| {
             (options.text("/condition")? == "service_completed_successfully").then_some(name)
         }));
         let services = tables.iter().take(MAX_SERVICES).map(|&(name, table)| {
             let mut service = Service::read(name, table);
             service.is_job |= awaited.contains(name);
+            service.is_dependency = needed.contains(name);
             service.is_in_production_file =
                 production.pointer(&format!("/services/{name}")).is_some();
             service
@@ -112,6 +120,11 @@ impl Compose {
 }
 
 impl Build {
+    pub fn is_for_development(&self) -> bool {
+        let target = self.target.as_deref().unwrap_or_default();
+        target.has_match(r"dev|test|\$")
+    }
+
     /// The file whose patterns filter the context. It need not exist.
     pub fn ignore_file(&self, root: &Project) -> Utf8PathBuf {
         let [own, container, usual] =
@@ -165,6 +178,7 @@ impl Service {
             has_extends: table.get("extends").is_some(),
             is_in_production_file: false,
             is_job: table.text("/restart").as_deref() == Some("no"),
+            is_dependency: false,
             image: table.text("/image").unwrap_or_default(),
             build: table.get("build").and_then(build),
             build_arguments: table.text_entries("/build/args").into_iter().collect(),
@@ -190,8 +204,7 @@ impl Service {
 
     /// Whether the service builds a stage for development, or mounts the project's code outside the production file.
     pub fn is_for_development(&self, project: &Project) -> bool {
-        let target = self.build.as_ref().and_then(|build| build.target.as_ref());
-        target.is_some_and(|target| target.has_match(r"dev|test|\$"))
+        self.build.as_ref().is_some_and(Build::is_for_development)
             || (!self.is_in_production_file
                 && self.mounts.iter().any(|mount| mount.has_code(project)))
     }

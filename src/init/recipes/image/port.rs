@@ -75,10 +75,10 @@ pub(super) fn declare(stage: &Stage, startup: &str, survey: &Survey, draft: &mut
         && !stage.base.has_match(WEB_SERVER);
     match exposed.is_empty() && named.is_empty() {
         true if is_guess => draft.task(format!(
-            "no file names the container's port: confirm {port} in `image.port`"
+            "the container's port was not found: confirm {port} in `image.port`"
         )),
         true => draft.assume(format!(
-            "the container listens on port {port}, since it exposes none"
+            "the container listens on port {port}, since no exposed port was found"
         )),
         false if exposed.iter().any(|other| *other != port) && !named.contains(&port) => {
             draft.task(format!("the image exposes several ports: confirm that {port} in `image.port` is the one for visitors"));

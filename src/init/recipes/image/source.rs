@@ -4,13 +4,15 @@ use std::collections::BTreeMap;
 
 use camino::Utf8Path;
 
+use super::workers;
 use crate::init::draft::Draft;
+use crate::init::formats::code::Language;
 use crate::init::formats::compose::Build;
 use crate::init::formats::dockerfile::Dockerfile;
 use crate::init::formats::document::Document as _;
 use crate::init::needs::listed;
 use crate::init::pattern::Search as _;
-use crate::init::project::{Project, is_auxiliary, join, parent};
+use crate::init::project::{Project, file_name, is_auxiliary, join, parent};
 use crate::init::stack;
 use crate::init::survey::Survey;
 use crate::mesh::corrections::string;
@@ -54,21 +56,54 @@ pub(crate) fn candidates(root: &Project, survey: &Survey) -> Vec<Build> {
     );
     let mut directories = std::collections::BTreeSet::new();
     builds.retain(|build| {
-        let is_for_production = !is_auxiliary(&build.file)
-            && !build.file.has_match(r"[.-](?:dev|development|local|test)$");
-        is_for_production
+        is_for_production(&build.file)
             && root.shares(&build.file)
             && directories.insert(parent(&build.file).to_owned())
     });
     builds.sort_by_key(|build| {
         (
             build.file.contains('/'),
-            !build
-                .file
-                .has_match(r"\b(?:backend|server|api|app|django)/"),
+            !build.file.has_match(stack::SERVER_DIRECTORY),
         )
     });
+    workers::put_server_first(root, &survey.compose, &mut builds);
     builds
+}
+
+pub(super) fn is_for_production(file: &str) -> bool {
+    !is_auxiliary(file) && !file.has_match(r"[.-](?:dev|development|local|test)$")
+}
+
+/// The files at any depth that have the name of a Dockerfile.
+pub(crate) fn dockerfiles(root: &Project) -> impl Iterator<Item = &str> {
+    root.files_in("").filter(|file| {
+        file.contains("erfile")
+            && file_name(file).has_match(r"(?i)^(?:.*[._-])?(?:docker|container)file(?:[._-].*)?$")
+            && !file.has_match(r"ignore$|\.md$")
+            && Language::of(file).is_none()
+    })
+}
+
+/// Names the Dockerfiles that are no `candidates`. They may as well build packages or tools, so none is selected.
+pub(crate) fn report_other_files(
+    root: &Project,
+    survey: &Survey,
+    candidates: &[Build],
+    draft: &mut Draft,
+) {
+    let has_image = survey.image.is_some();
+    let composed = survey.compose.services.iter().flat_map(|it| &it.build);
+    let known = Vec::from_iter(candidates.iter().chain(composed.filter(|_| has_image)));
+    let others = listed(dockerfiles(root).filter(|file| {
+        let is_variant = has_image && known.iter().any(|it| parent(&it.file) == parent(file));
+        is_for_production(file) && !is_variant && known.iter().all(|it| it.file != *file)
+    }));
+    if !others.is_empty() {
+        draft.task(format!(
+            "these Dockerfiles are not used: {others}; to run the application in one of them, \
+             copy it to ./Dockerfile, delete mesh.toml and repeat the command"
+        ));
+    }
 }
 
 /// The context is the Dockerfile's own directory, unless more of the copied paths are in the project's.

@@ -1,6 +1,9 @@
 //! Finds the environment variables that code reads: directly, through a helper, or with a schema.
 
+pub(crate) mod go;
+
 use super::code::{Language, SourceFile};
+use super::scope::{Scope, is_word, until};
 use crate::init::pattern::Search as _;
 
 /// The amount of code on each side of a name that is examined.
@@ -10,6 +13,9 @@ const CONTEXT_BYTES: usize = 400;
 pub(crate) struct Read {
     /// The application fails to start without a value.
     pub is_required: bool,
+    /// The statement fails without a value, but may never run.
+    pub may_be_required: bool,
+    pub is_in_function: bool,
     pub fallback: Option<Fallback>,
 }
 
@@ -19,12 +25,11 @@ pub(crate) enum Fallback {
 }
 
 /// A word in capitals, with the code around it.
-struct Occurrence<'a> {
+struct Occurrence<'a, 'f> {
     before: &'a str,
     name: &'a str,
     after: &'a str,
-    /// The statement runs whenever its file is loaded.
-    is_unconditional: bool,
+    scope: &'a Scope<'f>,
 }
 
 pub(crate) fn find(file: &SourceFile) -> Vec<(String, Read)> {
@@ -51,17 +56,11 @@ pub(crate) fn find(file: &SourceFile) -> Vec<(String, Read)> {
     reads
 }
 
-fn visit_occurrences(file: &SourceFile, mut visit: impl FnMut(Occurrence<'_>)) {
+fn visit_occurrences(file: &SourceFile, mut visit: impl FnMut(Occurrence<'_, '_>)) {
     let code = file.code.as_str();
-    // The indentation of the outermost open condition or function.
-    let (mut position, mut block) = (0, None);
+    let (mut position, mut scope) = (0, Scope::new(file));
     for line in code.split_inclusive('\n') {
-        let indentation = line.len() - line.trim_start().len();
-        if !line.trim().is_empty() && !line.trim_start().starts_with(')') {
-            block = block.filter(|outer| indentation > *outer);
-        }
-        let is_unconditional = block.is_none();
-        block = block.or(opens_block(line.trim()).then_some(indentation));
+        scope.advance(line);
         for piece in line.split_inclusive(|c| !is_word(c)) {
             let (name, start) = (piece.trim_end_matches(|c| !is_word(c)), position);
             position += piece.len();
@@ -80,33 +79,25 @@ fn visit_occurrences(file: &SourceFile, mut visit: impl FnMut(Occurrence<'_>)) {
                     before,
                     name,
                     after,
-                    is_unconditional,
+                    scope: &scope,
                 });
             }
         }
     }
 }
 
-fn is_word(c: char) -> bool {
-    c.is_ascii_alphanumeric() || c == '_'
-}
+impl Occurrence<'_, '_> {
+    /// A read at this place, which `raises` an error without a value.
+    fn read(&self, raises: bool, fallback: Option<Fallback>) -> Read {
+        let is_in_function = self.scope.is_in_function(self.before);
+        Read {
+            is_required: raises && self.scope.runs_on_load(self.before),
+            may_be_required: raises && is_in_function,
+            is_in_function,
+            fallback,
+        }
+    }
 
-fn opens_block(line: &str) -> bool {
-    let keyword = line
-        .trim_start_matches(['}', ' '])
-        .split(|c| !is_word(c))
-        .next()
-        .unwrap_or_default();
-    [
-        "if", "elif", "elsif", "else", "unless", "when", "case", "try", "except", "def", "async",
-    ]
-    .contains(&keyword)
-        || line.contains("function")
-        || line.ends_with("=> {")
-        || line.ends_with(") {")
-}
-
-impl Occurrence<'_> {
     /// `getenv("NAME", "fallback")` or `environ["NAME"]`.
     fn argument(&self, file: &SourceFile) -> Option<Read> {
         let after = self.after.strip_prefix(['"', '\''])?.trim_start();
@@ -121,11 +112,15 @@ impl Occurrence<'_> {
         let is_reader = callee
             .has_match(r"(?i)env|^(?:decouple\.)?config$|configService\.get|^viper\.")
             && !callee.has_match(r"(?i)set_?(?:default|env)|\.pop$|request\.");
-        let is_mapping = callee == "config" && after.starts_with(']');
+        // WSGI passes a request as `environ`.
+        let is_mapping = (callee == "config" && after.starts_with(']'))
+            || (callee == "environ" && self.scope.is_parameter(self.before, callee));
         if !is_reader || is_mapping || after.starts_with("] = ") {
             return None;
         }
+        let is_demanded = file.is_elixir() && after.has_match(r"\A\)\s*\|\|\s*raise\b");
         let fallback = match after.strip_prefix(',').map(|rest| until(rest, &[]).trim()) {
+            _ if is_demanded => None,
             Some(rest) if rest.contains("default=") => rest.split("default=").nth(1).map(literal),
             Some(rest) => (!rest.is_empty() && !rest.starts_with("cast=")).then(|| literal(rest)),
             None => alternative(after.trim_start_matches([')', ']'])),
@@ -135,16 +130,17 @@ impl Occurrence<'_> {
                 callee.has_match(r"environ$|^env(?:\.\w+)?$|config$") && callee != "env.get"
             }
             Language::Ruby => callee == "ENV.fetch" && file.path.starts_with("config/"),
-            _ => callee.has_match("fetch_env!|getOrThrow"),
+            _ => is_demanded || callee.has_match("fetch_env!|getOrThrow"),
         };
         let is_guarded = after
             .lines()
             .next()
             .is_some_and(|rest| rest.contains(" if "));
-        Some(Read {
-            is_required: raises && fallback.is_none() && self.is_unconditional && !is_guarded,
-            fallback,
-        })
+        let raises = raises && fallback.is_none() && !is_guarded;
+        let mut read = self.read(raises, fallback);
+        // Elixir's configuration has conditions that production usually meets.
+        read.may_be_required |= raises && file.is_elixir();
+        Some(read)
     }
 
     /// `process.env.NAME`, or `const { NAME } = process.env`.
@@ -159,10 +155,7 @@ impl Occurrence<'_> {
                 || source.get(7..12) == Some("$env/"))
                 && !inside.contains('{');
             let fallback = inside.strip_prefix(" = ").map(literal);
-            return is_environment.then_some(Read {
-                is_required: false,
-                fallback,
-            });
+            return is_environment.then(|| self.read(false, fallback));
         };
         if object.ends_with("meta.") || self.after.starts_with(" = ") {
             return None;
@@ -176,10 +169,7 @@ impl Occurrence<'_> {
                 && self
                     .after
                     .has_match(r"\A\)\s*(?:throw|\{[^}]*(?:throw|process\.exit))"));
-        Some(Read {
-            is_required: is_asserted && self.is_unconditional,
-            fallback: alternative(self.after),
-        })
+        Some(self.read(is_asserted, alternative(self.after)))
     }
 
     /// `NAME: z.string()`, and the equivalents of Joi, envalid and AdonisJS.
@@ -195,6 +185,7 @@ impl Occurrence<'_> {
         Some(Read {
             is_required: is_required && fallback.is_none(),
             fallback,
+            ..Read::default()
         })
     }
 }
@@ -224,21 +215,12 @@ fn settings_fields(code: &str) -> Vec<(String, Read)> {
                 Read {
                     is_required: default.is_none(),
                     fallback,
+                    ..Read::default()
                 },
             ));
         }
     }
     reads
-}
-
-/// The text before the first of `ends` outside brackets, or before the enclosing bracket closes.
-fn until<'a>(text: &'a str, ends: &[char]) -> &'a str {
-    let mut depth = 0;
-    let is_end = |c| {
-        depth += i32::from("([{".contains(c)) - i32::from(")]}".contains(c));
-        depth < 0 || (depth == 0 && ends.contains(&c))
-    };
-    text.split(is_end).next().unwrap_or(text)
 }
 
 /// The fallback after `||`, `??` or `or`, or in Ruby's block.

@@ -1,0 +1,102 @@
+//! Names the parts of a Go project that the declaration does not cover.
+
+use std::collections::BTreeSet;
+
+use crate::init::draft::Draft;
+use crate::init::formats::code::SourceFile;
+use crate::init::formats::go_module::Program;
+use crate::init::needs::listed;
+use crate::init::needs::processes::MIGRATION;
+use crate::init::pattern::Search as _;
+use crate::init::project::{join, parent};
+use crate::init::survey::Survey;
+
+/// These libraries derive the names of variables from fields or flags.
+const DERIVING_LIBRARY: &str = r#""github\.com/(kelseyhightower/envconfig|knadh/koanf|ardanlabs/conf|jinzhu/configor|peterbourgon/ff|cristalhq/aconfig|spf13/viper)["/]"#;
+const ADDRESS_FLAG: &str = r#"[fF]lag\w*(?:\(\))?\.String\w*\((?:&[\w.]+, *)?"((?:db[-_.]?)?dsn|db|database|d(?:b|atabase)[-_.](?:url|path|file))""#;
+
+pub(super) fn report(
+    programs: &[Program<'_>],
+    files: &[&SourceFile],
+    survey: &Survey,
+    draft: &mut Draft,
+) {
+    let search =
+        |pattern| BTreeSet::from_iter(files.iter().flat_map(|it| it.code.captures(pattern)));
+    let libraries = listed(search(DERIVING_LIBRARY));
+    if !libraries.is_empty() {
+        draft.task(format!(
+            "the code has its settings from {libraries}, so the list of variables may be incomplete: set any others that production needs"
+        ));
+    }
+    let flags = listed(search(ADDRESS_FLAG).iter().map(|name| format!("--{name}")));
+    if !flags.is_empty() {
+        draft.task(format!(
+            "the program has {flags}: pass the database's address in `run.web`, unless a variable sets it"
+        ));
+    }
+    report_migration(programs, survey, draft);
+    report_generated_files(files, survey, draft);
+    let is_built = |program: &&Program<'_>| {
+        draft
+            .build_commands()
+            .contains(&format!("./{}\"", program.directory))
+    };
+    let workers = programs.iter().filter(|program| {
+        program
+            .name
+            .has_match("worker|consumer|scheduler|cron|jobs")
+            && !program.directory.is_empty()
+    });
+    let workers = listed(workers.filter(|it| !is_built(it)).map(|it| it.directory));
+    if !workers.is_empty() {
+        draft.task(format!(
+            "no process runs {workers}: add each program that production needs to `build` and `run`"
+        ));
+    }
+}
+
+fn report_migration(programs: &[Program<'_>], survey: &Survey, draft: &mut Draft) {
+    let hosting = &survey.hosting;
+    let migrates_at_start = hosting.web.iter().any(|line| line.has_match(MIGRATION));
+    if draft.database.is_none() || hosting.release.is_some() || migrates_at_start {
+        return;
+    }
+    let variables = survey.variables.keys().map(String::as_str);
+    let names = variables.chain(programs.iter().map(|program| program.directory));
+    let signs = match listed(names.filter(|name| name.has_match("(?i)migrat"))) {
+        names if names.is_empty() => names,
+        names => format!(" (see {names})"),
+    };
+    draft.task(format!(
+        "set `migrate`, unless the application creates its own tables{signs}"
+    ));
+}
+
+/// `go build` generates nothing, and fails without a file that the code embeds.
+fn report_generated_files(files: &[&SourceFile], survey: &Survey, draft: &mut Draft) {
+    let project = &survey.project;
+    let mut missing = BTreeSet::new();
+    for file in files.iter().filter(|file| file.code.contains("\"embed\"")) {
+        let text = project.read(&file.path);
+        let patterns = text.captures("^\t*//go:embed (.*)").into_iter();
+        let paths = patterns.flat_map(str::split_whitespace).filter_map(|it| {
+            join(
+                parent(&file.path),
+                it.trim_matches('"').trim_start_matches("all:"),
+            )
+        });
+        missing.extend(paths.filter(|path| project.first(path).is_none()));
+    }
+    let templates = project
+        .files_in("")
+        .filter_map(|it| it.strip_suffix(".templ"));
+    missing
+        .extend((templates.map(|stem| format!("{stem}_templ.go"))).filter(|it| !project.has(it)));
+    if !missing.is_empty() {
+        draft.task(format!(
+            "a push does not deliver {}, which the build may need: add the commands that generate them to `build`",
+            listed(missing)
+        ));
+    }
+}

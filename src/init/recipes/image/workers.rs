@@ -1,0 +1,76 @@
+//! Keeps the domain from the image of a worker.
+
+use super::source::is_for_production;
+use crate::init::formats::compose::{Build, Compose, Service};
+use crate::init::formats::dockerfile::Dockerfile;
+use crate::init::pattern::Search as _;
+use crate::init::project::Project;
+use crate::init::stack;
+
+/// If only workers run the first of `builds`, prefers the image of a service with a port, even one for development.
+pub(super) fn put_server_first(root: &Project, compose: &Compose, builds: &mut Vec<Build>) {
+    let servers = stack::built_servers(root, compose);
+    let Some(first) = builds.first().cloned().filter(|_| !servers.is_empty()) else {
+        return;
+    };
+    let users = |build: &Build| {
+        let is_user = |service: &&Service| {
+            service
+                .build
+                .as_ref()
+                .is_some_and(|its| its.file == build.file && its.target == build.target)
+        };
+        Vec::from_iter(compose.services.iter().filter(is_user))
+    };
+    let starts_worker = |service: &Service, build: &Build| {
+        let stage = Dockerfile::parse(&root.read(&build.file)).stage(build.target.as_deref());
+        service.command_line().is_empty()
+            && (stack::is_worker(service) || stage.is_ok_and(|stage| stage.ports.is_empty()))
+    };
+    // With a command of its own, a worker may share an image that starts the server.
+    let has_only_workers = |build: &Build| {
+        let users = users(build);
+        !users.is_empty()
+            && users.iter().all(|service| {
+                stack::works_in_background(service)
+                    && (!service.command_line().is_empty() || starts_worker(service, build))
+            })
+    };
+    if !has_only_workers(&first) {
+        return;
+    }
+    let mut own = Vec::from_iter(servers.iter().filter_map(|service| service.build.as_ref()));
+    // A server with the worker's code is the application, and any other a front end or a tool.
+    if own.iter().any(|build| build.context == first.context) {
+        own.retain(|build| build.context == first.context);
+    }
+    let mut own = own
+        .into_iter()
+        .map(|build| for_production(root, build, &first))
+        .filter(|build| is_for_production(&build.file) && root.shares(&build.file));
+    match own.next() {
+        Some(server) => {
+            builds.retain(|build| build.file != server.file);
+            builds.insert(0, server);
+        }
+        None => builds.retain(|build| {
+            !has_only_workers(build) || !users(build).iter().any(|it| starts_worker(it, build))
+        }),
+    }
+}
+
+/// Replaces a stage for development by the last one, unless that is the stage of `worker`.
+fn for_production(root: &Project, build: &Build, worker: &Build) -> Build {
+    let code = root.code(&build.file);
+    let last = code.captures(r"(?i)^FROM .*").pop().unwrap_or_default();
+    let ends_with_worker = build.file == worker.file
+        && worker.target.is_some()
+        && last.capture(r"(?i) AS +(\S+)") == worker.target.as_deref();
+    Build {
+        target: build
+            .target
+            .clone()
+            .filter(|_| ends_with_worker || !build.is_for_development()),
+        ..build.clone()
+    }
+}

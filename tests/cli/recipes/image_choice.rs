@@ -1,0 +1,123 @@
+//! The image that gets the domain, and the Dockerfiles that are only named.
+
+use super::{NODE, init};
+
+const SERVER: &str = "FROM a\nEXPOSE 80\nCMD serve";
+const WORKER: &str = "FROM a\nCMD work";
+
+#[test]
+fn deeper_dockerfiles_are_named_and_not_selected() {
+    let deep = ("packaging/docker/alpine/Dockerfile", SERVER);
+    let task = "to do  these Dockerfiles are not used: packaging/docker/alpine/Dockerfile;";
+    init(&[deep], &[task, "FILL-IN", "!no Dockerfile", "!image ="]);
+    init(
+        &[NODE, deep, ("tests/a/Dockerfile", SERVER)],
+        &[task, "!image ="],
+    );
+    init(
+        &[("Dockerfile", SERVER), ("Dockerfile.arm", SERVER), deep],
+        &[task, "build = \".\""],
+    );
+    init(
+        &[("ops/shop.Dockerfile", SERVER)],
+        &["are not used: ops/shop.Dockerfile;", "!no Dockerfile"],
+    );
+}
+
+#[test]
+fn a_worker_does_not_get_the_domain_beside_a_server() {
+    let web = "vote: { build: { context: vote, target: dev }, ports: ['80:80'], volumes: ['./vote:/app'] }";
+    for worker in [
+        "worker: { build: work }",
+        "worker: { build: work, ports: [9100] }",
+        "mailer: { build: work }",
+        "mailer: { build: work, command: python mail.py }",
+        "mailer: { build: . }",
+    ] {
+        init(
+            &[
+                ("compose.yaml", &format!("services:\n  {web}\n  {worker}")),
+                ("vote/Dockerfile", "FROM a AS dev\nFROM a\nCMD serve"),
+                ("vote/app.py", ""),
+                ("work/Dockerfile", WORKER),
+                (
+                    if worker.contains("build: .") {
+                        "Dockerfile"
+                    } else {
+                        "README"
+                    },
+                    WORKER,
+                ),
+            ],
+            &["image = { build = \"vote\", port", "Compose also runs"],
+        );
+    }
+}
+
+#[test]
+fn a_worker_with_the_code_of_the_server_does_not_get_the_domain() {
+    let web = |file| {
+        format!("web: {{ build: {{ dockerfile: {file} }}, ports: ['80:80'], volumes: ['.:/app'] }}")
+    };
+    for (file, worker, expected) in [
+        (
+            "Dockerfile",
+            "jobs: { build: { dockerfile: Dockerfile.jobs } }",
+            "image = { build = \".\", port",
+        ),
+        (
+            "Dockerfile.dev",
+            "jobs: { build: ., command: consume }",
+            "run.web = [\"{image}\"]\nrun.jobs = [\"consume\"]",
+        ),
+    ] {
+        init(
+            &[
+                (
+                    "compose.yaml",
+                    &format!("services:\n  {}\n  {worker}", web(file)),
+                ),
+                ("Dockerfile", SERVER),
+                ("Dockerfile.dev", SERVER),
+                ("Dockerfile.jobs", WORKER),
+            ],
+            &[expected],
+        );
+    }
+    init(
+        &[
+            (
+                "compose.yaml",
+                &format!(
+                    "services:\n  {}\n  worker: {{ build: work }}",
+                    web("Dockerfile.dev")
+                ),
+            ),
+            ("Dockerfile.dev", SERVER),
+            ("work/Dockerfile", WORKER),
+        ],
+        &["!image =", "Compose also runs worker"],
+    );
+}
+
+#[test]
+fn a_server_without_a_port_keeps_the_domain() {
+    for others in [
+        "edge: { build: edge, ports: ['80:80'], volumes: ['.:/app'] }\n  shop: { build: ., command: run }",
+        "ui: { build: ui, ports: ['80:80'], depends_on: [shop] }\n  shop: { build: ., command: run }",
+        "ui: { build: ui, ports: ['80:80'] }\n  shop: { build: ., command: gunicorn shop }",
+    ] {
+        init(
+            &[
+                ("compose.yaml", &format!("services:\n  {others}")),
+                ("Dockerfile", "FROM a"),
+                ("edge/Dockerfile", "FROM nginx:1"),
+                ("ui/Dockerfile", SERVER),
+            ],
+            &[
+                "image = { build = \".\"",
+                "the service shop in compose.yaml",
+            ],
+        );
+    }
+}
