@@ -5,9 +5,10 @@ use crate::compose::rules::data::database_of;
 use crate::kinds::{DatabaseAccess, Wants};
 use crate::mesh::Mesh;
 use crate::provision::{Provision, ProvisionId};
+use crate::state::data::{CopyState, LiveCopy};
 use crate::state::sent::Fleet;
 use crate::store::State;
-use crate::types::{Finding, FindingKind};
+use crate::types::{Finding, FindingKind, ServiceName};
 
 #[derive(Debug)]
 pub(crate) struct ReusedAccount {
@@ -76,9 +77,23 @@ fn is_recovering(state: &State, id: &ProvisionId, databases: [&str; 2]) -> bool 
     let is_granted = |name| grants.iter().any(|grant| database_of(grant) == Some(name));
     let data = state.deployments.data.services.get(&id.provider);
     let copies = data.into_iter().flat_map(|data| &data.copies);
-    let mut recorded = copies.filter_map(|copy| copy.database.as_deref());
+    let lost = copies.filter(|copy| is_known_lost(state, &id.provider, copy));
+    let mut lost = lost.filter_map(|copy| copy.database.as_deref());
     grants.iter().all(|grant| grant.consumer != id.consumer)
-        && recorded.any(|name| databases.contains(&name) && !is_granted(name))
+        && lost.any(|name| databases.contains(&name) && !is_granted(name))
+}
+
+/// Missing grants prove no loss: the database of a consumer that has left lacks them too, but is never inspected.
+fn is_known_lost(state: &State, provider: &ServiceName, copy: &LiveCopy) -> bool {
+    let records = &state.deployments.data;
+    let is_installed = (state.fleet.values()).any(|machine| machine.holds(provider).is_some());
+    let is_restored =
+        (records.services.get(provider)).is_some_and(|data| data.restored_backup.is_some());
+    let is_observed = match copy.destination {
+        Some((_, finding)) => finding != CopyState::Unknown,
+        None => is_restored,
+    };
+    records.is_recovering || !is_installed || is_observed
 }
 
 impl ReusedAccount {

@@ -160,11 +160,15 @@ recovers_with_warning push --behind
 printf '[services.wiki]\nnode = "web"\nconsumes = ["db"]\n' >>"$MESH/mesh.toml"
 grid 0 revoke db/billing --yes
 grid 0 push --behind
+grid 0 issue db/editor --outside --database wiki --access read
+grid 0 push --behind
 cp "$B/unshared.toml" "$MESH/mesh.toml"
 grid 0 push --behind
-for database in shop wiki; do
-  printf '[services.analyst]\nnode = "web"\nconsumes.db.database = "%s"\n' $database >>"$MESH/mesh.toml"
+for taken in analyst:shop analyst:wiki editor:wiki; do
+  printf '[services.wiki]\nnode = "web"\nconsumes = ["db"]\n' >>"$MESH/mesh.toml"
+  printf '[services.%s]\nnode = "web"\nconsumes.db.database = "%s"\n' "${taken%:*}" "${taken#*:}" >>"$MESH/mesh.toml"
   grid 3 plan
+  says "db/${taken%:*} is an outside account"
   cp "$B/unshared.toml" "$MESH/mesh.toml"
 done
 seen "a shared outside account blocked no recovery, and a new one was refused again afterwards"
