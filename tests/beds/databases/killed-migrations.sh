@@ -80,7 +80,11 @@ expect 1 get box :8000
 says "because they had locked a table"
 expect 0 sessions "query LIKE 'ALTER%'"
 expect id columns app
-seen "a running ALTER ended too"
+migration app "CREATE TABLE archive AS SELECT pg_sleep(600)::text;"
+grid 4 push box
+says "ended the statements"
+expect 0 sessions "query LIKE 'CREATE TABLE archive%'"
+seen "a running ALTER ended too, and so did the creation of a table"
 
 migration app '\! touch /tmp/migrating; sleep 600'
 {
@@ -92,7 +96,7 @@ wait $!
 silent "ended the statements"
 expect 1 sessions "application_name = 'job'"
 end_query job
-seen "a job with an uncommitted table outlasted a migration that timed out outside the database"
+seen "a job with an uncommitted temporary table outlasted a migration that timed out outside the database"
 
 analyse app
 migration app 'CREATE INDEX CONCURRENTLY IF NOT EXISTS by_id ON items (id);'

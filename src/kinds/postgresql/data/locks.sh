@@ -4,7 +4,8 @@
 on_clock() { sql "SELECT 'clock', floor(extract(epoch FROM clock_timestamp()) * 1000)::bigint"; }
 
 # Terminates the sessions of $account that began after the millisecond $number, and hold or await a table lock that
-# blocks writers. The locks of a concurrent index build are weaker, or on its index. An uncommitted table blocks no session.
+# blocks writers. The locks of a concurrent index build are weaker, or on its index.
+# pg_class lacks an uncommitted table, but its creation locks the schema, which tells it from a temporary one.
 # Only a member of a role can see and end its sessions. The rollback withdraws that membership.
 terminate_sessions() {
 	sql_in "$db" "BEGIN;
@@ -14,7 +15,11 @@ terminate_sessions() {
 			AND backend_start >= to_timestamp($number / 1000.0) AND pid IN (
 				SELECT pid FROM pg_locks WHERE locktype = 'relation'
 				AND mode IN ('ShareLock', 'ShareRowExclusiveLock', 'ExclusiveLock', 'AccessExclusiveLock')
-				AND relation IN (SELECT oid FROM pg_class WHERE relkind NOT IN ('i', 'I') AND relpersistence <> 't')
+				AND relation NOT IN (SELECT oid FROM pg_class WHERE relkind IN ('i', 'I') OR relpersistence = 't')
+				AND (relation IN (SELECT oid FROM pg_class) OR pid IN (
+					SELECT pid FROM pg_locks WHERE classid = 'pg_namespace'::regclass
+					AND objid IN (SELECT oid FROM pg_namespace WHERE left(nspname, 3) <> 'pg_')
+				))
 			) \\gset
 		SELECT DISTINCT 'blocker', usename
 		FROM unnest(:'pids'::int[]) waiting, unnest(pg_blocking_pids(waiting)) blocking, pg_stat_activity
