@@ -210,7 +210,7 @@ replace_mounts() {
 	[ -z "$needs_stop" ] || run_copy
 	[ -z "$skips_named_volume" ] || for_each_container mark_as_current
 	for_each warn_of_replaced "$replaced_mounts"
-	for_each refill_mount_point "$replaced_mounts"
+	for_each refill_mount_point "$(for_each list_running_in "$volumes")"
 	for_each forget_unfinished_copy "$replaced_mounts"
 	[ "$volumes" = "$(print_volumes "$running")" ] || for_each warn_if_unreplaced "$running_mounts"
 }

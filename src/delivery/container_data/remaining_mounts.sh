@@ -9,20 +9,22 @@ is_in_running_volume() {
 		exit 1
 	}
 }
-has_data_directory() { [ "$mount_kind" = writable ] && { is_named_volume || [ -d "$mount_source" ]; }; }
-list_remaining_in() {
+# Prints a line as `list_replaced_by` does for each of the mounts $2 that has a writable source and lies in volume $1.
+list_mounts_in() {
 	local real entry
-	! is_in_running_volume "$1" && real=$(resolve_in "$container_root" "/$1") || return 0
+	real=$(resolve_in "$container_root" "/$1") || return 0
 	while IFS= read -r entry; do
 		select_mount "$entry"
 		case $mount_target in "$real"/*) ;; *) continue ;; esac
-		! has_data_directory || say "$1$tab$1${mount_target#"$real"}$tab$entry"
+		[ "$mount_kind" != writable ] || [ "$mount_source" = - ] || say "$1$tab$1${mount_target#"$real"}$tab$entry"
 	done <<-END
-		$next_mounts
+		$2
 	END
 }
-# Prints a line as `list_replaced_by` does for each writable directory that the next version mounts inside a new volume.
+list_remaining_in() { is_in_running_volume "$1" || list_mounts_in "$1" "$next_mounts"; }
+# The next version's mounts inside new volumes.
 list_remaining_mounts() { for_each list_remaining_in "$volumes"; }
+list_running_in() { ! was_persistent "$1" || list_mounts_in "$1" "$running_mounts"; }
 
 # A release's own scripts would copy the engine's volume together with the container's files.
 skip_if_named() {
@@ -45,10 +47,10 @@ clear_mount_point() {
 		! has_only_image_files select_image "${record##*/}" || { find "$data" -xdev -mindepth 1 -delete; return; }
 	done
 }
-# Gives the image's files back to the mount point of a replaced mount that is not copied.
+# Gives the image's files back to a mount point that the next version does not use, unless its mount is copied.
 refill_mount_point() (
 	select_replaced "$1"
-	[ "$volume_path" != "$volume" ] && was_persistent "$volume" && has_data_directory && ! is_copied || exit 0
+	! is_mounted_next 1 "$mount_target" && ! is_copied || exit 0
 	locate_mount_point && is_empty "$data" && select_image_of "$next" && copy_from_image "/$volume_path" || exit 0
 	is_usable_by_user "$scratch/copy" || chown -hR "$user" "$scratch/copy" || exit
 	add_to_volume "$scratch/copy" && rm -rf "$scratch"

@@ -179,6 +179,20 @@ END
   expect first in_app 'cat /www/photos/sample'
   seen "the image's files were below a mount again after a failed push, and after a rollback"
 
+  local name
+  for name in moved gone; do
+    at box mkdir /srv/$name
+    application $name -v /srv/$name:/www/photos </dev/null
+    persist /www/
+    echo first >"$MESH/base/www/photos/sample"
+    release v1
+    grid 0 push --all
+    if [ $name = moved ]; then options -v /srv/moved:/www/uploads; else options && at box rmdir /srv/gone; fi
+    grid 0 push --all --accept-data app
+    expect first in_app 'cat /www/photos/sample'
+  done
+  seen "the image's files returned when a mount got another target, and when its source was gone"
+
   application retried -v /srv/around:/www/photos <<<'test = ["true"]'
   grid 0 push --all
   in_app 'echo upload >/www/photos/file' >/dev/null
