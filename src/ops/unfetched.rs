@@ -122,14 +122,14 @@ impl<'a> Unfetched<'a> {
         let submodules = self.loaded.empty_submodules.keys().map(ServiceName::as_str);
         let names = BTreeSet::from_iter(submodules.chain(self.pointers.keys().copied()));
         for name in names {
-            if !self.is_delivered(name, state) {
+            let is_rollback = rolled_back.contains(name);
+            if !self.is_delivered(name, state, is_rollback) {
                 continue;
             }
             let files = self.loaded.mesh.services.get(name).into_iter();
             let declared = HashSet::from_iter(
                 files.flat_map(|service| service.files.iter().map(|file| file.path.text())),
             );
-            let is_rollback = rolled_back.contains(name);
             for (node, destination, file) in self.deployed_files(name, state, today) {
                 if let Some(submodule) = self.submodule_at(name, destination, &declared) {
                     return Ok(Some(match is_rollback {
@@ -187,7 +187,8 @@ impl<'a> Unfetched<'a> {
     }
 
     /// Whether machines get the service's files from the checkout: it is not unassigned, revoked or rolled back.
-    fn is_delivered(&self, name: &str, state: &State) -> bool {
+    /// A new rollback records the checkout's version, even for a revoked service.
+    fn is_delivered(&self, name: &str, state: &State, is_rollback: bool) -> bool {
         let mesh = &self.loaded.mesh;
         let Some(service) = mesh.services.get(name) else {
             return true; // the site daemon
@@ -198,7 +199,8 @@ impl<'a> Unfetched<'a> {
             let goal = composer.goals(&world).get(name);
             goal.is_some_and(|goal| goal.target.id != goal.declared.id)
         };
-        !service.nodes.is_empty() && !has_revoked_account(&world, service) && !stays_rolled_back
+        let is_removed = !is_rollback && has_revoked_account(&world, service);
+        !service.nodes.is_empty() && !is_removed && !stays_rolled_back
     }
 
     /// The service's files on the machines that the push may send to, each with its destination.

@@ -34,7 +34,7 @@ impl Unfetched<'_> {
                 let root = self.directory.join(&source.path);
                 let root = root.canonicalize_utf8().unwrap_or(root);
                 let gaps = source.gaps(&root);
-                if gaps.is_empty() || !self.is_delivered(name.as_str(), state) {
+                if gaps.is_empty() || !self.is_delivered(name.as_str(), state, false) {
                     continue;
                 }
                 let deletions = self.deletions(name, (source, &root), state, today);

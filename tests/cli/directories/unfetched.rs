@@ -213,6 +213,21 @@ fn an_empty_submodule_does_not_keep_a_revoked_account_open() {
 }
 
 #[test]
+fn a_revoked_service_is_not_rolled_back_from_an_incomplete_checkout() {
+    let bench = after_emptying(&format!(
+        "{APP}\nconsumes = ['db']\n[services.db]\nnode = 'm'\nprovides = {{ kind = 'custom', port = 1, \
+         template = 'list.j2', load = ['true'], check = ['true'] }}"
+    ));
+    bench.file("app/lib/src/code", "library");
+    bench.file("app/main", "broken");
+    bench.grid(&["push", "m"]).exits(0);
+    fs::remove_dir_all(bench.path("app/lib/src")).unwrap();
+    bench.grid(&["revoke", "db/app", "--yes"]).exits(0);
+    let rollback = bench.grid(&["rollback", "app"]);
+    rollback.exits(3).prints("would end the rollback");
+}
+
+#[test]
 fn an_excluded_submodule_is_deleted_without_a_warning() {
     for pattern in ["/lib", "lib/*"] {
         let bench = after_emptying(APP);
