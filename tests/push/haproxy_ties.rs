@@ -303,6 +303,18 @@ fn a_failing_client_does_not_queue_the_requests_of_others() {
 }
 
 #[test]
+fn a_single_failure_does_not_queue_a_burst_at_the_other_server() {
+    require!("haproxy");
+    let config = CONFIG.replace("check inter 1h", "check inter 1h maxconn 4");
+    let balancer = Balancer::with_config(&config);
+    balancer.hold().answer(500);
+    // `hold` returns once a server has the request.
+    let burst = [(); 8].map(|()| balancer.hold());
+    let on_first = burst.iter().filter(|it| it.server.ends_with("first"));
+    assert_eq!(on_first.count(), 4);
+}
+
+#[test]
 fn a_fast_route_keeps_using_a_server_that_rarely_fails() {
     require!("haproxy");
     let (balancer, mut answered) = (Balancer::start(), 0);

@@ -85,7 +85,10 @@ print_tie_action() {
 			for _, server in ipairs(candidates) do
 				server.history.kept_after_success = math.min(server.trust / most / shunned_trust, 1)
 			end
-			return { time = now, candidates = candidates, has_idle = has_idle, least_trust = least, most_trust = most }
+			return {
+				time = now, candidates = candidates, has_idle = has_idle, least_trust = least, most_trust = most,
+				has_repeated_failures = failures > 1,
+			}
 		end
 
 		-- Counts a request that finds a shunned server, and returns whether the request should skip no server.
@@ -113,10 +116,10 @@ print_tie_action() {
 			if last.least_trust < shunned_trust * last.most_trust and claim_retry(backend, now) then needed_trust = 0 end
 			local skips = last.least_trust < needed_trust
 			if not skips and (is_busy or not last.has_idle) then return end
-			local total = 0
+			-- A wait for a server at its `maxconn` may time out, so only repeated failures justify it.
+			local waits, total = skips and last.has_repeated_failures, 0
 			for _, server in ipairs(last.candidates) do
-				-- A wait for a server at its `maxconn` is better than a failure.
-				if server.trust >= needed_trust and (server.has_room or skips) then
+				if server.trust >= needed_trust and (server.has_room or waits) then
 					local requests = server.requests
 					-- HAProxy would overwrite the slash of "BACKEND/SERVER" in Lua's own string.
 					if is_reused then requests = txn.f:srv_conn(server.name) + txn.f:srv_queue(server.name) end
