@@ -156,14 +156,13 @@ impl<'a> MessageReader<'a> {
                 }
                 Message::Out { service, line } => {
                     let output = self.output.entry(service.clone()).or_default();
-                    let has_new_secret = self.secrets.has_unknown(&service);
                     match self.withholding.disclose(self.secrets, &service, line) {
                         Disclosure::Show(line) => {
-                            if output.push(&line, has_new_secret) {
+                            if output.push(&line) {
                                 (self.on_progress)(Progress::Output { service, line });
                             }
                         }
-                        Disclosure::Record(line) => _ = output.push(&line, has_new_secret),
+                        Disclosure::Record(line) => _ = output.push(&line),
                         Disclosure::Drop => {}
                     }
                 }
@@ -232,6 +231,7 @@ impl<'a> MessageReader<'a> {
         let printed = service.as_ref().and_then(|name| self.output.remove(name));
         let printed = printed.unwrap_or_default();
         let (output, run) = printed.shown(step);
+        let since = printed.since(step);
         let last_lines = printed.last_lines();
         let (step_name, step) = (step, step_of(step));
         let removed = service.as_ref().filter(|service| {
@@ -262,7 +262,7 @@ impl<'a> MessageReader<'a> {
                 last_lines,
             ),
         };
-        let hint = process_hint(hint, &printed, run);
+        let hint = process_hint(hint, &printed, run.as_ref());
         let failure = Failure {
             step,
             service,
@@ -271,8 +271,8 @@ impl<'a> MessageReader<'a> {
             output,
         }
         .with_details(step_name, codes.contains(&ErrorCode::Timeout));
-        match run {
-            Some(run) => failure.with_process(run.since, run.has_ended()),
+        match since {
+            Some(since) => failure.with_process(since, run.is_some_and(|it| it.has_ended())),
             None => failure,
         }
     }

@@ -1,6 +1,7 @@
 //! The output of a service's step, and that of its processes, which `receive/crashes.sh` sends before a failure.
 //!
-//! After `step output`, the first line is `UNIT SINCE RESULT [earlier] [PORT...]`, and the others are one run's output.
+//! After `step output`, the first line is `UNIT SINCE RESULT [PORT...]`, and the others are one run's output.
+//! A run that began before the send has none.
 //! After `step journal`, the lines are the end of a unit's journal, which is never shown.
 
 use std::collections::BTreeSet;
@@ -11,23 +12,24 @@ use crate::types::excerpt::{MAX_LINES, excerpt, heading, is_error};
 const OUTPUT_STEP: &str = "output";
 const JOURNAL_STEP: &str = "journal";
 const MAX_SHOWN_RUNS: usize = 3;
-/// The lines of the step itself, beside those of a process.
+const MIN_RUN_LINES: usize = 5;
+/// The lines of the step itself, beside those of a process that has ended.
 const MAX_STEP_LINES: usize = 10;
 /// Hints look no further back, since a command may have recovered from an earlier error.
 const HINT_LINES: usize = 20;
 
 /// One run of a process.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(super) struct Run {
     unit: String,
     /// A time before its start, in seconds since 1970 on the machine's clock.
-    pub since: u64,
+    since: u64,
     /// How the run ended, as a predicate. `None` if it still runs.
     ending: Option<String>,
     /// Whether the process itself has ended. Otherwise only systemd's lines tell why the unit is down.
     has_status: bool,
-    /// Whether the run began before this send.
-    is_earlier: bool,
+    /// Whether systemd has recorded a result. Otherwise the run is up, or something else has stopped it.
+    has_result: bool,
     pub ports: Vec<u16>,
     lines: Vec<String>,
 }
@@ -49,7 +51,7 @@ impl Run {
             },
             has_status: result.ends_with("oom-kill")
                 || (result.contains(':') && !result.starts_with("failed:")),
-            is_earlier: words.clone().any(|word| word == "earlier"),
+            has_result: result.contains(':'),
             ports: words.filter_map(|port| port.parse().ok()).collect(),
             lines: Vec::new(),
         })
@@ -63,6 +65,21 @@ impl Run {
         self.ending.is_some()
     }
 
+    /// Appends the lines and the ending in which a `later` run differs, so that a crash loop shows each cause once.
+    fn add_differences(&mut self, later: &Self) {
+        let known = BTreeSet::from_iter(self.lines.iter().map(|line| wording(line)));
+        let is_new = |line: &&String| !known.contains(&wording(line));
+        let new = Vec::from_iter(later.lines.iter().filter(is_new).cloned());
+        let ending = later.ending.as_deref().unwrap_or_default();
+        if !new.is_empty() {
+            let source = format!("new lines of a later run, which {ending}");
+            self.lines.push(heading(&source));
+            self.lines.extend(new);
+        } else if later.has_status && later.ending != self.ending {
+            self.lines.push(format!("[a later run {ending}]"));
+        }
+    }
+
     fn heading(&self) -> String {
         let process = self.process();
         match &self.ending {
@@ -74,6 +91,12 @@ impl Run {
             None => heading(&format!("output of {process}, which was still running")),
         }
     }
+}
+
+/// The words of a line, without those that have a digit, such as times and IDs.
+fn wording(line: &str) -> Vec<&str> {
+    let words = line.split(|c: char| !c.is_alphanumeric() && c != '-');
+    Vec::from_iter(words.filter(|word| !word.is_empty() && !word.contains(char::is_numeric)))
 }
 
 /// The destination of the next line.
@@ -112,8 +135,7 @@ impl StepOutput {
     }
 
     /// Adds a line, and returns whether it is output to show.
-    /// With `has_new_secret`, a run from before this send may print the former value, which nothing redacts.
-    pub fn push(&mut self, line: &str, has_new_secret: bool) -> bool {
+    pub fn push(&mut self, line: &str) -> bool {
         let lines = match (self.section, self.runs.last_mut()) {
             (Section::RunHeader, _) => {
                 let run = Run::parse(line);
@@ -125,7 +147,6 @@ impl StepOutput {
                 self.journal.insert(line.to_owned());
                 return false;
             }
-            (Section::Run, Some(run)) if run.is_earlier && has_new_secret => return false,
             (Section::Run, Some(run)) => &mut run.lines,
             _ => &mut self.lines,
         };
@@ -152,24 +173,51 @@ impl StepOutput {
             own.filter(|it| is_verdict(it) || !is_of_journal(it))
                 .cloned(),
         );
+        // A user's check may print a line that only resembles a verdict.
+        if !own.last().is_some_and(is_verdict) {
+            return own;
+        }
         let previous = own.iter().rev().skip(1).position(is_verdict);
         own.split_off(previous.map_or(0, |distance| own.len().saturating_sub(distance + 1)))
     }
 
+    /// A time before the start of the processes, unless a command of the user's `apply` has failed.
+    pub fn since(&self, step: &str) -> Option<u64> {
+        let has_verdict = self.lines.iter().any(|it| Verdict::parse(it).is_some());
+        let run = self.runs.first()?;
+        (has_verdict || step != "apply").then_some(run.since)
+    }
+
+    /// The runs, with those of a unit that have ended joined into one.
+    fn joined_runs(&self) -> Vec<Run> {
+        let mut runs = Vec::<Run>::new();
+        for run in &self.runs {
+            match runs.last_mut() {
+                Some(first) if first.unit == run.unit && run.has_ended() => {
+                    first.add_differences(run);
+                }
+                _ => runs.push(run.clone()),
+            }
+        }
+        runs
+    }
+
     /// The runs that may explain the failure of `step`, the likeliest first.
     /// `None` if the step failed for another reason, or only systemd's lines have the cause.
-    fn suspects(&self, step: &str, last_try: &[String]) -> Option<Vec<&Run>> {
-        let was_restarted =
-            |run: &Run| self.runs.iter().filter(|it| it.unit == run.unit).count() > 1;
+    fn suspects(&self, step: &str, last_try: &[String]) -> Option<Vec<Run>> {
+        let all = self.joined_runs();
+        let was_restarted = |run: &Run| all.iter().filter(|it| it.unit == run.unit).count() > 1;
         let is_telling = |run: &&Run| run.has_status || !run.lines.is_empty() || was_restarted(run);
-        let mut runs = Vec::from_iter(self.runs.iter().filter(is_telling));
+        let mut runs = Vec::from_iter(all.iter().filter(is_telling).cloned());
         match last_try.last().and_then(|line| Verdict::parse(line)) {
             Some(Verdict::Unit(unit)) => {
-                runs.retain(|run| run.unit.strip_suffix(".service") == Some(unit));
-                return Some(vec![*runs.first()?]);
+                runs.retain(|run| {
+                    run.has_result && run.unit.strip_suffix(".service") == Some(unit)
+                });
+                _ = runs.first()?;
             }
             None if step == "apply" => return None,
-            _ => _ = self.runs.first()?,
+            _ => _ = all.first()?,
         }
         runs.sort_by_key(|run| {
             let has_recovered = run.has_ended() && was_restarted(run);
@@ -181,19 +229,26 @@ impl StepOutput {
     }
 
     /// The lines to show for the failure of `step`, and the first run among them.
-    pub fn shown(&self, step: &str) -> (Vec<String>, Option<&Run>) {
+    pub fn shown(&self, step: &str) -> (Vec<String>, Option<Run>) {
         let last_try = self.last_try();
-        let Some(runs) = self.suspects(step, &last_try) else {
+        let Some(mut runs) = self.suspects(step, &last_try) else {
             return (excerpt(&self.lines, MAX_LINES), None);
         };
         let needed: usize = runs.iter().map(|run| run.lines.len() + 1).sum();
-        let limit = MAX_LINES.saturating_sub(needed).max(MAX_STEP_LINES);
-        let mut shown = excerpt(&last_try, limit);
+        let reserved = match runs.iter().any(Run::has_ended) {
+            true => MAX_LINES - MAX_STEP_LINES,
+            false => MIN_RUN_LINES,
+        };
+        let mut shown = excerpt(&last_try, MAX_LINES - needed.min(reserved));
+        let room = MAX_LINES.saturating_sub(shown.len());
+        if needed > room {
+            runs.truncate(room / MIN_RUN_LINES);
+        }
         for (done, run) in runs.iter().enumerate() {
             let share = MAX_LINES.saturating_sub(shown.len()) / (runs.len() - done);
             shown.push(run.heading());
             shown.extend(excerpt(&run.lines, share.saturating_sub(1)));
         }
-        (shown, runs.first().copied())
+        (shown, runs.into_iter().next())
     }
 }

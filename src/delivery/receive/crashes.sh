@@ -23,7 +23,7 @@ list_daemons() {
 
 # Precedes the report of the first failure. protocol/step_output.rs reads these messages.
 report_processes() {
-	local svc="$failure_service" mark="$root/run/started.apply.$failure_service" since="" units unit run_code run_error
+	local svc="$failure_service" mark="$root/run/started.apply.$failure_service" since="" units unit started_units="" run_code run_error
 	[ -z "$has_reported_processes$rolling_back$recovering" ] && [ -d /run/systemd/system ] || return 0
 	has_reported_processes=1
 	case $failure_step in
@@ -37,41 +37,44 @@ report_processes() {
 	timeout 5 journalctl --sync
 	for unit in $units; do report_runs; done
 	# The scripts print the last lines of each unit's journal, which the controller must recognise in order to drop them.
-	for unit in $units; do
+	for unit in $started_units; do
 		announce journal "$svc" 20
 		relay_journal --lines 100 --unit "$unit"
 	done
 }
-# Reports the first run of $unit that has ended since the time $since, and the present one if that is still up.
+# Reports the runs of $unit that have ended since the time $since, and the present one if that is still up.
 report_runs() {
-	local ended present
+	local ended present run
 	announce output "$svc" 30
-	ended=$([ -z "$since" ] || print_first_ended_run)
+	ended=$([ -z "$since" ] || print_ended_runs)
 	present=$(print_present_run)
-	report_run "${ended:-$present}"
-	[ "$ended" ] && [ "${present#* }" = running ] && [ "${present% *}" != "${ended% *}" ] || return 0
-	announce output "$svc" 30
-	report_run "$present"
+	# A run from before this send is not the new version's, and may print the former value of a secret.
+	[ "$ended" ] || is_new_run "${present%% *}" || { report_run " ${present#* }" && return 0; }
+	started_units=$started_units$unit$nl
+	for run in ${ended:-$present}; do report_run "$run"; done
+	[ "$ended" ] && [ "${present#* }" = running ] || return 0
+	case $ended in *"${present% *} "*) ;; *) report_run "$present" ;; esac
 }
 # Whether run $1 has started since the time $since. The messages are "Starting" and "Started".
 is_new_run() {
 	[ "$since" ] && [ "$(timeout 5 journalctl --quiet --output cat --since "@$since" "INVOCATION_ID=$1" \
 		MESSAGE_ID=7d4958e842da4a758f6c1cdc7b36dcc5 MESSAGE_ID=39f53479d3a045ac8e11786248231fbf)" ]
 }
+# $1 is "INVOCATION RESULT". Without an invocation, no output is relayed.
 report_run() {
-	local run="$1" age="" ports=""
-	is_new_run "${run%% *}" || age=" earlier"
+	local run="$1" ports=""
+	announce output "$svc" 30
 	case $run in *" running")
 		# A worker's port says nothing about the check.
 		[ "$units" != "$unit$nl" ] && [ "$units" != "$unit" ] && ! grep -qs "export PORT=" "$unit_directory/$unit" || ports=$(print_ports)
 		;;
 	esac
-	say "out $svc $unit ${since:-$(($(date +%s) - 600))} ${run#* }$age$ports"
+	say "out $svc $unit ${since:-$(($(date +%s) - 600))} ${run#* }$ports"
 	run=${run%% *}
 	[ "$run" ] || return 0
-	if [ "$since" ]; then set -- --since "@$since" "$(print_late_stream)"; else set -- --lines 200; fi
 	# The message of this ID is "Failed at step", as for a missing user.
-	relay_journal "$@" "_SYSTEMD_INVOCATION_ID=$run" + "INVOCATION_ID=$run" MESSAGE_ID=641257651c1b4ec9a8624d7a40a9e1e7
+	relay_journal --since "@$since" "$(print_late_stream)" \
+		"_SYSTEMD_INVOCATION_ID=$run" + "INVOCATION_ID=$run" MESSAGE_ID=641257651c1b4ec9a8624d7a40a9e1e7
 }
 # Output that journald has read after the end of $run lacks its ID. Prints an alternative that selects such output.
 print_late_stream() {
@@ -83,9 +86,10 @@ print_late_stream() {
 		started && field["_STREAM_ID"] && !field["_SYSTEMD_INVOCATION_ID"] { print "_STREAM_ID=" field["_STREAM_ID"] " +"; exit }
 		{ split("", field) }'
 }
-# Prints "INVOCATION RESULT". A failure comes before an exit with status 0, and a run that was stopped does not count.
+# Prints "INVOCATION RESULT" for the first failure, or else the first exit with status 0, and for the last run that has
+# ended after it. A run that was stopped does not count.
 # The messages are "Starting", "Started", "Stopping", "Process exited", "Failed with result" and "Deactivated".
-print_first_ended_run() {
+print_ended_runs() {
 	timeout 5 journalctl --quiet --output export --since "@$since" "UNIT=$unit" | awk -F = '
 		NF { field[$1] = $2; next }
 		{ run = field["INVOCATION_ID"]; message = field["MESSAGE_ID"] }
@@ -96,12 +100,13 @@ print_first_ended_run() {
 		}
 		message == "d9b373ed55a64feb8242e02dbe79a49c" && started[run] {
 			result = field["UNIT_RESULT"]
-			found = run " " (status[run] && result ~ /^(exit-code|signal|core-dump)$/ ? status[run] : "failed:" result)
-			exit
+			last = run " " (status[run] && result ~ /^(exit-code|signal|core-dump)$/ ? status[run] : "failed:" result)
+			if (!failures++) first = last
+			started[run] = 0
 		}
-		message == "7ad2d189f7e94e70a38c781354912448" && started[run] && !found { found = run " exited:0" }
+		message == "7ad2d189f7e94e70a38c781354912448" && started[run] { last = run " exited:0"; if (!first) first = last }
 		{ split("", field) }
-		END { if (found) print found }'
+		END { print first; if (last != first) print last }'
 }
 print_present_run() {
 	timeout 5 systemctl show --property InvocationID,SubState -- "$unit" | awk -F = '

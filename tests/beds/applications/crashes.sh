@@ -17,7 +17,9 @@ $SIG{PIPE} = "IGNORE";
 chomp(my $version = `cat version`);
 my $run = `echo >>/srv/$version; wc -l </srv/$version` + 0;
 print "run $run of $version has the key $ENV{KEY}\n";
+$SIG{TERM} = sub { print "shutting down\n"; exit 0 };
 sleep 3 if $version =~ /late/;
+die $run == 1 ? "created the configuration\n" : "SMTP_HOST is not set\n" if $version =~ /two-causes/;
 if ($version =~ /crash/ && !-e "/srv/$version.cured" || -e "/srv/$version.doomed" || $version =~ /once/ && $run == 1) { print `cat trace`; exit 3 }
 exit 0 if $version =~ /exits/ && $run <= 2;
 my $listener = IO::Socket::INET->new(LocalPort => $version =~ /elsewhere/ ? 3000 : $ENV{PORT}, Listen => 64, ReuseAddr => 1) or die $!;
@@ -74,6 +76,11 @@ says "next: fix app or the error"
 expect "the page of good" get box :8000
 seen "a crash loop ended the check after three starts"
 
+deploy 4 late-two-causes
+says "created the configuration"
+expect 1 grep -c "SMTP_HOST is not set" "$OUT"
+seen "a later run with another error was shown too"
+
 deploy 0 late-exits
 deploy 0 late-once
 edit 's/"90s"/"3s"/'
@@ -88,19 +95,33 @@ says "the page of faulty"
 silent "of late-once"
 seen "one failure and two exits with 0 deployed; a wrong port was named, and a running process showed its output since its start"
 
-edit 's/"3s"/"9s"/'
+edit 's/"3s"/"20s"/'
 deploy 4 late-once-elsewhere --json
 says "run 1 of late-once-elsewhere"
 says "run 2 of late-once-elsewhere"
 says "web listens on 3000, not on 8000"
 silent '"step":"output"'
-edit 's/"9s"/"3s"/'
+edit 's/"20s"/"3s"/'
 cp "$MESH/mesh.toml" "$B/alone.toml"
 edit 's|^run.web = \(.*\)|run.web = { command = \1, systemd.Service.EnvironmentFile = "/etc/missing.env" }|'
 deploy 4 late-once
 says "Failed to load environment files"
 cp "$B/alone.toml" "$MESH/mesh.toml"
+edit 's|^run.web = \(.*\)|run.web = { command = \1, systemd.Unit.ConditionPathExists = "/srv/mounted" }|'
+deploy 4 late-once
+says "ConditionPathExists=/srv/mounted"
+says "grid logs app box"
+cp "$B/alone.toml" "$MESH/mesh.toml"
 seen "a passing crash did not hide the next run, and systemd's lines stayed where they had the only cause"
+
+edit 's|^check.http = .*|check = ["sh", "-c", "echo health.py failed to log in; seq -f part-%g 10 20; exit 1"]|'
+edit 's|"perl", "server.pl"|"sh", "-c", "seq 40; exec perl server.pl"|'
+deploy 4 checked
+says "health.py failed to log in"
+for part in {10..20}; do says "part-$part"; done
+says "run 1 of checked"
+cp "$B/alone.toml" "$MESH/mesh.toml"
+seen "a user's check kept its lines beside those of a healthy process"
 
 at box sh -c 'cat >/srv/stall-journal' <<'END'
 systemctl kill --signal STOP systemd-journald
@@ -133,6 +154,12 @@ echo '{{ secrets.kept }}' >"$MESH/keeper.j2"
 KEPT=first-value-of-the-key deploy 0 late-once
 KEPT=second-value-of-the-key deploy 4 late-once -v
 silent first-value
+edit 's/"first"/"key"/'
+KEPT=second-value-of-the-key deploy 0 late-once
+edit 's/"-q", "key"/"-q", "first"/'
+KEPT=second-value-of-the-key deploy 4 late-once -v
+silent first-value
+says "grid logs keeper box"
 cp "$B/alone.toml" "$MESH/mesh.toml"
 deploy 0 late-once
 seen "a reloaded daemon did not reveal the former value of a secret"
