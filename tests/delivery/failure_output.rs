@@ -86,3 +86,23 @@ fn a_failed_rollback_leaves_room_for_the_first_error() {
         "{failure:#?}"
     );
 }
+
+#[test]
+fn noisy_commands_that_succeed_cost_no_note() {
+    let mut bed = Bed::new(Shell::Dash);
+    let (noise, note) = ("seq -f %0400g 300", "echo 'grid-note: warning: look'");
+    let names = ["a", "b", "c", "d", "e", "f", "g", "h", "i", "j", "k", "l"];
+    let mut all = Vec::from_iter(names.map(|name| service(name).command("apply", noise)));
+    all[9] = service("j").command("apply", format!("{note}; {noise}"));
+    // The budget of the send has ended by then.
+    all.push(service("z").command("apply", format!("{note}; echo done")));
+    bed.applied(&all);
+    let lines = Vec::from_iter(bed.progress.iter().filter_map(|it| match it {
+        Progress::Output { service, line } if !line.starts_with(['0', '[']) => {
+            Some(format!("{service} {line}"))
+        }
+        _ => None,
+    }));
+    let notes = ["j", "z"].map(|name| format!("{name} grid-note: warning: look"));
+    assert_eq!(lines, notes);
+}

@@ -10,7 +10,7 @@ output_used=0 retry_budget="" run_count=0 is_cancellable="" is_expendable=""
 # holds pending lines. Input beyond 8 MiB is ignored. Avoid "%%" and "##" with "*" here: they take quadratic time.
 relay_output() {
 	local forwarded=0 received=0 complete="" room=$(($1 - 12000)) text=. selection=+1 block line count=0 kept_from
-	local kept=0 tail_room=12000 tail_size=0
+	local kept=0 tail_lines=300 tail_room=12000 tail_size=0
 	exec 4>&- 6>&-
 	# An error may precede a long trace. The limit of a send has room for this, since the full budget ends at 700,000 bytes.
 	[ "$1" -lt 65536 ] || tail_room=32000
@@ -29,6 +29,8 @@ relay_output() {
 		[ $# -le 1 ] || selection=302
 		text="$*"
 	done
+	# The exit status follows the marker. A success leaves the budget to later commands.
+	case $text in *"$end_marker${nl}0$nl"*) tail_lines=20 ;; esac
 	kept_from=$selection selection=+1
 	shorten_text
 	set -- ${text%.}
@@ -39,8 +41,8 @@ relay_output() {
 		[ "$line" != "$end_marker" ] || break
 		count=$((count + 1)) tail_size=$((tail_size + ${#line} + ${#svc} + 6))
 	done
-	[ $count -le 300 ] && [ $tail_size -le $tail_room ] || say "out $svc [lines omitted]"
-	while [ $count -gt 300 ] || [ $tail_size -gt $tail_room ]; do
+	[ $count -le $tail_lines ] && [ $tail_size -le $tail_room ] || say "out $svc [lines omitted]"
+	while [ $count -gt $tail_lines ] || [ $tail_size -gt $tail_room ]; do
 		count=$((count - 1)) tail_size=$((tail_size - ${#1} - ${#svc} - 6))
 		shift
 	done
@@ -72,7 +74,7 @@ forward_line() {
 }
 
 # run_script SCRIPT TIMEOUT DIRECTORY [INPUT]. Sets $run_error and $run_code on failure. Total output stays below 1 MB:
-# after 700,000 bytes, only the last lines of failures are shown.
+# after 700,000 bytes, only notes and the last lines of failures are shown.
 run_script() {
 	local budget=$((${retry_budget:-700000} - output_used)) fifo started status size
 	[ "$budget" -lt 65536 ] || budget=65536
@@ -92,13 +94,13 @@ run_script() {
 	) <"${4:-/dev/null}" >&4 2>&1 4>&- 5>&- 6>&-
 	status=$?
 	[ -z "$is_cancellable" ] || true >"$scratch/command"
-	printf "\n%s\n" "$end_marker" >&4
+	printf "\n%s\n%s\n" "$end_marker" $status >&4
 	read -r size <&5 || read -r size <&5 || size=0
 	exec 4>&-
 	output_used=$((output_used + size))
 	[ ! -s "$scratch/held" ] || mv -T "$scratch/held" "$scratch/withheld"
 	[ $status != 0 ] || {
-		[ ! -f "$scratch/withheld" ] || rm "$scratch/withheld"
+		[ ! -f "$scratch/withheld" ] || show_withheld_notes
 		return 0
 	}
 	# A command can also return timeout's exit codes by itself, so check the elapsed time.
@@ -112,6 +114,13 @@ run_script() {
 record_command() {
 	local pid
 	IFS=" " read -r pid _ </proc/self/stat && say "$pid" >"$scratch/command"
+}
+show_withheld_notes() {
+	local line
+	while [ $output_used -le 900000 ] && read -r line; do
+		case $line in "out $svc grid-note: "*) say "$line" && output_used=$((output_used + ${#line})) ;; esac
+	done <"$scratch/withheld"
+	rm "$scratch/withheld"
 }
 show_withheld_output() {
 	[ -f "$scratch/withheld" ] || return 0
