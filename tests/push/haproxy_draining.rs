@@ -217,6 +217,32 @@ fn a_restart_waits_for_the_open_requests_of_the_drained_machine() {
 }
 
 #[test]
+fn a_plain_hold_reads_a_secret_once_and_warns_only_if_the_machine_is_known_to_be_behind() {
+    require!("haproxy", "perl");
+    let site = Site::new(str::to_owned);
+    let bench = &site.bench;
+    let secret = "[secrets.key]\ncommand = ['sh', '-c', 'echo >>reads; cat secret']\n[nodes]";
+    bench.edit("[nodes]", secret);
+    bench.edit(r#"source = "build""#, r#"template = "build""#);
+    bench.file("build", "v1 {{ secrets.key }}");
+    bench.file("secret", "the-value");
+    push(bench).exits(0);
+    let warns = || {
+        bench.file("reads", "");
+        let held = bench.grid(&["hold", "web1", "why"]).exits(0).all();
+        assert_eq!(std::fs::read(bench.path("reads")).unwrap(), b"\n");
+        bench.grid(&["unhold", "web1"]).exits(0);
+        held.contains("web1 is behind, but stays in its balancers")
+    };
+    assert!(!warns());
+    std::fs::remove_file(bench.path("secret")).unwrap();
+    assert!(!warns());
+    bench.file("secret", "the-value");
+    bench.file("build", "v2 {{ secrets.key }}");
+    assert!(warns());
+}
+
+#[test]
 fn the_wait_ends_at_the_timeout_and_covers_a_process_that_a_reload_replaced() {
     if !exhaustive() {
         return;

@@ -26,26 +26,39 @@ use crate::types::{NodeName, ServiceName};
 /// Commits `changes` with a journal entry, then reports them.
 pub(super) fn commit(
     context: &mut Context,
+    writing: Writing,
+    changes: Vec<Change>,
+    changed: Vec<Changed>,
+) -> crate::cli::Result {
+    let composer = composer(context, &writing.folder, &writing.loaded);
+    commit_with(context, writing, &composer, changes, changed)
+}
+
+/// A composer reads each secret once.
+pub(super) fn composer(context: &Context, directory: &Utf8Path, loaded: &Loaded) -> Composer {
+    let mesh = &loaded.mesh;
+    Composer::new(
+        mesh,
+        context.sources_of(directory, loaded, &mesh.recipients),
+    )
+}
+
+pub(super) fn commit_with(
+    context: &mut Context,
     mut writing: Writing,
+    composer: &Composer,
     changes: Vec<Change>,
     changed: Vec<Changed>,
 ) -> crate::cli::Result {
     context.commit(&mut writing, changes, [])?;
     let state = writing.store.load()?;
-    report(
-        context,
-        &writing.folder,
-        &writing.loaded,
-        &state,
-        changed,
-        &[],
-    )
+    report(context, composer, &writing.loaded, &state, changed, &[])
 }
 
 /// Prints the changes and the machines that are now behind. `untracked` may have a release that the store forgot.
 pub(super) fn report(
     context: &mut Context,
-    directory: &Utf8Path,
+    composer: &Composer,
     loaded: &Loaded,
     state: &State,
     changed: Vec<Changed>,
@@ -59,8 +72,7 @@ pub(super) fn report(
         let (active, _) = split_by_hold(context, mesh, mesh.nodes.keys());
         (Survey::new(), (active, BTreeSet::new()))
     } else {
-        let sources = context.sources_of(directory, loaded, &mesh.recipients);
-        let survey = survey(&Composer::new(mesh, sources), &world);
+        let survey = survey(composer, &world);
         let behind = survey.iter().filter(|(_, summary)| summary.is_behind());
         let behind = split_by_hold(context, mesh, behind.map(|(node, _)| node));
         (survey, behind)

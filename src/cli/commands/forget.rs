@@ -8,7 +8,7 @@ use std::time::Duration;
 use camino::Utf8Path;
 use clap::Args;
 
-use super::change::{name, report};
+use super::change::{composer, name, report};
 use crate::cli::context::Context;
 use crate::cli::exit::CommandError;
 use crate::cli::output::phrases::{list, short_list};
@@ -118,9 +118,10 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
         },
         Scope::LeftBehind => Changed::ForgottenLeftBehind { node },
     });
+    let composer = composer(context, &writing.folder, &writing.loaded);
     report(
         context,
-        &writing.folder,
+        &composer,
         &writing.loaded,
         &state,
         changed.collect(),

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use clap::Args;
 
-use super::change::commit;
+use super::change::{commit_with, composer};
 use crate::cli::context::Context;
 use crate::cli::context::Writing;
 use crate::cli::exit::CommandError;
@@ -80,14 +80,15 @@ pub(super) fn hold(context: &mut Context, arguments: HoldArguments) -> crate::cl
             hold: phrases::hold(&hold),
         })
         .collect();
+    let composer = composer(context, &writing.folder, &writing.loaded);
     let failures = match arguments.drain {
         true => set_drained(context, &mut writing, &nodes, true)?,
         false => {
-            warn_if_undrained(context, &writing, &nodes);
+            warn_if_undrained(context, &writing, &composer, &nodes);
             Vec::new()
         }
     };
-    finish(context, writing, changed, &failures)
+    finish(context, writing, &composer, changed, &failures)
 }
 
 pub(super) fn unhold(context: &mut Context, arguments: UnholdArguments) -> crate::cli::Result {
@@ -104,17 +105,23 @@ pub(super) fn unhold(context: &mut Context, arguments: UnholdArguments) -> crate
     writing.loaded = set_hold_in(&writing.folder, context.environment(), &held, None)?;
     let mut drained = held.clone();
     drained.retain(|node| writing.state.deployments.drains.contains_key(node));
+    let composer = composer(context, &writing.folder, &writing.loaded);
     let mut failures = Vec::new();
     if !drained.is_empty() {
         failures = set_drained(context, &mut writing, &held, false)?;
         drained.retain(|node| !writing.state.deployments.drains.contains_key(node));
-        warn_if_behind(context, &writing, &drained);
+        warn_if_behind(context, &writing, &composer, &drained);
     }
-    finish(context, writing, changed, &failures)
+    finish(context, writing, &composer, changed, &failures)
 }
 
 /// Warns of the `held` machines that keep getting requests for an outdated release, although a drain could stop that.
-fn warn_if_undrained(context: &Context, writing: &Writing, held: &BTreeSet<NodeName>) {
+fn warn_if_undrained(
+    context: &Context,
+    writing: &Writing,
+    composer: &Composer,
+    held: &BTreeSet<NodeName>,
+) {
     let (mesh, extensions) = (&writing.loaded.mesh, writing.loaded.extensions());
     let mut drainable = held.clone();
     drainable.retain(|node| {
@@ -125,9 +132,7 @@ fn warn_if_undrained(context: &Context, writing: &Writing, held: &BTreeSet<NodeN
     if drainable.is_empty() || !writing.loaded.missing_sources.is_empty() {
         return;
     }
-    let sources = context.sources_of(&writing.folder, &writing.loaded, &writing.sealed_for);
-    let composer = Composer::new(mesh, sources);
-    let outdated = status::outdated_machines(&composer, mesh, &writing.state, context.today);
+    let outdated = status::outdated_machines(composer, mesh, &writing.state, context.today);
     for node in drainable.intersection(&outdated) {
         let text = format!(
             "{node} is behind, but stays in its balancers: it serves its earlier release whenever it is up"
@@ -138,14 +143,18 @@ fn warn_if_undrained(context: &Context, writing: &Writing, held: &BTreeSet<NodeN
     }
 }
 
-fn warn_if_behind(context: &Context, writing: &Writing, returned: &BTreeSet<NodeName>) {
+fn warn_if_behind(
+    context: &Context,
+    writing: &Writing,
+    composer: &Composer,
+    returned: &BTreeSet<NodeName>,
+) {
     // A checkout without the sources cannot tell.
     if !writing.loaded.missing_sources.is_empty() {
         return;
     }
     let mesh = &writing.loaded.mesh;
-    let sources = context.sources_of(&writing.folder, &writing.loaded, &writing.sealed_for);
-    for (node, summary) in survey(&Composer::new(mesh, sources), &writing.state.world(mesh)) {
+    for (node, summary) in survey(composer, &writing.state.world(mesh)) {
         if returned.contains(&node) && summary.is_behind() {
             let text = format!(
                 "{node} is back in its balancers, but behind: it serves its earlier release until the next push"
@@ -203,10 +212,11 @@ fn set_drained(
 fn finish(
     context: &mut Context,
     writing: Writing,
+    composer: &Composer,
     changed: Vec<Changed>,
     failures: &[String],
 ) -> crate::cli::Result {
-    let exit = commit(context, writing, Vec::new(), changed)?;
+    let exit = commit_with(context, writing, composer, Vec::new(), changed)?;
     match failures {
         [] => Ok(exit),
         _ => Err(CommandError::new(

@@ -341,23 +341,26 @@ pub(crate) fn rollouts(
 }
 
 /// The machines that are behind, or that only the halt of a rollout keeps from its version.
+/// Omits those that cannot be composed, of which this is unknown.
 pub(crate) fn outdated_machines(
     composer: &Composer,
     mesh: &Mesh,
     state: &State,
     today: Date,
 ) -> BTreeSet<NodeName> {
-    let behind = survey(composer, &state.world(mesh)).into_iter();
-    let behind = behind.filter(|(_, summary)| summary.is_behind());
-    let mut nodes = BTreeSet::from_iter(behind.map(|(node, _)| node));
+    let mut known = survey(composer, &state.world(mesh));
+    let is_uncomposable = |reason: &Reason| matches!(reason, Reason::Uncomposable(_));
+    known.retain(|_, summary| !summary.reasons.iter().any(is_uncomposable));
+    let mut halted = BTreeSet::new();
     for (name, status) in rollouts(composer, mesh, state, today) {
         if let Some(service) = mesh.services.get(&name)
             && status.version_halt().is_some()
         {
-            nodes.extend(service.nodes.difference(&status.updated).cloned());
+            halted.extend(service.nodes.difference(&status.updated).cloned());
         }
     }
-    nodes
+    known.retain(|node, summary| summary.is_behind() || halted.contains(node));
+    known.into_keys().collect()
 }
 
 /// The sites whose identity a push would renew today.
