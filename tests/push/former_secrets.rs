@@ -161,3 +161,21 @@ fn the_value_of_a_removed_secret_is_withheld() {
     bench.file("key.j2", "bad");
     assert_withheld(&failed_push(&bench, "-v"), FORMER);
 }
+
+#[test]
+fn the_value_of_the_only_secret_is_withheld_after_its_removal() {
+    let bench = supplied();
+    bench.edit("[secrets.key]\ncommand = [\"cat\", \"secret\"]", "");
+    bench.file("key.j2", "bad");
+    assert_withheld(&failed_push(&bench, "-v"), FORMER);
+}
+
+#[test]
+fn a_mesh_without_secrets_keeps_the_output_of_its_rollback() {
+    let bench = supplied();
+    bench.edit("[secrets.key]\ncommand = [\"cat\", \"secret\"]", "");
+    bench.file("key.j2", "public");
+    bench.grid(&["push", "m"]).exits(0);
+    bench.file("key.j2", "bad");
+    failed_push(&bench, "-v").prints("starting first with public");
+}

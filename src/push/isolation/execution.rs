@@ -18,7 +18,7 @@ use crate::push::run::Run;
 use crate::push::survey::Survey;
 use crate::push::versions::Catalog;
 use crate::store::StoreError;
-use crate::types::{FindingKind, NodeName, Severity};
+use crate::types::{FindingKind, NodeName, ServiceName, Severity};
 
 pub(super) fn service_failure(problem: &Problem) -> Option<ServiceFailure> {
     let (service, step, is_of_setup) = match problem {
@@ -103,9 +103,17 @@ impl Run<'_> {
         &mut self,
         nodes: &BTreeSet<NodeName>,
     ) -> Result<KeptVersions, StoreError> {
+        self.kept_versions_of(nodes, |_| true)
+    }
+
+    pub(super) fn kept_versions_of(
+        &mut self,
+        nodes: &BTreeSet<NodeName>,
+        is_wanted: impl Fn(&ServiceName) -> bool,
+    ) -> Result<KeptVersions, StoreError> {
         let (catalog, mut kept) = (self.state.catalog()?, KeptVersions::new());
         for (name, service) in &self.inputs.mesh.services {
-            if !service.nodes.is_disjoint(nodes) {
+            if !service.nodes.is_disjoint(nodes) && is_wanted(name) {
                 let mut versions =
                     Catalog::versions(self.state.store, catalog.possibly_running(name))?;
                 // A rollback to a later version has made that one the last, although no machine may have it yet.

@@ -27,8 +27,7 @@ impl Run<'_> {
             let names = with_replaced_files(send.base.as_ref()?, &send.bundle.manifest, is_source);
             Some((send.node().clone(), names))
         };
-        let sends = sends.iter().filter(|_| self.has_secrets());
-        let suspects = sends.filter_map(changed).collect();
+        let suspects = sends.iter().filter_map(changed).collect();
         self.former_secrets(suspects)
     }
 
@@ -40,24 +39,26 @@ impl Run<'_> {
             let names = with_replaced_files(&sent.manifest, &attempt.manifest, |_| false);
             Some((node.clone(), names))
         };
-        let nodes = nodes.iter().filter(|_| self.has_secrets());
-        let suspects = nodes.filter_map(changed).collect();
+        let suspects = nodes.iter().filter_map(changed).collect();
         self.former_secrets(suspects)
-    }
-
-    fn has_secrets(&self) -> bool {
-        !self.inputs.mesh.secrets.is_empty() && !self.inputs.remote.machines.is_dry_run()
     }
 
     fn former_secrets(&mut self, mut suspects: ServicesByNode) -> ServicesByNode {
         suspects.retain(|_, names| !names.is_empty());
-        if suspects.is_empty() {
-            return suspects;
+        if suspects.is_empty() || self.inputs.remote.machines.is_dry_run() {
+            return ServicesByNode::new();
         }
         // A version that cannot be read counts as unknown, and must not fail the push.
         let nodes = suspects.keys().cloned().collect();
-        let kept = self.kept_versions(&nodes).unwrap_or_default();
+        let is_suspect = |name: &ServiceName| suspects.values().any(|names| names.contains(name));
+        let kept = self
+            .kept_versions_of(&nodes, is_suspect)
+            .unwrap_or_default();
         let mesh = self.inputs.mesh;
+        let mut versions = kept.values().flatten();
+        if mesh.secrets.is_empty() && !versions.any(|it| reads_removed_secret(mesh, it)) {
+            return ServicesByNode::new();
+        }
         let world = self.state.scheduled_world(mesh);
         for (node, names) in &mut suspects {
             let comparison = Comparison {
