@@ -65,7 +65,7 @@ fn service_that_needs_a_starting_one_gets_a_second_try(shell: Shell) {
     // `b` starts only once `c` has failed, and `c` needs the same version of `b`.
     let rest = "case $name in
         b) until [ -e failed ]; do sleep 0.1; done; rm failed; cp b started ;;
-        c) cmp c started || { touch failed; exit 1; } ;;
+        c) cmp c started || { true >failed; exit 1; } ;;
         d) [ $(cat d) != 3 ] || { until cmp d started; do sleep 0.1; done; exit 1; } ;;
         esac";
     bed.applied(&group(&bed, "1", rest));
