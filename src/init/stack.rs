@@ -15,8 +15,14 @@ const PROVIDED: &str = r"(?x) ^(?:postgres(?:ql)?|postgis|pgvector|mysql(?:-serv
 
 const PROXY: &str = "nginx|caddy|traefik|envoy|proxy";
 pub(crate) const SERVER_DIRECTORY: &str = r"\b(?:backend|server|api|app|django)/";
-const SERVER_COMMAND: &str = r"(?x) corn\b|daphne|[aw]sgi|puma|passenger|fpm|serve|http|\bport\b|PORT|\bbind\b
-    | \b(?:start|web|api|www|app|index|main)(?:[.:]\w+)?$ | entrypoint";
+pub(crate) const SERVER_COMMAND: &str =
+    r"corn\b|daphne|[aw]sgi|puma|passenger|fpm|apache|serve|http|\bport\b|PORT|\bbind\b";
+/// A command that is usual for a server, but does not prove one.
+const MAIN_COMMAND: &str = r"\b(?:start|web|api|www|app|index|main)(?:[.:]\w+)?$|entrypoint";
+/// The images of further servers that support an application. A project builds them only to add settings.
+const SUPPORTING: &str = r"(?x) (?:^|/) (?:mongo(?:db)?|mssql|timescaledb(?:-ha)?|clickhouse|cassandra|couchdb|neo4j|influxdb|memcached
+    |elasticsearch|opensearch|kibana|solr|meilisearch|typesense|rabbitmq|(?:cp-)?kafka|nats|eclipse-mosquitto
+    |minio|localstack|keycloak|grafana|prometheus|mailhog|mailpit|adminer|phpmyadmin|pgadmin4) (?:[/:@]|$)";
 
 #[derive(Default)]
 pub(crate) struct Stack {
@@ -149,7 +155,8 @@ pub(crate) fn works_in_background(service: &Service) -> bool {
             && !service.is_dependency
             && !has_web_name(service)
             && !file.has_match(SERVER_DIRECTORY)
-            && !service.command_line().has_match(SERVER_COMMAND))
+            && !service.command_line().has_match(SERVER_COMMAND)
+            && !service.command_line().has_match(MAIN_COMMAND))
 }
 
 /// The services, other than proxies and workers, that are built from the project and publish a port. The likeliest is first.
@@ -158,7 +165,7 @@ pub(crate) fn built_servers<'a>(root: &Project, compose: &'a Compose) -> Vec<&'a
         let code = root.code(&build.file);
         // An image with several stages builds a site for its web server.
         let is_stock = match code.captures(r"(?i)^FROM +(?:--\S+ +)?(\S+)").as_slice() {
-            [base] => file_name(base).has_match(PROVIDED),
+            [base] => file_name(base).has_match(PROVIDED) || base.has_match(SUPPORTING),
             _ => false,
         };
         !is_stock && !service.name.has_match(PROXY)

@@ -121,3 +121,40 @@ fn a_server_without_a_port_keeps_the_domain() {
         );
     }
 }
+
+#[test]
+fn an_image_that_starts_a_server_keeps_the_domain() {
+    let compose = "services:\n  shop: { build: . }\n  manual: { build: manual, ports: ['81:80'] }";
+    for image in [
+        "FROM python\nCMD gunicorn shop -b :8000",
+        "FROM php:8-apache\nCOPY . .",
+    ] {
+        init(
+            &[
+                ("compose.yaml", compose),
+                ("Dockerfile", image),
+                ("manual/Dockerfile", SERVER),
+            ],
+            &["image = { build = \".\""],
+        );
+    }
+}
+
+#[test]
+fn a_supporting_server_does_not_get_the_domain() {
+    let compose = "services:\n  shop: { build: ., command: node shop.js }\n  \
+                   store: { build: store, ports: ['9000:9000'] }";
+    for image in ["FROM mongo:8", "FROM quay.io/minio/minio\nCMD server /data"] {
+        init(
+            &[
+                ("compose.yaml", compose),
+                ("Dockerfile", "FROM node\nEXPOSE 3000"),
+                ("store/Dockerfile", image),
+            ],
+            &[
+                "image = { build = \".\"",
+                r#"run.web = ["node", "shop.js"]"#,
+            ],
+        );
+    }
+}

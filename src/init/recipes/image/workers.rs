@@ -2,7 +2,7 @@
 
 use super::source::is_for_production;
 use crate::init::formats::compose::{Build, Compose, Service};
-use crate::init::formats::dockerfile::Dockerfile;
+use crate::init::formats::dockerfile::{Dockerfile, Stage};
 use crate::init::pattern::Search as _;
 use crate::init::project::Project;
 use crate::init::stack;
@@ -25,7 +25,7 @@ pub(super) fn put_server_first(root: &Project, compose: &Compose, builds: &mut V
     let starts_worker = |service: &Service, build: &Build| {
         let stage = Dockerfile::parse(&root.read(&build.file)).stage(build.target.as_deref());
         service.command_line().is_empty()
-            && (stack::is_worker(service) || stage.is_ok_and(|stage| stage.ports.is_empty()))
+            && (stack::is_worker(service) || stage.is_ok_and(|stage| !may_serve(&stage)))
     };
     // With a command of its own, a worker may share an image that starts the server.
     let has_only_workers = |build: &Build| {
@@ -57,6 +57,14 @@ pub(super) fn put_server_first(root: &Project, compose: &Compose, builds: &mut V
             !has_only_workers(build) || !users(build).iter().any(|it| starts_worker(it, build))
         }),
     }
+}
+
+/// A stage without a command inherits that of its base, such as `php:apache`.
+fn may_serve(stage: &Stage) -> bool {
+    let mut words = stage.entrypoint.iter().chain(&stage.command);
+    !stage.ports.is_empty()
+        || !stage.has_command()
+        || words.any(|word| word.has_match(stack::SERVER_COMMAND))
 }
 
 /// Replaces a stage for development by the last one, unless that is the stage of `worker`.
