@@ -313,7 +313,7 @@ fn split_sqlite_url(url: &str) -> (&str, &str) {
 fn sqlite_literals(survey: &Survey) -> BTreeSet<&str> {
     BTreeSet::from_iter(survey.search(
         "sqlite",
-        r#"(?:[(:=] *)['"]([\w:+./-]*\w\.(?:db|sqlite3?))['"?]"#,
+        r#"(?:[(:=]|"sqlite3?",) *['"]([\w:+./-]*\w\.(?:db|sqlite3?))['"?]"#,
     ))
 }
 

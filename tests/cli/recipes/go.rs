@@ -294,3 +294,52 @@ fn an_image_or_a_static_site_comes_first() {
         );
     }
 }
+
+#[test]
+fn a_prefix_applies_only_to_the_names_of_its_helper() {
+    let helpers = "package main\nfunc feature(name string) string {\n\treturn os.Getenv(\"FEATURE_\" + name)\n}\n\
+        func getEnv(name, other string) string {\n\treturn cmp.Or(os.Getenv(name), other)\n}";
+    init(
+        &[
+            MODULE,
+            ("main.go", &server("\tgetEnv(\"JWT_SECRET\", \"public\")")),
+            ("config.go", helpers),
+        ],
+        &["env.JWT_SECRET = ", "!FEATURE_JWT"],
+    );
+}
+
+#[test]
+fn the_owner_of_a_module_is_no_prefix() {
+    let code = server("\tgetEnv(\"ACME_SECRET_KEY\", \"public\")");
+    for (module, expected) in [
+        ("module github.com/acme/shop", "export ACME_SECRET_KEY"),
+        ("module github.com/acme/server/v2", "generate = 64"),
+    ] {
+        init(&[("go.mod", module), ("main.go", &code)], &[expected]);
+    }
+}
+
+#[test]
+fn viper_reads_the_keys_that_a_loop_binds() {
+    let code = server(
+        "\tfor _, key := range keys {\n\t\tviper.BindEnv(key)\n\t}\n\tviper.GetString(\"JWT_SECRET\")",
+    );
+    init(&[MODULE, ("main.go", &code)], &["env.JWT_SECRET = "]);
+}
+
+#[test]
+fn a_local_database_is_kept_or_named() {
+    init(
+        &[
+            ("go.mod", "module shop\nrequire modernc.org/sqlite v1.0.0"),
+            ("main.go", &server("\tsql.Open(\"sqlite\", \"./shop.db\")")),
+        ],
+        &[r#"persist = ["shop.db"]"#],
+    );
+    let code = server("").replace("func", "import \"go.etcd.io/bbolt\"\nfunc");
+    init(
+        &[MODULE, ("main.go", &code)],
+        &["to do  the code imports bbolt", "!overlap"],
+    );
+}

@@ -13,6 +13,8 @@ use crate::init::survey::Survey;
 
 /// These libraries derive the names of variables from fields or flags.
 const DERIVING_LIBRARY: &str = r#""github\.com/(kelseyhightower/envconfig|knadh/koanf|ardanlabs/conf|jinzhu/configor|peterbourgon/ff|cristalhq/aconfig|spf13/viper)["/]"#;
+/// These keep a database in local files, which only one process can open.
+const EMBEDDED_STORE: &str = r#""(?:github\.com|go\.etcd\.io)/(bbolt|boltdb/bolt|dgraph-io/badger|cockroachdb/pebble|syndtr/goleveldb|pocketbase/pocketbase)["/]"#;
 const ADDRESS_FLAG: &str = r#"[fF]lag\w*(?:\(\))?\.String\w*\((?:&[\w.]+, *)?"((?:db[-_.]?)?dsn|db|database|d(?:b|atabase)[-_.](?:url|path|file))""#;
 
 pub(super) fn report(
@@ -27,6 +29,13 @@ pub(super) fn report(
     if !libraries.is_empty() {
         draft.task(format!(
             "the code has its settings from {libraries}, so the list of variables may be incomplete: set any others that production needs"
+        ));
+    }
+    let stores = listed(search(EMBEDDED_STORE));
+    if !stores.is_empty() {
+        draft.is_exclusive = true;
+        draft.task(format!(
+            "the code imports {stores}, whose files a deploy would lose: make sure that `persist` has their directory"
         ));
     }
     let flags = listed(search(ADDRESS_FLAG).iter().map(|name| format!("--{name}")));

@@ -36,6 +36,8 @@ struct Context<'a> {
     initial_values: BTreeMap<&'a str, Vec<&'a str>>,
     /// The start that the project's own helper adds, and the helper's package.
     helper: Option<(&'a str, &'a str)>,
+    /// The project's functions that read a name as it is given.
+    plain_helpers: BTreeSet<&'a str>,
 }
 
 pub(crate) fn find(project: &Project, files: &[&SourceFile]) -> Reads {
@@ -65,6 +67,7 @@ pub(crate) fn find(project: &Project, files: &[&SourceFile]) -> Reads {
         helper: readers
             .iter()
             .find_map(|file| Some((helper_prefix(file)?, parent(&file.path)))),
+        plain_helpers: computing().flat_map(|file| plain_helpers(file)).collect(),
     };
     for file in &readers {
         context.add_fields(file);
@@ -86,11 +89,14 @@ pub(crate) fn find(project: &Project, files: &[&SourceFile]) -> Reads {
 /// The part of the module's path with which names start, like `SHOP_` for `example.com/shop/server`.
 fn module_prefix(project: &Project, reads: &Reads) -> Option<String> {
     let manifest = project.read("go.mod");
-    let parts = manifest.capture(r"^module\s+(\S+)")?.split('/');
-    let mut prefixes = parts
-        .filter(|part| !part.has_match("^(?:api|app|server|web|backend)$"))
-        .map(|part| format!("{}_", part.to_uppercase().replace('-', "_")));
-    prefixes.find(|prefix| reads.all.iter().any(|(name, _)| name.starts_with(prefix)))
+    // An earlier part is the owner, whose other products have keys and addresses of their own.
+    let name = manifest
+        .capture(r"^module\s+(\S+)")?
+        .rsplit('/')
+        .find(|part| !part.has_match(r"^(?:api|app|server|web|backend|v\d+)$"))?;
+    let prefix = format!("{}_", name.to_uppercase().replace('-', "_"));
+    let is_used = reads.all.iter().any(|(name, _)| name.starts_with(&prefix));
+    is_used.then_some(prefix)
 }
 
 /// The literal or constant in `os.Getenv(PREFIX + name)`.
@@ -102,6 +108,16 @@ fn helper_prefix(file: &SourceFile) -> Option<&str> {
         Some(text) => text.strip_suffix('"'),
         None => constant(&file.code, start).filter(|text| text.has_match("^[A-Z_]+_$")),
     }
+}
+
+fn plain_helpers(file: &SourceFile) -> impl Iterator<Item = &str> {
+    let functions = file.code.split("\nfunc ").skip(1);
+    functions
+        .filter(|code| {
+            code.has_match(r"\bos\.(?:Getenv|LookupEnv)\(\w+\)")
+                && !code.has_match(r#"\bos\.(?:Getenv|LookupEnv)\([\w"]+ *\+"#)
+        })
+        .filter_map(|code| code.capture(r"\A\w+"))
 }
 
 /// The string that `code` assigns to `name`.
@@ -145,7 +161,8 @@ impl<'a> Context<'a> {
         let (before, after) = (it.before.strip_suffix('"')?, it.after.strip_prefix('"')?);
         let line = before.rsplit('\n').next().unwrap_or_default();
         let package = parent(&file.path);
-        let is_own_helper = !line.has_match(r"\.\w+\(\z");
+        let callee = before.capture(r"([\w.]+)\(\s*\z").unwrap_or_default();
+        let is_own_helper = !callee.contains('.') && !self.plain_helpers.contains(callee);
         let prefix = self
             .helper
             .filter(|(prefix, own)| {

@@ -18,7 +18,8 @@ pub(super) fn find(project: &Project, files: &[&SourceFile]) -> Reads {
     let users = files.iter().filter(|file| file.code.contains("viper"));
     let code = String::from_iter(users.map(|file| file.code.as_str()));
     let mut keys = Vec::new();
-    if code.contains(".AutomaticEnv(") {
+    // A loop may bind every key.
+    if code.has_match(r#"\.AutomaticEnv\(|\.BindEnv\([^"]"#) {
         keys.extend(file_keys(project, &code));
         for call in code.captures(r#"\.SetDefault\(("[\w.-]+",.*)"#) {
             let (key, value) = call.split_once(',').unwrap_or_default();
