@@ -7,6 +7,7 @@ use super::versions::Range;
 use crate::init::project::Project;
 
 const LOCK: &str = "composer.lock";
+const INSTALL_EVENTS: [&str; 2] = ["post-autoload-dump", "post-install-cmd"];
 
 /// The requirements of production, without those of `require-dev`.
 pub(crate) struct Composer {
@@ -15,6 +16,8 @@ pub(crate) struct Composer {
     /// The project's own constraint comes first.
     pub php: Vec<PhpConstraint>,
     pub has_lock: bool,
+    /// The commands that `composer install` runs.
+    pub hooks: Vec<String>,
 }
 
 pub(crate) struct PhpConstraint {
@@ -50,7 +53,14 @@ impl Composer {
                     .map(|text| PhpConstraint { source, text }),
             );
         }
+        let hooks = INSTALL_EVENTS
+            .into_iter()
+            // Without a lock file, `install` updates.
+            .chain((!has_lock).then_some("post-update-cmd"))
+            .flat_map(|event| manifest.texts(&format!("/scripts/{event}")))
+            .collect();
         Self {
+            hooks,
             required,
             php,
             has_lock,

@@ -21,6 +21,9 @@ const FILES: [(&str, &str); 4] = [
 ];
 /// In base64, these are the 32 characters of a key for AES-256. PHP would damage URL-safe base64 after `base64:`.
 const KEY_BYTES: usize = 24;
+/// The commands that change the database or the cache, whose store may be a table.
+const DATABASE_COMMAND: &str =
+    r"\bartisan (migrate[\w:]*|db:\w+|cache:clear|optimize:clear|queue:restart|permission:[\w-]+)";
 
 pub(crate) fn recognises(survey: &Survey) -> bool {
     let project = &survey.project;
@@ -43,6 +46,7 @@ pub(crate) fn declare(survey: &Survey, domain: &str, draft: &mut Draft) {
     database::declare(survey, &composer, draft);
     storage::declare(survey, &composer, draft);
     workers::declare(survey, &composer, draft);
+    report_hooks(&composer, draft);
     build(survey, draft);
     serve(survey, draft);
     settings::leave_defaults(survey, draft);
@@ -85,6 +89,16 @@ fn has_defaults(survey: &Survey) -> bool {
 fn code<'a>(path: &str, survey: &'a Survey) -> &'a str {
     let file = survey.sources.iter().find(|file| file.path == path);
     file.map_or("", |file| &file.code)
+}
+
+fn report_hooks(composer: &Composer, draft: &mut Draft) {
+    let hooks = composer.hooks.iter();
+    let commands = listed(hooks.flat_map(|line| line.captures(DATABASE_COMMAND)));
+    if !commands.is_empty() {
+        draft.task(format!(
+            "composer.json runs artisan's {commands} during the build, before `migrate` creates any table: move each command that uses the database to `migrate`"
+        ));
+    }
 }
 
 fn build(survey: &Survey, draft: &mut Draft) {

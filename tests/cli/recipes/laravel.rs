@@ -314,3 +314,54 @@ fn the_flag_selects_the_recipe() {
         .prints("found no laravel project");
     init(&symfony, &["FILL-IN"]);
 }
+
+#[test]
+fn a_hook_that_needs_the_database_is_a_task() {
+    for (scripts, expected) in [
+        (
+            r#"{"post-install-cmd": ["@php artisan view:clear", "@php artisan cache:clear"]}"#,
+            "to do  composer.json runs artisan's cache:clear during the build",
+        ),
+        (
+            r#"{"post-autoload-dump": "php artisan migrate --force"}"#,
+            "to do  composer.json runs artisan's migrate during the build",
+        ),
+        (
+            r#"{"post-autoload-dump": "@php artisan package:discover", "setup": "@php artisan migrate"}"#,
+            "!to do",
+        ),
+    ] {
+        let manifest =
+            format!(r#"{{"require": {{"laravel/framework": "^12"}}, "scripts": {scripts}}}"#);
+        laravel(&[("composer.json", &manifest)], &[expected]);
+    }
+}
+
+#[test]
+fn files_outside_the_kept_directories_are_a_task() {
+    for (file, expected) in [
+        (
+            (
+                "app/Upload.php",
+                "<?php $file->move(public_path('images/' . $id), $name);",
+            ),
+            "to do  the code seems to move uploads to public/images/:",
+        ),
+        (
+            (
+                "config/filesystems.php",
+                "<?php return ['disks' => ['a' => ['root' => storage_path() . '/files']]];",
+            ),
+            "to do  the directory of a disk in config/filesystems.php was not found",
+        ),
+        (
+            (
+                "composer.json",
+                r#"{"require": {"laravel/framework": "^12", "statamic/cms": "^5"}}"#,
+            ),
+            "to do  Statamic's control panel",
+        ),
+    ] {
+        laravel(&[file], &[expected]);
+    }
+}
