@@ -168,7 +168,9 @@ pub(crate) fn built_servers<'a>(root: &Project, compose: &'a Compose) -> Vec<&'a
             [base] => file_name(base).has_match(PROVIDED) || base.has_match(SUPPORTING),
             _ => false,
         };
-        !is_stock && !service.name.has_match(PROXY)
+        let has_files =
+            code.has_match(r"(?i)^\s*(?:COPY|ADD)\s") || service.is_for_development(root);
+        has_files && !is_stock && !service.name.has_match(PROXY)
     };
     let mut servers = Vec::from_iter(compose.services.iter().filter(|service| {
         !service.ports.is_empty()

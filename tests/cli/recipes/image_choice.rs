@@ -2,7 +2,7 @@
 
 use super::{NODE, init};
 
-const SERVER: &str = "FROM a\nEXPOSE 80\nCMD serve";
+const SERVER: &str = "FROM a\nCOPY . .\nEXPOSE 80\nCMD serve";
 const WORKER: &str = "FROM a\nCMD work";
 
 #[test]
@@ -155,6 +155,33 @@ fn a_supporting_server_does_not_get_the_domain() {
                 "image = { build = \".\"",
                 r#"run.web = ["node", "shop.js"]"#,
             ],
+        );
+    }
+}
+
+#[test]
+fn a_database_or_a_tool_with_a_port_does_not_displace_the_application() {
+    let worker = "worker: { build: ., image: shop, command: work }";
+    let tagged = format!("web: {{ image: shop, ports: ['80:80'] }}\n  {worker}");
+    let labelled = "shop: { build: ., command: python run.py, labels: [traefik.enable=true] }";
+    let (mongo, documentation) = ("FROM mongo:7\nCOPY init.js /", "FROM mkdocs\nRUN install");
+    let own_command = r#"run.web = ["python", "run.py"]"#;
+    for (services, root, other, expected) in [
+        (tagged.as_str(), WORKER, mongo, "run.worker"),
+        (&tagged, WORKER, SERVER, "run.worker"),
+        (worker, SERVER, SERVER, "run.worker"),
+        (labelled, WORKER, mongo, own_command),
+        (labelled, WORKER, documentation, own_command),
+    ] {
+        let compose =
+            format!("services:\n  {services}\n  other: {{ build: other, ports: [9200] }}");
+        init(
+            &[
+                ("compose.yaml", &compose),
+                ("Dockerfile", root),
+                ("other/Dockerfile", other),
+            ],
+            &["image = { build = \".\"", expected],
         );
     }
 }

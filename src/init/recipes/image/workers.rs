@@ -20,12 +20,18 @@ pub(super) fn put_server_first(root: &Project, compose: &Compose, builds: &mut V
                 .as_ref()
                 .is_some_and(|its| its.file == build.file && its.target == build.target)
         };
-        Vec::from_iter(compose.services.iter().filter(is_user))
+        let mut users = Vec::from_iter(compose.services.iter().filter(is_user));
+        let tags = Vec::from_iter(users.iter().map(|&user| &user.image));
+        let runs_tag =
+            |service: &&Service| service.build.is_none() && tags.contains(&&service.image);
+        users.extend(compose.services.iter().filter(runs_tag));
+        users
     };
+    let stage =
+        |build: &Build| Dockerfile::parse(&root.read(&build.file)).stage(build.target.as_deref());
     let starts_worker = |service: &Service, build: &Build| {
-        let stage = Dockerfile::parse(&root.read(&build.file)).stage(build.target.as_deref());
         service.command_line().is_empty()
-            && (stack::is_worker(service) || stage.is_ok_and(|stage| !may_serve(&stage)))
+            && (stack::is_worker(service) || stage(build).is_ok_and(|stage| !may_serve(&stage)))
     };
     // With a command of its own, a worker may share an image that starts the server.
     let has_only_workers = |build: &Build| {
@@ -43,6 +49,11 @@ pub(super) fn put_server_first(root: &Project, compose: &Compose, builds: &mut V
     // A server with the worker's code is the application, and any other a front end or a tool.
     if own.iter().any(|build| build.context == first.context) {
         own.retain(|build| build.context == first.context);
+    } else if stage(&first).is_ok_and(|stage| !stage.ports.is_empty())
+        && !users(&first).iter().any(|it| starts_worker(it, &first))
+    {
+        // The workers have commands of their own, so the image's own command is a server.
+        return;
     }
     let mut own = own
         .into_iter()
