@@ -310,13 +310,13 @@ fn a_prefix_applies_only_to_the_names_of_its_helper() {
 }
 
 #[test]
-fn the_owner_of_a_module_is_no_prefix() {
-    let code = server("\tgetEnv(\"ACME_SECRET_KEY\", \"public\")");
-    for (module, expected) in [
-        ("module github.com/acme/shop", "export ACME_SECRET_KEY"),
-        ("module github.com/acme/server/v2", "generate = 64"),
-    ] {
-        init(&[("go.mod", module), ("main.go", &code)], &[expected]);
+fn the_path_of_a_module_does_not_make_a_key_its_own() {
+    let code = server("\tgetEnv(\"PAY_SECRET_KEY\", \"test\")\n\tos.Getenv(\"PAY_BASE_URL\")");
+    for module in ["module example.com/pay/shop", "module example.com/acme/pay"] {
+        init(
+            &[("go.mod", module), ("main.go", &code)],
+            &["export PAY_SECRET_KEY before", "!env.PAY_BASE_URL"],
+        );
     }
 }
 
@@ -341,5 +341,15 @@ fn a_local_database_is_kept_or_named() {
     init(
         &[MODULE, ("main.go", &code)],
         &["to do  the code imports bbolt", "!overlap"],
+    );
+}
+
+#[test]
+fn a_table_of_messages_blocks_no_push() {
+    let code = "package main\nvar messages = map[string]string{\n\t\"INVALID_TOKEN\": \"The token is invalid\",\n}\n\
+        func getEnv(name string) string {\n\treturn os.Getenv(name)\n}";
+    init(
+        &[MODULE, ("main.go", &server("")), ("config.go", code)],
+        &["!export INVALID_TOKEN"],
     );
 }

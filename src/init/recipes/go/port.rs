@@ -92,12 +92,16 @@ fn value(name: &str, default: Option<&str>) -> Option<&'static str> {
 /// The variables that may set the port, starting with the likeliest.
 fn variables(files: &[&SourceFile], survey: &Survey) -> Vec<(String, &'static str)> {
     let reads = go::find(&survey.project, files);
+    let prefix = match reads.prefix.as_str() {
+        "" => go::module_prefix(&survey.project, &reads).unwrap_or_default(),
+        stated => stated.to_owned(),
+    };
     let mut found = Vec::from_iter(reads.all.iter().filter_map(|(name, read)| {
         let default = match &read.fallback {
             Some(Fallback::Literal(text)) if !text.is_empty() => Some(text.as_str()),
             _ => survey.variables.get(name)?.values().next(),
         };
-        let short = name.strip_prefix(&reads.prefix).unwrap_or(name);
+        let short = name.strip_prefix(&prefix).unwrap_or(name);
         Some((name.clone(), value(short, default)?))
     }));
     found.retain(|(name, _)| dotenv::is_variable_name(name));

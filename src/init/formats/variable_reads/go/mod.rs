@@ -80,14 +80,12 @@ pub(crate) fn find(project: &Project, files: &[&SourceFile]) -> Reads {
     if let Some((prefix, _)) = context.helper.filter(|_| reads.prefix.is_empty()) {
         prefix.clone_into(&mut reads.prefix);
     }
-    if reads.prefix.is_empty() {
-        reads.prefix = module_prefix(project, &reads).unwrap_or_default();
-    }
     reads
 }
 
 /// The part of the module's path with which names start, like `SHOP_` for `example.com/shop/server`.
-fn module_prefix(project: &Project, reads: &Reads) -> Option<String> {
+/// This is a guess: the module of a client has the name of the other party.
+pub(crate) fn module_prefix(project: &Project, reads: &Reads) -> Option<String> {
     let manifest = project.read("go.mod");
     // An earlier part is the owner, whose other products have keys and addresses of their own.
     let name = manifest
@@ -239,6 +237,8 @@ fn entry_default(line: &str, after: &str) -> Option<Fallback> {
         .filter(|_| !line.contains("case "))?;
     let value = until(value, &[',']).trim();
     match value.starts_with('"') {
+        // A sentence is a message or a description.
+        true if value.has_match(r#"\A"[A-Za-z][^"=]* [^"=]*"\z"#) => None,
         true => Some(value),
         false => value.capture(r#"(?i:default|value)\w*: *(".*)"#),
     }
