@@ -283,7 +283,11 @@ fn place_sqlite(name: &str, variable: &Variable, survey: &Survey, draft: &mut Dr
         (None, base) => "../".repeat(base.split_terminator('/').count()),
     };
     storage::keep(directory, survey, draft);
-    let options = value.capture(r"\?.*").unwrap_or_default();
+    let options = value.capture(r"\?.*");
+    // Such options would keep the database out of its file.
+    let options = options
+        .filter(|it| !it.has_match("memory|memdb"))
+        .unwrap_or_default();
     draft.set(name, &format!("{scheme}{base}{directory}/{file}{options}"));
 }
 

@@ -47,9 +47,8 @@ pub(crate) fn declare(survey: &Survey, draft: &mut Draft) {
             .find(|path| can_keep(path, survey))
             .map(|path| stated_volume(path, survey).unwrap_or(path).to_owned());
         let fresh = || {
-            variable
-                .is_required
-                .then(|| survey.locate(&name.to_lowercase()))?
+            let is_needed = variable.may_be_required && variable.is_read_in_function;
+            (variable.is_required || is_needed).then(|| survey.locate(&name.to_lowercase()))?
         };
         match own.or_else(fresh) {
             Some(path) => {

@@ -174,3 +174,26 @@ fn elixir_requires_the_variables_of_production() {
         );
     }
 }
+
+#[test]
+fn a_function_keeps_its_directory_and_the_environment_that_it_is_given() {
+    let uploads = (
+        "src/a.js",
+        "export const directory = () => process.env.UPLOAD_DIR!;",
+    );
+    init(&[NODE, uploads], &[r#"persist = ["upload_dir/"]"#]);
+    let settings = "def load(environ):\n    return environ['SECRET_KEY']\nload(os.environ)";
+    init(&[NODE, ("src/a.py", settings)], &["env.SECRET_KEY ="]);
+}
+
+#[test]
+fn an_sqlite_database_does_not_stay_in_memory() {
+    let code = "new Database(process.env.DATABASE_URL || 'file:app.db?mode=memory&cache=shared')";
+    init(
+        &[
+            ("package.json", r#"{"scripts": {"start": "node ."}}"#),
+            ("src/a.js", code),
+        ],
+        &[r#"env.DATABASE_URL = "file:data/app.db""#],
+    );
+}

@@ -8,6 +8,7 @@ use crate::init::pattern::Search as _;
 
 /// The amount of code on each side of a name that is examined.
 const CONTEXT_BYTES: usize = 400;
+const WSGI_KEY: &str = "^(?:CONTENT|HTTP|QUERY|RAW|REMOTE|REQUEST|SCRIPT|SERVER)_|^PATH_INFO$";
 
 #[derive(Default)]
 pub(crate) struct Read {
@@ -114,7 +115,9 @@ impl Occurrence<'_, '_> {
             && !callee.has_match(r"(?i)set_?(?:default|env)|\.pop$|request\.");
         // WSGI passes a request as `environ`.
         let is_mapping = (callee == "config" && after.starts_with(']'))
-            || (callee == "environ" && self.scope.is_parameter(self.before, callee));
+            || (callee == "environ"
+                && self.name.has_match(WSGI_KEY)
+                && self.scope.is_parameter(self.before, callee));
         if !is_reader || is_mapping || after.starts_with("] = ") {
             return None;
         }
