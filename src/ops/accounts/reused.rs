@@ -5,10 +5,10 @@ use crate::compose::rules::data::database_of;
 use crate::kinds::{DatabaseAccess, Wants};
 use crate::mesh::Mesh;
 use crate::provision::{Provision, ProvisionId};
-use crate::state::data::{CopyState, LiveCopy};
+use crate::push::versions::Catalog;
 use crate::state::sent::Fleet;
-use crate::store::State;
-use crate::types::{Finding, FindingKind, ServiceName};
+use crate::store::{State, Store, StoreError};
+use crate::types::{Finding, FindingKind};
 
 #[derive(Debug)]
 pub(crate) struct ReusedAccount {
@@ -17,6 +17,8 @@ pub(crate) struct ReusedAccount {
     declared: DatabaseAccess,
     /// The access that `--database` gave, if the next push would be the first to exceed it.
     exceeded: Option<DatabaseAccess>,
+    /// Whether a loss may have emptied the records, so that the service may have exceeded that access before.
+    may_be_recovering: bool,
 }
 
 pub(crate) fn find(mesh: &Mesh, state: &State) -> Vec<ReusedAccount> {
@@ -34,15 +36,48 @@ pub(crate) fn find(mesh: &Mesh, state: &State) -> Vec<ReusedAccount> {
         let exceeded = issued.filter(|issued| {
             !issued.covers(wants, &id.consumer)
                 && !is_widened(&state.fleet, (&id, provision), issued, wants)
-                && !is_recovering(state, &id, [issued.database(), declared.database()])
+        });
+        let may_be_recovering = exceeded.is_some_and(|issued| {
+            lacks_grants(state, &id, [issued.database(), declared.database()])
         });
         Some(ReusedAccount {
             id,
             declared,
             exceeded: exceeded.cloned(),
+            may_be_recovering,
         })
     });
     reused.collect()
+}
+
+/// The error for the first account that the next push would widen.
+pub(crate) fn refusal(
+    mesh: &Mesh,
+    state: &State,
+    store: &mut dyn Store,
+) -> Result<Option<Finding>, StoreError> {
+    for mut account in find(mesh, state) {
+        account.may_be_recovering =
+            account.may_be_recovering && has_consumed(store, state, &account.id)?;
+        if account.refused_access().is_some() {
+            return Ok(Some(account.finding()));
+        }
+    }
+    Ok(None)
+}
+
+/// Whether the service was deployed with the account. Its kept versions outlast the loss of any machine.
+fn has_consumed(
+    store: &mut dyn Store,
+    state: &State,
+    id: &ProvisionId,
+) -> Result<bool, StoreError> {
+    let catalog = Catalog::load(store, state)?;
+    let kept = Catalog::versions(store, catalog.entries(&id.consumer).last())?;
+    let deployment = state.deployments.services.get(&id.consumer);
+    let deployed = deployment.into_iter().flat_map(|it| it.versions.values());
+    let mut versions = kept.values().chain(deployed.map(|version| &**version));
+    Ok(versions.any(|version| version.definition.consumes.contains(&id.provider)))
 }
 
 /// Whether the provider may grant `wants` already, or the service runs with more than the `issued` access.
@@ -68,44 +103,30 @@ fn is_widened(
     })
 }
 
-/// Whether the provider has lost one of the account's `databases`, and has yet to grant it again. The loss has emptied
-/// the records that [`is_widened`] reads.
-fn is_recovering(state: &State, id: &ProvisionId, databases: [&str; 2]) -> bool {
+/// Whether the provider grants neither the account nor one of its recorded `databases`. That follows a loss, which
+/// empties the records that [`is_widened`] reads, but also the removal of the database's consumer.
+fn lacks_grants(state: &State, id: &ProvisionId, databases: [&str; 2]) -> bool {
     let machines = state.fleet.values();
     let grants = machines.flat_map(|machine| machine.possible_lists(&id.provider).flatten());
     let grants = Vec::from_iter(grants);
     let is_granted = |name| grants.iter().any(|grant| database_of(grant) == Some(name));
     let data = state.deployments.data.services.get(&id.provider);
     let copies = data.into_iter().flat_map(|data| &data.copies);
-    let lost = copies.filter(|copy| is_known_lost(state, &id.provider, copy));
-    let mut lost = lost.filter_map(|copy| copy.database.as_deref());
+    let mut recorded = copies.filter_map(|copy| copy.database.as_deref());
     grants.iter().all(|grant| grant.consumer != id.consumer)
-        && lost.any(|name| databases.contains(&name) && !is_granted(name))
-}
-
-/// Missing grants prove no loss: the database of a consumer that has left lacks them too, but is never inspected.
-fn is_known_lost(state: &State, provider: &ServiceName, copy: &LiveCopy) -> bool {
-    let records = &state.deployments.data;
-    let is_installed = (state.fleet.values()).any(|machine| machine.holds(provider).is_some());
-    let is_restored =
-        (records.services.get(provider)).is_some_and(|data| data.restored_backup.is_some());
-    let is_observed = match copy.destination {
-        Some((_, finding)) => finding != CopyState::Unknown,
-        None => is_restored,
-    };
-    records.is_recovering || !is_installed || is_observed
+        && recorded.any(|name| databases.contains(&name) && !is_granted(name))
 }
 
 impl ReusedAccount {
-    pub fn is_refused(&self) -> bool {
-        self.exceeded.is_some()
+    fn refused_access(&self) -> Option<&DatabaseAccess> {
+        self.exceeded.as_ref().filter(|_| !self.may_be_recovering)
     }
 
     pub fn finding(&self) -> Finding {
         let Self { id, declared, .. } = self;
         let service = &id.consumer;
         let commands = format!("run `grid revoke {id}` and then `grid issue {id}`");
-        let (message, remedy) = match &self.exceeded {
+        let (message, remedy) = match self.refused_access() {
             Some(issued) => (
                 format!(
                     "cannot push: {id} is an outside account with {issued}, and the service {service} would give its \

@@ -11,6 +11,7 @@ use super::{
 };
 use crate::compose::sources::Sources;
 use crate::delivery::{Dispatch, Gate};
+use crate::ops::accounts::reused;
 use crate::ops::store::{Reading, superseded_by};
 use crate::ops::unfetched::Unfetched;
 use crate::push::plan::Plan;
@@ -43,7 +44,9 @@ impl<'a> DryRun<'a> {
         if let Some(store) = real.as_mut().filter(|_| !request.allows_older) {
             refuse_superseded(superseded_by(directory, loaded, git, store)?)?;
         }
-        refuse_widened_account(mesh, state)?;
+        if let Some(store) = &mut real {
+            refuse_widened_account(reused::refusal(mesh, state, store)?)?;
+        }
         let sources = frontend.sources(directory, loaded, &reading.sealed_for);
         if request.names_all() {
             sources.bypass_digest_cache();

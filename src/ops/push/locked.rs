@@ -171,7 +171,8 @@ fn check_declaration<F: Frontend>(
         let access = writing.store.access_changes(&mesh.recipients)?;
         frontend.notify(Notice::PendingAccess(access));
     }
-    Ok(refuse_widened_account(mesh, &writing.state)?)
+    let widened = reused::refusal(mesh, &writing.state, &mut writing.store)?;
+    Ok(refuse_widened_account(widened)?)
 }
 
 /// The findings that precede any change.

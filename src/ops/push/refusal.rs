@@ -1,12 +1,10 @@
 //! The declarations that must not be pushed.
 
 use crate::mesh::Mesh;
-use crate::ops::accounts::reused;
 use crate::ops::text::list;
 use crate::ops::unfetched::FileLoss;
 use crate::push::Superseded;
 use crate::state::sent::{Fleet, Machine};
-use crate::store::State;
 use crate::types::{Finding, MeshName, NodeName};
 
 #[derive(Debug)]
@@ -28,11 +26,10 @@ pub(crate) fn refuse_renamed(mesh: &Mesh, fleet: &Fleet) -> Result<(), Refusal> 
     }
 }
 
-pub(super) fn refuse_widened_account(mesh: &Mesh, state: &State) -> Result<(), Refusal> {
-    match reused::find(mesh, state).iter().find(|it| it.is_refused()) {
-        Some(account) => Err(Refusal::WidenedAccount(Box::new(account.finding()))),
-        None => Ok(()),
-    }
+pub(super) fn refuse_widened_account(error: Option<Finding>) -> Result<(), Refusal> {
+    error.map_or(Ok(()), |error| {
+        Err(Refusal::WidenedAccount(Box::new(error)))
+    })
 }
 
 pub(super) fn refuse_file_loss(loss: Option<FileLoss>) -> Result<(), Refusal> {
