@@ -84,19 +84,25 @@ select_image() { # ID
 	read -r user <"$records/$1"
 }
 select_image_of() { set -- "$1/commands/$service"/image.* && select_image "${1##*.}"; } # RELEASE
-# Compares with the image that the command "$@" selects. After any error, the volume counts as having other files.
-has_only_image_files() (
+# Compares with image $1. After any error, the volume counts as having other files.
+has_only_files_of() (
 	[ -d "$current/$volume_path" ] && cd "$current/$volume_path" || { [ ! -e "$current/$volume_path" ]; exit; }
 	[ "$(find . ! -type d | head -n 1)" ] || exit 0
-	"$@" && copy_from_image "/$volume_path" >/dev/null 2>&1 || exit
+	select_image "$1" && copy_from_image "/$volume_path" >/dev/null 2>&1 || exit
 	differences=$(find . ! -type d ! -exec diff -q --no-dereference {} "$scratch/copy/{}" \; -print -quit 2>&1)
 	rm -rf "$scratch"
 	[ -z "$differences" ]
 )
+# A version that failed or was rolled back may have filled the volume from another image.
+has_only_image_files() {
+	local record
+	for record in "$records"/*; do ! has_only_files_of "${record##*/}" || return 0; done
+	return 1
+}
 # Whether the volume has files of its own under the selected mount. Those of an unfinished copy are not its own.
 hides_data() {
 	! is_copied && ! has_line "$(cat "$unfinished_copies" 2>/dev/null)" "$volume_path" &&
-		was_persistent "$volume_path" && ! has_only_image_files select_image_of "$running"
+		was_persistent "$volume_path" && ! has_only_image_files
 }
 # Prints the reason to copy nothing from the selected mount.
 print_exemption() {

@@ -9,20 +9,22 @@ is_in_running_volume() {
 		exit 1
 	}
 }
-# Prints a line as `list_replaced_by` does for each of the mounts $2 that has a writable source and lies in volume $1.
+# Prints a line as `list_replaced_by` does for each of the mounts $2 that lies in volume $1.
 list_mounts_in() {
 	local real entry
 	real=$(resolve_in "$container_root" "/$1") || return 0
 	while IFS= read -r entry; do
 		select_mount "$entry"
 		case $mount_target in "$real"/*) ;; *) continue ;; esac
-		[ "$mount_kind" != writable ] || [ "$mount_source" = - ] || say "$1$tab$1${mount_target#"$real"}$tab$entry"
+		say "$1$tab$1${mount_target#"$real"}$tab$entry"
 	done <<-END
 		$2
 	END
 }
-list_remaining_in() { is_in_running_volume "$1" || list_mounts_in "$1" "$next_mounts"; }
-# The next version's mounts inside new volumes.
+list_remaining_in() {
+	is_in_running_volume "$1" || list_mounts_in "$1" "$(say "$next_mounts" | awk -F "$tab" '$2 == "writable" && $3 != "-"')"
+}
+# The next version's writable mounts with a source inside new volumes.
 list_remaining_mounts() { for_each list_remaining_in "$volumes"; }
 list_running_in() { ! was_persistent "$1" || list_mounts_in "$1" "$running_mounts"; }
 
@@ -38,14 +40,10 @@ locate_mount_point() {
 	data=$(readlink -f "$current/$volume")${volume_path#"$volume"}
 	[ -d "$data" ] && [ "$(readlink -f "$data")" = "$data" ] && ! is_same_directory
 }
-# An earlier push that failed may have filled the volume from another image.
 clear_mount_point() {
-	local record
 	select_replaced "$1"
-	locate_mount_point && ! is_empty "$data" && ! is_in_running_volume "$volume_path" || return 0
-	for record in "$records"/*; do
-		! has_only_image_files select_image "${record##*/}" || { find "$data" -xdev -mindepth 1 -delete; return; }
-	done
+	locate_mount_point && ! is_empty "$data" && ! is_in_running_volume "$volume_path" && has_only_image_files || return 0
+	find "$data" -xdev -mindepth 1 -delete
 }
 # Gives the image's files back to a mount point that the next version does not use, unless its mount is copied.
 refill_mount_point() (

@@ -180,18 +180,32 @@ END
   seen "the image's files were below a mount again after a failed push, and after a rollback"
 
   local name
-  for name in moved gone; do
+  for name in gone read-only moved; do
     at box mkdir /srv/$name
     application $name -v /srv/$name:/www/photos </dev/null
     persist /www/
     echo first >"$MESH/base/www/photos/sample"
     release v1
     grid 0 push --all
-    if [ $name = moved ]; then options -v /srv/moved:/www/uploads; else options && at box rmdir /srv/gone; fi
+    case $name in
+    gone) options && at box rmdir /srv/gone ;;
+    read-only) options -v /srv/read-only:/www/photos:ro && grid 0 push --all && options ;;
+    moved)
+      in_app 'echo upload >/www/photos/file' >/dev/null
+      echo second >"$MESH/base/www/photos/sample" && release v2
+      options -v /srv/moved:/www/uploads
+      ;;
+    esac
     grid 0 push --all --accept-data app
-    expect first in_app 'cat /www/photos/sample'
+    expect "$(cat "$MESH/base/www/photos/sample")" in_app 'cat /www/photos/sample'
   done
-  seen "the image's files returned when a mount got another target, and when its source was gone"
+  seen "the image's files returned after a mount that had no source, was read-only, or got another target"
+  grid 0 rollback app
+  echo first >"$MESH/base/www/photos/sample" && release v1
+  options
+  grid 0 push --all
+  expect upload in_app 'cat /www/photos/file'
+  seen "the files of a version that was rolled back did not outrank the mount's uploads"
 
   application retried -v /srv/around:/www/photos <<<'test = ["true"]'
   grid 0 push --all
