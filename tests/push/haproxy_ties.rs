@@ -306,12 +306,21 @@ fn a_failing_client_does_not_queue_the_requests_of_others() {
 fn a_single_failure_does_not_queue_a_burst_at_the_other_server() {
     require!("haproxy");
     let config = CONFIG.replace("check inter 1h", "check inter 1h maxconn 4");
-    let balancer = Balancer::with_config(&config);
-    balancer.hold().answer(500);
-    // `hold` returns once a server has the request.
-    let burst = [(); 8].map(|()| balancer.hold());
-    let on_first = burst.iter().filter(|it| it.server.ends_with("first"));
-    assert_eq!(on_first.count(), 4);
+    for shared_failures in [0, 1] {
+        let balancer = Balancer::with_config(&config);
+        // `hold` returns once a server has the request.
+        let burst = || [(); 8].map(|()| balancer.hold());
+        let (first, second): (Vec<_>, Vec<_>) =
+            (burst().into_iter()).partition(|it| it.server.ends_with("first"));
+        for (requests, failures) in [(first, shared_failures + 1), (second, shared_failures)] {
+            for (index, request) in requests.into_iter().enumerate() {
+                request.answer(if index < failures { 500 } else { 404 });
+            }
+        }
+        let open = burst();
+        let on_first = open.iter().filter(|it| it.server.ends_with("first"));
+        assert_eq!(on_first.count(), 4);
+    }
 }
 
 #[test]

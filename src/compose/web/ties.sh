@@ -82,12 +82,15 @@ print_tie_action() {
 				server.trust = trust(server.history, failures, successes)
 				least, most = math.min(least, server.trust), math.max(most, server.trust)
 			end
+			local least_failures, most_failures = math.huge, 0
 			for _, server in ipairs(candidates) do
 				server.history.kept_after_success = math.min(server.trust / most / shunned_trust, 1)
+				least_failures = math.min(least_failures, server.history.failures)
+				most_failures = math.max(most_failures, server.history.failures)
 			end
 			return {
 				time = now, candidates = candidates, has_idle = has_idle, least_trust = least, most_trust = most,
-				has_repeated_failures = failures > 1,
+				is_clear = most_failures - least_failures > 1,
 			}
 		end
 
@@ -116,8 +119,8 @@ print_tie_action() {
 			if last.least_trust < shunned_trust * last.most_trust and claim_retry(backend, now) then needed_trust = 0 end
 			local skips = last.least_trust < needed_trust
 			if not skips and (is_busy or not last.has_idle) then return end
-			-- A wait for a server at its `maxconn` may time out, so only repeated failures justify it.
-			local waits, total = skips and last.has_repeated_failures, 0
+			-- A wait for a server at its `maxconn` may time out, so a single failure more does not justify it.
+			local waits, total = skips and last.is_clear, 0
 			for _, server in ipairs(last.candidates) do
 				if server.trust >= needed_trust and (server.has_room or waits) then
 					local requests = server.requests
