@@ -45,11 +45,9 @@ pub(crate) fn unsaved_mounts(loaded: &Loaded, name: &ServiceName) -> Vec<String>
 pub(super) fn shared_by_overlap(loaded: &Loaded) -> Vec<String> {
     let extensions = loaded.extensions();
     let services = extensions.services.iter().filter(|(_, settings)| {
-        let names_sqlite = settings
-            .application
-            .env
-            .values()
-            .any(|value| value.contains("sqlite"));
+        let names_sqlite = settings.application.env.values().any(|value| {
+            value.contains("sqlite") || value.contains(".db") && value.contains("storage/app/")
+        });
         settings
             .persist
             .iter()

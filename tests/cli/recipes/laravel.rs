@@ -365,3 +365,14 @@ fn files_outside_the_kept_directories_are_a_task() {
         laravel(&[file], &[expected]);
     }
 }
+
+#[test]
+fn a_database_among_the_uploads_gets_the_note_on_overlap() {
+    let bench = init(&[super::NODE], &["overlap = true"]);
+    let keys = "persist = [\"storage/app/\"]\nenv.FILE = \"storage/app/shop.db\"\nrun.web";
+    bench.edit("run.web", keys);
+    bench
+        .grid(&["check"])
+        .exits(0)
+        .prints("may corrupt a database");
+}
