@@ -240,6 +240,10 @@ fn a_plain_hold_reads_a_secret_once_and_warns_only_if_the_machine_is_known_to_be
     bench.file("secret", "the-value");
     bench.file("build", "v2 {{ secrets.key }}");
     assert!(warns());
+    bench.file("apply.sh", "! grep -q v2 build");
+    push(bench).exits(4).prints("halted at web1");
+    std::fs::remove_file(bench.path("secret")).unwrap();
+    assert!(warns());
 }
 
 #[test]

@@ -341,7 +341,7 @@ pub(crate) fn rollouts(
 }
 
 /// The machines that are behind, or that only the halt of a rollout keeps from its version.
-/// Omits those that cannot be composed, of which this is unknown.
+/// Of a machine that cannot be composed, this is known only if a rollout has halted there.
 pub(crate) fn outdated_machines(
     composer: &Composer,
     mesh: &Mesh,
@@ -350,7 +350,11 @@ pub(crate) fn outdated_machines(
 ) -> BTreeSet<NodeName> {
     let mut known = survey(composer, &state.world(mesh));
     let is_uncomposable = |reason: &Reason| matches!(reason, Reason::Uncomposable(_));
-    known.retain(|_, summary| !summary.reasons.iter().any(is_uncomposable));
+    let deployments = state.deployments.services.values();
+    let failed = BTreeSet::from_iter(deployments.filter_map(|it| Some(&it.halt.as_ref()?.node)));
+    known.retain(|node, summary| {
+        failed.contains(node) || !summary.reasons.iter().any(is_uncomposable)
+    });
     let mut halted = BTreeSet::new();
     for (name, status) in rollouts(composer, mesh, state, today) {
         if let Some(service) = mesh.services.get(&name)
