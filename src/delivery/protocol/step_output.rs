@@ -67,6 +67,7 @@ impl Run {
 
     /// Appends the lines and the ending in which a `later` run differs, so that a crash loop shows each cause once.
     fn add_differences(&mut self, later: &Self) {
+        self.update_errors(later);
         let known = BTreeSet::from_iter(self.lines.iter().map(|line| wording(line)));
         let is_new = |line: &&String| !known.contains(&wording(line));
         let new = Vec::from_iter(later.lines.iter().filter(is_new).cloned());
@@ -77,6 +78,22 @@ impl Run {
             self.lines.extend(new);
         } else if later.has_status && later.ending != self.ending {
             self.lines.push(format!("[a later run {ending}]"));
+        }
+    }
+
+    /// An error that differs only in a number, such as a port, may have another cause. The later one is the lasting one.
+    fn update_errors(&mut self, later: &Self) {
+        let errors = Vec::from_iter(later.lines.iter().filter(|line| is_error(line)));
+        for line in self
+            .lines
+            .iter_mut()
+            .filter(|line| is_error(line) && !later.lines.contains(line))
+        {
+            let words = wording(line);
+            let update = errors.iter().find(|error| wording(error) == words).copied();
+            if let Some(update) = update {
+                line.clone_from(update);
+            }
         }
     }
 
@@ -239,7 +256,9 @@ impl StepOutput {
             true => MAX_LINES - MAX_STEP_LINES,
             false => MIN_RUN_LINES,
         };
-        let mut shown = excerpt(&last_try, MAX_LINES - needed.min(reserved));
+        // A check repeats its lines with each try.
+        let wanted = MAX_STEP_LINES.max(2 * BTreeSet::from_iter(&last_try).len());
+        let mut shown = excerpt(&last_try, wanted.min(MAX_LINES - needed.min(reserved)));
         let room = MAX_LINES.saturating_sub(shown.len());
         if needed > room {
             runs.truncate(room / MIN_RUN_LINES);
@@ -250,5 +269,45 @@ impl StepOutput {
             shown.extend(excerpt(&run.lines, share.saturating_sub(1)));
         }
         (shown, runs.into_iter().next())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn shown(own: &[&str], runs: &[(&str, &[&str])]) -> String {
+        let mut output = StepOutput::default();
+        for line in own {
+            output.push(line);
+        }
+        for (result, lines) in runs {
+            output.begin(OUTPUT_STEP);
+            output.push(&format!("grid.shop.app.web.service 1 {result}"));
+            for line in *lines {
+                output.push(line);
+            }
+        }
+        output.shown("check").0.join("\n")
+    }
+
+    #[test]
+    fn an_error_that_changes_only_in_a_number_is_shown_as_it_lasts() {
+        let text = shown(
+            &[],
+            &[
+                ("exited:1", &["Error: connect ECONNREFUSED 127.0.0.1:5432"]),
+                ("exited:1", &["Error: connect ECONNREFUSED 127.0.0.1:6379"]),
+            ],
+        );
+        assert!(text.ends_with(":6379") && !text.contains(":5432"), "{text}");
+    }
+
+    #[test]
+    fn the_repeated_line_of_a_check_leaves_room_for_the_process() {
+        let lines = Vec::from_iter((1..=12).map(|number| format!("line {number}")));
+        let lines = Vec::from_iter(lines.iter().map(String::as_str));
+        let text = shown(&["no answer"; 40], &[("running", &lines)]);
+        assert!(text.ends_with(&lines.join("\n")), "{text}");
     }
 }
