@@ -171,6 +171,18 @@ fn the_value_of_the_only_secret_is_withheld_after_its_removal() {
 }
 
 #[test]
+fn the_value_of_a_removed_secret_with_a_computed_name_is_withheld() {
+    for rest in ["", "[secrets.other]\ngenerate = 16"] {
+        let bench = deployed(&format!("command = ['cat', 'secret']\n{rest}"));
+        bench.file("key.j2", "{% set name = 'key' %}{{ secrets[name] }}.");
+        bench.grid(&["push", "m"]).exits(0);
+        bench.edit("[secrets.key]\ncommand = ['cat', 'secret']", "");
+        bench.file("key.j2", "bad");
+        assert_withheld(&failed_push(&bench, "-v"), FORMER);
+    }
+}
+
+#[test]
 fn a_mesh_without_secrets_keeps_the_output_of_its_rollback() {
     let bench = supplied();
     bench.edit("[secrets.key]\ncommand = [\"cat\", \"secret\"]", "");

@@ -77,13 +77,11 @@ pub(crate) fn secrets_read_by<'a>(mesh: &'a Mesh, version: &Version) -> BTreeSet
     mesh.secrets.keys().filter(is_read).collect()
 }
 
-/// Whether a template of `version` names a secret that is no longer declared.
+/// Whether a template of `version` names a secret that is no longer declared, or computes a name.
 pub(crate) fn reads_removed_secret(mesh: &Mesh, version: &Version) -> bool {
-    let templates = version.templates.values();
-    let mut keys = templates
-        .filter_map(|text| keys_of("secrets", text))
-        .flatten();
-    keys.any(|key| mesh.secrets.keys().all(|name| key != name.as_str()))
+    let is_removed = |key: &String| mesh.secrets.keys().all(|name| key != name.as_str());
+    let mut templates = version.templates.values();
+    templates.any(|text| keys_of("secrets", text).is_none_or(|keys| keys.iter().any(is_removed)))
 }
 
 /// The names that follow `vars` in `templates`, or `None` if one of them uses `vars` as a whole.
