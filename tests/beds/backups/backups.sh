@@ -155,6 +155,9 @@ recovers_with_warning restore --all "$B/backups" --yes
 lose_db2
 grid 4 push --all
 grid 0 restore db "$B"/backups/*/db.age --yes
+cut_off db2
+grid 4 push --all
+start_sshd db2
 recovers_with_warning push --behind
 # A database whose consumer has left lacks grants, as a lost one does.
 printf '[services.wiki]\nnode = "web"\nconsumes = ["db"]\n' >>"$MESH/mesh.toml"
