@@ -50,7 +50,7 @@ def is_clean(script: str, fragments: tuple[Path, ...]) -> bool:
         script += 'unchecked=""\n'
     # Assembly has removed the fragments' directives.
     waived = INTENDED | {code for path in fragments for code in re.findall(r"SC\d{4}", path.read_text())}
-    shell = "bash" if script.startswith("#!/bin/bash\n") else "sh"
+    shell = "bash" if any(path.read_text().startswith("#!/bin/bash\n") for path in fragments) else "sh"
     options = ["--norc", f"--shell={shell}", "--severity=warning", "--exclude", ",".join(waived - {UNSET_VARIABLE})]
     result = subprocess.run(
         [*SHELLCHECK, *options, "-"], input=strip(script), text=True, capture_output=True, timeout=300, check=False
