@@ -21,9 +21,8 @@ list_mounts_in() {
 		$2
 	END
 }
-list_remaining_in() {
-	is_in_running_volume "$1" || list_mounts_in "$1" "$(say "$next_mounts" | awk -F "$tab" '$2 == "writable" && $3 != "-"')"
-}
+list_writable_next() { say "$next_mounts" | awk -F "$tab" '$2 == "writable" && $3 != "-"'; }
+list_remaining_in() { is_in_running_volume "$1" || list_mounts_in "$1" "$(list_writable_next)"; }
 # The next version's writable mounts with a source inside new volumes.
 list_remaining_mounts() { for_each list_remaining_in "$volumes"; }
 list_running_in() { ! was_persistent "$1" || list_mounts_in "$1" "$running_mounts"; }

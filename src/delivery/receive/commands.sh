@@ -12,7 +12,8 @@ relay_output() {
 	local forwarded=0 received=0 complete="" room=$(($1 - 12000)) text=. selection=+1 block line count=0 kept_from
 	local kept=0 tail_lines=300 tail_room=12000 tail_size=0
 	exec 4>&- 6>&-
-	# An error may precede a long trace. The limit of a send has room for this, since the full budget ends at 700,000 bytes.
+	# An error may precede a long trace.
+	# The limit of a send has room for this, since the full budget ends at 700,000 bytes.
 	[ "$1" -lt 65536 ] || tail_room=32000
 	[ "$room" -gt 0 ] || { room=0 && exec >"$scratch/held"; }
 	while [ $received -lt 8388608 ] && block=$(dd bs=65536 count=1 5>&- | tr "\000" "?" && echo .) && [ "$block" != . ]; do

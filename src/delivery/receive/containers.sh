@@ -84,8 +84,9 @@ end_mount_copies() {
 }
 # Follows the activation, because a rollback may need the files.
 clear_new_volumes() {
-	[ -f "$releases/$new/commands/$svc/persist" ] && has_image "$new" "$new" && is_changed &&
-		[ "$(print_mount_options "$new")" ] && [ "$(print_persistent_in "$old")" != "$(print_persistent_in "$new")" ] || return 0
+	[ -f "$releases/$new/commands/$svc/persist" ] && has_image "$new" "$new" && is_changed || return 0
+	[ "$(print_mount_options "$new")" ] || return 0
+	[ "$(print_persistent_in "$old")" != "$(print_persistent_in "$new")" ] || return 0
 	run_on_containers new-volumes 300 "$old" "$new" || clear_failure
 }
 # Runs the step `remove` of release $1, which deletes every image that has a record. A revoked service returns with the

@@ -1,5 +1,5 @@
-# Reports the processes of a service that has failed, and detects a crash loop during its check. The scripts of a release
-# cannot do this, since an edit of them would restart every service.
+# Reports the processes of a service that has failed, and detects a crash loop during its check.
+# The scripts of a release cannot do this, since an edit of them would restart every service.
 #
 # The files started.STEP.SERVICE have the time at which this send began `apply` or `overlap`.
 
@@ -23,7 +23,8 @@ list_daemons() {
 
 # Precedes the report of the first failure. protocol/step_output.rs reads these messages.
 report_processes() {
-	local svc="$failure_service" mark="$root/run/started.apply.$failure_service" since="" units unit started_units="" run_code run_error
+	local svc="$failure_service" mark="$root/run/started.apply.$failure_service"
+	local since="" units unit started_units="" run_code run_error
 	[ -z "$has_reported_processes$rolling_back$recovering" ] && [ -d /run/systemd/system ] || return 0
 	has_reported_processes=1
 	case $failure_step in
@@ -60,15 +61,16 @@ is_new_run() {
 	[ "$since" ] && [ "$(timeout 5 journalctl --quiet --output cat --since "@$since" "INVOCATION_ID=$1" \
 		MESSAGE_ID=7d4958e842da4a758f6c1cdc7b36dcc5 MESSAGE_ID=39f53479d3a045ac8e11786248231fbf)" ]
 }
+# A worker's port says nothing about the check.
+is_worker_unit() {
+	[ "$units" != "$unit$nl" ] && [ "$units" != "$unit" ] &&
+		! grep -qs "export PORT=" "$unit_directory/$unit"
+}
 # $1 is "INVOCATION RESULT". Without an invocation, no output is relayed.
 report_run() {
 	local run="$1" ports=""
 	announce output "$svc" 30
-	case $run in *" running")
-		# A worker's port says nothing about the check.
-		[ "$units" != "$unit$nl" ] && [ "$units" != "$unit" ] && ! grep -qs "export PORT=" "$unit_directory/$unit" || ports=$(print_ports)
-		;;
-	esac
+	case $run in *" running") is_worker_unit || ports=$(print_ports) ;; esac
 	say "out $svc $unit ${since:-$(($(date +%s) - 600))} ${run#* }$ports"
 	run=${run%% *}
 	[ "$run" ] || return 0
@@ -83,7 +85,10 @@ print_late_stream() {
 		NF { field[$1] = $2; next }
 		field["INVOCATION_ID"] == run { started = 1 }
 		field["_SYSTEMD_INVOCATION_ID"] == run && field["_STREAM_ID"] { exit }
-		started && field["_STREAM_ID"] && !field["_SYSTEMD_INVOCATION_ID"] { print "_STREAM_ID=" field["_STREAM_ID"] " +"; exit }
+		started && field["_STREAM_ID"] && !field["_SYSTEMD_INVOCATION_ID"] {
+			print "_STREAM_ID=" field["_STREAM_ID"] " +"
+			exit
+		}
 		{ split("", field) }'
 }
 # Prints "INVOCATION RESULT" for the first failure, or else the first exit with status 0, and for the last run that has
@@ -115,14 +120,14 @@ print_present_run() {
 }
 # Prints the TCP ports on which the processes of $unit listen, each after a space.
 print_ports() {
-	local group pid sockets port
+	local group pid sockets listening port
 	group=$(timeout 5 systemctl show --value --property ControlGroup -- "$unit") && [ "$group" ] || return 0
 	sockets=$(while read -r pid; do ls -l "/proc/$pid/fd"; done <"/sys/fs/cgroup$group/cgroup.procs" |
 		sed -n 's/.*socket:\[\([0-9]*\)\]$/\1/p' | head -n 5000 | tr "\n" " ")
-	for port in $(cat /proc/net/tcp /proc/net/tcp6 |
-		awk -v own=" $sockets" '$4 == "0A" && index(own, " " $10 " ") { print substr($2, length($2) - 3) }' | sort -u | head -n 8); do
-		printf " %d" "0x$port"
-	done
+	listening=$(cat /proc/net/tcp /proc/net/tcp6 |
+		awk -v own=" $sockets" '$4 == "0A" && index(own, " " $10 " ") { print substr($2, length($2) - 3) }' |
+		sort -u | head -n 8)
+	for port in $listening; do printf " %d" "0x$port"; done
 }
 # Forwards the entries that the arguments select. The script fails, so that they are shown even beyond the budget.
 relay_journal() {
@@ -160,6 +165,7 @@ is_crash_loop() {
 	start=$((clock + $2 + 15 - 600))
 	read_line "/run/${prefix}applied"
 	[ "${first_line:-0}" -lt $start ] || start=$first_line
-	failures=$(timeout 5 journalctl --quiet --output cat --since "@$start" "UNIT=$unit" MESSAGE_ID=d9b373ed55a64feb8242e02dbe79a49c | wc -l)
+	failures=$(timeout 5 journalctl --quiet --output cat --since "@$start" \
+		"UNIT=$unit" MESSAGE_ID=d9b373ed55a64feb8242e02dbe79a49c | wc -l)
 	[ "$failures" -ge 2 ] && run_error="$unit failed twice in ten minutes, so the check cannot pass"
 }
