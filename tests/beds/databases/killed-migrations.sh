@@ -62,6 +62,8 @@ sql postgres "GRANT CONNECT ON DATABASE app TO analyst"
 
 analyse app
 begin_query earlier "$(at box cat /var/lib/grid/bed/current/services/app/bindings/db/uri)" "LOCK other IN SHARE MODE"
+# The push knows the start of a migration only to within the delay of its connection, which grows with the load.
+within 20 is 1 sessions "application_name = 'earlier' AND backend_start < now() - interval '8 seconds'"
 migration app 'ALTER TABLE items ADD COLUMN queued int;'
 grid 4 push box
 expect 1 get box :8000
