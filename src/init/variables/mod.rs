@@ -4,7 +4,7 @@ mod image_files;
 mod role;
 mod side_scripts;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) use self::role::{
     Role, binding_entry, is_confidential, is_of_other_host, is_site_address,
@@ -248,5 +248,26 @@ impl Variables {
             self.entry(name).image =
                 Some(value.clone()).filter(|value| !value.is_empty() && !value.starts_with('$'));
         }
+        // The draft does not pass the arguments of Compose to the build, so its image lacks these values.
+        for name in copies_of_compose_arguments(survey).unwrap_or_default() {
+            let variable = self.entry(&name);
+            variable.production = variable.deployed().map(str::to_owned);
+        }
     }
+}
+
+/// The variables of `ENV` that only repeat an argument of Compose, for which the Dockerfile has no default.
+fn copies_of_compose_arguments(survey: &Survey) -> Option<BTreeSet<String>> {
+    let image = survey.image.as_ref()?;
+    let arguments = &survey.stack.web.as_ref()?.build_arguments;
+    let dockerfile = &image.dockerfile;
+    let needed = arguments
+        .keys()
+        .filter(|name| !dockerfile.has_default(name));
+    let mut names = dockerfile.variables_from(image.build()?.target.as_deref(), needed);
+    names.retain(|name| {
+        let value = image.stage.environment.get(name);
+        arguments.values().any(|argument| Some(argument) == value)
+    });
+    Some(names)
 }

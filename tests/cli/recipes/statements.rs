@@ -184,6 +184,36 @@ fn an_argument_without_a_default_takes_the_value_of_compose() {
 }
 
 #[test]
+fn a_variable_that_repeats_an_argument_of_compose_is_declared() {
+    let arguments = "args: { PORT: 4000, ZONE: eu, TOOLS: /opt, API_KEY: abc }";
+    let compose = format!("services: {{ web: {{ build: {{ context: ., {arguments} }} }} }}");
+    for (instructions, expected) in [
+        (
+            "ARG PORT\nENV PORT=$PORT\nEXPOSE $PORT",
+            ["port = 4000", "PORT = \"4000\""],
+        ),
+        (
+            "ARG PORT=3000\nENV PORT=$PORT\nEXPOSE $PORT",
+            ["port = 3000", "!PORT = "],
+        ),
+        (
+            "ARG ZONE\nARG TOOLS\nENV REGION=${ZONE} PLUGINS=$TOOLS/plugins\nEXPOSE 80",
+            ["REGION = \"eu\"", "!PLUGINS = "],
+        ),
+        (
+            "ARG API_KEY\nENV API_KEY=$API_KEY\nEXPOSE 80",
+            ["port = 80", "!abc"],
+        ),
+    ] {
+        let text = format!("FROM a\n{instructions}\nCMD [\"serve\"]");
+        init(
+            &[("Dockerfile", &text), ("compose.yaml", &compose)],
+            &expected,
+        );
+    }
+}
+
+#[test]
 fn data_stays_where_the_project_has_it() {
     let databases = (
         "config/database.yml",
