@@ -26,7 +26,6 @@ mod library;
 mod mesh;
 mod provision;
 mod push;
-mod released_api;
 mod signals;
 mod site;
 mod store;
