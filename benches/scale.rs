@@ -145,7 +145,7 @@ fn credentials(operator: &Operator) -> (Identity, Holder) {
 fn simulate_push(operator: &Operator, count: usize, store: &mut MeshStore) {
     operator.write("mesh.toml", declaration(count));
     let folder = Utf8PathBuf::from_path_buf(operator.mesh.clone()).unwrap();
-    let mesh = grid::mesh::load(&folder).unwrap().mesh;
+    let loaded = grid::mesh::load(&folder).unwrap();
     let orders = PushOptions {
         named: Named::Behind,
         max_rounds: None,
@@ -157,9 +157,9 @@ fn simulate_push(operator: &Operator, count: usize, store: &mut MeshStore) {
     let ports = Ports {
         store,
         couriers: &mut DryRunDispatch,
-        sources: Arc::new(FsSources::new(
+        sources: Arc::new(FsSources::for_declaration(
             folder,
-            mesh.secrets.clone(),
+            &loaded,
             Box::new(|| Err(grid::store::IdentityError::NoHome)),
         )),
         chance: &mut SystemRandom,
@@ -168,7 +168,7 @@ fn simulate_push(operator: &Operator, count: usize, store: &mut MeshStore) {
     };
     let mut deploy = DeployOptions::default();
     deploy.keeps_all_versions = true;
-    let report = push_with(&mesh, &orders, deploy, ports).unwrap();
+    let report = push_with(&loaded.mesh, &orders, deploy, ports).unwrap();
     assert_eq!(report.verdict(), Verdict::Done);
     assert_eq!(report.minted, (count - providers(count)) * ACCOUNTS);
 }

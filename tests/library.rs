@@ -1,4 +1,4 @@
-//! The library's entry points honour the keys that `Mesh` lacks.
+//! The entry points on the crate's front page.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
@@ -7,7 +7,7 @@ use camino::Utf8PathBuf;
 use grid::Push;
 use grid::cli::exit::Exit;
 use grid::cli::sources::FsSources;
-use grid::compose::sources::Sources as _;
+
 use grid::delivery::{
     CourierSettings, Couriers, DeliveryEvent, Dispatch, Gate, QueryRequest, SendRequest,
 };
@@ -74,24 +74,14 @@ fn push_sends_nothing_to_an_unknown_machine_or_after_a_stop() {
     assert!(!bench.path("a/current").exists());
 }
 
-#[test]
-fn sources_for_a_declaration_carry_all_its_settings() {
-    let bench = bench();
-    let loaded = grid::mesh::load(&path(&bench, ".")).unwrap();
-    let no_identity = Box::new(|| Err(IdentityError::NoHome));
-    let sources = FsSources::for_declaration(path(&bench, "."), &loaded, no_identity);
-    assert!(Arc::ptr_eq(&sources.policies(), &loaded.policies));
-    assert!(Arc::ptr_eq(&sources.variables(), &loaded.variables()));
-    assert!(Arc::ptr_eq(&sources.extensions(), &loaded.extensions()));
-}
-
 /// Pushes as a caller that supplies its own ports.
 fn push_through(bench: &Bench, couriers: &mut dyn Dispatch) -> Report {
-    let mesh = grid::mesh::load(&path(bench, ".")).unwrap().mesh;
+    let loaded = grid::mesh::load(&path(bench, ".")).unwrap();
+    let mesh = &loaded.mesh;
     let no_identity = Box::new(|| Err(IdentityError::NoHome));
-    let sources = Arc::new(FsSources::new(
+    let sources = Arc::new(FsSources::for_declaration(
         path(bench, "."),
-        mesh.secrets.clone(),
+        &loaded,
         no_identity,
     ));
     let mut store = MemoryStore::new(StoreId([1; 8]), Era(1));
@@ -112,7 +102,7 @@ fn push_through(bench: &Bench, couriers: &mut dyn Dispatch) -> Report {
             gate: Gate::default(),
             hear: &mut |_| {},
         };
-        grid::push::push(&mesh, &options, ports).unwrap()
+        grid::push::push(mesh, &options, ports).unwrap()
     };
     // The second push verifies, which may need a drain.
     push(Named::Behind);
@@ -124,20 +114,10 @@ fn couriers(bench: &Bench) -> Couriers {
 }
 
 #[test]
-fn plain_sources_apply_the_declared_settings_unless_they_depend_on_the_environment() {
+fn push_with_own_ports_applies_the_declared_settings() {
     let bench = bench();
     bench.edit("rollout =", "persist = ['media/']\nrollout =");
     bench.file("env/staging.toml", "[services.app]\npersist = ['uploads/']");
-    let report = push_through(&bench, &mut couriers(&bench));
-    let Some(Problem::Uncomposable(error)) = report.failed.values().next() else {
-        panic!("{report:?}")
-    };
-    assert!(error.remedy().contains("FsSources::for_declaration"));
-    assert!(!bench.path("a/current").exists());
-
-    let bench = self::bench();
-    bench.edit("rollout =", "persist = ['media/']\nrollout =");
-    bench.file("env/staging.toml", "[mesh]\nname = 'staging'");
     assert_eq!(
         push_through(&bench, &mut couriers(&bench)).verdict(),
         Verdict::Done

@@ -22,7 +22,7 @@ use super::{GlobalArgs, interrupt, mesh_dir, who};
 use crate::delivery::host_key_prompt::HostKeyAnswers;
 use crate::delivery::sudo::SudoPasswords;
 use crate::delivery::{Couriers, Gate};
-use crate::mesh::{self, Loaded, Mesh, Recipient, SourceNeed};
+use crate::mesh::{self, Loaded, Recipient, SourceNeed};
 use crate::ops::sources::{DigestCache, FsSources, HashMeter};
 use crate::ops::store::IdentityLoader;
 pub use crate::ops::store::{Reading, Writing};
@@ -286,21 +286,6 @@ impl Context {
         Ok(self.identity.find()?)
     }
 
-    /// Like [`Context::sources_of`], but loads the declaration again for the settings that `mesh` lacks.
-    #[must_use]
-    pub fn sources(
-        &self,
-        folder: &Utf8Path,
-        mesh: &Mesh,
-        sealed_for: &[Recipient],
-    ) -> Arc<FsSources> {
-        let mut sources = self.file_sources(folder, mesh, sealed_for);
-        if let Ok(loaded) = mesh::load_in(folder, self.environment()) {
-            sources = sources.with_settings_of(&loaded);
-        }
-        Arc::new(sources)
-    }
-
     /// The sources of a declaration. `sealed_for` lists the store's recipients.
     #[must_use]
     pub fn sources_of(
@@ -309,7 +294,18 @@ impl Context {
         loaded: &Loaded,
         sealed_for: &[Recipient],
     ) -> Arc<FsSources> {
-        let mut sources = self.file_sources(folder, &loaded.mesh, sealed_for);
+        let (identity, print) = (self.identity.clone(), self.ui.stderr_printer());
+        let keys = sealed_for.iter().map(|one| one.key.trim().to_owned());
+        let mut sources = FsSources::for_declaration(
+            folder.to_owned(),
+            loaded,
+            Box::new(move || identity.find()),
+        )
+        .sealed_for(keys.collect())
+        .heard_by(Arc::new(move |secret, line| {
+            print(&Line::of(format!("secret {secret} | {line}")));
+        }));
+        sources.identity_hint = super::hints::store::identity_error;
         sources.digests = DigestCache::locate(folder, loaded, self.place(folder).path());
         if !self.ui.quiet && !self.ui.json {
             let print = self.ui.stderr_printer();
@@ -321,22 +317,6 @@ impl Context {
                 )));
             });
         }
-        Arc::new(sources.with_settings_of(loaded))
-    }
-
-    fn file_sources(&self, folder: &Utf8Path, mesh: &Mesh, sealed_for: &[Recipient]) -> FsSources {
-        let identity = self.identity.clone();
-        let print = self.ui.stderr_printer();
-        let mut sources = FsSources::new(
-            folder.to_owned(),
-            mesh.secrets.clone(),
-            Box::new(move || identity.find()),
-        );
-        sources.identity_hint = super::hints::store::identity_error;
-        let keys = sealed_for.iter().map(|one| one.key.trim().to_owned());
-        let sources = sources.sealed_for(keys.collect());
-        sources.heard_by(Arc::new(move |secret, line| {
-            print(&Line::of(format!("secret {secret} | {line}")));
-        }))
+        Arc::new(sources)
     }
 }

@@ -256,9 +256,9 @@ fn narrate(
         who: context.holder("").who,
         dry_run: presentation.is_dry_run,
     };
-    let (mesh, extensions) = (&presentation.loaded.mesh, presentation.loaded.extensions());
+    let mesh = &presentation.loaded.mesh;
     let send_time = presentation.send_time;
-    let mut narrator = Narrator::new(&mut context.ui, mesh, &extensions, heading, send_time);
+    let mut narrator = Narrator::new(&mut context.ui, mesh, heading, send_time);
     #[cfg(debug_assertions)]
     let stop_after = crate::cli::stop_after::StopAfter::default();
     let result = run(&mut |event| {

@@ -145,17 +145,13 @@ impl<'a> Files<'a> {
     }
 
     /// Adds the files for `persist` and `caches`. They come from the declaration, whichever version is rendered.
-    pub fn data_rules(
-        &mut self,
-        settings: &crate::mesh::extensions::ServiceExtensions,
-        service: &crate::mesh::Service,
-    ) -> Result<(), ComposeError> {
-        if !settings.persist.is_empty() {
-            let text = persist::render(&settings.persist, service.owner.as_ref());
+    pub fn data_rules(&mut self, service: &crate::mesh::Service) -> Result<(), ComposeError> {
+        if !service.persist.is_empty() {
+            let text = persist::render(&service.persist, service.owner.as_ref());
             self.command(persist::FILE, &text)?;
         }
-        if !settings.caches.is_empty() {
-            let text = persist::render_caches(&settings.caches);
+        if !service.caches.is_empty() {
+            let text = persist::render_caches(&service.caches);
             self.command(persist::CACHES_FILE, &text)?;
         }
         Ok(())

@@ -43,7 +43,7 @@ use super::sources::Sources;
 use super::templates::Templates;
 use super::versions::DeclaredVersions;
 use super::{ComposeError, World};
-use crate::mesh::{DeployPolicies, Node};
+use crate::mesh::{DeployPolicies, Mesh, Node, is_network_service};
 use crate::state::Release;
 use crate::state::bundle::{Bundle, Content};
 use crate::state::manifest::{FORMAT, Manifest, ServiceManifest};
@@ -70,7 +70,7 @@ pub struct Composer {
     pub(crate) versions: DeclaredVersions,
     renderers: VersionRenderers,
     /// Includes the policies that `follows` implies.
-    pub(crate) policies: Arc<DeployPolicies>,
+    pub(crate) policies: DeployPolicies,
 }
 
 impl std::fmt::Debug for dyn Sources {
@@ -81,19 +81,18 @@ impl std::fmt::Debug for dyn Sources {
 
 impl Composer {
     /// Creates a composer for `mesh`.
-    #[must_use]
-    pub fn new(mesh: &crate::mesh::Mesh, sources: Arc<dyn Sources>) -> Self {
-        Self {
-            templates: Templates::new(mesh, Arc::clone(&sources)),
-            versions: DeclaredVersions::new(Arc::clone(&sources)),
-            renderers: VersionRenderers::default(),
-            policies: leaders::policies(sources.policies(), &sources.extensions()),
-            sources,
-        }
+    pub fn new(mesh: &Mesh, sources: Arc<dyn Sources>) -> Self {
+        Self::with_templates(mesh, Templates::new(mesh, Arc::clone(&sources)), sources)
     }
 
-    pub(crate) fn extensions(&self) -> Arc<crate::mesh::Extensions> {
-        self.sources.extensions()
+    fn with_templates(mesh: &Mesh, templates: Templates, sources: Arc<dyn Sources>) -> Self {
+        Self {
+            templates,
+            versions: DeclaredVersions::new(Arc::clone(&sources)),
+            renderers: VersionRenderers::default(),
+            policies: leaders::policies(mesh),
+            sources,
+        }
     }
 
     pub(crate) fn has_rollout(&self, name: &ServiceName) -> bool {
@@ -148,7 +147,7 @@ impl Composer {
             .get(node)
             .ok_or_else(|| ComposeError::NoNode(node.clone()))?;
         let goals = self.goals(world);
-        let mut outline = outline_with(world, goals, &self.extensions(), node);
+        let mut outline = outline_with(world, goals, node);
         loop {
             let mut waiting = BTreeMap::new();
             let rendered = self.render_outline(
@@ -244,13 +243,13 @@ impl Composer {
                 .map(|sent| &*sent.manifest);
             super::chunk_lists::add(&services, held, &*self.sources, contents, &mut masks);
         }
-        if let Some(rules) = super::firewall::Rules::of(world, &self.sources.extensions(), node) {
+        if let Some(rules) = super::firewall::Rules::of(world, node) {
             rules.add_service(&mut services, contents.as_deref_mut())?;
         }
-        if let Some(tunnels) = super::tunnel::Tunnels::of(world, &self.extensions()) {
+        if let Some(tunnels) = super::tunnel::Tunnels::of(world) {
             masks.extend(tunnels.add_service(declared, &mut services, contents.as_deref_mut())?);
         }
-        extend_generated_limits(&mut services, &self.extensions(), node);
+        extend_generated_limits(&mut services, world.mesh, declared);
         let has_contents = contents.is_some();
         let masks = has_contents.then_some(masks);
         let site = self.site(world, declared, contents)?;
@@ -349,16 +348,15 @@ fn former_roots(world: &World<'_>, node: &NodeName) -> BTreeSet<AbsolutePath> {
 /// Generated services have no `limits`, so a slow machine's `sync_timeout` applies to their steps.
 fn extend_generated_limits(
     services: &mut BTreeMap<ServiceName, ServiceManifest>,
-    extensions: &crate::mesh::Extensions,
-    node: &NodeName,
+    mesh: &Mesh,
+    node: &Node,
 ) {
-    use crate::mesh::extensions::{NodeExtensions, is_network_service};
-    let timeout = extensions.node(node).sync_timeout;
-    if timeout <= NodeExtensions::default().sync_timeout {
+    let timeout = node.sync_timeout;
+    if timeout <= Node::DEFAULT_SYNC_TIMEOUT {
         return;
     }
     for (name, ServiceManifest { limits, .. }) in services {
-        if is_network_service(name) || extensions.service(name).route.is_some() {
+        if is_network_service(name) || mesh.route(name).is_some() {
             for limit in [
                 &mut limits.test,
                 &mut limits.apply,

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use super::World;
 use super::rules::services::{Outline, Placed, Wait, outline};
 use crate::kinds::{Provider, Wants};
-use crate::mesh::{Consumption, CourierKind, Limits, Mesh, Move, Node, Provides, Service};
+use crate::mesh::{Consumption, CourierKind, Mesh, Move, Node, Provides, Service};
 use crate::provision::{ProvisionId, Provisions};
 use crate::state::location::Location;
 use crate::state::manifest::{
@@ -94,15 +94,7 @@ pub struct Sample {
 
 impl Sample {
     pub fn of(services: &[&str]) -> Self {
-        let mut mesh = Mesh {
-            name: MeshName::new("prod").unwrap(),
-            grid: None,
-            recipients: Vec::new(),
-            secrets: BTreeMap::new(),
-            nodes: BTreeMap::new(),
-            services: BTreeMap::new(),
-            signals: None,
-        };
+        let mut mesh = Mesh::new(MeshName::new("prod").unwrap());
         for index in 0..4 {
             let name = node(&format!("m{index}"));
             mesh.nodes.insert(name.clone(), machine(name));
@@ -140,7 +132,6 @@ impl Sample {
             runs: crate::kinds::ExecOptions::default(),
         };
         let declared = Service {
-            name: name(service),
             nodes: machines
                 .split('+')
                 .filter(|part| !part.is_empty())
@@ -148,16 +139,7 @@ impl Sample {
                 .collect(),
             provides: Some(provides),
             consumes,
-            owner: None,
-            files: Vec::new(),
-            test: None,
-            apply: None,
-            check: None,
-            remove: None,
-            metrics: None,
-            signals: None,
-            moves: Move::StopFirst,
-            limits: Limits::default(),
+            ..Service::new(name(service))
         };
         self.mesh.services.insert(name(service), declared);
     }
@@ -328,20 +310,8 @@ fn awaited(wait: &Wait) -> String {
 
 fn machine(name: NodeName) -> Node {
     Node {
-        name,
-        address: None,
-        port: None,
-        user: None,
-        identity: None,
-        root: AbsolutePath::new("/var/lib/grid/prod").unwrap(),
-        become_root: None,
         courier: CourierKind::Local,
-        tags: BTreeSet::new(),
-        hold: None,
-        pins: BTreeSet::new(),
-        site: None,
-        location: Default::default(),
-        gateway: None,
+        ..Node::new(name, AbsolutePath::new("/var/lib/grid/prod").unwrap())
     }
 }
 

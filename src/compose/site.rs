@@ -16,7 +16,7 @@ use super::site_files::{SharedFile, path};
 use super::{ComposeError, World};
 use crate::gossip::config::{KEY_FILES, SETTINGS_FILE};
 use crate::kube::{secret::Notation, yaml};
-use crate::mesh::{Move, Node, Service, Signals};
+use crate::mesh::{Node, Service, Signals};
 use crate::provision::{Identity, certificate};
 use crate::signals::providers;
 use crate::signals::site::{Peer, Peers, Pins, Scrape, Site};
@@ -291,23 +291,16 @@ pub(crate) fn service(signals: &Signals, node: &Node, name: &ServiceName) -> Ser
     let here =
         |command: &Option<crate::types::Command>| command.clone().filter(|_| node.is_observed());
     Service {
-        name: name.clone(),
-        nodes: Default::default(),
-        provides: None,
-        consumes: Default::default(),
         owner: signals.owner.clone(),
         files: match node.is_observed() {
             true => signals.files.clone(),
             false => Vec::new(),
         },
-        test: None,
         apply: here(&signals.apply),
         check: here(&signals.check),
         remove: here(&signals.remove),
-        metrics: None,
-        signals: None,
-        moves: Move::StopFirst,
         limits: signals.limits,
+        ..Service::new(name.clone())
     }
 }
 

@@ -6,7 +6,7 @@ use camino::{Utf8Path, Utf8PathBuf};
 use zeroize::Zeroizing;
 
 use crate::kinds::{KindError, TemplateError};
-use crate::mesh::{DeployPolicies, Extensions, Variables};
+
 use crate::types::{Digest, Secret, SecretName};
 
 /// A source that cannot be read.
@@ -93,22 +93,6 @@ pub trait Sources: Send + Sync {
     /// # Errors
     /// If the secret is unavailable.
     fn secret(&self, name: &SecretName) -> Result<Secret, SourceError>;
-
-    /// The variables for templates.
-    fn variables(&self) -> Arc<Variables> {
-        Arc::default()
-    }
-
-    /// The `rollout` and `migrate` settings of the declaration's services.
-    fn policies(&self) -> Arc<DeployPolicies> {
-        Arc::default()
-    }
-
-    /// The declaration's [`Loaded::extensions`](crate::mesh::Loaded::extensions). With the default, a push ignores keys
-    /// such as `persist`.
-    fn extensions(&self) -> Arc<Extensions> {
-        Arc::default()
-    }
 
     /// The secrets fetched so far, for redaction.
     fn told_secrets(&self) -> Vec<Secret> {

@@ -17,8 +17,9 @@ use super::includes::Includes;
 use super::serving::Serving;
 use super::sources::{SourceError, Sources};
 use super::variables::TemplateVariables;
+use super::versions::Restored;
 use crate::kinds;
-use crate::mesh::{Mesh, Node, Service};
+use crate::mesh::{Mesh, Node, Service, Variables};
 use crate::template::engine::engine;
 use crate::template::error::TemplateError;
 use crate::template::missing::{UndefinedName, innermost, missing};
@@ -255,16 +256,38 @@ fn node_value(node: &Node, variables: &TemplateVariables) -> Value {
 
 impl Templates {
     /// Creates the template engine for `mesh`.
-    #[must_use]
     pub fn new(mesh: &Mesh, sources: Arc<dyn Sources>) -> Self {
+        Self::with_inputs(mesh, None, Arc::clone(&mesh.variables), sources)
+    }
+
+    /// The engine for a stored version, with its templates and variables.
+    pub(super) fn of_version(mesh: &Mesh, version: &Restored) -> Self {
+        Self::with_inputs(
+            mesh,
+            Some(&version.service),
+            Arc::clone(&version.variables),
+            Arc::clone(&version.sources),
+        )
+    }
+
+    fn with_inputs(
+        mesh: &Mesh,
+        restored: Option<&Service>,
+        variables: Arc<Variables>,
+        sources: Arc<dyn Sources>,
+    ) -> Self {
         let mut engine = engine(names);
         limits::set_budget(&mut engine, mesh.nodes.len() + mesh.services.len());
         let loader = Arc::clone(&sources);
         let declared: BTreeSet<String> = mesh.templates().map(ToString::to_string).collect();
-        let extensions = sources.extensions();
+        let services = mesh.services.values().chain(restored);
+        let inline: BTreeMap<String, String> = services
+            .flat_map(|service| service.application.templates(&service.name))
+            .map(|(name, text)| (name, text.to_owned()))
+            .collect();
         engine.set_loader(move |name| {
-            let read = if let Some(text) = extensions.inline_template(name) {
-                Ok(text.to_owned())
+            let read = if let Some(text) = inline.get(name) {
+                Ok(text.clone())
             } else if declared.contains(name) {
                 loader.template(name.into())
             } else {
@@ -275,7 +298,7 @@ impl Templates {
             })?;
             Ok(Some(limits::prepare(name, &source)?.into_owned()))
         });
-        let variables = TemplateVariables::new(sources.variables());
+        let variables = TemplateVariables::new(variables);
         let nodes: BTreeMap<&str, Value> = mesh
             .nodes
             .values()
@@ -301,6 +324,10 @@ impl Templates {
             services: Value::from(services),
             variables,
         }
+    }
+
+    pub(super) fn variables(&self) -> &Variables {
+        &self.variables.declared
     }
 
     /// `path` and the templates that it has loaded in any rendering so far.

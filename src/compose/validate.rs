@@ -203,11 +203,7 @@ fn validate_files(
     placeholders: &PlaceholderSources,
     wrong: &mut ErrorSet,
 ) {
-    let extensions = placeholders.extensions();
-    let inline = extensions
-        .service(&service.name)
-        .application
-        .templates(&service.name);
+    let inline = service.application.templates(&service.name);
     let inline: Vec<Utf8PathBuf> = inline.map(|(name, _)| name.into()).collect();
     let paths: BTreeSet<&Utf8Path> = service
         .files
@@ -398,14 +394,6 @@ impl Sources for PlaceholderSources {
 
     fn place(&self, path: &Utf8Path) -> Utf8PathBuf {
         self.sources.place(path)
-    }
-
-    fn extensions(&self) -> Arc<crate::mesh::Extensions> {
-        self.sources.extensions()
-    }
-
-    fn variables(&self) -> Arc<crate::mesh::Variables> {
-        self.sources.variables()
     }
 
     fn secret(&self, _: &SecretName) -> Result<Secret, SourceError> {

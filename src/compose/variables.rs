@@ -10,7 +10,7 @@ use crate::mesh::{Node, Variables};
 
 /// The global variables are converted once and shared between machines, since they may be large.
 pub(super) struct TemplateVariables {
-    declared: Arc<Variables>,
+    pub declared: Arc<Variables>,
     global: BTreeMap<Value, Value>,
 }
 

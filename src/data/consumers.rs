@@ -14,8 +14,8 @@ use super::action::{Action, Call};
 use super::control::DataControl;
 use super::transfer::Ledger;
 use super::{DataError, Result, restore};
-use crate::mesh::extensions::application::unit_prefix;
-use crate::mesh::{Extensions, Mesh};
+use crate::mesh::Mesh;
+use crate::mesh::application::unit_prefix;
 use crate::state::data::{Consumer, Part, Place};
 use crate::state::manifest::ServiceManifest;
 use crate::state::sent::Fleet;
@@ -78,8 +78,8 @@ fn has_background_work(name: &ServiceName, held: &ServiceManifest) -> bool {
 }
 
 /// The unit of the web process of `name`.
-pub(crate) fn web_unit(mesh: &Mesh, extensions: &Extensions, name: &ServiceName) -> Option<String> {
-    let web = extensions.service(name).application.web.as_ref()?;
+pub(crate) fn web_unit(mesh: &Mesh, name: &ServiceName) -> Option<String> {
+    let web = mesh.application(name).web.as_ref()?;
     let process = web.process.as_ref()?;
     Some(format!(
         "{}{process}.service",
@@ -148,9 +148,8 @@ impl DataControl<'_> {
 
     /// An error is only a warning, since old failures expire by themselves.
     fn reset_failures(&self, part: &Part, tag: &str) {
-        let extensions = self.sources.extensions();
         for consumer in &part.consumers {
-            let application = &extensions.service(&consumer.service).application;
+            let application = self.mesh.application(&consumer.service);
             let has_processes = !application.run.is_empty() || !application.units.is_empty();
             if has_processes
                 && let Err(error) = self.control_consumer(Action::ResetFailures, consumer, tag)

@@ -68,7 +68,7 @@ impl<'a> Inventory<'a> {
         state: &'a State,
         control: &DataControl<'_>,
     ) -> Result<Self> {
-        let (service, extensions) = (control.service, control.sources.extensions());
+        let service = control.service;
         let name = &service.name;
         let mut paths = BTreeMap::new();
         for (node, machine) in &state.fleet {
@@ -87,17 +87,13 @@ impl<'a> Inventory<'a> {
                 _ => {}
             }
         }
-        let declared_paths = extensions
-            .service(name)
-            .persist
-            .iter()
-            .map(ToString::to_string);
+        let declared_paths = control.mesh.persist(name).iter().map(ToString::to_string);
         let common = match is_data_server(service) {
             true => databases(state, control),
             false => declared_paths.map(Dataset::path).collect(),
         };
         // The known copies leave out a service whose `persist` is no longer declared.
-        let known = with_known_copies(control.mesh, &extensions, state);
+        let known = with_known_copies(control.mesh, state);
         let records = known
             .services
             .get(name)

@@ -7,7 +7,7 @@ use super::action::{Action, Call};
 use super::control::DataControl;
 use super::tracking::held_server;
 use crate::compose::rules::data::{is_data_server, server_on};
-use crate::mesh::{Extensions, Mesh, Service};
+use crate::mesh::{Mesh, Service};
 use crate::state::data::{Item, Place};
 use crate::state::manifest::Grant;
 use crate::state::sent::Fleet;
@@ -49,14 +49,9 @@ impl LeftBehind {
 }
 
 /// The servers that `service` is about to leave for another one.
-pub(crate) fn find(
-    mesh: &Mesh,
-    extensions: &Extensions,
-    fleet: &Fleet,
-    service: &Service,
-) -> Vec<LeftBehind> {
+pub(crate) fn find(mesh: &Mesh, fleet: &Fleet, service: &Service) -> Vec<LeftBehind> {
     let name = &service.name;
-    let is_carried = is_data_server(service) || !extensions.service(name).persist.is_empty();
+    let is_carried = is_data_server(service) || !mesh.persist(name).is_empty();
     if is_carried || service.provides.is_none() || service.nodes.is_empty() {
         return Vec::new();
     }

@@ -10,7 +10,7 @@ use super::problems::{DataState, problems};
 use super::tracking::items;
 use crate::compose::World;
 use crate::compose::rules::data::{destination, is_data_server, leftovers, merge_target};
-use crate::mesh::{Extensions, Mesh, Service};
+use crate::mesh::{Mesh, Service};
 use crate::state::data::{Place, ServiceData};
 use crate::types::ServiceName;
 
@@ -64,11 +64,10 @@ pub(crate) fn group_of(
 /// The copies of `service` that are flagged or take the files of other machines, by their place and destination.
 pub(crate) fn relocations(
     world: &World<'_>,
-    extensions: &Extensions,
     service: &Service,
     data: &ServiceData,
 ) -> Vec<Relocation> {
-    let (items, mut relocations) = (items(world, extensions, service), BTreeMap::new());
+    let (items, mut relocations) = (items(world, service), BTreeMap::new());
     let target = merge_target(world.mesh, service, data);
     for (index, copy) in data.copies.iter().enumerate() {
         let needed = copy.select(&items);

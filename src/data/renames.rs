@@ -4,7 +4,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::mesh::{Extensions, Mesh};
+use crate::mesh::Mesh;
 use crate::state::data::{DataRecords, Place, ServiceData};
 use crate::state::sent::Fleet;
 use crate::types::{NodeName, ServiceName};
@@ -57,13 +57,13 @@ fn places_mut(data: &mut ServiceData) -> impl Iterator<Item = &mut Place> {
     live.chain(former).chain(parts.map(|part| &mut part.place))
 }
 
-pub(super) fn follow_services(mesh: &Mesh, extensions: &Extensions, records: &mut DataRecords) {
+pub(super) fn follow_services(mesh: &Mesh, records: &mut DataRecords) {
     let undeclared = records
         .services
         .keys()
         .filter(|name| !mesh.services.contains_key(*name));
     for old in Vec::from_iter(undeclared.cloned()) {
-        if let Some(new) = heir(extensions, records, &old)
+        if let Some(new) = heir(mesh, records, &old)
             && let Some(data) = records.services.remove(&old)
         {
             absorb(
@@ -75,23 +75,19 @@ pub(super) fn follow_services(mesh: &Mesh, extensions: &Extensions, records: &mu
 }
 
 /// The service that is renamed from `old`, or that has returned because the rename was reverted.
-fn heir<'a>(
-    extensions: &'a Extensions,
-    records: &DataRecords,
-    old: &ServiceName,
-) -> Option<&'a ServiceName> {
+fn heir<'a>(mesh: &'a Mesh, records: &DataRecords, old: &ServiceName) -> Option<&'a ServiceName> {
     let data = records.services.get(old)?;
     let was_named = |name: &ServiceName| data.former_names().any(|former| former == name);
-    let mut candidates = extensions
+    let mut candidates = mesh
         .services
         .iter()
-        .filter(|(_, settings)| !settings.persist.is_empty());
-    let found = candidates.find(|(name, settings)| match records.services.get(*name) {
+        .filter(|(_, service)| !service.persist.is_empty());
+    let found = candidates.find(|(name, service)| match records.services.get(*name) {
         Some(own) => {
-            settings.renamed_from.contains(old)
+            service.renamed_from.contains(old)
                 && (own.transfer.is_none() || data.transfer.is_none())
         }
-        None => settings.renamed_from.contains(old) || was_named(name),
+        None => service.renamed_from.contains(old) || was_named(name),
     });
     found.map(|(name, _)| name)
 }

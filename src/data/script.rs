@@ -11,7 +11,7 @@ use super::{DataError, Result};
 use crate::delivery::invocation::ScriptExit;
 use crate::delivery::{Couriers, Target, container_data};
 use crate::kinds::{Connection, Endpoint, Owner, Provider, data_argument};
-use crate::mesh::extensions::application::unit_prefix;
+use crate::mesh::application::unit_prefix;
 use crate::mesh::{Mesh, Node, SecretSource};
 use crate::shell_library;
 use crate::state::data::{Item, Place};
@@ -58,7 +58,7 @@ impl DataMachines for Couriers {
                     | Action::ReviewFiles
             ) =>
             {
-                let web_unit = web_unit(request.mesh, &request.sources.extensions(), service);
+                let web_unit = web_unit(request.mesh, service);
                 container_data::define_in(&mut script)
                     .set("web_unit", &web_unit.unwrap_or_default())
                     .set("prefix", &unit_prefix(&request.mesh.name, service))
@@ -166,9 +166,8 @@ fn add_server_actions(
         ("is_same", flag(request.call.is_same)),
         ("is_forced", flag(request.is_forced)),
     ];
-    let extensions = request.sources.extensions();
-    let settings = extensions.service(&request.service.name);
-    let connection = Connection::new(settings.admin_endpoint(server.clone()));
+
+    let connection = Connection::new(request.service.admin_endpoint(server.clone()));
     let engine = match provides.provider.without_tls() {
         Provider::Rabbitmq(broker) => {
             broker.count_script(&Vec::from_iter(request.call.items.iter().map(Item::name)))
@@ -179,10 +178,10 @@ fn add_server_actions(
             .ok_or_else(no_databases)?,
     };
     let traits = request.service.traits();
-    let engine = settings.setup.admin_script(request.service, engine);
+    let engine = request.service.setup.admin_script(request.service, engine);
     let installs_locales = traits.uses_system_locales
         && provides.provider.is_on_its_machine()
-        && !settings.setup.server_units.is_empty();
+        && !request.service.setup.server_units.is_empty();
     script
         .set("engine", &engine)
         .set("items", &item_arguments(request).join(" "))
@@ -210,8 +209,7 @@ fn password_line(request: Request<'_>) -> Result<Vec<u8>> {
 
 fn add_file_actions(script: &mut ShellScript, request: Request<'_>) {
     let owner = request.service.owner.as_ref();
-    let extensions = request.sources.extensions();
-    let image = &extensions.service(&request.service.name).application.image;
+    let image = &request.service.application.image;
     if request.call.action == Action::Shut {
         container_data::define_in(script);
     }

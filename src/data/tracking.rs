@@ -11,7 +11,7 @@ use crate::compose::rules::data::{
 };
 use crate::compose::rules::grants;
 use crate::kinds::{Account, Owner};
-use crate::mesh::{Extensions, Mesh, Service};
+use crate::mesh::{Mesh, Service};
 use crate::state::data::{CopyState, DataRecords, Item, LiveCopy, Place, ServiceData};
 use crate::state::manifest::{Grant, ServiceManifest};
 use crate::state::persist;
@@ -20,11 +20,7 @@ use crate::store::State;
 use crate::types::{NodeName, ServiceName};
 
 /// The stored records, with a copy for all data that a machine has acknowledged since.
-pub(crate) fn with_known_copies(
-    mesh: &Mesh,
-    extensions: &Extensions,
-    state: &State,
-) -> DataRecords {
+pub(crate) fn with_known_copies(mesh: &Mesh, state: &State) -> DataRecords {
     let mut records = state.deployments.data.clone();
 
     records.clones.retain(|node| {
@@ -34,9 +30,9 @@ pub(crate) fn with_known_copies(
             .is_some_and(|machine| machine.attempt.is_some())
     });
     super::renames::follow_machines(mesh, &state.fleet, &mut records);
-    super::renames::follow_services(mesh, extensions, &mut records);
+    super::renames::follow_services(mesh, &mut records);
     for (name, service) in &mesh.services {
-        if !is_data_server(service) && extensions.service(name).persist.is_empty() {
+        if !is_data_server(service) && mesh.persist(name).is_empty() {
             records
                 .services
                 .extract_if(name..=name, |_, data| data.transfer.is_none())
@@ -48,14 +44,14 @@ pub(crate) fn with_known_copies(
             add_databases(mesh, service, state, data);
             continue;
         }
-        for holder in extensions.service(name).renamed_from.iter().chain([name]) {
+        for holder in service.renamed_from.iter().chain([name]) {
             add_files(mesh, service, holder, state, data);
         }
     }
     records
         .services
         .retain(|_, data| *data != ServiceData::default());
-    records.handovers = replacements::track(mesh, extensions, &state.fleet, &records);
+    records.handovers = replacements::track(mesh, &state.fleet, &records);
     records
 }
 
@@ -230,8 +226,8 @@ pub(super) fn held_server(
 }
 
 /// Like [`with_known_copies`], and flags each destination that is not known to have its copy.
-pub(crate) fn track(mesh: &Mesh, extensions: &Extensions, state: &State) -> DataRecords {
-    let mut records = with_known_copies(mesh, extensions, state);
+pub(crate) fn track(mesh: &Mesh, state: &State) -> DataRecords {
+    let mut records = with_known_copies(mesh, state);
     if records.services.is_empty() {
         return records;
     }
@@ -312,7 +308,7 @@ pub(crate) fn writes(grant: &Grant) -> bool {
 }
 
 /// The databases that the grants of `service` name, or else its persistent paths.
-pub(crate) fn items(world: &World<'_>, extensions: &Extensions, service: &Service) -> Vec<Item> {
+pub(crate) fn items(world: &World<'_>, service: &Service) -> Vec<Item> {
     let name = &service.name;
     let Some(provides) = service
         .provides
@@ -320,9 +316,9 @@ pub(crate) fn items(world: &World<'_>, extensions: &Extensions, service: &Servic
         .filter(|_| is_data_server(service))
     else {
         return Vec::from_iter(
-            extensions
-                .service(name)
-                .persist
+            world
+                .mesh
+                .persist(name)
                 .iter()
                 .map(|path| Item::Path(path.to_string())),
         );

@@ -34,11 +34,11 @@ impl Couriers {
     }
 
     /// Lets machines that declare no `courier` use the system's `ssh` when the built-in client lacks a feature that
-    /// they need. Otherwise such a connection is refused. Also applies each machine's `sync_timeout`.
+    /// they need. Otherwise such a connection is refused.
     #[must_use]
     pub fn with_ssh_fallback(mut self, loaded: &Loaded) -> Self {
         self.0.allow_fallback(loaded.without_courier.clone());
-        self.0.extensions = loaded.extensions();
+
         self
     }
 

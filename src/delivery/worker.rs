@@ -26,7 +26,6 @@ use super::ssh::{Fallback, HandshakeLimiter, Ssh};
 use super::sudo::SudoPasswords;
 use super::traffic::assets::AssetScript;
 use crate::mesh::CourierKind;
-use crate::mesh::extensions::Extensions;
 use crate::types::NodeName;
 
 /// Performs requests. Clones share the couriers.
@@ -37,7 +36,7 @@ pub(super) struct Worker {
     openssh: Arc<OpenSsh>,
     local: Arc<Local>,
     fallback: Arc<Fallback>,
-    pub extensions: Arc<Extensions>,
+
     pub activation: Option<Arc<dyn ActivationHook>>,
     pub send_hook: Option<Arc<dyn SendHook>>,
     pub early_builds: Arc<EarlyBuilds>,
@@ -75,7 +74,7 @@ impl Worker {
             is_early_session: false,
             settings: Arc::new(settings),
             fallback: Arc::default(),
-            extensions: Arc::default(),
+
             activation: None,
             handshakes: Arc::default(),
             times: SendTimes::default(),
@@ -133,7 +132,7 @@ impl Worker {
             web_services: Vec::new(),
             id: random_suffix(),
             lock_wait,
-            sync_timeout: self.extensions.node(&target.node.name).sync_timeout,
+            sync_timeout: target.node.sync_timeout,
             pause: Duration::ZERO,
             early_build: self.early_action,
             assets: AssetScript::default(),

@@ -12,7 +12,7 @@ use super::transfer::Transfer;
 use super::{Engine, ImageError, ImageFiles, Result};
 use crate::delivery::invocation::ScriptError;
 use crate::delivery::{Couriers, Gate, Target};
-use crate::mesh::extensions::image::{BuildContext, ImageName, ImageSource};
+use crate::mesh::image::{BuildContext, ImageName, ImageSource};
 use crate::state::images::{ImageRecord, repository};
 use crate::types::sync::MutexExt as _;
 use crate::types::{Digest, MeshName, Secret, SecretName, ServiceName, StoreId};

@@ -10,7 +10,7 @@ use std::time::Duration;
 use super::error::EngineFailure;
 use super::{ImageError, ImageFiles, Result};
 use crate::delivery::sanitize;
-use crate::mesh::extensions::image::{BuildContext, ContextFile, ImageName};
+use crate::mesh::image::{BuildContext, ContextFile, ImageName};
 use crate::types::excerpt::{MAX_LINES, excerpt};
 use crate::types::{Digest, Secret, child};
 

@@ -6,9 +6,9 @@ use super::needs::database::Engine;
 use super::pattern::Search as _;
 use super::placement::Placement;
 use super::recipe::{Proposal, RecipeOutput};
+use crate::mesh::application::is_scheduler;
 use crate::mesh::corrections::{self, list, string};
-use crate::mesh::extensions::application::is_scheduler;
-use crate::mesh::extensions::persist::suggests_uploads;
+use crate::mesh::persist::suggests_uploads;
 use crate::types::{Digest, MeshName};
 
 const MAX_INLINE_LIST: usize = 100;

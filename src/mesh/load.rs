@@ -10,9 +10,9 @@ use camino::{Utf8Path, Utf8PathBuf};
 
 use super::diagnostics::span::{At, Problem, Span};
 use super::diagnostics::{Diagnostic, DiagnosticKind, Diagnostics, Position};
-use super::model::extensions::Extensions;
-use super::model::extensions::tunnel::Encryption;
-use super::model::variables::Variables;
+
+use super::model::tunnel::Encryption;
+
 use super::model::{FileContent, Mesh, Recipient, SecretSource};
 use super::parse::headers::Section;
 use super::parse::input::{Input, parse_name};
@@ -22,8 +22,8 @@ use super::parse::reader::read;
 use super::parse::source::{Sources, Texts};
 use super::parse::strings::Versions;
 use super::parse::{
-    consumption, extensions, misplaced_keys, provider_options, raw, service, signals, syntax,
-    variables,
+    consumption, container, firewall, image, misplaced_keys, provider_options, raw, renamed,
+    service, service_settings, setup, signals, syntax, tunnel, variables, web,
 };
 use super::tree::{EmptySubmodule, PrivateFiles, SourceDirectory};
 use super::validate;
@@ -48,8 +48,7 @@ pub(crate) enum SourceNeed {
 pub struct Loaded {
     /// The validated mesh.
     pub mesh: Mesh,
-    /// The `rollout` and `migrate` settings of the services.
-    pub policies: std::sync::Arc<super::DeployPolicies>,
+
     /// The machines that inherit their hold from `[defaults]`.
     pub held_by_default: BTreeSet<NodeName>,
     /// The machines that declare no courier, directly or in `[defaults]`.
@@ -74,8 +73,7 @@ pub struct Loaded {
     /// The declared store, unless it is the embedded one.
     pub(crate) store: Option<StoreUrl>,
     environment: Option<EnvironmentName>,
-    variables: Arc<Variables>,
-    extensions: Arc<Extensions>,
+
     /// The display path and position of each `provides` key.
     provides: BTreeMap<ServiceName, (String, Option<Position>)>,
     /// The display path and position of each secret's `file` value.
@@ -87,18 +85,6 @@ impl Loaded {
     #[must_use]
     pub fn environment(&self) -> Option<&EnvironmentName> {
         self.environment.as_ref()
-    }
-
-    /// The variables for templates.
-    #[must_use]
-    pub fn variables(&self) -> Arc<Variables> {
-        Arc::clone(&self.variables)
-    }
-
-    /// The settings that are not part of [`Loaded::mesh`].
-    #[must_use]
-    pub fn extensions(&self) -> Arc<Extensions> {
-        Arc::clone(&self.extensions)
     }
 
     /// A diagnostic at a service's `provides`, for errors found after loading. The excerpt shows the file as it was
@@ -277,27 +263,27 @@ fn load_all(
     // After a syntax error, references into the unparsed part would be falsely reported as unknown.
     if parsed.complete {
         if let Some(name) = &settings.name {
-            extensions::web::expand(
+            web::expand(
                 &mut drafts,
                 name,
                 |secret| items.secrets.contains_key(secret.as_str()),
                 &mut problems,
             );
-            extensions::container::expand(&mut drafts, name);
+            container::expand(&mut drafts, name);
         }
         service::assign(&mut drafts, &machines, &mut problems);
-        extensions::web::find_local_hops(&mut drafts);
-        extensions::web::validate_ports(&drafts, &mut problems);
+        web::find_local_hops(&mut drafts);
+        web::validate_ports(&drafts, &mut problems);
         consumption::read_all(&mut drafts, &mut problems);
-        extensions::renamed::inherit_databases(&mut drafts);
-        extensions::validate(&drafts, &mut problems);
-        extensions::firewall::reserve_name(&drafts, &machines, &mut problems);
+        renamed::inherit_databases(&mut drafts);
+        service_settings::validate(&drafts, &mut problems);
+        firewall::reserve_name(&drafts, &machines, &mut problems);
         if settings.encryption.is_on() {
-            extensions::tunnel::validate(&items, &machines, &mut problems);
+            tunnel::validate(&items, &machines, &mut problems);
         }
         validate::admin_secrets(&drafts, &items.secrets, &mut problems);
-        extensions::setup::generate_admin_passwords(&mut drafts, &mut secrets, &mut problems);
-        extensions::image::check_secrets(&drafts, &secrets, &mut problems);
+        setup::generate_admin_passwords(&mut drafts, &mut secrets, &mut problems);
+        image::check_secrets(&drafts, &secrets, &mut problems);
         provider_options::check_secrets(&drafts, &items.secrets, &mut problems);
         sites::pins(&machines, &sources, &mut problems);
         if let Some(signals) = &signals {
@@ -341,24 +327,6 @@ fn load_all(
         missing_sources,
         source_need: need,
         environment: environment.cloned(),
-        variables: Arc::new(variables),
-        extensions: Arc::new(Extensions {
-            ambiguous: BTreeSet::new(),
-            trims_blocks: settings.trims_blocks,
-            manages_sites: signals::is_managed(&items),
-            encryption: settings.encryption,
-            services: drafts
-                .iter_mut()
-                .map(|(name, draft)| (name.clone(), std::mem::take(&mut draft.extensions)))
-                .collect(),
-            nodes: machines.extensions,
-        }),
-        policies: std::sync::Arc::new(
-            drafts
-                .iter()
-                .filter_map(|(name, draft)| Some((name.clone(), draft.policy.clone()?)))
-                .collect(),
-        ),
         headless: drafts
             .iter()
             .filter(|(_, draft)| sources.after(draft.span).starts_with('.'))
@@ -375,11 +343,19 @@ fn load_all(
             recipients: settings.recipients,
             secrets,
             nodes: machines.nodes,
+            policies: drafts
+                .iter()
+                .filter_map(|(name, draft)| Some((name.clone(), draft.policy.clone()?)))
+                .collect(),
             services: drafts
                 .into_iter()
                 .map(|(name, draft)| (name, draft.service))
                 .collect(),
             signals,
+            variables: Arc::new(variables),
+            trims_blocks: settings.trims_blocks,
+            manages_sites: signals::is_managed(&items),
+            encryption: settings.encryption,
         },
         held_by_default: machines.held_by_default,
         without_courier: machines.without_courier,
@@ -497,7 +473,7 @@ impl MeshSettings {
             store: raw.store.and_then(|store| store.0),
             recipients,
             trims_blocks: raw.whitespace == Some(raw::Whitespace::Ansible),
-            encryption: extensions::tunnel::read(raw.encrypt),
+            encryption: tunnel::read(raw.encrypt),
         }
     }
 

@@ -18,8 +18,6 @@ pub use edit::{EditError, set_hold, set_nodes};
 pub(crate) use edit::{set_hold_in, set_nodes_in};
 pub use load::{LoadError, Loaded, load, load_again, load_in, load_to_check, this_version};
 pub(crate) use load::{SourceNeed, load_as, reload};
-pub(crate) use model::extensions;
-pub use model::extensions::Extensions;
 pub use model::policy::{DeployPolicies, DeployPolicy, WaveSize};
 pub use model::provider_options::{ProviderOptions, ScrapeAuth};
 pub use model::select::{SelectError, Selector, select};
@@ -29,14 +27,18 @@ pub use model::{
     Limits, Location, Mesh, Move, Node, Owner, Provides, Recipient, Resources, SITE_SERVICE,
     SecretSource, Service, ServiceSignals, Signals, SiteFiles,
 };
+pub(crate) use model::{
+    BecomePassword, application, caches, drain, engine_option, firewall, image, is_network_service,
+    persist, runtime, setup, supervisor, tunnel, web,
+};
 pub(crate) use name_setting::declared_name;
 pub(crate) use parse::environment::list as environments;
-pub(crate) use parse::extensions::web::is_domain;
 pub(crate) use parse::names::names_in;
 pub use parse::names::{Names, ServiceNames, names};
 pub use parse::raw::schema::schema;
 pub(crate) use parse::source::require_environment;
 pub use parse::strings::reason as hold_reason;
+pub(crate) use parse::web::is_domain;
 pub(crate) use parse::{calendar, corrections, strings};
 pub(crate) use store_setting::declared_store;
 pub(crate) use tree::{

@@ -145,7 +145,7 @@ impl Backup<'_> {
                 .filter(|(name, _)| is_selected(name, node))
             {
                 if held.command(name, "apply").is_some()
-                    && access.loaded.extensions().service(name).route.is_none()
+                    && access.loaded.mesh.route(name).is_none()
                     && mesh
                         .nodes
                         .get(node)

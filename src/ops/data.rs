@@ -15,18 +15,13 @@ use crate::state::data::Place;
 use crate::store::State;
 use crate::types::{Finding, NodeName, ServiceName, StoreId};
 
-pub(crate) fn has_data(loaded: &Loaded, service: &Service) -> bool {
-    is_data_server(service)
-        || !loaded
-            .extensions()
-            .service(&service.name)
-            .persist
-            .is_empty()
+pub(crate) fn has_data(service: &Service) -> bool {
+    is_data_server(service) || !service.persist.is_empty()
 }
 
 /// Whether grid can keep the writers of `service` out.
-pub(crate) fn can_shut_out(loaded: &Loaded, service: &Service) -> bool {
-    is_data_server(service) || loaded.extensions().service(&service.name).can_be_stopped()
+pub(crate) fn can_shut_out(service: &Service) -> bool {
+    is_data_server(service) || service.can_be_stopped()
 }
 
 /// The services that have data on a machine or on record, whether or not the declaration still says so.
@@ -134,11 +129,6 @@ impl DataAccess<'_> {
 }
 
 /// A container may have data without `persist`.
-pub(crate) fn has_image(loaded: &Loaded, service: &Service) -> bool {
-    let extensions = loaded.extensions();
-    extensions
-        .service(&service.name)
-        .application
-        .image
-        .is_some()
+pub(crate) fn has_image(service: &Service) -> bool {
+    service.application.image.is_some()
 }

@@ -168,7 +168,7 @@ pub(crate) fn unfinished_handover<'a>(
     {
         return None;
     }
-    let handovers = with_known_copies(mesh, &loaded.extensions(), state).handovers;
+    let handovers = with_known_copies(mesh, state).handovers;
     let (service, _) = machine.services().find(|(name, held)| {
         let successor = mesh.services.get(handovers.current_name(mesh, name));
         successor.is_some_and(|successor| {
@@ -183,7 +183,7 @@ pub(crate) fn unfinished_handover<'a>(
 
 /// Records where the data is before the machines that show it are forgotten.
 pub(crate) fn keep_data_record(loaded: &Loaded, state: &State) -> Option<Change> {
-    let data = with_known_copies(&loaded.mesh, &loaded.extensions(), state);
+    let data = with_known_copies(&loaded.mesh, state);
     (data != state.deployments.data).then(|| {
         Change::Deployments(DeploymentUpdate {
             data: Some(data),

@@ -6,16 +6,16 @@ use crate::compose::rules::data::leftovers;
 use crate::compose::rules::predecessors::is_only_retained;
 use crate::data::relocations::{group_of, relocated};
 use crate::data::tracking::with_known_copies;
-use crate::mesh::{Extensions, Loaded, Mesh, Service};
+use crate::mesh::{Mesh, Service};
 use crate::push::retained::proven_balancers;
 use crate::state::deployment::{DeploymentUpdate, Deployments};
 use crate::store::{Change, State};
 use crate::types::{NodeName, ServiceName};
 
 /// The deployments as the next push begins with them.
-pub(crate) fn tracked(mesh: &Mesh, extensions: &Extensions, state: &State) -> Deployments {
+pub(crate) fn tracked(mesh: &Mesh, state: &State) -> Deployments {
     Deployments {
-        data: with_known_copies(mesh, extensions, state),
+        data: with_known_copies(mesh, state),
         ..state.deployments.clone()
     }
 }
@@ -23,11 +23,10 @@ pub(crate) fn tracked(mesh: &Mesh, extensions: &Extensions, state: &State) -> De
 /// The `named` service with those that must move with it, or else all whose data is relocated or would stay behind.
 pub(crate) fn services_to_move(
     mesh: &Mesh,
-    extensions: &Extensions,
     state: &State,
     named: Option<&ServiceName>,
 ) -> BTreeSet<ServiceName> {
-    let deployments = tracked(mesh, extensions, state);
+    let deployments = tracked(mesh, state);
     let relocated = relocated(&state.world(mesh).with_deployments(&deployments));
     match named {
         Some(name) => group_of(mesh, &relocated, name),
@@ -52,20 +51,16 @@ pub(crate) fn services_to_move(
 /// The change that lets the retained balancers `nodes` go. Releasing one twice is no error.
 pub(crate) fn release(
     mesh: &Mesh,
-    extensions: &Extensions,
     state: &State,
     nodes: &BTreeSet<NodeName>,
 ) -> Result<Change, String> {
-    let (world, mut records) = (
-        state.world(mesh),
-        with_known_copies(mesh, extensions, state),
-    );
+    let (world, mut records) = (state.world(mesh), with_known_copies(mesh, state));
     for node in nodes {
         let domains = records.handovers.retained.remove(node).unwrap_or_default();
         if domains.is_empty()
             && world
                 .services_on(node)
-                .any(|service| extensions.service(&service.name).route.is_some())
+                .any(|service| service.route.is_some())
         {
             return Err(format!(
                 "cannot release {node}: it is a declared balancer, not a replaced one"
@@ -73,7 +68,7 @@ pub(crate) fn release(
         }
         if let Some(domain) = domains
             .iter()
-            .find(|domain| proven_balancers(&world, extensions, domain).is_none())
+            .find(|domain| proven_balancers(&world, domain).is_none())
         {
             return Err(format!(
                 "cannot release {node}: the new balancers of {domain} have yet to pass a push"
@@ -87,12 +82,10 @@ pub(crate) fn release(
 }
 
 /// Whether `service` can wait for the data of a predecessor, even if it has none of its own.
-pub(crate) fn may_replace_service(loaded: &Loaded, service: &Service) -> bool {
-    let extensions = loaded.extensions();
-    let settings = extensions.service(&service.name);
-    settings.application.web.is_some()
-        || !settings.renamed_from.is_empty()
-        || !settings.default_databases.is_empty()
+pub(crate) fn may_replace_service(service: &Service) -> bool {
+    service.application.web.is_some()
+        || !service.renamed_from.is_empty()
+        || !service.default_databases.is_empty()
 }
 
 /// `mesh` with each service also on the machines that it has yet to leave. A retained balancer may be dead.

@@ -63,7 +63,7 @@ pub(crate) fn run(
     sources: &Arc<dyn Sources>,
 ) -> Vec<String> {
     let mesh = &loaded.mesh;
-    let mut notes = match loaded.extensions().manages_sites {
+    let mut notes = match loaded.mesh.manages_sites {
         true => Vec::new(),
         false => signals::systemd_unit_warnings(mesh),
     };
@@ -161,14 +161,14 @@ fn hazards(directory: &Utf8Path, loaded: &Loaded, sources: &Arc<dyn Sources>) ->
 
 /// The declared settings that will not do what they say, although no step need fail. A push folds each group.
 fn ineffective_settings(directory: &Utf8Path, loaded: &Loaded, scan: Scan) -> Vec<Vec<String>> {
-    let (mesh, extensions) = (&loaded.mesh, loaded.extensions());
+    let mesh = &loaded.mesh;
     let mut groups = vec![shell_syntax::run(&secret_commands(mesh))];
     for service in mesh.services.values() {
-        let commands = all_commands(loaded, &extensions, service);
+        let commands = all_commands(loaded, service);
         groups.push(unrendered::files(directory, loaded, service));
         groups.push(unrendered::commands(&commands));
         groups.push(shell_syntax::run(&commands));
-        groups.extend(scripts::run(directory, &extensions, service));
+        groups.extend(scripts::run(directory, service));
     }
     let others = unrendered::settings(directory, loaded)
         .into_iter()
@@ -186,22 +186,20 @@ fn ineffective_settings(directory: &Utf8Path, loaded: &Loaded, scan: Scan) -> Ve
 
 /// The notes that may explain a failure of a service's commands, grouped by lint.
 fn lint_service(loaded: &Loaded, service: &Service) -> [Vec<String>; 6] {
-    let extensions = loaded.extensions();
-    let settings = extensions.service(&service.name);
-    let all = all_commands(loaded, &extensions, service);
+    let all = all_commands(loaded, service);
     [
         // A literal `$` may be intended, so no push warns of one beforehand.
         all.iter().filter_map(shell_expansion::run).collect(),
         engines::run(&all),
         // A build creates files that the declaration does not list.
-        match settings.application.build.is_some()
-            || settings.application.dependencies.is_some()
-            || settings.application.image.is_some()
+        match service.application.build.is_some()
+            || service.application.dependencies.is_some()
+            || service.application.image.is_some()
         {
             true => Vec::new(),
             false => missing_file::run(service),
         },
-        match &settings.application.user {
+        match &service.application.user {
             Some(user) => user_files::run(service, user),
             None => Vec::new(),
         },

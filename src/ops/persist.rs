@@ -36,8 +36,8 @@ fn warning(mesh: &Mesh, fleet: &Fleet, holder: &ServiceName, text: String) -> Fi
 
 /// Warns when a service with `persist` grows beyond its only machine.
 fn files_split(loaded: &Loaded, fleet: &Fleet, service: &Service) -> Option<String> {
-    let (name, extensions) = (&service.name, loaded.extensions());
-    let paths = &extensions.service(name).persist;
+    let name = &service.name;
+    let paths = loaded.mesh.persist(name);
     let holders = fleet
         .values()
         .filter(|machine| machine.holds(name).is_some());
@@ -87,13 +87,8 @@ fn keys_left_by(
     provider: &ServiceName,
     old: &RedisWants,
 ) -> Option<String> {
-    let (mesh, extensions) = (&loaded.mesh, loaded.extensions());
-    let is_successor = |service: &&Service| {
-        extensions
-            .service(&service.name)
-            .renamed_from
-            .contains(old_name)
-    };
+    let mesh = &loaded.mesh;
+    let is_successor = |service: &&Service| service.renamed_from.contains(old_name);
     let service = mesh
         .services
         .get(old_name)
@@ -127,8 +122,8 @@ fn keys_left_by(
 
 /// The warning of [`data_left_behind`] for one service.
 pub(crate) fn data_left_by(loaded: &Loaded, fleet: &Fleet, name: &ServiceName) -> Option<String> {
-    let (mesh, extensions) = (&loaded.mesh, loaded.extensions());
-    let paths = &extensions.service(name).persist;
+    let mesh = &loaded.mesh;
+    let paths = mesh.persist(name);
     let service = mesh.services.get(name)?;
     let provider = service.provides.as_ref().map(|provides| &provides.provider);
     let subject = match service.traits().contents {
@@ -182,7 +177,7 @@ pub(crate) fn data_left_by(loaded: &Loaded, fleet: &Fleet, name: &ServiceName) -
     }
     let arrival = match arriving.is_empty() {
         true => String::new(),
-        false if super::data::has_data(loaded, service) => format!(
+        false if super::data::has_data(service) => format!(
             "; `grid move {name}` carries the data to {}",
             short_list(arriving)
         ),

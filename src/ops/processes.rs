@@ -8,7 +8,7 @@ use serde::Serialize;
 
 use crate::delivery::invocation::Invocation;
 use crate::delivery::{Couriers, Secrets, Target};
-use crate::mesh::extensions::application::ProcessName;
+use crate::mesh::application::ProcessName;
 use crate::state::Release;
 use crate::types::shell::ShellScript;
 use crate::types::{MeshName, NodeName, ServiceName};

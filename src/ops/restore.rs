@@ -104,7 +104,7 @@ impl<'a> Restore<'a> {
     ) -> Result<Self> {
         let mut state = store.load()?;
         // Only a push may drop the records of data that is no longer declared.
-        let tracked = tracking::track(control.mesh, &control.sources.extensions(), &state);
+        let tracked = tracking::track(control.mesh, &state);
         let records = &mut state.deployments.data;
         records
             .services

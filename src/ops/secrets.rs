@@ -2,7 +2,7 @@
 
 use crate::compose::tunnel::has_tunnel;
 use crate::mesh::Loaded;
-use crate::mesh::extensions::tunnel::TUNNEL_SECRET;
+use crate::mesh::tunnel::TUNNEL_SECRET;
 use crate::provision::secrets::{mint, mint_for_tunnels};
 use crate::store::{Change, State, SystemRandom};
 use crate::types::text::short_list;
@@ -30,7 +30,7 @@ pub(crate) fn rotate(
     let mesh = &loaded.mesh;
     if secret.as_str() == TUNNEL_SECRET && !mesh.secrets.contains_key(secret) {
         // An interface has one key, so a pair would be down until both machines had their new ones.
-        if loaded.extensions().encryption.is_on() {
+        if loaded.mesh.encryption.is_on() {
             return Err(RotateError::Encrypting);
         }
         let remaining = state

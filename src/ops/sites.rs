@@ -11,7 +11,7 @@ use crate::compose::rules::swim_keys::KeyUsage;
 use crate::compose::site as composed;
 use crate::compose::site::DesiredSite;
 use crate::compose::{ComposeError, World};
-use crate::mesh::extensions::supervisor::BINARY;
+use crate::mesh::supervisor::BINARY;
 use crate::mesh::{Mesh, Node, SITE_SERVICE};
 use crate::provision::Need;
 use crate::provision::certificate::CertificateError;
@@ -117,7 +117,7 @@ pub(crate) fn restarts(
             restarts.insert(site.node, site.why);
         }
     }
-    let is_managed = reading.loaded.extensions().manages_sites;
+    let is_managed = reading.loaded.mesh.manages_sites;
     for send in rounds.iter().flat_map(|round| &round.sends) {
         if is_managed
             && send.files.contains_key(BINARY)

@@ -5,7 +5,7 @@
 //! not inherit `$GRID_IDENTITY`.
 
 mod age_header;
-mod declared;
+
 mod digest_cache;
 mod preload;
 pub(crate) mod privacy;
@@ -22,19 +22,17 @@ pub(crate) use age_header::EncryptionProblem;
 use camino::{Utf8Path, Utf8PathBuf};
 use zeroize::Zeroizing;
 
-use self::declared::DeclaredSettings;
 pub(crate) use self::digest_cache::DigestCache;
 pub(crate) use self::preload::MAX_HELD_BYTES;
 pub(crate) use self::progress::HashMeter;
 use crate::compose::render::MAX_STORED_BYTES;
 use crate::compose::sources::{SourceError, SourceFile, Sources, escapes_directory};
-use crate::mesh::{DeployPolicies, Extensions, Loaded, SecretSource, Variables, lfs};
+use crate::mesh::{Loaded, SecretSource, lfs};
 use crate::state::chunk_list;
 use crate::store::{Identity, IdentityError};
 use crate::template::header::ANSIBLE_DEFAULTS;
 use crate::types::file::LARGE_FILE_BYTES;
 use crate::types::{Digest, Secret, SecretName};
-use std::sync::OnceLock;
 
 const MAX_TEMPLATE_BYTES: u64 = 4 * 1024 * 1024;
 
@@ -54,11 +52,7 @@ pub struct FsSources {
     /// The public keys of the store's recipients.
     sealed_for: Vec<String>,
     on_stderr: StderrHandler,
-    variables: Option<Arc<Variables>>,
-    policies: Option<Arc<DeployPolicies>>,
-    extensions: Option<Arc<Extensions>>,
-    /// Stands in for the settings that the caller did not supply.
-    declared: OnceLock<DeclaredSettings>,
+    trims_blocks: bool,
     cache: Mutex<Cache>,
     pub(crate) digests: Option<DigestCache>,
     pub(crate) meter: HashMeter,
@@ -86,27 +80,19 @@ impl std::fmt::Debug for FsSources {
 }
 
 impl FsSources {
-    /// The sources of the declaration that was loaded from `directory`, with all of its settings.
-    #[must_use]
+    /// The sources of the declaration that was loaded from `directory`.
     pub fn for_declaration(
         directory: Utf8PathBuf,
         loaded: &Loaded,
         identity: FindIdentity,
     ) -> Self {
-        Self::new(directory, loaded.mesh.secrets.clone(), identity).with_settings_of(loaded)
+        Self {
+            trims_blocks: loaded.mesh.trims_blocks,
+            ..Self::new(directory, loaded.mesh.secrets.clone(), identity)
+        }
     }
 
-    /// Adopts every setting that a [`Mesh`](crate::mesh::Mesh) lacks.
-    pub(crate) fn with_settings_of(mut self, loaded: &Loaded) -> Self {
-        self.extensions = Some(loaded.extensions());
-        self.with_variables(loaded.variables())
-            .with_policies(Arc::clone(&loaded.policies))
-    }
-
-    /// The files and secrets in `directory`. The settings that a [`Mesh`](crate::mesh::Mesh) lacks are read from the
-    /// declaration there. A service whose settings depend on the environment needs [`FsSources::for_declaration`].
-    #[must_use]
-    pub fn new(
+    fn new(
         directory: Utf8PathBuf,
         secrets: BTreeMap<SecretName, SecretSource>,
         identity: FindIdentity,
@@ -118,33 +104,11 @@ impl FsSources {
             identity_hint: |_| None,
             sealed_for: Vec::new(),
             on_stderr: Arc::new(|_, _| ()),
-            variables: None,
-            policies: None,
-            extensions: None,
-            declared: OnceLock::new(),
+            trims_blocks: false,
             cache: Mutex::new(Cache::default()),
             digests: None,
             meter: HashMeter::new(|_| ()),
         }
-    }
-
-    fn declared(&self) -> &DeclaredSettings {
-        self.declared
-            .get_or_init(|| DeclaredSettings::read(&self.directory))
-    }
-
-    /// Sets the `rollout` and `migrate` settings of the services.
-    #[must_use]
-    pub fn with_policies(mut self, policies: Arc<DeployPolicies>) -> Self {
-        self.policies = Some(policies);
-        self
-    }
-
-    /// Sets the variables for templates.
-    #[must_use]
-    pub fn with_variables(mut self, variables: Arc<Variables>) -> Self {
-        self.variables = Some(variables);
-        self
     }
 
     /// Sets the handler for the standard error of secret commands.
@@ -247,7 +211,7 @@ impl FsSources {
 
     fn read_template(&self, path: &Utf8Path) -> Result<String, SourceError> {
         let mut bytes = self.read_at_most(path, MAX_TEMPLATE_BYTES)?;
-        if self.extensions().trims_blocks {
+        if self.trims_blocks {
             bytes.extend(ANSIBLE_DEFAULTS.as_bytes());
         }
         String::from_utf8(bytes.to_vec()).map_err(|_| SourceError {
@@ -375,30 +339,6 @@ impl Sources for FsSources {
     fn secret(&self, name: &SecretName) -> Result<Secret, SourceError> {
         let mut cache = self.cache.lock().unwrap_or_else(PoisonError::into_inner);
         cached(&mut cache.secrets, name, || self.read_secret(name))
-    }
-
-    fn variables(&self) -> Arc<Variables> {
-        Arc::clone(
-            self.variables
-                .as_ref()
-                .unwrap_or_else(|| &self.declared().variables),
-        )
-    }
-
-    fn policies(&self) -> Arc<DeployPolicies> {
-        Arc::clone(
-            self.policies
-                .as_ref()
-                .unwrap_or_else(|| &self.declared().policies),
-        )
-    }
-
-    fn extensions(&self) -> Arc<Extensions> {
-        Arc::clone(
-            self.extensions
-                .as_ref()
-                .unwrap_or_else(|| &self.declared().extensions),
-        )
     }
 
     fn told_secrets(&self) -> Vec<Secret> {

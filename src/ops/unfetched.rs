@@ -12,7 +12,7 @@ use super::sources::FsSources;
 use super::text::short_list;
 use crate::compose::Composer;
 use crate::compose::rules::services::has_revoked_account;
-use crate::mesh::extensions::image::{ImageSource, MOUNTS_DIRECTORY};
+use crate::mesh::image::{ImageSource, MOUNTS_DIRECTORY};
 use crate::mesh::{
     EmptySubmodule, FileContent, Loaded, SITE_SERVICE, fetch_submodule_command, lfs,
 };
@@ -82,8 +82,8 @@ impl<'a> Unfetched<'a> {
         let mut submodules = BTreeSet::from_iter(submodules.map(|it| it.path.clone()));
         let pointers = self.pointers.values().flat_map(BTreeMap::values);
         let mut pointers = BTreeSet::from_iter(pointers.map(|it| it.path.to_owned()));
-        for settings in self.loaded.extensions().services.values() {
-            if let Some(ImageSource::Build(context)) = &settings.image_source {
+        for service in self.loaded.mesh.services.values() {
+            if let Some(ImageSource::Build(context)) = &service.image_source {
                 submodules.extend(context.empty_submodules.iter().cloned());
                 pointers.extend(context.lfs_pointers.iter().cloned());
             }
@@ -210,9 +210,8 @@ impl<'a> Unfetched<'a> {
         state: &'s State,
         today: Date,
     ) -> Vec<(&'s NodeName, &'s str, &'s FileEntry)> {
-        let extensions = self.loaded.extensions();
-        let settings = extensions.services.get(name);
-        let former_names = settings.map_or(&[][..], |it| &it.renamed_from);
+        let declared = self.loaded.mesh.services.get(name);
+        let former_names = declared.map_or(&[][..], |it| &it.renamed_from);
         let mut files = Vec::new();
         for (node, machine) in &state.fleet {
             let declared = self.loaded.mesh.nodes.get(node);

@@ -359,15 +359,7 @@ mod tests {
 
     /// A mesh that declares no accounts.
     fn mesh() -> Mesh {
-        Mesh {
-            name: crate::types::MeshName::new("prod").unwrap(),
-            grid: None,
-            recipients: Vec::new(),
-            secrets: BTreeMap::new(),
-            nodes: BTreeMap::new(),
-            services: BTreeMap::new(),
-            signals: None,
-        }
+        Mesh::new(crate::types::MeshName::new("prod").unwrap())
     }
 
     fn states(provisions: &Provisions) -> Vec<(u32, State)> {

@@ -84,10 +84,10 @@ pub(super) fn conclude(
     {
         inputs.note(FindingKind::Access.note(accounts));
     }
-    if let Some(note) = clear_pairs_note(&Tunnels::clear_pairs(&world, &inputs.extensions)) {
+    if let Some(note) = clear_pairs_note(&Tunnels::clear_pairs(&world)) {
         inputs.note(FindingKind::Access.note(note));
     }
-    let stranded = singletons::stranded(&world, &inputs.extensions, inputs.options.today);
+    let stranded = singletons::stranded(&world, inputs.options.today);
     let lockouts = lockout_faults(&world, inputs.options.today);
     for finding in job_waits(&world)
         .into_iter()
@@ -99,17 +99,17 @@ pub(super) fn conclude(
     }
     let is_rolled_back =
         |node: &NodeName| matches!(progress.failed.get(node), Some(Problem::RolledBack { .. }));
-    for process in StoppedProcess::all(&world, &inputs.extensions) {
+    for process in StoppedProcess::all(&world) {
         for finding in process.problems(is_rolled_back) {
             inputs.note(finding);
         }
     }
     let failed_after_move = report_pauses(inputs, progress);
 
-    retained::notes(&world, &inputs.extensions)
+    retained::notes(&world)
         .into_iter()
         .for_each(|note| inputs.note(FindingKind::Route.note(note)));
-    for note in addresses::notes(&world, &inputs.extensions) {
+    for note in addresses::notes(&world) {
         inputs.note_once(note);
     }
 

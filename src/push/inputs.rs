@@ -12,7 +12,7 @@ use crate::compose::rules::predecessors::is_only_retained;
 use crate::compose::sources::Sources;
 use crate::delivery::traffic::{Operation, TrafficControl};
 use crate::delivery::{Dispatch, FormCache, Gate, Secrets, Target};
-use crate::mesh::{Extensions, Mesh};
+use crate::mesh::Mesh;
 use crate::state::manifest::Manifest;
 use crate::state::sent::Fleet;
 use crate::store::State;
@@ -22,7 +22,7 @@ pub(super) struct Inputs<'a> {
     pub mesh: &'a Mesh,
     pub options: &'a PushOptions,
     pub deploy: DeployOptions,
-    pub extensions: Arc<Extensions>,
+
     pub composer: Composer,
     pub sources: Arc<dyn Sources>,
     pub gate: Gate,
@@ -43,11 +43,10 @@ impl<'a> Inputs<'a> {
         dispatch: &mut dyn Dispatch,
         state: &State,
     ) -> Self {
-        let extensions = sources.extensions();
         let composer = Composer::new(mesh, Arc::clone(&sources));
         let needs_operations = !state.deployments.drains.is_empty()
-            || extensions.has_traffic_tasks()
-            || extensions.encryption.is_on()
+            || mesh.has_traffic_tasks()
+            || mesh.encryption.is_on()
             || composer
                 .policies
                 .values()
@@ -60,7 +59,6 @@ impl<'a> Inputs<'a> {
             mesh,
             options,
             deploy,
-            extensions,
             composer,
             sources,
             gate,

@@ -12,7 +12,7 @@ use super::inputs::Inputs;
 use super::progress::Progress;
 use crate::compose::{Composer, World};
 use crate::delivery::Gate;
-use crate::mesh::{Extensions, Mesh};
+use crate::mesh::Mesh;
 use crate::types::{NodeName, ServiceName};
 
 /// A read-only view of a run, made for one decision and dropped before the step runs. A fact that must outlast the
@@ -22,7 +22,6 @@ pub(super) struct Planner<'a> {
     pub options: &'a PushOptions,
     pub inputs: &'a Inputs<'a>,
     pub composer: &'a Composer,
-    pub extensions: &'a Extensions,
     pub state: &'a CachedState,
     pub progress: &'a Progress,
     pub gate: &'a Gate,
@@ -39,7 +38,7 @@ impl<'a> Planner<'a> {
             options: inputs.options,
             inputs,
             composer: &inputs.composer,
-            extensions: &inputs.extensions,
+
             state,
             progress,
             gate: &inputs.gate,

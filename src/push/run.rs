@@ -64,8 +64,7 @@ impl Run<'_> {
         self.fail_all(self.inputs.hooks.rejected_hosts.failures());
         self.minter().mint_secrets()?;
         // Settling forgets the release of a reinstalled machine, which may be the only trace of its data.
-        let mut records =
-            tracking::with_known_copies(self.inputs.mesh, &self.inputs.extensions, &self.state);
+        let mut records = tracking::with_known_copies(self.inputs.mesh, &self.state);
         tracking::mark_unique_files(&mut records);
         self.state.set_data(records);
         self.health().forget_unassigned_routes();
@@ -81,7 +80,7 @@ impl Run<'_> {
         if let Some(before) = before {
             self.refuse_aliases(&before)?;
         }
-        for note in advance_notes(&self.state.world(self.inputs.mesh), &self.inputs.extensions) {
+        for note in advance_notes(&self.state.world(self.inputs.mesh)) {
             self.inputs.note_once(note);
         }
         self.drains().end_all()?;
@@ -162,8 +161,8 @@ impl Run<'_> {
         | Problem::Unwell(failure)
         | Problem::RolledBack { failure, .. } = &mut problem
         {
-            let (mesh, extensions) = (self.inputs.mesh, &self.inputs.extensions);
-            advise_hold(failure, (mesh, extensions), &self.state.fleet, node);
+            let mesh = self.inputs.mesh;
+            advise_hold(failure, mesh, &self.state.fleet, node);
         }
         (self.emit)(Event::Failed {
             node: node.clone(),

@@ -31,7 +31,7 @@ impl Run<'_> {
                 });
             return Ok(());
         }
-        let records = tracking::track(self.inputs.mesh, &self.inputs.extensions, &self.state);
+        let records = tracking::track(self.inputs.mesh, &self.state);
         self.state.set_data(records);
         if !self.state.deployments.services.is_empty() {
             self.rollouts().record_progress()?;

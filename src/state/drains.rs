@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use crate::mesh::extensions::drain::Drain;
+use crate::mesh::drain::Drain;
 use crate::types::{NodeName, ServiceName};
 
 pub(crate) type OpenDrains = BTreeMap<NodeName, BTreeMap<ServiceName, OpenDrain>>;

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::manifest::ServiceManifest;
-use crate::mesh::extensions::ServiceExtensions;
-use crate::mesh::extensions::image::Image;
+use crate::mesh::Service;
+use crate::mesh::image::Image;
 use crate::types::{Digest, MeshName, ServiceName};
 
 /// Far more than the versions that are kept.
@@ -38,12 +38,12 @@ pub(crate) struct ImageRecord {
 
 impl ImageRecord {
     /// Fails for a volume that is not declared. The engine would mount a temporary one there, even inside a `persist` directory.
-    pub fn require_declared_volumes(&self, settings: &ServiceExtensions) -> Result<(), String> {
-        let persistent = settings.persist.iter().map(|entry| entry.path.as_str());
+    pub fn require_declared_volumes(&self, service: &Service) -> Result<(), String> {
+        let persistent = service.persist.iter().map(|entry| entry.path.as_str());
         let declared = Vec::from_iter(
-            persistent.chain(settings.caches.iter().map(|cache| cache.glob.as_str())),
+            persistent.chain(service.caches.iter().map(|cache| cache.glob.as_str())),
         );
-        let is_mounted = |path: &str| settings.application.mounts().any(|mount| mount.is_at(path));
+        let is_mounted = |path: &str| service.application.mounts().any(|mount| mount.is_at(path));
         let mut volumes = self.volumes.iter().map(|path| path.trim_matches('/'));
         volumes.find(|path| !declared.contains(path) && !is_mounted(path)).map_or(Ok(()), |path| {
             Err(format!("a restart would empty its volume /{path}: add exactly \"/{path}/\" to `persist`, or to `caches` if it holds no data"))

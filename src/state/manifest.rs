@@ -12,7 +12,7 @@ pub use super::file_list::FileEntry;
 use super::steps::{LEADER_MARKER, WEB_MARKER};
 use crate::kinds::{Endpoint, Provider, Wants};
 use crate::mesh::Owner;
-use crate::mesh::extensions::is_network_service;
+use crate::mesh::is_network_service;
 use crate::types::{Digest, Generation, MeshName, NodeName, ServiceName};
 
 /// The manifest format that this version writes.

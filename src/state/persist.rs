@@ -11,8 +11,8 @@
 use std::fmt::Write as _;
 
 use crate::mesh::Owner;
-use crate::mesh::extensions::caches::CachePattern;
-use crate::mesh::extensions::persist::PersistentPath;
+use crate::mesh::caches::CachePattern;
+use crate::mesh::persist::PersistentPath;
 
 pub(crate) const FILE: &str = "persist";
 pub(crate) const CACHES_FILE: &str = "caches";

@@ -2,7 +2,7 @@
 
 use super::manifest::ServiceManifest;
 use super::steps::STOPPED_MARKER;
-use crate::mesh::extensions::application::{ProcessName, unit_prefix};
+use crate::mesh::application::{ProcessName, unit_prefix};
 use crate::types::{MeshName, ServiceName};
 
 impl ServiceManifest {

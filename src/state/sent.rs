@@ -9,7 +9,7 @@ use super::Release;
 use super::health::FailedChecks;
 use super::location::Location;
 use super::manifest::{Grant, Grants, ServiceManifest};
-use crate::mesh::extensions::is_network_service;
+use crate::mesh::is_network_service;
 use crate::mesh::{Mesh, Node, SITE_SERVICE};
 use crate::types::{Digest, Era, NodeName, ServiceName, Token};
 

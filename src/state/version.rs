@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::manifest::StepSeconds;
 use crate::mesh::Variables;
-use crate::mesh::extensions::application::Application;
+use crate::mesh::application::Application;
 use crate::types::{AbsolutePath, Command, Digest, ReleasePath, ServiceName};
 
 /// Data of any size in the store, as the digests of its consecutive chunks.

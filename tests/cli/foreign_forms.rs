@@ -205,6 +205,7 @@ fn a_rollout_without_waves_takes_one_machine_at_a_time() {
         let bench = one_service(line);
         grid::mesh::load(bench.path("").as_path().try_into().unwrap())
             .unwrap()
+            .mesh
             .policies
     };
     assert_eq!(

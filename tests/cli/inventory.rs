@@ -34,7 +34,7 @@ fn machines(bench: &Bench) -> Value {
         );
         (
             node.name.to_string(),
-            json!({"login": login, "tags": node.tags, "vars": loaded.variables().of(node)}),
+            json!({"login": login, "tags": node.tags, "vars": loaded.mesh.variables.of(node)}),
         )
     };
     Value::Object(loaded.mesh.nodes.values().map(machine).collect())

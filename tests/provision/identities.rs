@@ -7,7 +7,7 @@ use camino::Utf8PathBuf;
 use grid::cli::sources::FsSources;
 use grid::compose::rules::identities::blocking;
 use grid::delivery::{DeliveryEvent, Dispatch, Gate, QueryRequest, SendRequest};
-use grid::mesh::Mesh;
+use grid::mesh::{Loaded, Mesh};
 use grid::provision::days_left;
 use grid::push::{DryRunDispatch, Event, Named, Ports, PushOptions, Report, Verdict, push};
 use grid::signals::site::{Peers, Site};
@@ -77,9 +77,13 @@ impl Bed {
         std::fs::write(self.folder.join("mesh.toml"), text).unwrap();
     }
 
-    fn mesh(&self) -> Mesh {
+    fn load(&self) -> Loaded {
         let loaded = grid::mesh::load(&self.folder);
-        loaded.unwrap_or_else(|wrong| panic!("{wrong:?}")).mesh
+        loaded.unwrap_or_else(|wrong| panic!("{wrong:?}"))
+    }
+
+    fn mesh(&self) -> Mesh {
+        self.load().mesh
     }
 
     /// Pushes whoever is behind; the machines that were sent to, by round.
@@ -92,7 +96,7 @@ impl Bed {
         today: Date,
         max_rounds: Option<usize>,
     ) -> (Vec<BTreeSet<String>>, Report) {
-        let mesh = self.mesh();
+        let loaded = self.load();
         let orders = PushOptions {
             named: Named::Behind,
             max_rounds,
@@ -111,16 +115,16 @@ impl Bed {
         let ports = Ports {
             store: &mut self.store,
             couriers: &mut self.machines,
-            sources: Arc::new(FsSources::new(
+            sources: Arc::new(FsSources::for_declaration(
                 self.folder.clone(),
-                mesh.secrets.clone(),
+                &loaded,
                 Box::new(|| Err(grid::store::IdentityError::NoHome)),
             )),
             chance: &mut SystemRandom,
             gate: Gate::default(),
             hear: &mut hear,
         };
-        let report = push(&mesh, &orders, ports).unwrap();
+        let report = push(&loaded.mesh, &orders, ports).unwrap();
         (rounds, report)
     }
 

@@ -16,7 +16,7 @@ use grid::delivery::{
     Answer, Applied, DeliveryEvent, Dispatch, FailedStep, Failure, Gate, Outcome, QueryRequest,
     RemoteState, SendRequest,
 };
-use grid::mesh::Mesh;
+use grid::mesh::{Loaded, Mesh};
 use grid::provision::Need;
 use grid::push::{Event, Named, Ports, PushOptions, Report, Verdict, push};
 use grid::signals::site::Peers;
@@ -299,6 +299,10 @@ impl History {
     }
 
     fn mesh(&self) -> Mesh {
+        self.load().mesh
+    }
+
+    fn load(&self) -> Loaded {
         let mut text = format!(
             "[mesh]\nname = \"prod\"\n[signals]\nmode = \"poll\"\ntrust = \"{}\"\n",
             self.trust
@@ -310,11 +314,11 @@ impl History {
             }
         }
         std::fs::write(self.folder.join("mesh.toml"), text).unwrap();
-        grid::mesh::load(&self.folder).unwrap().mesh
+        grid::mesh::load(&self.folder).unwrap()
     }
 
     fn push(&mut self) -> Report {
-        let mesh = self.mesh();
+        let loaded = self.load();
         let orders = PushOptions {
             named: Named::Behind,
             max_rounds: None,
@@ -327,9 +331,9 @@ impl History {
         let ports = Ports {
             store: &mut self.store,
             couriers: &mut self.machines,
-            sources: Arc::new(FsSources::new(
+            sources: Arc::new(FsSources::for_declaration(
                 self.folder.clone(),
-                mesh.secrets.clone(),
+                &loaded,
                 Box::new(|| Err(grid::store::IdentityError::NoHome)),
             )),
             chance: &mut SystemRandom,
@@ -342,7 +346,7 @@ impl History {
                 }
             },
         };
-        push(&mesh, &orders, ports).unwrap()
+        push(&loaded.mesh, &orders, ports).unwrap()
     }
 
     /// As `grid rotate --site` does it: one renewal at a time.

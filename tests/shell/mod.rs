@@ -142,9 +142,7 @@ fn record_probes(couriers: &Couriers, loaded: &Loaded, state: &State, target: &T
     );
     let release = &*state.fleet[node].sent.as_ref().unwrap().manifest;
     ops::processes::probe(couriers, &mesh.name, &[(target.clone(), release)]);
-    let extensions = loaded.extensions();
-    let mut names = mesh.services.keys();
-    let route = names.find_map(|name| extensions.service(name).route.clone());
+    let route = mesh.routes().next().cloned();
     let visit = Visit {
         route: route.unwrap(),
         balancer: target.clone(),

@@ -213,7 +213,7 @@ fn with_backup<T>(
     let mut writing = None;
     let store = if stops {
         for service in services {
-            confirm_stopped(context, &reading.loaded, service)?;
+            confirm_stopped(context, service)?;
         }
         let store = &mut writing
             .insert(context.writing("backup", Duration::ZERO)?)

@@ -200,7 +200,6 @@ fn cut_hints(context: &Context, world: &World<'_>, changed: &[Changed]) -> Vec<S
 
 /// Announces that a build may lengthen the downtime of a rotation with `--cut`.
 fn downtime_hints(loaded: &Loaded, changed: &[Changed]) -> BTreeSet<String> {
-    let extensions = loaded.extensions();
     let consumers = changed.iter().filter_map(|changed| match changed {
         Changed::Rotated {
             consumer,
@@ -210,7 +209,7 @@ fn downtime_hints(loaded: &Loaded, changed: &[Changed]) -> BTreeSet<String> {
         _ => None,
     });
     consumers
-        .filter(|name| extensions.service(name).application.build.is_some())
+        .filter(|name| loaded.mesh.application(name).build.is_some())
         .map(|name| format!("if the build of {name} copied the password, {name} is down until the push has built it again"))
         .collect()
 }

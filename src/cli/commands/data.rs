@@ -28,7 +28,7 @@ pub(super) fn choose<'a>(
     nodes: &[String],
 ) -> Result<(&'a Service, BTreeSet<NodeName>), CommandError> {
     let (service, nodes) = context.choose_service(directory, &loaded.mesh, name, nodes)?;
-    match data::has_data(loaded, service) {
+    match data::has_data(service) {
         true => Ok((service, nodes)),
         false => Err(CommandError::usage(format!(
             "grid cannot copy the data of {name}: it has no `persist`, and provides neither PostgreSQL nor MySQL, nor Redis with `data = true`"
@@ -76,10 +76,9 @@ pub(super) fn confirm(
 
 pub(super) fn confirm_stopped(
     context: &mut Context,
-    loaded: &Loaded,
     service: &Service,
 ) -> Result<(), CommandError> {
-    if data::can_shut_out(loaded, service) {
+    if data::can_shut_out(service) {
         return Ok(());
     }
     let statement = phrases::other_writers(&service.name);

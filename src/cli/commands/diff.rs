@@ -126,18 +126,15 @@ fn compare(
             .map(|(service, wait)| phrases::wait(mesh, service, wait))
             .collect();
         notes.extend(output::rollouts::diff_notes(&rollouts, &node));
-        let extensions = reading.loaded.extensions();
-        notes.extend(
-            sent.iter().flat_map(|sent| {
-                crate::push::undelivered(sent, &next.bundle.manifest, &extensions)
-            }),
-        );
+        notes.extend(sent.iter().flat_map(|sent| {
+            crate::push::undelivered(sent, &next.bundle.manifest, &reading.loaded.mesh)
+        }));
         let services = next
             .bundle
             .manifest
             .services
             .iter()
-            .filter(|(name, _)| extensions.service(name).application.image.is_some());
+            .filter(|(name, _)| mesh.application(name).image.is_some());
         let unbuilt = services
             .filter(|(name, service)| images::marked(name, service) == Some(images::UNBUILT));
         notes.extend(unbuilt.map(|(name, _)| format!("{name} needs a build")));

@@ -122,11 +122,11 @@ fn warn_if_undrained(
     composer: &Composer,
     held: &BTreeSet<NodeName>,
 ) {
-    let (mesh, extensions) = (&writing.loaded.mesh, writing.loaded.extensions());
+    let mesh = &writing.loaded.mesh;
     let mut drainable = held.clone();
     drainable.retain(|node| {
         !writing.state.deployments.drains.contains_key(node)
-            && maintenance::can_drain_remotely(mesh, &extensions, &writing.state.fleet, node)
+            && maintenance::can_drain_remotely(mesh, &writing.state.fleet, node)
     });
     // A checkout without the sources cannot tell.
     if drainable.is_empty() || !writing.loaded.missing_sources.is_empty() {

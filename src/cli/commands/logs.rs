@@ -6,7 +6,7 @@ use super::exec;
 use crate::cli::context::Context;
 use crate::cli::exit::CommandError;
 use crate::cli::output::phrases::list;
-use crate::mesh::extensions::application::unit_prefix;
+use crate::mesh::application::unit_prefix;
 use crate::ops::layout::with_running_instances;
 use crate::ops::processes::JournalQuery;
 use crate::ops::site_service;
@@ -45,7 +45,7 @@ pub(in crate::cli) struct Arguments {
 pub(in crate::cli) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Result {
     context.warn_of_mesh_override();
     let reading = context.reading()?;
-    let (directory, extensions) = (&reading.folder, reading.loaded.extensions());
+    let directory = &reading.folder;
     let mesh = &with_running_instances(
         &site_service::added_to(&reading.loaded.mesh),
         &reading.state,
@@ -54,8 +54,8 @@ pub(in crate::cli) fn run(context: &mut Context, arguments: Arguments) -> crate:
     let (service, nodes) =
         context.choose_service(directory, mesh, &arguments.service, &arguments.nodes)?;
     let name = &service.name;
-    let processes = &extensions.service(name).application.run;
-    let mut units = extensions.service(name).units(&mesh.name, service);
+    let processes = &service.application.run;
+    let mut units = service.units(&mesh.name);
     if site_service::is_named(mesh, name.as_str()) {
         units = vec![site_service::unit(mesh)];
     }

@@ -46,7 +46,7 @@ pub(in crate::cli) fn run(context: &mut Context, arguments: &Arguments) -> crate
     // At a terminal, the push asks just before the pause.
     let needs_yes = !context.ui.is_interactive();
     if let Some(service) = service.filter(|_| needs_yes) {
-        confirm_stopped(context, &loaded, service)?;
+        confirm_stopped(context, service)?;
     }
     if let Some((service, node)) = service.zip(arguments.node.as_ref()) {
         context.choose(&directory, &loaded.mesh, std::slice::from_ref(node))?;
@@ -61,13 +61,13 @@ pub(in crate::cli) fn run(context: &mut Context, arguments: &Arguments) -> crate
     }
     let (named, reading) = (service.map(|service| &service.name), context.reading()?);
     let mesh = &reading.loaded.mesh;
-    let moves = services_to_move(mesh, &reading.loaded.extensions(), &reading.state, named);
+    let moves = services_to_move(mesh, &reading.state, named);
     for other in moves
         .iter()
         .filter(|name| needs_yes && Some(*name) != named)
         .filter_map(|name| mesh.services.get(name))
     {
-        confirm_stopped(context, &reading.loaded, other)?;
+        confirm_stopped(context, other)?;
     }
     let request = PushRequest {
         wait: arguments.wait,

@@ -14,7 +14,7 @@ use crate::cli::view::plan::{PlanView, RELEASED_ACTIONS};
 use crate::cli::view::{AccessView, PushSummary};
 use crate::compose::Composer;
 use crate::mesh::Mesh;
-use crate::mesh::extensions::is_network_service;
+use crate::mesh::is_network_service;
 use crate::ops::push::{DryRun, Observer, PushRequest};
 use crate::ops::status::rollouts;
 use crate::ops::{site_service, sites};

@@ -100,8 +100,8 @@ impl Arguments {
             let service = context
                 .choose_service(directory, &loaded.mesh, name, &[])?
                 .0;
-            if !crate::ops::layout::may_replace_service(loaded, service)
-                && !crate::ops::data::has_image(loaded, service)
+            if !crate::ops::layout::may_replace_service(service)
+                && !crate::ops::data::has_image(service)
             {
                 data::choose(context, (directory, loaded), name, &[])?;
             }
@@ -113,6 +113,7 @@ impl Arguments {
                 .0
                 .name;
             if loaded
+                .mesh
                 .policies
                 .get(name)
                 .is_none_or(|policy| policy.migrate.is_none())
@@ -164,19 +165,13 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
         ..PushRequest::new(targets)
     };
     let execute = if arguments.dry_run { dry_run } else { deploy };
-    execute(
-        context,
-        (directory, loaded),
-        &request,
-        &|mesh, store, sources| {
-            if released.is_empty() {
-                return Ok(());
-            }
-            let change =
-                crate::ops::layout::release(mesh, &sources.extensions(), &store.load()?, &released);
-            Ok(store.commit(&[change.map_err(CommandError::usage)?])?)
-        },
-    )
+    execute(context, (directory, loaded), &request, &|mesh, store, _| {
+        if released.is_empty() {
+            return Ok(());
+        }
+        let change = crate::ops::layout::release(mesh, &store.load()?, &released);
+        Ok(store.commit(&[change.map_err(CommandError::usage)?])?)
+    })
 }
 
 /// Reports an unknown name at once, before any wait for the lock.

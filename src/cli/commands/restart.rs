@@ -49,10 +49,7 @@ pub(in crate::cli) fn run(context: &mut Context, arguments: &Arguments) -> crate
         context.choose_service(&directory, mesh, &arguments.service, &arguments.nodes)?;
     let name = &service.name.clone();
     let is_site = site_service::is_named(mesh, name.as_str());
-    if !is_site
-        && service.apply.is_none()
-        && loaded.extensions().service(name).application.run.is_empty()
-    {
+    if !is_site && service.apply.is_none() && loaded.mesh.application(name).run.is_empty() {
         return Err(CommandError::usage(format!(
             "cannot restart {name}: it has neither `run` nor `apply`"
         )));

@@ -171,7 +171,7 @@ fn restore_locked(
         &restore.summary(),
     )?;
     if restore.may_have_writers() {
-        confirm_stopped(context, &writing.loaded, service)?;
+        confirm_stopped(context, service)?;
     }
     let needs_push = restore.is_awaited();
     if !needs_push {

@@ -47,7 +47,7 @@ pub struct Arguments {
 pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::Result {
     let (directory, loaded) = context.load()?;
     let named = services(&loaded.mesh, arguments)?;
-    let affected = with_followers(&loaded.mesh, &loaded.extensions(), &named);
+    let affected = with_followers(&loaded.mesh, &named);
     let nodes = affected.iter().flat_map(|service| &service.nodes);
     let nodes = nodes.filter_map(|node| loaded.mesh.nodes.get(node));
     let nodes = nodes.filter(|node| node.hold_in_force(context.today).is_none());

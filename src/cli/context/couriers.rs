@@ -39,8 +39,7 @@ impl Context {
     }
 
     fn sudo_passwords(&self, directory: &Utf8Path, loaded: &Loaded) -> SudoPasswords {
-        let extensions = loaded.extensions();
-        let nodes = extensions.nodes.iter();
+        let nodes = loaded.mesh.nodes.iter();
         let declared =
             nodes.filter_map(|(name, node)| Some((name.clone(), node.become_password.clone()?)));
         let sources = self.sources_of(directory, loaded, &[]);

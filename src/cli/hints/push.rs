@@ -6,7 +6,7 @@ use super::fences::fences;
 use crate::cli::output::{phrases, rollouts};
 use crate::compose::rules::services::Wait;
 use crate::delivery::FailedStep;
-use crate::mesh::extensions::is_network_service;
+use crate::mesh::is_network_service;
 use crate::mesh::{Loaded, Mesh};
 use crate::push::{Blocker, FenceOwner, Problem, Report, Verdict, unreached_balancer};
 use crate::types::{NodeName, ServiceName};
@@ -407,18 +407,17 @@ pub(crate) fn describe_fix(loaded: &Loaded, report: &Report, nodes: BTreeSet<&No
 
 /// The key that declares the command of `step`. `None` if grid generates the whole script.
 fn declared_key<'a>(loaded: &Loaded, name: &ServiceName, step: &'a str) -> Option<&'a str> {
-    let (service, extensions) = (loaded.mesh.services.get(name)?, loaded.extensions());
-    let settings = extensions.service(name);
+    let service = loaded.mesh.services.get(name)?;
     let is_declared = match step {
-        _ if settings.route.is_some() || is_network_service(name) => false,
-        "setup" if settings.setup.commands.is_empty() => {
-            return (!settings.setup.packages.is_empty()).then_some("packages");
+        _ if service.route.is_some() || is_network_service(name) => false,
+        "setup" if service.setup.commands.is_empty() => {
+            return (!service.setup.packages.is_empty()).then_some("packages");
         }
         "setup" | "runtime" | "dependencies" | "migrate" => true,
-        "build" => settings.application.build.is_some(),
+        "build" => service.application.build.is_some(),
         "test" => service.test.is_some(),
         "apply" => service.apply.is_some(),
-        "check" => service.check.is_some() || settings.application.http_check.is_some(),
+        "check" => service.check.is_some() || service.application.http_check.is_some(),
         "load" => (service.provides.as_ref())
             .is_some_and(|provides| !provides.provider.kind().declared_commands().is_empty()),
         _ => false,
@@ -442,7 +441,7 @@ fn failed_command(loaded: &Loaded, problem: &Problem) -> Option<String> {
         FailedStep::Load => declared_key(loaded, service, "load")?,
         _ => return None,
     };
-    if let Some(route) = &loaded.extensions().service(service).route {
+    if let Some(route) = loaded.mesh.route(service) {
         return Some(format!("`web` of {}", route.service));
     }
     Some(match declared_key(loaded, service, step) {

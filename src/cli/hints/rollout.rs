@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::cli::output::phrases::{failure_of, short_list};
 use crate::mesh::Loaded;
-use crate::mesh::extensions::firewall::FIREWALL_SERVICE;
+use crate::mesh::firewall::FIREWALL_SERVICE;
 use crate::push::{Difference, Event, Problem, Reason};
 use crate::types::{NodeName, ServiceName};
 
@@ -51,11 +51,12 @@ impl RolloutAdvice {
 
     pub fn notes(&self, loaded: &Loaded) -> Vec<String> {
         let lacks_rollout = |name: &ServiceName| {
-            let is_generated = name.as_str() == FIREWALL_SERVICE
-                || loaded.extensions().service(name).route.is_some();
+            let is_generated =
+                name.as_str() == FIREWALL_SERVICE || loaded.mesh.route(name).is_some();
             loaded.mesh.services.contains_key(name)
                 && !is_generated
                 && loaded
+                    .mesh
                     .policies
                     .get(name)
                     .is_none_or(|policy| policy.waves.is_empty())

@@ -9,7 +9,7 @@ use super::ui::{Line, TextStyle, Ui};
 use crate::cli::exit::CommandError;
 use crate::delivery::released_scripts::{Admission, LogEntry};
 use crate::delivery::{Applied, Progress};
-use crate::mesh::{Extensions, Mesh, Service};
+use crate::mesh::{Mesh, Service};
 use crate::push::{Event, Problem, Reason, SendReason};
 use crate::state::steps::{DeployStep, SETUP};
 use crate::types::{NodeName, ServiceName};
@@ -34,7 +34,6 @@ pub(crate) struct Heading {
 pub(crate) struct Narrator<'a> {
     ui: &'a mut Ui,
     mesh: &'a Mesh,
-    extensions: &'a Extensions,
     heading: Heading,
     columns: Columns,
     bars: Bars,
@@ -66,7 +65,6 @@ impl<'a> Narrator<'a> {
     pub fn new(
         ui: &'a mut Ui,
         mesh: &'a Mesh,
-        extensions: &'a Extensions,
         heading: Heading,
         send_time: &'a dyn Fn(&NodeName) -> Option<Duration>,
     ) -> Self {
@@ -75,7 +73,6 @@ impl<'a> Narrator<'a> {
         Self {
             ui,
             mesh,
-            extensions,
             heading,
             columns,
             bars,
@@ -430,8 +427,9 @@ impl<'a> Narrator<'a> {
         };
         // No command ran for a service without `apply`.
         let ran = applied.applied.iter().filter(|name| {
-            has(name, |service| service.apply.is_some())
-                || self.extensions.service(name).generates_apply()
+            has(name, |service| {
+                service.apply.is_some() || service.generates_apply()
+            })
         });
         let mut touched = applied.loaded.iter().chain(&applied.applied);
         let mut steps = vec![begin.to_owned()];
@@ -444,8 +442,9 @@ impl<'a> Narrator<'a> {
         step("applied", phrases::list(ran));
         step("removed", phrases::list(&applied.removed));
         if touched.any(|name| {
-            has(name, |service| service.check.is_some())
-                || self.extensions.service(name).generates_check()
+            has(name, |service| {
+                service.check.is_some() || service.generates_check()
+            })
         }) {
             steps.push("check ok".to_owned());
         }

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::ui::strip_errno;
 use crate::compose::rules::services::Kept;
 use crate::compose::rules::services::Wait;
-use crate::mesh::extensions::tunnel::TUNNEL_SERVICE;
+use crate::mesh::tunnel::TUNNEL_SERVICE;
 use crate::mesh::{Hold, Mesh};
 use crate::provision::ProvisionId;
 use crate::push::{Blocker, Reason};

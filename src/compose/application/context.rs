@@ -2,7 +2,7 @@
 
 use super::{ShellScript, runtime, sequence_with};
 use crate::mesh::Mesh;
-use crate::mesh::extensions::application::{Application, Steps};
+use crate::mesh::application::{Application, Steps};
 use crate::shell_library;
 use crate::types::{Command, Digest, ServiceName, shell};
 

@@ -1,7 +1,7 @@
 //! The script and the key of `dependencies`.
 
 use super::{Context, ShellScript, runtime, sequence};
-use crate::mesh::extensions::application::{Application, Dependencies};
+use crate::mesh::application::{Application, Dependencies};
 use crate::mesh::{FileContent, FilePath, Service};
 use crate::state::manifest::FileEntry;
 use crate::types::{Digest, shell};

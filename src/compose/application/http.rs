@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::ShellScript;
-use crate::mesh::extensions::application::HttpCheck;
+use crate::mesh::application::HttpCheck;
 use crate::types::{ScrapeUrl, shell};
 
 /// A check with its templates rendered.

@@ -6,7 +6,7 @@ use super::ShellScript;
 use crate::compose::World;
 use crate::compose::parts::{CLIENTS_FILE, FilesByPath, Parts};
 use crate::kinds::{Connection, Endpoint, Owner, Provider};
-use crate::mesh::extensions::setup::Setup;
+use crate::mesh::setup::Setup;
 use crate::mesh::{Node, Provides, Service};
 use crate::shell_library;
 use crate::state::manifest::{FileEntry, Step};

@@ -22,7 +22,7 @@ pub(super) use self::units::Units;
 pub(super) use self::units::quote as quote_in_unit;
 use super::web::WebService;
 use crate::mesh::Service;
-use crate::mesh::extensions::application::HttpCheck;
+use crate::mesh::application::HttpCheck;
 use crate::state::manifest::Step;
 use crate::types::shell::ShellScript;
 use crate::types::{Command, shell};

@@ -2,7 +2,7 @@
 
 use super::{ShellScript, sequence};
 use crate::mesh::Service;
-use crate::mesh::extensions::setup::Setup;
+use crate::mesh::setup::Setup;
 use crate::shell_library;
 use crate::state::manifest::FileEntry;
 

@@ -5,9 +5,7 @@ use std::fmt::Write as _;
 use std::path::Path;
 
 use super::{Context, ShellScript};
-use crate::mesh::extensions::application::{
-    Process, ProcessName, SocketAddress, UnitSection, unit_prefix,
-};
+use crate::mesh::application::{Process, ProcessName, SocketAddress, UnitSection, unit_prefix};
 use crate::mesh::{Node, Service};
 use crate::types::{MeshName, shell};
 

@@ -13,7 +13,7 @@ pub(crate) use self::rules::{Client, Rules};
 use super::ComposeError;
 use super::files::Files;
 use crate::mesh::Limits;
-use crate::mesh::extensions::firewall::FIREWALL_SERVICE;
+use crate::mesh::firewall::FIREWALL_SERVICE;
 use crate::shell_library;
 use crate::state::bundle::Content;
 use crate::state::manifest::{Manifest, ServiceManifest, Step};

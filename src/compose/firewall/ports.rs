@@ -7,8 +7,8 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 
 use crate::compose::World;
-use crate::mesh::extensions::firewall::{BROKER_CLUSTER_PORTS, FIREWALL_SERVICE, is_closable};
-use crate::mesh::{Extensions, Mesh, Node, Signals};
+use crate::mesh::firewall::{BROKER_CLUSTER_PORTS, FIREWALL_SERVICE, is_closable};
+use crate::mesh::{Mesh, Node, Signals};
 
 use crate::state::sent::{Fleet, Machine};
 
@@ -95,16 +95,15 @@ fn has_callee(world: &World<'_>, node: &Node, name: &ServiceName) -> bool {
 }
 
 /// Whether the declaration gives a callee's port to a service on `node`, or to the site daemon.
-fn is_declared(world: &World<'_>, extensions: &Extensions, node: &Node, port: &Port) -> bool {
+fn is_declared(world: &World<'_>, node: &Node, port: &Port) -> bool {
     let number = port.number;
     let is_local = |host: &str| host == node.host() || crate::types::is_loopback(host);
     let mut site_ports = world.mesh.signals.iter().flat_map(Signals::network_ports);
     let has_service = world.services_on(&node.name).any(|service| {
-        let settings = extensions.service(&service.name);
-        let published = settings.application.network().and_then(|it| it.publish);
-        let mut processes = settings.application.run.values();
+        let published = service.application.network().and_then(|it| it.publish);
+        let mut processes = service.application.run.values();
         let has_socket = processes.any(|it| it.network_port() == Some(number));
-        settings.web_ports().contains(&number)
+        service.web_ports().contains(&number)
             || (has_socket && service.name != port.service)
             || service
                 .provides
@@ -116,18 +115,18 @@ fn is_declared(world: &World<'_>, extensions: &Extensions, node: &Node, port: &P
 }
 
 /// Whether a recorded port may still have a listener that the declaration does not show.
-fn may_listen(port: &Port, world: &World<'_>, extensions: &Extensions, node: &Node) -> bool {
+fn may_listen(port: &Port, world: &World<'_>, node: &Node) -> bool {
     match port.kind {
         // Removing a provider does not stop its server.
         PortKind::Database | PortKind::Cluster => return true,
         // `provides` need not match the running version, and a rollback may return to any former port.
         PortKind::Callee => {
-            return has_callee(world, node, &port.service)
-                && !is_declared(world, extensions, node, port);
+            return has_callee(world, node, &port.service) && !is_declared(world, node, port);
         }
         PortKind::Web => {}
     }
-    let declared = extensions.service(&port.service).web_ports().pop();
+    let service = world.mesh.services.get(&port.service);
+    let declared = service.and_then(|service| service.web_ports().pop());
     let mut versions = world
         .machine(&node.name)
         .possible()
@@ -154,13 +153,13 @@ fn has_open_broker(machine: &Machine, name: &ServiceName) -> bool {
 }
 
 /// A warning for each broker that stays open although its machine has a firewall.
-pub(crate) fn open_brokers(mesh: &Mesh, extensions: &Extensions, fleet: &Fleet) -> Vec<String> {
+pub(crate) fn open_brokers(mesh: &Mesh, fleet: &Fleet) -> Vec<String> {
     let mut warnings = Vec::new();
     for (name, service) in &mesh.services {
-        let ports = extensions.service(name).broker_ports(service);
+        let ports = service.broker_ports();
         let ports = Vec::from_iter(ports.iter().map(u16::to_string)).join(", ");
         for node in service.nodes.iter().filter(|_| !ports.is_empty()) {
-            let firewall = extensions.node(node).enabled_firewall();
+            let firewall = mesh.nodes.get(node).and_then(Node::enabled_firewall);
             if firewall.is_some_and(|firewall| firewall.closes_brokers.is_none())
                 && fleet
                     .get(node)
@@ -176,10 +175,10 @@ pub(crate) fn open_brokers(mesh: &Mesh, extensions: &Extensions, fleet: &Fleet) 
     warnings
 }
 
-pub(super) fn select(world: &World<'_>, extensions: &Extensions, node: &Node) -> BTreeSet<Port> {
+pub(super) fn select(world: &World<'_>, node: &Node) -> BTreeSet<Port> {
     let machine = world.machine(&node.name);
     let mut ports: BTreeSet<Port> = recorded(machine)
-        .filter(|port| may_listen(port, world, extensions, node))
+        .filter(|port| may_listen(port, world, node))
         .collect();
     let mut names: BTreeSet<&ServiceName> = former_providers(world, node).collect();
     names.extend(world.services_on(&node.name).map(|service| &service.name));
@@ -198,16 +197,16 @@ pub(super) fn select(world: &World<'_>, extensions: &Extensions, node: &Node) ->
         .into_iter()
         .filter_map(|name| world.mesh.services.get(name))
     {
-        let (name, settings) = (&service.name, extensions.service(&service.name));
+        let name = &service.name;
         ports.extend(
-            settings
+            service
                 .web_ports()
                 .into_iter()
                 .map(|port| Port::new(port, PortKind::Web, name)),
         );
-        let firewall = extensions.node(&node.name).enabled_firewall();
+        let firewall = node.enabled_firewall();
         let closes_brokers = firewall.and_then(|firewall| firewall.closes_brokers);
-        for number in settings.broker_ports(service) {
+        for number in service.broker_ports() {
             let port = match BROKER_CLUSTER_PORTS.contains(&number) {
                 true => Port::new(number, PortKind::Cluster, name),
                 false => Port::new(number, PortKind::Database, name),
@@ -229,8 +228,8 @@ pub(super) fn select(world: &World<'_>, extensions: &Extensions, node: &Node) ->
                 .any(|port| port.number == *number && port.kind == PortKind::Database)
         });
         // A package's upgrade may open a server that was installed closed.
-        let private = provided.filter(|_| settings.setup.loopback_server.is_some());
-        let server = settings.server_port(service, node);
+        let private = provided.filter(|_| service.setup.loopback_server.is_some());
+        let server = service.server_port(node);
         let server = server.or(inherited).or(private);
         ports.extend(server.map(|port| Port::new(port, PortKind::Database, name)));
     }

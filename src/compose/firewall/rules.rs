@@ -7,8 +7,8 @@ use super::ports::{self, Port, PortKind};
 use crate::compose::World;
 use crate::compose::replacements::domains::route_of;
 use crate::compose::rules::grants;
-use crate::mesh::extensions::firewall::Firewall;
-use crate::mesh::{Extensions, Node};
+use crate::mesh::Node;
+use crate::mesh::firewall::Firewall;
 use crate::types::{NodeName, ServiceName, is_loopback};
 
 /// Hosts and ports.
@@ -24,7 +24,6 @@ pub(crate) struct Client {
 
 pub(crate) struct Rules<'a> {
     pub(super) world: &'a World<'a>,
-    extensions: &'a Extensions,
     pub(super) node: &'a Node,
     pub(super) settings: &'a Firewall,
     pub(super) ports: BTreeSet<Port>,
@@ -32,13 +31,12 @@ pub(crate) struct Rules<'a> {
 
 impl<'a> Rules<'a> {
     /// `None` if the machine has no firewall, or no port to close.
-    pub fn of(world: &'a World<'a>, extensions: &'a Extensions, node: &NodeName) -> Option<Self> {
-        let settings = extensions.node(node).enabled_firewall()?;
+    pub fn of(world: &'a World<'a>, node: &NodeName) -> Option<Self> {
         let node = world.mesh.nodes.get(node)?;
-        let ports = ports::select(world, extensions, node);
+        let settings = node.enabled_firewall()?;
+        let ports = ports::select(world, node);
         (!ports.is_empty()).then_some(Self {
             world,
-            extensions,
             node,
             settings,
             ports,
@@ -118,10 +116,7 @@ impl<'a> Rules<'a> {
     fn host_of(&self, port: &Port) -> Option<&'a str> {
         let service = self.world.mesh.services.get(&port.service)?;
         let (host, number) = match port.kind {
-            PortKind::Web => (
-                None,
-                self.extensions.service(&port.service).web_ports().pop()?,
-            ),
+            PortKind::Web => (None, service.web_ports().pop()?),
             PortKind::Cluster => return None,
             PortKind::Database | PortKind::Callee => {
                 let provides = service.provides.as_ref()?;
@@ -169,7 +164,7 @@ impl<'a> Rules<'a> {
             // The machines of one provider replicate from each other, or administer one server.
             let declared = self.world.mesh.services.get(&port.service).into_iter();
             nodes.extend(declared.flat_map(|service| &service.nodes).cloned());
-            let listener = self.extensions.service(&port.service).setup.listener.iter();
+            let listener = self.world.mesh.setup(&port.service).listener.iter();
             sources.extend(
                 listener
                     .flat_map(|listener| &listener.networks)

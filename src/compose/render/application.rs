@@ -17,12 +17,11 @@ use crate::compose::application::{
 };
 use crate::compose::files::Files;
 use crate::compose::serving::Serving;
-use crate::compose::sources::SourceError;
+
 use crate::compose::web::WebService;
 use crate::compose::{ComposeError, World};
 use crate::kinds::Binding;
-use crate::mesh::extensions::ServiceExtensions;
-use crate::mesh::extensions::application::{HttpCheck, InlineKey, unit_prefix};
+use crate::mesh::application::{HttpCheck, InlineKey, unit_prefix};
 use crate::mesh::{Node, Service};
 use crate::state::steps::{BIND_ADDRESS_FILE, INDEPENDENT_FILE, OVERLAP, READY_FILE};
 use crate::state::steps::{BUILD, RELEASE, REQUIRE, SECURE, SETUP, STOP, UNITS_FILE, USER_FILE};
@@ -48,20 +47,7 @@ impl Composer {
         bindings: &BTreeMap<ServiceName, Binding>,
         files: &mut Files<'_>,
     ) -> Result<(), ComposeError> {
-        let extensions = self.sources.extensions();
-        if extensions.ambiguous.contains(&service.name) {
-            let source = SourceError {
-                what: "the service's settings".to_owned(),
-                why: "they differ between environments, and the sources do not name one".to_owned(),
-                remedy: Some("create the sources with `FsSources::for_declaration`".to_owned()),
-            };
-            return Err(ComposeError::Source {
-                service: service.name.clone(),
-                source,
-            });
-        }
-        let settings = extensions.service(&service.name);
-        let (application, setup) = (&settings.application, &settings.setup);
+        let (application, setup) = (&service.application, &service.setup);
         let renderer = Renderer {
             composer: self,
             world,
@@ -78,8 +64,8 @@ impl Composer {
         };
         let user = application.user.as_deref();
         let long_variables = renderer.environment_file(application, files)?;
-        let container = renderer.container(settings, &long_variables, files)?;
-        let units = renderer.units(settings, &context, container.as_ref(), files)?;
+        let container = renderer.container(&long_variables, files)?;
+        let units = renderer.units(&context, container.as_ref(), files)?;
         let request = application
             .http_check
             .as_ref()
@@ -96,22 +82,21 @@ impl Composer {
             units: &application.units,
         })
         .filter(|it| !it.units.is_empty());
-        if let Some(route) = &settings.route {
+        if let Some(route) = &service.route {
             renderer.route(
                 &super::domains::add_domains(world, &node.name, route, files)?,
                 files,
             )?;
         }
         let web = application.web.as_ref().map(|web| WebService {
-            mesh: &world.mesh.name,
+            mesh: world.mesh,
             service: &service.name,
             web,
-            extensions: &extensions,
         });
         for (name, text) in web.iter().flat_map(|web| {
             web.files(
                 application.http_check.as_ref(),
-                renderer.has_local_balancer(settings),
+                renderer.has_local_balancer(),
             )
         }) {
             files.command(&name, &text)?;
@@ -132,9 +117,9 @@ impl Composer {
             Some(build) => Some(context.build(build, renderer.build_inputs(application)?)),
             None => container.as_ref().and_then(Container::build),
         };
-        renderer.runtime(settings, files)?;
+        renderer.runtime(files)?;
         if let Some(dependencies) = &application.dependencies {
-            renderer.dependencies(dependencies, settings, files)?;
+            renderer.dependencies(dependencies, files)?;
         }
         let build_timeout = application
             .build
@@ -159,10 +144,7 @@ impl Composer {
                 BIND_ADDRESS_FILE,
                 server.as_ref().and_then(|it| it.admin_query.clone()),
             ),
-            (
-                INDEPENDENT_FILE,
-                settings.is_independent(service).then(String::new),
-            ),
+            (INDEPENDENT_FILE, service.is_independent().then(String::new)),
             (STOP.name, commands.stop()),
             (OVERLAP.name, commands.overlap()),
             (REQUIRE.name, requirements_script(setup, user)),
@@ -184,8 +166,8 @@ impl Composer {
 
 impl Renderer<'_> {
     /// Whether no balancer on another machine needs the service.
-    fn has_local_balancer(&self, settings: &ServiceExtensions) -> bool {
-        settings.has_local_balancer
+    fn has_local_balancer(&self) -> bool {
+        self.service.has_local_balancer
             && !super::domains::has_extra_balancer(self.world, &self.service.name)
     }
 

@@ -28,8 +28,6 @@ impl Composer {
         grants: Option<&Grants>,
         files: &mut Files<'_>,
     ) -> Result<ServiceManifest, ComposeError> {
-        let extensions = self.sources.extensions();
-        let settings = extensions.service(&service.name);
         let bindings = self.bindings(world, node, service, bound, files)?;
         self.own_files(world, node, service, &bindings, files)?;
         self.generated_files(world, node, service, &bindings, files)?;
@@ -49,20 +47,17 @@ impl Composer {
             };
             let kind = provides.provider.kind();
             let mut connection = connection::of_provider(world, node, service, provides);
-            connection.endpoint = settings.admin_endpoint(connection.endpoint);
-            connection.has_generated_rules = enforces_tls(service, &settings.setup);
+            connection.endpoint = service.admin_endpoint(connection.endpoint);
+            connection.has_generated_rules = enforces_tls(service, &service.setup);
             let [load, check] = kind.scripts(owner, connection);
-            files.command(
-                Step::Load.name(),
-                &settings.setup.load_script(service, load),
-            )?;
+            files.command(Step::Load.name(), &service.setup.load_script(service, load))?;
             files.command(
                 Step::Verify.name(),
-                &settings.setup.admin_script(service, check),
+                &service.setup.admin_script(service, check),
             )?;
         }
         serving::add_markers(files)?;
-        files.data_rules(settings, service)?;
+        files.data_rules(service)?;
         let held = world.machine(&node.name).holds_composed(&service.name);
         let former_provider = held.filter(|_| service.provides.is_none() && grants.is_some());
         if let (Some(held), Some(grants)) = (former_provider, grants) {
@@ -89,7 +84,7 @@ impl Composer {
             grants: grants.cloned(),
             files: files.take().into(),
             limits: seconds(Limits {
-                test: service.limits.test.max(settings.min_test_timeout),
+                test: service.limits.test.max(service.min_test_timeout),
                 ..service.limits
             }),
             again: 0,
@@ -160,8 +155,7 @@ impl Composer {
         bindings: &BTreeMap<ServiceName, kinds::Binding>,
         files: &mut Files<'_>,
     ) -> Result<(), ComposeError> {
-        let extensions = self.sources.extensions();
-        let has_user = extensions.service(&service.name).application.user.is_some();
+        let has_user = service.application.user.is_some();
         let serving = Arc::clone(&files.serving);
         for file in &service.files {
             let (path, install) = locate(&service.name, &file.path);

@@ -3,7 +3,7 @@
 use crate::compose::files::Files;
 use crate::compose::replacements::domains::{backend_of, marker};
 use crate::compose::{ComposeError, World};
-use crate::mesh::extensions::web::{Route, Tls, is_wildcard};
+use crate::mesh::web::{Route, Tls, is_wildcard};
 use crate::types::{NodeName, ServiceName};
 
 /// A line of HAProxy's configuration has at most 64 words.

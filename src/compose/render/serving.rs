@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::Composer;
 use crate::compose::files::Files;
-use crate::compose::rules::leaders::leaders;
+
 use crate::compose::rules::predecessors::replaces_balancer;
 use crate::compose::rules::serving::marker;
 use crate::compose::serving::Serving;
@@ -37,7 +37,7 @@ impl Composer {
         let mesh = world.mesh;
         // The old host's balancer cannot bridge the pause of a move, so its successor must be ready before that.
         if world.schedule.is_some_and(|schedule| schedule.moves_data)
-            && self.extensions().service(reader).route.is_some()
+            && mesh.route(reader).is_some()
             && replaces_balancer(world, node)
         {
             return BTreeSet::new();
@@ -58,12 +58,12 @@ impl Composer {
                 && declared.provides.is_none()
                 && *name != reader
                 && !service.nodes.is_empty()
-                && !leaders(&self.sources.extensions(), name).any(|leader| leader == reader)
+                && !mesh.leaders(name).any(|leader| leader == reader)
                 && !reads_lists()
         };
         // A machine that a service is leaving may accept requests only from its old balancers.
         let counts = |name: &ServiceName, server: &NodeName| {
-            world.is_assigned(name, server) || self.extensions().service(reader).route.is_none()
+            world.is_assigned(name, server) || mesh.route(reader).is_none()
         };
         let empty = serving.read().into_iter();
         let empty = empty.filter_map(|(name, nodes)| {

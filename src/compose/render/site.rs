@@ -51,7 +51,7 @@ impl Composer {
         };
         providers::add_credentials(world, node, signals, &*self.sources, &mut files)?;
         let mut service = site::service(signals, node, &name);
-        if self.sources.extensions().manages_sites && node.is_observed() {
+        if world.mesh.manages_sites && node.is_observed() {
             supervisor::add(&world.mesh.name, node, signals, &mut service, &mut files)?;
         }
         let none = BTreeMap::new();

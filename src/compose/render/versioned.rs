@@ -11,9 +11,10 @@ use crate::compose::rules::rollouts::{Goals, Selected, select};
 use crate::compose::rules::services::{Outline, Placed};
 use crate::compose::schedule::Restriction;
 use crate::compose::serving::Serving;
+use crate::compose::templates::Templates;
 use crate::compose::versions::Restored;
 use crate::compose::{ComposeError, World};
-use crate::mesh::extensions::application::Application;
+use crate::mesh::application::Application;
 use crate::mesh::{FileContent, Mesh, Node, Service};
 use crate::state::manifest::{Bound, Grants, ServiceManifest};
 use crate::state::steps::LEADER_MARKER;
@@ -52,17 +53,12 @@ impl Composer {
     /// The goals for rules 6 and 7. A service with an unreadable source has none, and rendering it reports the error.
     pub(crate) fn goals<'w>(&self, world: &'w World<'_>) -> &'w Goals {
         world.goals.get_or_init(|| {
-            leaders::goals(
-                world,
-                &self.policies,
-                &self.sources.extensions(),
-                &|service| {
-                    let stored = world.deployments.services.get(&service.name);
-                    self.versions
-                        .get((world.mesh, &world.deployments.images), service, stored)
-                        .ok()
-                },
-            )
+            leaders::goals(world, &self.policies, &|service| {
+                let stored = world.deployments.services.get(&service.name);
+                self.versions
+                    .get((world.mesh, &world.deployments.images), service, stored)
+                    .ok()
+            })
         })
     }
 
@@ -77,7 +73,7 @@ impl Composer {
         files: &mut Files<'_>,
     ) -> Result<ServiceManifest, ComposeError> {
         let name = &service.name;
-        for leader in leaders::leaders(&self.extensions(), name) {
+        for leader in world.mesh.leaders(name) {
             if world.is_assigned(leader, &node.name) {
                 files.command(&format!("{LEADER_MARKER}{leader}"), "")?;
             }
@@ -136,8 +132,12 @@ impl Composer {
             .lock()
             .unwrap_or_else(PoisonError::into_inner);
         let restore = || {
-            let restored = Restored::new(service, version, &self.sources)?;
-            let composer = Self::new(mesh, Arc::clone(&restored.sources));
+            let restored = Restored::new(mesh, service, version, &self.sources)?;
+            let composer = Self::with_templates(
+                mesh,
+                Templates::of_version(mesh, &restored),
+                Arc::clone(&restored.sources),
+            );
             Ok(Arc::new(VersionRenderer { composer, restored }))
         };
         cache

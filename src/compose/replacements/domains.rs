@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::Layout;
 use crate::compose::rules::serving::MARKER_PREFIX;
 use crate::mesh::Service;
-use crate::mesh::extensions::web::Route;
+use crate::mesh::web::Route;
 use crate::state::handovers::Handovers;
 use crate::state::manifest::ServiceManifest;
 use crate::state::steps::{BALANCER_FILE, WEB_MARKER};
@@ -75,8 +75,8 @@ pub(crate) fn route_files<'a>(
 impl<'a> Layout<'a> {
     pub(super) fn claims(&self) -> Vec<Claim<'a>> {
         let mut claims = BTreeMap::new();
-        for (name, settings) in &self.extensions.services {
-            for domain in settings.route.iter().flat_map(Route::claims) {
+        for (name, service) in &self.mesh.services {
+            for domain in service.route.iter().flat_map(Route::claims) {
                 if let Some(owner) = self
                     .mesh
                     .services
@@ -135,13 +135,9 @@ impl<'a> Layout<'a> {
             true => name == route,
             false => self.is_arriving(name),
         };
-        let routes = self
-            .extensions
-            .services
-            .iter()
-            .filter_map(|(name, settings)| {
-                settings.route.as_ref().filter(|_| may_have_domains(name))
-            });
+        let routes = self.mesh.services.iter().filter_map(|(name, service)| {
+            service.route.as_ref().filter(|_| may_have_domains(name))
+        });
         routes
             .flat_map(|route| &route.domains)
             .map(|domain| marker(domain))

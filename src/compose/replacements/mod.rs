@@ -6,27 +6,20 @@
 pub(crate) mod domains;
 mod successions;
 
-use crate::mesh::{Extensions, Mesh};
+use crate::mesh::Mesh;
 use crate::state::data::DataRecords;
 use crate::state::handovers::Handovers;
 use crate::state::sent::Fleet;
 
 struct Layout<'a> {
     mesh: &'a Mesh,
-    extensions: &'a Extensions,
     fleet: &'a Fleet,
     records: &'a DataRecords,
 }
 
-pub(crate) fn track(
-    mesh: &Mesh,
-    extensions: &Extensions,
-    fleet: &Fleet,
-    records: &DataRecords,
-) -> Handovers {
+pub(crate) fn track(mesh: &Mesh, fleet: &Fleet, records: &DataRecords) -> Handovers {
     let layout = Layout {
         mesh,
-        extensions,
         fleet,
         records,
     };

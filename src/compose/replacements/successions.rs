@@ -52,9 +52,9 @@ impl Layout<'_> {
     fn former_names(&self) -> BTreeMap<ServiceName, Vec<ServiceName>> {
         let mut names = self.records.handovers.former_names.clone();
         names.retain(|name, _| self.mesh.services.contains_key(name));
-        for (name, settings) in &self.extensions.services {
-            if !settings.renamed_from.is_empty() {
-                names.insert(name.clone(), settings.renamed_from.clone());
+        for (name, service) in &self.mesh.services {
+            if !service.renamed_from.is_empty() {
+                names.insert(name.clone(), service.renamed_from.clone());
             }
         }
         names
@@ -73,10 +73,9 @@ impl Layout<'_> {
     }
 
     fn succession(&self, service: &Service, predecessors: BTreeSet<ServiceName>) -> Succession {
-        let settings = self.extensions.service(&service.name);
         let stored = self.records.handovers.successions.get(&service.name);
         let mut succession = Succession {
-            has_fixed_port: settings.has_fixed_port,
+            has_fixed_port: service.has_fixed_port,
             is_accepted: stored.is_some_and(|stored| stored.is_accepted),
             without_files: stored
                 .map(|stored| stored.without_files.clone())
@@ -111,8 +110,8 @@ impl Layout<'_> {
 
     /// Whether a rename gives the data of `old` to another service than `successor`, which only takes a domain.
     fn has_other_heir(&self, old: &ServiceName, successor: &ServiceName) -> bool {
-        let mut services = self.extensions.services.iter();
-        services.any(|(name, settings)| name != successor && settings.renamed_from.contains(old))
+        let mut services = self.mesh.services.iter();
+        services.any(|(name, service)| name != successor && service.renamed_from.contains(old))
     }
 
     /// The databases that `consumer` writes to on its machines, and that `successor` does not name.
@@ -154,7 +153,7 @@ impl Layout<'_> {
         {
             return BTreeSet::new();
         }
-        let implicit = &self.extensions.service(&service.name).default_databases;
+        let implicit = &service.default_databases;
         let mut databases = self.unused_databases(&service.name, service);
         databases.retain(|database| {
             implicit.contains(&database.provider) && database.name != service.name.as_str()

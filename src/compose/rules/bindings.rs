@@ -19,7 +19,7 @@ use super::rollouts::Goals;
 use crate::compose::World;
 use crate::compose::schedule::Outlook;
 use crate::kinds::Wants;
-use crate::mesh::{Consumption, Extensions, Service};
+use crate::mesh::{Consumption, Service};
 use crate::provision::Provision;
 use crate::state::manifest::{Bound, Grant};
 use crate::state::sent::AcknowledgedGrants;
@@ -39,7 +39,7 @@ pub fn bind(
     node: &NodeName,
     here: &BTreeMap<ServiceName, Placed>,
 ) -> Option<Bound> {
-    let is_early = logs_in_early(world, &Goals::new(), &Extensions::default(), consumer, node);
+    let is_early = logs_in_early(world, &Goals::new(), consumer, node);
     bind_with(
         world,
         (provider, consumption),
@@ -54,7 +54,6 @@ pub fn bind(
 pub(super) fn logs_in_early(
     world: &World<'_>,
     goals: &Goals,
-    extensions: &Extensions,
     consumer: &Service,
     node: &NodeName,
 ) -> bool {
@@ -78,7 +77,7 @@ pub(super) fn logs_in_early(
         .chain(goals.get(name).map(|goal| &goal.target));
     let held = world.machine(node).holds(name);
     consumer.test.is_some()
-        || extensions.service(name).application.build.is_some()
+        || world.mesh.application(name).build.is_some()
         || versions.any(has_early_step)
         || held.is_some_and(|held| held.command(name, OVERLAP.name).is_some())
 }

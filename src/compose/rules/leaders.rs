@@ -12,7 +12,7 @@ use super::outline::has_revoked_account;
 use super::rollouts::{Goal, Goals, Held, LeaderState};
 use crate::compose::World;
 use crate::compose::sources::normalize;
-use crate::mesh::{DeployPolicies, Extensions, Service};
+use crate::mesh::{DeployPolicies, Mesh, Service};
 use crate::state::deployment::Deployment;
 use crate::state::version::Version;
 use crate::types::{Digest, ServiceName};
@@ -20,30 +20,12 @@ use crate::types::{Digest, ServiceName};
 /// Sources and templates, by content and normalized path.
 pub(crate) type Inputs<'a> = BTreeSet<(Digest, &'a Utf8Path)>;
 
-/// The services that `name` follows, nearest first.
-pub(crate) fn leaders<'a>(
-    extensions: &'a Extensions,
-    name: &ServiceName,
-) -> impl Iterator<Item = &'a ServiceName> + use<'a> {
-    let leader_of = |name: &ServiceName| extensions.service(name).follows.as_ref();
-    std::iter::successors(leader_of(name), move |leader| leader_of(leader))
-}
-
-/// The `declared` policies, and a default one for both sides of each `follows`, so that their versions are tracked.
-pub(crate) fn policies(
-    declared: Arc<DeployPolicies>,
-    extensions: &Extensions,
-) -> Arc<DeployPolicies> {
-    let mut policies = declared;
-    for (follower, settings) in &extensions.services {
-        for name in settings
-            .follows
-            .iter()
-            .flat_map(|leader| [follower, leader])
-        {
-            Arc::make_mut(&mut policies)
-                .entry(name.clone())
-                .or_default();
+/// The declared policies, and a default one for both sides of each `follows`, so that their versions are tracked.
+pub(crate) fn policies(mesh: &Mesh) -> DeployPolicies {
+    let mut policies = mesh.policies.clone();
+    for (follower, service) in &mesh.services {
+        for name in service.follows.iter().flat_map(|leader| [follower, leader]) {
+            policies.entry(name.clone()).or_default();
         }
     }
     policies
@@ -53,28 +35,27 @@ pub(crate) fn policies(
 pub(crate) fn goals(
     world: &World<'_>,
     policies: &DeployPolicies,
-    extensions: &Extensions,
     declared: &dyn Fn(&Service) -> Option<Arc<Version>>,
 ) -> Goals {
     let stored = &world.deployments.services;
     let mut names = Vec::from_iter(BTreeSet::from_iter(policies.keys().chain(stored.keys())));
-    names.sort_by_key(|name| leaders(extensions, name).count());
+    names.sort_by_key(|name| world.mesh.leaders(name).count());
     let mut goals = Goals::new();
     for name in names {
         let Some(declared) = world.mesh.services.get(name).and_then(declared) else {
             continue;
         };
-        let has_leader_returned = leaders(extensions, name).next().is_some_and(|leader| {
+        let has_leader_returned = world.mesh.leaders(name).next().is_some_and(|leader| {
             goals.contains_key(leader) && !is_rolled_back(world, &goals, leader)
         });
         let started = stored.get(name).filter(|stored| {
             stored.declared() == declared.id && !(follows_rollback(stored) && has_leader_returned)
         });
         let mut goal = Goal::new(declared, policies.get(name).cloned(), started);
-        goal.held = held_by_leader(world, &goals, extensions, name, &goal);
+        goal.held = held_by_leader(world, &goals, name, &goal);
         goals.insert(name.clone(), goal);
     }
-    hold_shared_changes(world, &mut goals, extensions, declared);
+    hold_shared_changes(world, &mut goals, declared);
     goals
 }
 
@@ -112,7 +93,6 @@ fn leader_state(world: &World<'_>, goals: &Goals, name: &ServiceName) -> Option<
 fn held_by_leader(
     world: &World<'_>,
     goals: &Goals,
-    extensions: &Extensions,
     name: &ServiceName,
     goal: &Goal,
 ) -> Option<Held> {
@@ -120,7 +100,7 @@ fn held_by_leader(
     // The stable version was current after an earlier migration, so returning to it needs none.
     let is_stable = stored.is_some_and(|stored| stored.stable == Some(goal.target.id));
     let is_rolling_back = goal.is_started && stored.is_some_and(follows_rollback);
-    leaders(extensions, name).find_map(|leader| {
+    world.mesh.leaders(name).find_map(|leader| {
         let state = match is_stable {
             true => {
                 (is_rolling_back && goals.get(leader)?.is_halted).then_some(LeaderState::Halted)
@@ -139,7 +119,6 @@ fn held_by_leader(
 fn hold_shared_changes(
     world: &World<'_>,
     goals: &mut Goals,
-    extensions: &Extensions,
     declared: &dyn Fn(&Service) -> Option<Arc<Version>>,
 ) {
     let mut candidates: Vec<(&Service, LeaderState, Arc<Version>)> = goals
@@ -190,7 +169,7 @@ fn hold_shared_changes(
             .map(|(name, version)| Member::new(name, version.as_ref())),
     );
     let positions = BTreeMap::from_iter(world.mesh.services.keys().zip(0..));
-    let mut order = Order::new(world, extensions, &positions);
+    let mut order = Order::new(world, &positions);
     // Many leaders may have the same change.
     let mut sharers = BTreeMap::new();
     for (leader, state, changed) in &changes {
@@ -308,11 +287,7 @@ impl Awaited {
 
 impl Order {
     /// The order that `consumes` and `follows` imply.
-    fn new(
-        world: &World<'_>,
-        extensions: &Extensions,
-        positions: &BTreeMap<&ServiceName, usize>,
-    ) -> Self {
+    fn new(world: &World<'_>, positions: &BTreeMap<&ServiceName, usize>) -> Self {
         let services = &world.mesh.services;
         // A provider that is on all its machines grants accounts in any version.
         let is_starting = |provider: &&ServiceName| {
@@ -322,9 +297,9 @@ impl Order {
                 .flat_map(|service| &service.nodes);
             nodes.any(|node| world.machine(node).admits(provider).is_none())
         };
-        let direct = services.iter().map(|(name, service)| {
+        let direct = services.values().map(|service| {
             let providers = service.consumes.keys().filter(is_starting);
-            let awaited = providers.chain(&extensions.service(name).follows);
+            let awaited = providers.chain(&service.follows);
             Vec::from_iter(awaited.filter_map(|other| positions.get(other).copied()))
         });
         Self {

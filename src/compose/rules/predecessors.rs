@@ -9,7 +9,7 @@ use super::outline::has_revoked_account;
 use super::serving::{MARKER_PREFIX, has_acknowledged};
 use crate::compose::World;
 use crate::compose::replacements::domains::{backend_of, route_files, route_of};
-use crate::mesh::extensions::is_network_service;
+use crate::mesh::is_network_service;
 use crate::mesh::{Move, Node, Service};
 use crate::state::manifest::ServiceManifest;
 use crate::types::{NodeName, ServiceName};

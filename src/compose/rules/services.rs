@@ -16,7 +16,7 @@ use super::{bindings, data, predecessors};
 use crate::compose::World;
 use crate::compose::schedule::{Outlook, Restriction};
 use crate::compose::tunnel::awaited_tunnel;
-use crate::mesh::{Extensions, Service};
+use crate::mesh::Service;
 use crate::types::{NodeName, ServiceName};
 
 pub use super::outline::{Kept, Outline, Placed, Wait, has_revoked_account, revoked_accounts};
@@ -87,7 +87,6 @@ fn unchanged(world: &World<'_>, service: &Service, node: &NodeName) -> Option<Pl
 /// Places `service` on `node`, or returns the reason it must wait. `here` holds the services placed so far.
 fn start(
     world: &World<'_>,
-    extensions: &Extensions,
     service: &Service,
     node: &NodeName,
     here: &BTreeMap<ServiceName, Placed>,
@@ -97,7 +96,7 @@ fn start(
     if world.outlook() == Some(Outlook::AfterMoves) && !data::leaves_data(world, &service.name) {
         missing.clear();
     }
-    missing.extend(awaited_tunnel(world, extensions, service, node));
+    missing.extend(awaited_tunnel(world, service, node));
     let old = removals_to_await(world, service, node);
     // While rule 10 keeps the old instance, its removal is not the cause of the wait.
     if missing.is_empty() && !old.is_empty() && !predecessors::is_unready(world, service) {
@@ -148,16 +147,11 @@ fn start(
 /// Applies rules 1 to 5 to `node`.
 #[must_use]
 pub fn outline(world: &World<'_>, node: &NodeName) -> Outline {
-    outline_with(world, &Goals::new(), &Extensions::default(), node)
+    outline_with(world, &Goals::new(), node)
 }
 
 /// Applies all rules to `node`. Placing a provider can unblock local consumers, so this iterates to a fixed point.
-pub(crate) fn outline_with(
-    world: &World<'_>,
-    goals: &Goals,
-    extensions: &Extensions,
-    node: &NodeName,
-) -> Outline {
+pub(crate) fn outline_with(world: &World<'_>, goals: &Goals, node: &NodeName) -> Outline {
     let mut outline = Outline::default();
     let mut todo: Vec<&Service> = world.services_on(node).collect();
     let extra_routes = world
@@ -169,7 +163,7 @@ pub(crate) fn outline_with(
     todo.extend(extra_routes.filter_map(|name| world.mesh.services.get(name)));
     loop {
         let before = todo.len();
-        todo.retain(|service| !try_place(world, goals, extensions, service, node, &mut outline));
+        todo.retain(|service| !try_place(world, goals, service, node, &mut outline));
         if todo.len() == before {
             break;
         }
@@ -254,7 +248,6 @@ pub(crate) fn keep_until_wave(
 fn try_place(
     world: &World<'_>,
     goals: &Goals,
-    extensions: &Extensions,
     service: &Service,
     node: &NodeName,
     outline: &mut Outline,
@@ -275,16 +268,9 @@ fn try_place(
         return true;
     }
     // The load of a frozen provider may fail, so its consumers need the acknowledgement too.
-    let is_early = bindings::logs_in_early(world, goals, extensions, service, node)
+    let is_early = bindings::logs_in_early(world, goals, service, node)
         || service.consumes.keys().any(|it| world.is_frozen(it, node));
-    match start(
-        world,
-        extensions,
-        service,
-        node,
-        &outline.services,
-        is_early,
-    ) {
+    match start(world, service, node, &outline.services, is_early) {
         Ok(placed) => {
             outline.waits.remove(name);
             if let Some(placed) = for_version(world, goals, service, node, placed) {

@@ -8,8 +8,8 @@ use jiff::civil::Date;
 
 use super::waves::reachable;
 use crate::compose::World;
-use crate::mesh::extensions::application::{Application, ProcessName};
-use crate::mesh::{Extensions, Service};
+use crate::mesh::Service;
+use crate::mesh::application::{Application, ProcessName};
 use crate::state::manifest::ServiceManifest;
 use crate::types::{Finding, FindingKind, NodeName};
 
@@ -86,14 +86,13 @@ pub(in crate::compose) fn elsewhere(
 }
 
 /// A warning for each daemon of a deployed service that no declared machine runs, or whose machine is on hold.
-pub(crate) fn stranded(world: &World<'_>, extensions: &Extensions, today: Date) -> Vec<Finding> {
+pub(crate) fn stranded(world: &World<'_>, today: Date) -> Vec<Finding> {
     let services = world
         .mesh
         .services
         .values()
         .filter(|it| !it.nodes.is_empty());
-    let all =
-        services.flat_map(|it| singletons(world, it, &extensions.service(&it.name).application));
+    let all = services.flat_map(|it| singletons(world, it, &it.application));
     let warning = |it: Singleton<'_>| {
         let (name, process) = (&it.service.name, it.process);
         let is_on_hold = |node: &NodeName| {
@@ -133,12 +132,7 @@ pub(crate) fn stranded(world: &World<'_>, extensions: &Extensions, today: Date) 
                 .with_remedy(remedy),
         )
     };
-    all.filter(|it| {
-        !extensions
-            .service(&it.service.name)
-            .stopped
-            .contains(it.process)
-    })
-    .filter_map(warning)
-    .collect()
+    all.filter(|it| !it.service.stopped.contains(it.process))
+        .filter_map(warning)
+        .collect()
 }

@@ -8,7 +8,7 @@ use super::rollouts::{Goals, identify, select, updated};
 use super::services::outline_with;
 use crate::compose::World;
 use crate::compose::schedule::Wave;
-use crate::mesh::{Extensions, Service};
+use crate::mesh::Service;
 use crate::types::NodeName;
 
 /// Up to `count` waves of `service`, from the open one on. Machines that wait or are on hold are passed over, and named
@@ -16,7 +16,6 @@ use crate::types::NodeName;
 pub(crate) fn next_waves(
     world: &World<'_>,
     goals: &Goals,
-    extensions: &Extensions,
     service: &Service,
     is_named: impl Fn(&NodeName) -> bool,
     today: Date,
@@ -41,7 +40,7 @@ pub(crate) fn next_waves(
     // An unsettled machine may already have the target, so it takes up a place in the wave.
     pending.sort_by_key(|node| (!may_have_target(world, service, node), !is_named(node)));
     let is_ready = |node: &&NodeName| {
-        let outline = outline_with(world, goals, extensions, node);
+        let outline = outline_with(world, goals, node);
         !outline.waits.contains_key(name) && !outline.revoked.contains(name)
     };
     let mut ready = pending.into_iter().filter(is_ready);

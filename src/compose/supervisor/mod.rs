@@ -3,7 +3,7 @@
 use super::ComposeError;
 use super::application::quote_in_unit;
 use super::files::{Files, locate};
-use crate::mesh::extensions::supervisor::{BINARY, unit_name};
+use crate::mesh::supervisor::{BINARY, unit_name};
 use crate::mesh::{FilePath, Node, Service, Signals};
 use crate::types::shell::ShellScript;
 use crate::types::{AbsolutePath, MeshName};

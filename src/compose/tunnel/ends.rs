@@ -11,7 +11,7 @@ use std::net::Ipv4Addr;
 
 use super::keys::PrivateKey;
 use crate::compose::World;
-use crate::mesh::extensions::tunnel::{TUNNEL_SERVICE, tunnel_address};
+use crate::mesh::tunnel::{TUNNEL_SERVICE, tunnel_address};
 use crate::state::manifest::Manifest;
 use crate::state::sent::{Machine, Sent};
 use crate::types::{Digest, NodeName};

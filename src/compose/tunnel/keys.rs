@@ -9,7 +9,7 @@ use x25519_dalek::{X25519_BASEPOINT_BYTES, x25519};
 use zeroize::Zeroizing;
 
 use crate::compose::World;
-use crate::mesh::extensions::tunnel::TUNNEL_SECRET;
+use crate::mesh::tunnel::TUNNEL_SECRET;
 use crate::types::Secret;
 
 pub(super) struct PrivateKey(Zeroizing<[u8; 32]>);

@@ -8,8 +8,8 @@ use std::net::Ipv4Addr;
 
 use super::ends::{Configuration, End, Ends, Stage};
 use crate::compose::World;
-use crate::mesh::extensions::tunnel::{TUNNEL_SECRET, tunnel_address};
-use crate::mesh::{Extensions, Node};
+use crate::mesh::Node;
+use crate::mesh::tunnel::{TUNNEL_SECRET, tunnel_address};
 use crate::types::NodeName;
 use crate::types::text::short_list;
 
@@ -46,8 +46,8 @@ pub(crate) struct Tunnels<'a> {
 
 impl<'a> Tunnels<'a> {
     /// `None` if the mesh has never had the setting.
-    pub fn of(world: &'a World<'a>, extensions: &Extensions) -> Option<Self> {
-        let port = extensions.encryption.port();
+    pub fn of(world: &'a World<'a>) -> Option<Self> {
+        let port = world.mesh.encryption.port();
         let is_used = port.is_some() || world.provisions.secrets.contains_key(TUNNEL_SECRET);
         is_used.then(|| Self {
             world,
@@ -181,8 +181,8 @@ impl<'a> Tunnels<'a> {
     }
 
     /// The pairs that may exchange TCP in clear despite the setting.
-    pub fn clear_pairs(world: &'a World<'a>, extensions: &Extensions) -> Vec<[NodeName; 2]> {
-        let Some(tunnels) = Self::of(world, extensions) else {
+    pub fn clear_pairs(world: &'a World<'a>) -> Vec<[NodeName; 2]> {
+        let Some(tunnels) = Self::of(world) else {
             return Vec::new();
         };
         let clear = tunnels

@@ -10,7 +10,7 @@ use super::pairs::Tunnels;
 use crate::compose::ComposeError;
 use crate::compose::files::Files;
 use crate::compose::sources::SourceError;
-use crate::mesh::extensions::tunnel::TUNNEL_SERVICE;
+use crate::mesh::tunnel::TUNNEL_SERVICE;
 use crate::mesh::{CourierKind, Limits, Node};
 use crate::shell_library;
 use crate::state::bundle::Content;

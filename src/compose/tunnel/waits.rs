@@ -6,19 +6,18 @@ use std::sync::Arc;
 use super::pairs::{Pair, Tunnels};
 use crate::compose::World;
 use crate::compose::rules::serving::{MARKER_PREFIX, lists, marker};
-use crate::mesh::extensions::tunnel::{TUNNEL_SERVICE, tunnel_address};
-use crate::mesh::{Extensions, Node, Service};
+use crate::mesh::tunnel::{TUNNEL_SERVICE, tunnel_address};
+use crate::mesh::{Node, Service};
 use crate::types::{NodeName, ServiceName};
 
 /// The name of the tunnel's service, if `service` must wait for it on `node`.
 pub(in crate::compose) fn awaited_tunnel(
     world: &World<'_>,
-    extensions: &Extensions,
     service: &Service,
     node: &NodeName,
 ) -> Option<ServiceName> {
     let schedule = &world.schedule?.tunnels;
-    let tunnels = Tunnels::of(world, extensions)?;
+    let tunnels = Tunnels::of(world)?;
     let own = tunnel_address(world.mesh.nodes.get(node)?)?;
     let machine = world.machine(node);
     // Any build or command of a new machine may connect to a peer.
@@ -29,12 +28,12 @@ pub(in crate::compose) fn awaited_tunnel(
             return false;
         }
         let is_present = !schedule.absent.contains(&peer.name);
-        let is_new_backend = machine.holds(&service.name).is_none()
-            && is_balancer_of(world, extensions, service, peer);
+        let is_new_backend =
+            machine.holds(&service.name).is_none() && is_balancer_of(world, service, peer);
         (is_present && is_new_machine && !has_failed)
             || (is_present && is_new_backend)
             || gains_provider(world, service, node, peer)
-            || gains_backend(world, extensions, service, node, peer)
+            || gains_backend(world, service, node, peer)
     };
     // A reinstalled or renumbered machine is cut off from every peer that routes, also from absent ones.
     let is_renumbered =
@@ -48,13 +47,8 @@ pub(in crate::compose) fn awaited_tunnel(
     ServiceName::new(TUNNEL_SERVICE).ok().filter(|_| waits)
 }
 
-fn is_balancer_of(
-    world: &World<'_>,
-    extensions: &Extensions,
-    backend: &Service,
-    peer: &Node,
-) -> bool {
-    let drain = extensions.service(&backend.name).drain.as_ref();
+fn is_balancer_of(world: &World<'_>, backend: &Service, peer: &Node) -> bool {
+    let drain = backend.drain.as_ref();
     drain.is_some_and(|drain| world.is_assigned(&drain.via, &peer.name))
 }
 
@@ -70,20 +64,14 @@ fn gains_provider(world: &World<'_>, consumer: &Service, node: &NodeName, peer: 
 }
 
 /// Whether `balancer` on `node` would start to list a server on `peer`.
-fn gains_backend(
-    world: &World<'_>,
-    extensions: &Extensions,
-    balancer: &Service,
-    node: &NodeName,
-    peer: &Node,
-) -> bool {
+fn gains_backend(world: &World<'_>, balancer: &Service, node: &NodeName, peer: &Node) -> bool {
     let (machine, name) = (world.machine(node), &balancer.name);
     let serving = world.serving.get_or_init(|| Arc::new(lists(world))).iter();
     let mut backends = serving
         .filter(|(_, nodes)| nodes.contains(&peer.name))
         .map(|(backend, _)| backend);
     if machine.holds(name).is_none() {
-        let mut drains = backends.filter_map(|backend| extensions.service(backend).drain.as_ref());
+        let mut drains = backends.filter_map(|backend| world.mesh.drain(backend));
         return drains.any(|drain| drain.via == *name);
     }
     // A wait would remove a balancer that another store has delivered.
@@ -91,7 +79,7 @@ fn gains_backend(
         return false;
     };
     let markers = BTreeSet::from_iter(held.command_names(name.as_str()));
-    let route = extensions.service(name).route.as_ref();
+    let route = world.mesh.route(name);
     backends.any(|backend| {
         let prefix = format!("{MARKER_PREFIX}{backend}.");
         let reads_list = route.is_some_and(|route| route.service == *backend)

@@ -19,11 +19,7 @@ pub(super) fn capture(
         .files
         .iter()
         .map(|file| capture_file(file, sources.as_ref()));
-    let application = sources
-        .extensions()
-        .service(&service.name)
-        .application
-        .clone();
+    let application = service.application.clone();
     let definition = Definition {
         files: files.collect::<Result<_, _>>()?,
         owner: service
@@ -32,8 +28,8 @@ pub(super) fn capture(
             .map(|owner| owner.as_str().to_owned()),
         consumes: service.consumes.keys().cloned().collect(),
         test: service.test.clone(),
-        migrate: sources
-            .policies()
+        migrate: mesh
+            .policies
             .get(&service.name)
             .and_then(|policy| policy.migrate.clone()),
         apply: service.apply.clone(),
@@ -44,8 +40,7 @@ pub(super) fn capture(
     };
     let templates = template_inputs::templates(mesh, service, sources)?;
     let variable_names = template_inputs::variable_names(templates.values());
-    let variables =
-        variables::capture(variable_names.as_ref(), mesh, service, &sources.variables());
+    let variables = variables::capture(variable_names.as_ref(), mesh, service, &mesh.variables);
     // Cannot fail: all map keys are strings.
     let json = serde_json::to_vec(&(&definition, &templates, &variables)).unwrap_or_default();
     Ok(Version {

@@ -10,7 +10,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 pub(super) use self::restore::Restored;
 use super::sources::{SourceError, Sources};
-use crate::mesh::extensions::image::{Image, ImageSource};
+use crate::mesh::image::{Image, ImageSource};
 use crate::mesh::{Mesh, Service};
 use crate::state::deployment::Deployment;
 use crate::state::images::ImageRecords;
@@ -51,7 +51,7 @@ impl DeclaredVersions {
         stored: Option<&Deployment>,
     ) -> Result<Arc<Version>, SourceError> {
         let mut captured = self.captured(mesh, service)?;
-        if let Some(image) = self.pinned_image(&service.name, images) {
+        if let Some(image) = pinned_image(service, images) {
             let version = Arc::make_mut(&mut captured);
             let parts = (version.id, image.id.or(image.rebuilt));
             version.id = Digest::of(&serde_json::to_vec(&parts).unwrap_or_default());
@@ -63,43 +63,40 @@ impl DeclaredVersions {
             let last = stored.versions.get(&stored.declared());
             last.into_iter().chain(stored.versions.values())
         });
-        let equivalent = known.find(|known| self.is_equivalent(mesh, service, known, &captured));
+        let equivalent = known.find(|known| is_equivalent(mesh, service, known, &captured));
         Ok(equivalent.cloned().unwrap_or(captured))
     }
+}
 
-    /// The declared image with its ID, if its key alone does not identify it.
-    fn pinned_image(&self, name: &ServiceName, images: &ImageRecords) -> Option<Image> {
-        let extensions = self.sources.extensions();
-        let settings = extensions.service(name);
-        let image = settings.application.image.clone()?;
-        let id = images.id(name, &image);
-        match settings.image_source {
-            Some(ImageSource::Name(_)) => Some(Image { id, ..image }),
-            _ if id == images.id_in_version(name, &image) => None,
-            _ => Some(Image {
-                rebuilt: id,
-                ..image
-            }),
-        }
-    }
+/// Whether `stored` renders like `declared`. Their ids differ if the service has gained or lost machines.
+pub(crate) fn is_equivalent(
+    mesh: &Mesh,
+    service: &Service,
+    stored: &Version,
+    declared: &Version,
+) -> bool {
+    let mut templates = stored.templates.iter();
+    stored.id == declared.id
+        || (stored.definition == declared.definition
+            && templates.all(|(path, text)| {
+                declared
+                    .templates
+                    .get(path)
+                    .is_none_or(|other| other == text)
+            })
+            && variables::are_current(stored, mesh, service, &mesh.variables))
+}
 
-    /// Whether `stored` renders like `declared`. Their ids differ if the service has gained or lost machines.
-    pub fn is_equivalent(
-        &self,
-        mesh: &Mesh,
-        service: &Service,
-        stored: &Version,
-        declared: &Version,
-    ) -> bool {
-        let mut templates = stored.templates.iter();
-        stored.id == declared.id
-            || (stored.definition == declared.definition
-                && templates.all(|(path, text)| {
-                    declared
-                        .templates
-                        .get(path)
-                        .is_none_or(|other| other == text)
-                })
-                && variables::are_current(stored, mesh, service, &self.sources.variables()))
+/// The declared image with its ID, if its key alone does not identify it.
+fn pinned_image(service: &Service, images: &ImageRecords) -> Option<Image> {
+    let image = service.application.image.clone()?;
+    let id = images.id(&service.name, &image);
+    match service.image_source {
+        Some(ImageSource::Name(_)) => Some(Image { id, ..image }),
+        _ if id == images.id_in_version(&service.name, &image) => None,
+        _ => Some(Image {
+            rebuilt: id,
+            ..image
+        }),
     }
 }

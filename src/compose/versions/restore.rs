@@ -9,10 +9,10 @@ use super::variables;
 use crate::compose::ComposeError;
 use crate::compose::files::locate;
 use crate::compose::sources::{SourceError, SourceFile, Sources};
-use crate::mesh::extensions::ServiceExtensions;
-use crate::mesh::extensions::application::Application;
+
+use crate::mesh::application::Application;
 use crate::mesh::{
-    FileContent, FileDeclaration, FileMode, FilePath, Limits, Owner, Service, Variables,
+    FileContent, FileDeclaration, FileMode, FilePath, Limits, Mesh, Owner, Service, Variables,
 };
 use crate::state::manifest::{FileEntry, default_mode};
 use crate::state::version::{Definition, Destination, Origin, Version, VersionFile};
@@ -20,8 +20,9 @@ use crate::types::{Digest, ReleasePath, Secret, SecretName};
 
 #[derive(Debug)]
 pub(in crate::compose) struct Restored {
-    /// The checkout, with the version's templates and variables.
+    /// The checkout, with the version's templates.
     pub sources: Arc<dyn Sources>,
+    pub variables: Arc<Variables>,
     pub service: Service,
     /// The files that the checkout no longer has. They are not in `service`.
     pub stored_files: Vec<FileEntry>,
@@ -29,6 +30,7 @@ pub(in crate::compose) struct Restored {
 
 impl Restored {
     pub fn new(
+        mesh: &Mesh,
         declared: &Service,
         version: &Arc<Version>,
         checkout: &Arc<dyn Sources>,
@@ -48,23 +50,20 @@ impl Restored {
                 _ => service.files.push(file),
             }
         }
-        let mut extensions = checkout.extensions().as_ref().clone();
-        let settings = extensions.services.entry(service.name.clone()).or_default();
-        settings.application = with_singletons(
-            without_replaced_mounts(application.cloned().unwrap_or_default(), settings),
-            &settings.application,
+        service.application = with_singletons(
+            without_replaced_mounts(application.cloned().unwrap_or_default(), declared),
+            &declared.application,
         );
-        settings.image_source = None;
-        settings.add_overlap_packages();
-        settings.add_network_packages();
+        service.image_source = None;
+        service.add_overlap_packages();
+        service.add_network_packages();
         let sources = VersionSources {
-            extensions: Arc::new(extensions),
-            variables: Arc::new(variables::restore(version, &checkout.variables())),
             version: Arc::clone(version),
             checkout: Arc::clone(checkout),
         };
         Ok(Self {
             sources: Arc::new(sources),
+            variables: Arc::new(variables::restore(version, &mesh.variables)),
             service,
             stored_files,
         })
@@ -81,7 +80,7 @@ fn with_singletons(mut stored: Application, declared: &Application) -> Applicati
     stored
 }
 
-fn without_replaced_mounts(mut stored: Application, declared: &ServiceExtensions) -> Application {
+fn without_replaced_mounts(mut stored: Application, declared: &Service) -> Application {
     if let Some(image) = &mut stored.image {
         let options = &mut image.declared_options;
         options.retain(|option| !option.mount().is_some_and(|it| it.is_replaced_by(declared)));
@@ -149,11 +148,10 @@ fn entry(
     })
 }
 
-/// The checkout, with a version's templates, variables and application in place of the declared ones.
+/// The checkout, with a version's templates in place of the declared ones.
 struct VersionSources {
     version: Arc<Version>,
-    variables: Arc<Variables>,
-    extensions: Arc<crate::mesh::Extensions>,
+
     checkout: Arc<dyn Sources>,
 }
 
@@ -182,13 +180,5 @@ impl Sources for VersionSources {
 
     fn secret(&self, name: &SecretName) -> Result<Secret, SourceError> {
         self.checkout.secret(name)
-    }
-
-    fn extensions(&self) -> Arc<crate::mesh::Extensions> {
-        Arc::clone(&self.extensions)
-    }
-
-    fn variables(&self) -> Arc<Variables> {
-        Arc::clone(&self.variables)
     }
 }

@@ -7,7 +7,7 @@ use camino::{Utf8Path, Utf8PathBuf};
 
 use crate::compose::sources::{SourceError, SourceFile, Sources};
 use crate::compose::validate::render_with_placeholders;
-use crate::mesh::{FileContent, Mesh, Service, Variables};
+use crate::mesh::{FileContent, Mesh, Service};
 use crate::state::version::Version;
 use crate::template::keys::keys_of;
 use crate::types::{Secret, SecretName};
@@ -22,11 +22,7 @@ pub(in crate::compose) fn templates(
     service: &Service,
     sources: &Arc<dyn Sources>,
 ) -> Result<Texts, SourceError> {
-    let extensions = sources.extensions();
-    let inline = extensions
-        .service(&service.name)
-        .application
-        .templates(&service.name);
+    let inline = service.application.templates(&service.name);
     let mut pending = Vec::from_iter(inline.map(|(name, text)| (name.into(), text.to_owned())));
     for file in &service.files {
         if let FileContent::Template(path) = &file.content {
@@ -180,13 +176,5 @@ impl Sources for RecordingSources {
 
     fn secret(&self, name: &SecretName) -> Result<Secret, SourceError> {
         self.sources.secret(name)
-    }
-
-    fn extensions(&self) -> Arc<crate::mesh::Extensions> {
-        self.sources.extensions()
-    }
-
-    fn variables(&self) -> Arc<Variables> {
-        self.sources.variables()
     }
 }

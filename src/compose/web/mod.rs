@@ -6,13 +6,13 @@
 mod route;
 
 pub(super) use self::route::route_files;
-use crate::mesh::Extensions;
-use crate::mesh::extensions::application::HttpCheck;
-use crate::mesh::extensions::web::{DRAIN_SECONDS, Overlap, WebProcess, route_key};
+use crate::mesh::Mesh;
+use crate::mesh::application::HttpCheck;
+use crate::mesh::web::{DRAIN_SECONDS, Overlap, WebProcess, route_key};
 use crate::shell_library;
 use crate::state::steps::{BALANCER_FILE, WEB_MARKER};
 use crate::types::shell::{ShellScript, quote};
-use crate::types::{Digest, MeshName, ServiceName};
+use crate::types::{Digest, ServiceName};
 
 /// A hop answers 425 only for a request that has reached no process, so the public balancer may send it elsewhere.
 /// The application's own 425 travels under another status.
@@ -71,15 +71,14 @@ fn check_marker(check: &HttpCheck) -> String {
 
 /// The part of `web` that runs on the service's own machines.
 pub(super) struct WebService<'a> {
-    pub mesh: &'a MeshName,
+    pub mesh: &'a Mesh,
     pub service: &'a ServiceName,
     pub web: &'a WebProcess,
-    pub extensions: &'a Extensions,
 }
 
 impl WebService<'_> {
     fn hop(&self) -> String {
-        route_key(self.mesh, self.service) + ".local"
+        route_key(&self.mesh.name, self.service) + ".local"
     }
 
     pub fn test(&self, has_units: bool, script: &mut ShellScript) {
@@ -89,7 +88,7 @@ impl WebService<'_> {
             }
             false => "set `web.port`",
         };
-        let owner = format!("/grid[-a-z]*[.]{}[.]", self.mesh);
+        let owner = format!("/grid[-a-z]*[.]{}[.]", self.mesh.name);
         let ports = self
             .web
             .process
@@ -133,7 +132,7 @@ impl WebService<'_> {
 
     /// Routes are no part of a version, so an earlier version is checked with the declared prefixes too.
     fn set_prefixes(&self, script: &mut ShellScript) {
-        let routes = || self.extensions.services.values().flat_map(|it| &it.route);
+        let routes = || self.mesh.routes();
         let route = routes().find(|route| route.service == *self.service);
         let place = route.and_then(|route| route.under.as_ref());
         let parent = place.map_or(self.service, |under| &under.parent.service);

@@ -20,7 +20,7 @@ use crate::delivery::link::{Link, upload_framed};
 use crate::delivery::receipt::{FailedStep, Failure, failure};
 use crate::delivery::redact::Secrets;
 use crate::delivery::script::{READS, READY, framed_receiver};
-use crate::mesh::extensions::is_network_service;
+use crate::mesh::is_network_service;
 use crate::state::manifest::Manifest;
 use crate::state::steps::{CERTIFICATE, STOP};
 use crate::types::ServiceName;

@@ -180,7 +180,6 @@ fn expand_path(name: &str, route: &Route, home: Option<&Path>, local_user: &str)
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeSet;
     use std::sync::Arc;
     use std::time::Duration;
 
@@ -188,27 +187,18 @@ mod tests {
 
     use super::super::setting::Proxy;
     use super::*;
-    use crate::mesh::CourierKind;
     use crate::types::{AbsolutePath, MeshName, NodeName};
 
     fn target(address: Option<&str>) -> Target {
         Target {
             mesh: MeshName::new("prod").unwrap(),
             node: Arc::new(Node {
-                name: NodeName::new("atlas").unwrap(),
                 address: address.map(str::to_owned),
-                port: None,
-                user: None,
                 identity: Some("keys/deploy".into()),
-                root: AbsolutePath::new("/var/lib/grid/prod").unwrap(),
-                become_root: None,
-                courier: CourierKind::Ssh,
-                tags: BTreeSet::new(),
-                hold: None,
-                pins: BTreeSet::new(),
-                site: None,
-                location: Default::default(),
-                gateway: None,
+                ..Node::new(
+                    NodeName::new("atlas").unwrap(),
+                    AbsolutePath::new("/var/lib/grid/prod").unwrap(),
+                )
             }),
         }
     }

@@ -5,7 +5,7 @@ use std::sync::{Mutex, PoisonError};
 
 use crate::compose::sources::SourceError;
 use crate::delivery::receipt::{FailedStep, Failure, failure};
-use crate::mesh::extensions::BecomePassword;
+use crate::mesh::BecomePassword;
 use crate::types::{NodeName, Secret, SecretName};
 
 /// The default of sudo's `passwd_tries`.

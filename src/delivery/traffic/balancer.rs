@@ -7,7 +7,7 @@ use super::{Operation, Results, TrafficControl, fields, findings, notes};
 use crate::delivery::Target;
 use crate::delivery::invocation::Invocation;
 use crate::delivery::protocol::message::sanitize;
-use crate::mesh::extensions::drain::{Drain, DrainMethod};
+use crate::mesh::drain::{Drain, DrainMethod};
 use crate::types::shell::ShellScript;
 use crate::types::{Command, Finding, ServiceName};
 

@@ -8,7 +8,7 @@ use super::{Operation, TrafficControl, fields};
 use crate::delivery::Target;
 use crate::delivery::invocation::Invocation;
 use crate::delivery::protocol::message::sanitize;
-use crate::mesh::extensions::firewall::FIREWALL_SERVICE;
+use crate::mesh::firewall::FIREWALL_SERVICE;
 use crate::types::NodeName;
 
 const TIMEOUT: Duration = Duration::from_secs(60);

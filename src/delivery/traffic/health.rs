@@ -11,7 +11,7 @@ use crate::delivery::protocol::message::{sanitize, sanitize_finding};
 use crate::delivery::released_scripts::failed_unit;
 use crate::delivery::worker::uses_ssh;
 use crate::delivery::{FailedStep, Failure, Target, container_data, failure};
-use crate::mesh::extensions::drain::Drain;
+use crate::mesh::drain::Drain;
 use crate::shell_library;
 use crate::types::excerpt::{MAX_LINES, excerpt};
 use crate::types::shell::ShellScript;

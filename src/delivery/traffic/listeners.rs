@@ -8,8 +8,8 @@ use crate::compose::firewall::callee_port_of;
 use crate::delivery::invocation::Invocation;
 use crate::delivery::protocol::message::sanitize;
 use crate::delivery::{Secrets, Target};
-use crate::mesh::extensions::application::unit_prefix;
-use crate::mesh::{Extensions, Mesh, Service};
+use crate::mesh::application::unit_prefix;
+use crate::mesh::{Mesh, Service};
 use crate::types::shell::ShellScript;
 use crate::types::{NodeName, ServiceName};
 
@@ -87,15 +87,14 @@ impl Listener {
     }
 
     /// Whether the owner is a unit of `service`, or an instance such as `postgresql@17-main.service`.
-    pub fn belongs_to(&self, mesh: &Mesh, extensions: &Extensions, service: &Service) -> bool {
-        let settings = extensions.service(&service.name);
+    pub fn belongs_to(&self, mesh: &Mesh, service: &Service) -> bool {
         // The balancer also listens for other meshes.
-        if settings.route.is_some() {
+        if service.route.is_some() {
             return false;
         }
         let (prefix, units) = (
             unit_prefix(&mesh.name, &service.name),
-            settings.units(&mesh.name, service),
+            service.units(&mesh.name),
         );
         self.owner.split('/').any(|part| {
             let parent = part

@@ -19,7 +19,7 @@ use crate::delivery::{
 };
 use crate::login::{Login, LoginResult};
 use crate::mesh::Mesh;
-use crate::mesh::extensions::drain::Drain;
+use crate::mesh::drain::Drain;
 use crate::types::{AbsolutePath, Digest, NodeName, parallel};
 
 const LOGIN_TIMEOUT: Duration = Duration::from_secs(10);

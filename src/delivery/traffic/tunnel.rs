@@ -7,7 +7,7 @@ use std::time::Duration;
 use super::{Operation, Results, ScriptError, TrafficControl, fields};
 use crate::delivery::Target;
 use crate::delivery::invocation::Invocation;
-use crate::mesh::extensions::tunnel::TUNNEL_SERVICE;
+use crate::mesh::tunnel::TUNNEL_SERVICE;
 use crate::shell_library;
 use crate::types::NodeName;
 use crate::types::shell::ShellScript;

@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::{Operation, TrafficControl, fields};
 use crate::delivery::Target;
 use crate::delivery::invocation::Invocation;
-use crate::mesh::extensions::web::Route;
+use crate::mesh::web::Route;
 use crate::shell_library;
 use crate::types::shell::ShellScript;
 

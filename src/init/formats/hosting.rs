@@ -9,7 +9,7 @@ use super::document::Document as _;
 use super::kamal::{Assignment, Kamal, is_data_directory, is_literal};
 use crate::init::pattern::Search as _;
 use crate::init::project::{Project, file_name};
-use crate::mesh::extensions::engine_option::Mount;
+use crate::mesh::engine_option::Mount;
 
 /// Commands are lines for a shell.
 #[derive(Default)]

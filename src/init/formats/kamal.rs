@@ -9,7 +9,7 @@ use super::document::{self, Document as _};
 use super::erb;
 use crate::init::pattern::Search as _;
 use crate::init::project::{Project, file_name, join};
-use crate::mesh::extensions::engine_option::Mount;
+use crate::mesh::engine_option::Mount;
 use crate::types::yaml_reader::Dialect;
 
 pub(crate) const FILE: &str = "config/deploy.yml";

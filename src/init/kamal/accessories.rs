@@ -7,7 +7,7 @@ use crate::init::formats::document::Document as _;
 use crate::init::formats::kamal::{AccessoryKind, Assignment, Container, Kamal, assignments};
 use crate::init::needs::database::Engine;
 use crate::init::project::file_name;
-use crate::mesh::extensions::engine_option::{EngineOption, Mount};
+use crate::mesh::engine_option::{EngineOption, Mount};
 
 pub(super) fn declare(kamal: &Kamal, draft: &mut Draft) {
     draft.has_broker = kamal.has_accessory(AccessoryKind::Rabbitmq);

@@ -8,7 +8,7 @@ use crate::init::formats::document::Document as _;
 use crate::init::formats::kamal::{Container, Kamal, is_literal};
 use crate::init::pattern::Search as _;
 use crate::mesh::corrections::{list, string};
-use crate::mesh::extensions::engine_option::EngineOption;
+use crate::mesh::engine_option::EngineOption;
 
 /// The limit of `image.options` and `image.devices`.
 const MAX_OPTIONS: usize = 64;

@@ -4,7 +4,7 @@ use super::report_all;
 use crate::init::draft::Draft;
 use crate::init::formats::document::Document as _;
 use crate::init::formats::kamal::{Kamal, is_data_directory};
-use crate::mesh::extensions::engine_option::Mount;
+use crate::mesh::engine_option::Mount;
 
 /// Returns the volumes that become options. The survey has the others.
 pub(super) fn declare(kamal: &Kamal, draft: &mut Draft) -> Vec<String> {

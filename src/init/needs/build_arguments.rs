@@ -12,7 +12,7 @@ use crate::init::pattern::Search as _;
 use crate::init::project::Project;
 use crate::init::survey::Survey;
 use crate::init::variables::{Role, is_confidential, is_site_address};
-use crate::mesh::extensions::application::is_template;
+use crate::mesh::application::is_template;
 
 type Arguments = BTreeMap<String, String>;
 

@@ -8,7 +8,7 @@ use crate::init::formats::document::Document as _;
 use crate::init::pattern::Search as _;
 use crate::init::survey::Survey;
 use crate::init::variables::Role;
-use crate::mesh::extensions::engine_option::Mount;
+use crate::mesh::engine_option::Mount;
 
 /// The limits of `persist`.
 const MAX_PATHS: usize = 64;

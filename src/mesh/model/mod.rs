@@ -1,26 +1,52 @@
 //! The types of a validated declaration.
 
+pub(crate) mod application;
+pub(crate) mod caches;
 pub(super) mod dependency_graph;
-pub(crate) mod extensions;
+pub(crate) mod drain;
+pub(crate) mod engine_option;
+pub(crate) mod firewall;
+pub(crate) mod image;
+mod node;
+pub(crate) mod persist;
 pub(super) mod policy;
 pub(super) mod provider_options;
+mod redis_data;
+pub(crate) mod runtime;
 pub(super) mod select;
+mod service;
+pub(crate) mod setup;
+mod stopped;
+pub(crate) mod supervisor;
+pub(crate) mod tunnel;
 pub(super) mod variables;
+pub(crate) mod web;
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
+use std::collections::BTreeMap;
+use std::sync::{Arc, LazyLock};
 
 use camino::{Utf8Path, Utf8PathBuf};
-use schemars::JsonSchema;
 use semver::VersionReq;
-use serde::Deserialize;
 
+use self::application::Application;
 use self::dependency_graph::Graph;
-use crate::kinds::{Endpoint, ExecOptions, Provider, Wants};
+use self::drain::Drain;
+use self::image::ImageSource;
+pub(crate) use self::node::BecomePassword;
+pub use self::node::{Become, CourierKind, Hold, Node, SiteFiles};
+use self::persist::PersistentPath;
+use self::policy::DeployPolicies;
+pub(crate) use self::service::is_network_service;
+pub use self::service::{Consumption, Limits, Move, Provides, Service};
+use self::setup::Setup;
+use self::tunnel::Encryption;
+use self::variables::Variables;
+use self::web::Route;
+use crate::kinds::Endpoint;
 use crate::types::{
-    AbsolutePath, ApiGeneration, Command, Digest, GatewayEndpoint, GridId, MeshName, MetricName,
-    NodeName, ObjectName, PeerTrust, Region, ReleasePath, Routing, ScrapeUrl, SecretName, Seed,
-    ServiceName, Settings, Signal, SignalMode, Strategy, Tag, Zone,
+    AbsolutePath, ApiGeneration, Command, GridId, MeshName, MetricName, NodeName, ObjectName,
+    PeerTrust, Region, ReleasePath, Routing, SecretName, Seed, ServiceName, Settings, Signal,
+    SignalMode, Strategy, Zone,
 };
 
 /// A mesh: all the machines of one declaration.
@@ -40,6 +66,15 @@ pub struct Mesh {
     pub services: BTreeMap<ServiceName, Service>,
     /// Settings for sharing provider load between sites. `None` if no site daemon is configured.
     pub signals: Option<Signals>,
+    /// The `rollout` and `migrate` settings of the services.
+    pub policies: DeployPolicies,
+    /// The variables for templates.
+    pub variables: Arc<Variables>,
+    /// Whether template files get Ansible's whitespace handling.
+    pub(crate) trims_blocks: bool,
+    /// Whether `[signals]` has `managed = true`.
+    pub(crate) manages_sites: bool,
+    pub(crate) encryption: Encryption,
 }
 
 /// A key that can decrypt the stored secrets, in addition to the identity that created the store.
@@ -64,240 +99,84 @@ pub enum SecretSource {
     Generated(usize),
 }
 
-/// A machine.
-#[derive(Debug, Clone)]
-pub struct Node {
-    /// The machine name.
-    pub name: NodeName,
-    /// A host name or IP address (IPv6 without brackets). Default: the machine name, resolved through ssh_config and
-    /// DNS.
-    pub address: Option<String>,
-    /// The SSH port. Default: from ssh_config, otherwise 22.
-    pub port: Option<u16>,
-    /// The SSH user. Default: from ssh_config, otherwise the local user.
-    pub user: Option<String>,
-    /// Absolute path of a private key to try in addition to those from the agent and ssh_config.
-    pub identity: Option<Utf8PathBuf>,
-    /// The directory that holds the machine's releases.
-    pub root: AbsolutePath,
-    /// The privilege escalation method, if any.
-    pub become_root: Option<Become>,
-    /// The delivery method.
-    pub courier: CourierKind,
-    /// Tags for `@tag` selectors.
-    pub tags: BTreeSet<Tag>,
-    /// A hold that suspends deliveries to this machine.
-    pub hold: Option<Hold>,
-    /// Certificate pins of an externally issued site identity. Empty if grid issues the identity or the trust mode
-    /// needs no pins.
-    pub pins: BTreeSet<Digest>,
-    /// The machine's region and zone, without the fallback to `[signals]`.
-    pub location: Location,
-    /// The machine's gateway, if any.
-    pub gateway: Option<GatewayEndpoint>,
-    /// Paths on the machine of an externally issued site identity; grid delivers the remaining site files. If this is
-    /// `None` and `pins` is set, grid delivers no site.
-    pub site: Option<SiteFiles>,
-}
-
-/// The PEM files of an externally issued site identity, on the machine.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct SiteFiles {
-    /// The certificate.
-    pub certificate: AbsolutePath,
-    /// The private key.
-    pub key: AbsolutePath,
-}
-
-impl Node {
-    /// The host that consumers on other machines connect to: the address, or else the machine name.
-    #[must_use]
-    pub fn host(&self) -> &str {
-        self.address.as_deref().unwrap_or(self.name.as_str())
-    }
-
-    /// Whether grid can verify that a delivered release is active. False for the `manifests` courier.
-    #[must_use]
-    pub fn is_observed(&self) -> bool {
-        self.courier != CourierKind::Manifests
-    }
-
-    /// Whether the site identity is issued externally.
-    #[must_use]
-    pub fn has_own_identity(&self) -> bool {
-        !self.pins.is_empty() || self.site.is_some()
-    }
-
-    /// Whether grid delivers a site to this machine when the mesh has signals.
-    #[must_use]
-    pub fn is_sent_a_site(&self) -> bool {
-        self.pins.is_empty() || self.site.is_some() || !self.is_observed()
-    }
-
-    /// The hold that is active on `today`, if any.
-    #[must_use]
-    pub fn hold_in_force(&self, today: jiff::civil::Date) -> Option<&Hold> {
-        self.hold.as_ref().filter(|hold| hold.is_in_force(today))
-    }
-}
-
-/// A privilege escalation method.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Become {
-    /// `sudo -n`.
-    Sudo,
-}
-
-/// The method used to deliver releases to a machine.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, JsonSchema)]
-#[serde(rename_all = "kebab-case")]
-pub enum CourierKind {
-    /// The built-in SSH client.
-    Ssh,
-    /// The system's `ssh` program, which supports hardware keys, Kerberos, certificates and `Match` blocks.
-    Openssh,
-    /// A directory on the controller.
-    Local,
-    /// Writes the site's Kubernetes resources to a directory on the controller, for GitOps. grid does not verify that
-    /// they are applied.
-    Manifests,
-}
-
-/// A suspension of deliveries to a machine.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Hold {
-    /// The reason shown to operators.
-    pub reason: String,
-    /// The day on which deliveries resume. `None` if the hold lasts until it is removed.
-    pub until: Option<jiff::civil::Date>,
-}
-
-impl Hold {
-    /// Whether the hold is active on `today`.
-    #[must_use]
-    pub fn is_in_force(&self, today: jiff::civil::Date) -> bool {
-        self.until.is_none_or(|until| today < until)
-    }
-}
-
-/// Files and commands deployed to machines. A service can be a provider, a consumer, or both.
-#[derive(Debug, Clone)]
-pub struct Service {
-    /// The service name.
-    pub name: ServiceName,
-    /// The assigned machines, with tags resolved. Empty if the service is unassigned.
-    pub nodes: BTreeSet<NodeName>,
-    /// Provider settings, if other services get accounts on this one.
-    pub provides: Option<Provides>,
-    /// The providers on which this service needs an account.
-    pub consumes: BTreeMap<ServiceName, Consumption>,
-    /// The owner of the bindings, and the default owner of the files.
-    pub owner: Option<Owner>,
-    /// The files to deliver.
-    pub files: Vec<FileDeclaration>,
-    /// Tests the new release before it is activated.
-    pub test: Option<Command>,
-    /// Makes the service load its new files.
-    pub apply: Option<Command>,
-    /// The health check, retried until it succeeds or times out.
-    pub check: Option<Command>,
-    /// Runs when the service is removed from a machine.
-    pub remove: Option<Command>,
-    /// The metrics URL that the machine's site daemon scrapes.
-    pub metrics: Option<ScrapeUrl>,
-    /// Scoring, and metric mappings in addition to the built-in ones.
-    pub signals: Option<ServiceSignals>,
-    /// The order of stopping and starting when a service without consumers moves.
-    pub moves: Move,
-    /// The timeout of each step.
-    pub limits: Limits,
-}
-
-/// The settings of a provider.
-#[derive(Debug, Clone)]
-pub struct Provides {
-    /// The kind and its settings.
-    pub provider: Provider,
-    /// The host that consumers connect to. Default: the address of the provider's only machine.
-    pub host: Option<String>,
-    /// The port that consumers connect to.
-    pub port: u16,
-    /// Options for running the commands that load and check the grant list.
-    pub runs: ExecOptions,
-}
-
-impl Service {
-    /// Those of a custom provider, if the service provides nothing.
-    pub(crate) fn traits(&self) -> crate::kinds::Traits {
-        let provides = self.provides.as_ref();
-        provides.map(|it| it.provider.traits()).unwrap_or_default()
-    }
-
-    /// The endpoint for consumers, if this is a provider with an explicit `host`.
-    #[must_use]
-    pub fn declared_endpoint(&self) -> Option<Endpoint> {
-        self.provides.as_ref()?.declared_endpoint()
-    }
-}
-
-impl Provides {
-    /// The endpoint for consumers, if `host` is set.
-    #[must_use]
-    pub fn declared_endpoint(&self) -> Option<Endpoint> {
-        let host = self.host.clone()?;
-        let port = self.port;
-        Some(Endpoint { host, port })
-    }
-}
-
-/// A service's dependency on a provider.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Consumption {
-    /// Whether the service is kept from starting until its grant is acknowledged.
-    pub wait: bool,
-    /// Options specific to the provider's kind.
-    pub wants: Wants,
-}
-
-/// The order of stopping and starting when a service without consumers moves to another machine.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize, JsonSchema)]
-#[serde(rename_all = "kebab-case")]
-pub enum Move {
-    /// Remove the service from the old machine, then start it on the new one.
-    #[default]
-    StopFirst,
-    /// Start the service on the new machine, then remove it from the old one.
-    StartFirst,
-}
-
-/// The timeout of each step of a service, in whole seconds from one second to one hour.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Limits {
-    /// `test`; default 30 s.
-    pub test: Duration,
-    /// Loading a grant list; default 60 s.
-    pub load: Duration,
-    /// `apply`; default 60 s.
-    pub apply: Duration,
-    /// `check`, including retries; default 30 s.
-    pub check: Duration,
-    /// `remove`; default 60 s.
-    pub remove: Duration,
-}
-
-impl Default for Limits {
-    fn default() -> Self {
+impl Mesh {
+    /// A mesh without machines and services.
+    pub fn new(name: MeshName) -> Self {
         Self {
-            test: Duration::from_secs(30),
-            load: Duration::from_secs(60),
-            apply: Duration::from_secs(60),
-            check: Duration::from_secs(30),
-            remove: Duration::from_secs(60),
+            name,
+            grid: None,
+            recipients: Vec::new(),
+            secrets: BTreeMap::new(),
+            nodes: BTreeMap::new(),
+            services: BTreeMap::new(),
+            signals: None,
+            policies: DeployPolicies::new(),
+            variables: Arc::default(),
+            trims_blocks: false,
+            manages_sites: false,
+            encryption: Encryption::Unset,
         }
     }
-}
 
-impl Mesh {
+    /// The application of a service. Empty if the service is not declared.
+    pub(crate) fn application(&self, name: &ServiceName) -> &Application {
+        static EMPTY: LazyLock<Application> = LazyLock::new(Application::default);
+        self.services
+            .get(name)
+            .map_or(&EMPTY, |service| &service.application)
+    }
+
+    /// What a service installs on its machines. Empty if the service is not declared.
+    pub(crate) fn setup(&self, name: &ServiceName) -> &Setup {
+        static EMPTY: LazyLock<Setup> = LazyLock::new(Setup::default);
+        self.services
+            .get(name)
+            .map_or(&EMPTY, |service| &service.setup)
+    }
+
+    pub(crate) fn image_source(&self, name: &ServiceName) -> Option<&ImageSource> {
+        self.services.get(name)?.image_source.as_ref()
+    }
+
+    /// The services that `name` follows, nearest first.
+    pub(crate) fn leaders<'a>(
+        &'a self,
+        name: &ServiceName,
+    ) -> impl Iterator<Item = &'a ServiceName> + use<'a> {
+        let leader_of = |name: &ServiceName| self.services.get(name)?.follows.as_ref();
+        std::iter::successors(leader_of(name), move |leader| leader_of(leader))
+    }
+
+    /// Whether `consumer` consumes `provider` with `test_login = false`.
+    pub(crate) fn skips_login_test(&self, consumer: &ServiceName, provider: &ServiceName) -> bool {
+        let consumer = self.services.get(consumer);
+        consumer.is_some_and(|service| service.untested_providers.contains(provider))
+    }
+
+    pub(crate) fn persist(&self, name: &ServiceName) -> &[PersistentPath] {
+        self.services
+            .get(name)
+            .map_or(&[], |service| &service.persist)
+    }
+
+    pub(crate) fn route(&self, name: &ServiceName) -> Option<&Route> {
+        self.services.get(name)?.route.as_ref()
+    }
+
+    pub(crate) fn routes(&self) -> impl Iterator<Item = &Route> + Clone {
+        self.services.values().flat_map(|service| &service.route)
+    }
+
+    pub(crate) fn drain(&self, name: &ServiceName) -> Option<&Drain> {
+        self.services.get(name)?.drain.as_ref()
+    }
+
+    pub(crate) fn has_traffic_tasks(&self) -> bool {
+        self.services
+            .values()
+            .any(|service| service.drain.is_some() || !service.assets.is_empty())
+    }
+
     /// A machine's location, falling back to that of `[signals]`.
     #[must_use]
     pub fn location(&self, node: &Node) -> Location {

@@ -36,7 +36,7 @@ pub(crate) fn read_all(drafts: &mut Drafts<'_>, problems: &mut Vec<Problem>) {
         for read in found {
             if !read.is_tested {
                 draft
-                    .extensions
+                    .service
                     .untested_providers
                     .insert(read.provider.clone());
             }

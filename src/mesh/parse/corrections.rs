@@ -4,8 +4,8 @@
 
 use toml::de::DeValue;
 
-use super::extensions::web::is_domain;
 use super::strings::variable;
+use super::web::is_domain;
 
 /// The keys whose lists are commands, besides the entries of `run`.
 const COMMAND_KEYS: [&str; 11] = [

@@ -63,7 +63,7 @@ pub(crate) fn files(
         }
         if let Some(source) = DirectorySource::of(&raw, directory) {
             draft
-                .extensions
+                .service
                 .gitignore_sources
                 .extend(source.with_gitignore());
             let expanded = source

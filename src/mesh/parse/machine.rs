@@ -4,15 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use camino::{Utf8Path, Utf8PathBuf};
 
-use super::extensions;
 use super::headers::{Section, explain_dotted_names};
 use super::input::{Table, parse_name};
 use super::items::Items;
 use super::raw::{self, GatewayTls};
 use super::reader::read;
 use super::strings::{LocalPath, Pin};
+use super::{become_password, firewall, runtime};
 use crate::mesh::diagnostics::span::{At, Problem, Span};
-use crate::mesh::model::extensions::NodeExtensions;
 use crate::mesh::model::{Become, CourierKind, Hold, Location, Node, SiteFiles};
 use crate::types::{
     AbsolutePath, Digest, EndpointTls, GatewayEndpoint, MAX_PINS, MeshName, NodeName, PathError,
@@ -32,7 +31,7 @@ pub(crate) struct PathContext<'a> {
 pub(crate) struct Machines {
     /// The valid machines.
     pub nodes: BTreeMap<NodeName, Node>,
-    pub extensions: BTreeMap<NodeName, NodeExtensions>,
+
     /// The span of each machine's name, including invalid machines.
     pub declared: BTreeMap<NodeName, Span>,
     /// The span of each declared `address`.
@@ -56,7 +55,7 @@ impl Machines {
         // Collected in name order, so that the maps can be built in bulk.
         let (mut declared, mut nodes) = (Vec::new(), Vec::new());
         let (mut addresses, mut written_pins) = (Vec::new(), Vec::new());
-        let mut node_extensions = Vec::new();
+
         let mut held_by_default = BTreeSet::new();
         let mut without_courier = BTreeSet::new();
         let mut tagged: BTreeMap<Tag, Vec<NodeName>> = BTreeMap::new();
@@ -71,7 +70,7 @@ impl Machines {
                 held_by_default.insert(name.clone());
             }
             let raw = raw.with_defaults(&defaults);
-            node_extensions.push((name.clone(), extensions::node(&raw, items, problems)));
+
             if raw.courier.is_none() {
                 without_courier.insert(name.clone());
             }
@@ -85,7 +84,7 @@ impl Machines {
             if let Some(pins) = &raw.pins {
                 written_pins.push((name.clone(), pins_with_spans(pins, problems)));
             }
-            if let Some(node) = node(name.clone(), input.key, raw, context, problems) {
+            if let Some(node) = node(name.clone(), input.key, raw, items, context, problems) {
                 nodes.push((name, node));
             }
         }
@@ -95,7 +94,7 @@ impl Machines {
         });
         Self {
             nodes: nodes.into_iter().collect(),
-            extensions: node_extensions.into_iter().collect(),
+
             declared: declared.into_iter().collect(),
             addresses: addresses.into_iter().collect(),
             pins: written_pins,
@@ -126,10 +125,14 @@ fn node(
     name: NodeName,
     span: Span,
     raw: raw::Node,
+    items: &Items<'_>,
     context: PathContext<'_>,
     problems: &mut Vec<Problem>,
 ) -> Option<Node> {
     let courier = raw.courier.unwrap_or(CourierKind::Ssh);
+    let become_password = become_password::read(&raw, items, problems);
+    let firewall = firewall::read(&raw, problems);
+    let runtime_mirrors = runtime::mirrors(&raw, problems);
     Some(Node {
         name,
         address: raw.address.map(|host| host.value.0),
@@ -172,6 +175,12 @@ fn node(
             zone: raw.zone,
         },
         gateway: raw.gateway.and_then(|raw| gateway(raw, problems)),
+        sync_timeout: raw
+            .sync_timeout
+            .map_or(Node::DEFAULT_SYNC_TIMEOUT, |limit| limit.0),
+        runtime_mirrors,
+        become_password,
+        firewall,
     })
 }
 

@@ -1,6 +1,6 @@
 //! Parses `[services.*]`, except for `consumes`, which depends on other services.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use camino::{Utf8Path, Utf8PathBuf};
 use toml::de::DeValue;
@@ -15,11 +15,10 @@ use super::read_error::{listed, missing_key, nearest_of_many, quoted};
 use super::reader::{read, read_table_with};
 use super::strings::MetricsSource;
 use super::strings::{Limit, Machines as Named, MachinesRef};
-use super::{extensions, provider_tls, raw, service_signals};
+use super::{application, image, provider_tls, raw, service_settings, service_signals, setup};
 use crate::kinds;
 use crate::kinds::{Custom, ExecOptions, Provider};
 use crate::mesh::diagnostics::span::{At, Problem, Span};
-use crate::mesh::model::extensions::ServiceExtensions;
 use crate::mesh::model::{FileDeclaration, Limits, Move, Owner, Provides, Service};
 use crate::mesh::tree::{EmptySubmodule, PrivateFiles, SourceDirectory};
 use crate::mesh::{DeployPolicy, WaveSize};
@@ -33,7 +32,7 @@ pub(crate) struct Draft<'a> {
     pub service: Service,
     /// `None` without `rollout` and `migrate`.
     pub policy: Option<DeployPolicy>,
-    pub extensions: ServiceExtensions,
+
     /// Expanded once all services are read.
     pub web: Option<At<raw::web::Web>>,
     /// The value of `metrics` if that is a path, which the expansion of `web` completes.
@@ -61,28 +60,13 @@ pub(crate) struct Draft<'a> {
 impl<'a> Draft<'a> {
     pub fn new(name: ServiceName, span: Span, table: Option<Table<'a>>) -> Self {
         Self {
-            service: Service {
-                name,
-                nodes: BTreeSet::new(),
-                provides: None,
-                consumes: BTreeMap::new(),
-                owner: None,
-                files: Vec::new(),
-                test: None,
-                apply: None,
-                check: None,
-                remove: None,
-                metrics: None,
-                signals: None,
-                moves: Move::default(),
-                limits: Limits::default(),
-            },
+            service: Service::new(name),
             table,
             span,
             policy: None,
             web: None,
             metrics_path: None,
-            extensions: ServiceExtensions::default(),
+
             named: Vec::new(),
             provides: None,
             kind_sources: Vec::new(),
@@ -172,9 +156,9 @@ fn draft<'a>(
     let mut listen = None;
     if let Some(raw) = read::<raw::Service>(table, problems) {
         draft.policy = policy(&raw, problems);
-        draft.extensions = extensions::service(&raw, problems);
-        extensions::image::read(&raw, &mut draft.extensions, (directory, private), problems);
-        draft.service.apply = extensions::application::apply(&raw);
+        service_settings::read(&raw, &mut draft.service, problems);
+        image::read(&raw, &mut draft.service, (directory, private), problems);
+        draft.service.apply = application::apply(&raw);
         if let (Some(_), Some(nodes)) = (&raw.node, &raw.nodes) {
             problems.push(Problem::new(
                 nodes.span,
@@ -230,15 +214,14 @@ fn draft<'a>(
         let files = files(&mut draft, input, directory, private, problems);
         (draft.service.files, draft.files) = files.into_iter().unzip();
     }
-    extensions::setup::describe_server(&mut draft, listen.is_some());
-    draft.extensions.setup.listener =
-        extensions::setup::listener(&draft, listen.as_ref(), problems);
+    setup::describe_server(&mut draft, listen.is_some());
+    draft.service.setup.listener = setup::listener(&draft, listen.as_ref(), problems);
     draft
 }
 
 fn policy(raw: &raw::Service, problems: &mut Vec<Problem>) -> Option<DeployPolicy> {
     let mut policy = DeployPolicy {
-        migrate: extensions::application::migrate(raw, problems),
+        migrate: application::migrate(raw, problems),
         ..DeployPolicy::default()
     };
     if let Some(rollout) = &raw.rollout {
@@ -416,7 +399,7 @@ fn span_of_text(table: Table<'_>, text: &str) -> Option<Span> {
 /// Resolves each service's machine names and tags.
 pub(crate) fn assign(drafts: &mut Drafts<'_>, machines: &Machines, problems: &mut Vec<Problem>) {
     for draft in drafts.values_mut() {
-        let route = draft.extensions.route.as_ref();
+        let route = draft.service.route.as_ref();
         let service = route
             .map_or(&draft.service.name, |route| &route.service)
             .clone();

@@ -14,11 +14,11 @@ use super::reader::read as read_into;
 use super::service::limits;
 use super::strings::LocalPath;
 use crate::mesh::diagnostics::span::{At, Problem, Span};
-use crate::mesh::extensions::supervisor::{BINARY, start_command};
 use crate::mesh::model::{
     FileContent, FileDeclaration, FileMode, FilePath, Location, MAX_SEEDS, Resources, SITE_SERVICE,
     Signals,
 };
+use crate::mesh::supervisor::{BINARY, start_command};
 use crate::types::shell::quote;
 use crate::types::{
     AbsolutePath, ApiGeneration, Command, METRICS_PORT, MeshName, PeerTrust, SIGNALS_PORT, Seed,

@@ -91,8 +91,8 @@ fn is_only_scraped(draft: &Draft<'_>) -> bool {
         && service.consumes.is_empty()
         && service.files.is_empty()
         && draft.policy.is_none()
-        && draft.extensions.application == Default::default()
-        && draft.extensions.setup == Default::default()
+        && draft.service.application == Default::default()
+        && draft.service.setup == Default::default()
         && commands.iter().all(|command| command.is_none())
 }
 
@@ -261,7 +261,7 @@ fn misspelt_release(draft: &Draft<'_>, problems: &mut Vec<Problem>) {
         ("check", service.check.as_ref()),
         ("remove", service.remove.as_ref()),
     ];
-    let more = draft.extensions.commands();
+    let more = draft.service.commands();
     let own = (own
         .into_iter()
         .chain(more.map(|(key, command)| (key, Some(command)))))

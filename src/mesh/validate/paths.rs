@@ -74,12 +74,11 @@ fn reserved(draft: &Draft<'_>, path: &str, span: Span, problems: &mut Vec<Proble
         .is_some_and(|table| table.get("consumes").is_some());
     let subject = if consumes && top == "bindings" {
         "the service's bindings"
-    } else if (consumes || !draft.extensions.application.env.is_empty())
+    } else if (consumes || !draft.service.application.env.is_empty())
         && top == format!("{}.env", service.name)
     {
         "the service's environment file"
-    } else if draft.extensions.application.docker_env
-        && top == format!("{}.docker.env", service.name)
+    } else if draft.service.application.docker_env && top == format!("{}.docker.env", service.name)
     {
         "the service's environment file for Docker"
     } else if draft.provides.is_some() && top.starts_with("grants.") {

@@ -18,7 +18,7 @@ pub(super) fn unused_tags(loaded: &Loaded) -> Vec<String> {
         .values()
         .flat_map(|node| &node.tags)
         .collect();
-    let variables = loaded.variables();
+    let variables = &loaded.mesh.variables;
     let unused = variables.tags.keys().filter(|tag| !used.contains(tag));
     unused
         .map(|tag| format!("`[tags.{tag}.vars]` has no effect: no machine has the tag @{tag}"))

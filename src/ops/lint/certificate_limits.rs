@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::mesh::Loaded;
-use crate::mesh::extensions::web::Tls;
+use crate::mesh::web::Tls;
 
 /// The staging server has much higher limits.
 const LETS_ENCRYPT: &str = "https://acme-v02.api.letsencrypt.org/";
@@ -11,10 +11,9 @@ const PER_SET_OF_NAMES: usize = 5;
 const PER_REGISTERED_DOMAIN: usize = 50;
 
 pub(super) fn run(loaded: &Loaded) -> Vec<String> {
-    let extensions = loaded.extensions();
     let (mut notes, mut orders) = (Vec::new(), BTreeMap::<&str, usize>::new());
     for (name, service) in &loaded.mesh.services {
-        let Some(route) = &extensions.service(name).route else {
+        let Some(route) = loaded.mesh.route(name) else {
             continue;
         };
         if !matches!(&route.tls, Tls::Acme { directory, .. } if directory.starts_with(LETS_ENCRYPT))

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use crate::kinds::Provider;
-use crate::mesh::extensions::tunnel::{Encryption, tunnel_address};
+use crate::mesh::tunnel::{Encryption, tunnel_address};
 use crate::mesh::{Loaded, Node};
 use crate::ops::text::short_list;
 use crate::types::{ServiceName, is_loopback};
@@ -18,7 +18,7 @@ struct Link<'a> {
 }
 
 pub(super) fn unencrypted(loaded: &Loaded) -> Option<String> {
-    if !matches!(loaded.extensions().encryption, Encryption::Unset) {
+    if !matches!(loaded.mesh.encryption, Encryption::Unset) {
         return None;
     }
     let hosts = loaded.mesh.nodes.values().map(Node::host);
@@ -30,7 +30,7 @@ pub(super) fn unencrypted(loaded: &Loaded) -> Option<String> {
 }
 
 pub(super) fn outside_tunnels(loaded: &Loaded) -> Option<String> {
-    if !loaded.extensions().encryption.is_on() {
+    if !loaded.mesh.encryption.is_on() {
         return None;
     }
     let nodes = loaded.mesh.nodes.values();
@@ -67,7 +67,7 @@ fn hosts<'a>(loaded: &'a Loaded, service: &ServiceName) -> impl Iterator<Item = 
 }
 
 fn links(loaded: &Loaded) -> Vec<Link<'_>> {
-    let (mesh, extensions) = (&loaded.mesh, loaded.extensions());
+    let mesh = &loaded.mesh;
     let mut links = Vec::new();
     for (name, service) in &mesh.services {
         for server in service.consumes.keys() {
@@ -86,7 +86,7 @@ fn links(loaded: &Loaded) -> Vec<Link<'_>> {
                 has_tls: provides.is_some_and(|it| matches!(it.provider, Provider::Tls(_))),
             });
         }
-        let drain = extensions.service(name).drain.as_ref();
+        let drain = mesh.drain(name);
         if let Some(balancer) = drain.and_then(|drain| mesh.services.get(&drain.via)) {
             links.push(Link {
                 client: &balancer.name,

@@ -24,11 +24,10 @@ fn daemon(package: &str) -> Option<(&str, &str)> {
 }
 
 pub(super) fn unmanaged(directory: &Utf8Path, loaded: &Loaded) -> Vec<String> {
-    let (extensions, mut notes) = (loaded.extensions(), Vec::new());
+    let mut notes = Vec::new();
     let manages = |service: &Service, word: &str| {
-        let settings = extensions.service(&service.name);
         let commands = service.apply.iter().chain(
-            settings
+            service
                 .application
                 .run
                 .values()
@@ -36,7 +35,7 @@ pub(super) fn unmanaged(directory: &Utf8Path, loaded: &Loaded) -> Vec<String> {
         );
         let mut words = commands
             .flat_map(|command| command.words())
-            .chain(&settings.application.units);
+            .chain(&service.application.units);
         // A delivered script may do the reload.
         let runs_script = service
             .apply
@@ -49,14 +48,13 @@ pub(super) fn unmanaged(directory: &Utf8Path, loaded: &Loaded) -> Vec<String> {
             || (runs_script && configuration(directory, service).contains(word))
     };
     for service in loaded.mesh.services.values() {
-        let settings = extensions.service(&service.name);
         let is_managed = |package: &&String| {
             *package == "haproxy"
-                && (settings.route.is_some()
-                    || settings.application.web.is_some()
-                    || settings.application.network().is_some())
+                && (service.route.is_some()
+                    || service.application.web.is_some()
+                    || service.application.network().is_some())
         };
-        let packages = settings
+        let packages = service
             .setup
             .packages
             .iter()
@@ -75,16 +73,15 @@ pub(super) fn unmanaged(directory: &Utf8Path, loaded: &Loaded) -> Vec<String> {
 
 /// A worker is taken for the web process if it is the only one, although a packaged server has the port.
 pub(super) fn inferred_web_processes(loaded: &Loaded) -> Vec<String> {
-    let extensions = loaded.extensions();
     let note = |name: &ServiceName| {
-        let settings = extensions.service(name);
-        let web = settings
+        let service = loaded.mesh.services.get(name)?;
+        let web = service
             .application
             .web
             .as_ref()
-            .filter(|_| settings.has_fixed_port)?;
+            .filter(|_| service.has_fixed_port)?;
         let (process, port) = (web.process.as_ref()?, web.port);
-        let units = settings.application.units.iter();
+        let units = service.application.units.iter();
         let (_, server) = units
             .filter_map(|unit| daemon(unit.trim_end_matches(".service")))
             .find(|(word, _)| *word != "fpm")?;
@@ -93,10 +90,7 @@ pub(super) fn inferred_web_processes(loaded: &Loaded) -> Vec<String> {
              set `web.process = false` if {server} listens on port {port}, or else `web.process = \"{process}\"`"
         ))
     };
-    let routes = extensions
-        .services
-        .values()
-        .filter_map(|settings| settings.route.as_ref());
+    let routes = loaded.mesh.routes();
     routes
         .filter(|route| route.infers_process)
         .filter_map(|route| note(&route.service))
@@ -107,9 +101,9 @@ pub(super) fn inferred_web_processes(loaded: &Loaded) -> Vec<String> {
 pub(super) fn restored_default_sites(loaded: &Loaded) -> Vec<String> {
     const LINK: &str = "/etc/nginx/sites-enabled/default";
     let is_default_site = |path: &FilePath| matches!(path, FilePath::Absolute(path) if [LINK, "/etc/nginx/sites-available/default"].contains(&path.as_str()));
-    let (extensions, services) = (loaded.extensions(), &loaded.mesh.services);
+    let services = &loaded.mesh.services;
     let beside_balancer = services.values().filter_map(|balancer| {
-        let route = extensions.service(&balancer.name).route.as_ref()?;
+        let route = balancer.route.as_ref()?;
         services
             .get(&route.service)
             .filter(|service| !service.nodes.is_disjoint(&balancer.nodes))
@@ -125,10 +119,9 @@ pub(super) fn restored_default_sites(loaded: &Loaded) -> Vec<String> {
 
 /// Without `drain`, grid does not know that a balancer decides whether the service is reachable.
 pub(super) fn untested_backends(directory: &Utf8Path, loaded: &Loaded) -> Vec<String> {
-    let (extensions, mut notes) = (loaded.extensions(), Vec::new());
+    let mut notes = Vec::new();
     let is_haproxy = |service: &&Service| {
-        extensions
-            .service(&service.name)
+        service
             .setup
             .packages
             .iter()
@@ -140,7 +133,7 @@ pub(super) fn untested_backends(directory: &Utf8Path, loaded: &Loaded) -> Vec<St
             .mesh
             .services
             .keys()
-            .filter(|name| extensions.service(name).drain.is_none())
+            .filter(|name| loaded.mesh.drain(name).is_none())
         {
             if ["serving", "nodes"]
                 .iter()

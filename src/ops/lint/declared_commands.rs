@@ -1,6 +1,6 @@
 //! Lists the commands of a declaration, for the lints that read them.
 
-use crate::mesh::{Extensions, Loaded, Mesh, SecretSource, Service};
+use crate::mesh::{Loaded, Mesh, SecretSource, Service};
 use crate::types::Command;
 
 /// A command's key, its owner as shown in messages, and the command.
@@ -45,14 +45,12 @@ pub(super) fn commands(service: &Service) -> Vec<DeclaredCommand<'_>> {
 
 pub(super) fn all_commands<'a>(
     loaded: &'a Loaded,
-    extensions: &'a Extensions,
     service: &'a Service,
 ) -> Vec<DeclaredCommand<'a>> {
-    let settings = extensions.service(&service.name);
     let mut all = commands(service);
-    let more = settings.commands();
+    let more = service.commands();
     all.extend(more.map(|(key, command)| (key, service.name.to_string(), command)));
-    let migration = loaded.policies.get(&service.name).and_then(|policy| {
+    let migration = loaded.mesh.policies.get(&service.name).and_then(|policy| {
         Some((
             "migrate",
             service.name.to_string(),

@@ -10,10 +10,9 @@ const WEB_USERS: [&str; 5] = ["www-data", "nginx", "apache", "http", "caddy"];
 const DIRECTIVES: [&str; 4] = ["root", "alias", "DocumentRoot", "Alias"];
 
 pub(super) fn run(directory: &Utf8Path, loaded: &Loaded) -> Vec<String> {
-    let (services, extensions) = (&loaded.mesh.services, loaded.extensions());
+    let services = &loaded.mesh.services;
     let is_readable = |service: &&Service| {
-        let has_secrets = !service.consumes.is_empty()
-            || !extensions.service(&service.name).application.env.is_empty();
+        let has_secrets = !service.consumes.is_empty() || !service.application.env.is_empty();
         has_secrets
             && service
                 .owner

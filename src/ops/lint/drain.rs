@@ -5,12 +5,11 @@ use std::collections::BTreeSet;
 use camino::Utf8Path;
 
 use super::haproxy_files;
-use crate::mesh::extensions::drain::DrainMethod;
+use crate::mesh::drain::DrainMethod;
 use crate::mesh::{Loaded, Service};
 
 pub(super) fn run(directory: &Utf8Path, loaded: &Loaded) -> BTreeSet<String> {
-    let extensions = loaded.extensions();
-    let drains = extensions.services.values();
+    let drains = loaded.mesh.services.values();
     let proxies = drains
         .filter_map(|service| service.drain.as_ref())
         .filter(|drain| matches!(drain.method, DrainMethod::Haproxy { .. }))

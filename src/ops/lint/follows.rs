@@ -4,15 +4,14 @@ use std::collections::BTreeSet;
 
 use camino::Utf8Path;
 
-use crate::compose::rules::leaders::leaders;
 use crate::compose::sources::normalize;
 use crate::mesh::{FileContent, Loaded, Mesh, Service};
 use crate::types::ServiceName;
 
 pub(super) fn missing(loaded: &Loaded) -> Vec<String> {
-    let (mesh, extensions) = (&loaded.mesh, loaded.extensions());
+    let mesh = &loaded.mesh;
     let migrates = |service: &&Service| {
-        let policy = loaded.policies.get(&service.name);
+        let policy = loaded.mesh.policies.get(&service.name);
         policy.is_some_and(|policy| policy.migrate.is_some())
     };
     let mut notes = Vec::new();
@@ -20,10 +19,10 @@ pub(super) fn missing(loaded: &Loaded) -> Vec<String> {
         let shared: BTreeSet<&Utf8Path> = sources(leader).collect();
         // Following a service that waits for this one would be a cycle.
         let mut excluded = providers(mesh, leader);
-        excluded.extend(leaders(&extensions, &leader.name));
+        excluded.extend(mesh.leaders(&leader.name));
         for service in mesh.services.values().filter(|service| !migrates(service)) {
             let name = &service.name;
-            if extensions.service(name).follows.is_none()
+            if service.follows.is_none()
                 && !excluded.contains(name)
                 && let Some(path) = sources(service).find(|path| shared.contains(path))
             {

@@ -25,8 +25,8 @@ pub(super) fn without_program((key, owner, command): &DeclaredCommand<'_>) -> Op
 /// A Procfile's `release` runs once for each version, but systemd restarts a process.
 pub(super) fn release_processes(loaded: &Loaded) -> Vec<String> {
     let mut warnings = Vec::new();
-    for (service, settings) in &loaded.extensions().services {
-        let release = settings.application.run.get("release");
+    for (service, declared) in &loaded.mesh.services {
+        let release = declared.application.run.get("release");
         if let Some(process) = release.filter(|process| process.schedule.is_none()) {
             warnings.push(format!(
                 "`run.release` of {service} restarts whenever it exits: to run it once, write `migrate = {}`",

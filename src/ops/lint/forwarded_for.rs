@@ -5,8 +5,7 @@ use crate::mesh::Loaded;
 
 /// Without `proxies`, the balancer deletes the visitor's header.
 pub(super) fn run(loaded: &Loaded) -> Vec<String> {
-    let extensions = loaded.extensions();
-    let routes = extensions.services.values().flat_map(|it| &it.route);
+    let routes = loaded.mesh.routes();
     let behind_proxies = routes.filter(|route| !route.origin().proxies.is_empty());
     let notes = behind_proxies.filter_map(|route| {
         let fetch = rules(route).find_map(|rule| rule.admitting_tests().into_iter().find_map(forgeable_fetch))?;

@@ -4,7 +4,7 @@ use camino::Utf8Path;
 
 use super::declared_commands::all_commands;
 use super::declared_files::{path_text, small_text};
-use crate::mesh::{Extensions, FileContent, FileDeclaration, Loaded, Service};
+use crate::mesh::{FileContent, FileDeclaration, Loaded, Mesh, Service};
 
 /// The files of directory sources that are read. Files that are declared singly are always read.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -16,8 +16,7 @@ pub(super) enum Scan {
 }
 
 pub(super) fn read(directory: &Utf8Path, loaded: &Loaded, service: &Service, scan: Scan) -> String {
-    let extensions = loaded.extensions();
-    let commands = all_commands(loaded, &extensions, service);
+    let commands = all_commands(loaded, service);
     let words = commands.iter().flat_map(|(.., command)| command.words());
     let names = Vec::from_iter(
         words
@@ -26,7 +25,7 @@ pub(super) fn read(directory: &Utf8Path, loaded: &Loaded, service: &Service, sca
     );
     let whole_tree = || join_texts(directory, service.files.iter());
     if scan == Scan::All
-        || declares_haproxy(&extensions, service)
+        || declares_haproxy(&loaded.mesh, service)
         || names.iter().any(|name| name.contains("haproxy"))
     {
         return whole_tree();
@@ -56,17 +55,13 @@ pub(super) fn read(directory: &Utf8Path, loaded: &Loaded, service: &Service, sca
     }
 }
 
-fn declares_haproxy(extensions: &Extensions, service: &Service) -> bool {
-    let settings = extensions.service(&service.name);
-    let application = &settings.application;
+fn declares_haproxy(mesh: &Mesh, service: &Service) -> bool {
+    let application = &service.application;
     // grid adds the package to these applications for its own proxies.
     let has_own_proxy = application.web.is_some() || application.network().is_some();
-    let packages = settings.setup.packages.iter().filter(|_| !has_own_proxy);
+    let packages = service.setup.packages.iter().filter(|_| !has_own_proxy);
     let mut names = packages.chain(&application.units);
-    let mut drains = extensions
-        .services
-        .values()
-        .filter_map(|it| it.drain.as_ref());
+    let mut drains = mesh.services.values().filter_map(|it| it.drain.as_ref());
     names.any(|name| name.contains("haproxy")) || drains.any(|drain| drain.via == service.name)
 }
 

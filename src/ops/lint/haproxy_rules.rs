@@ -1,6 +1,6 @@
 //! Reads the request rules in `web.haproxy`, as far as the lints of access rules need.
 
-use crate::mesh::extensions::web::{Route, tests_path};
+use crate::mesh::web::{Route, tests_path};
 
 /// Every browser sends these, so they identify no visitor.
 const USUAL_HEADERS: [&str; 7] = [

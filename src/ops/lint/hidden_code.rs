@@ -6,7 +6,7 @@ use camino::Utf8Path;
 
 use crate::init::dockerfile;
 use crate::mesh::Loaded;
-use crate::mesh::extensions::image::{BuildContext, ImageSource};
+use crate::mesh::image::{BuildContext, ImageSource};
 
 const CODE_EXTENSIONS: [&str; 10] = [
     "cjs", "css", "html", "js", "mjs", "php", "pl", "py", "rb", "ts",
@@ -14,12 +14,12 @@ const CODE_EXTENSIONS: [&str; 10] = [
 
 pub(super) fn run(loaded: &Loaded) -> Vec<String> {
     let mut warnings = Vec::new();
-    for (service, settings) in &loaded.extensions().services {
-        let Some(ImageSource::Build(context)) = &settings.image_source else {
+    for (service, declared) in &loaded.mesh.services {
+        let Some(ImageSource::Build(context)) = &declared.image_source else {
             continue;
         };
         let stage = dockerfile::last_stage(&context.instructions).unwrap_or_default();
-        for volume in settings
+        for volume in declared
             .persist
             .iter()
             .map(|persistent| persistent.path.as_str())

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use camino::Utf8Path;
 
 use crate::git::ignored_tracked_files;
-use crate::mesh::extensions::image::ImageSource;
+use crate::mesh::image::ImageSource;
 use crate::mesh::{IgnoredFile, Loaded};
 use crate::ops::text::{list, short_list};
 
@@ -16,14 +16,13 @@ use crate::ops::text::{list, short_list};
 const MAX_EXACT_FILES: usize = 50;
 
 pub(super) fn run(directory: &Utf8Path, loaded: &Loaded) -> Vec<String> {
-    let (extensions, mut tracked, mut warnings) =
-        (loaded.extensions(), BTreeMap::new(), Vec::new());
-    for (name, settings) in &extensions.services {
-        if let Some(ImageSource::Build(context)) = &settings.image_source {
+    let (mut tracked, mut warnings) = (BTreeMap::new(), Vec::new());
+    for (name, service) in &loaded.mesh.services {
+        if let Some(ImageSource::Build(context)) = &service.image_source {
             warnings.extend(build_context::exposed_secrets(directory, name, context));
             warnings.extend(build_context::missed_files(name, context));
         }
-        for source in &settings.gitignore_sources {
+        for source in &service.gitignore_sources {
             let paths = tracked
                 .entry(&source.path)
                 .or_insert_with(|| ignored_tracked_files(&directory.join(&source.path)));

@@ -11,7 +11,7 @@ use crate::types::is_loopback;
 
 /// Every account has a generated name, so a client that gets only the password logs in as another user.
 pub(super) fn without_username(directory: &Utf8Path, loaded: &Loaded) -> Vec<String> {
-    let (extensions, mut notes) = (loaded.extensions(), Vec::new());
+    let mut notes = Vec::new();
     for service in loaded.mesh.services.values() {
         for (provider, consumption) in &service.consumes {
             let options = serde_json::to_value(&consumption.wants).unwrap_or_default();
@@ -22,7 +22,7 @@ pub(super) fn without_username(directory: &Utf8Path, loaded: &Loaded) -> Vec<Str
             let has = |entry: &str| {
                 entries.is_some_and(|entries| entries.values().any(|value| value == entry))
             };
-            let mut own = extensions.service(&service.name).application.env.values();
+            let mut own = service.application.env.values();
             if has("password")
                 && !has("username")
                 && !has("uri")
@@ -41,11 +41,11 @@ pub(super) fn without_username(directory: &Utf8Path, loaded: &Loaded) -> Vec<Str
 
 /// A packaged server listens only on the loopback interface, and grid leaves one alone whose configuration is delivered.
 pub(super) fn closed_servers(directory: &Utf8Path, loaded: &Loaded) -> Vec<String> {
-    let (mesh, extensions) = (&loaded.mesh, loaded.extensions());
+    let mesh = &loaded.mesh;
     let closed = mesh
         .services
         .values()
-        .filter(|service| extensions.service(&service.name).setup.is_left_closed);
+        .filter(|service| service.setup.is_left_closed);
     let notes = closed.filter_map(|service| {
         let setting = service.traits().listen_setting?;
         let text = configuration(directory, service).replace('_', "-");

@@ -6,9 +6,9 @@ use crate::state::sent::Fleet;
 use crate::types::{Finding, FindingKind, is_loopback};
 
 pub(crate) fn servers_left_open(loaded: &Loaded, fleet: &Fleet) -> Vec<Finding> {
-    let (extensions, mut warnings) = (loaded.extensions(), Vec::new());
+    let mut warnings = Vec::new();
     for (name, service) in &loaded.mesh.services {
-        if extensions.service(name).setup.loopback_server.is_none() {
+        if service.setup.loopback_server.is_none() {
             continue;
         }
         for node in &service.nodes {

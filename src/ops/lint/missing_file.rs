@@ -48,8 +48,8 @@ pub(super) fn placeholders(loaded: &Loaded) -> Vec<String> {
     let is_open =
         |command: &crate::types::Command| command.words().iter().any(|word| word == PLACEHOLDER);
     let mut notes = Vec::new();
-    for (owner, settings) in &loaded.extensions().services {
-        let application = &settings.application;
+    for (owner, service) in &loaded.mesh.services {
+        let application = &service.application;
         let mut note = |key: &str, part| {
             notes.push(format!(
                 "`{key}` of {owner} is not filled in: replace {PLACEHOLDER} with its {part}"
@@ -83,10 +83,9 @@ pub(super) fn placeholders(loaded: &Loaded) -> Vec<String> {
 
 /// The processes whose script is not delivered.
 pub(super) fn processes(loaded: &Loaded) -> Vec<String> {
-    let (extensions, mut notes) = (loaded.extensions(), Vec::new());
+    let mut notes = Vec::new();
     for (owner, service) in &loaded.mesh.services {
-        let settings = extensions.service(owner);
-        let application = &settings.application;
+        let application = &service.application;
         let creates_files = application.build.is_some()
             || application.dependencies.is_some()
             || application.image.is_some();

@@ -2,11 +2,10 @@
 
 use super::haproxy_rules::{Rule, rules};
 use crate::mesh::Loaded;
-use crate::mesh::extensions::web::Route;
+use crate::mesh::web::Route;
 
 pub(super) fn run(loaded: &Loaded) -> Vec<String> {
-    let extensions = loaded.extensions();
-    let routes = extensions.services.values().flat_map(|it| &it.route);
+    let routes = loaded.mesh.routes();
     let notes = routes.filter_map(|route| {
         let (name, under) = (&route.service, route.under.as_ref()?);
         is_left_open(route, &under.parent).then(|| {

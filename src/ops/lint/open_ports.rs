@@ -2,21 +2,21 @@
 
 use std::collections::BTreeSet;
 
-use crate::mesh::extensions::firewall::is_closable;
+use crate::mesh::firewall::is_closable;
 use crate::mesh::{Loaded, Service};
 use crate::ops::text::{list, short_list};
 use crate::types::is_loopback;
 
 /// The callees whose port the firewall of a machine never closes.
 pub(super) fn unclosable(loaded: &Loaded) -> Vec<String> {
-    let (mesh, extensions) = (&loaded.mesh, loaded.extensions());
+    let mesh = &loaded.mesh;
     let warning = |service: &Service| {
         let provides = service.provides.as_ref()?;
         let (name, port) = (&service.name, provides.port);
         let nodes = service.nodes.iter().filter_map(|node| mesh.nodes.get(node));
         let open = nodes.filter(|node| {
             let host = provides.host.as_deref().unwrap_or(node.host());
-            extensions.node(&node.name).enabled_firewall().is_some()
+            node.enabled_firewall().is_some()
                 && !is_closable(port, node)
                 && host == node.host()
                 && !is_loopback(host)
@@ -36,23 +36,23 @@ pub(super) fn unclosable(loaded: &Loaded) -> Vec<String> {
 
 /// The ports that grid opens on a machine, until the machine has `firewall` set either way.
 pub(super) fn run(loaded: &Loaded) -> Option<String> {
-    let (mesh, extensions) = (&loaded.mesh, loaded.extensions());
+    let mesh = &loaded.mesh;
     let mut open = Vec::new();
     for (name, service) in &mesh.services {
-        let settings = extensions.service(name);
         let (mut ports, mut nodes) = (BTreeSet::new(), BTreeSet::new());
         let undecided = service
             .nodes
             .iter()
-            .filter(|node| extensions.node(node).firewall.is_none());
-        for node in undecided.filter_map(|node| mesh.nodes.get(node)) {
-            let is_local = settings.has_local_balancer && settings.application.network().is_some();
-            let opened = settings
+            .filter_map(|node| mesh.nodes.get(node))
+            .filter(|node| node.firewall.is_none());
+        for node in undecided {
+            let is_local = service.has_local_balancer && service.application.network().is_some();
+            let opened = service
                 .web_ports()
                 .into_iter()
                 .filter(|_| !is_local)
-                .chain(settings.server_port(service, node))
-                .chain(settings.broker_ports(service));
+                .chain(service.server_port(node))
+                .chain(service.broker_ports());
             for port in opened.filter(|port| is_closable(*port, node)) {
                 ports.insert(port);
                 nodes.insert(&node.name);

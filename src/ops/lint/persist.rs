@@ -2,20 +2,19 @@
 
 use camino::Utf8Path;
 
-use crate::mesh::extensions::engine_option::Mount;
-use crate::mesh::extensions::persist::suggests_uploads;
+use crate::mesh::engine_option::Mount;
+use crate::mesh::persist::suggests_uploads;
 use crate::mesh::{FilePath, Loaded, corrections};
 use crate::ops::text::short_list;
 use crate::types::ServiceName;
 
 /// Warns about services whose machines each keep their own copy of the persistent data.
 pub(super) fn unshared_data(loaded: &Loaded) -> Vec<String> {
-    let extensions = loaded.extensions();
     let services = loaded.mesh.services.values();
     services
         .filter(|service| service.nodes.len() > 1)
         .filter_map(|service| {
-            let paths = &extensions.service(&service.name).persist;
+            let paths = &service.persist;
             (!paths.is_empty()).then(|| {
                 format!(
                     "{} has `persist` and {} machines: each keeps its own {}, and nothing is copied between them",
@@ -30,8 +29,7 @@ pub(super) fn unshared_data(loaded: &Loaded) -> Vec<String> {
 
 /// Names the writable mounts of a service's `image.options`.
 pub(crate) fn unsaved_mounts(loaded: &Loaded, name: &ServiceName) -> Vec<String> {
-    let extensions = loaded.extensions();
-    let mounts = extensions.service(name).application.mounts();
+    let mounts = loaded.mesh.application(name).mounts();
     let describe = |mount: Mount<'_>| {
         format!(
             "{name} can write to {} on its machine, which grid does not back up or move: put data in `persist`, or make the mount read-only",
@@ -43,30 +41,28 @@ pub(crate) fn unsaved_mounts(loaded: &Loaded, name: &ServiceName) -> Vec<String>
 
 /// Warns about services whose two overlapping instances share a persistent directory that may have a database.
 pub(super) fn shared_by_overlap(loaded: &Loaded) -> Vec<String> {
-    let extensions = loaded.extensions();
-    let services = extensions.services.iter().filter(|(_, settings)| {
-        let names_sqlite = settings.application.env.values().any(|value| {
+    let services = loaded.mesh.services.iter().filter(|(_, service)| {
+        let names_sqlite = service.application.env.values().any(|value| {
             value.contains("sqlite") || value.contains(".db") && value.contains("storage/app/")
         });
-        settings
+        service
             .persist
             .iter()
             .any(|entry| names_sqlite || !suggests_uploads(entry.path.as_str()))
-            && settings
+            && service
                 .application
                 .web
                 .as_ref()
                 .is_some_and(|web| web.overlap.is_some())
     });
-    services.map(|(name, settings)| format!("with `overlap`, two instances of {name} use {} at once: that suits uploads, but may corrupt a database there", short_list(&settings.persist))).collect()
+    services.map(|(name, service)| format!("with `overlap`, two instances of {name} use {} at once: that suits uploads, but may corrupt a database there", short_list(&service.persist))).collect()
 }
 
 /// Warns about entries that look like directories but declare files. Such an entry is a link to nothing.
 pub(super) fn directories_without_slash(directory: &Utf8Path, loaded: &Loaded) -> Vec<String> {
-    let extensions = loaded.extensions();
     let mut warnings = Vec::new();
     for (name, service) in &loaded.mesh.services {
-        for entry in &extensions.service(name).persist {
+        for entry in loaded.mesh.persist(name) {
             let path = entry.path.as_str();
             let is_delivered = || {
                 service.files.iter().any(

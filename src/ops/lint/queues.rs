@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::follows::sources;
 use crate::kinds::{RedisWants, Wants};
-use crate::mesh::{Extensions, Loaded, Mesh, Service};
+use crate::mesh::{Loaded, Mesh, Service};
 use crate::ops::text::short_list;
 
 /// A consumer whose `client` is a job framework.
@@ -43,14 +43,11 @@ fn queue_users<'a>(mesh: &'a Mesh, provider: &Service) -> Vec<QueueUser<'a>> {
 }
 
 pub(super) fn unprotected(loaded: &Loaded) -> Vec<String> {
-    let (mesh, extensions) = (&loaded.mesh, loaded.extensions());
+    let mesh = &loaded.mesh;
     let note = |provider: &Service| {
         let name = &provider.name;
         if provider.provides.as_ref()?.provider.holds_data()
-            || extensions
-                .service(name)
-                .obstacle_to_redis_data(provider)
-                .is_some()
+            || provider.obstacle_to_redis_data().is_some()
         {
             return None;
         }
@@ -64,7 +61,7 @@ pub(super) fn unprotected(loaded: &Loaded) -> Vec<String> {
 }
 
 pub(super) fn shared(loaded: &Loaded) -> Vec<String> {
-    let (mesh, extensions) = (&loaded.mesh, loaded.extensions());
+    let mesh = &loaded.mesh;
     let mut notes = Vec::new();
     for provider in mesh
         .services
@@ -76,7 +73,7 @@ pub(super) fn shared(loaded: &Loaded) -> Vec<String> {
             let Some(first) = users.iter().find(|other| other.queue() == user.queue()) else {
                 continue;
             };
-            if !is_same_application(&extensions, first.service, user.service) {
+            if !is_same_application(first.service, user.service) {
                 notes.push(format!(
                     "{} and {} have different code, but share the queues of {} in database {} of {provider}, so each \
                      may discard the other's jobs: give one of them another `database` in `consumes.{provider}`",
@@ -89,9 +86,9 @@ pub(super) fn shared(loaded: &Loaded) -> Vec<String> {
 }
 
 /// Two applications may share a library, and a worker may get only a part of its application.
-fn is_same_application(extensions: &Extensions, one: &Service, other: &Service) -> bool {
+fn is_same_application(one: &Service, other: &Service) -> bool {
     let image = |service: &Service| {
-        let image = extensions.service(&service.name).application.image.as_ref();
+        let image = service.application.image.as_ref();
         image.map(|image| image.key)
     };
     if image(one).is_some() || image(other).is_some() {

@@ -1,13 +1,13 @@
 //! Warns of a scheduler that runs on several machines.
 
 use crate::mesh::Loaded;
-use crate::mesh::extensions::application::is_scheduler;
+use crate::mesh::application::is_scheduler;
 
 pub(super) fn run(loaded: &Loaded) -> Vec<String> {
-    let (extensions, mut notes) = (loaded.extensions(), Vec::new());
+    let mut notes = Vec::new();
     for (name, service) in &loaded.mesh.services {
         let count = service.nodes.len();
-        for (key, process) in extensions.service(name).application.daemons() {
+        for (key, process) in loaded.mesh.application(name).daemons() {
             if count > 1 && !process.is_single && is_scheduler(&process.command.words().join(" ")) {
                 notes.push(format!(
                     "the scheduler `run.{key}` of {name} runs on {count} machines, and each starts every periodic task; give it `everywhere = false`"

@@ -10,10 +10,9 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 const MAX_OUTPUT_BYTES: u64 = 1 << 20;
 
 pub(super) fn run(loaded: &Loaded) -> Vec<String> {
-    let extensions = loaded.extensions();
     let mut schedules = Vec::new();
-    for (service, settings) in &extensions.services {
-        for (name, process) in &settings.application.run {
+    for (service, declared) in &loaded.mesh.services {
+        for (name, process) in &declared.application.run {
             schedules.extend(
                 process
                     .schedule

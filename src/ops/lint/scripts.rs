@@ -7,7 +7,7 @@ use camino::Utf8Path;
 
 use super::declared_commands::{commands, program};
 use super::declared_files::path_text;
-use crate::mesh::{Extensions, FileContent, FileDeclaration, Service};
+use crate::mesh::{FileContent, FileDeclaration, Service};
 use crate::ops::text::quoted;
 
 /// Shells that treat a carriage return as part of the last word on the line.
@@ -15,12 +15,8 @@ const SHELLS: [&str; 5] = ["ash", "bash", "dash", "ksh", "sh"];
 const MAX_SCRIPT_BYTES: u64 = 64 * 1024;
 
 /// The notes on line endings, then those on `{release}`.
-pub(super) fn run(
-    directory: &Utf8Path,
-    extensions: &Extensions,
-    service: &Service,
-) -> [Vec<String>; 2] {
-    let env = &extensions.service(&service.name).application.env;
+pub(super) fn run(directory: &Utf8Path, service: &Service) -> [Vec<String>; 2] {
+    let env = &service.application.env;
     let (mut line_endings, mut placeholders) = (BTreeSet::new(), BTreeSet::new());
     for (_, _, command) in commands(service) {
         let inherits_variable = env.contains_key("release")

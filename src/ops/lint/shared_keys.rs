@@ -35,7 +35,7 @@ pub(super) fn run(directory: &Utf8Path, loaded: &Loaded, is_thorough: bool) -> V
         });
         // A server that the mesh installs for one machine is its own, as far as the declaration can tell.
         let host = loaded.mesh.services.get(provider).and_then(|it| it.provides.as_ref()?.host.as_deref());
-        let is_own = host.is_some_and(crate::types::is_loopback) && !loaded.extensions().service(provider).setup.packages.is_empty();
+        let is_own = host.is_some_and(crate::types::is_loopback) && !loaded.mesh.setup(provider).packages.is_empty();
         match sharer {
             Some(base) => {
                 let reason = match is_own {

@@ -6,7 +6,7 @@ use std::sync::LazyLock;
 use regex::Regex;
 
 use crate::mesh::Loaded;
-use crate::mesh::extensions::image::ImageSource;
+use crate::mesh::image::ImageSource;
 
 /// `${name`, or `$NAME` as a word of its own. The `$` inside a password or a hash is neither.
 static REFERENCE: LazyLock<Option<Regex>> = LazyLock::new(|| {
@@ -15,14 +15,14 @@ static REFERENCE: LazyLock<Option<Regex>> = LazyLock::new(|| {
 
 pub(super) fn run(loaded: &Loaded) -> Vec<String> {
     let mut warnings = Vec::new();
-    for (service, settings) in &loaded.extensions().services {
-        if let Some(ImageSource::Build(context)) = &settings.image_source {
+    for (service, declared) in &loaded.mesh.services {
+        if let Some(ImageSource::Build(context)) = &declared.image_source {
             warnings.extend(context.arguments.iter().filter_map(|(name, value)| {
 let variable = reference(value)?;
 Some(format!("`image.args.{name}` of {service} keeps ${variable} as literal text: write the value itself"))
 }));
         }
-        let application = &settings.application;
+        let application = &declared.application;
         let of_dependencies = application
             .dependencies
             .iter()

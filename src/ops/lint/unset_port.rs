@@ -2,18 +2,18 @@
 
 use crate::init::dockerfile;
 use crate::mesh::Loaded;
-use crate::mesh::extensions::ServiceExtensions;
-use crate::mesh::extensions::image::ImageSource;
+use crate::mesh::Service;
+use crate::mesh::image::ImageSource;
 
 pub(super) fn run(loaded: &Loaded) -> Vec<String> {
     let mut warnings = Vec::new();
-    for (service, settings) in &loaded.extensions().services {
-        let Some(port) = settings.application.container_port() else {
+    for (service, declared) in &loaded.mesh.services {
+        let Some(port) = declared.application.container_port() else {
             continue;
         };
-        for (name, process) in &settings.application.run {
+        for (name, process) in &declared.application.run {
             let mut words = process.command.words().iter();
-            if words.any(|word| reads_port(word)) && !sets_port(settings) {
+            if words.any(|word| reads_port(word)) && !sets_port(declared) {
                 warnings.push(format!(
                     "`run.{name}` of {service} reads $PORT, which grid does not set with `image.port`: \
                      add `env.PORT = {port}`"
@@ -30,11 +30,11 @@ fn reads_port(word: &str) -> bool {
     word.contains("${PORT}") || endings.any(|rest| !rest.starts_with(continues_name))
 }
 
-fn sets_port(settings: &ServiceExtensions) -> bool {
-    let stage = match &settings.image_source {
+fn sets_port(declared: &Service) -> bool {
+    let stage = match &declared.image_source {
         Some(ImageSource::Build(context)) => dockerfile::last_stage(&context.instructions).ok(),
         _ => None,
     };
-    settings.application.env.contains_key("PORT")
+    declared.application.env.contains_key("PORT")
         || stage.is_some_and(|stage| stage.variables.contains_key("PORT"))
 }

@@ -68,7 +68,7 @@ impl<'a> DryRun<'a> {
             frontend.today(),
         );
         drop(unfetched);
-        let images = pending_images(&state.world(mesh), &loaded.extensions());
+        let images = pending_images(&state.world(mesh));
         findings.extend(images.iter().map(|text| FindingKind::General.note(text)));
         for finding in findings {
             frontend.notify(Notice::Finding(finding));

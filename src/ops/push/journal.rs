@@ -6,8 +6,8 @@ use camino::Utf8Path;
 
 use crate::delivery::Failure;
 use crate::delivery::released_scripts::{Admission, LogEntry};
-use crate::mesh::extensions::is_network_service;
-use crate::mesh::extensions::tunnel::TUNNEL_SERVICE;
+use crate::mesh::is_network_service;
+use crate::mesh::tunnel::TUNNEL_SERVICE;
 use crate::ops::git;
 use crate::push::{Event, FenceOwner, Problem, Report, retained_contents};
 use crate::store::{Change, Entry, Fence, JournalRecord, Store, StoreError, Touch, Touched};

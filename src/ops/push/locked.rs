@@ -189,7 +189,7 @@ pub(super) fn warnings(
     let mut add = |kind: FindingKind, texts: Vec<String>| {
         warnings.extend(texts.iter().map(|text| kind.warning(text)));
     };
-    let (mesh, extensions, fleet) = (&loaded.mesh, loaded.extensions(), &state.fleet);
+    let (mesh, fleet) = (&loaded.mesh, &state.fleet);
     add(FindingKind::Declaration, unfetched.warnings());
     let deletions = unfetched.deletion_warnings(state, today, &request.rolled_back);
     add(FindingKind::Declaration, deletions);
@@ -197,7 +197,7 @@ pub(super) fn warnings(
         FindingKind::Declaration,
         push_warnings(directory, loaded, sources),
     );
-    add(FindingKind::Access, open_brokers(mesh, &extensions, fleet));
+    add(FindingKind::Access, open_brokers(mesh, fleet));
     warnings.extend(reused::find(mesh, state).iter().map(ReusedAccount::finding));
     warnings.extend(servers_left_open(loaded, fleet));
     warnings.extend(keys_left(loaded, fleet));

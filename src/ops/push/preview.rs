@@ -47,7 +47,7 @@ fn certain_problems(
     hooks: &Hooks<'_>,
 ) -> Result<Option<Vec<OpenProblem>>, PushError> {
     let state = ports.store.load()?;
-    let records = track(mesh, &ports.sources.extensions(), &state);
+    let records = track(mesh, &state);
     let needs_inspection = |(name, data): (&ServiceName, &ServiceData)| {
         data.is_flagged()
             || mesh

@@ -12,7 +12,7 @@ use crate::data::consumers::web_unit;
 use crate::delivery::Couriers;
 use crate::delivery::traffic::TrafficControl;
 use crate::delivery::traffic::health::{HealthReport, HealthTest};
-use crate::mesh::extensions::application::unit_prefix;
+use crate::mesh::application::unit_prefix;
 use crate::ops::data::DataFailure;
 use crate::push::health_test;
 use crate::types::{FindingKind, NodeName, ServiceName};
@@ -71,10 +71,8 @@ impl Restore<'_> {
         let (process, _) = unit
             .strip_prefix(&unit_prefix(&mesh.name, user))?
             .split_once('.')?;
-        let extensions = self.control.sources.extensions();
-        let process = extensions.service(user).application.run.get(process)?;
-        let is_worker =
-            process.socket.is_none() && web_unit(mesh, &extensions, user).as_deref() != Some(unit);
+        let process = mesh.application(user).run.get(process)?;
+        let is_worker = process.socket.is_none() && web_unit(mesh, user).as_deref() != Some(unit);
         is_worker.then(|| EarlierFault::Worker(unit.to_owned()))
     }
 
@@ -133,12 +131,7 @@ impl Restore<'_> {
                 .get(node)
                 .is_some_and(|node| node.hold_in_force(today).is_none())
         };
-        health_test(
-            &self.state.world(mesh),
-            &self.control.sources.extensions(),
-            &subjects.collect(),
-            is_reachable,
-        )
+        health_test(&self.state.world(mesh), &subjects.collect(), is_reachable)
     }
 
     fn machines(&self, couriers: &Couriers) -> TrafficControl {

@@ -14,7 +14,7 @@ use camino::Utf8Path;
 use jiff::{SignedDuration, Timestamp};
 
 use crate::mesh::Loaded;
-use crate::mesh::extensions::image::ImageSource;
+use crate::mesh::image::ImageSource;
 use crate::types::Digest;
 use crate::types::file::read_up_to;
 use crate::types::sync::MutexExt as _;
@@ -45,7 +45,7 @@ impl DigestCache {
         for source in &loaded.directories {
             excluded.push(directory.join(source).into());
         }
-        for service in loaded.extensions().services.values() {
+        for service in loaded.mesh.services.values() {
             if let Some(ImageSource::Build(context)) = &service.image_source {
                 excluded.push(context.directory.clone().into());
             }

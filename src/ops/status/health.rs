@@ -48,7 +48,7 @@ pub(crate) fn probe(
     today: jiff::civil::Date,
     read_contents: impl FnOnce(&BTreeSet<Digest>) -> Contents,
 ) -> BTreeMap<NodeName, MachineHealth> {
-    let (mesh, extensions) = (&loaded.mesh, &loaded.extensions());
+    let mesh = &loaded.mesh;
     let world = state.world(mesh);
     let held = nodes.iter().flat_map(|node| {
         let services = world.machine(node).services();
@@ -58,7 +58,7 @@ pub(crate) fn probe(
         let node = mesh.nodes.get(node);
         node.is_some_and(|node| node.hold_in_force(today).is_none())
     };
-    let mut test = health_test(&world, extensions, &held.collect(), is_reachable);
+    let mut test = health_test(&world, &held.collect(), is_reachable);
     for backend in &mut test.backends {
         backend.drain.timeout_seconds = BALANCER_SECONDS;
     }
@@ -71,7 +71,7 @@ pub(crate) fn probe(
     let (mut findings, mut failures) = (report.findings, report.failures);
     let is_healthy =
         |node: &NodeName, name: &ServiceName| !failures.contains_key(&(node.clone(), name.clone()));
-    for visit in visits(extensions, &test, is_healthy) {
+    for visit in visits(mesh, &test, is_healthy) {
         // The balancer may not be among the probed machines.
         let Some(server) = visit.servers.first() else {
             continue;
@@ -83,7 +83,7 @@ pub(crate) fn probe(
     }
     // The check of the tunnel's service covers its routes and its filter.
     let is_due = |_, pair: [&NodeName; 2]| pair.into_iter().all(is_reachable);
-    if let Some(tunnels) = Tunnels::of(&world, extensions)
+    if let Some(tunnels) = Tunnels::of(&world)
         && let Some(mut test) = HandshakeTest::of(mesh, &tunnels, is_due)
     {
         test.targets.retain(|it| nodes.contains(&it.node.name));
@@ -114,7 +114,7 @@ pub(crate) fn probe(
             machines.entry(node).or_default().site = Some(site);
         }
     }
-    let logins = probe_logins(couriers, &world, extensions, nodes, read_contents);
+    let logins = probe_logins(couriers, &world, nodes, read_contents);
     for finding in findings.into_iter().chain(logins) {
         if let Some(node) = finding.node.clone() {
             machines.entry(node).or_default().findings.push(finding);

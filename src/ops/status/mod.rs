@@ -196,24 +196,19 @@ pub(crate) fn evaluate(
     state: &State,
     today: Date,
 ) -> StatusReport {
-    let extensions = composer.extensions();
-    let deployments = super::layout::tracked(mesh, &extensions, state);
+    let deployments = super::layout::tracked(mesh, state);
     let world = state.world(mesh).with_deployments(&deployments);
-    let images = crate::push::pending_images(&world, &extensions);
+    let images = crate::push::pending_images(&world);
     let mut findings = Vec::from_iter(images.iter().map(|text| FindingKind::General.note(text)));
-    let balancers = crate::push::retained::notes(&world, &extensions);
+    let balancers = crate::push::retained::notes(&world);
     findings.extend(balancers.iter().map(|text| FindingKind::Route.note(text)));
-    findings.extend(crate::push::addresses::notes(&world, &extensions));
+    findings.extend(crate::push::addresses::notes(&world));
     findings.extend(crate::push::job_waits(&world));
-    for process in crate::push::StoppedProcess::all(&world, &extensions) {
+    for process in crate::push::StoppedProcess::all(&world) {
         findings.extend(process.note());
         findings.extend(process.problems(|_| false));
     }
-    findings.extend(crate::compose::rules::singletons::stranded(
-        &world,
-        &extensions,
-        today,
-    ));
+    findings.extend(crate::compose::rules::singletons::stranded(&world, today));
     findings.extend(crate::push::lockout_faults(&world, today));
     findings.extend(crate::push::migrations_ahead(
         &world,
@@ -229,7 +224,7 @@ pub(crate) fn evaluate(
     let mut report = report(&world, &survey, &Named::Behind, today);
     report.rollouts = rollouts(composer, mesh, state, today);
     let problems = open_problems(&world, &report);
-    let clear_pairs = Tunnels::clear_pairs(&world, &extensions);
+    let clear_pairs = Tunnels::clear_pairs(&world);
     let mut nodes = node_statuses(world, survey, today);
     for node in problems.iter().flat_map(|problem| &problem.node) {
         if let Some(status) = nodes.get_mut(node) {

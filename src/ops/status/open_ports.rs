@@ -5,32 +5,22 @@ use std::collections::BTreeSet;
 use crate::delivery::traffic::listeners::{Exposure, Listener, MachinePorts, list_ports};
 use crate::delivery::{Couriers, Target};
 use crate::kinds::Custom;
-use crate::mesh::extensions::firewall::is_closable;
-use crate::mesh::{Extensions, Mesh, Node, Service};
+use crate::mesh::firewall::is_closable;
+use crate::mesh::{Mesh, Node, Service};
 use crate::types::text::list;
 use crate::types::{Finding, FindingKind, ServiceName};
 
-pub(super) fn probe(
-    couriers: &Couriers,
-    mesh: &Mesh,
-    extensions: &Extensions,
-    targets: &[Target],
-) -> Vec<Finding> {
+pub(super) fn probe(couriers: &Couriers, mesh: &Mesh, targets: &[Target]) -> Vec<Finding> {
     let mut targets = targets.to_vec();
     targets.retain(|target| {
-        let firewall = extensions.node(&target.node.name).enabled_firewall();
+        let firewall = target.node.enabled_firewall();
         firewall.is_some() && target.node.is_observed()
     });
     let mut findings = Vec::new();
     for (name, answer) in list_ports(couriers, &targets) {
         match (answer, mesh.nodes.get(&name)) {
             (Ok(ports), Some(node)) => {
-                let machine = ProbedMachine {
-                    mesh,
-                    extensions,
-                    node,
-                    ports,
-                };
+                let machine = ProbedMachine { mesh, node, ports };
                 findings.extend(machine.open_ports_note());
                 findings.extend(machine.former_port_warnings());
             }
@@ -46,7 +36,6 @@ pub(super) fn probe(
 
 struct ProbedMachine<'a> {
     mesh: &'a Mesh,
-    extensions: &'a Extensions,
     node: &'a Node,
     ports: MachinePorts,
 }
@@ -59,8 +48,7 @@ impl ProbedMachine<'_> {
 
     fn service_of(&self, listener: &Listener) -> Option<&Service> {
         self.mesh.services.values().find(|service| {
-            service.nodes.contains(&self.node.name)
-                && listener.belongs_to(self.mesh, self.extensions, service)
+            service.nodes.contains(&self.node.name) && listener.belongs_to(self.mesh, service)
         })
     }
 
@@ -70,7 +58,7 @@ impl ProbedMachine<'_> {
             let Some(service) = self.service_of(listener) else {
                 continue;
             };
-            let network = self.extensions.service(&service.name).application.network();
+            let network = service.application.network();
             let published = network.and_then(|it| it.publish).map(|it| it.port());
             if is_closable(listener.port, self.node) && published != Some(listener.port) {
                 open.insert((listener.port, &service.name));

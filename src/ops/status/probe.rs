@@ -10,7 +10,7 @@ use crate::delivery::inspect::{Inspection, MachineSetAside, ProbeDetails};
 use crate::delivery::{
     Answer, Couriers, Failure, ProbeResult, QueryMode, QueryRequest, Secrets, Target,
 };
-use crate::mesh::extensions::application::unit_prefix;
+use crate::mesh::application::unit_prefix;
 use crate::mesh::{Loaded, Mesh};
 use crate::ops::data::DataAccess;
 use crate::ops::processes::{ProcessState, ProcessStatus};
@@ -107,7 +107,7 @@ impl StatusReport {
         }
         let targets = exec::targets(mesh, &nodes);
         // An open port may be intended, so it does not count against its machine's health.
-        let open = open_ports::probe(couriers, mesh, &loaded.extensions(), &targets);
+        let open = open_ports::probe(couriers, mesh, &targets);
         self.findings
             .extend(open.into_iter().map(Finding::with_subject));
         let held = targets
@@ -140,7 +140,7 @@ impl StatusReport {
         loaded: &Loaded,
         state: &State,
     ) -> BTreeSet<NodeName> {
-        let (mesh, extensions) = (&loaded.mesh, loaded.extensions());
+        let mesh = &loaded.mesh;
         let (mut probes, mut reached) = (Vec::new(), BTreeSet::new());
         for (node, status) in &self.nodes {
             if status.state != MachineState::OnHold {
@@ -154,7 +154,7 @@ impl StatusReport {
             let found = match result {
                 Ok(result) => classify(&machine, result, owner),
                 Err(mut failure) => {
-                    advise_hold(&mut failure, (mesh, &extensions), &state.fleet, node);
+                    advise_hold(&mut failure, mesh, &state.fleet, node);
                     ProbeView::Unreached(failure.into())
                 }
             };

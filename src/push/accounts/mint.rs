@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use crate::mesh::extensions::tunnel::TUNNEL_SECRET;
-use crate::mesh::extensions::web::{ACME_ACCOUNT, Tls};
+use crate::mesh::tunnel::TUNNEL_SECRET;
+use crate::mesh::web::{ACME_ACCOUNT, Tls};
 use crate::provision;
 use crate::provision::ProvisionId;
 use crate::push::PushError;
@@ -74,18 +74,13 @@ impl Minter<'_, '_> {
             &self.state.provisions.secrets,
             self.random,
         );
-        let mut routes = self
-            .inputs
-            .extensions
-            .services
-            .values()
-            .filter_map(|settings| settings.route.as_ref());
+        let mut routes = self.inputs.mesh.routes();
         if routes.any(|route| matches!(route.tls, Tls::Acme { .. }))
             && !self.state.provisions.secrets.contains_key(ACME_ACCOUNT)
         {
             minted.extend(ACME_ACCOUNT.parse().ok().zip(acme_account_key()));
         }
-        if self.inputs.extensions.encryption.is_on()
+        if self.inputs.mesh.encryption.is_on()
             && !self.state.provisions.secrets.contains_key(TUNNEL_SECRET)
             && let Ok(name) = TUNNEL_SECRET.parse()
         {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use crate::delivery::Target;
 use crate::delivery::traffic::balancer::Endpoint;
-use crate::mesh::extensions::drain::Drain;
+use crate::mesh::drain::Drain;
 use crate::types::{NodeName, ReleasePath, ServiceName};
 
 /// The work between a machine's preparation and its activation, by the services that its send may disturb.

@@ -91,7 +91,7 @@ impl DataSteps<'_, '_> {
         let Some((service, mut data)) = inputs.mesh.services.get(name).zip(records) else {
             return Ok(());
         };
-        let items = items(&self.state.world(inputs.mesh), &inputs.extensions, service);
+        let items = items(&self.state.world(inputs.mesh), service);
         if let Err(error) =
             self.act(|control, _| record_clones(control, step, disks?, &items, &mut data))?
         {

@@ -55,7 +55,7 @@ impl DataSteps<'_, '_> {
         let Some(service) = inputs.mesh.services.get(name) else {
             return Ok(());
         };
-        let items = tracking::items(&self.state.world(inputs.mesh), &inputs.extensions, service);
+        let items = tracking::items(&self.state.world(inputs.mesh), service);
         self.look_for_snapshot(place)?;
         let observations = self.observe(place, &items)?;
         let Some(before) = self.state.deployments.data.services.get(name).cloned() else {
@@ -273,14 +273,7 @@ impl DataSteps<'_, '_> {
         let (name, lost) = (self.name, self.grants_of(copy));
         let is_lost = |grant: &Grant| lost.iter().any(|other| other.consumer == grant.consumer);
         self.state.reload_accounts(&place.node, name, is_lost);
-        if self
-            .inputs
-            .extensions
-            .service(name)
-            .setup
-            .listener
-            .is_some()
-        {
+        if self.inputs.mesh.setup(name).listener.is_some() {
             self.state.machine(&place.node).force_reapply([name]);
         }
         self.state.record_all()

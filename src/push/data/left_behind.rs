@@ -10,8 +10,7 @@ use crate::types::FindingKind;
 
 impl Planner<'_> {
     pub fn count_data_left_behind(&self) -> Vec<CountLeftBehind> {
-        let find =
-            |service| left_behind::find(self.mesh, self.extensions, &self.state.fleet, service);
+        let find = |service| left_behind::find(self.mesh, &self.state.fleet, service);
         let found = self.mesh.services.values().flat_map(find);
         found
             .filter(|left| !self.is_on_hold(&left.place.node))

@@ -54,7 +54,7 @@ impl DataSteps<'_, '_> {
         if let Some(assumption) = inputs.remote.data.assumption() {
             return Ok(assumption == Assumption::Available);
         }
-        let items = tracking::items(&self.state.world(inputs.mesh), &inputs.extensions, service);
+        let items = tracking::items(&self.state.world(inputs.mesh), service);
         let obstacle =
             match self.act(|control, _| control.first_unique_file(place, &target, &items))? {
                 Ok(None) => return Ok(true),

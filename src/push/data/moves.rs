@@ -38,7 +38,7 @@ impl Planner<'_> {
             let builds_with_it = |service: &Service| {
                 let consumption = service.consumes.get(provider);
                 let wants = consumption.and_then(|consumption| consumption.wants.sql());
-                let application = &self.extensions.service(&service.name).application;
+                let application = &service.application;
                 application.build.is_some()
                     && wants.is_some_and(|wants| wants.database_of(&service.name) == database)
             };
@@ -51,9 +51,8 @@ impl Planner<'_> {
 
     pub fn move_step(&self, moves: Moves) -> MoveData {
         let services = moves.keys().filter_map(|name| self.mesh.services.get(name));
-        let unstoppable = services.filter(|service| {
-            !is_data_server(service) && !self.extensions.service(&service.name).can_be_stopped()
-        });
+        let unstoppable =
+            services.filter(|service| !is_data_server(service) && !service.can_be_stopped());
         MoveData {
             unstoppable: unstoppable.map(|service| service.name.clone()).collect(),
             holds: self.request_holds(&moves),
@@ -103,7 +102,11 @@ impl Planner<'_> {
             .peekable();
         awaited.peek().is_some()
             && awaited.all(|is_renamed| is_renamed)
-            && self.extensions.service(name).can_be_stopped()
+            && self
+                .mesh
+                .services
+                .get(name)
+                .is_some_and(Service::can_be_stopped)
     }
 
     /// Whether the data of `name` must return to a copy that a move has closed under its users. They are down until
@@ -137,7 +140,7 @@ impl Planner<'_> {
                 self.mesh.services.get(name)?,
                 world.deployments.data.services.get(name)?,
             );
-            let mut relocations = relocations(world, self.extensions, service, data);
+            let mut relocations = relocations(world, service, data);
             relocations.retain(Relocation::carries_data);
             let is_possible = |relocation: &Relocation| {
                 let node = &relocation.to.node;

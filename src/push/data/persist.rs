@@ -1,6 +1,6 @@
 //! Reports the changes that `persist` keeps from a machine, and restarts a service that loses a persistent path.
 
-use crate::mesh::Extensions;
+use crate::mesh::Mesh;
 use crate::push::batch::ConditionalWork;
 use crate::push::batch::{Batch, Send};
 use crate::push::inputs::Inputs;
@@ -22,9 +22,9 @@ pub(in crate::push) fn is_within(path: &str, persistent: &str) -> bool {
 }
 
 /// A note for each service with changed or deleted files below its persistent paths, where the machine's data wins.
-pub(crate) fn undelivered(old: &Manifest, new: &Manifest, extensions: &Extensions) -> Vec<String> {
+pub(crate) fn undelivered(old: &Manifest, new: &Manifest, mesh: &Mesh) -> Vec<String> {
     let notes = old.services.iter().filter_map(|(name, old)| {
-        let paths = &extensions.service(name).persist;
+        let paths = mesh.persist(name);
         let (new, prefix) = (new.services.get(name).filter(|_| !paths.is_empty())?, format!("services/{name}/"));
         let changed = old.files.iter().filter_map(|file| {
             let path = file.path.as_str().strip_prefix(&prefix)?;
@@ -58,7 +58,7 @@ pub(in crate::push) fn review(
         let notes = send
             .base
             .iter()
-            .flat_map(|base| undelivered(base, &send.bundle.manifest, &inputs.extensions));
+            .flat_map(|base| undelivered(base, &send.bundle.manifest, inputs.mesh));
         Vec::from_iter(notes).into_iter().for_each(|note| {
             inputs.note_once(FindingKind::Declaration.warning(note).on(send.node()))
         });
@@ -90,7 +90,7 @@ fn review_paths(
         };
         let text = String::from_utf8_lossy(&text);
         let held = persist::paths(&text);
-        let declared = inputs.extensions.service(name).persist.iter();
+        let declared = inputs.mesh.persist(name).iter();
         let declared = Vec::from_iter(declared.map(|one| one.path.as_str()));
 
         let added = outside(&declared, &held);

@@ -52,7 +52,7 @@ impl Planner<'_> {
             if !(is_loaded || data.is_flagged()) || data.transfer.is_some() || self.gate.is_shut() {
                 continue;
             }
-            let relocations = relocations(&world, self.extensions, service, data);
+            let relocations = relocations(&world, service, data);
             steps.extend(
                 relocations
                     .iter()
@@ -206,11 +206,7 @@ impl Planner<'_> {
 
     fn dump_waits(&self, name: &ServiceName) -> Vec<AwaitDumps> {
         let wait = |(provider, copy): (&ServiceName, &LiveCopy)| {
-            let items = items(
-                self.world(),
-                self.extensions,
-                self.mesh.services.get(provider)?,
-            );
+            let items = items(self.world(), self.mesh.services.get(provider)?);
             Some(AwaitDumps {
                 service: name.clone(),
                 provider: provider.clone(),

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::compose::firewall::{Rules, rules_digest};
 use crate::delivery::traffic::firewall::{Connections, FirewallTest};
 use crate::delivery::{FailedStep, Failure, failure};
-use crate::mesh::extensions::firewall::FIREWALL_SERVICE;
+use crate::mesh::firewall::FIREWALL_SERVICE;
 use crate::push::batch::Send;
 use crate::push::health::execution::HealthTests;
 use crate::push::planner::Planner;
@@ -25,7 +25,7 @@ impl HealthTests<'_, '_> {
     pub fn expect_test_at_new_address(&mut self, node: &NodeName) {
         let clients = {
             let world = self.state.world(self.inputs.mesh);
-            let rules = Rules::of(&world, &self.inputs.extensions, node);
+            let rules = Rules::of(&world, node);
             BTreeSet::from_iter(rules.iter().flat_map(|rules| rules.probes().into_keys()))
         };
         if !clients.is_empty() {
@@ -47,7 +47,7 @@ impl HealthTests<'_, '_> {
             old != rules_digest(&send.bundle.manifest) || planner.has_failed_firewall(send.node())
         };
         let clients = |send: &Send| {
-            let probes = Rules::of(world, planner.extensions, send.node())?.probes();
+            let probes = Rules::of(world, send.node())?.probes();
             (!probes.is_empty()).then(|| (send.node().clone(), probes.into_keys().collect()))
         };
         sends

@@ -8,7 +8,7 @@ use crate::compose::World;
 use crate::compose::firewall::{Client, Rules, rules_digest};
 use crate::compose::schedule::{AwaitedFiles, Schedule};
 use crate::delivery::traffic::firewall::FirewallTest;
-use crate::mesh::extensions::firewall::FIREWALL_SERVICE;
+use crate::mesh::firewall::FIREWALL_SERVICE;
 use crate::push::accounts::provider_files::switches_network;
 use crate::push::planner::Planner;
 use crate::types::{Digest, NodeName};
@@ -18,7 +18,7 @@ const FIREWALL_ROUNDS: usize = 2;
 
 impl Planner<'_> {
     pub fn has_firewall(&self) -> bool {
-        self.extensions
+        self.mesh
             .nodes
             .values()
             .any(|node| node.enabled_firewall().is_some())
@@ -72,7 +72,7 @@ impl Planner<'_> {
     }
 
     fn unadmitted_clients(&self, world: &World<'_>, node: &NodeName) -> Vec<Client> {
-        let Some(rules) = Rules::of(world, self.extensions, node) else {
+        let Some(rules) = Rules::of(world, node) else {
             return Vec::new();
         };
         let is_current = has_acknowledged(world, node, &rules);
@@ -107,7 +107,7 @@ impl Planner<'_> {
             return None;
         }
         let world = self.world();
-        let rules = Rules::of(world, self.extensions, node)?;
+        let rules = Rules::of(world, node)?;
         rules_digest(&world.machine(node).sent.as_ref()?.manifest)?;
         let is_due = match self.has_failed_firewall(node) {
             // Even a failed send may have applied the rules that were undone.

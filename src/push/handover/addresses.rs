@@ -7,7 +7,7 @@ use crate::compose::firewall::Rules;
 use crate::compose::replacements::domains::{marker, route_files};
 use crate::compose::rules::data::{awaited, is_data_server};
 use crate::compose::rules::serving::{MARKER_PREFIX, has_acknowledged};
-use crate::mesh::{Extensions, Node, Service};
+use crate::mesh::{Node, Service};
 use crate::types::{Finding, FindingKind, is_loopback};
 
 /// The domains of one route, whose records may point to a former address of `node`.
@@ -65,7 +65,7 @@ fn condition(world: &World<'_>, node: &Node) -> String {
     }
 }
 
-fn dns_changes<'a>(world: &World<'a>, extensions: &'a Extensions) -> Vec<DnsChange<'a>> {
+fn dns_changes<'a>(world: &World<'a>) -> Vec<DnsChange<'a>> {
     let (mesh, mut changes) = (world.mesh, Vec::new());
     for node in mesh.nodes.values() {
         for (old, held_name, held) in world.machine(&node.name).former_instances(node) {
@@ -78,7 +78,7 @@ fn dns_changes<'a>(world: &World<'a>, extensions: &'a Extensions) -> Vec<DnsChan
                 continue;
             }
             changes.extend(mesh.services.values().filter_map(|route| {
-                let settings = extensions.service(&route.name).route.as_ref()?;
+                let settings = route.route.as_ref()?;
                 let mut domains = Vec::from_iter(settings.domains.iter().map(String::as_str));
                 domains.retain(|domain| {
                     route.name == *held_name || files.contains(&marker(domain).as_str())
@@ -99,7 +99,7 @@ fn dns_changes<'a>(world: &World<'a>, extensions: &'a Extensions) -> Vec<DnsChan
 }
 
 /// The providers whose data no move carries to the new address of `node`.
-fn uncopied_data(world: &World<'_>, extensions: &Extensions, node: &Node) -> Vec<Finding> {
+fn uncopied_data(world: &World<'_>, node: &Node) -> Vec<Finding> {
     if !world.is_elsewhere(&node.name) {
         return Vec::new();
     }
@@ -108,7 +108,7 @@ fn uncopied_data(world: &World<'_>, extensions: &Extensions, node: &Node) -> Vec
         let service = world.mesh.services.get(name)?;
         let host = service.provides.as_ref()?.host.as_deref();
         let is_local = host.is_none_or(|host| is_loopback(host) || host == node.host());
-        let is_carried = is_data_server(service) || !extensions.service(name).persist.is_empty();
+        let is_carried = is_data_server(service) || !world.mesh.persist(name).is_empty();
         (old != node.host() && is_local && !is_carried).then(|| {
             let condition = condition(world, node);
             let text = format!("{condition}grid does not copy the data of {name} from {old}");
@@ -119,9 +119,9 @@ fn uncopied_data(world: &World<'_>, extensions: &Extensions, node: &Node) -> Vec
 }
 
 /// Whether a firewall or a PostgreSQL server admits `client` by its address.
-fn is_admitted_by_address(world: &World<'_>, extensions: &Extensions, client: &Node) -> bool {
+fn is_admitted_by_address(world: &World<'_>, client: &Node) -> bool {
     let lists_clients = |provider| {
-        let listener = extensions.service(provider).setup.listener.as_ref();
+        let listener = world.mesh.setup(provider).listener.as_ref();
         let endpoint = world.mesh.endpoint(provider);
         listener.is_some_and(|one| one.server.admits_by_address && one.networks.is_empty())
             && endpoint.is_some_and(|endpoint| !is_loopback(&endpoint.host))
@@ -129,28 +129,28 @@ fn is_admitted_by_address(world: &World<'_>, extensions: &Extensions, client: &N
     let services = world.machine(&client.name).services();
     let mut providers = services.flat_map(|(_, held)| held.bindings.keys());
     let servers = world.mesh.nodes.keys();
-    let mut firewalls = servers.filter_map(|server| Rules::of(world, extensions, server));
+    let mut firewalls = servers.filter_map(|server| Rules::of(world, server));
     providers.any(lists_clients) || firewalls.any(|rules| rules.admits(client.host()))
 }
 
 /// The consequences of new addresses, which precede the first send.
-pub(in crate::push) fn advance_notes(world: &World<'_>, extensions: &Extensions) -> Vec<Finding> {
-    let changes = dns_changes(world, extensions);
+pub(in crate::push) fn advance_notes(world: &World<'_>) -> Vec<Finding> {
+    let changes = dns_changes(world);
     let pending = changes.iter().filter(|change| !change.is_due(world));
     let nodes = world.mesh.nodes.values();
     nodes
-        .flat_map(|node| uncopied_data(world, extensions, node))
+        .flat_map(|node| uncopied_data(world, node))
         .chain(pending.map(|change| change.note(world)))
         .collect()
 }
 
 /// The next steps, until `grid forget --left-behind`.
-pub(crate) fn notes(world: &World<'_>, extensions: &Extensions) -> BTreeSet<Finding> {
-    let changes = dns_changes(world, extensions);
+pub(crate) fn notes(world: &World<'_>) -> BTreeSet<Finding> {
+    let changes = dns_changes(world);
     let mut notes = BTreeSet::from_iter(changes.iter().map(|change| change.note(world)));
     for (name, node) in &world.mesh.nodes {
         let earlier = Vec::from_iter(world.machine(name).earlier_addresses()).join(" and ");
-        if !earlier.is_empty() && is_admitted_by_address(world, extensions, node) {
+        if !earlier.is_empty() && is_admitted_by_address(world, node) {
             notes.insert(FindingKind::Access.note(format!(
                 "{name} is still admitted from {earlier}; once it connects only from {}, run \
                  `grid forget {name} --left-behind` and push",

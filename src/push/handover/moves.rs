@@ -78,7 +78,7 @@ impl<'a> Planner<'a> {
         let names = arrivals
             .iter()
             .filter_map(|(web_service, _)| route_of(&web_service.name));
-        for name in names.filter(|name| self.extensions.service(name).route.is_some()) {
+        for name in names.filter(|name| self.mesh.route(name).is_some()) {
             let nodes = self
                 .mesh
                 .nodes
@@ -97,9 +97,8 @@ impl<'a> Planner<'a> {
     ) -> Option<ServiceName> {
         let world = self.world();
         let is_new = |node| world.machine(node).holds(&service.name).is_none();
-        route_of(&service.name).filter(|name| {
-            self.extensions.service(name).route.is_some() && nodes.iter().any(is_new)
-        })
+        route_of(&service.name)
+            .filter(|name| self.mesh.route(name).is_some() && nodes.iter().any(is_new))
     }
 
     /// The balancers without which `route` must not change. A dead replaced one blocks nothing, but one on hold serves.

@@ -2,18 +2,14 @@
 
 use crate::compose::World;
 
-use crate::mesh::{Extensions, Node};
+use crate::mesh::Node;
 
 use crate::types::NodeName;
 
 /// The declared balancers of `domain`, once all of them have passed the tests of its routes.
-pub(crate) fn proven_balancers<'a>(
-    world: &World<'a>,
-    extensions: &Extensions,
-    domain: &String,
-) -> Option<Vec<&'a Node>> {
-    let routes = extensions.services.iter().filter(|(_, settings)| {
-        let route = settings.route.as_ref();
+pub(crate) fn proven_balancers<'a>(world: &World<'a>, domain: &String) -> Option<Vec<&'a Node>> {
+    let routes = world.mesh.services.iter().filter(|(_, service)| {
+        let route = service.route.as_ref();
         route.is_some_and(|route| route.origin().domains.contains(domain))
     });
     let names = Vec::from_iter(routes.map(|(name, _)| name));
@@ -32,9 +28,8 @@ pub(crate) fn proven_balancers<'a>(
 }
 
 /// The next step for each domain of each retained balancer.
-pub(crate) fn notes(world: &World<'_>, extensions: &Extensions) -> Vec<String> {
-    let note = |node: &NodeName, domain: &String| match proven_balancers(world, extensions, domain)
-    {
+pub(crate) fn notes(world: &World<'_>) -> Vec<String> {
+    let note = |node: &NodeName, domain: &String| match proven_balancers(world, domain) {
         Some(new) => {
             let new = Vec::from_iter(
                 new.iter()

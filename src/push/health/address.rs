@@ -27,7 +27,7 @@ fn describe_address(
     expiry: Option<&str>,
     error_pages: &BTreeMap<ServiceName, Vec<ErrorPage>>,
 ) -> Option<String> {
-    let route = inputs.extensions.service(name).route.as_ref()?;
+    let route = inputs.mesh.route(name)?;
     let services = [name, &route.service, &route.origin().service]
         .into_iter()
         .filter_map(|name| inputs.mesh.services.get(name));

@@ -139,10 +139,10 @@ impl HealthTests<'_, '_> {
     pub fn expect_tests(&mut self, sends: &[Send]) {
         for send in sends {
             for name in send.bundle.manifest.services.keys() {
-                let settings = self.inputs.extensions.service(name);
-                let web_service = match &settings.route {
+                let mesh = self.inputs.mesh;
+                let web_service = match mesh.route(name) {
                     Some(route) => &route.service,
-                    None if settings.application.web.is_some() => name,
+                    None if mesh.application(name).web.is_some() => name,
                     None => continue,
                 };
                 if !send.changes(name) {
@@ -152,7 +152,7 @@ impl HealthTests<'_, '_> {
                     .health
                     .changed_web_services
                     .insert((send.node().clone(), web_service.clone()));
-                if settings.route.is_some() {
+                if mesh.route(name).is_some() {
                     let route = (send.node().clone(), name.clone());
                     self.state
                         .edit_health(|records| _ = records.untested_routes.insert(route));
@@ -202,7 +202,7 @@ impl HealthTests<'_, '_> {
             if is_new
                 && is_tested
                 && !findings.contains_key(subject)
-                && self.inputs.extensions.service(name).route.is_some()
+                && self.inputs.mesh.route(name).is_some()
             {
                 let expiry = self
                     .progress
@@ -270,9 +270,7 @@ impl HealthTests<'_, '_> {
             let services = checks
                 .services
                 .iter()
-                .filter(|(name, _)| {
-                    !is_retained(self.inputs.mesh, &self.inputs.extensions, node, name)
-                })
+                .filter(|(name, _)| !is_retained(self.inputs.mesh, node, name))
                 .map(|(name, push)| (Some(name), *push));
             let mut all = services.chain(checks.machine.map(|push| (None, push)));
             let (service, push) = all.find(|(service, _)| scope.covers(node, *service))?;

@@ -18,7 +18,7 @@ use crate::types::{NodeName, ServiceName};
 impl Planner<'_> {
     pub fn health_test(&self, subjects: &Subjects) -> HealthTest {
         let is_reachable = |node: &NodeName| self.is_reachable(node);
-        health_test(self.world(), self.extensions, subjects, is_reachable)
+        health_test(self.world(), subjects, is_reachable)
     }
 
     /// The machines that have the version of a rollout in progress, which a failed test would revert.
@@ -124,12 +124,12 @@ impl Planner<'_> {
 
     /// Whether the push has changed or verified the service on `node`, or has changed its balancer.
     fn is_affected(&self, node: &NodeName, name: &ServiceName) -> bool {
-        let (progress, settings) = (self.progress, self.extensions.service(name));
-        let balancer = settings.drain.as_ref().map(|drain| &drain.via);
-        let backend = settings.route.as_ref().map(|route| &route.service);
+        let (progress, mesh) = (self.progress, self.mesh);
+        let balancer = mesh.drain(name).map(|drain| &drain.via);
+        let backend = mesh.route(name).map(|route| &route.service);
         let mut partners = balancer.into_iter().chain(backend);
         progress.changed.contains(name)
-            || (settings.application.image.is_some() && self.options.names(node))
+            || (mesh.application(name).image.is_some() && self.options.names(node))
             // Any service's packages or files may have set a server to take the balancer's ports.
             || (backend.is_some() && progress.sent.contains(node))
             || partners
@@ -171,7 +171,7 @@ impl Planner<'_> {
         let (retested, mut others): (Vec<_>, Vec<_>) = held.partition(is_retested);
         others.retain(|(node, name)| {
             // The test of a backend is also that of its balancer.
-            let drain = self.extensions.service(name).drain.as_ref();
+            let drain = self.mesh.drain(name);
             let has_retested_balancer =
                 drain.is_some_and(|drain| retested.iter().any(|(_, other)| **other == drain.via));
             has_retested_balancer || self.is_affected(node, name)
@@ -195,7 +195,7 @@ impl Planner<'_> {
             .iter()
             .filter(|(node, _)| progress.sent.contains(node));
         let mut names = BTreeSet::from_iter(sent.map(|(_, name)| name).chain(&progress.changed));
-        names.retain(|name| self.extensions.service(name).application.web.is_some());
+        names.retain(|name| self.mesh.application(name).web.is_some());
         let mut subjects = Subjects::new();
         for service in names
             .into_iter()
@@ -215,13 +215,13 @@ impl Planner<'_> {
             (!self.has_failed(node) || self.is_delivered_neighbour(node, name))
                 && !self.is_in_doubt(node, name)
         };
-        let visits = visits(self.extensions, &self.health_test(&subjects), is_healthy);
+        let visits = visits(self.mesh, &self.health_test(&subjects), is_healthy);
         (!visits.is_empty()).then_some(VisitWebServices(visits))
     }
 
     /// Whether a send may have watched the temporary instance of the service, instead of the main one.
     fn has_overlapped(&self, name: &ServiceName) -> bool {
-        let web = self.extensions.service(name).application.web.as_ref();
+        let web = self.mesh.application(name).web.as_ref();
         self.progress.changed.contains(name) && web.is_some_and(|web| web.overlap.is_some())
     }
 
@@ -239,7 +239,7 @@ impl Planner<'_> {
         test.orders_certificates = true;
         test.machines.retain(|node, (_, services)| {
             services.retain(|name, _| {
-                self.extensions.service(name).route.is_some()
+                self.mesh.route(name).is_some()
                     || test.containers.contains(&(node.clone(), name.clone()))
                     || self.is_in_doubt(node, name)
                     || self.has_overlapped(name)

@@ -24,7 +24,7 @@ impl Scope {
             machines.insert(node.clone());
             for (name, held) in machine.services() {
                 dependencies.extend(held.bindings.keys().cloned());
-                let drain = inputs.extensions.service(name).drain.as_ref();
+                let drain = inputs.mesh.drain(name);
                 dependencies.extend(drain.map(|drain| drain.via.clone()));
             }
         }

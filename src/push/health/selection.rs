@@ -9,9 +9,9 @@ use crate::compose::rules::serving::has_acknowledged;
 use crate::delivery::Target;
 use crate::delivery::traffic::health::{BackendTest, HealthTest};
 use crate::delivery::traffic::visit::Visit;
-use crate::mesh::extensions::application::unit_prefix;
-use crate::mesh::extensions::drain::DrainMethod;
-use crate::mesh::{CourierKind, Extensions, Mesh};
+use crate::mesh::application::unit_prefix;
+use crate::mesh::drain::DrainMethod;
+use crate::mesh::{CourierKind, Mesh};
 use crate::push::subjects::Subjects;
 use crate::state::images::marked;
 use crate::state::manifest::Step;
@@ -23,21 +23,14 @@ use crate::types::{NodeName, ServiceName};
 const MANAGED_SECONDS: u64 = 30;
 
 /// Whether `name` is a route that `node` holds without being one of its declared balancers.
-pub(in crate::push) fn is_retained(
-    mesh: &Mesh,
-    extensions: &Extensions,
-    node: &NodeName,
-    name: &ServiceName,
-) -> bool {
+pub(in crate::push) fn is_retained(mesh: &Mesh, node: &NodeName, name: &ServiceName) -> bool {
     let declared = mesh.services.get(name);
-    extensions.service(name).route.is_some()
-        && declared.is_some_and(|route| !route.nodes.contains(node))
+    mesh.route(name).is_some() && declared.is_some_and(|route| !route.nodes.contains(node))
 }
 
 /// The test of `subjects`. Services with a closed account are exempt, and so are the machines that are not `reachable`.
 pub(crate) fn health_test(
     world: &World<'_>,
-    extensions: &Extensions,
     subjects: &Subjects,
     reachable: impl Fn(&NodeName) -> bool,
 ) -> HealthTest {
@@ -55,15 +48,16 @@ pub(crate) fn health_test(
         })
     };
     let (mut test, mut members) = (HealthTest::default(), BTreeMap::<_, Vec<_>>::new());
-    for (name, _) in extensions
+    for (name, _) in world
+        .mesh
         .services
         .iter()
-        .filter(|(_, settings)| settings.route.is_some())
+        .filter(|(_, service)| service.route.is_some())
     {
         let retained = world
             .uses
             .holders(name)
-            .filter(|node| is_retained(world.mesh, extensions, node, name));
+            .filter(|node| is_retained(world.mesh, node, name));
         test.retained
             .extend(retained.map(|node| (node.clone(), name.clone())));
     }
@@ -113,7 +107,7 @@ pub(crate) fn health_test(
         }
     }
     for (name, members) in members {
-        let drain = extensions.service(name).drain.as_ref();
+        let drain = world.mesh.drain(name);
         let Some(drain) = drain.filter(|drain| matches!(drain.method, DrainMethod::Haproxy { .. }))
         else {
             continue;
@@ -121,8 +115,7 @@ pub(crate) fn health_test(
         let holders = Vec::from_iter(world.uses.holders(&drain.via));
         let balancers = Vec::from_iter(holders.iter().filter_map(|node| target(node, &drain.via)));
         if !balancers.is_empty() {
-            let is_declared =
-                |node: &&NodeName| !is_retained(world.mesh, extensions, node, &drain.via);
+            let is_declared = |node: &&NodeName| !is_retained(world.mesh, node, &drain.via);
             let requires_listing =
                 balancers.len() == holders.len() && holders.iter().any(is_declared);
             let mut drain = drain.clone();
@@ -143,20 +136,20 @@ pub(crate) fn health_test(
 
 /// The visit of each web service in `test` that has a healthy server and balancer. Any other has a finding already.
 pub(crate) fn visits(
-    extensions: &Extensions,
+    mesh: &Mesh,
     test: &HealthTest,
     is_healthy: impl Fn(&NodeName, &ServiceName) -> bool,
 ) -> Vec<Visit> {
     let visit = |backend: &BackendTest| {
         let (name, via) = (&backend.service, &backend.drain.via);
-        let route = extensions.service(via).route.clone()?;
+        let route = mesh.route(via).cloned()?;
         let balancer = backend.balancers.iter().find(|balancer| {
             let node = &balancer.node.name;
             is_healthy(node, via) && !test.retained.contains(&(node.clone(), via.clone()))
         })?;
         let mut servers = backend.members.clone();
         servers.retain(|server| is_healthy(&server.node.name, name));
-        let mut units = extensions.service(name).application.units.clone();
+        let mut units = mesh.application(name).units.clone();
         units.push(unit_prefix(&balancer.mesh, name) + "*");
         (!servers.is_empty()).then(|| Visit {
             route,

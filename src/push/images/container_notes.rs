@@ -1,16 +1,16 @@
 //! Names the declared limits and files that do not reach a container, and those that reach it for the first time.
 
 use crate::compose::ContainerLimits;
-use crate::mesh::Extensions;
-use crate::mesh::extensions::application::Application;
-use crate::mesh::extensions::image::{MAX_MOUNTS, MOUNTS_DIRECTORY};
+use crate::mesh::Mesh;
+use crate::mesh::application::Application;
+use crate::mesh::image::{MAX_MOUNTS, MOUNTS_DIRECTORY};
 use crate::push::batch::Send;
 use crate::state::images::{CONTROL_FILE, marked};
 use crate::state::manifest::ServiceManifest;
 use crate::types::FindingKind::Declaration;
 use crate::types::{Finding, ServiceName};
 
-pub(in crate::push) fn of_send(extensions: &Extensions, send: &Send) -> Vec<Finding> {
+pub(in crate::push) fn of_send(mesh: &Mesh, send: &Send) -> Vec<Finding> {
     let mut notes = Vec::new();
     for (name, service) in &send.bundle.manifest.services {
         if !send.images.contains_key(name) || !send.changes(name) {
@@ -19,11 +19,7 @@ pub(in crate::push) fn of_send(extensions: &Extensions, send: &Send) -> Vec<Find
         let held = send.base.as_ref().and_then(|base| base.services.get(name));
         let is_upgrade =
             held.is_some_and(|held| is_unconfined(name, held)) && !is_unconfined(name, service);
-        notes.extend(limits(
-            name,
-            &extensions.service(name).application,
-            is_upgrade,
-        ));
+        notes.extend(limits(name, mesh.application(name), is_upgrade));
         notes.extend(mounts(name, service, is_upgrade));
     }
     notes

@@ -8,8 +8,7 @@ use crate::compose::World;
 use crate::delivery::invocation::ScriptError;
 use crate::delivery::{FailedStep, Failure, Target, failure};
 use crate::image::{Delivery, ImageError, Images, Lookup, Resolution};
-use crate::mesh::extensions::image::ImageSource;
-use crate::mesh::{Extensions, Service};
+use crate::mesh::image::ImageSource;
 use crate::provision::secrets;
 use crate::push::batch::Send;
 use crate::push::failures::{Failures, Problem};
@@ -21,20 +20,20 @@ use crate::types::{Digest, FindingKind, NodeName, Secret, SecretName, ServiceNam
 const PARALLEL_TRANSFERS: usize = 8;
 
 /// A note for each image that the next push has to build or look up.
-pub(crate) fn pending_images(world: &World<'_>, extensions: &Extensions) -> Vec<String> {
+pub(crate) fn pending_images(world: &World<'_>) -> Vec<String> {
     let assigned = world
         .mesh
         .services
         .values()
         .filter(|service| !service.nodes.is_empty());
-    let notes = assigned.filter_map(|Service { name, .. }| {
-        let settings = extensions.service(name);
+    let notes = assigned.filter_map(|service| {
+        let name = &service.name;
         let is_known = world
             .deployments
             .images
-            .id(name, settings.application.image.as_ref()?)
+            .id(name, service.application.image.as_ref()?)
             .is_some();
-        match settings.image_source.as_ref()? {
+        match service.image_source.as_ref()? {
             ImageSource::Name(image) => Some(format!(
                 "{name}: only a push looks for a new image named {}",
                 image.name
@@ -53,8 +52,10 @@ pub(in crate::push) fn prepare(
     progress: &mut ImageProgress,
     name: &ServiceName,
 ) -> Result<(), StoreError> {
-    let settings = inputs.extensions.service(name);
-    let (Some(image), Some(source)) = (&settings.application.image, &settings.image_source) else {
+    let (Some(image), Some(source)) = (
+        &inputs.mesh.application(name).image,
+        inputs.mesh.image_source(name),
+    ) else {
         return Ok(());
     };
     state.store.idle();
@@ -122,7 +123,7 @@ pub(in crate::push) fn locate(
     name: &ServiceName,
     target: Digest,
 ) -> Result<(), StoreError> {
-    let image = inputs.extensions.service(name).application.image.as_ref();
+    let image = inputs.mesh.application(name).image.as_ref();
     let declared = image.and_then(|image| state.deployments.images.id(name, image));
     if is_rolled_back(inputs, state, name) {
         state.before_contact()?;
@@ -172,7 +173,7 @@ fn is_lost(inputs: &Inputs<'_>, state: &StoredState<'_>, name: &ServiceName, id:
         target,
         service: name,
         id,
-        source: inputs.extensions.service(name).image_source.as_ref(),
+        source: inputs.mesh.image_source(name),
         holders: &[],
         store: state.id,
         takes_over: false,
@@ -254,7 +255,7 @@ pub(in crate::push) fn deliver_images(
     }
     state.before_contact()?;
     for send in sends.iter() {
-        super::container_notes::of_send(&inputs.extensions, send)
+        super::container_notes::of_send(inputs.mesh, send)
             .into_iter()
             .for_each(|note| inputs.note_once(note));
     }
@@ -269,7 +270,7 @@ pub(in crate::push) fn deliver_images(
                 target: &send.target,
                 service,
                 id: (*id)?,
-                source: inputs.extensions.service(service).image_source.as_ref(),
+                source: inputs.mesh.image_source(service),
                 holders: holders.get(service)?,
                 store: state.id,
                 takes_over: inputs.options.takes_over(send.node()),

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::steps::{LocateImage, PrepareImage};
 use crate::delivery::sanitize;
 use crate::mesh::Service;
-use crate::mesh::extensions::image::ImageSource;
+use crate::mesh::image::ImageSource;
 use crate::push::batch::Send;
 use crate::push::cached_state::CachedState;
 use crate::push::inputs::Inputs;
@@ -36,7 +36,7 @@ impl Planner<'_> {
     /// The image of the service's target, if a machine may need it and the push could get another one.
     fn replaceable_image(&self, service: &Service) -> Option<Digest> {
         let name = &service.name;
-        let source = self.extensions.service(name).image_source.as_ref()?;
+        let source = self.mesh.image_source(name)?;
         if self.inputs.hooks.keeps_image_names {
             return None;
         }
@@ -68,13 +68,13 @@ impl Planner<'_> {
     }
 
     fn declared_image(&self, name: &ServiceName) -> Option<Digest> {
-        let image = self.extensions.service(name).application.image.as_ref()?;
+        let image = self.mesh.application(name).image.as_ref()?;
         self.state.deployments.images.id(name, image)
     }
 
     fn needs_image(&self, name: &ServiceName) -> bool {
         let is_known = self.declared_image(name).is_some();
-        match self.extensions.service(name).image_source {
+        match self.mesh.image_source(name) {
             None => false,
             Some(ImageSource::Name(_)) => !is_known || !self.inputs.hooks.keeps_image_names,
             Some(_) => !is_known && !self.is_rolled_back(name),
@@ -93,7 +93,7 @@ impl Planner<'_> {
         let mut images = BTreeMap::new();
         for (name, service) in &send.bundle.manifest.services {
             // Spares the search through the files of other services.
-            let may_have_image = self.extensions.service(name).application.image.is_some()
+            let may_have_image = self.mesh.application(name).image.is_some()
                 || !self.state.deployments.images.of(name).is_empty();
             let is_frozen = send.bundle.manifest.frozen.contains(name);
             if may_have_image
@@ -141,7 +141,10 @@ impl Planner<'_> {
         let Some(record) = records.find(|record| record.id == id) else {
             return Ok(());
         };
-        let checked = record.require_declared_volumes(self.extensions.service(name));
+        let Some(service) = self.mesh.services.get(name) else {
+            return Ok(());
+        };
+        let checked = record.require_declared_volumes(service);
         checked.map_err(|cause| format!("the image of {name} is refused: {}", sanitize(&cause)))
     }
 }

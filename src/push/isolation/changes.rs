@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use crate::compose::is_equivalent;
 use crate::compose::parts::Parts;
 use crate::compose::rules::leaders::{Inputs, inputs};
 use crate::compose::rules::rollouts::{has_files_of, identify, missing_provider};
@@ -175,11 +176,11 @@ impl Comparison<'_> {
 
     /// The id of the declared version changes when the service gains or loses a machine.
     fn kept_id(&self, service: &Service, version: &Version, kept: &[Arc<Version>]) -> Digest {
-        let (versions, mesh) = (&self.composer.versions, self.world.mesh);
+        let mesh = self.world.mesh;
         let same = kept.iter().find(|it| it.id == version.id);
         let equivalent = || {
             kept.iter()
-                .find(|it| versions.is_equivalent(mesh, service, it, version))
+                .find(|it| is_equivalent(mesh, service, it, version))
         };
         same.or_else(equivalent).map_or(version.id, |it| it.id)
     }
@@ -217,10 +218,7 @@ impl Comparison<'_> {
         let [(_, closest)] = ranked[..] else {
             return None;
         };
-        let is_target =
-            self.composer
-                .versions
-                .is_equivalent(self.world.mesh, service, closest, target);
+        let is_target = is_equivalent(self.world.mesh, service, closest, target);
         Some(Arc::clone(if is_target { target } else { closest }))
     }
 }

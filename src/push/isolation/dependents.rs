@@ -6,11 +6,10 @@ use super::changes::{Comparison, KeptVersions, ServiceChange};
 use super::{Cause, Restrictions, ServiceFailure};
 use crate::compose::replacements::domains::{backend_of, route_files};
 use crate::compose::rules::closed_accounts::has_closed_account;
-use crate::compose::rules::leaders::leaders;
 use crate::compose::schedule::Restriction;
 use crate::compose::{World, secrets_read_by};
 use crate::delivery::FailedStep;
-use crate::mesh::{Extensions, SITE_SERVICE};
+use crate::mesh::SITE_SERVICE;
 use crate::push::inputs::Inputs;
 use crate::state::health::FailedChange;
 use crate::types::{NodeName, SecretName, ServiceName};
@@ -18,7 +17,6 @@ use crate::types::{NodeName, SecretName, ServiceName};
 /// The services of one machine.
 pub(super) struct Neighbours<'a> {
     pub world: &'a World<'a>,
-    pub extensions: &'a Extensions,
     pub node: &'a NodeName,
     pub changes: BTreeMap<ServiceName, ServiceChange>,
     pub failed_changes: BTreeMap<ServiceName, FailedChange>,
@@ -41,7 +39,7 @@ impl<'a> Neighbours<'a> {
         let failed_changes = world.deployments.health.failed_changes.get(node);
         Self {
             world,
-            extensions: &inputs.extensions,
+
             node,
             changes: comparison.changes(kept),
             failed_changes: failed_changes.cloned().unwrap_or_default(),
@@ -118,7 +116,7 @@ impl<'a> Neighbours<'a> {
             let cause: fn(_) -> _ = if !change.is_edit() || (change.is_rollback && !own.is_rollback)
             {
                 return None;
-            } else if leaders(self.extensions, other).any(|leader| leader == name) {
+            } else if self.world.mesh.leaders(other).any(|leader| leader == name) {
                 Cause::DependsOn
             } else if !sources.is_disjoint(&change.changed_sources()) {
                 Cause::SharesSource
@@ -190,7 +188,7 @@ impl<'a> Neighbours<'a> {
     /// The web service of the route `name`. A route is no companion of other services.
     fn backend(&self, name: &ServiceName) -> Option<ServiceName> {
         let held = self.world.machine(self.node).holds(name);
-        let is_route = self.extensions.service(name).route.is_some()
+        let is_route = self.world.mesh.route(name).is_some()
             || held.is_some_and(|held| route_files(name, held).is_some());
         backend_of(name).filter(|_| is_route)
     }

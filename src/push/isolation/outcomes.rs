@@ -174,7 +174,7 @@ impl Planner<'_> {
 
     /// A route is part of its web service, unless it has a cause of its own.
     fn is_implied(&self, name: &ServiceName, cause: Option<&Cause>) -> bool {
-        self.extensions.service(name).route.is_some()
+        self.mesh.route(name).is_some()
             && cause
                 .is_none_or(|cause| backend_of(name).map(Cause::DependsOn).as_ref() == Some(cause))
     }
@@ -222,7 +222,7 @@ impl FailedMachine<'_, '_> {
         let cause = cause
             .map(Cause::to_string)
             .or_else(|| is_pending.then(|| self.obstacle(name)));
-        let route = self.planner.extensions.service(name).route.as_ref();
+        let route = self.planner.mesh.route(name);
         Some(ServiceOutcome {
             node: self.node.clone(),
             service: name.clone(),

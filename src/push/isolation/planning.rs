@@ -4,7 +4,7 @@ use super::steps::Isolate;
 use crate::compose::is_uncertain;
 use crate::compose::rules::closed_accounts::has_closed_account;
 use crate::compose::schedule::{Restriction, Schedule};
-use crate::mesh::extensions::is_network_service;
+use crate::mesh::is_network_service;
 use crate::push::diff::Difference;
 use crate::push::planner::Planner;
 use crate::push::survey::Reason;

@@ -6,7 +6,6 @@ use super::Cause;
 use super::changes::Comparison;
 use super::dependents::is_halted;
 use super::outcomes::{FailedMachine, ServiceState};
-use crate::compose::rules::leaders::leaders;
 use crate::compose::schedule::Restriction;
 use crate::compose::{Composer, World};
 use crate::delivery::FailedStep;
@@ -50,10 +49,7 @@ impl FailedMachine<'_, '_> {
             && !change.has_new_inputs
             && !change.has_new_steps
             && self.state(name) == ServiceState::Running;
-        if !is_cause
-            || is_halted(self.world, name)
-            || planner.extensions.service(name).route.is_some()
-        {
+        if !is_cause || is_halted(self.world, name) || planner.mesh.route(name).is_some() {
             return None;
         }
         check_available(
@@ -64,8 +60,7 @@ impl FailedMachine<'_, '_> {
         .ok()?;
         // Followers return to the same push, so it must not precede their versions.
         let services = planner.mesh.services.keys();
-        let followers =
-            services.filter(|other| leaders(planner.extensions, other).any(|it| it == name));
+        let followers = services.filter(|other| planner.mesh.leaders(other).any(|it| it == name));
         let push = followers
             .filter_map(|other| self.catalog.entries(other).iter().rfind(|it| !it.is_undone))
             .fold(self.running_push(name)?, |push, entry| {

@@ -10,7 +10,7 @@ use crate::delivery::traffic::Machines;
 use crate::delivery::traffic::listeners::{Exposure, Listener, list_ports};
 use crate::kinds::Endpoint;
 use crate::login::LoginErrorKind;
-use crate::mesh::{Extensions, Mesh, Service};
+use crate::mesh::{Mesh, Service};
 use crate::push::run::Run;
 use crate::state::health::BindingId;
 use crate::types::text::short_list;
@@ -21,13 +21,15 @@ pub(super) type Explanations = BTreeMap<BindingId, Explanation>;
 /// Explains the failures among `outcomes`.
 pub(super) fn explain(
     machines: &dyn Machines,
-    (mesh, extensions): (&Mesh, &Extensions),
+    mesh: &Mesh,
     outcomes: &Outcomes,
     may_contact: impl Fn(&NodeName) -> bool,
 ) -> Explanations {
-    let mut explanations = Explanations::from_iter(outcomes.iter().filter_map(|(id, outcome)| {
-        Some((id.clone(), Explanation::of(mesh, extensions, id, outcome)?))
-    }));
+    let mut explanations = Explanations::from_iter(
+        outcomes
+            .iter()
+            .filter_map(|(id, outcome)| Some((id.clone(), Explanation::of(mesh, id, outcome)?))),
+    );
     let calls = Vec::from_iter(explanations.iter_mut().filter_map(|(id, found)| {
         let callee = mesh.services.get(&id.provider)?;
         let endpoint = outcomes.get(id)?.endpoint.as_ref()?;
@@ -56,7 +58,7 @@ pub(super) fn explain(
     for (callee, endpoint, found) in calls {
         let answers = callee.nodes.iter().filter_map(|node| ports.get(node));
         let listeners = answers.flatten().flat_map(|ports| &ports.listeners);
-        let own = Vec::from_iter(listeners.filter(|it| it.belongs_to(mesh, extensions, callee)));
+        let own = Vec::from_iter(listeners.filter(|it| it.belongs_to(mesh, callee)));
         if let Some(remedy) = remedy(callee, endpoint, &own) {
             found.finding.remedy = Some(remedy);
         }
@@ -94,12 +96,9 @@ impl Run<'_> {
     pub(super) fn explain(&self, outcomes: &Outcomes) -> Explanations {
         let inputs = self.inputs;
         // A hint does not justify a login to a further machine, which may be silent or ask the operator.
-        explain(
-            &*inputs.remote.machines,
-            (inputs.mesh, &inputs.extensions),
-            outcomes,
-            |node| self.planner().is_reachable(node) && self.logs_in_to(node),
-        )
+        explain(&*inputs.remote.machines, inputs.mesh, outcomes, |node| {
+            self.planner().is_reachable(node) && self.logs_in_to(node)
+        })
     }
 
     /// Whether the push has logged in to `node`, or is going to.

@@ -91,7 +91,7 @@ impl Planner<'_> {
         let due = held.filter(|id| {
             self.mesh.is_callee(&id.provider)
                 && self.progress.changed.contains(&id.consumer)
-                && is_testable(self.mesh, self.extensions, id)
+                && is_testable(self.mesh, id)
         });
         due.collect()
     }

@@ -36,11 +36,7 @@ pub(super) fn is_due(inputs: &Inputs<'_>, change: &BindingChange<'_>) -> bool {
             .mesh
             .endpoint(provider)
             .is_some_and(is_new_and_remote)
-        && !inputs
-            .extensions
-            .service(consumer)
-            .untested_providers
-            .contains(provider)
+        && !inputs.mesh.skips_login_test(consumer, provider)
 }
 
 pub(in crate::push) struct TestAddresses(Calls);
@@ -72,7 +68,7 @@ impl Step for TestAddresses {
         // The provider need not use TCP, so a refused connection passes too.
         outcomes.retain(|_, outcome| !outcome.has_failed_with(LoginErrorKind::NoListener));
         for (id, outcome) in outcomes {
-            if let Some(found) = Explanation::of(inputs.mesh, &inputs.extensions, &id, &outcome) {
+            if let Some(found) = Explanation::of(inputs.mesh, &id, &outcome) {
                 inputs.note(found.note());
             }
         }

@@ -4,7 +4,7 @@ use super::subject::Outcome;
 use crate::delivery::{FailedStep, Failure, failure};
 use crate::kinds::{Endpoint, Provider};
 use crate::login::LoginErrorKind;
-use crate::mesh::{Extensions, Mesh, Service};
+use crate::mesh::{Mesh, Service};
 use crate::state::health::BindingId;
 use crate::types::{Finding, FindingKind, NodeName, Severity, is_loopback};
 
@@ -16,15 +16,10 @@ pub(super) struct Explanation {
 
 impl Explanation {
     /// `None` after a success.
-    pub fn of(
-        mesh: &Mesh,
-        extensions: &Extensions,
-        id: &BindingId,
-        outcome: &Outcome,
-    ) -> Option<Self> {
+    pub fn of(mesh: &Mesh, id: &BindingId, outcome: &Outcome) -> Option<Self> {
         let error = outcome.result.as_ref().err()?;
         // Any other consumer may have its own way to the provider, such as a socket or a tunnel.
-        let is_run_by_grid = !extensions.service(&id.consumer).application.run.is_empty();
+        let is_run_by_grid = !mesh.application(&id.consumer).run.is_empty();
         let (severity, verb) = match error.kind {
             LoginErrorKind::Untested => (Severity::Note, "has an untested login to"),
             LoginErrorKind::Unverified => (Severity::Warning, "has an untested login to"),
@@ -38,7 +33,6 @@ impl Explanation {
         let route = endpoint.zip(mesh.services.get(&id.provider));
         let route = route.map(|(endpoint, provider)| Route {
             mesh,
-            extensions,
             node: &id.node,
             provider,
             endpoint,
@@ -85,7 +79,6 @@ impl Explanation {
 /// The way from a consumer's machine to a provider.
 struct Route<'a> {
     mesh: &'a Mesh,
-    extensions: &'a Extensions,
     node: &'a NodeName,
     provider: &'a Service,
     endpoint: &'a Endpoint,
@@ -95,7 +88,7 @@ struct Route<'a> {
 impl Route<'_> {
     fn remedy(&self, kind: LoginErrorKind) -> Option<String> {
         let (node, name, endpoint) = (self.node, &self.provider.name, self.endpoint);
-        let is_opened = self.extensions.service(name).setup.listener.is_some();
+        let is_opened = self.provider.setup.listener.is_some();
         let provides = self.provider.provides.as_ref();
         let has_tls = provides.is_some_and(|it| matches!(it.provider, Provider::Tls(_)));
         let servers = Vec::from_iter(self.provider.nodes.iter().map(NodeName::as_str)).join(" ");
@@ -175,7 +168,7 @@ impl Route<'_> {
             .nodes
             .values()
             .filter(|other| other.name != *self.node);
-        self.extensions.encryption.is_on() && others.any(|other| other.host() == self.endpoint.host)
+        self.mesh.encryption.is_on() && others.any(|other| other.host() == self.endpoint.host)
     }
 
     /// A loopback `host` leads to the consumer's own machine.
@@ -203,7 +196,11 @@ impl Route<'_> {
     /// Connections to a second address of the server come from a second address of the consumer.
     fn meets_firewall_in_other_network(&self) -> bool {
         self.provider.nodes.iter().any(|server| {
-            self.extensions.node(server).enabled_firewall().is_some()
+            self.mesh
+                .nodes
+                .get(server)
+                .and_then(crate::mesh::Node::enabled_firewall)
+                .is_some()
                 && self.host(server) != Some(&self.endpoint.host)
         })
     }

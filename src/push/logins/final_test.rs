@@ -47,7 +47,7 @@ impl Planner<'_> {
         let (world, mut step) = (self.world(), TestLogins::default());
         let mut due = self.unproven_in_scope();
         step.obsolete.extend(due.extract_if(.., |id| {
-            !is_testable(self.mesh, self.extensions, id)
+            !is_testable(self.mesh, id)
                 || !(world.is_uncertain(&id.node) || held_on(world, &id.node).contains(id))
         }));
         due.extend(self.changed_callers(world));
@@ -101,7 +101,7 @@ impl Planner<'_> {
                 continue;
             }
             for id in held_on(world, node) {
-                if is_testable(self.mesh, self.extensions, &id)
+                if is_testable(self.mesh, &id)
                     && (accounts.insert(account(&id)) || !self.inputs.hooks.names_all || has_failed)
                 {
                     due.insert(id);

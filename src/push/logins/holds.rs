@@ -14,7 +14,7 @@ use crate::compose::rules::closed_accounts::has_closed_account;
 use crate::compose::rules::data::{is_stopped_by_move, uses_closed_database};
 use crate::delivery::Dispatch;
 use crate::login::LoginErrorKind;
-use crate::mesh::extensions::firewall::FIREWALL_SERVICE;
+use crate::mesh::firewall::FIREWALL_SERVICE;
 use crate::push::batch::Send;
 use crate::push::failures::{Failures, Problem};
 use crate::push::planner::Planner;
@@ -140,7 +140,7 @@ impl Planner<'_> {
         // A consumer that is held back keeps all of its bindings, also one that a cut has closed.
         let is_urgent =
             has_closed_account(world, consumer, old) || is_rolling_back || is_restored || is_moved;
-        is_testable(self.mesh, self.extensions, &change.id)
+        is_testable(self.mesh, &change.id)
             // With `wait = false`, the account need not exist yet.
             && !new.unwaited.contains(provider)
             && !is_urgent

@@ -52,7 +52,7 @@ impl Run<'_> {
             let (id, progress) = (&change.id, &mut self.progress.logins);
             if custom::is_due(self.inputs, &change) {
                 progress.custom.insert(id.clone());
-            } else if is_testable(mesh, &self.inputs.extensions, id) {
+            } else if is_testable(mesh, id) {
                 let subject = Subject::of(mesh, &self.state.provisions, id, change.new);
                 progress.sent.insert(id.clone(), subject);
                 due.push(change.id);
@@ -66,10 +66,10 @@ impl Run<'_> {
     /// Stores the providers that `sends` change, and warns of the consumers that they may stop admitting.
     fn expect_retests(&mut self, sends: &[Send]) {
         let inputs = self.inputs;
-        let (mesh, extensions) = (inputs.mesh, &*inputs.extensions);
+        let mesh = inputs.mesh;
         let updates = sends
             .iter()
-            .flat_map(|send| ProviderUpdate::all(mesh, extensions, send));
+            .flat_map(|send| ProviderUpdate::all(mesh, send));
         let mut updates = Vec::from_iter(updates);
         let wanted = BTreeSet::from_iter(updates.iter().flat_map(|it| it.replaced_contents()));
         let stored = match wanted.is_empty() {
@@ -87,8 +87,7 @@ impl Run<'_> {
         }
         let names = BTreeSet::from_iter(updates.iter().map(|update| &update.service.name));
         let held = mesh.nodes.keys().flat_map(|node| held_on(&world, node));
-        let due =
-            held.filter(|id| names.contains(&id.provider) && is_testable(mesh, extensions, id));
+        let due = held.filter(|id| names.contains(&id.provider) && is_testable(mesh, id));
         let changed = BTreeSet::from_iter(due.map(|id| id.provider));
         drop(world);
         self.state

@@ -58,9 +58,7 @@ impl Planner<'_> {
         let (world, tested) = (self.world(), &self.progress.logins.move_connections);
         let mut due = bindings(arrivals);
         due.retain(|id| {
-            !tested.contains_key(id)
-                && self.is_available(&id.node)
-                && is_testable(self.mesh, self.extensions, id)
+            !tested.contains_key(id) && self.is_available(&id.node) && is_testable(self.mesh, id)
         });
         let subjects = Vec::from_iter(due.iter().filter_map(|id| after_move(world, id)));
         (self.tests_health && !subjects.is_empty()).then_some(TestConnections(subjects))
@@ -85,17 +83,14 @@ impl Step for TestConnections {
     }
 
     fn execute(self: Box<Self>, run: &mut Run<'_>, _: &mut dyn Dispatch) -> StepResult {
-        let (mesh, extensions) = (run.inputs.mesh, &run.inputs.extensions);
+        let mesh = run.inputs.mesh;
         for (id, outcome) in run.log_in(&self.0)? {
-            let found =
-                Explanation::of(mesh, extensions, &id, &outcome).filter(|found| match found.kind {
-                    LoginErrorKind::Account | LoginErrorKind::Busy | LoginErrorKind::Other => false,
-                    // An operator's own rules may admit only the members of a role.
-                    LoginErrorKind::Address => {
-                        extensions.service(&id.provider).setup.listener.is_some()
-                    }
-                    _ => true,
-                });
+            let found = Explanation::of(mesh, &id, &outcome).filter(|found| match found.kind {
+                LoginErrorKind::Account | LoginErrorKind::Busy | LoginErrorKind::Other => false,
+                // An operator's own rules may admit only the members of a role.
+                LoginErrorKind::Address => mesh.setup(&id.provider).listener.is_some(),
+                _ => true,
+            });
             let is_blocking = found.as_ref().is_some_and(Explanation::is_fault);
             match found {
                 Some(found) if is_blocking => {

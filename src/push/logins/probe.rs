@@ -8,7 +8,6 @@ use super::strangers::StrangerLogins;
 use super::subject::{Subject, held_on, is_testable, log_in, stored_values};
 use crate::compose::World;
 use crate::delivery::traffic::Machines;
-use crate::mesh::Extensions;
 use crate::store::Contents;
 use crate::types::{Digest, Finding, NodeName};
 
@@ -16,12 +15,11 @@ use crate::types::{Digest, Finding, NodeName};
 pub(crate) fn probe_logins(
     machines: &dyn Machines,
     world: &World<'_>,
-    extensions: &Extensions,
     nodes: &BTreeSet<NodeName>,
     read: impl FnOnce(&BTreeSet<Digest>) -> Contents,
 ) -> Vec<Finding> {
     let held = nodes.iter().flat_map(|node| held_on(world, node));
-    let testable = Vec::from_iter(held.filter(|id| is_testable(world.mesh, extensions, id)));
+    let testable = Vec::from_iter(held.filter(|id| is_testable(world.mesh, id)));
     let mut subjects = Vec::from_iter(testable.iter().filter_map(|id| Subject::held(world, id)));
     for subject in &mut subjects {
         subject.tests_writes = subject
@@ -35,15 +33,15 @@ pub(crate) fn probe_logins(
     } else {
         read(&wanted)
     };
-    let mut findings = StrangerLogins::on(world, extensions, nodes).run(machines, world.mesh);
+    let mut findings = StrangerLogins::on(world, nodes).run(machines, world.mesh);
     findings.extend(
         testable
             .iter()
             .filter_map(|id| undeployed_warning(world, id)),
     );
-    let outcomes = log_in(machines, world.mesh, extensions, &subjects, &stored);
+    let outcomes = log_in(machines, world.mesh, &subjects, &stored);
     let is_probed = |node: &NodeName| nodes.contains(node);
-    let failures = explain(machines, (world.mesh, extensions), &outcomes, is_probed);
+    let failures = explain(machines, world.mesh, &outcomes, is_probed);
     findings.extend(failures.into_values().map(|found| found.finding));
     findings
 }

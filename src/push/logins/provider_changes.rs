@@ -7,8 +7,8 @@ use ipnet::IpNet;
 
 use crate::compose::World;
 use crate::compose::parts::{CLIENTS_FILE, Parts};
-use crate::mesh::extensions::setup::Setup;
-use crate::mesh::{Extensions, Mesh, Service};
+use crate::mesh::setup::Setup;
+use crate::mesh::{Mesh, Service};
 use crate::push::batch::Send;
 use crate::state::manifest::{FileEntry, ServiceManifest, Step};
 use crate::state::steps::{Effect, SETUP};
@@ -19,23 +19,18 @@ use crate::types::{Command, Digest, Finding, FindingKind};
 /// A provider before and after a send.
 pub(super) struct ProviderUpdate<'a> {
     pub service: &'a Service,
-    setup: &'a Setup,
+
     old: &'a ServiceManifest,
     new: &'a ServiceManifest,
 }
 
 impl<'a> ProviderUpdate<'a> {
-    pub fn all(mesh: &'a Mesh, extensions: &'a Extensions, send: &'a Send) -> Vec<Self> {
+    pub fn all(mesh: &'a Mesh, send: &'a Send) -> Vec<Self> {
         let services = send.bundle.manifest.services.iter();
         let updates = services.filter_map(|(name, new)| {
             let service = mesh.services.get(name).filter(|it| it.provides.is_some())?;
             let old = send.base.as_ref()?.services.get(name)?;
-            (old != new).then(|| Self {
-                service,
-                setup: &extensions.service(name).setup,
-                old,
-                new,
-            })
+            (old != new).then(|| Self { service, old, new })
         });
         updates.collect()
     }
@@ -59,7 +54,7 @@ impl<'a> ProviderUpdate<'a> {
         let old_clients = self.replaced_text(&self.clients_path(), stored);
         self.applied_files(self.old) != self.applied_files(self.new)
             || has_new_check
-            || old_setup.is_some_and(|old| !is_script_of(self.setup, old))
+            || old_setup.is_some_and(|old| !is_script_of(&self.service.setup, old))
             // A generated list has no networks.
             || old_clients.is_some_and(|old| old.contains('/') || !self.networks().is_empty())
     }
@@ -112,7 +107,11 @@ impl<'a> ProviderUpdate<'a> {
     }
 
     fn networks(&self) -> &[String] {
-        self.setup.listener.as_ref().map_or(&[], |it| &it.networks)
+        self.service
+            .setup
+            .listener
+            .as_ref()
+            .map_or(&[], |it| &it.networks)
     }
 
     fn setup_path(&self) -> String {

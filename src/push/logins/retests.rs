@@ -36,10 +36,7 @@ impl Planner<'_> {
             return retests;
         }
         for id in self.mesh.nodes.keys().flat_map(|node| held_on(world, node)) {
-            if !retests.includes(&id)
-                || tested.contains(&id)
-                || !is_testable(self.mesh, self.extensions, &id)
-            {
+            if !retests.includes(&id) || tested.contains(&id) || !is_testable(self.mesh, &id) {
                 continue;
             }
             match self.obstacle_to_login(world, &id.node) {

@@ -7,7 +7,7 @@ use crate::delivery::Dispatch;
 use crate::delivery::traffic::Machines;
 use crate::kinds::Provider;
 use crate::login::{Login, LoginErrorKind, Protocol};
-use crate::mesh::{Extensions, Mesh};
+use crate::mesh::Mesh;
 use crate::push::action::ActionKind;
 use crate::push::planner::Planner;
 use crate::push::run::Run;
@@ -30,13 +30,9 @@ struct Server {
 pub(crate) struct StrangerLogins(Vec<Server>);
 
 impl StrangerLogins {
-    pub fn on<'a>(
-        world: &World<'_>,
-        extensions: &Extensions,
-        nodes: impl IntoIterator<Item = &'a NodeName>,
-    ) -> Self {
+    pub fn on<'a>(world: &World<'_>, nodes: impl IntoIterator<Item = &'a NodeName>) -> Self {
         let server = |node: &NodeName, name: &ServiceName| {
-            let setup = &extensions.service(name).setup;
+            let setup = world.mesh.setup(name);
             let provides = world.mesh.services.get(name)?.provides.as_ref();
             let provides = provides.filter(|_| setup.installs_server)?;
             let (provider, port) = (&provides.provider, provides.port);
@@ -81,8 +77,7 @@ impl Planner<'_> {
         }
         let nodes = self.mesh.nodes.keys();
         let named = nodes.filter(|node| self.options.names(node) && self.is_reachable(node));
-        Some(StrangerLogins::on(self.world(), self.extensions, named))
-            .filter(|step| !step.0.is_empty())
+        Some(StrangerLogins::on(self.world(), named)).filter(|step| !step.0.is_empty())
     }
 }
 

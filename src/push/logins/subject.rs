@@ -14,7 +14,7 @@ use crate::delivery::Target;
 use crate::delivery::traffic::Machines;
 use crate::kinds::Endpoint;
 use crate::login::{Client, Encryption, Login, LoginErrorKind, LoginResult, Protocol};
-use crate::mesh::{CourierKind, Extensions, Mesh, Node};
+use crate::mesh::{CourierKind, Mesh, Node};
 use crate::provision::Provisions;
 use crate::push::action::{Action, ActionKind};
 use crate::push::batch::Send;
@@ -75,7 +75,7 @@ pub(super) fn held_on(world: &World<'_>, node: &NodeName) -> Vec<BindingId> {
     ids.collect()
 }
 
-pub(super) fn is_testable(mesh: &Mesh, extensions: &Extensions, id: &BindingId) -> bool {
+pub(super) fn is_testable(mesh: &Mesh, id: &BindingId) -> bool {
     let provides = mesh
         .services
         .get(&id.provider)
@@ -84,10 +84,7 @@ pub(super) fn is_testable(mesh: &Mesh, extensions: &Extensions, id: &BindingId) 
     provides.is_some_and(|it| {
         Protocol::of_kind(it.provider.name()).is_some() || it.provider.traits().is_callee
     }) && way.is_some_and(|(node, endpoint)| can_connect(node, &endpoint.host))
-        && !extensions
-            .service(&id.consumer)
-            .untested_providers
-            .contains(&id.provider)
+        && !mesh.skips_login_test(&id.consumer, &id.provider)
 }
 
 fn can_connect(node: &Node, host: &str) -> bool {
@@ -223,7 +220,7 @@ impl Subject {
         })
     }
 
-    fn login(&self, mesh: &Mesh, extensions: &Extensions, stored: &Contents) -> LoginResult<Login> {
+    fn login(&self, mesh: &Mesh, stored: &Contents) -> LoginResult<Login> {
         let untested = |cause: String| LoginErrorKind::Untested.with(cause);
         let mut values = BTreeMap::new();
         for name in self.entries.keys() {
@@ -236,7 +233,7 @@ impl Subject {
             .bound
             .as_ref()
             .ok_or_else(|| untested("it has no binding".to_owned()))?;
-        let variables = extensions.service(&self.id.consumer).application.env.iter();
+        let variables = mesh.application(&self.id.consumer).env.iter();
         let client = Client {
             options: bound.wants.client_options(),
             provider: self.id.provider.as_str(),
@@ -284,7 +281,6 @@ pub(super) type Outcomes = BTreeMap<BindingId, Outcome>;
 pub(super) fn log_in(
     machines: &dyn Machines,
     mesh: &Mesh,
-    extensions: &Extensions,
     subjects: &[Subject],
     stored: &Contents,
 ) -> Outcomes {
@@ -292,7 +288,7 @@ pub(super) fn log_in(
     for subject in subjects {
         match subject.callee_endpoint(mesh, stored) {
             Some(endpoint) => _ = calls.insert(subject.id.clone(), endpoint),
-            None => logins.push((&subject.id, subject.login(mesh, extensions, stored))),
+            None => logins.push((&subject.id, subject.login(mesh, stored))),
         }
     }
     let mut outcomes = attempt(machines, mesh, logins);
@@ -360,7 +356,6 @@ impl Run<'_> {
         let mut outcomes = log_in(
             &*self.inputs.remote.machines,
             self.inputs.mesh,
-            &self.inputs.extensions,
             subjects,
             &stored,
         );

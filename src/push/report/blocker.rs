@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use crate::compose::World;
 use crate::compose::rules::bindings::{acknowledged_on, declared};
 use crate::compose::rules::services::has_revoked_account;
-use crate::mesh::extensions::tunnel::TUNNEL_SERVICE;
+use crate::mesh::tunnel::TUNNEL_SERVICE;
 use crate::types::{NodeName, ServiceName};
 
 /// The reason a provider has not acknowledged a grant.

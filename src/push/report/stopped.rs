@@ -3,8 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::compose::World;
-use crate::mesh::Extensions;
-use crate::mesh::extensions::application::ProcessName;
+use crate::mesh::application::ProcessName;
 use crate::types::text::short_list;
 use crate::types::{Finding, FindingKind, NodeName, ServiceName, Severity};
 
@@ -19,14 +18,14 @@ pub(crate) struct StoppedProcess<'a> {
 }
 
 impl<'a> StoppedProcess<'a> {
-    pub fn all(world: &'a World<'_>, extensions: &'a Extensions) -> Vec<Self> {
+    pub fn all(world: &'a World<'_>) -> Vec<Self> {
         let mut all = Vec::new();
-        for (service, settings) in &extensions.services {
-            for process in &settings.stopped {
+        for (service, declared) in &world.mesh.services {
+            for process in &declared.stopped {
                 let mut found = Self::of(world, service, process);
-                let declared = settings.application.run.get(process);
+                let definition = declared.application.run.get(process);
                 // Only one machine has the unit of such a daemon.
-                if declared.is_some_and(|it| it.is_single) && found.is_known_somewhere() {
+                if definition.is_some_and(|it| it.is_single) && found.is_known_somewhere() {
                     found.unknown_on.clear();
                 }
                 all.push(found);

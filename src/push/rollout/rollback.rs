@@ -6,14 +6,13 @@ use std::sync::Arc;
 use camino::Utf8PathBuf;
 
 use crate::compose::render::MAX_STORED_BYTES;
-use crate::compose::rules::leaders::leaders;
 use crate::compose::rules::rollouts::missing_provider;
 use crate::compose::schedule::{Restriction, Schedule};
 use crate::compose::sources::{SourceError, Sources};
 use crate::compose::{ComposeError, Composer, secrets_read_by};
 use crate::delivery::{Couriers, Gate, Target};
 use crate::image::{Delivery, Engines};
-use crate::mesh::{Extensions, Mesh, Service};
+use crate::mesh::{Mesh, Service};
 use crate::push::versions::{Catalog, CatalogEntry, SizeLimit, store_files};
 use crate::state::deployment::{Deployment, DeploymentUpdate, Rollback};
 use crate::state::version::Version;
@@ -113,13 +112,14 @@ pub(crate) fn roll_back_services<'a>(
         changes: Vec::new(),
         notes: Vec::new(),
     };
-    let extensions = sources.extensions();
-    let services = with_followers(mesh, &extensions, named);
+    let services = with_followers(mesh, named);
     let mut pushes: BTreeMap<&ServiceName, u64> = BTreeMap::new();
     for service in &services {
         let name = &service.name;
         let is_named = named.iter().any(|other| other.name == *name);
-        let leader_push = leaders(&extensions, name).find_map(|leader| pushes.get(leader).copied());
+        let leader_push = mesh
+            .leaders(name)
+            .find_map(|leader| pushes.get(leader).copied());
         let followed = leader_push.and_then(|push| {
             let mut entries = batch.catalog.entries(name).iter();
             entries.rfind(|entry| entry.since <= push).cloned()
@@ -170,17 +170,11 @@ pub(crate) fn has_previous_version(
 }
 
 /// The `named` services and their followers, leaders first.
-pub(crate) fn with_followers<'a>(
-    mesh: &'a Mesh,
-    extensions: &Extensions,
-    named: &[&Service],
-) -> Vec<&'a Service> {
+pub(crate) fn with_followers<'a>(mesh: &'a Mesh, named: &[&Service]) -> Vec<&'a Service> {
     let is_named = |name: &ServiceName| named.iter().any(|service| service.name == *name);
     let mut services: Vec<&Service> = mesh.services.values().collect();
-    services.retain(|service| {
-        is_named(&service.name) || leaders(extensions, &service.name).any(is_named)
-    });
-    services.sort_by_key(|service| leaders(extensions, &service.name).count());
+    services.retain(|service| is_named(&service.name) || mesh.leaders(&service.name).any(is_named));
+    services.sort_by_key(|service| mesh.leaders(&service.name).count());
     services
 }
 
@@ -244,12 +238,12 @@ impl RollbackBatch<'_> {
         if targets.iter().any(|target| target.node.hold.is_some()) {
             return None;
         }
-        let (extensions, gate) = (self.sources.extensions(), Gate::default());
+        let gate = Gate::default();
         let queries = Vec::from_iter(targets.iter().map(|target| Delivery {
             target,
             service: name,
             id,
-            source: extensions.service(name).image_source.as_ref(),
+            source: self.mesh.image_source(name),
             holders: &[],
             store: state.id,
             takes_over: false,
@@ -318,9 +312,8 @@ impl RollbackBatch<'_> {
         }
         let target = next.versions.get(&id);
         let application = target.and_then(|it| it.definition.application.as_ref());
-        let extensions = self.sources.extensions();
         for mount in application.iter().flat_map(|it| it.mounts()) {
-            if mount.is_replaced_by(extensions.service(name)) {
+            if mount.is_replaced_by(service) {
                 self.notes.push(format!(
                     "the rollback of {name} omits its mount of {} at {}, because `persist` covers that path",
                     if mount.source.is_empty() { "temporary files" } else { mount.source },
@@ -429,14 +422,7 @@ pub(in crate::push) fn check_available(
         .application
         .as_ref()
         .is_some_and(|application| application.web.is_some());
-    if has_web
-        != sources
-            .extensions()
-            .service(&service.name)
-            .application
-            .web
-            .is_some()
-    {
+    if has_web != service.application.web.is_some() {
         return Err(RollbackError::Source(SourceError {
             what: "`web`".to_owned(),
             why: format!(

@@ -47,15 +47,7 @@ impl Planner<'_> {
         let service = self.mesh.services.get(name);
         service
             .and_then(|service| {
-                next_waves(
-                    world,
-                    goals,
-                    self.extensions,
-                    service,
-                    is_named,
-                    self.options.today,
-                    count,
-                )
+                next_waves(world, goals, service, is_named, self.options.today, count)
             })
             .unwrap_or_default()
     }

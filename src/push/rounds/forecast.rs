@@ -132,7 +132,7 @@ impl Planner<'_> {
             self.composer,
             &state.world(self.mesh).with_schedule(&schedule),
         );
-        tracking::track(self.mesh, self.extensions, &state) == state.deployments.data
+        tracking::track(self.mesh, &state) == state.deployments.data
             && after
                 .iter()
                 .all(|(node, summary)| match nodes.contains(node) {

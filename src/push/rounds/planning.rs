@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 
 use super::composition::awaited_by;
 use super::steps::OpenRound;
-use crate::mesh::extensions::tunnel::TUNNEL_SECRET;
+use crate::mesh::tunnel::TUNNEL_SECRET;
 use crate::provision;
 use crate::push::Named;
 use crate::push::accounts::steps::Mint;

@@ -1,13 +1,12 @@
 //! Stores drains, and returns machines to their balancers. A drain stays stored until every balancer has ended it.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
 use super::hook::{BatchHook, SendLog};
 use crate::delivery::traffic::health::HealthTest;
 use crate::delivery::traffic::{Member, TrafficControl};
 use crate::delivery::{FailedStep, Outcome, SendRequest, Target, failure};
-use crate::mesh::extensions::drain::Drain;
+use crate::mesh::drain::Drain;
 use crate::push::failures::{Failures, Problem};
 use crate::push::health::selection::is_retained;
 use crate::push::inputs::Inputs;
@@ -132,13 +131,10 @@ impl Drains<'_, '_> {
 
     /// Ends the drain from an earlier removal of each service that `request` started.
     fn enable_started(&mut self, control: &TrafficControl, request: &SendRequest) {
-        let (node, extensions) = (
-            &request.target.node.name,
-            Arc::clone(&self.inputs.extensions),
-        );
+        let (node, mesh) = (&request.target.node.name, self.inputs.mesh);
         for service in request.bundle.manifest.services.keys() {
             let base = request.base.as_ref();
-            if let Some(drain) = extensions.service(service).drain.clone()
+            if let Some(drain) = mesh.drain(service).cloned()
                 && base.is_none_or(|base| !base.services.contains_key(service))
             {
                 let balancers = names(&self.inputs.holders(&self.state.fleet, &drain.via));
@@ -284,9 +280,7 @@ impl Drains<'_, '_> {
                         self.inputs.note(note.of(via).on(&balancer).with_subject());
                     }
                 }
-                Err(error)
-                    if is_retained(self.inputs.mesh, &self.inputs.extensions, &balancer, via) =>
-                {
+                Err(error) if is_retained(self.inputs.mesh, &balancer, via) => {
                     let cause = error.cause;
                     let text = format!(
                         "failed to return {node} to the retained {via} on {balancer}: {cause}"

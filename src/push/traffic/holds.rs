@@ -10,8 +10,8 @@ use crate::data::moving::Moves;
 use crate::data::relocations::users;
 use crate::delivery::Target;
 use crate::delivery::traffic::{Member, TrafficControl};
-use crate::mesh::extensions::drain::{Drain, DrainMethod};
-use crate::mesh::extensions::web::route_key;
+use crate::mesh::drain::{Drain, DrainMethod};
+use crate::mesh::web::route_key;
 use crate::push::planner::Planner;
 use crate::state::data::Place;
 use crate::state::manifest::ServiceManifest;
@@ -44,10 +44,9 @@ impl Planner<'_> {
     pub fn request_holds(&self, moves: &Moves) -> Vec<RequestHold> {
         let (world, mut holds) = (self.world(), Vec::new());
         for web_service in users(self.mesh, &moves.keys().cloned().collect()) {
-            let settings = self.extensions.service(&web_service.name);
             // With `overlap`, no send ends a drain.
-            let web = settings.application.web.as_ref();
-            if settings.can_be_stopped() || web.is_none_or(|web| web.overlap.is_some()) {
+            let web = web_service.application.web.as_ref();
+            if web_service.can_be_stopped() || web.is_none_or(|web| web.overlap.is_some()) {
                 continue;
             }
             let succession = world.handovers().successions.get(&web_service.name);
@@ -88,12 +87,7 @@ impl Planner<'_> {
                 backend: route_key(&self.mesh.name, name),
                 is_managed: true,
             },
-            timeout_seconds: self
-                .extensions
-                .service(web_service)
-                .drain
-                .as_ref()?
-                .timeout_seconds,
+            timeout_seconds: self.mesh.drain(web_service)?.timeout_seconds,
         };
         Some(RequestHold {
             service: name.clone(),

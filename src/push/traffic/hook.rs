@@ -8,7 +8,7 @@ use super::assets::AssetExchanges;
 use crate::delivery::traffic::assets::{AssetDirectories, AssetReports, AssetScript};
 use crate::delivery::traffic::{Member, ScriptError, TrafficControl};
 use crate::delivery::{ActivationHook, Outcome, SendHook, SendRequest, Target};
-use crate::mesh::extensions::drain::DrainMethod;
+use crate::mesh::drain::DrainMethod;
 use crate::push::batch::tasks::{DrainTask, Tasks};
 use crate::types::{Finding, NodeName, ServiceName, Severity};
 

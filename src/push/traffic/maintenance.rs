@@ -6,8 +6,8 @@ use super::drains::Drains;
 use super::hook::unreached_balancer;
 use crate::delivery::traffic::Member;
 use crate::delivery::{Failure, HoldAdvice};
-use crate::mesh::extensions::drain::{Drain, DrainMethod};
-use crate::mesh::{Extensions, Mesh};
+use crate::mesh::Mesh;
+use crate::mesh::drain::{Drain, DrainMethod};
 
 use crate::push::inputs::Inputs;
 use crate::push::progress::Progress;
@@ -60,17 +60,12 @@ pub(crate) fn set_drained(
 }
 
 /// Advises the hold that suits the unreachable machine, which is `node` or a balancer that its drain needed.
-pub(crate) fn advise_hold(
-    failure: &mut Failure,
-    (mesh, extensions): (&Mesh, &Extensions),
-    fleet: &Fleet,
-    node: &NodeName,
-) {
+pub(crate) fn advise_hold(failure: &mut Failure, mesh: &Mesh, fleet: &Fleet, node: &NodeName) {
     let hint = |node: &NodeName| {
         let machine = fleet.get(node);
-        let is_own_balancer = drains_of(extensions, fleet, node)
+        let is_own_balancer = drains_of(mesh, fleet, node)
             .any(|(_, drain)| machine.is_some_and(|it| it.holds(&drain.via).is_some()));
-        let advice = match can_drain_remotely(mesh, extensions, fleet, node) {
+        let advice = match can_drain_remotely(mesh, fleet, node) {
             true if is_own_balancer => HoldAdvice::DrainElsewhere,
             true => HoldAdvice::Drain,
             false => HoldAdvice::Plain,
@@ -86,21 +81,16 @@ pub(crate) fn advise_hold(
 }
 
 fn drains_of<'a>(
-    extensions: &'a Extensions,
+    mesh: &'a Mesh,
     fleet: &'a Fleet,
     node: &NodeName,
 ) -> impl Iterator<Item = (&'a ServiceName, &'a Drain)> + use<'a> {
     let held = fleet.get(node).into_iter().flat_map(|it| it.services());
-    held.filter_map(move |(name, _)| Some((name, extensions.service(name).drain.as_ref()?)))
+    held.filter_map(move |(name, _)| Some((name, mesh.drain(name)?)))
 }
 
 /// Whether `node` can be drained without being reached: other machines balance its services, and serve them.
-pub(crate) fn can_drain_remotely(
-    mesh: &Mesh,
-    extensions: &Extensions,
-    fleet: &Fleet,
-    node: &NodeName,
-) -> bool {
+pub(crate) fn can_drain_remotely(mesh: &Mesh, fleet: &Fleet, node: &NodeName) -> bool {
     let holds = |node: &NodeName, name: &ServiceName| {
         fleet.get(node).is_some_and(|it| it.holds(name).is_some())
     };
@@ -108,7 +98,7 @@ pub(crate) fn can_drain_remotely(
         let mut others = mesh.nodes.values().filter(|other| other.name != *node);
         others.any(|other| other.hold.is_none() && holds(&other.name, name))
     };
-    let drains = Vec::from_iter(drains_of(extensions, fleet, node));
+    let drains = Vec::from_iter(drains_of(mesh, fleet, node));
     !drains.is_empty()
         && drains.iter().all(|(name, drain)| {
             matches!(drain.method, DrainMethod::Haproxy { .. })
@@ -123,15 +113,15 @@ impl Drains<'_, '_> {
             .inputs
             .target(node)
             .ok_or_else(|| PushError::UnknownNode(node.clone()))?;
-        let (control, extensions, mut failures) = (
+        let (control, mesh, mut failures) = (
             self.inputs.traffic_control(self.state),
-            self.inputs.extensions.clone(),
+            self.inputs.mesh,
             Vec::new(),
         );
         let held = self.state.fleet.get(node).cloned().unwrap_or_default();
         let drains = Vec::from_iter(
             held.services()
-                .filter_map(|(name, _)| Some((name, extensions.service(name).drain.as_ref()?))),
+                .filter_map(|(name, _)| Some((name, mesh.drain(name)?))),
         );
         failures.extend(
             drains

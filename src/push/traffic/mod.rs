@@ -46,7 +46,7 @@ pub(super) fn batch_hook(
     assets: &AssetExchanges,
     sends: &mut [Send],
 ) -> Option<Arc<BatchHook>> {
-    if !inputs.extensions.has_traffic_tasks() {
+    if !inputs.mesh.has_traffic_tasks() {
         return None;
     }
     let tasks = sends

@@ -83,7 +83,7 @@ impl Planner<'_> {
 
     /// The list of each balancer of `service`, as last acknowledged.
     pub fn serving_lists(&self, service: &ServiceName) -> Vec<ServingList> {
-        let Some(drain) = &self.extensions.service(service).drain else {
+        let Some(drain) = self.mesh.drain(service) else {
             return Vec::new();
         };
         let markers: Vec<_> = (self.world().uses.holders(service))
@@ -111,7 +111,9 @@ impl Planner<'_> {
         let nodes = BTreeSet::from_iter(holders.iter().map(|holder| holder.node.name.clone()));
         let declared = self.mesh.services.get(name);
         AssetTask {
-            paths: self.extensions.service(name).assets.clone(),
+            paths: declared
+                .map(|service| service.assets.clone())
+                .unwrap_or_default(),
             has_new_machines: declared.is_some_and(|service| !service.nodes.is_subset(&nodes)),
             holders: holders.into(),
         }
@@ -121,12 +123,12 @@ impl Planner<'_> {
     pub fn tasks(&self, send: &Send) -> Tasks {
         let (bundle, mut tasks) = (&send.bundle, Tasks::default());
         let base = send.base.as_deref();
-        for (name, settings) in &self.extensions.services {
+        for (name, service) in &self.mesh.services {
             let is_staying = bundle.manifest.services.contains_key(name);
             if send.changes(name) {
                 tasks.changed.insert(name.clone());
             }
-            if is_staying && !settings.assets.is_empty() {
+            if is_staying && !service.assets.is_empty() {
                 let mut known = self.asset_tasks.borrow_mut();
                 let task = known
                     .entry(name.clone())
@@ -135,7 +137,7 @@ impl Planner<'_> {
                     tasks.assets.insert(name.clone(), task.clone());
                 }
             }
-            let Some((drain, base)) = settings.drain.as_ref().zip(base) else {
+            let Some((drain, base)) = service.drain.as_ref().zip(base) else {
                 continue;
             };
             // A verification may repair the balancer.
@@ -175,7 +177,7 @@ impl Planner<'_> {
             let balancers = self.holders(&drain.via);
             let mut retained =
                 BTreeSet::from_iter(balancers.iter().map(|one| one.node.name.clone()));
-            retained.retain(|node| is_retained(self.mesh, self.extensions, node, &drain.via));
+            retained.retain(|node| is_retained(self.mesh, node, &drain.via));
             let task = DrainTask {
                 obstacle: obstacle.map(|((_, other), cause)| {
                     format!("{name} is still drained on {other}: {cause}")

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::delivery::{Dispatch, Target};
-use crate::mesh::extensions::drain::Drain;
+use crate::mesh::drain::Drain;
 use crate::push::run::Run;
 use crate::push::step::{Description, Step, StepKey, StepResult};
 use crate::types::ServiceName;

@@ -9,8 +9,8 @@ use crate::compose::tunnel::Pair;
 use crate::delivery::traffic::TrafficControl;
 use crate::delivery::traffic::tunnel::{PeersByNode, TunnelAction};
 use crate::delivery::{FailedStep, Failure, Target};
-use crate::mesh::extensions::tunnel::tunnel_address;
-use crate::mesh::{Extensions, Mesh, Node};
+use crate::mesh::tunnel::tunnel_address;
+use crate::mesh::{Mesh, Node};
 use crate::types::{NodeName, SignalMode};
 
 /// Stands in if a pair uses no port yet.
@@ -22,7 +22,7 @@ const HINT: &str = "in the firewalls of both machines, admit the same traffic on
 /// The ports by the addresses of the client and the server.
 type Ports = BTreeMap<(Ipv4Addr, Ipv4Addr), BTreeSet<u16>>;
 
-fn declared_ports(mesh: &Mesh, extensions: &Extensions) -> Ports {
+fn declared_ports(mesh: &Mesh) -> Ports {
     let addresses = |nodes: &BTreeSet<NodeName>| {
         Vec::from_iter(
             nodes
@@ -38,8 +38,8 @@ fn declared_ports(mesh: &Mesh, extensions: &Extensions) -> Ports {
             }
         }
     };
-    for (name, service) in &mesh.services {
-        let (own, settings) = (addresses(&service.nodes), extensions.service(name));
+    for service in mesh.services.values() {
+        let own = addresses(&service.nodes);
         for provider in service
             .consumes
             .keys()
@@ -48,7 +48,7 @@ fn declared_ports(mesh: &Mesh, extensions: &Extensions) -> Ports {
             let port = provider.provides.as_ref().map(|provides| provides.port);
             add(&own, &addresses(&provider.nodes), port.as_slice());
         }
-        if let Some(balancer) = settings
+        if let Some(balancer) = service
             .drain
             .as_ref()
             .and_then(|it| mesh.services.get(&it.via))
@@ -57,7 +57,7 @@ fn declared_ports(mesh: &Mesh, extensions: &Extensions) -> Ports {
             add(
                 &addresses(&balancer.nodes),
                 &own,
-                settings.web_ports().pop().as_slice(),
+                service.web_ports().pop().as_slice(),
             );
         }
     }
@@ -94,7 +94,7 @@ pub(super) struct ConnectionTest<'a> {
 impl<'a> ConnectionTest<'a> {
     pub fn run(
         control: &'a TrafficControl,
-        (mesh, extensions): (&Mesh, &Extensions),
+        mesh: &Mesh,
         targets: &'a [Target],
         pairs: BTreeSet<Pair>,
     ) -> PairResults {
@@ -110,7 +110,7 @@ impl<'a> ConnectionTest<'a> {
         let mut test = Self {
             control,
             machines: machines.filter(|(own, _)| ends.contains(own)).collect(),
-            ports: declared_ports(mesh, extensions),
+            ports: declared_ports(mesh),
             results: PairResults {
                 passed: pairs,
                 failures: BTreeMap::new(),

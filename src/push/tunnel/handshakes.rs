@@ -9,7 +9,7 @@ use crate::delivery::traffic::tunnel::{PeersByNode, TunnelAction};
 use crate::delivery::traffic::{Results, TrafficControl};
 use crate::delivery::{FailedStep, Failure, Target, failure};
 use crate::mesh::Mesh;
-use crate::mesh::extensions::tunnel::TUNNEL_SERVICE;
+use crate::mesh::tunnel::TUNNEL_SERVICE;
 use crate::types::text::short_list;
 use crate::types::{NodeName, ServiceName};
 

@@ -10,7 +10,7 @@ use crate::types::NodeName;
 
 impl Planner<'_> {
     pub fn tunnel_schedule(&self) -> TunnelSchedule {
-        if !self.extensions.encryption.is_on() {
+        if !self.mesh.encryption.is_on() {
             return TunnelSchedule::default();
         }
         let is_absent = |node: &&NodeName| {
@@ -25,10 +25,10 @@ impl Planner<'_> {
     }
 
     fn with_tunnels<T>(&self, plan: impl FnOnce(&Tunnels<'_>) -> Option<T>) -> Option<T> {
-        if !self.extensions.encryption.is_on() || self.gate.is_shut() {
+        if !self.mesh.encryption.is_on() || self.gate.is_shut() {
             return None;
         }
-        plan(&Tunnels::of(self.world(), self.extensions)?)
+        plan(&Tunnels::of(self.world())?)
     }
 
     /// The machines that are about to get a tunnel, or another address, port or key for it.

@@ -6,7 +6,7 @@ use super::connections::ConnectionTest;
 use super::handshakes::{HandshakeTest, tunnel_failure};
 use crate::delivery::traffic::tunnel::TunnelAction;
 use crate::delivery::{Dispatch, FailedStep};
-use crate::mesh::extensions::tunnel::{TUNNEL_SERVICE, tunnel_address};
+use crate::mesh::tunnel::{TUNNEL_SERVICE, tunnel_address};
 use crate::push::action::ActionKind;
 use crate::push::failures::Problem;
 use crate::push::run::Run;
@@ -148,8 +148,7 @@ impl Step for HandshakeTest {
             .extract_if(.., |pair| self.unrouted.contains(pair))
             .collect();
         if !due.is_empty() {
-            let declaration = (run.inputs.mesh, &*run.inputs.extensions);
-            let connected = ConnectionTest::run(&control, declaration, &self.targets, due);
+            let connected = ConnectionTest::run(&control, run.inputs.mesh, &self.targets, due);
             results.passed.extend(connected.passed);
             results.failures.extend(connected.failures);
         }

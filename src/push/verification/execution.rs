@@ -54,8 +54,7 @@ impl Run<'_> {
     fn clear_failed_checks(&mut self, node: &NodeName) {
         let known = self.state.fleet.get(node);
         if known.is_some_and(|machine| !machine.unwell.is_no()) {
-            let is_route =
-                |name: &ServiceName| self.inputs.extensions.service(name).route.is_some();
+            let is_route = |name: &ServiceName| self.inputs.mesh.route(name).is_some();
             self.state.machine(node).unwell.leave(true, is_route);
         }
     }

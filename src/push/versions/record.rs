@@ -6,6 +6,7 @@ use std::sync::Arc;
 use super::SizeLimit;
 use super::catalog::Catalog;
 use super::files::store_files;
+use crate::compose::is_equivalent;
 use crate::compose::rules::services::Placed;
 use crate::compose::{Composer, World};
 use crate::mesh::Service;
@@ -63,12 +64,8 @@ pub(in crate::push) fn record_versions(
         let (name, push) = (&service.name, state.push);
         let current = catalog.current(name).map(|entry| entry.id);
         let previous = current.and_then(|id| previous.get(&id));
-        let equivalent = previous.filter(|previous| {
-            inputs
-                .composer
-                .versions
-                .is_equivalent(mesh, service, previous, declared)
-        });
+        let equivalent =
+            previous.filter(|previous| is_equivalent(mesh, service, previous, declared));
         let version = equivalent.unwrap_or(declared);
         let running = service
             .nodes

@@ -7,8 +7,8 @@ use camino::Utf8Path;
 use grid::compose::sources::{SourceError, SourceFile, Sources};
 use grid::kinds::{Provider, Wants};
 use grid::mesh::{
-    Consumption, CourierKind, FileContent, FileDeclaration, FilePath, Hold, Limits, Mesh, Move,
-    Node, Provides, Service,
+    Consumption, CourierKind, FileContent, FileDeclaration, FilePath, Hold, Mesh, Move, Node,
+    Provides, Service,
 };
 use grid::types::{
     AbsolutePath, Command, MeshName, NodeName, ReleasePath, Secret, SecretName, ServiceName,
@@ -162,7 +162,7 @@ impl Declared {
         }
     }
 
-    /// The declaration that the push is given.
+    /// The declaration, without its rollouts.
     pub fn mesh(&self) -> Mesh {
         let nodes = (0..self.machines).map(|index| (machine(index), self.node(index)));
         let services = self
@@ -171,15 +171,10 @@ impl Declared {
             .enumerate()
             .filter(|(_, s)| s.declared)
             .map(|(index, s)| (service(index), self.service(index, s)));
-        Mesh {
-            name: MeshName::new("sim").unwrap(),
-            grid: None,
-            recipients: Vec::new(),
-            secrets: BTreeMap::new(),
-            nodes: nodes.collect(),
-            services: services.collect(),
-            signals: None,
-        }
+        let mut mesh = Mesh::new(MeshName::new("sim").unwrap());
+        mesh.nodes = nodes.collect();
+        mesh.services = services.collect();
+        mesh
     }
 
     fn node(&self, index: usize) -> Node {
@@ -187,25 +182,14 @@ impl Declared {
             reason: "held".to_owned(),
             until: None,
         };
-        Node {
-            name: machine(index),
-            address: self
-                .addresses
-                .get(&index)
-                .map(|nth| format!("10.0.{index}.{nth}")),
-            port: None,
-            user: None,
-            identity: None,
-            root: self.root(index),
-            become_root: None,
-            courier: CourierKind::Local,
-            tags: BTreeSet::new(),
-            hold: self.hold.contains(&index).then_some(hold),
-            pins: BTreeSet::new(),
-            site: None,
-            location: Default::default(),
-            gateway: None,
-        }
+        let mut node = Node::new(machine(index), self.root(index));
+        node.address = self
+            .addresses
+            .get(&index)
+            .map(|nth| format!("10.0.{index}.{nth}"));
+        node.courier = CourierKind::Local;
+        node.hold = self.hold.contains(&index).then_some(hold);
+        node
     }
 
     fn root(&self, index: usize) -> AbsolutePath {
@@ -249,27 +233,17 @@ impl Declared {
             s.has_shared_source
                 .then(|| file("shared", FileContent::Source("shared".into()))),
         );
-        Service {
-            name: service(index),
-            nodes: s.machines.iter().map(|index| machine(*index)).collect(),
-            provides: s.provides.then_some(provides),
-            consumes: consumes.collect(),
-            owner: None,
-            files,
-            test: s
-                .has_test
-                .then(|| Command::new(vec!["true".to_owned()]).unwrap()),
-            apply: Some(Command::new(vec!["true".to_owned()]).unwrap()),
-            check: None,
-            remove: None,
-            metrics: None,
-            signals: None,
-            moves: if s.start_first {
-                Move::StartFirst
-            } else {
-                Move::StopFirst
-            },
-            limits: Limits::default(),
+        let succeed = || Command::new(vec!["true".to_owned()]).unwrap();
+        let mut declared = Service::new(service(index));
+        declared.nodes = s.machines.iter().map(|index| machine(*index)).collect();
+        declared.provides = s.provides.then_some(provides);
+        declared.consumes = consumes.collect();
+        declared.files = files;
+        declared.test = s.has_test.then(succeed);
+        declared.apply = Some(succeed());
+        if s.start_first {
+            declared.moves = Move::StartFirst;
         }
+        declared
     }
 }

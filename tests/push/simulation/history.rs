@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::rc::Rc;
 
+use grid::mesh::Mesh;
 use grid::provision::{Provision, ProvisionId};
 use grid::push;
 use grid::push::{DryRunDispatch, Event, Named, Ports, PushError, PushOptions, Report, Verdict};
@@ -141,9 +142,16 @@ impl History {
         Ok(history.floor.coverage)
     }
 
+    /// The declaration that a push is given.
+    pub fn mesh(&self) -> Mesh {
+        let mut mesh = self.declared.mesh();
+        self.rollouts.declare_in(&mut mesh);
+        mesh
+    }
+
     /// What must hold after every event.
     pub fn look(&mut self, when: &str) -> Result<(), String> {
-        self.floor.mesh = self.declared.mesh();
+        self.floor.mesh = self.mesh();
         self.floor.check_admission(when);
         self.floor.end_excuses();
         invariants::secrets_stay(self);
@@ -190,7 +198,7 @@ impl History {
                         consumer: service(c),
                     };
                     self.saw("issued");
-                    let mesh = self.declared.mesh();
+                    let mesh = self.mesh();
                     self.change(&id, |all, id, chance| {
                         all.issue(&mesh, id, Era(1), chance);
                         true
@@ -277,7 +285,7 @@ impl History {
             }
             Op::Drift(m) => self.drift(&machine(m % machines)),
         }
-        self.floor.mesh = self.declared.mesh();
+        self.floor.mesh = self.mesh();
         self.rollouts.leaders.update(&self.floor.mesh);
     }
 
@@ -464,7 +472,7 @@ impl History {
 
     /// One push, and what must hold of its end.
     pub fn push(&mut self, plan: &PushPlan) -> Ended {
-        let mesh = self.declared.mesh();
+        let mesh = self.mesh();
         self.floor.mesh = mesh.clone();
         let orders = self.orders(plan);
         let named: BTreeSet<NodeName> = match &orders.named {
@@ -596,12 +604,7 @@ impl History {
     }
 
     /// What `--dry-run` says of this push; `None` where something is unknown that only machines can tell.
-    fn pretend(
-        &mut self,
-        mesh: &grid::mesh::Mesh,
-        orders: &PushOptions,
-        plan: &PushPlan,
-    ) -> Option<Sendings> {
+    fn pretend(&mut self, mesh: &Mesh, orders: &PushOptions, plan: &PushPlan) -> Option<Sendings> {
         let mut copy = self.store.borrow().clone();
         let fleet = copy.peek().fleet.clone();
         let unknown = fleet.values().any(|machine| machine.attempt.is_some());

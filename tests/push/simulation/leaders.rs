@@ -1,11 +1,8 @@
 //! The `follows` keys of a simulated declaration.
 
 use std::collections::BTreeMap;
-use std::fmt::Write as _;
-use std::sync::{Arc, Mutex};
 
-use camino::Utf8Path;
-use grid::mesh::{Extensions, Mesh};
+use grid::mesh::Mesh;
 use grid::types::ServiceName;
 
 type Follows = BTreeMap<ServiceName, ServiceName>;
@@ -45,23 +42,9 @@ impl Leaders {
         std::iter::successors(self.valid.get(name), |leader| self.valid.get(*leader))
     }
 
-    /// `Extensions` is opaque, so it is loaded from a declaration that has only these keys.
-    pub fn extensions(&self) -> Arc<Extensions> {
-        static LOADED: Mutex<BTreeMap<Follows, Arc<Extensions>>> = Mutex::new(BTreeMap::new());
-        let load = || {
-            let mut text = "[mesh]\nname = \"sim\"\n".to_owned();
-            for name in (0..6).map(super::declared::service) {
-                writeln!(text, "[services.{name}]").unwrap();
-                if let Some(leader) = self.valid.get(&name) {
-                    writeln!(text, "follows = \"{leader}\"").unwrap();
-                }
-            }
-            let directory = tempfile::tempdir().unwrap();
-            std::fs::write(directory.path().join("mesh.toml"), text).unwrap();
-            let loaded = grid::mesh::load(Utf8Path::from_path(directory.path()).unwrap());
-            loaded.unwrap().extensions()
-        };
-        let mut loaded = LOADED.lock().unwrap();
-        Arc::clone(loaded.entry(self.valid.clone()).or_insert_with(load))
+    pub fn declare(&self, mesh: &mut Mesh) {
+        for (name, service) in &mut mesh.services {
+            service.follows = self.valid.get(name).cloned();
+        }
     }
 }

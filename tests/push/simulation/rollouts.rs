@@ -10,7 +10,7 @@ use grid::compose::sources::{SourceError, SourceFile, Sources};
 use grid::delivery::{
     DeliveryEvent, Dispatch, FailedStep, Outcome, Progress, QueryRequest, SendRequest,
 };
-use grid::mesh::{DeployPolicies, DeployPolicy, Extensions, FileContent, Mesh, WaveSize};
+use grid::mesh::{DeployPolicy, FileContent, Mesh, WaveSize};
 use grid::push::{DeployOptions, Report, RollbackError, Verdict, retained_contents, roll_back};
 use grid::state::manifest::ServiceManifest;
 use grid::store::{Change, Store};
@@ -73,13 +73,11 @@ pub struct Model {
     failed: BTreeSet<ServiceName>,
 }
 
-struct WithPolicies {
-    policies: Arc<DeployPolicies>,
-    extensions: Arc<Extensions>,
+struct SharedSource {
     shared_source: u32,
 }
 
-impl Sources for WithPolicies {
+impl Sources for SharedSource {
     fn template(&self, path: &Utf8Path) -> Result<String, SourceError> {
         NoFiles.template(path)
     }
@@ -93,12 +91,6 @@ impl Sources for WithPolicies {
     }
     fn secret(&self, name: &SecretName) -> Result<Secret, SourceError> {
         NoFiles.secret(name)
-    }
-    fn policies(&self) -> Arc<DeployPolicies> {
-        Arc::clone(&self.policies)
-    }
-    fn extensions(&self) -> Arc<Extensions> {
-        Arc::clone(&self.extensions)
     }
 }
 
@@ -122,7 +114,8 @@ impl Model {
         };
     }
 
-    pub fn sources(&self) -> Arc<dyn Sources> {
+    /// Adds `rollout`, `migrate` and `follows` to a mesh.
+    pub fn declare_in(&self, mesh: &mut Mesh) {
         let policies = self.policies.iter().map(|(name, (waves, migrates))| {
             let mut policy = DeployPolicy::default();
             policy.waves = waves
@@ -132,9 +125,12 @@ impl Model {
             policy.migrate = migrates.then(|| Command::new(vec!["true".to_owned()]).unwrap());
             (name.clone(), policy)
         });
-        Arc::new(WithPolicies {
-            policies: Arc::new(policies.collect()),
-            extensions: self.leaders.extensions(),
+        mesh.policies = policies.collect();
+        self.leaders.declare(mesh);
+    }
+
+    pub fn sources(&self) -> Arc<dyn Sources> {
+        Arc::new(SharedSource {
             shared_source: self.shared_source,
         })
     }
@@ -154,7 +150,7 @@ impl Model {
 }
 
 pub fn request_rollback(history: &mut History, name: &ServiceName, pushes_ago: Option<u64>) {
-    let mesh = history.declared.mesh();
+    let mesh = history.mesh();
     let Some(service) = mesh.services.get(name) else {
         return;
     };

@@ -435,28 +435,22 @@ impl Bed {
     }
 
     pub fn target(&self) -> Target {
+        let mut node = Node::new(
+            NodeName::new("atlas").unwrap(),
+            AbsolutePath::new(self.root.to_str().unwrap()).unwrap(),
+        );
+        node.address = self.ssh.as_ref().map(|(address, ..)| address.clone());
+        node.port = self.ssh.as_ref().map(|(_, port, _)| *port);
+        node.user = self.ssh.as_ref().map(|_| self.user.clone());
+        node.become_root = self.become_root;
+        node.courier = match self.ssh {
+            Some(_) if self.openssh => CourierKind::Openssh,
+            Some(_) => CourierKind::Ssh,
+            None => CourierKind::Local,
+        };
         Target {
             mesh: MeshName::new("prod").unwrap(),
-            node: Arc::new(Node {
-                name: NodeName::new("atlas").unwrap(),
-                address: self.ssh.as_ref().map(|(address, ..)| address.clone()),
-                port: self.ssh.as_ref().map(|(_, port, _)| *port),
-                user: self.ssh.as_ref().map(|_| self.user.clone()),
-                identity: None,
-                root: AbsolutePath::new(self.root.to_str().unwrap()).unwrap(),
-                become_root: self.become_root,
-                courier: match self.ssh {
-                    Some(_) if self.openssh => CourierKind::Openssh,
-                    Some(_) => CourierKind::Ssh,
-                    None => CourierKind::Local,
-                },
-                tags: BTreeSet::new(),
-                hold: None,
-                pins: BTreeSet::new(),
-                site: None,
-                location: Default::default(),
-                gateway: None,
-            }),
+            node: Arc::new(node),
         }
     }
 

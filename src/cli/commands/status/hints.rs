@@ -301,10 +301,9 @@ fn log_hints(loaded: &Loaded, rows: &BTreeMap<NodeName, NodeStatus>) -> Vec<Stri
             nodes.or_default().push(node.as_str());
         }
     }
-    let extensions = loaded.extensions();
     let hints = failed.into_iter().filter_map(|((name, process), nodes)| {
         // `grid logs` accepts only declared processes.
-        let declared = &extensions.service(name).application.run;
+        let declared = &loaded.mesh.application(name).run;
         declared.contains_key(process.as_str()).then(|| {
             let nodes = nodes.join(" ");
             format!(

@@ -36,10 +36,9 @@ pub(super) fn print(
         set_aside.extend(row.set_aside.take().map(|it| (node.clone(), it)));
         sites.extend(row.health.site.take().map(|it| (node.clone(), it)));
     }
-    let extensions = reading.loaded.extensions();
     let is_of_route = |it: &&Finding| match (it.kind, &it.service) {
         // The files of containers were released under this key.
-        (FindingKind::Data, Some(name)) => extensions.service(name).application.image.is_some(),
+        (FindingKind::Data, Some(name)) => reading.loaded.mesh.application(name).image.is_some(),
         (kind, _) => matches!(kind, FindingKind::Health | FindingKind::Route),
     };
     let mut output = StatusOutput {

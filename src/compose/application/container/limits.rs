@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::mesh::extensions::application::{Process, UnitSection};
+use crate::mesh::application::{Process, UnitSection};
 
 const UNLIMITED: &str = "-1";
 /// The engines' default period, in microseconds.

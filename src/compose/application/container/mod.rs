@@ -12,10 +12,9 @@ use std::net::SocketAddr;
 use super::ShellScript;
 use super::units::quote;
 use crate::kinds;
-use crate::mesh::extensions::ServiceExtensions;
-use crate::mesh::extensions::application::{Process, ProcessName, unit_prefix};
-use crate::mesh::extensions::engine_option::MountField;
-use crate::mesh::extensions::image::{ASSETS_DIRECTORY, DEFAULT_COMMAND, Image};
+use crate::mesh::application::{Process, ProcessName, unit_prefix};
+use crate::mesh::engine_option::MountField;
+use crate::mesh::image::{ASSETS_DIRECTORY, DEFAULT_COMMAND, Image};
 use crate::mesh::{Node, Service};
 use crate::shell_library;
 use crate::state::images::{CONTROL_FILE, repository};
@@ -43,7 +42,7 @@ pub(in crate::compose) struct Container<'a> {
     pub mesh: &'a MeshName,
     pub node: &'a Node,
     pub service: &'a Service,
-    pub settings: &'a ServiceExtensions,
+
     pub image: &'a Image,
     pub id: String,
     /// Whether the image is known to have a `USER` other than root.
@@ -61,7 +60,7 @@ fn call(action: &str) -> String {
 
 impl Container<'_> {
     fn assets(&self) -> Vec<&str> {
-        let paths = self.settings.assets.iter();
+        let paths = self.service.assets.iter();
         paths
             .filter_map(|path| path.as_str().strip_prefix(ASSETS_DIRECTORY))
             .collect()
@@ -70,7 +69,7 @@ impl Container<'_> {
     /// The variables and functions that both scripts use.
     fn library(&self) -> ShellScript {
         let name = &self.service.name;
-        let volumes = self.settings.persist.iter();
+        let volumes = self.service.persist.iter();
         let volumes = Vec::from_iter(volumes.map(|volume| volume.path.as_str()));
         let port = self.image.port().map(|port| port.to_string());
         let mut script = ShellScript::default();
@@ -179,11 +178,11 @@ impl Container<'_> {
     }
 
     fn has_declared_check(&self) -> bool {
-        self.service.check.is_some() || self.settings.application.http_check.is_some()
+        self.service.check.is_some() || self.service.application.http_check.is_some()
     }
 
     pub(super) fn test(&self, script: &mut ShellScript) {
-        let web = self.settings.application.web.as_ref();
+        let web = self.service.application.web.as_ref();
         let key = match self.service.provides {
             Some(_) => "provides.port",
             None => "image.publish",
@@ -219,7 +218,7 @@ impl Container<'_> {
     }
 
     pub(super) fn before_restart(&self, script: &mut ShellScript) {
-        if !self.settings.persist.is_empty() {
+        if !self.service.persist.is_empty() {
             script.line(call("before-restart"));
         }
     }
@@ -233,7 +232,7 @@ impl Container<'_> {
 
     /// The actions that check the container `name` of a daemon.
     fn checks(&self, name: &str, (key, process): (&ProcessName, &Process)) -> Vec<String> {
-        let is_main = self.settings.application.main_process() == Some(key);
+        let is_main = self.service.application.main_process() == Some(key);
         let has_port = is_main && self.image.port().is_some();
         let mut actions = Vec::new();
         if self.image.is_private() {
@@ -281,7 +280,7 @@ impl Container<'_> {
 
     /// Checks the temporary instance, after [`Self::begin_overlap`].
     pub(super) fn check_overlap(&self, unit: &str, script: &mut ShellScript) {
-        let application = &self.settings.application;
+        let application = &self.service.application;
         let main = application.main_process();
         let main = main.and_then(|name| application.run.get_key_value(name));
         let Some(daemon) = main.filter(|_| self.image.is_private()) else {
@@ -306,7 +305,7 @@ impl Container<'_> {
 
     /// The value of `GRID_LISTEN`, in HAProxy's syntax.
     fn listen(&self, name: &ProcessName, overlap_port: Option<u16>) -> String {
-        let is_main = self.settings.application.main_process() == Some(name);
+        let is_main = self.service.application.main_process() == Some(name);
         if !is_main || self.image.port().is_none() {
             return String::new();
         }

@@ -2,7 +2,7 @@
 //!
 //! Each has a copy in the service's directory, so that a container sees the files of its own version.
 
-use crate::mesh::extensions::image::{Image, MAX_MOUNTS, MOUNTS_DIRECTORY};
+use crate::mesh::image::{Image, MAX_MOUNTS, MOUNTS_DIRECTORY};
 use crate::state::manifest::FileEntry;
 use crate::types::{ReleasePath, ServiceName};
 

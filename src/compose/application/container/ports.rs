@@ -6,8 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
 use crate::kinds::Binding;
-use crate::mesh::extensions::application::Application;
-use crate::mesh::extensions::image::Image;
+use crate::mesh::application::Application;
+use crate::mesh::image::Image;
 use crate::mesh::{Node, Service};
 use crate::types::ServiceName;
 use crate::types::is_loopback;

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use super::Container;
 use super::limits::Limits;
-use crate::mesh::extensions::engine_option::{EngineOption, MountField};
-use crate::mesh::extensions::image::DEFAULT_COMMAND;
+use crate::mesh::engine_option::{EngineOption, MountField};
+use crate::mesh::image::DEFAULT_COMMAND;
 use crate::state::images::CONTROL_FILE;
 use crate::types::shell::{ShellScript, quote};
 
@@ -32,7 +32,7 @@ impl Container<'_> {
             .set("declared_options", &options.join("\n"))
             .include(include_str!("trial.sh"));
         let mut tried = BTreeSet::new();
-        for (name, process) in &self.settings.application.run {
+        for (name, process) in &self.service.application.run {
             let entrypoint = self.image.entrypoint.iter().flatten();
             let first = entrypoint.chain(process.command.words()).next();
             let program = first.filter(|word| *word != DEFAULT_COMMAND);

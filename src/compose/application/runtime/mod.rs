@@ -1,7 +1,7 @@
 //! The scripts of `runtime`. `select.sh` describes its directory on the machine.
 
 use super::ShellScript;
-use crate::mesh::extensions::runtime::{Interpreter, Runtime, RuntimeMirrors};
+use crate::mesh::runtime::{Interpreter, Runtime, RuntimeMirrors};
 use crate::shell_library;
 use crate::types::{Digest, ServiceName};
 

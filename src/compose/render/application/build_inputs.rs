@@ -8,9 +8,8 @@ use super::Renderer;
 use crate::compose::application::{dependencies, named_files, runtime};
 use crate::compose::files::Files;
 use crate::compose::{ComposeError, environment};
-use crate::mesh::extensions::ServiceExtensions;
-use crate::mesh::extensions::application::{Application, Dependencies, InlineKey, is_template};
-use crate::mesh::extensions::web::OVERLAP_PACKAGES;
+use crate::mesh::application::{Application, Dependencies, InlineKey, is_template};
+use crate::mesh::web::OVERLAP_PACKAGES;
 use crate::mesh::{FileContent, FilePath};
 use crate::state::steps::{DEPENDENCIES, DEPENDENCY_FILES, RUNTIME, RUNTIME_INSTALLER_FILE};
 use crate::types::Digest;
@@ -35,8 +34,7 @@ impl Renderer<'_> {
             }
         }
         let texts = || templates.iter().chain(application.env.values());
-        let variables = sources.variables();
-        let mut variables = variables.of(self.node);
+        let mut variables = self.composer.templates.variables().of(self.node);
         variables.retain(|name, _| texts().any(|text| is_template(text) && text.contains(&**name)));
         // Cannot fail: all map keys are strings.
         let json =
@@ -45,20 +43,15 @@ impl Renderer<'_> {
     }
 
     /// Adds the scripts of `runtime`.
-    pub(super) fn runtime(
-        &self,
-        settings: &ServiceExtensions,
-        files: &mut Files<'_>,
-    ) -> Result<(), ComposeError> {
-        let Some(declared) = &settings.application.runtime else {
+    pub(super) fn runtime(&self, files: &mut Files<'_>) -> Result<(), ComposeError> {
+        let Some(declared) = &self.service.application.runtime else {
             return Ok(());
         };
-        if let Some(seconds) = settings.setup.timeout_seconds {
+        if let Some(seconds) = self.service.setup.timeout_seconds {
             files.command(&RUNTIME.timeout_file(), &format!("{seconds}\n"))?;
         }
-        let extensions = self.composer.sources.extensions();
-        let mirrors = &extensions.node(&self.node.name).runtime_mirrors;
-        let installer = runtime::installer(settings.application.user.as_deref(), mirrors);
+        let mirrors = &self.node.runtime_mirrors;
+        let installer = runtime::installer(self.service.application.user.as_deref(), mirrors);
         files.command(RUNTIME_INSTALLER_FILE, &installer)?;
         files.command(RUNTIME.name, &runtime::script(&self.service.name, declared))
     }
@@ -67,14 +60,11 @@ impl Renderer<'_> {
     pub(super) fn dependencies(
         &self,
         declared: &Dependencies,
-        settings: &ServiceExtensions,
+
         files: &mut Files<'_>,
     ) -> Result<(), ComposeError> {
-        let (service, setup, user) = (
-            self.service,
-            &settings.setup,
-            settings.application.user.as_deref(),
-        );
+        let service = self.service;
+        let (setup, user) = (&service.setup, service.application.user.as_deref());
         let (mut variables, mut public, mut has_secret) =
             (Zeroizing::new(String::new()), BTreeMap::new(), false);
         for (name, template) in &declared.env {
@@ -121,7 +111,7 @@ impl Renderer<'_> {
         );
         files.command(
             DEPENDENCIES.name,
-            &dependencies::script(service, &settings.application, declared, trigger),
+            &dependencies::script(service, &service.application, declared, trigger),
         )?;
         if let Some(seconds) = declared.build.timeout_seconds {
             files.command(&DEPENDENCIES.timeout_file(), &format!("{seconds}\n"))?;

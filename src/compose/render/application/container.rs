@@ -4,14 +4,13 @@ use super::Renderer;
 use crate::compose::ComposeError;
 use crate::compose::application::container::{Container, LAUNCHER, mounts, ports};
 use crate::compose::files::Files;
-use crate::mesh::extensions::ServiceExtensions;
 use crate::state::images;
 
 impl Renderer<'_> {
     /// Adds the marker, the mounts and the scripts of a service with `image`. Precedes the unit files, which are no mounts.
     pub(super) fn container<'a>(
         &'a self,
-        settings: &'a ServiceExtensions,
+
         long_variables: &[String],
         files: &mut Files<'_>,
     ) -> Result<Option<Container<'a>>, ComposeError> {
@@ -21,11 +20,11 @@ impl Renderer<'_> {
             service,
             ..
         } = *self;
-        let application = &settings.application;
+        let application = &service.application;
         let Some(image) = &application.image else {
             return Ok(None);
         };
-        let id = match settings.image_source {
+        let id = match service.image_source {
             Some(_) => world.deployments.images.id(&service.name, image),
             None => world.deployments.images.id_in_version(&service.name, image),
         };
@@ -33,16 +32,10 @@ impl Renderer<'_> {
             mesh: &world.mesh.name,
             node,
             service,
-            settings,
             image,
             id: id.map_or_else(|| images::UNBUILT.to_owned(), |id| id.to_string()),
             has_user: id.is_some_and(|id| world.deployments.images.has_user(&service.name, id)),
-            listeners: ports::listeners(
-                node,
-                service,
-                application,
-                self.has_local_balancer(settings),
-            ),
+            listeners: ports::listeners(node, service, application, self.has_local_balancer()),
             endpoints: ports::endpoints(image, self.bindings),
         };
         let mounts = mounts::add(&service.name, image, &mut files.entries);

@@ -6,7 +6,7 @@ use super::Renderer;
 use crate::compose::application::container::LONG_VARIABLES;
 use crate::compose::files::Files;
 use crate::compose::{ComposeError, environment};
-use crate::mesh::extensions::application::{Application, InlineKey, is_template};
+use crate::mesh::application::{Application, InlineKey, is_template};
 use crate::state::manifest::default_mode;
 
 impl Renderer<'_> {

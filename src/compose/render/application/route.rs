@@ -6,13 +6,12 @@ use super::Renderer;
 use crate::compose::ComposeError;
 use crate::compose::files::Files;
 use crate::compose::web::route_files;
-use crate::mesh::extensions::web::{ACME_ACCOUNT, Route, Tls};
+use crate::mesh::web::{ACME_ACCOUNT, Route, Tls};
 
 impl Renderer<'_> {
     /// Adds the files of a balancer's route.
     pub(super) fn route(&self, route: &Route, files: &mut Files<'_>) -> Result<(), ComposeError> {
-        let extensions = self.composer.sources.extensions();
-        let application = &extensions.service(&route.service).application;
+        let application = self.world.mesh.application(&route.service);
         let origin = application
             .web
             .as_ref()

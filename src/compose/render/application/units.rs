@@ -9,8 +9,7 @@ use crate::compose::application::{Context, Units};
 use crate::compose::files::{Files, locate};
 use crate::compose::rules::singletons;
 use crate::mesh::FilePath;
-use crate::mesh::extensions::ServiceExtensions;
-use crate::mesh::extensions::application::{InlineKey, SocketAddress};
+use crate::mesh::application::{InlineKey, SocketAddress};
 use crate::state::steps::STOPPED_MARKER;
 use crate::types::AbsolutePath;
 
@@ -18,7 +17,7 @@ impl Renderer<'_> {
     /// Adds the unit files. They belong to the login, never to the service's user.
     pub(super) fn units<'a>(
         &'a self,
-        settings: &ServiceExtensions,
+
         context: &'a Context<'a>,
         container: Option<&'a Container<'a>>,
         files: &mut Files<'_>,
@@ -49,7 +48,7 @@ impl Renderer<'_> {
                 context.application,
                 &self.node.name,
             ),
-            stopped: settings.stopped_processes(self.service),
+            stopped: self.service.stopped_processes(),
             after: self.local_provider_units(),
         };
         for name in &units.stopped {
@@ -70,7 +69,7 @@ impl Renderer<'_> {
 
     /// A job counts as starting until it ends, so a unit that was ordered after it would stay down meanwhile.
     fn local_provider_units(&self) -> Vec<String> {
-        let (mesh, extensions) = (self.world.mesh, self.composer.sources.extensions());
+        let mesh = self.world.mesh;
         let awaited = self
             .service
             .consumes
@@ -79,10 +78,7 @@ impl Renderer<'_> {
         let providers = awaited.filter_map(|(name, _)| mesh.services.get(name));
         let local = providers.filter(|provider| provider.nodes.contains(&self.node.name));
         local
-            .flat_map(|provider| {
-                let settings = extensions.service(&provider.name);
-                settings.units_without_jobs(&mesh.name, provider)
-            })
+            .flat_map(|provider| provider.units_without_jobs(&mesh.name))
             .collect()
     }
 }

@@ -6,7 +6,7 @@ use super::Renderer;
 use crate::compose::ComposeError;
 use crate::compose::templates::Rendered;
 use crate::kinds::TemplateError;
-use crate::mesh::extensions::application::{InlineKey, is_template};
+use crate::mesh::application::{InlineKey, is_template};
 use crate::provision::secrets;
 
 impl Renderer<'_> {

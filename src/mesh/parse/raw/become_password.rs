@@ -5,22 +5,20 @@ use std::borrow::Cow;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Deserializer};
 
-use crate::mesh::extensions;
+use crate::mesh;
 use crate::types::SecretName;
 
 /// `None` for an invalid value. That may be the password itself, which serde's errors would quote.
 #[derive(Debug, Clone)]
-pub(crate) struct BecomePassword(pub Option<extensions::BecomePassword>);
+pub(crate) struct BecomePassword(pub Option<mesh::BecomePassword>);
 
 impl<'de> Deserialize<'de> for BecomePassword {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let value = serde_json::Value::deserialize(deserializer)?;
         let table = value.as_object().filter(|table| table.len() == 1);
         let secret = table.and_then(|table| SecretName::new(table.get("secret")?.as_str()?).ok());
-        let prompt = (value == "prompt").then_some(extensions::BecomePassword::Prompt);
-        Ok(Self(
-            prompt.or(secret.map(extensions::BecomePassword::Secret)),
-        ))
+        let prompt = (value == "prompt").then_some(mesh::BecomePassword::Prompt);
+        Ok(Self(prompt.or(secret.map(mesh::BecomePassword::Secret))))
     }
 }
 

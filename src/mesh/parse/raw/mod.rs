@@ -22,7 +22,7 @@ use super::strings::{
     Reason, Store, User, Variable, Versions,
 };
 use crate::mesh::diagnostics::span::At;
-use crate::mesh::model::extensions::application::ProcessName;
+use crate::mesh::model::application::ProcessName;
 use crate::mesh::model::variables::Values;
 use crate::mesh::model::{CourierKind, Move};
 use crate::types::{Command, MeshName, NodeName, Region, SecretName, ServiceName, Tag, Zone};

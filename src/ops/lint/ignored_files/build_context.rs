@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use camino::Utf8Path;
 
 use crate::git;
-use crate::mesh::extensions::image::BuildContext;
+use crate::mesh::image::BuildContext;
 use crate::mesh::{DockerIgnore, GitignoreSource, IgnoredFile};
 use crate::ops::text::short_list;
 use crate::types::ServiceName;

@@ -14,9 +14,9 @@ use self::versions::Versions;
 use super::NodeStatus;
 use super::journal::RECENT_ENTRIES;
 use crate::compose::Composer;
-use crate::mesh::extensions::firewall::FIREWALL_SERVICE;
-use crate::mesh::extensions::is_network_service;
-use crate::mesh::{Extensions, Mesh, SITE_SERVICE};
+use crate::mesh::firewall::FIREWALL_SERVICE;
+use crate::mesh::is_network_service;
+use crate::mesh::{Mesh, SITE_SERVICE};
 use crate::ops::store::MAX_JOURNAL_ENTRIES;
 use crate::push::versions::Catalog;
 use crate::store::{JournalRecord, State, Store, StoreError};
@@ -140,7 +140,7 @@ impl Overview {
             overview.releases.insert(node.clone(), release);
         }
         overview.add_declared(mesh, nodes);
-        overview.add_urls(&composer.extensions());
+        overview.add_urls(mesh);
         let origin = |push| Some((push, pushes.origin(push)?));
         overview.pushes = overview.named_pushes().filter_map(origin).collect();
         overview
@@ -178,8 +178,8 @@ impl Overview {
         }
     }
 
-    fn add_urls(&mut self, extensions: &Extensions) {
-        for route in extensions.services.values().flat_map(|it| &it.route) {
+    fn add_urls(&mut self, mesh: &Mesh) {
+        for route in mesh.routes() {
             if let Some(service) = self.services.get_mut(&route.service) {
                 service.urls.extend(route.urls());
             }

@@ -135,7 +135,7 @@ impl Controller {
         let mut world = self.network.world();
         trace(format_args!("{command} with {:?}", world.fault));
         world.steps = 0;
-        world.tunnels.is_on = self.loaded.extensions().encryption.is_on();
+        world.tunnels.is_on = self.loaded.mesh.encryption.is_on();
         for node in self.loaded.mesh.nodes.keys() {
             let route = self.loaded.mesh.services.get("app-web");
             world.machine(node.as_str()).is_declared_balancer =
@@ -187,12 +187,7 @@ impl Controller {
             self.store.load().unwrap(),
         );
         DataOptions {
-            moves: layout::services_to_move(
-                &self.loaded.mesh,
-                &self.sources.extensions(),
-                &state,
-                named.as_ref(),
-            ),
+            moves: layout::services_to_move(&self.loaded.mesh, &state, named.as_ref()),
             ..DataOptions::default()
         }
     }
@@ -200,12 +195,7 @@ impl Controller {
     pub fn release(&mut self, node: &str) {
         self.begin(format_args!("release {node}"));
         let (nodes, state) = ([node.parse().unwrap()].into(), self.store.load().unwrap());
-        let change = layout::release(
-            &self.loaded.mesh,
-            &self.sources.extensions(),
-            &state,
-            &nodes,
-        );
+        let change = layout::release(&self.loaded.mesh, &state, &nodes);
         self.store.commit(&[change.unwrap()]).unwrap();
     }
 
@@ -230,7 +220,7 @@ impl Controller {
     /// The datasets that a machine has reported to the controller.
     pub fn reported_datasets(&mut self) -> Vec<String> {
         let state = self.store.load().unwrap();
-        let records = with_known_copies(&self.loaded.mesh, &self.sources.extensions(), &state);
+        let records = with_known_copies(&self.loaded.mesh, &state);
         let copies = records.services.into_values().flat_map(|data| data.copies);
         copies
             .map(|copy| copy.database.unwrap_or(FILES.to_owned()))

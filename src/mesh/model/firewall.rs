@@ -1,0 +1,93 @@
+//! A machine's `firewall`. It concerns only the ports that grid has opened.
+
+use std::collections::BTreeSet;
+use std::net::SocketAddr;
+
+use super::application::Process;
+use crate::mesh::{Node, Service, Signals};
+use crate::types::{SignalMode, is_loopback};
+
+/// The generated service that has a machine's rules.
+pub(crate) const FIREWALL_SERVICE: &str = "grid-firewall";
+
+/// Erlang's port mapper and distribution.
+pub(crate) const BROKER_CLUSTER_PORTS: [u16; 2] = [4369, 25672];
+/// A broker with TLS listens here too.
+const AMQP_PORT: u16 = 5672;
+
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct Firewall {
+    pub is_enabled: bool,
+    /// Further networks to admit, in CIDR notation.
+    pub allow: Vec<String>,
+    /// Whether a port is closed although it has other clients.
+    pub is_confirmed: bool,
+    /// `None` closes only new brokers, because earlier releases left the others open.
+    pub closes_brokers: Option<bool>,
+}
+
+/// Whether the firewall may close `port` on `node`.
+pub(crate) fn is_closable(port: u16, node: &Node) -> bool {
+    ![22, 80, 443].contains(&port) && node.port != Some(port)
+}
+
+impl Process {
+    /// The TCP port of `socket`, unless that is on the loopback interface or a template gives the port.
+    pub(crate) fn network_port(&self) -> Option<u16> {
+        let socket = self.socket.as_deref()?;
+        let (host, port) = socket.rsplit_once(':').unwrap_or(("0.0.0.0", socket));
+        port.parse().ok().filter(|_| !is_loopback(host))
+    }
+}
+
+impl Signals {
+    /// The TCP ports on which a site daemon listens to the network.
+    pub(crate) fn network_ports(&self) -> impl Iterator<Item = u16> {
+        let is_polled = self.mode == Some(SignalMode::Poll);
+        let polled = is_polled.then(|| SocketAddr::new(self.settings.listen, self.port));
+        let agent = self.routing.as_ref().and_then(|routing| routing.agent);
+        let listeners = polled.into_iter().chain(agent);
+        listeners.filter_map(|address| (!address.ip().is_loopback()).then_some(address.port()))
+    }
+}
+
+impl Service {
+    /// The port of a callee, or the one on which grid makes the service's database server listen to the network.
+    pub(crate) fn server_port(&self, node: &Node) -> Option<u16> {
+        let provides = self.provides.as_ref()?;
+        let host = provides.host.as_deref().unwrap_or(node.host());
+        let is_opened = self.setup.listener.is_some()
+            || self.application.container_port().is_some()
+            || self.traits().is_callee;
+        (is_opened && !is_loopback(host)).then_some(provides.port)
+    }
+
+    /// The ports of a RabbitMQ from `packages`, which listens on every address.
+    pub(crate) fn broker_ports(&self) -> BTreeSet<u16> {
+        let is_installed = self
+            .setup
+            .packages
+            .iter()
+            .any(|package| package == "rabbitmq-server");
+        match &self.provides {
+            Some(provides) if is_installed && provides.provider.name() == "rabbitmq" => {
+                [provides.port, AMQP_PORT]
+                    .into_iter()
+                    .chain(BROKER_CLUSTER_PORTS)
+                    .collect()
+            }
+            _ => BTreeSet::new(),
+        }
+    }
+
+    /// The ports of `web`. The balancers use the last one.
+    pub(crate) fn web_ports(&self) -> Vec<u16> {
+        let Some(web) = &self.application.web else {
+            return Vec::new();
+        };
+        match web.overlap {
+            Some(overlap) => vec![web.port, overlap.port, overlap.hop_port],
+            None => vec![web.port],
+        }
+    }
+}
