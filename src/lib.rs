@@ -49,10 +49,8 @@ pub mod site;
 pub mod state;
 pub mod store;
 mod template;
+#[doc(hidden)]
+pub mod testing;
 pub mod types;
 
 pub use cli::commands::Push;
-
-// Paths released in 0.1.0.
-#[doc(hidden)]
-pub use types as words;

@@ -5,15 +5,13 @@ use std::path::Path;
 
 use regex::Regex;
 
-/// The top-level modules that a file names, outside its comments, its tests and its re-exports of released paths.
+/// The top-level modules that a file names, outside its comments and its tests.
 /// `depth` is the number of `super`s that lead from the file to the crate's root.
 fn imports(source: &str, depth: usize) -> Vec<String> {
     let mut code = String::new();
     let mut lines = source.lines().peekable();
     while let Some(line) = lines.next() {
-        if line.starts_with("// Paths released in") {
-            lines.find(|line| line.is_empty());
-        } else if line == "#[cfg(test)]" && lines.peek().is_some_and(|next| next.ends_with('{')) {
+        if line == "#[cfg(test)]" && lines.peek().is_some_and(|next| next.ends_with('{')) {
             lines.find(|line| *line == "}");
         } else if !line.trim_start().starts_with("//") {
             code.extend([line, "\n"]);
@@ -51,7 +49,7 @@ fn imports_point_down() {
             continue;
         };
         let parts = Vec::from_iter(stem.trim_end_matches("/mod").split('/'));
-        if matches!(stem, "lib" | "main") || parts.contains(&"tests") {
+        if matches!(stem, "lib" | "main" | "testing") || parts.contains(&"tests") {
             continue;
         }
         let own = level(parts[0]).unwrap_or_else(|| panic!("the table lacks the module of {name}"));
@@ -68,11 +66,10 @@ fn imports_point_down() {
 }
 
 #[test]
-fn only_comments_tests_and_released_paths_are_exempt() {
+fn only_comments_and_tests_are_exempt() {
     let source = "//! [`crate::cli`]
 use super::sibling;
 use super::super::ops::text;
-// Paths released in 0.1.0.
 pub use crate::kube;
 
 #[cfg(test)]
@@ -80,5 +77,5 @@ mod tests {
     use crate::compose;
 }
 fn run() { crate::push::run() }";
-    assert_eq!(imports(source, 2), ["ops", "push"]);
+    assert_eq!(imports(source, 2), ["ops", "kube", "push"]);
 }

@@ -31,7 +31,7 @@ pub enum ComposeError {
         /// The service.
         service: ServiceName,
         /// The cause.
-        source: Box<kinds::TemplateError>,
+        source: Box<crate::template::error::TemplateError>,
     },
     /// A grant list or binding failed to render.
     #[error("{service}: {source}")]

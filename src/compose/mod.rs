@@ -41,20 +41,3 @@ pub use error::ComposeError;
 pub use render::{Composer, Composition};
 pub use world::World;
 pub(crate) use world::is_uncertain;
-
-// Paths released in 0.1.0.
-#[doc(hidden)]
-pub use {
-    crate::state::{
-        FileList, Release, bundle, health as unwell, location, manifest, release, sent,
-    },
-    rules::{
-        bindings, closed_accounts as shut_out, grants, identities, kind_change as other_kind,
-        provider_handover as goes_on, services, uses,
-    },
-    validate as trial,
-};
-#[doc(hidden)]
-pub mod former {
-    pub use crate::state::sent::FormerLocation as Former;
-}

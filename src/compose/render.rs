@@ -369,10 +369,6 @@ fn extend_generated_limits(
     }
 }
 
-// Paths released in 0.1.0.
-#[doc(hidden)]
-pub use self::MAX_STORED_BYTES as STORED_AT_MOST;
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -303,7 +303,3 @@ pub(crate) fn service(signals: &Signals, node: &Node, name: &ServiceName) -> Ser
         ..Service::new(name.clone())
     }
 }
-
-// Paths released in 0.1.0.
-#[doc(hidden)]
-pub use self::DesiredSite as Wanted;

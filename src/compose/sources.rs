@@ -5,7 +5,8 @@ use std::sync::Arc;
 use camino::{Utf8Path, Utf8PathBuf};
 use zeroize::Zeroizing;
 
-use crate::kinds::{KindError, TemplateError};
+use crate::kinds::KindError;
+use crate::template::error::TemplateError;
 
 use crate::types::{Digest, Secret, SecretName};
 
@@ -78,7 +79,6 @@ pub trait Sources: Send + Sync {
     }
 
     /// The chunks, of about `average` bytes, of the large file at `place`. Without them a change resends the whole file.
-    #[doc(hidden)]
     fn chunk_list(&self, _place: &Utf8Path, _average: usize) -> Option<Arc<Zeroizing<Vec<u8>>>> {
         None
     }
@@ -127,7 +127,3 @@ pub(super) fn list_template(
         })
     }
 }
-
-// Paths released in 0.1.0.
-#[doc(hidden)]
-pub use self::escapes_directory as leads_out;

@@ -459,10 +459,3 @@ impl Templates {
         }))
     }
 }
-
-// Paths released in 0.1.0.
-#[doc(hidden)]
-pub use self::{
-    SyntaxError as Unparsed, looks_like_template as reads_like_one,
-    uses_template_variables as asks_as_a_template,
-};

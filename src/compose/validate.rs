@@ -9,10 +9,10 @@ use camino::{Utf8Path, Utf8PathBuf};
 
 use super::sources::{SourceError, SourceFile, Sources, list_template};
 use super::templates::Templates;
-use crate::kinds::{
-    self, Account, Endpoint, GrantList, KindError, Missing, Owner, Provider, TemplateError, Wants,
-};
+use crate::kinds::{self, Account, Endpoint, GrantList, KindError, Owner, Provider, Wants};
 use crate::mesh::{FileContent, FileDeclaration, Mesh, Node, Service};
+use crate::template::error::TemplateError;
+use crate::template::missing::UndefinedName;
 use crate::types::{Era, Generation, Salt, Secret, SecretName, ServiceName};
 
 /// Has the length and alphabet of a minted secret.
@@ -276,7 +276,7 @@ fn validate_files(
 type BindingErrors = BTreeMap<(ServiceName, String, Option<UndefinedKey>), BindingError>;
 
 /// Whether the undefined name is under `bindings`.
-fn is_bound(missing: &Missing) -> bool {
+fn is_bound(missing: &UndefinedName) -> bool {
     let of = missing.of.as_deref();
     of.is_some_and(|of| of.starts_with("bindings"))
 }
@@ -405,7 +405,3 @@ impl Sources for PlaceholderSources {
         Ok(Secret::new(placeholder.to_owned()))
     }
 }
-
-// Paths released in 0.1.0.
-#[doc(hidden)]
-pub use self::{BindingError as WrongBinding, TemplateReport as Tried};

@@ -64,13 +64,3 @@ pub use remote::{CommandOutput, RemoteCommand};
 pub use settings::{AskPassphrase, CourierSettings};
 pub(crate) use ssh::HostIdentity;
 pub use ssh::{HostKey, host_keys, match_blocks};
-
-// Paths released in 0.1.0.
-#[doc(hidden)]
-pub use self::{
-    CommandOutput as Ran, DeliveryEvent as Heard, HostKey as SeenKey,
-    MAX_OUTPUT_LINES as LAST_LINES, ProbeResult as Sight, QueryMode as Manner,
-    QueryRequest as Question, RemoteState as Holding, SendRequest as Parcel,
-    SkippedServices as LeftAlone, fingerprint_command as prints_its_key,
-    skipped_services as left_alone, transfer_size as load_of,
-};

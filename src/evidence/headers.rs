@@ -72,7 +72,3 @@ pub fn write(report: &Report) -> [(Header, String); 6] {
 
 #[cfg(test)]
 mod tests;
-
-// Paths released in 0.1.0.
-#[doc(hidden)]
-pub use self::{MAX_VALUE_BYTES as VALUE_MOST, ReportError as Refusal};

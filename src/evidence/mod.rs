@@ -53,11 +53,3 @@ pub(crate) use protocol::{HeaderError, Protocol, Submission, to_signed};
 pub(crate) use replica::AnyReplica;
 pub use report::Report;
 pub use writer::{Answer, Event, Failure, OPERATION_TIMEOUT, Outcome, Writer};
-
-// Paths released in 0.1.0.
-#[doc(hidden)]
-pub use self::{
-    ClearOutcome as Clearing, ConflictReason as Contradiction, EvidenceState as Standing,
-    MAX_DOCUMENT_BYTES as DOCUMENT_MOST, MAX_FRESH_AGE as FRESH, MAX_MESSAGE_BYTES as MESSAGE_MOST,
-    OPERATION_TIMEOUT as BUDGET, ReportError as Refusal, storage as homes,
-};

@@ -340,7 +340,3 @@ impl Reporter {
 
 #[cfg(test)]
 mod tests;
-
-// Paths released in 0.1.0.
-#[doc(hidden)]
-pub use self::{MAX_STATE_BYTES as STATE_MOST, PendingReport as Waiting, ResponseKind as Meaning};

@@ -172,20 +172,3 @@ impl Wants {
         }
     }
 }
-
-// Paths released in 0.1.0.
-#[doc(hidden)]
-pub use crate::template::{
-    blocks::describe_block_error as of_blocks,
-    engine::engine,
-    error::TemplateError,
-    formatter::{KeyLister as Names, describe_unprintable as no_text},
-    missing::{
-        LocatedName as Found, NameKind as Sort, UndefinedName as Missing, innermost, missing,
-    },
-    redact::{
-        failing_expression as quoted, include_failure as of_include, type_mismatch as of_types,
-    },
-};
-#[doc(hidden)]
-pub use exec::ExecOptions as Runs;

@@ -4,7 +4,7 @@
 //! creates carry the owner's tag.
 
 mod definitions;
-mod hints;
+pub mod hints;
 mod names;
 mod wants;
 
@@ -170,10 +170,6 @@ impl ProviderKind for Rabbitmq {
         variables::apply(binding, wants(account)?.env(), account)
     }
 }
-
-// Paths released in 0.1.0.
-#[doc(hidden)]
-pub use hints::diagnose as remedy;
 
 #[cfg(test)]
 mod tests {

@@ -45,8 +45,3 @@ pub(crate) use tree::{
     DockerIgnore, EmptySubmodule, Gap, GitignoreSource, IgnoredFile, SourceDirectory,
     fetch_submodule_command, lfs,
 };
-
-// Paths released in 0.1.0.
-pub use crate::init::starter;
-#[doc(hidden)]
-pub use load::LoadError as Wrong;

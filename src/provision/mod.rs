@@ -18,10 +18,3 @@ pub use identity::{
     SiteIdentity, days_left, forced_renewal_date,
 };
 pub use mint::{mint, missing, wanted_by};
-
-// Paths released in 0.1.0.
-#[doc(hidden)]
-pub use self::{
-    FORCED_RENEWAL_DAYS as GOES_ON_DAYS, RENEWAL_WINDOW_DAYS as RENEWED_DAYS,
-    forced_renewal_date as goes_on_from,
-};

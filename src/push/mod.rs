@@ -312,12 +312,3 @@ fn begin<'s>(
     });
     Ok(state)
 }
-
-// Paths released in 0.1.0.
-#[doc(hidden)]
-pub use self::{
-    CommitRelation as Kinship, DryRunDispatch as Pretend, FenceOwner as Whose,
-    NodeEvaluation as Standing, NodeSummary as Glance, PushOptions as Orders,
-    SendReason as Summons, evaluate as standing, fence_owner as whose, locked_out as shut_out,
-    pending_lockouts as to_be_shut_out, still_granted as kept_admitted,
-};

@@ -123,10 +123,6 @@ impl From<Timestamp> for EpochMs {
     }
 }
 
-// Paths released in 0.1.0.
-#[doc(hidden)]
-pub use self::MonotonicMs as Steady;
-
 #[cfg(test)]
 mod tests {
     use super::*;

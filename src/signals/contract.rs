@@ -265,10 +265,6 @@ fn is_server_label(label: &Label<'_>) -> bool {
     matches!(label.name, SITE | PROVIDER)
 }
 
-// Paths released in 0.1.0.
-#[doc(hidden)]
-pub use self::{MAX_AGE_MS as OLDEST_MS, WithholdReason as Withheld};
-
 #[cfg(test)]
 mod tests {
     use std::fmt::Write as _;

@@ -433,9 +433,5 @@ fn label_value(text: &str) -> Result<(Cow<'_, str>, &str), LineError> {
     }
 }
 
-// Paths released in 0.1.0.
-#[doc(hidden)]
-pub use self::LineError as Flaw;
-
 #[cfg(test)]
 mod tests;

@@ -105,10 +105,6 @@ fn row_with_age(sample: &Sample<'_, '_>, date: EpochMs) -> Result<(Row, u64), Re
     Ok((row, u64::try_from(age).unwrap_or(0)))
 }
 
-// Paths released in 0.1.0.
-#[doc(hidden)]
-pub use self::LocalSignals as Shown;
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -41,7 +41,3 @@ pub use crate::types::{LabelName, MetricName, ProviderName};
 pub use clock::{EpochMs, Moment};
 pub use counts::Counts;
 pub use row::Row;
-
-// Paths released in 0.1.0.
-#[doc(hidden)]
-pub use {self::local as own, crate::kube as manifests};

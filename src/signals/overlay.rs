@@ -227,10 +227,6 @@ impl OverlayRow {
     }
 }
 
-// Paths released in 0.1.0.
-#[doc(hidden)]
-pub use self::{MAX_BYTES as LARGEST, SignalState as Known};
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -93,10 +93,6 @@ fn decode(text: &str) -> Result<String, QueryError> {
     String::from_utf8(bytes).map_err(|_| QueryError::Encoding)
 }
 
-// Paths released in 0.1.0.
-#[doc(hidden)]
-pub use self::{MAX_BYTES as LONGEST, MAX_NAMES as MOST_NAMES};
-
 #[cfg(test)]
 mod tests {
     use super::*;

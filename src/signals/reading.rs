@@ -188,13 +188,6 @@ pub(super) fn row(
     })
 }
 
-// Paths released in 0.1.0.
-#[doc(hidden)]
-pub use self::{
-    MAX_PROVIDERS as MOST_PROVIDERS, PeerSignals as Pulled, RejectReason as Refusal,
-    ResponseError as AnswerError, TTL_MS as LIVES_MS,
-};
-
 #[cfg(test)]
 mod tests {
     use std::fmt::Write as _;

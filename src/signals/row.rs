@@ -150,10 +150,6 @@ fn label(out: &mut String, first: &mut bool, name: &str, value: &str) {
     out.push('"');
 }
 
-// Paths released in 0.1.0.
-#[doc(hidden)]
-pub use self::MAX_LABELS as MOST_LABELS;
-
 /// Sorts `rows` and drops repeated series, whose number it returns. The sort is stable, so the first one wins.
 pub(super) fn sort_unique(rows: &mut Vec<Row>) -> u64 {
     let before = rows.len();

@@ -589,12 +589,5 @@ fn fixed(path: &str) -> ReleasePath {
     ReleasePath::new(path).expect("a plain name is a path")
 }
 
-// Paths released in 0.1.0.
-#[doc(hidden)]
-pub use self::{
-    MAX_BYTES as LARGEST, MAX_MAPS as MOST_MAPS, MAX_PEERS as MOST_PEERS,
-    MAX_SCRAPES as MOST_SCRAPES, MAX_WATCHES as MOST_WATCHES, WatchConfig as Watched,
-};
-
 #[cfg(test)]
 mod tests;

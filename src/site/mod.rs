@@ -52,11 +52,3 @@ pub use state::{SiteStatus, StateDir, evidence_in};
 
 const SIGNALS_PATH: &str = "/v1/site/signals";
 const INGEST_PATH: &str = "/v1/site/signals/ingest";
-
-// Paths released in 0.1.0.
-#[doc(hidden)]
-pub use {
-    crate::signals::local::LocalSignals as Shown, CheckError as Unmet, ExitReason as Ended,
-    LiveChange as Live, ReadRequest as Asked, ReportResponse as Replied, SiteDeployment as Given,
-    StateDir as StateFolder,
-};

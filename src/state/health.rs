@@ -57,10 +57,6 @@ impl FailedChecks {
     }
 }
 
-// Paths released in 0.1.0.
-#[doc(hidden)]
-pub use self::FailedChecks as Unwell;
-
 /// The binding of `consumer` on `node` to `provider`.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub(crate) struct BindingId {

@@ -192,8 +192,6 @@ impl Manifest {
 
     /// The maximum canonical size, enough for about 300,000 files.
     pub const MAX_BYTES: usize = 64 * 1024 * 1024;
-    #[doc(hidden)]
-    pub const LONGEST: usize = Self::MAX_BYTES;
 
     /// The canonical bytes.
     #[must_use]

@@ -84,8 +84,6 @@ pub struct FormerLocation {
 impl FormerLocation {
     /// The number of previous locations kept per machine. The oldest are dropped first.
     pub const MAX_COUNT: usize = 8;
-    #[doc(hidden)]
-    pub const MOST: usize = Self::MAX_COUNT;
 
     /// A location without a release, which may still have accepted the send identified by `token`.
     #[must_use]
@@ -211,12 +209,6 @@ impl Machine {
             again: BTreeMap::new(),
             reloads: BTreeMap::new(),
         }
-    }
-
-    // The name released in 0.1.0.
-    #[doc(hidden)]
-    pub fn put_again<'a>(&mut self, services: impl IntoIterator<Item = &'a ServiceName>) {
-        self.force_reapply(services);
     }
 
     /// Forces `services` to be reapplied by the next send.
@@ -614,10 +606,6 @@ impl Machine {
 
 /// Every machine that was ever sent to or attempted, declared or not.
 pub type Fleet = BTreeMap<NodeName, Machine>;
-
-// Paths released in 0.1.0.
-#[doc(hidden)]
-pub use self::AcknowledgedGrants as Admitted;
 
 #[cfg(test)]
 mod tests {

@@ -275,15 +275,3 @@ fn check_contents(changes: &[Change]) -> Result<(), StoreError> {
     }
     Ok(())
 }
-
-// Paths released in 0.1.0.
-#[doc(hidden)]
-pub use self::{
-    MAX_CONTENT_BYTES as CONTENT_MOST, MeshStore as SledStore, StoreDir as Place,
-    SystemRandom as SystemChance,
-};
-
-impl JournalRecord {
-    #[doc(hidden)]
-    pub const LISTED_MOST: usize = Self::MAX_LISTED;
-}

@@ -3,16 +3,7 @@
 /// The longest expression that an error quotes, in bytes.
 const MAX_QUOTE: usize = 60;
 
-/// The failing expression, if it is short and contains no string literal.
-#[must_use]
-pub fn failing_expression<'a>(error: &minijinja::Error, source: &'a str) -> Option<&'a str> {
-    error
-        .range()
-        .and_then(|range| source.get(range))
-        .filter(|text| is_quotable(text))
-}
-
-/// Like [`failing_expression`], for a source that has guards.
+/// The failing expression in a source that has guards, if it is short and contains no string literal.
 pub(crate) fn written_expression(error: &minijinja::Error, guarded: &str) -> Option<String> {
     let (source, range) = super::guards::remove(guarded, &error.range()?);
     let text = source.get(range)?;

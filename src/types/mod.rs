@@ -82,11 +82,3 @@ pub trait RandomSource {
     /// Fills `bytes` with random data.
     fn fill(&mut self, bytes: &mut [u8]);
 }
-
-// Paths released in 0.1.0.
-#[doc(hidden)]
-pub use self::{
-    LocationError as PlaceError, MAX_METRIC_MAPPINGS as MOST_MAPS,
-    MAX_METRIC_NAME_BYTES as LONGEST_NAME, MAX_PINS as MOST_PINS,
-    READING_TTL_MS as READINGS_LIVE_MS, RandomSource as Chance,
-};

@@ -9,7 +9,7 @@ const PER_CHECK: usize = 100;
 
 /// The names in one field of the engine's debug output, which includes any that were added without the registry.
 fn registered(field: &str) -> Vec<String> {
-    let debug = format!("{:?}", grid::kinds::engine(|_| None));
+    let debug = format!("{:?}", grid::testing::template::engine(|_| None));
     let (_, rest) = debug.split_once(&format!("{field}: [")).unwrap();
     let names = rest.split_once(']').unwrap().0.split('"');
     let names = names.skip(1).step_by(2).map(str::to_owned);

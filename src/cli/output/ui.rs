@@ -498,10 +498,6 @@ fn write_err(err: &mut AutoStream<io::Stderr>, bars: &SharedBars, bytes: &[u8]) 
     let _ = with_bars_suspended(bars, || err.write_all(bytes).and_then(|()| err.flush()));
 }
 
-// Paths released in 0.1.0.
-#[doc(hidden)]
-pub use super::line::TextStyle as Look;
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -105,10 +105,3 @@ pub fn schemas() -> Vec<(&'static str, schemars::Schema)> {
         ("store", output_schema::<StoreView>()),
     ]
 }
-
-// Paths released in 0.1.0.
-#[doc(hidden)]
-pub use self::{
-    ConsumerRelation as ConsumerIs, EvidenceStateView as StandingView, PushSummary as Ended,
-    ReportStatus as Reported, UnfinishedPush as Unended,
-};

@@ -259,10 +259,6 @@ pub fn outdated(
     found
 }
 
-// Paths released in 0.1.0.
-#[doc(hidden)]
-pub use self::acknowledged_on as admitted_on;
-
 #[cfg(test)]
 mod tests {
     use std::sync::Arc;

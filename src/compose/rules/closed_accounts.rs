@@ -50,10 +50,6 @@ pub(crate) fn has_closed_account(
     })
 }
 
-// Paths released in 0.1.0.
-#[doc(hidden)]
-pub use self::locked_out_services as shut_out;
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -370,10 +370,3 @@ pub fn pins(world: &World<'_>, node: &Node) -> (BTreeSet<Digest>, u64) {
     let pins = accepted.iter().map(|identity| identity.pin()).collect();
     (pins, greatest.unwrap_or(0))
 }
-
-// Paths released in 0.1.0.
-#[doc(hidden)]
-pub use self::{
-    CaRenewalBlocker as AuthorityWaits, IdentityStatus as Standing,
-    ca_renewal_blocker as authority_waits, statuses as standings, trusted_serial as knows,
-};

@@ -109,7 +109,3 @@ fn other_kind_accounts<'a>(
     let all = std::iter::once(first).chain(same.map(|(consumer, _)| consumer));
     Some((was, all.cloned().collect()))
 }
-
-// Paths released in 0.1.0.
-#[doc(hidden)]
-pub use self::KindChange as OtherKind;

@@ -19,9 +19,3 @@ pub(crate) mod singletons;
 pub(crate) mod swim_keys;
 pub mod uses;
 pub(crate) mod waves;
-
-// A released path.
-#[doc(hidden)]
-pub mod provider_handover {
-    pub use super::provider_departure::*;
-}

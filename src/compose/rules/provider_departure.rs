@@ -226,10 +226,6 @@ pub fn may_be_shared(held: &ServiceManifest) -> bool {
     held.endpoint.is_some()
 }
 
-// Paths released in 0.1.0.
-#[doc(hidden)]
-pub use self::{account_endpoint as place_on, continuing_providers as goes_on};
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -285,10 +285,6 @@ fn try_place(
     }
 }
 
-// Paths released in 0.1.0.
-#[doc(hidden)]
-pub use self::has_revoked_account as is_taken_away;
-
 #[cfg(test)]
 mod tests {
     use super::outline;

@@ -159,10 +159,3 @@ fn recovery_hint(error: &DocumentError) -> &'static str {
         }
     }
 }
-
-// Paths released in 0.1.0.
-#[doc(hidden)]
-pub use self::{
-    AtomicFile as KeptFile, FileStatusStore as FileHome, Snapshot as Held, StatusStore as Home,
-    StorageError as HomeError,
-};

@@ -417,7 +417,7 @@ fn unreached(bed: &Bed<'_>, rabbitmqctl: &[&str]) -> (String, String) {
     assert!(!said.contains('\u{1b}'), "{said}");
     let lines: Vec<String> = said.lines().map(str::to_owned).collect();
     assert!(lines.len() <= 22, "{said}");
-    let hint = grid::kinds::rabbitmq::remedy(&bed.service, &lines);
+    let hint = grid::kinds::rabbitmq::hints::diagnose(&bed.service, &lines);
     (said.clone(), hint.unwrap_or_else(|| panic!("{said}")))
 }
 

@@ -6,7 +6,7 @@ use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
 use crate::support::requirements::by_tier;
-use grid::store::{Change, Holder, Identity, MeshLock, SledStore, Store, StoreDir};
+use grid::store::{Change, Holder, Identity, MeshLock, MeshStore, Store, StoreDir};
 
 use super::fixture::{Home, NOW, content, entry, holder, machine, node, push};
 
@@ -39,7 +39,7 @@ fn committer_subprocess() {
     let identity = Identity::read(&folder.join("identity.txt")).unwrap();
     let who = Holder::here("otto", "push 7", NOW);
     let lock = MeshLock::take(&place, who, Duration::from_secs(5)).unwrap();
-    let mut store = SledStore::open_or_create(lock, identity, &[], NOW).unwrap();
+    let mut store = MeshStore::open_or_create(lock, identity, &[], NOW).unwrap();
     let first = store.load().unwrap().push + 1;
     let mut out = std::io::stdout();
     for n in first..first + 1000 {
@@ -142,7 +142,7 @@ fn lock_of_killed_process_is_taken_over_and_reported() {
         (dead.pid, dead.what.as_str(), dead.lives()),
         (child.id(), "push 7", Some(false))
     );
-    let mut store = SledStore::open_locked(lock, home.identity.clone(), &[]);
+    let mut store = MeshStore::open_locked(lock, home.identity.clone(), &[]);
     let next = store.load().unwrap().push + 1;
     let changes = [
         Change::Push(next),

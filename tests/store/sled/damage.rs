@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use grid::store::{Identity, SledStore, Store, StoreError};
+use grid::store::{Identity, MeshStore, Store, StoreError};
 
 use super::fixture::{Home, holder, push};
 
@@ -41,7 +41,7 @@ fn assert_damaged(home: &Home, what: &str) {
         "{what}: {written:?}"
     );
     let made =
-        SledStore::open_or_create(home.lock(), home.identity.clone(), &[], super::fixture::NOW);
+        MeshStore::open_or_create(home.lock(), home.identity.clone(), &[], super::fixture::NOW);
     assert!(
         matches!(made, Err(StoreError::Damaged { .. })),
         "{what}: {made:?}"
@@ -101,7 +101,7 @@ fn a_database_that_lost_its_latest_commits_is_damaged() {
 fn a_database_of_another_store_is_damaged() {
     let (home, other) = (Home::filled(), Home::new());
     drop(
-        SledStore::create(
+        MeshStore::create(
             other.lock(),
             home.identity.clone(),
             &[],
@@ -163,7 +163,7 @@ fn flipped_bytes_are_detected_or_harmless() {
 fn wrong_identity_error_lists_recipients() {
     let home = Home::filled();
     let eve = Identity::generate();
-    let mut store = SledStore::open_reading(home.place(), eve.clone(), holder("status"));
+    let mut store = MeshStore::open_reading(home.place(), eve.clone(), holder("status"));
     match store.load().unwrap_err() {
         StoreError::SealedForOthers {
             recipients,
@@ -178,7 +178,7 @@ fn wrong_identity_error_lists_recipients() {
         }
         other => panic!("{other:?}"),
     }
-    let mut store = SledStore::open_locked(home.lock(), eve, &[]);
+    let mut store = MeshStore::open_locked(home.lock(), eve, &[]);
     assert!(matches!(
         store.commit(&push(21)),
         Err(StoreError::SealedForOthers { .. })

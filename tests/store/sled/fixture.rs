@@ -9,7 +9,7 @@ use grid::state::Release;
 use grid::state::location::Location;
 use grid::state::sent::{Attempt, Machine, Sent};
 use grid::store::{
-    Change, Entry, Holder, Identity, MeshLock, Outcome, SledStore, Store as _, StoreDir,
+    Change, Entry, Holder, Identity, MeshLock, MeshStore, Outcome, Store as _, StoreDir,
     SystemRandom,
 };
 use grid::types::{Digest, Era, NodeName, ServiceName, StoreId, Token};
@@ -44,16 +44,16 @@ impl Home {
         MeshLock::take(&self.place(), holder("push 1"), Duration::ZERO).unwrap()
     }
 
-    pub fn create(&self) -> SledStore {
-        SledStore::create(self.lock(), self.identity.clone(), &[], NOW).unwrap()
+    pub fn create(&self) -> MeshStore {
+        MeshStore::create(self.lock(), self.identity.clone(), &[], NOW).unwrap()
     }
 
-    pub fn write(&self) -> SledStore {
-        SledStore::open_locked(self.lock(), self.identity.clone(), &[])
+    pub fn write(&self) -> MeshStore {
+        MeshStore::open_locked(self.lock(), self.identity.clone(), &[])
     }
 
-    pub fn read(&self) -> SledStore {
-        SledStore::open_reading(self.place(), self.identity.clone(), holder("status"))
+    pub fn read(&self) -> MeshStore {
+        MeshStore::open_reading(self.place(), self.identity.clone(), holder("status"))
     }
 
     /// A store with a bit of everything in it.

@@ -70,7 +70,7 @@ fn unlock_breaks_remote_lock_and_old_holder_cannot_commit() {
     let mut elsewhere = holder("push 1");
     elsewhere.host = "runner-7.example".to_owned();
     let lock = MeshLock::take(&home.place(), elsewhere.clone(), Duration::ZERO).unwrap();
-    let mut store = grid::store::SledStore::open_locked(lock, home.identity.clone(), &[]);
+    let mut store = grid::store::MeshStore::open_locked(lock, home.identity.clone(), &[]);
     store.commit(&push(21)).unwrap();
     let (taken, unlocking) = unlock(&home.place(), &holder("unlock")).unwrap();
     assert_eq!(taken, Unlocked::TakenAway(Some(elsewhere)));

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 
 use grid::mesh::Recipient;
-use grid::store::{Identity, SledStore, Store, StoreError};
+use grid::store::{Identity, MeshStore, Store, StoreError};
 
 use super::encryption::everything;
 use super::fixture::{Home, holder, push};
@@ -17,7 +17,7 @@ pub fn recipient(name: &str, identity: &Identity) -> Recipient {
 }
 
 pub fn opens(home: &Home, identity: &Identity) -> bool {
-    let mut store = SledStore::open_reading(home.place(), identity.clone(), holder("status"));
+    let mut store = MeshStore::open_reading(home.place(), identity.clone(), holder("status"));
     match store.load() {
         Ok(_) => true,
         Err(StoreError::SealedForOthers { .. }) => false,
@@ -26,8 +26,8 @@ pub fn opens(home: &Home, identity: &Identity) -> bool {
 }
 
 /// A store that is open for writing by `identity` under a declaration that names `declared`.
-pub fn writing(home: &Home, identity: &Identity, declared: &[Recipient]) -> SledStore {
-    let mut store = SledStore::open_locked(home.lock(), identity.clone(), declared);
+pub fn writing(home: &Home, identity: &Identity, declared: &[Recipient]) -> MeshStore {
+    let mut store = MeshStore::open_locked(home.lock(), identity.clone(), declared);
     store.load().unwrap();
     store
 }
@@ -178,7 +178,7 @@ fn old_data_key_opens_earlier_copy_but_not_rekeyed_store() {
         .commit(&push(21))
         .unwrap();
     // She has the store open, and with it its data key, while she is taken out.
-    let mut hers = SledStore::open_reading(home.place(), eve.clone(), holder("status"));
+    let mut hers = MeshStore::open_reading(home.place(), eve.clone(), holder("status"));
     hers.load().unwrap();
     let of_hers = tempfile::tempdir().unwrap();
     let copied = of_hers.path().join(".grid");
@@ -200,7 +200,7 @@ fn old_data_key_opens_earlier_copy_but_not_rekeyed_store() {
         assert!(!old.contains(&key), "{key}");
     }
     let at = grid::store::StoreDir::at(copied);
-    let mut hers = SledStore::open_reading(at, eve, holder("status"));
+    let mut hers = MeshStore::open_reading(at, eve, holder("status"));
     assert_eq!(hers.load().unwrap().push, 21);
 }
 

@@ -130,7 +130,7 @@ fn store_is_created_once_and_missing_store_is_reported() {
         Err(StoreError::Missing { .. })
     ));
     drop(home.create());
-    let again = grid::store::SledStore::create(
+    let again = grid::store::MeshStore::create(
         home.lock(),
         home.identity.clone(),
         &[],

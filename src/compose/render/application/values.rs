@@ -5,9 +5,9 @@ use zeroize::Zeroizing;
 use super::Renderer;
 use crate::compose::ComposeError;
 use crate::compose::templates::Rendered;
-use crate::kinds::TemplateError;
 use crate::mesh::application::{InlineKey, is_template};
 use crate::provision::secrets;
+use crate::template::error::TemplateError;
 
 impl Renderer<'_> {
     pub(super) fn render(&self, key: InlineKey<'_>, text: &str) -> Result<Rendered, ComposeError> {
