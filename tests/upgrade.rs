@@ -3,9 +3,11 @@
 mod callees;
 mod data;
 mod deployments;
+mod digests;
 mod handovers;
 mod health;
 mod jobs;
+mod keys;
 mod mysql_admin;
 mod neighbours;
 mod overview;
