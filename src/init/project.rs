@@ -286,7 +286,8 @@ fn list_files(root: &Utf8Path) -> BTreeSet<String> {
     paths.take(MAX_FILES).collect()
 }
 
-/// Without its NUL bytes and mark, the UTF-16 that PowerShell writes is readable too.
+/// Without its NUL bytes and mark, the UTF-16 that PowerShell writes is readable too. Decoding by the mark would lose
+/// the lines that another shell has appended.
 fn decode(bytes: &[u8]) -> String {
     let text = String::from_utf8_lossy(bytes);
     text.trim_start_matches(['\u{feff}', '\u{fffd}'])
@@ -321,4 +322,22 @@ pub(super) fn join(directory: &str, path: &str) -> Option<String> {
         }
     }
     (!path.starts_with('/')).then(|| parts.join("/"))
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn ascii_is_readable_in_any_mix_of_encodings() {
+        for bytes in [
+            &b"\xef\xbb\xbfa\r\nb"[..],
+            b"\xff\xfea\0\r\0\n\0b\0",
+            b"\xfe\xff\0a\0\n\0b",
+            b"a\0\n\0b\0",
+            b"\xff\xfe\0\0a\0\0\0\n\0\0\0b\0\0\0",
+            b"a\nb\0",
+            b"\xff\xfea\0\n\0b",
+        ] {
+            assert_eq!(super::decode(bytes), "a\nb", "{bytes:?}");
+        }
+    }
 }

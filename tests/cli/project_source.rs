@@ -122,6 +122,15 @@ fn gitignore_files_select_the_same_files_as_in_git() {
 }
 
 #[test]
+fn a_gitignore_in_utf16_is_refused() {
+    let bench = project("source = 'app/', gitignore = true", &["app/a"]);
+    for bytes in [b"\xff\xfea\0", b"\xfe\xff\0a"] {
+        fs::write(bench.path("app/.gitignore"), bytes).unwrap();
+        bench.grid(&["check"]).exits(3).prints("the file is UTF-16");
+    }
+}
+
+#[test]
 fn exclude_overrides_gitignore_and_its_last_match_decides() {
     let bench = project(
         "source = 'app/', gitignore = true, exclude = ['!dist/', '*.md', '!README.md', './top', '#a#', '{x}']",

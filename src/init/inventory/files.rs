@@ -4,7 +4,7 @@ use camino::{Utf8Path, Utf8PathBuf};
 use walkdir::WalkDir;
 
 use super::{Inventory, InventoryError, Variables, structured};
-use crate::types::file::read_up_to;
+use crate::types::file::{decode, read_up_to};
 use crate::types::yaml_reader::Data;
 
 const MAX_BYTES: usize = 64 * 1024 * 1024;
@@ -27,7 +27,7 @@ pub(super) fn read(path: &Utf8Path) -> Result<String, String> {
     }
 }
 
-/// Invalid bytes become U+FFFD, which only comments may contain. Windows PowerShell writes UTF-16.
+/// Invalid bytes become U+FFFD, which only comments may contain.
 fn read_text(path: &Utf8Path) -> Result<String, String> {
     let bytes = match path == "-" {
         true => read_up_to(std::io::stdin(), MAX_BYTES + 1),
@@ -37,19 +37,7 @@ fn read_text(path: &Utf8Path) -> Result<String, String> {
     if bytes.len() > MAX_BYTES {
         return Err(format!("exceeds the limit of {MAX_BYTES} bytes"));
     }
-    let utf16 = |unit: fn([u8; 2]) -> u16| {
-        let units: Vec<u16> = bytes.as_chunks().0.iter().copied().map(unit).collect();
-        String::from_utf16_lossy(&units)
-    };
-    let text = match bytes.as_slice() {
-        [0xff, 0xfe, ..] => utf16(u16::from_le_bytes),
-        [0xfe, 0xff, ..] => utf16(u16::from_be_bytes),
-        _ => String::from_utf8_lossy(&bytes).into_owned(),
-    };
-    let text = text
-        .trim_start_matches('\u{feff}')
-        .replace("\r\n", "\n")
-        .replace('\r', "\n");
+    let text = decode(&bytes).replace("\r\n", "\n").replace('\r', "\n");
     let is_damaged = |line: &str| {
         line.contains(['\u{fffd}', '\0']) && !line.trim_start().starts_with(['#', ';'])
     };

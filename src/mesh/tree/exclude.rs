@@ -6,6 +6,8 @@ use std::path::{Path, PathBuf};
 
 use ignore::gitignore::{Gitignore, GitignoreBuilder};
 
+use crate::types::file::{decode, is_utf16};
+
 const MAX_GITIGNORE_BYTES: u64 = 1024 * 1024;
 
 /// The patterns of `exclude`. The last one that matches decides.
@@ -131,12 +133,11 @@ fn read_gitignore(file: &Path) -> io::Result<Gitignore> {
     let mut reader = std::fs::File::open(file)?.take(MAX_GITIGNORE_BYTES);
     reader.read_to_end(&mut bytes)?;
     // Windows PowerShell writes UTF-16, of which no pattern would match.
-    if bytes.starts_with(b"\xff\xfe") || bytes.starts_with(b"\xfe\xff") {
+    if is_utf16(&bytes) {
         return Err(io::Error::other("the file is UTF-16; save it as UTF-8"));
     }
-    let text = String::from_utf8_lossy(&bytes);
     let mut builder = GitignoreBuilder::new(".");
-    for line in text.trim_start_matches('\u{feff}').lines() {
+    for line in decode(&bytes).lines() {
         // As in git, an invalid pattern matches nothing.
         let _ = builder.add_line(None, &escape_braces(line));
     }
