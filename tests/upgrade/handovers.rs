@@ -37,7 +37,7 @@ fn the_successor_still_waits_for_the_data() {
 fn the_replaced_balancer_stays_until_it_is_released() {
     require!("faketime");
     let fixture = unpack();
-    let release = ["push", "--release", "box", "--dry-run"];
+    let release = ["push", "--retire-balancer", "box", "--dry-run"];
     fixture.run(&release).exits(2).prints("cannot release box");
     fixture.bench.edit("services.market", "services.app");
     fixture

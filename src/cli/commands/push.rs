@@ -85,7 +85,7 @@ pub struct Arguments {
     #[arg(long, value_name = "SERVICE")]
     migrate: Vec<String>,
     /// Take the routes from NODE, a replaced balancer to which DNS no longer points. Without machines, implies --behind
-    #[arg(long, alias = "release", value_name = "NODE")]
+    #[arg(long, value_name = "NODE")]
     retire_balancer: Vec<String>,
 }
 

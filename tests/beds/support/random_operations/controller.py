@@ -30,7 +30,7 @@ class Result:
         """The suggested commands that pursue the declaration and have no placeholder. Dropping data is a last resort."""
         hints = " ".join(re.findall(r"^next:.*(?:\n +.*)*", self.output, re.MULTILINE))
         commands = re.findall(r"`grid ((?:push|move|restore)[^`]*)`", hints)
-        complete = [text.split() for text in commands if not re.search(r"NODE|FILE|--release|--retire-balancer", text)]
+        complete = [text.split() for text in commands if not re.search(r"NODE|FILE|--retire-balancer", text)]
         safe = [command for command in complete if "--accept-data" not in command]
         return complete if may_drop_data and not safe else safe
 

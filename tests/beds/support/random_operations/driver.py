@@ -395,8 +395,8 @@ class Driver:
             self.visit_target()
         self.hosts.point(records)
         status = self.expect(0, ["status"]).output
-        for machine in sorted(set(re.findall(r"`grid push --(?:release|retire-balancer) (\S+)`", status))):
-            self.pursue(["push", "--release", machine])
+        for machine in sorted(set(re.findall(r"`grid push --retire-balancer (\S+)`", status))):
+            self.pursue(["push", "--retire-balancer", machine])
 
     # --- observations
 
