@@ -131,6 +131,7 @@ impl Context {
             quiet: true,
             color: super::ui::Color::Auto,
             yes: false,
+            environment: None,
         };
         let mut context = Self::new(&global, typed);
         if let Some(file) = identity {

@@ -1,29 +1,22 @@
-//! The `--env` option. It is separate from [`super::GlobalArgs`], whose fields are fixed for callers that build it.
+//! The `--env` option.
 
-use clap::{Arg, ArgMatches};
+use clap::ArgMatches;
+use clap::parser::ValueSource;
 
+use super::GlobalArgs;
 use super::exit::CommandError;
 use crate::types::EnvironmentName;
 
-const ID: &str = "environment";
-const VARIABLE: &str = "GRID_ENV";
-
-pub(super) fn argument() -> Arg {
-    Arg::new(ID)
-        .long("env")
-        .value_name("ENV")
-        .env(VARIABLE)
-        .hide_env_values(true)
-        .global(true)
-        .help_heading("Global options")
-        .help("Overlay the declaration with env/ENV.toml and use that environment's store")
-}
+pub(super) const VARIABLE: &str = "GRID_ENV";
 
 /// The selected environment. An empty `$GRID_ENV` counts as unset, but an empty `--env` is an error: a script with an
 /// unset variable would otherwise deploy the base declaration.
-pub(super) fn selected(matches: &ArgMatches) -> Result<Option<EnvironmentName>, CommandError> {
-    let is_typed = matches.value_source(ID) == Some(clap::parser::ValueSource::CommandLine);
-    let text = matches.get_one::<String>(ID);
+pub(super) fn selected(
+    global: &GlobalArgs,
+    matches: &ArgMatches,
+) -> Result<Option<EnvironmentName>, CommandError> {
+    let is_typed = matches.value_source("environment") == Some(ValueSource::CommandLine);
+    let text = global.environment.as_ref();
     let parse = |text: &String| {
         EnvironmentName::new(text)
             .map_err(|cause| CommandError::usage(format!("invalid environment {text:?}: {cause}")))

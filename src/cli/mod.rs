@@ -16,7 +16,6 @@ mod interrupt;
 pub mod memory;
 mod mesh_dir;
 mod output;
-mod parser;
 mod passphrase;
 pub mod sources;
 #[cfg(debug_assertions)]
@@ -30,35 +29,38 @@ use camino::Utf8PathBuf;
 use clap::{Args, CommandFactory as _, FromArgMatches as _, Parser};
 
 use crate::ops::text::quoted;
-pub use commands::Command;
+use commands::Command;
 use context::Context;
 use exit::{CommandError, Exit};
 use hints::usage;
 use output::redact;
 pub use output::ui;
-use parser::Invocation;
 use ui::{Color, Ui};
 
-/// A command line with the commands and global options of 0.1.0. [`run`] and [`tree`] also accept later ones.
+const LONG_ABOUT: &str = "Deploys applications to your own machines, with HTTPS, databases and no downtime.\n\n\
+    mesh.toml declares the machines and their services. `grid push NODE` takes NODE from bare SSH access to a healthy \
+    application. It creates the accounts that services need on each other, and then flushes (deploys to) every other \
+    machine that is behind, so one push leaves the mesh consistent.\n\n\
+    An optional daemon shares provider load, such as queue depth, between machines and Kubernetes clusters, by gossip \
+    or by polling (signalTransport). `grid signals --help` explains both, and `grid try --signals` runs a demo.";
+
 #[derive(Debug, Parser)]
 #[command(
     name = "grid",
     version,
     about,
-    long_about = parser::LONG_ABOUT,
+    long_about = LONG_ABOUT,
+    after_help = "Run `grid try` for a local demo, or `grid init` to create a mesh.",
     subcommand_required = true,
     arg_required_else_help = true,
     disable_help_subcommand = true,
-    max_term_width = 100,
-    arg = environment::argument()
+    max_term_width = 100
 )]
-pub struct Cli {
-    /// Options shared by all commands.
+struct Cli {
     #[command(flatten)]
-    pub global: GlobalArgs,
-    /// The command to run.
+    global: GlobalArgs,
     #[command(subcommand)]
-    pub command: Command,
+    command: Command,
 }
 
 /// Options shared by all commands.
@@ -83,12 +85,15 @@ pub struct GlobalArgs {
     /// Answer yes to confirmation prompts
     #[arg(long, global = true)]
     pub yes: bool,
+    /// Overlay the declaration with env/ENV.toml and use that environment's store
+    #[arg(long = "env", global = true, value_name = "ENV", env = environment::VARIABLE, hide_env_values = true)]
+    pub environment: Option<String>,
 }
 
 /// The clap command tree, for completions, man pages and tests.
 #[must_use]
 pub fn tree() -> clap::Command {
-    help::group_commands(Invocation::command())
+    help::group_commands(Cli::command())
 }
 
 /// Runs grid. The first argument is the program name.
@@ -102,7 +107,7 @@ pub fn run(mut arguments: Vec<OsString>) -> Exit {
     }
     let command_line = command_line(&arguments);
     let matches = tree().try_get_matches_from(&arguments);
-    let parsed = matches.and_then(|matches| Ok((Invocation::from_arg_matches(&matches)?, matches)));
+    let parsed = matches.and_then(|matches| Ok((Cli::from_arg_matches(&matches)?, matches)));
     let (cli, matches) = match parsed {
         Ok(parsed) => parsed,
         Err(error) => {
@@ -125,9 +130,9 @@ pub fn run(mut arguments: Vec<OsString>) -> Exit {
         }
     };
     let mut context = Context::new(&cli.global, command_line);
-    let result = environment::selected(&matches).and_then(|environment| {
+    let result = environment::selected(&cli.global, &matches).and_then(|environment| {
         context.select_environment(environment);
-        cli.command.run(&mut context)
+        commands::run(&mut context, cli.command)
     });
     context.ui.hide_bars();
     match result {

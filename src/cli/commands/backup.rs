@@ -42,7 +42,7 @@ use crate::types::FindingKind;
     the service runs, unless you pass --stop. The exit status is 4 if the backup was written, but lacks a part or will \
     not restore as it is.\n\n\
     PostgreSQL, MySQL and a Redis with `data = true` are copied. The data of other providers is left out.")]
-pub(in crate::cli) struct Arguments {
+pub struct Arguments {
     /// A provider with data, or a service with `persist`
     #[arg(value_name = "SERVICE", required_unless_present = "all")]
     service: Option<String>,
@@ -69,8 +69,7 @@ pub(in crate::cli) struct Arguments {
     node: Vec<String>,
 }
 
-pub(in crate::cli) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::Result {
-    context.warn_of_mesh_override();
+pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::Result {
     let result = back_up(context, arguments);
     with_json_failure(context, arguments.service.as_deref(), result, |problems| {
         BackupView {

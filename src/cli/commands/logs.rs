@@ -21,7 +21,7 @@ use crate::ops::site_service;
         grid logs site                        the site daemons\n  \
         grid logs app-web                     the access log of app's balancers\n\n\
         Shows the output of the processes in `run`, of `units` and of a provider's server, with secrets redacted. Output and exit codes are those of `grid exec`.")]
-pub(in crate::cli) struct Arguments {
+pub struct Arguments {
     /// The service
     #[arg(value_name = "SERVICE")]
     service: String,
@@ -42,8 +42,7 @@ pub(in crate::cli) struct Arguments {
     process: Option<String>,
 }
 
-pub(in crate::cli) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Result {
-    context.warn_of_mesh_override();
+pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Result {
     let reading = context.reading()?;
     let directory = &reading.folder;
     let mesh = &with_running_instances(

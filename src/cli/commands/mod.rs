@@ -2,7 +2,7 @@
 
 mod accounts;
 mod assign;
-pub(super) mod backup;
+mod backup;
 mod change;
 mod check;
 mod completions;
@@ -19,17 +19,17 @@ mod identities;
 mod init;
 mod kept;
 mod library;
-pub(super) mod logs;
+mod logs;
 mod man;
-pub(super) mod move_data;
+mod move_data;
 mod plan;
 mod provisions;
 mod push;
-pub(super) mod restart;
-pub(super) mod restore;
+mod restart;
+mod restore;
 mod rollback;
 mod secrets;
-pub(super) mod set_aside;
+mod set_aside;
 mod signals;
 mod site;
 mod status;
@@ -49,9 +49,8 @@ pub use library::Push;
 pub use man::pages as man_pages;
 pub(super) use trust::fingerprint_hint;
 
-/// A subcommand of 0.1.0.
 #[derive(Debug, Subcommand)]
-pub enum Command {
+pub(super) enum Command {
     /// Create a mesh declaration, and an identity if you have none
     Init(init::Arguments),
     /// Run a local demo
@@ -110,6 +109,18 @@ pub enum Command {
     Completions(completions::Arguments),
     /// Write the man pages
     Man(man::Arguments),
+    /// List or delete the files that pushes set aside
+    SetAside(set_aside::Arguments),
+    /// Show the journal of a service's processes
+    Logs(logs::Arguments),
+    /// Restart a service, in its waves
+    Restart(restart::Arguments),
+    /// Write the data of a service, or of the whole mesh, to encrypted archives
+    Backup(backup::Arguments),
+    /// Replace a service's data with a backup, or recover the whole mesh
+    Restore(restore::Arguments),
+    /// Move a service to another machine, with its data
+    Move(move_data::Arguments),
 }
 
 /// The command's name, if it has no JSON output.
@@ -124,8 +135,8 @@ const fn without_json(command: &Command) -> Option<&'static str> {
     })
 }
 
-/// Whether the command composes or sends releases.
-pub(super) const fn needs_sources(command: &Command) -> bool {
+/// Whether the command composes or sends releases, and so needs the declaration's sources.
+fn needs_sources(command: &Command) -> bool {
     match command {
         Command::Init(_)
         | Command::Try(_)
@@ -136,7 +147,10 @@ pub(super) const fn needs_sources(command: &Command) -> bool {
         | Command::Rollback(_)
         | Command::Status(_)
         | Command::Compose(_)
-        | Command::Graph(_) => true,
+        | Command::Graph(_)
+        | Command::Restart(_)
+        | Command::Move(_) => true,
+        Command::Restore(arguments) => arguments.pushes(),
         Command::Assign(_)
         | Command::Unassign(_)
         | Command::Issue(_)
@@ -155,11 +169,17 @@ pub(super) const fn needs_sources(command: &Command) -> bool {
         | Command::Signals(_)
         | Command::Site(_)
         | Command::Completions(_)
-        | Command::Man(_) => false,
+        | Command::Man(_)
+        | Command::SetAside(_)
+        | Command::Logs(_)
+        | Command::Backup(_) => false,
     }
 }
 
 pub(super) fn run(context: &mut Context, command: Command) -> Result {
+    if !needs_sources(&command) {
+        context.tolerate_missing_sources();
+    }
     match without_json(&command) {
         Some(name) if context.ui.json => {
             return Err(CommandError::usage(format!(
@@ -200,5 +220,11 @@ pub(super) fn run(context: &mut Context, command: Command) -> Result {
         Command::Site(arguments) => site::run(context, arguments),
         Command::Completions(arguments) => completions::run(context, &arguments),
         Command::Man(arguments) => man::run(context, &arguments),
+        Command::SetAside(arguments) => set_aside::run(context, &arguments),
+        Command::Logs(arguments) => logs::run(context, arguments),
+        Command::Restart(arguments) => restart::run(context, &arguments),
+        Command::Backup(arguments) => backup::run(context, &arguments),
+        Command::Restore(arguments) => restore::run(context, &arguments),
+        Command::Move(arguments) => move_data::run(context, &arguments),
     }
 }

@@ -23,7 +23,7 @@ use crate::push::DataOptions;
     consumers. The relocated files and databases of one consumer always move together. The old copy stays. After an \
     interruption, run the command again.\n\n\
     A move is a push, so it also flushes all machines that are behind. Output and exit codes are those of `grid push`.")]
-pub(in crate::cli) struct Arguments {
+pub struct Arguments {
     /// A provider with data, or a service with `persist`. Default: all whose data is relocated
     #[arg(value_name = "SERVICE")]
     service: Option<String>,
@@ -35,8 +35,7 @@ pub(in crate::cli) struct Arguments {
     wait: Option<Duration>,
 }
 
-pub(in crate::cli) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::Result {
-    context.warn_of_mesh_override();
+pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::Result {
     context.share_sessions();
     let (directory, loaded) = context.load()?;
     let service = match &arguments.service {

@@ -23,7 +23,7 @@ use crate::ops::{restart, site_service};
         Restarts the processes in `run` and runs `apply` and `check`. With `rollout`, it goes in waves and halts at the \
         first failure; otherwise all machines restart at once.\n\n\
         A restart is a push, so it is refused while a machine is behind. Output and exit codes are those of `grid push`.")]
-pub(in crate::cli) struct Arguments {
+pub struct Arguments {
     /// The service to restart
     #[arg(value_name = "SERVICE")]
     service: String,
@@ -41,8 +41,7 @@ pub(in crate::cli) struct Arguments {
     wait: Option<Duration>,
 }
 
-pub(in crate::cli) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::Result {
-    context.warn_of_mesh_override();
+pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::Result {
     let (directory, loaded) = context.load()?;
     let (mesh, today) = (&site_service::added_to(&loaded.mesh), context.today);
     let (service, mut nodes) =

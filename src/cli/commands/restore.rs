@@ -42,7 +42,7 @@ use crate::types::FindingKind;
     migration.\n\n\
     --all imports the store if it is lost, pushes to every machine, restores the data that is missing, and starts the \
     services. After an interruption, run it again.")]
-pub(in crate::cli) struct Arguments {
+pub struct Arguments {
     /// A provider with data, or a service with `persist`
     #[arg(value_name = "SERVICE", required_unless_present = "all")]
     service: Option<String>,
@@ -71,13 +71,12 @@ pub(in crate::cli) struct Arguments {
 }
 
 impl Arguments {
-    pub(in crate::cli) fn pushes(&self) -> bool {
+    pub(super) fn pushes(&self) -> bool {
         self.all.is_some()
     }
 }
 
-pub(in crate::cli) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::Result {
-    context.warn_of_mesh_override();
+pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::Result {
     let result = match (&arguments.all, &arguments.service, &arguments.file) {
         (Some(directory), ..) => recovery::run(context, directory, arguments),
         (None, Some(name), Some(file)) => restore_service(context, arguments, name, file),

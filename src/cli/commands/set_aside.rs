@@ -23,7 +23,7 @@ use crate::types::{NodeName, ServiceName};
         grid set-aside --service app --remove --yes   delete those of one service, without a prompt\n\n\
         A push does not delete files that were written or changed in a service's directory. It moves them to \
         ROOT/set-aside, where they stay until you remove them. The exit status is 4 if a machine fails.")]
-pub(in crate::cli) struct Arguments {
+pub struct Arguments {
     /// Machine names or @TAG. Default: all machines that are not on hold
     #[arg(value_name = "NODE")]
     nodes: Vec<String>,
@@ -35,8 +35,7 @@ pub(in crate::cli) struct Arguments {
     remove: bool,
 }
 
-pub(in crate::cli) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::Result {
-    context.warn_of_mesh_override();
+pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::Result {
     let service = arguments.service.as_deref();
     let service = service
         .map(|text| name(text, ServiceName::new))

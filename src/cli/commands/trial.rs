@@ -10,10 +10,10 @@ use std::os::unix::fs::DirBuilderExt as _;
 use camino::{Utf8Path, Utf8PathBuf};
 use clap::{Args, Parser as _};
 
+use crate::cli::Cli;
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandError, Exit};
 use crate::cli::mesh_dir::TRIAL;
-use crate::cli::parser::Invocation;
 use crate::cli::ui::{Line, TextStyle};
 use crate::delivery::Gate;
 use crate::store::{Identity, SystemRandom};
@@ -115,9 +115,9 @@ fn run_command(context: &mut Context, command: &str) -> Result<(), CommandError>
         .look(TextStyle::Strong, &typed);
     context.ui.results(&[Line::new(), line.verbatim()])?;
     context.begin(command);
-    let invocation = Invocation::try_parse_from(typed.split(' '))
+    let cli = Cli::try_parse_from(typed.split(' '))
         .map_err(|error| CommandError::usage(error.to_string()))?;
-    let result = invocation.command.run(context);
+    let result = super::run(context, cli.command);
     // An interrupt also stops the site daemons, so it explains any failure.
     check_interrupt(&context.gate()?)?;
     match result? {
