@@ -5,7 +5,7 @@ use std::fmt;
 use super::hints;
 use crate::mesh::{Diagnostics, EditError, SelectError};
 use crate::ops::push::Refusal;
-use crate::push::{PushError, Report, Verdict};
+use crate::push::{PushError, Verdict};
 use crate::store::{BackendError, IdentityError, LockError, StoreError};
 
 /// The process exit code. The numbers are stable.
@@ -41,13 +41,7 @@ impl Exit {
     pub(crate) fn of_push(result: &crate::push::PushResult) -> Self {
         match result.verdict() {
             Verdict::Incomplete if result.is_declined => Self::Failed,
-            verdict => Self::of_verdict(verdict, &result.report),
-        }
-    }
-
-    pub(crate) fn of_verdict(verdict: Verdict, report: &Report) -> Self {
-        match verdict {
-            Verdict::Incomplete if report.exceeds_template_limit() => Self::Declaration,
+            Verdict::Incomplete if result.report.exceeds_template_limit() => Self::Declaration,
             verdict => verdict.into(),
         }
     }

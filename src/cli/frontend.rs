@@ -224,9 +224,7 @@ fn print_json(
             let took = (presentation.send_time)(node).unwrap_or_default();
             milliseconds = u64::try_from(took.as_millis()).unwrap_or(u64::MAX);
         }
-        if !matches!(event, Event::Ended(_))
-            && let Some(view) = PushEvent::of(event, milliseconds, presentation.is_dry_run)
-        {
+        if let Some(view) = PushEvent::of(event, milliseconds, presentation.is_dry_run) {
             keep_error(ui.borrow_mut().json(&view, true));
         }
     };
@@ -234,10 +232,7 @@ fn print_json(
         keep_error(ui.borrow_mut().json(event, true))
     })?;
     let last = PushOutput {
-        event: PushEvent::Ended(Box::new(PushSummary::of_result(
-            &result,
-            presentation.is_dry_run,
-        ))),
+        event: PushEvent::Ended(Box::new(PushSummary::of(&result, presentation.is_dry_run))),
         problems: problems_with_causes(&result),
         findings: [ui.borrow().findings(), result.services.findings.clone()].concat(),
         services: result.services.outcomes.clone(),

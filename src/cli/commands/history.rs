@@ -10,7 +10,7 @@ use crate::cli::exit::{CommandError, Exit};
 use crate::cli::output::phrases;
 use crate::cli::output::phrases::list;
 use crate::cli::ui::{Line, TextStyle};
-use crate::cli::view::{HistoryEntry, HistoryOutput, HistoryView, UnfinishedPush};
+use crate::cli::view::{HistoryEntry, HistoryView, UnfinishedPush};
 use crate::mesh::{self, SourceNeed};
 use crate::ops::status::overview::has_sent_to;
 use crate::ops::store::MAX_JOURNAL_ENTRIES;
@@ -117,11 +117,11 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
     }
     added.retain(|one| entries.iter().any(|entry| entry.number == one.entry));
     if context.ui.json {
-        let output = HistoryOutput {
-            history: HistoryView { entries },
+        let view = HistoryView {
+            entries,
             recipients_added: added,
         };
-        context.ui.json(&output, false)?;
+        context.ui.json(&view, false)?;
         return broken.map_or(Ok(Exit::Done), |broken| Err(altered(&broken)));
     }
     let recipients = RecipientNames::of(context, &directory, &entries);

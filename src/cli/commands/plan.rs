@@ -126,7 +126,7 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
         problems: result.problems.clone(),
         findings: context.ui.findings(),
         verified: result.report.contacted.clone(),
-        summary: PushSummary::of_result(&result, true),
+        summary: PushSummary::of(&result, true),
     };
     if context.ui.json {
         context.ui.json(&view, false)?;

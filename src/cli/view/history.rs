@@ -4,20 +4,12 @@ use crate::store::{AddedRecipient, Entry};
 
 /// The latest journal entries. The start entry of a push is listed only if the push has no end entry.
 #[derive(Debug, serde::Serialize, schemars::JsonSchema)]
-#[schemars(rename = "HistoryView")]
-pub(crate) struct HistoryOutput {
-    #[serde(flatten)]
-    pub history: HistoryView,
+pub(crate) struct HistoryView {
+    /// Oldest first.
+    pub entries: Vec<HistoryEntry>,
     /// The recipients that these entries added.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub recipients_added: Vec<AddedRecipient>,
-}
-
-/// The latest journal entries. The start entry of a push is listed only if the push has no end entry.
-#[derive(Debug, Clone, serde::Serialize, schemars::JsonSchema)]
-pub struct HistoryView {
-    /// Oldest first.
-    pub entries: Vec<HistoryEntry>,
 }
 
 /// A numbered journal entry.

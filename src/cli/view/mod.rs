@@ -32,18 +32,17 @@ pub use evidence::{
     ReportedView,
 };
 pub(crate) use evidence::{SiteEvidenceView, SitesEvidenceView};
-pub(crate) use history::HistoryOutput;
-pub use history::{HistoryEntry, HistoryView, UnfinishedPush};
+pub(crate) use history::HistoryView;
+pub use history::{HistoryEntry, UnfinishedPush};
 pub use problem::{FailureView, FenceView, ProblemView};
-pub use provisions::{GenerationView, ProvisionView, ProvisionsView};
-pub(crate) use provisions::{ProvisionOutput, ProvisionsOutput};
+pub(crate) use provisions::{GenerationView, ProvisionView, ProvisionsView};
 pub(crate) use push::PushOutput;
 pub use push::{AppliedView, PushEvent};
 pub use signals::{SignalView, SignalsView, SiteDiffView, SiteEffect, SitesDiffView};
-pub(crate) use status::StatusOutput;
+pub(crate) use status::StatusView;
 pub use status::{
     AuthorityView, CurrentView, DriftView, FencedView, LastPushView, MachineState, MachineView,
-    ProbeView, StatusView,
+    ProbeView,
 };
 pub(crate) use store::StoreView;
 pub use summary::{HeldView, PushSummary};
@@ -84,9 +83,9 @@ pub fn schemas() -> Vec<(&'static str, schemars::Schema)> {
         ),
         ("exec", output_schema::<exec::ExecView>()),
         ("graph", output_schema::<graph::GraphView>()),
-        ("history", output_schema::<HistoryOutput>()),
+        ("history", output_schema::<HistoryView>()),
         ("plan", output_schema::<plan::PlanView>()),
-        ("provisions", output_schema::<ProvisionsOutput>()),
+        ("provisions", output_schema::<ProvisionsView>()),
         ("push", output_schema::<PushOutput>()),
         ("restore", output_schema::<backup::RestoreView>()),
         ("set-aside", output_schema::<set_aside::SetAsideView>()),
@@ -100,7 +99,7 @@ pub fn schemas() -> Vec<(&'static str, schemars::Schema)> {
             "site-status",
             output_schema::<crate::site::StatusFile<'_>>(),
         ),
-        ("status", output_schema::<StatusOutput>()),
+        ("status", output_schema::<StatusView>()),
         ("transfer", output_schema::<crate::data::event::DataEvent>()),
         ("store", output_schema::<StoreView>()),
     ]

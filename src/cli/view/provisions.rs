@@ -7,36 +7,15 @@ use crate::provision::State;
 use crate::types::{Era, NodeName, ServiceName};
 
 /// All accounts.
-#[derive(Debug, serde::Serialize, schemars::JsonSchema)]
-#[schemars(rename = "ProvisionsView")]
-pub(crate) struct ProvisionsOutput {
-    /// The accounts, sorted by provider and consumer.
-    pub provisions: Vec<ProvisionOutput>,
-}
-
-/// One consumer's account on one provider.
-#[derive(Debug, serde::Serialize, schemars::JsonSchema)]
-#[schemars(rename = "ProvisionView")]
-pub(crate) struct ProvisionOutput {
-    #[serde(flatten)]
-    pub account: ProvisionView,
-    #[serde(flatten)]
-    pub shared_database: Option<DatabaseAccess>,
-    /// The reason that a push leaves such an account closed.
-    #[serde(skip)]
-    pub note: Option<String>,
-}
-
-/// All accounts.
 #[derive(Debug, Clone, serde::Serialize, schemars::JsonSchema)]
-pub struct ProvisionsView {
+pub(crate) struct ProvisionsView {
     /// The accounts, sorted by provider and consumer.
     pub provisions: Vec<ProvisionView>,
 }
 
 /// One consumer's account on one provider.
 #[derive(Debug, Clone, serde::Serialize, schemars::JsonSchema)]
-pub struct ProvisionView {
+pub(crate) struct ProvisionView {
     /// The provider.
     pub provider: ServiceName,
     /// The consumer.
@@ -47,11 +26,16 @@ pub struct ProvisionView {
     pub declared: bool,
     /// The generations, oldest first.
     pub generations: Vec<GenerationView>,
+    #[serde(flatten)]
+    pub shared_database: Option<DatabaseAccess>,
+    /// The reason that a push leaves such an account closed.
+    #[serde(skip)]
+    pub note: Option<String>,
 }
 
 /// One generation of an account.
 #[derive(Debug, Clone, serde::Serialize, schemars::JsonSchema)]
-pub struct GenerationView {
+pub(crate) struct GenerationView {
     /// The generation number, starting at 1.
     pub number: u32,
     /// The era of the store that minted this generation.

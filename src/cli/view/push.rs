@@ -233,7 +233,8 @@ pub struct AppliedView {
 }
 
 impl PushEvent {
-    /// Converts an event for printing. `None` for transfer progress, which only progress bars use.
+    /// Converts an event for printing. `None` for transfer progress, which only progress bars use, and for the end,
+    /// whose summary needs the whole result.
     #[must_use]
     pub fn of(event: &Event, milliseconds: u64, dry_run: bool) -> Option<Self> {
         Some(match event.clone() {
@@ -354,7 +355,7 @@ impl PushEvent {
                 round,
                 problem: problem.into(),
             },
-            Event::Ended(report) => Self::Ended(Box::new(PushSummary::of(*report, dry_run))),
+            Event::Ended(_) => return None,
         })
     }
 }

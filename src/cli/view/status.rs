@@ -19,10 +19,29 @@ use crate::types::{Digest, Finding, MeshName, NodeName, ServiceName, Token};
 
 /// The status of a mesh according to its store and, with `--probe`, its machines.
 #[derive(Debug, serde::Serialize, schemars::JsonSchema)]
-#[schemars(rename = "StatusView")]
-pub(crate) struct StatusOutput {
-    #[serde(flatten)]
-    pub status: StatusView,
+pub(crate) struct StatusView {
+    /// The mesh name.
+    pub mesh: MeshName,
+    /// The number of the last push, or 0 before the first.
+    pub push: u64,
+    /// The push or other writing command that currently holds the mesh lock.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub running: Option<Holder>,
+    /// Public keys of recipients that are no longer declared. They can decrypt the store until the next write.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub to_be_taken_out: Vec<String>,
+    /// Whether sites are set up to exchange signals and, with `--probe`, whether each probed site reaches a peer.
+    /// Omitted if the mesh declares no signals.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub signals_cross: Option<bool>,
+    /// The certificate authority that issues site identities, if any.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub authority: Option<AuthorityView>,
+    /// The machines, declared or not, in order of name.
+    pub machines: Vec<MachineView>,
+    /// Unfinished rollouts and the rollbacks in force, by service.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub rollouts: BTreeMap<ServiceName, RolloutStatus>,
     #[serde(flatten)]
     pub overview: crate::ops::status::overview::Overview,
     /// Differences between the store's recipients and the declared ones.
@@ -74,33 +93,6 @@ pub(crate) struct StatusOutput {
     /// The warnings and notes.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub findings: Vec<Finding>,
-}
-
-/// The status of a mesh according to its store.
-#[derive(Debug, Clone, serde::Serialize, schemars::JsonSchema)]
-pub struct StatusView {
-    /// The mesh name.
-    pub mesh: MeshName,
-    /// The number of the last push, or 0 before the first.
-    pub push: u64,
-    /// The push or other writing command that currently holds the mesh lock.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub running: Option<Holder>,
-    /// Public keys of recipients that are no longer declared. They can decrypt the store until the next write.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub to_be_taken_out: Vec<String>,
-    /// Whether sites are set up to exchange signals and, with `--probe`, whether each probed site reaches a peer.
-    /// Omitted if the mesh declares no signals.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub signals_cross: Option<bool>,
-    /// The certificate authority that issues site identities, if any.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub authority: Option<AuthorityView>,
-    /// The machines, declared or not, in order of name.
-    pub machines: Vec<MachineView>,
-    /// Unfinished rollouts and the rollbacks in force, by service.
-    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    pub rollouts: BTreeMap<ServiceName, RolloutStatus>,
 }
 
 /// The certificate authority of a mesh.

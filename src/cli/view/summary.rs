@@ -8,7 +8,7 @@ use crate::cli::exit::Exit;
 use crate::compose::rules::identities::Renewal;
 use crate::compose::rules::services::Kept;
 use crate::provision::ProvisionId;
-use crate::push::{PushResult, Reason, Report, RolloutStatus, Verdict};
+use crate::push::{PushResult, Reason, RolloutStatus, Verdict};
 use crate::types::{NodeName, ServiceName};
 
 /// A machine on hold.
@@ -92,19 +92,9 @@ pub struct PushSummary {
 }
 
 impl PushSummary {
-    pub(crate) fn of_result(result: &PushResult, dry_run: bool) -> Self {
-        Self {
-            verdict: result.verdict(),
-            exit: Exit::of_push(result).code(),
-            ..Self::of(result.report.clone(), dry_run)
-        }
-    }
-
-    /// Summarizes the report of a push or dry run.
-    #[must_use]
-    pub fn of(report: Report, dry_run: bool) -> Self {
-        let verdict = report.verdict();
-        let exit = Exit::of_verdict(verdict, &report).code();
+    /// Summarizes a push or dry run.
+    pub(crate) fn of(result: &PushResult, dry_run: bool) -> Self {
+        let report = result.report.clone();
         let waiting = report
             .waiting
             .iter()
@@ -119,8 +109,8 @@ impl PushSummary {
         Self {
             push: report.push,
             dry_run,
-            verdict,
-            exit,
+            verdict: result.verdict(),
+            exit: Exit::of_push(result).code(),
             rounds: report.rounds,
             minted: report.minted,
             sent: report.sent,

@@ -14,7 +14,7 @@ use crate::cli::context::Context;
 use crate::cli::exit::Exit;
 use crate::cli::hints::mesh as mesh_hints;
 use crate::cli::ui::Line;
-use crate::cli::view::{GenerationView, ProvisionOutput, ProvisionView, ProvisionsOutput};
+use crate::cli::view::{GenerationView, ProvisionView, ProvisionsView};
 use crate::mesh::Mesh;
 use crate::ops::accounts::databases::closed_account_note;
 use crate::ops::accounts::existing;
@@ -57,7 +57,7 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
         (view, reading.loaded.mesh, known)
     };
     view.provisions
-        .retain(|provision| known.contains(&account(&provision.account)));
+        .retain(|provision| known.contains(&account(provision)));
     if !arguments.accounts.is_empty() {
         let selected = select(&arguments.accounts, &known, |id| {
             check_plausible(&mesh, &known, id)?;
@@ -68,7 +68,7 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
         })
         .map_err(|error| usage_error(&mesh, error))?;
         view.provisions
-            .retain(|provision| selected.contains(&account(&provision.account)));
+            .retain(|provision| selected.contains(&account(provision)));
     }
     if context.ui.json {
         context.ui.json(&view, false)?;
@@ -80,8 +80,7 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
     let lines = table(&context.ui, &view);
     context.ui.results(&lines)?;
     let mut kept: BTreeMap<NodeName, BTreeSet<ProvisionId>> = BTreeMap::new();
-    let accounts = || view.provisions.iter().map(|one| &one.account);
-    for provision in accounts() {
+    for provision in &view.provisions {
         for node in provision.generations.iter().flat_map(|g| &g.kept_for) {
             kept.entry(node.clone())
                 .or_default()
@@ -97,7 +96,7 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
         for note in view.provisions.iter().flat_map(|one| &one.note) {
             context.ui.note(&Line::note(note.clone()));
         }
-        let pending = accounts().filter(|one| is_grant_pending(one));
+        let pending = view.provisions.iter().filter(|one| is_grant_pending(one));
         let providers: BTreeSet<&ServiceName> = pending.map(|one| &one.provider).collect();
         if !providers.is_empty() {
             let on_hold = on_hold(&mesh, &providers, context.today);
@@ -139,7 +138,7 @@ fn is_grant_pending(provision: &ProvisionView) -> bool {
         })
 }
 
-fn view(mesh: &Mesh, state: &State, show_secrets: bool, today: Date) -> ProvisionsOutput {
+fn view(mesh: &Mesh, state: &State, show_secrets: bool, today: Date) -> ProvisionsView {
     let kept = still_granted(&state.world(mesh), today);
     let index = AccountIndex::of(&state.fleet);
     let provisions = state
@@ -176,25 +175,20 @@ fn view(mesh: &Mesh, state: &State, show_secrets: bool, today: Date) -> Provisio
                     .then(|| binding(mesh, &id, provision, credential))
                     .flatten(),
             });
-            let account = ProvisionView {
-                by_hand: provision.by_hand,
-                declared: mesh.consumption(&id.provider, &id.consumer).is_some(),
-                generations: generations.collect(),
+            let declared = mesh.consumption(&id.provider, &id.consumer).is_some();
+            let shared = provision.shared_database.as_ref().filter(|_| !declared);
+            ProvisionView {
                 provider: id.provider.clone(),
                 consumer: id.consumer.clone(),
-            };
-            let shared = provision
-                .shared_database
-                .as_ref()
-                .filter(|_| !account.declared);
-            ProvisionOutput {
-                account,
+                by_hand: provision.by_hand,
+                declared,
+                generations: generations.collect(),
                 shared_database: shared.cloned(),
                 note: shared.and_then(|_| closed_account_note(mesh, &state.provisions, &id)),
             }
         })
         .collect();
-    ProvisionsOutput { provisions }
+    ProvisionsView { provisions }
 }
 
 fn account(view: &ProvisionView) -> ProvisionId {
@@ -222,7 +216,7 @@ mod tests {
             let mut state = State::new(StoreId([1; 8]), Era(1));
             state.provisions = sample.provisions.clone();
             let shown = view(&sample.mesh, &state, true, sample_day());
-            let generation = shown.provisions[0].account.generations[0].binding.clone();
+            let generation = shown.provisions[0].generations[0].binding.clone();
             generation.unwrap()["virtual-host"].clone()
         };
         assert_eq!(vhost("billing@m1<broker"), "orders");

@@ -2,23 +2,19 @@
 
 use crate::cli::output::phrases::list;
 use crate::cli::ui::{Line, TextStyle, Ui};
-use crate::cli::view::{GenerationView, ProvisionOutput, ProvisionView, ProvisionsOutput};
+use crate::cli::view::{GenerationView, ProvisionView, ProvisionsView};
 use crate::provision::State as Stage;
 
-pub(super) fn table(ui: &Ui, view: &ProvisionsOutput) -> Vec<Line> {
+pub(super) fn table(ui: &Ui, view: &ProvisionsView) -> Vec<Line> {
     let mut rows = Vec::new();
     for provision in &view.provisions {
-        let generations = provision.account.generations.iter().enumerate();
+        let generations = provision.generations.iter().enumerate();
         rows.extend(generations.map(|(index, generation)| row(provision, generation, index == 0)));
     }
     let headers = ["account", "generation", "state", "granted on", "used on"];
     let mut table = ui.table(&headers, rows).into_iter();
     let mut lines = Vec::from_iter(table.next());
-    for (row, generation) in table.zip(
-        view.provisions
-            .iter()
-            .flat_map(|one| &one.account.generations),
-    ) {
+    for (row, generation) in table.zip(view.provisions.iter().flat_map(|one| &one.generations)) {
         lines.push(row);
         for (name, value) in binding_entries(generation) {
             if value.contains('\n') {
@@ -33,8 +29,7 @@ pub(super) fn table(ui: &Ui, view: &ProvisionsOutput) -> Vec<Line> {
     lines
 }
 
-fn row(output: &ProvisionOutput, generation: &GenerationView, is_first: bool) -> Vec<Line> {
-    let provision = &output.account;
+fn row(provision: &ProvisionView, generation: &GenerationView, is_first: bool) -> Vec<Line> {
     let (certain, possible) = (&generation.admitted_on, &generation.perhaps_admitted_on);
     let granted = match (certain.is_empty(), possible.is_empty()) {
         (true, true) => "-".to_owned(),
@@ -51,7 +46,7 @@ fn row(output: &ProvisionOutput, generation: &GenerationView, is_first: bool) ->
         used = used.plain(format!(" (still granted: {held} on hold)"));
     }
     if provision.by_hand && is_first {
-        used = match &output.shared_database {
+        used = match &provision.shared_database {
             Some(shared) => used.plain(format!(" (issued manually, {shared})")),
             None => used.plain(" (issued manually)"),
         };

@@ -10,12 +10,12 @@ use crate::cli::context::{Context, Reading};
 use crate::cli::exit::CommandError;
 use crate::cli::output::phrases;
 use crate::cli::view::{
-    AccessView, AuthorityView, FencedView, LastPushView, MachineState, MachineView, StatusOutput,
-    StatusView, WaitingView,
+    AccessView, AuthorityView, FencedView, LastPushView, MachineState, MachineView, StatusView,
+    WaitingView,
 };
 use crate::push::problems::data_problems;
 use crate::state::health::FailedChecks;
-use crate::types::{Finding, FindingKind, NodeName};
+use crate::types::{Finding, FindingKind, NodeName, SignalMode};
 
 /// Omits the machines whose value is empty.
 fn by_machine<T>(report: &StatusReport, value: impl Fn(&NodeStatus) -> T) -> BTreeMap<NodeName, T>
@@ -41,7 +41,22 @@ pub(super) fn print(
         (FindingKind::Data, Some(name)) => reading.loaded.mesh.application(name).image.is_some(),
         (kind, _) => matches!(kind, FindingKind::Health | FindingKind::Route),
     };
-    let mut output = StatusOutput {
+    let mesh = &reading.loaded.mesh;
+    let has_isolated_site = sites.values().any(|site| site.crosses == Some(false));
+    let view = StatusView {
+        mesh: mesh.name.clone(),
+        push: reading.state.push,
+        to_be_taken_out: reading
+            .to_be_taken_out
+            .iter()
+            .map(|recipient| recipient.key.clone())
+            .collect(),
+        signals_cross: if has_isolated_site {
+            Some(false)
+        } else {
+            signals_cross(reading)
+        },
+        authority: authority_view(reading, context.today).filter(|_| mesh.signals.is_some()),
         access: AccessView::of(&context.pending_access()),
         set_aside,
         sites,
@@ -59,94 +74,86 @@ pub(super) fn print(
         }),
         findings: report.all_findings().collect(),
         data: data_problems(&report.problems),
-        status: view(reading, context.today, report.nodes),
+        machines: report
+            .nodes
+            .into_iter()
+            .map(|(node, row)| machine_view(reading, node, row))
+            .collect(),
+        running: report.running,
+        rollouts: report.rollouts,
         overview: report.overview,
         last_backups: report.last_backups,
         clear_pairs: report.clear_pairs,
         replaced: report.replaced,
         problems: report.problems,
     };
-    (output.status.running, output.status.rollouts) = (report.running, report.rollouts);
-    if output.sites.values().any(|it| it.crosses == Some(false)) {
-        output.status.signals_cross = Some(false);
-    }
-    context.ui.json(&output, false)
+    context.ui.json(&view, false)
 }
 
-fn view(reading: &Reading, today: Date, rows: BTreeMap<NodeName, NodeStatus>) -> StatusView {
+fn authority_view(reading: &Reading, today: Date) -> Option<AuthorityView> {
     let authorities = reading.state.identities.authorities();
-    let authority = authorities.newest().map(|newest| AuthorityView {
+    authorities.newest().map(|newest| AuthorityView {
         number: newest.number,
         expires: newest.until,
         due: authorities.are_due(today),
-    });
-    let machine_view = |(node, row): (NodeName, NodeStatus)| {
-        let machine = reading.state.fleet.get(&node);
-        let sent = machine.and_then(|machine| machine.sent.as_ref());
-        let declared = reading.loaded.mesh.nodes.get(&node);
-        let waits = row.waits.iter();
-        let waits = waits.map(|(name, (wait, by))| (name.clone(), WaitingView::new(wait, by)));
-        let failed = match row.has_failed_checks() {
-            true => row.failed_checks,
-            false => FailedChecks::no(),
-        };
-        MachineView {
-            state: row.state,
-            holds: sent.map(|sent| sent.manifest.digest()),
-            reasons: row.reasons,
-            waits: waits.collect(),
-            revoked: row.revoked,
-            keeps: row.keeps,
-            outdated: row.outdated,
-            owes: row.owes,
-            hold: declared
-                .filter(|_| row.state == MachineState::OnHold)
-                .and_then(|declared| declared.hold.as_ref())
-                .map(phrases::hold),
-            unobserved: declared.is_some_and(|declared| !declared.is_observed()),
-            fenced: row.fenced.map(|fenced| FencedView {
-                push: fenced.push,
-                held: fenced.fence.held,
-                whose: fenced.owner,
-                log: fenced.fence.log,
-            }),
-            sending: row.sending,
-            last_push: row.last.map(|last| LastPushView {
-                push: last.push,
-                cause: last.cause,
-                declared_otherwise: last.declaration_changed,
-                hint: last.hint,
-                how: last.how,
-                has_output: last.has_output,
-            }),
-            older: row.older,
-            unwell: failed.pushes().last().copied(),
-            unwell_services: failed.services,
-            shut_out: row.closed,
-            to_be_shut_out: row.closing,
-            probe: row.probe,
-            identity: row.identity,
-            reached_at: previous_location(reading, &node),
-            left_behind: left_behind(reading, &node),
-            node,
-        }
+    })
+}
+
+/// Whether the sites are set up to exchange signals. `None` if the mesh declares none.
+fn signals_cross(reading: &Reading) -> Option<bool> {
+    let signals = reading.loaded.mesh.signals.as_ref()?;
+    let has_swim_key = !reading.state.identities.authorities().swim.is_empty();
+    Some(signals.mode == Some(SignalMode::Poll) || has_swim_key)
+}
+
+fn machine_view(reading: &Reading, node: NodeName, row: NodeStatus) -> MachineView {
+    let machine = reading.state.fleet.get(&node);
+    let sent = machine.and_then(|machine| machine.sent.as_ref());
+    let declared = reading.loaded.mesh.nodes.get(&node);
+    let waits = row.waits.iter();
+    let waits = waits.map(|(name, (wait, by))| (name.clone(), WaitingView::new(wait, by)));
+    let failed = match row.has_failed_checks() {
+        true => row.failed_checks,
+        false => FailedChecks::no(),
     };
-    let mesh = &reading.loaded.mesh;
-    StatusView {
-        mesh: reading.loaded.mesh.name.clone(),
-        push: reading.state.push,
-        running: None,
-        rollouts: BTreeMap::new(),
-        to_be_taken_out: reading
-            .to_be_taken_out
-            .iter()
-            .map(|one| one.key.clone())
-            .collect(),
-        signals_cross: mesh.signals.as_ref().map(|signals| {
-            signals.mode == Some(crate::types::SignalMode::Poll)
-                || !reading.state.identities.authorities().swim.is_empty()
+    MachineView {
+        state: row.state,
+        holds: sent.map(|sent| sent.manifest.digest()),
+        reasons: row.reasons,
+        waits: waits.collect(),
+        revoked: row.revoked,
+        keeps: row.keeps,
+        outdated: row.outdated,
+        owes: row.owes,
+        hold: declared
+            .filter(|_| row.state == MachineState::OnHold)
+            .and_then(|declared| declared.hold.as_ref())
+            .map(phrases::hold),
+        unobserved: declared.is_some_and(|declared| !declared.is_observed()),
+        fenced: row.fenced.map(|fenced| FencedView {
+            push: fenced.push,
+            held: fenced.fence.held,
+            whose: fenced.owner,
+            log: fenced.fence.log,
         }),
-        authority: authority.filter(|_| mesh.signals.is_some()),
-        machines: rows.into_iter().map(machine_view).collect(),
+        sending: row.sending,
+        last_push: row.last.map(|last| LastPushView {
+            push: last.push,
+            cause: last.cause,
+            declared_otherwise: last.declaration_changed,
+            hint: last.hint,
+            how: last.how,
+            has_output: last.has_output,
+        }),
+        older: row.older,
+        unwell: failed.pushes().last().copied(),
+        unwell_services: failed.services,
+        shut_out: row.closed,
+        to_be_shut_out: row.closing,
+        probe: row.probe,
+        identity: row.identity,
+        reached_at: previous_location(reading, &node),
+        left_behind: left_behind(reading, &node),
+        node,
     }
 }
