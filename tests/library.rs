@@ -11,7 +11,9 @@ use grid::cli::sources::FsSources;
 use grid::delivery::{
     CourierSettings, Couriers, DeliveryEvent, Dispatch, Gate, QueryRequest, SendRequest,
 };
-use grid::push::{DryRunDispatch, Event, Named, Ports, Problem, PushOptions, Report, Verdict};
+use grid::push::{
+    DeployOptions, DryRunDispatch, Event, Named, Ports, Problem, PushOptions, Report, Verdict,
+};
 use grid::store::{IdentityError, MemoryStore, SystemRandom};
 use grid::types::{Era, NodeName, StoreId};
 
@@ -102,7 +104,7 @@ fn push_through(bench: &Bench, couriers: &mut dyn Dispatch) -> Report {
             gate: Gate::default(),
             hear: &mut |_| {},
         };
-        grid::push::push(mesh, &options, ports).unwrap()
+        grid::push::push_with(mesh, &options, DeployOptions::default(), ports).unwrap()
     };
     // The second push verifies, which may need a drain.
     push(Named::Behind);

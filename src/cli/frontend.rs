@@ -66,7 +66,7 @@ impl Frontend for Terminal<'_> {
         request: &PushRequest,
     ) -> Result<Writing, CommandError> {
         let wait = request.wait.unwrap_or_default();
-        self.context.set_take_over(request.take_over);
+        self.context.set_take_over(request.options.take_over);
         self.context
             .writing_to(directory, loaded, Holder::PUSH, wait)
     }

@@ -15,7 +15,7 @@ use crate::compose::render::MAX_STORED_BYTES;
 use crate::compose::sources::Sources;
 use crate::delivery::Gate;
 use crate::mesh::Mesh;
-use crate::push::{DryRunDispatch, Named, Ports, PushError, PushOptions, push};
+use crate::push::{DeployOptions, DryRunDispatch, Ports, PushError, PushOptions, push_with};
 use crate::state::Release;
 use crate::state::bundle::{Bundle, Content};
 use crate::state::manifest::FileEntry;
@@ -153,14 +153,6 @@ pub(crate) fn state_after_push(
     sources: Arc<dyn Sources>,
     today: jiff::civil::Date,
 ) -> Result<State, PushError> {
-    let options = PushOptions {
-        named: Named::Behind,
-        max_rounds: None,
-        max_failures: None,
-        take_over: false,
-        sender: String::new(),
-        today,
-    };
     let mut store = super::push::DryRunStore::<Box<MemoryStore>>::new(state.clone(), None);
     let ports = Ports {
         store: &mut store,
@@ -170,7 +162,8 @@ pub(crate) fn state_after_push(
         gate: Gate::default(),
         hear: &mut |_| (),
     };
-    push(mesh, &options, ports)?;
+    let options = PushOptions::behind(today);
+    push_with(mesh, &options, DeployOptions::default(), ports)?;
     Ok(store.load()?)
 }
 

@@ -134,7 +134,7 @@ impl Named {
     }
 }
 
-/// The options of a push.
+/// The targets and limits of a push.
 #[derive(Debug, Clone)]
 pub struct PushOptions {
     /// The targets.
@@ -152,6 +152,18 @@ pub struct PushOptions {
 }
 
 impl PushOptions {
+    /// A push to the machines that are behind, without limits or a sender.
+    pub(crate) fn behind(today: jiff::civil::Date) -> Self {
+        Self {
+            named: Named::Behind,
+            max_rounds: None,
+            max_failures: None,
+            take_over: false,
+            sender: String::new(),
+            today,
+        }
+    }
+
     fn names(&self, node: &NodeName) -> bool {
         matches!(&self.named, Named::Nodes(named) if named.contains(node))
     }
@@ -166,9 +178,8 @@ impl PushOptions {
     }
 }
 
-/// The options of a push that concern rollouts and rollbacks.
-#[derive(Debug, Clone, Copy, Default)]
-#[non_exhaustive]
+/// The options of a push that concern versions, data and restarts.
+#[derive(Debug, Clone, Default)]
 pub struct DeployOptions {
     /// Continue halted rollouts.
     pub resume: bool,
@@ -176,6 +187,13 @@ pub struct DeployOptions {
     pub keeps_all_versions: bool,
     /// The date of new accounts, for `grid rotate --older-than`. Default: the start of [`PushOptions::today`] in UTC.
     pub now: Option<jiff::Timestamp>,
+    pub(crate) data: DataOptions,
+    /// Whether the names of images keep their stored IDs, as they must for a rollback or a restart.
+    pub(crate) keeps_image_names: bool,
+    /// Whether the site daemons of the named machines are restarted.
+    pub(crate) restarts_site_daemons: bool,
+    /// Whether the named machines are those of `--all`.
+    pub(crate) names_all: bool,
 }
 
 /// The I/O and randomness that a push depends on.
@@ -218,14 +236,6 @@ pub enum PushError {
 ///
 /// # Errors
 /// See [`PushError`]. Machine failures are not errors; the report lists them.
-pub fn push(mesh: &Mesh, options: &PushOptions, ports: Ports<'_>) -> Result<Report, PushError> {
-    push_with(mesh, options, DeployOptions::default(), ports)
-}
-
-/// Like [`push`], with options for rollouts.
-///
-/// # Errors
-/// Those of [`push`].
 pub fn push_with(
     mesh: &Mesh,
     options: &PushOptions,
@@ -235,7 +245,7 @@ pub fn push_with(
     push_with_hooks(mesh, options, deploy, ports, Hooks::default()).map(|result| result.report)
 }
 
-/// The parts of a push that only the crate can observe or replace.
+/// The parts of a push that only the crate can observe or replace. Options belong in [`DeployOptions`].
 #[derive(Default)]
 pub(crate) struct Hooks<'a> {
     pub note: Option<&'a dyn Fn(Finding)>,
@@ -251,13 +261,6 @@ pub(crate) struct Hooks<'a> {
     pub plan: Option<&'a RefCell<plan::Plan>>,
     /// Default: the machines that the couriers reach.
     pub remote: Option<Remote>,
-    pub data: DataOptions,
-    /// Whether the names of images keep their stored IDs, as they must for a rollback or a restart.
-    pub keeps_image_names: bool,
-    /// Whether the site daemons of the named machines are restarted.
-    pub restarts_site_daemons: bool,
-    /// Whether the named machines are those of `--all`.
-    pub names_all: bool,
     /// Whether a few large files could fill the store.
     pub has_small_store: bool,
     pub rejected_hosts: rejected_hosts::RejectedHosts,

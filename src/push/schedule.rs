@@ -54,7 +54,7 @@ impl Planner<'_> {
         let mut schedule = Schedule {
             unprepared: self.unprepared_for_removals(),
             lost_balancers: self.inputs.lost_balancers(),
-            moves_data: !self.inputs.hooks.data.moves.is_empty(),
+            moves_data: !self.inputs.deploy.data.moves.is_empty(),
             closed_databases: self.closed_databases(),
             withheld_bindings: self.withheld_bindings(),
             tunnels: self.tunnel_schedule(),

@@ -9,7 +9,9 @@ use grid::compose::rules::identities::blocking;
 use grid::delivery::{DeliveryEvent, Dispatch, Gate, QueryRequest, SendRequest};
 use grid::mesh::{Loaded, Mesh};
 use grid::provision::days_left;
-use grid::push::{DryRunDispatch, Event, Named, Ports, PushOptions, Report, Verdict, push};
+use grid::push::{
+    DeployOptions, DryRunDispatch, Event, Named, Ports, PushOptions, Report, Verdict, push_with,
+};
 use grid::signals::site::{Peers, Site};
 use grid::store::{Change, MemoryStore, Store as _, SystemRandom};
 use grid::types::{Digest, Era, NodeName, StoreId};
@@ -124,7 +126,7 @@ impl Bed {
             gate: Gate::default(),
             hear: &mut hear,
         };
-        let report = push(&loaded.mesh, &orders, ports).unwrap();
+        let report = push_with(&loaded.mesh, &orders, DeployOptions::default(), ports).unwrap();
         (rounds, report)
     }
 

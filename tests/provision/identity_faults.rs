@@ -18,7 +18,7 @@ use grid::delivery::{
 };
 use grid::mesh::{Loaded, Mesh};
 use grid::provision::Need;
-use grid::push::{Event, Named, Ports, PushOptions, Report, Verdict, push};
+use grid::push::{DeployOptions, Event, Named, Ports, PushOptions, Report, Verdict, push_with};
 use grid::signals::site::Peers;
 use grid::state::Release;
 use grid::state::bundle::Content;
@@ -346,7 +346,7 @@ impl History {
                 }
             },
         };
-        push(&loaded.mesh, &orders, ports).unwrap()
+        push_with(&loaded.mesh, &orders, DeployOptions::default(), ports).unwrap()
     }
 
     /// As `grid rotate --site` does it: one renewal at a time.

@@ -17,7 +17,7 @@ use crate::compose::Composer;
 use crate::delivery::CourierSettings;
 use crate::mesh::{Hold, hold_reason, set_hold_in};
 use crate::ops::status;
-use crate::push::{Hooks, Named, Ports, PushOptions, maintenance, survey};
+use crate::push::{Hooks, Ports, PushOptions, maintenance, survey};
 use crate::store::{Store as _, SystemRandom};
 use crate::types::{FindingKind, NodeName};
 
@@ -175,14 +175,7 @@ fn set_drained(
     let mut settings = CourierSettings::new(writing.folder.clone());
     let gate = context.gate()?;
     settings.passphrases = context.ui.passphrase_prompt(&gate);
-    let options = PushOptions {
-        named: Named::Behind,
-        max_rounds: None,
-        max_failures: None,
-        take_over: false,
-        sender: String::new(),
-        today: context.today,
-    };
+    let options = PushOptions::behind(context.today);
     let print_note = context.ui.stderr_printer();
     let ports = Ports {
         couriers: &mut context.couriers(settings, &writing.loaded),

@@ -90,12 +90,8 @@ impl Push {
         let mut context = Context::for_library(self.directory, self.identity, self.stop, typed);
         context.select_environment(self.environment);
         let (directory, loaded) = context.load()?;
-        let request = PushRequest::new(targets(
-            &context,
-            (&directory, &loaded),
-            &self.machines,
-            false,
-        )?);
+        let targets = targets(&context, (&directory, &loaded), &self.machines, false)?;
+        let request = PushRequest::new(targets, context.today);
         let mut terminal = Terminal {
             context: &mut context,
             listener: Some(&mut on_event),

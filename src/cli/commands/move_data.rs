@@ -11,7 +11,7 @@ use crate::cli::duration::parse_wait;
 use crate::mesh::set_nodes_in;
 use crate::ops::layout::services_to_move;
 use crate::ops::push::{PushRequest, Targets, no_preparation};
-use crate::push::DataOptions;
+use crate::push::{DataOptions, DeployOptions};
 
 /// Arguments of `grid move`.
 #[derive(Debug, Args)]
@@ -70,12 +70,15 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
     }
     let request = PushRequest {
         wait: arguments.wait,
-        keeps_image_names: true,
-        data: DataOptions {
-            moves,
-            ..DataOptions::default()
+        deploy: DeployOptions {
+            keeps_image_names: true,
+            data: DataOptions {
+                moves,
+                ..DataOptions::default()
+            },
+            ..DeployOptions::default()
         },
-        ..PushRequest::new(Targets::Behind)
+        ..PushRequest::new(Targets::Behind, context.today)
     };
     let declaration = context.load()?;
     push::deploy(context, declaration, &request, &no_preparation)

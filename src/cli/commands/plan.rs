@@ -68,11 +68,9 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
         &arguments.nodes,
         arguments.all,
     )?;
-    let request = PushRequest {
-        resume: arguments.resume,
-        allows_older: arguments.older,
-        ..PushRequest::new(targets)
-    };
+    let mut request = PushRequest::new(targets, context.today);
+    request.deploy.resume = arguments.resume;
+    request.allows_older = arguments.older;
     let mut dry_run = DryRun::open(&mut Terminal::new(context), (directory, loaded), &request)?;
     let mut accounts = Vec::new();
     let (Plan { rounds, actions }, result) = dry_run.plan(Observer {

@@ -21,10 +21,10 @@ use crate::ops::push::{
 };
 use crate::ops::store::MAX_JOURNAL_ENTRIES;
 use crate::push::problems::{blocking_holds, data_problems};
-use crate::push::{DataOptions, PushResult};
+use crate::push::{DataOptions, DeployOptions, PushOptions, PushResult};
 
 /// Arguments of `grid push`.
-#[derive(Debug, Clone, Default, Args)]
+#[derive(Debug, Args)]
 #[command(
     override_usage = "grid push [OPTIONS] <NODE>...\n       grid push [OPTIONS] --behind\n       grid push [OPTIONS] --all"
 )]
@@ -43,40 +43,40 @@ use crate::push::{DataOptions, PushResult};
 pub struct Arguments {
     /// Machines to send to: names or @TAG
     #[arg(value_name = "NODE", conflicts_with_all = ["behind", "all"])]
-    pub nodes: Vec<String>,
+    nodes: Vec<String>,
     /// Send only to machines that are behind
     #[arg(long, conflicts_with = "all")]
-    pub behind: bool,
+    behind: bool,
     /// Push to every machine that is not on hold
     #[arg(long)]
-    pub all: bool,
+    all: bool,
     /// Show what would be minted and sent, without changing anything
     #[arg(long)]
-    pub dry_run: bool,
+    dry_run: bool,
     /// Continue halted rollouts. Without machines, implies --behind
     #[arg(long)]
-    pub resume: bool,
+    resume: bool,
     /// Maximum number of concurrent sends
     #[arg(long, value_name = "N", default_value_t = DEFAULT_PARALLEL, value_parser = clap::value_parser!(u16).range(1..=1024))]
-    pub parallel: u16,
+    parallel: u16,
     /// Maximum rounds after the first. Default: twice the longest consumer chain, plus four
     #[arg(long, value_name = "N")]
-    pub max_rounds: Option<usize>,
+    max_rounds: Option<usize>,
     /// Timeout for the whole send to one machine (90s, 10m). Default: only per-step timeouts apply
     #[arg(long, value_name = "TIME", value_parser = parse_limit)]
-    pub timeout: Option<Duration>,
+    timeout: Option<Duration>,
     /// Stop sending after N machines fail, except to providers that consumers are waiting for
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
-    pub max_failures: Option<u32>,
+    max_failures: Option<u32>,
     /// Replace a machine's release even if another store sent it
     #[arg(long)]
-    pub take_over: bool,
+    take_over: bool,
     /// Push even if the last push used a newer declaration or a newer version of grid
     #[arg(long)]
-    pub older: bool,
+    older: bool,
     /// Wait up to TIME for another push to finish (10m if TIME is omitted)
     #[arg(long, value_name = "TIME", num_args = 0..=1, require_equals = true, default_missing_value = "10m", value_parser = parse_wait)]
-    pub wait: Option<Duration>,
+    wait: Option<Duration>,
     /// Let SERVICE use an empty or outdated copy of its data, and run the migrations on it. Sets aside a database
     /// that its container has outside `persist`
     #[arg(long, value_name = "SERVICE")]
@@ -151,18 +151,24 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
         arguments.all,
     )?;
     let request = PushRequest {
-        resume: arguments.resume,
-        take_over: arguments.take_over,
+        options: PushOptions {
+            take_over: arguments.take_over,
+            max_rounds: arguments.max_rounds,
+            max_failures: arguments
+                .max_failures
+                .map(|max| usize::try_from(max).unwrap_or(usize::MAX)),
+            ..PushOptions::behind(context.today)
+        },
+        deploy: DeployOptions {
+            resume: arguments.resume,
+            data: arguments.data_options(context, (&directory, &loaded))?,
+            ..DeployOptions::default()
+        },
         allows_older: arguments.older,
         parallel: arguments.parallel,
-        max_rounds: arguments.max_rounds,
-        max_failures: arguments
-            .max_failures
-            .map(|max| usize::try_from(max).unwrap_or(usize::MAX)),
         timeout: arguments.timeout,
         wait: arguments.wait,
-        data: arguments.data_options(context, (&directory, &loaded))?,
-        ..PushRequest::new(targets)
+        ..PushRequest::new(targets, context.today)
     };
     let execute = if arguments.dry_run { dry_run } else { deploy };
     execute(context, (directory, loaded), &request, &|mesh, store, _| {
@@ -241,7 +247,7 @@ pub(super) fn dry_run(
     recipients::note_pending(context, &access);
     let result = dry_run.run(&mut Terminal::new(context), prepare)?;
     if !context.ui.json {
-        let mode = match request.take_over {
+        let mode = match request.options.take_over {
             true => summary::Mode::InspectingDryRun,
             false => summary::Mode::DryRun,
         };

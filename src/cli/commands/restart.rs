@@ -13,6 +13,7 @@ use crate::cli::output::phrases::first_of;
 use crate::compose::Composer;
 use crate::ops::push::{Preparation, PushRequest, Targets};
 use crate::ops::{restart, site_service};
+use crate::push::DeployOptions;
 
 /// Arguments of `grid restart`.
 #[derive(Debug, Args)]
@@ -65,9 +66,12 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
     }
     let request = PushRequest {
         wait: arguments.wait,
-        keeps_image_names: true,
-        restarts_site_daemons: is_site,
-        ..PushRequest::new(Targets::selected(&nodes))
+        deploy: DeployOptions {
+            keeps_image_names: true,
+            restarts_site_daemons: is_site,
+            ..DeployOptions::default()
+        },
+        ..PushRequest::new(Targets::selected(&nodes), today)
     };
     let prepare: Preparation<'_, CommandError> = &|mesh, store, sources| {
         let state = store.load()?;

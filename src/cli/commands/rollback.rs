@@ -12,7 +12,7 @@ use crate::cli::ui::Line;
 use crate::delivery::{CourierSettings, Gate};
 use crate::mesh::{Mesh, Service};
 use crate::ops::push::{Preparation, PushRequest, Targets};
-use crate::push::{RollbackError, roll_back_services, with_followers};
+use crate::push::{DeployOptions, RollbackError, roll_back_services, with_followers};
 use crate::types::{ServiceName, nearest};
 
 /// Arguments of `grid rollback`.
@@ -51,12 +51,16 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
     let nodes = affected.iter().flat_map(|service| &service.nodes);
     let nodes = nodes.filter_map(|node| loaded.mesh.nodes.get(node));
     let nodes = nodes.filter(|node| node.hold_in_force(context.today).is_none());
+    let targets = Targets::selected(nodes.map(|node| &node.name));
     let request = PushRequest {
         allows_older: arguments.older,
         wait: arguments.wait,
-        keeps_image_names: true,
+        deploy: DeployOptions {
+            keeps_image_names: true,
+            ..DeployOptions::default()
+        },
         rolled_back: affected.iter().map(|it| it.name.clone()).collect(),
-        ..PushRequest::new(Targets::selected(nodes.map(|node| &node.name)))
+        ..PushRequest::new(targets, context.today)
     };
     let has_small_store = context.location(&directory)?.has_small_quota();
     let mut settings = CourierSettings::new(directory.clone());

@@ -16,7 +16,7 @@ use crate::ops::store::{Reading, superseded_by};
 use crate::ops::unfetched::Unfetched;
 use crate::push::plan::Plan;
 use crate::push::{
-    DryRunDispatch, Hooks, Ports, PushError, PushOptions, PushResult, pending_images,
+    DeployOptions, DryRunDispatch, Hooks, Ports, PushError, PushOptions, PushResult, pending_images,
 };
 use crate::store::{MeshStore, SystemRandom};
 use crate::types::FindingKind;
@@ -54,7 +54,7 @@ impl<'a> DryRun<'a> {
         sources.preload(loaded, &state.fleet);
         let unfetched = Unfetched::find(directory, loaded, &sources);
         if let Some(store) = &mut real {
-            let loss = unfetched.loss(store, state, frontend.today(), &request.rolled_back)?;
+            let loss = unfetched.loss(store, state, request.options.today, &request.rolled_back)?;
             refuse_file_loss(loss)?;
         }
         let sources: Arc<dyn Sources> = sources;
@@ -65,7 +65,7 @@ impl<'a> DryRun<'a> {
             request,
             &sources,
             &unfetched,
-            frontend.today(),
+            request.options.today,
         );
         drop(unfetched);
         let images = pending_images(&state.world(mesh));
@@ -74,7 +74,7 @@ impl<'a> DryRun<'a> {
             frontend.notify(Notice::Finding(finding));
         }
         Ok(Self {
-            options: request.options(mesh, frontend.sender(git), frontend.today())?,
+            options: request.resolve_options(mesh, frontend.sender(git))?,
             has_small_store: real.as_ref().is_some_and(MeshStore::has_small_quota),
             store: DryRunStore::new(state.clone(), real.map(Box::new)),
             reading,
@@ -96,9 +96,10 @@ impl<'a> DryRun<'a> {
         };
         let hooks = Hooks {
             plan: Some(&plan),
-            ..self
-                .request
-                .hooks(observer.note, observer.remark, self.has_small_store)
+            note: Some(observer.note),
+            remark: Some(observer.remark),
+            has_small_store: self.has_small_store,
+            ..Hooks::default()
         };
         let (mesh, deploy) = (&self.reading.loaded.mesh, self.request.deploy_options());
         let result = preview(mesh, &self.options, deploy, ports, hooks)?;
@@ -114,7 +115,7 @@ impl<'a> DryRun<'a> {
         let (reading, request) = (&self.reading, self.request);
         let mesh = &reading.loaded.mesh;
         prepare(mesh, &mut self.store, &self.sources)?;
-        let mut inspectors = request.take_over.then(|| {
+        let mut inspectors = request.options.take_over.then(|| {
             let settings = request.courier_settings(&reading.folder, Gate::default());
             frontend.couriers(settings, &reading.loaded)
         });
@@ -141,10 +142,16 @@ impl<'a> DryRun<'a> {
                 hear: &mut |event| (observer.event)(&event),
             };
             let hooks = Hooks {
-                keeps_image_names: true,
-                ..request.hooks(observer.note, observer.remark, self.has_small_store)
+                note: Some(observer.note),
+                remark: Some(observer.remark),
+                has_small_store: self.has_small_store,
+                ..Hooks::default()
             };
-            let result = preview(mesh, &self.options, request.deploy_options(), ports, hooks)?;
+            let deploy = DeployOptions {
+                keeps_image_names: true,
+                ..request.deploy_options()
+            };
+            let result = preview(mesh, &self.options, deploy, ports, hooks)?;
             for loss in take_over.iter().flat_map(|found| found.losses(mesh)) {
                 (observer.note)(loss);
             }

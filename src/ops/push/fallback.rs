@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::{Frontend, Notice, Purpose, PushRequest, Targets};
 use crate::compose::sources::Sources;
 use crate::ops::store::Writing;
-use crate::push::{PushResult, last_delivery, roll_back_services};
+use crate::push::{DeployOptions, PushResult, last_delivery, roll_back_services};
 use crate::store::Store as _;
 use crate::types::FindingKind;
 
@@ -42,8 +42,11 @@ pub(crate) fn prepare_fallback<F: Frontend>(
                     purpose: Purpose::Fallback,
                     allows_older: first.allows_older,
                     wait: first.wait,
-                    keeps_image_names: true,
-                    ..PushRequest::new(Targets::Behind)
+                    deploy: DeployOptions {
+                        keeps_image_names: true,
+                        ..DeployOptions::default()
+                    },
+                    ..PushRequest::new(Targets::Behind, frontend.today())
                 });
                 format!(
                     "the new version of {name} has failed, so its previous version starts on the moved data; the command fails in any case"

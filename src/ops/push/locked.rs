@@ -54,7 +54,7 @@ pub(crate) fn run_push<F: Frontend>(
         gate.defer_interruption();
     }
     let sender = frontend.sender(writing.git.as_ref());
-    let options = request.options(&loaded.mesh, sender, frontend.today())?;
+    let options = request.resolve_options(&loaded.mesh, sender)?;
     let mut couriers = frontend
         .couriers(request.courier_settings(directory, gate.clone()), loaded)
         .fully_verifying(fully_verified(&options.named, fleet));
@@ -119,11 +119,14 @@ pub(crate) fn run_push<F: Frontend>(
             },
         };
         let hooks = Hooks {
+            note: Some(observer.note),
+            remark: Some(observer.remark),
             confirm_stopped: Some(&*stop_prompt),
             progress: Some(observer.progress),
             shows_findings_inline,
             rejected_hosts,
-            ..request.hooks(observer.note, observer.remark, has_small_store)
+            has_small_store,
+            ..Hooks::default()
         };
         let result = push_with_hooks(mesh, &options, request.deploy_options(), ports, hooks)?;
         if mesh.signals.is_some()
@@ -205,7 +208,7 @@ pub(super) fn warnings(
     let is_moving = records
         .flat_map(|data| &data.transfer)
         .any(|transfer| transfer.committed.is_some());
-    if request.data.moves.is_empty() && !is_moving && request.purpose != Purpose::Fallback {
+    if request.deploy.data.moves.is_empty() && !is_moving && request.purpose != Purpose::Fallback {
         warnings.extend(data_left_behind(loaded, fleet));
     }
     warnings

@@ -78,7 +78,7 @@ impl<'a> NewHosts<'a> {
         let hooks = Hooks {
             plan: Some(&plan),
             remote: Some(Remote::dry_run(Assumption::Available)),
-            ..request.hooks(&drop, &drop, false)
+            ..Hooks::default()
         };
         push_with_hooks(
             self.mesh,

@@ -29,7 +29,7 @@ pub(crate) fn preview(
         hooks.remote = Some(Remote::dry_run(Assumption::Available));
         return push_with_hooks(mesh, options, deploy, ports, hooks);
     }
-    let certain = certain_problems(mesh, options, deploy, &mut ports, &hooks)?;
+    let certain = certain_problems(mesh, options, deploy.clone(), &mut ports)?;
     hooks.remote = Some(Remote::dry_run(Assumption::AsRecorded));
     let mut result = push_with_hooks(mesh, options, deploy, ports, hooks)?;
     if let Some(certain) = certain {
@@ -44,7 +44,6 @@ fn certain_problems(
     options: &PushOptions,
     deploy: DeployOptions,
     ports: &mut Ports<'_>,
-    hooks: &Hooks<'_>,
 ) -> Result<Option<Vec<OpenProblem>>, PushError> {
     let state = ports.store.load()?;
     let records = track(mesh, &state);
@@ -68,8 +67,6 @@ fn certain_problems(
     };
     let hooks = Hooks {
         remote: Some(Remote::dry_run(Assumption::Available)),
-        data: hooks.data.clone(),
-        keeps_image_names: hooks.keeps_image_names,
         ..Hooks::default()
     };
     Ok(Some(

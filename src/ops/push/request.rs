@@ -8,8 +8,8 @@ use jiff::civil::Date;
 
 use crate::delivery::{CourierSettings, Gate};
 use crate::mesh::{Mesh, SelectError, Selector, select};
-use crate::push::{DataOptions, DeployOptions, Hooks, Named, PushOptions};
-use crate::types::{Finding, NodeName, ServiceName};
+use crate::push::{DeployOptions, Named, PushOptions};
+use crate::types::{NodeName, ServiceName};
 
 pub(crate) const DEFAULT_PARALLEL: u16 = 16;
 
@@ -70,60 +70,44 @@ pub(crate) enum Purpose {
 pub(crate) struct PushRequest {
     pub purpose: Purpose,
     pub targets: Targets,
-    /// Whether halted rollouts continue.
-    pub resume: bool,
-    pub take_over: bool,
+    /// [`Self::resolve_options`] adds the machines and the sender.
+    pub options: PushOptions,
+    pub deploy: DeployOptions,
     /// Whether a declaration may be pushed that a later push has superseded.
     pub allows_older: bool,
     pub parallel: u16,
-    pub max_rounds: Option<usize>,
-    pub max_failures: Option<usize>,
     /// For the whole send to one machine.
     pub timeout: Option<Duration>,
     /// The longest wait for the lock.
     pub wait: Option<Duration>,
-    pub data: DataOptions,
-    /// Whether the names of images keep their stored IDs.
-    pub keeps_image_names: bool,
-    /// Whether the site daemons of the targets are restarted.
-    pub restarts_site_daemons: bool,
     /// The services that the command rolls back.
     pub rolled_back: BTreeSet<ServiceName>,
 }
 
 impl PushRequest {
-    pub fn new(targets: Targets) -> Self {
+    pub fn new(targets: Targets, today: Date) -> Self {
         Self {
             purpose: Purpose::Deploy,
             targets,
-            resume: false,
-            take_over: false,
+            options: PushOptions::behind(today),
+            deploy: DeployOptions::default(),
             allows_older: false,
             parallel: DEFAULT_PARALLEL,
-            max_rounds: None,
-            max_failures: None,
             timeout: None,
             wait: None,
-            data: DataOptions::default(),
-            keeps_image_names: false,
-            restarts_site_daemons: false,
             rolled_back: BTreeSet::new(),
         }
     }
 
-    pub(super) fn options(
+    pub(super) fn resolve_options(
         &self,
         mesh: &Mesh,
         sender: String,
-        today: Date,
     ) -> Result<PushOptions, SelectError> {
         Ok(PushOptions {
-            named: self.targets.resolve(mesh, today)?,
-            max_rounds: self.max_rounds,
-            max_failures: self.max_failures,
-            take_over: self.take_over,
+            named: self.targets.resolve(mesh, self.options.today)?,
             sender,
-            today,
+            ..self.options.clone()
         })
     }
 
@@ -131,29 +115,13 @@ impl PushRequest {
         matches!(self.targets, Targets::All)
     }
 
+    /// The options for a push that starts now.
     pub(super) fn deploy_options(&self) -> DeployOptions {
         DeployOptions {
-            resume: self.resume,
             keeps_all_versions: true,
             now: Some(jiff::Timestamp::now()),
-        }
-    }
-
-    pub(super) fn hooks<'a>(
-        &self,
-        note: &'a dyn Fn(Finding),
-        remark: &'a dyn Fn(String),
-        has_small_store: bool,
-    ) -> Hooks<'a> {
-        Hooks {
-            note: Some(note),
-            remark: Some(remark),
-            data: self.data.clone(),
-            keeps_image_names: self.keeps_image_names,
-            restarts_site_daemons: self.restarts_site_daemons,
             names_all: self.names_all(),
-            has_small_store,
-            ..Hooks::default()
+            ..self.deploy.clone()
         }
     }
 

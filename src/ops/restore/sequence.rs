@@ -63,7 +63,7 @@ pub(crate) fn recover<F: RecoveryFrontend>(
         let request = PushRequest {
             purpose,
             wait,
-            ..PushRequest::new(Targets::All)
+            ..PushRequest::new(Targets::All, frontend.today())
         };
         let declaration = frontend.declaration()?;
         run_push(frontend, declaration, &request, &no_preparation)

@@ -101,7 +101,7 @@ impl DataSteps<'_, '_> {
             self.report_failure(&error, self.transfer_places(self.name).next());
         }
         let failures = self.unfinished_places(self.name);
-        if self.inputs.hooks.data.intent(self.name) == Intent::Accept {
+        if self.inputs.deploy.data.intent(self.name) == Intent::Accept {
             self.abandon_former_places();
         }
         Ok(failures)

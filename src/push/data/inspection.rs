@@ -75,7 +75,7 @@ impl DataSteps<'_, '_> {
                 place,
                 inspection: self.inspection_of(copy, &observations),
                 usage: self.usage(copy, place),
-                intent: inputs.hooks.data.intent(name),
+                intent: inputs.deploy.data.intent(name),
             };
             if let Some(database) = candidate.database_on_separate_target() {
                 let target = (name.clone(), place.node.clone(), database.to_owned());

@@ -19,7 +19,7 @@ impl DataSteps<'_, '_> {
             .data
             .compared
             .insert((place.node.clone(), name.clone()));
-        let is_accepted = self.inputs.hooks.data.intent(name) == Intent::Accept;
+        let is_accepted = self.inputs.deploy.data.intent(name) == Intent::Accept;
         let is_redundant = !is_accepted && self.has_no_unique_file(place)?;
         if is_accepted || is_redundant {
             self.progress.round.record_release();
@@ -79,7 +79,7 @@ impl DataSteps<'_, '_> {
         else {
             return Ok(());
         };
-        succession.is_accepted = self.inputs.hooks.data.intent(name) == Intent::Accept;
+        succession.is_accepted = self.inputs.deploy.data.intent(name) == Intent::Accept;
         succession.without_files.clear();
         for old in succession
             .abandoned_files

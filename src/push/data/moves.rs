@@ -61,7 +61,7 @@ impl Planner<'_> {
     }
 
     pub fn possible_moves(&self) -> Vec<Moves> {
-        let ordered = &self.inputs.hooks.data.moves;
+        let ordered = &self.inputs.deploy.data.moves;
         let records = self.state.deployments.data.services.iter();
         let wanted = records.filter(|(name, data)| {
             ordered.contains(*name)

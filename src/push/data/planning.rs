@@ -92,7 +92,7 @@ impl Planner<'_> {
             let Some(service) = self.mesh.services.get(name) else {
                 continue;
             };
-            let is_accepted = self.inputs.hooks.data.intent(name) == Intent::Accept;
+            let is_accepted = self.inputs.deploy.data.intent(name) == Intent::Accept;
             for place in unmerged(self.mesh, service, data).map(|copy| &copy.place) {
                 let is_compared = self
                     .progress

@@ -37,7 +37,7 @@ impl Planner<'_> {
     fn replaceable_image(&self, service: &Service) -> Option<Digest> {
         let name = &service.name;
         let source = self.mesh.image_source(name)?;
-        if self.inputs.hooks.keeps_image_names {
+        if self.inputs.deploy.keeps_image_names {
             return None;
         }
         let image = match self.is_rolled_back(name) {
@@ -76,7 +76,7 @@ impl Planner<'_> {
         let is_known = self.declared_image(name).is_some();
         match self.mesh.image_source(name) {
             None => false,
-            Some(ImageSource::Name(_)) => !is_known || !self.inputs.hooks.keeps_image_names,
+            Some(ImageSource::Name(_)) => !is_known || !self.inputs.deploy.keeps_image_names,
             Some(_) => !is_known && !self.is_rolled_back(name),
         }
     }

@@ -22,7 +22,7 @@ impl Planner<'_> {
                         || self.rolls_back(name, held, release))
             })
         };
-        let accepted = &self.inputs.hooks.data.accepted;
+        let accepted = &self.inputs.deploy.data.accepted;
         let names = release.services.keys();
         let names = Vec::from_iter(
             names

@@ -102,7 +102,9 @@ impl Planner<'_> {
             }
             for id in held_on(world, node) {
                 if is_testable(self.mesh, &id)
-                    && (accounts.insert(account(&id)) || !self.inputs.hooks.names_all || has_failed)
+                    && (accounts.insert(account(&id))
+                        || !self.inputs.deploy.names_all
+                        || has_failed)
                 {
                     due.insert(id);
                 }

@@ -102,7 +102,7 @@ impl Planner<'_> {
 
     /// The old binding may then lead to a former copy, or its consumer is stopped until the send.
     fn has_transferred_data(&self) -> bool {
-        let options = &self.inputs.hooks.data;
+        let options = &self.inputs.deploy.data;
         self.progress.data.has_paused() || !options.moves.is_empty() || !options.accepted.is_empty()
     }
 

@@ -108,7 +108,7 @@ impl Rollouts<'_, '_> {
         let restart_halt = deployment.restart_halt.iter().map(|restart| &restart.halt);
         let mut halts = deployment.halt.iter().chain(restart_halt);
         self.inputs.deploy.resume
-            || (self.inputs.hooks.data.accepted.contains(name)
+            || (self.inputs.deploy.data.accepted.contains(name)
                 && halts.all(|halt| halt.cause.starts_with("persist:")))
     }
 

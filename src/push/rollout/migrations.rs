@@ -18,10 +18,10 @@ pub(in crate::push) fn start_migrations(
 ) -> Result<(), StoreError> {
     let stored = state.deployments.services.iter();
     let due = stored.filter(|(name, stored)| {
-        stored.migrates_on.is_some() || inputs.hooks.data.migrated.contains(*name)
+        stored.migrates_on.is_some() || inputs.deploy.data.migrated.contains(*name)
     });
     for name in Vec::from_iter(due.map(|(name, _)| name.clone())) {
-        if inputs.hooks.data.migrated.contains(&name) {
+        if inputs.deploy.data.migrated.contains(&name) {
             state.edit_deployment(&name, |deployment| deployment.halt = None);
         }
         repeat_migration(inputs, state, &name)?;

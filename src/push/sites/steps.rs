@@ -44,7 +44,7 @@ impl Daemons {
 
 impl Planner<'_> {
     pub fn restart_site_daemons(&self) -> Option<RestartDaemons> {
-        let is_requested = self.inputs.hooks.restarts_site_daemons;
+        let is_requested = self.inputs.deploy.restarts_site_daemons;
         self.daemons(|node| is_requested && self.options.names(node))
             .map(RestartDaemons)
     }

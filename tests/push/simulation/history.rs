@@ -481,7 +481,7 @@ impl History {
         };
         invariants::note_uncertain(self);
         rollouts::before_push(self, &mesh);
-        let (sources, deploy) = (self.rollouts.sources(), self.rollouts.options);
+        let (sources, deploy) = (self.rollouts.sources(), self.rollouts.options.clone());
         let pretended = self.pretend(&mesh, &orders, plan);
         let dies_at = match plan.death {
             Some(Death::BeforeCommit(n)) => Some((n, Fault::DieBefore)),
@@ -627,7 +627,7 @@ impl History {
             chance: &mut chance,
             hear: &mut |event| hear(&event, &mut sendings, false),
         };
-        push::push_with(mesh, orders, self.rollouts.options, ports).ok()?;
+        push::push_with(mesh, orders, self.rollouts.options.clone(), ports).ok()?;
         Some(sendings)
     }
 

@@ -35,11 +35,6 @@ use crate::types::{Digest, Era, StoreId};
 
 const STORE: StoreId = StoreId([1; 8]);
 const TODAY: jiff::civil::Date = jiff::civil::date(2026, 1, 1);
-const DEPLOY: DeployOptions = DeployOptions {
-    resume: true,
-    keeps_all_versions: false,
-    now: None,
-};
 static IDENTITY: LazyLock<Identity> = LazyLock::new(Identity::generate);
 
 /// Takes no commit from a controller that has crashed.
@@ -114,6 +109,14 @@ fn options(nodes: &[&str]) -> PushOptions {
     }
 }
 
+fn deploy_options(data: DataOptions) -> DeployOptions {
+    DeployOptions {
+        resume: true,
+        data,
+        ..DeployOptions::default()
+    }
+}
+
 impl Controller {
     pub fn new(declaration: &str) -> Self {
         let (network, (loaded, sources)) = (Network::default(), load(declaration));
@@ -163,15 +166,15 @@ impl Controller {
                 data: network.clone(),
                 images: network,
             }),
-            data,
             note: Some(&|note| {
                 trace(format_args!("    note: {note}"));
                 self.findings.borrow_mut().push_str(&format!("{note}\n"));
             }),
             ..Hooks::default()
         };
+        let deploy = deploy_options(data);
         let result =
-            push_with_hooks(&self.loaded.mesh, &options(nodes), DEPLOY, ports, hooks).ok()?;
+            push_with_hooks(&self.loaded.mesh, &options(nodes), deploy, ports, hooks).ok()?;
         result
             .problems
             .iter()
@@ -213,7 +216,8 @@ impl Controller {
             plan: Some(&plan),
             ..Hooks::default()
         };
-        let result = preview(&self.loaded.mesh, &options(nodes), DEPLOY, ports, hooks).unwrap();
+        let deploy = deploy_options(DataOptions::default());
+        let result = preview(&self.loaded.mesh, &options(nodes), deploy, ports, hooks).unwrap();
         (plan.into_inner(), result)
     }
 
