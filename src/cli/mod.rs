@@ -8,7 +8,6 @@ mod duration;
 mod environment;
 pub mod exit;
 mod frontend;
-pub mod git;
 mod help;
 mod hints;
 mod interrupt;

@@ -1,3 +1,3 @@
 //! Templates, files and secrets on the controller.
 
-pub use crate::ops::sources::{FindIdentity, FsSources, StderrHandler};
+pub use crate::ops::sources::FsSources;

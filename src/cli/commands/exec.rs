@@ -25,7 +25,6 @@ const TERMINAL_TIMEOUT: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// Arguments of `grid exec`.
 #[derive(Debug, Args)]
-#[non_exhaustive]
 #[command(after_help = "Examples:\n  \
         grid exec @web -- uptime                      on all machines with a tag\n  \
         grid exec --service app -- ls app             on the service's machines, in its directory\n  \

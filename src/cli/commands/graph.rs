@@ -11,7 +11,6 @@ use crate::ops::status::evaluate;
 
 /// Arguments of `grid graph`.
 #[derive(Debug, Args)]
-#[non_exhaustive]
 #[command(after_help = "Examples:\n  \
         grid graph                 Mermaid, for a Markdown page or a pull request\n  \
         grid graph --format dot    for Graphviz\n\n\
