@@ -16,7 +16,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::process::{Command, Output};
 use std::time::Instant;
 
-use grid::kinds::{Account, Connection, Owner};
+use grid::kinds::{Account, Owner};
 use grid::types::{Era, Generation, Salt, Secret, ServiceName};
 
 /// A server from `tests/beds/support/database-servers.sh`. Stopped on drop.
@@ -117,8 +117,8 @@ fn measure(name: &str, count: usize) {
         let list = kind.list(owner, accounts, &|_| Ok(String::new())).unwrap();
         let render = began.elapsed().as_secs_f64() * 1e3;
         fs::write(directory.join("list"), list.content.expose()).unwrap();
-        let connection = Connection::new(provides.declared_endpoint().unwrap());
-        let [load, check] = kind.scripts(owner, connection).map(|script| {
+        let connection = provides.connection(provides.declared_endpoint().unwrap());
+        let [load, check] = kind.scripts(owner, &connection).map(|script| {
             let began = Instant::now();
             let status = Command::new("sh")
                 .args(["-c", &provides.runs.of(script).0])

@@ -129,6 +129,8 @@ impl Sample {
             provider: provider(),
             host: None,
             port: 5672,
+            tls: false,
+            ca: None,
             runs: crate::kinds::ExecOptions::default(),
         };
         let declared = Service {

@@ -348,7 +348,8 @@ fn binding(
         provider: name,
     };
     let account = account(owner, secret, &consumer.name, &consumption.wants);
-    Some(provides.provider.kind().binding(&endpoint, &account))
+    let connection = provides.connection(endpoint);
+    Some(provides.provider.kind().binding(&connection, &account))
 }
 
 fn account<'a>(

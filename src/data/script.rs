@@ -10,7 +10,7 @@ use super::streams::QueuedInput;
 use super::{DataError, Result};
 use crate::delivery::invocation::ScriptExit;
 use crate::delivery::{Couriers, Target, container_data};
-use crate::kinds::{Connection, Endpoint, Owner, Provider, data_argument};
+use crate::kinds::{Endpoint, Owner, Provider, data_argument};
 use crate::mesh::application::unit_prefix;
 use crate::mesh::{Mesh, Node, SecretSource};
 use crate::shell_library;
@@ -166,15 +166,14 @@ fn add_server_actions(
         ("is_same", flag(request.call.is_same)),
         ("is_forced", flag(request.is_forced)),
     ];
-
-    let connection = Connection::new(request.service.admin_endpoint(server.clone()));
-    let engine = match provides.provider.without_tls() {
+    let connection = provides.connection(request.service.admin_endpoint(server.clone()));
+    let engine = match &provides.provider {
         Provider::Rabbitmq(broker) => {
             broker.count_script(&Vec::from_iter(request.call.items.iter().map(Item::name)))
         }
         _ => provides
             .provider
-            .data_script(owner(request), connection, &variables)
+            .data_script(owner(request), &connection, &variables)
             .ok_or_else(no_databases)?,
     };
     let traits = request.service.traits();

@@ -152,7 +152,7 @@ impl Desk {
             .provider
             .kind()
             .binding(
-                &endpoint,
+                &Connection::new(endpoint),
                 &self.account(0, generation, &sample.wants[wants]),
             )
             .unwrap()
@@ -263,7 +263,11 @@ fn lists_and_scripts_contain_no_plaintext_password() {
         assert!(names_an_account(&list));
         assert!(!list.contains("planted-secret"));
         let kind = sample.provider.kind();
-        for Script(text) in [kind.load(desk.owner()), kind.check(desk.owner())] {
+        let to = Connection::new(Endpoint {
+            host: "127.0.0.1".into(),
+            port: 1,
+        });
+        for Script(text) in kind.scripts(desk.owner(), &to) {
             assert!(!text.contains("planted-secret") && !text.trim().is_empty());
         }
     }
@@ -316,7 +320,11 @@ fn wants_of_another_kind_are_rejected() {
             };
             let list = kind.list(desk.owner(), std::slice::from_ref(&account), &template);
             assert_eq!(list.map(|_| ()), refused);
-            assert_eq!(kind.binding(&endpoint, &account).map(|_| ()), refused);
+            assert_eq!(
+                kind.binding(&Connection::new(endpoint), &account)
+                    .map(|_| ()),
+                refused
+            );
         }
     }
 }

@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Wants;
 use super::kind::{
-    Account, Binding, Endpoint, Entry, GrantList, KindError, Owner, ProviderKind, Script,
+    Account, Binding, Connection, Entry, GrantList, KindError, Owner, ProviderKind, Script,
     SettingError, Templates, Value,
 };
 use crate::template::blocks::loop_variables;
@@ -163,7 +163,7 @@ fn account_value(account: &Account<'_>) -> Result<minijinja::Value, KindError> {
 }
 
 impl ProviderKind for Custom {
-    fn default_port(&self) -> Option<u16> {
+    fn default_port(&self, _: bool) -> Option<u16> {
         None
     }
 
@@ -225,15 +225,12 @@ impl ProviderKind for Custom {
         })
     }
 
-    fn load(&self, _: Owner<'_>) -> Script {
-        Script(format!("{}\n", self.load.to_shell()))
+    fn scripts(&self, _: Owner<'_>, _: &Connection) -> [Script; 2] {
+        [&self.load, &self.check].map(|command| Script(format!("{}\n", command.to_shell())))
     }
 
-    fn check(&self, _: Owner<'_>) -> Script {
-        Script(format!("{}\n", self.check.to_shell()))
-    }
-
-    fn binding(&self, endpoint: &Endpoint, account: &Account<'_>) -> Result<Binding, KindError> {
+    fn binding(&self, to: &Connection, account: &Account<'_>) -> Result<Binding, KindError> {
+        let endpoint = &to.endpoint;
         let username = account.username();
         let values = minijinja::context! {
             mesh => account.owner.mesh.as_str(),
@@ -290,6 +287,7 @@ impl ProviderKind for Custom {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::kinds::Endpoint;
     use crate::types::{Era, Generation, MeshName, Salt, ServiceName};
 
     #[test]
@@ -366,11 +364,11 @@ f52fbd32b2b3b86ff88ef6c490628285f482af15ddcb29541f94bcf526a3f6c7
 abababababababababababababababab 2f12179e753204041bc04bdae31639d55307176406ed291806edfd2e441b30e2
 ");
 
-        let endpoint = Endpoint {
+        let to = Connection::new(Endpoint {
             host: "::1".into(),
             port: 443,
-        };
-        let binding = custom.binding(&endpoint, &account).unwrap();
+        });
+        let binding = custom.binding(&to, &account).unwrap();
         let lines: Vec<String> = binding
             .entries
             .iter()
@@ -391,7 +389,7 @@ KEYS_TOKEN=hunter2
 
         let wants = Wants::Custom(CustomWants::default());
         let error = custom.binding(
-            &endpoint,
+            &to,
             &Account {
                 wants: &wants,
                 ..account

@@ -24,8 +24,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::percent::encode;
 use super::{
-    Account, Binding, Connection, Endpoint, Entry, GrantList, KindError, Owner, ProviderKind,
-    Script, Templates,
+    Account, Binding, Connection, Entry, GrantList, KindError, Owner, ProviderKind, Script,
+    Templates,
 };
 use crate::types::shell::ShellScript;
 use crate::types::{Command, Digest, Secret, SecretName};
@@ -153,13 +153,8 @@ fn grant_list(owner: Owner<'_>, rows: &str) -> GrantList {
     }
 }
 
-fn loopback(port: u16) -> Connection {
-    let host = "127.0.0.1".to_owned();
-    Connection::new(Endpoint { host, port })
-}
-
 impl<K: DatabaseKind> ProviderKind for K {
-    fn default_port(&self) -> Option<u16> {
+    fn default_port(&self, _: bool) -> Option<u16> {
         Some(K::PORT)
     }
 
@@ -201,23 +196,11 @@ impl<K: DatabaseKind> ProviderKind for K {
         Ok(grant_list(owner, K::REMOVAL_ROWS))
     }
 
-    fn load(&self, owner: Owner<'_>) -> Script {
-        script(self, owner, &loopback(K::PORT), "load")
+    fn scripts(&self, owner: Owner<'_>, to: &Connection) -> [Script; 2] {
+        ["load", "check"].map(|mode| script(self, owner, to, mode))
     }
 
-    fn check(&self, owner: Owner<'_>) -> Script {
-        script(self, owner, &loopback(K::PORT), "check")
-    }
-
-    fn scripts(&self, owner: Owner<'_>, connection: Connection) -> [Script; 2] {
-        ["load", "check"].map(|mode| script(self, owner, &connection, mode))
-    }
-
-    fn binding(&self, endpoint: &Endpoint, account: &Account<'_>) -> Result<Binding, KindError> {
-        self.binding_for(Connection::new(endpoint.clone()), account)
-    }
-
-    fn binding_for(&self, to: Connection, account: &Account<'_>) -> Result<Binding, KindError> {
+    fn binding(&self, to: &Connection, account: &Account<'_>) -> Result<Binding, KindError> {
         let endpoint = &to.endpoint;
         let (username, password) = (self.username(account), account.secret.expose());
         let authority = Secret::new(format!(
@@ -234,6 +217,6 @@ impl<K: DatabaseKind> ProviderKind for K {
             Entry::secret("password", password),
         ];
         entries.extend(to.certificates());
-        self.bind(account, entries, authority.expose(), &to)
+        self.bind(account, entries, authority.expose(), to)
     }
 }

@@ -11,15 +11,15 @@ const STATE: &str = "/etc/grid-servers";
 
 impl Provider {
     /// The script of the deploy step `secure`. `None` if the kind's packages install a closed server.
-    pub(crate) fn secure_script(&self, service: &str, port: u16) -> Option<String> {
+    pub(crate) fn secure_script(&self, service: &str, port: u16, tls: bool) -> Option<String> {
         let mut script = ShellScript::default();
         script.include(shell_library::PORTS);
-        match self.without_tls() {
+        match self {
             Self::Rabbitmq(_) => script
                 .set("states", STATE)
                 .include(include_str!("rabbitmq/secure.sh")),
             _ => self
-                .include_redis_passwords(service, port, &mut script)?
+                .include_redis_passwords(service, port, tls, &mut script)?
                 .include(include_str!("redis/secure.sh")),
         };
         Some(script.with_prelude())
@@ -29,13 +29,13 @@ impl Provider {
         &self,
         service: &str,
         port: u16,
+        tls: bool,
         script: &'s mut ShellScript,
     ) -> Option<&'s mut ShellScript> {
-        let Self::Redis(_) = self.without_tls() else {
+        let Self::Redis(_) = self else {
             return None;
         };
-        let is_tls = matches!(self, Self::Tls(_));
-        let (port, has_tls) = self.redis_admin_with_tls(port).unwrap_or((port, is_tls));
+        let (port, has_tls) = self.redis_admin_with_tls(port, tls).unwrap_or((port, tls));
         let has_admin = self.kind().admin_secret().is_some();
         script
             .set("states", STATE)
@@ -50,7 +50,7 @@ impl Provider {
     /// The lines that give the machine's password to the clients of a root script. Empty if the server cannot have one.
     pub(crate) fn machine_login(&self, port: u16, runs: &ExecOptions, is_packaged: bool) -> String {
         let mut script = ShellScript::default();
-        if let Self::Redis(redis) = self.without_tls()
+        if let Self::Redis(redis) = self
             && self.kind().admin_secret().is_none()
             && runs.via.is_none()
             && (is_packaged || !redis.has_own_client())
@@ -70,10 +70,11 @@ impl Provider {
         load: String,
         service: &str,
         port: u16,
+        tls: bool,
         owns_password: bool,
     ) -> String {
         let mut script = ShellScript::default();
-        match self.include_redis_passwords(service, port, &mut script) {
+        match self.include_redis_passwords(service, port, tls, &mut script) {
             Some(script) => script
                 .set("owns_password", if owns_password { "1" } else { "" })
                 .include(include_str!("redis/password_change.sh"))
@@ -94,7 +95,6 @@ impl Provider {
             format!("run `grid exec {node} -- mkdir -p {STATE}/{name}` and `grid push {node}`")
         };
         Some(match self {
-            Self::Tls(tls) => return tls.inner().closing_step(node, port, has_secure_step),
             Self::Redis(_) if has_secure_step => through_push(&format!("redis-{port}")),
             Self::Redis(_) => {
                 "set `requirepass` on the server, and `admin` in its `provides`".to_owned()

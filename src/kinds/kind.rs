@@ -90,7 +90,6 @@ impl Endpoint {
 
 /// The way that consumers reach a provider, for kinds whose scripts connect to the same server.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Connection {
     /// The address.
     pub endpoint: Endpoint,
@@ -229,7 +228,6 @@ pub type Templates<'a> = &'a dyn Fn(&str) -> Result<String, KindError>;
 
 /// An invalid setting in a `provides` table.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct SettingError {
     /// The key, with a dot before the key of a subtable.
     pub key: String,
@@ -241,13 +239,8 @@ pub struct SettingError {
 
 /// The behaviour of a provider kind, implemented on its settings. Every method is deterministic.
 pub trait ProviderKind {
-    /// The default port. `None` if the declaration must set one.
-    fn default_port(&self) -> Option<u16>;
-
-    /// The default port with `tls = true`.
-    fn default_tls_port(&self) -> Option<u16> {
-        self.default_port()
-    }
+    /// The default port, which may depend on TLS. `None` if the declaration must set one.
+    fn default_port(&self, tls: bool) -> Option<u16>;
 
     /// The files that the settings refer to, relative to the declaration.
     fn sources(&self) -> Vec<&ReleasePath> {
@@ -308,33 +301,12 @@ pub trait ProviderKind {
         self.list(owner, &[], templates)
     }
 
-    /// The script that creates, updates and revokes accounts to match the grant list. It changes only objects with the
-    /// owner's tag, and fails if an untagged object has a name that the list needs.
-    fn load(&self, owner: Owner<'_>) -> Script;
-
-    /// The read-only script that verifies the provider's accounts against the grant list.
-    fn check(&self, owner: Owner<'_>) -> Script;
-
     /// The load and check scripts for the server at a given address.
-    fn scripts(&self, owner: Owner<'_>, _connection: Connection) -> [Script; 2] {
-        [self.load(owner), self.check(owner)]
-    }
+    ///
+    /// The first creates, updates and revokes accounts to match the grant list. It changes only objects with the owner's
+    /// tag, and fails if an untagged object has a name that the list needs. The second only verifies the accounts.
+    fn scripts(&self, owner: Owner<'_>, to: &Connection) -> [Script; 2];
 
     /// Renders the binding for the consumer of `account`.
-    ///
-    /// # Errors
-    /// If a value cannot be rendered.
-    fn binding(&self, endpoint: &Endpoint, account: &Account<'_>) -> Result<Binding, KindError>;
-
-    /// Like [`Self::binding`], for a connection that may use TLS.
-    ///
-    /// # Errors
-    /// If a value cannot be rendered.
-    fn binding_for(
-        &self,
-        connection: Connection,
-        account: &Account<'_>,
-    ) -> Result<Binding, KindError> {
-        self.binding(&connection.endpoint, account)
-    }
+    fn binding(&self, to: &Connection, account: &Account<'_>) -> Result<Binding, KindError>;
 }

@@ -1,7 +1,5 @@
 //! Provider kinds. A kind renders the grant list, the shell scripts that load and check the list, and the consumer's
 //! binding. No kind does I/O.
-//!
-//! The list of kinds is closed, because callers match on [`Provider`] and [`Wants`]. docs/internals/provider-kinds.md has the alternative.
 
 mod client_options;
 #[cfg(test)]
@@ -40,8 +38,7 @@ pub use postgresql::Postgresql;
 pub use rabbitmq::{Permission, Rabbitmq, RabbitmqWants, Vhost, WantError};
 pub use redis::{Redis, RedisWants};
 pub(crate) use report::{FailedAccounts, LoadReport};
-pub(crate) use tls::CaBundle;
-pub use tls::TlsProvider;
+pub(crate) use tls::ca_bundle;
 pub(crate) use traits::{DatabaseTraits, SessionControl, Traits, is_built_in};
 
 use serde::{Deserialize, Serialize};
@@ -53,10 +50,6 @@ macro_rules! kinds {
         #[serde(tag = "kind")]
         pub enum Provider {
             $($(#[$doc])* #[serde(rename = $name)] $variant($variant),)*
-            /// A provider declared with `tls = true`. Serializes as the provider that it wraps.
-            #[serde(untagged, skip_deserializing)]
-            #[schemars(skip)]
-            Tls(TlsProvider),
         }
 
         /// The kind-specific options in a consumer's `consumes` table.
@@ -75,13 +68,13 @@ macro_rules! kinds {
             /// The kind's name in the declaration.
             #[must_use]
             pub fn name(&self) -> &'static str {
-                match self { $(Self::$variant(_) => $name,)* Self::Tls(tls) => tls.inner().name() }
+                match self { $(Self::$variant(_) => $name,)* }
             }
 
             /// The kind's implementation.
             #[must_use]
             pub fn kind(&self) -> &dyn ProviderKind {
-                match self { $(Self::$variant(settings) => settings,)* Self::Tls(tls) => tls }
+                match self { $(Self::$variant(settings) => settings,)* }
             }
 
             /// Parses the kind-specific keys of a `provides` table. `None` if the kind `name` is unknown.
@@ -99,7 +92,6 @@ macro_rules! kinds {
             pub fn read_wants<'de, D: serde::Deserializer<'de>>(&self, rest: D) -> Result<Wants, D::Error> {
                 match self {
                     $(Self::$variant(_) => $wants::deserialize(rest).map(Wants::$variant),)*
-                    Self::Tls(tls) => tls.inner().read_wants(rest),
                 }
             }
 
@@ -108,7 +100,6 @@ macro_rules! kinds {
             pub fn default_wants(&self) -> Wants {
                 match self {
                     $(Self::$variant(_) => Wants::$variant($wants::default()),)*
-                    Self::Tls(tls) => tls.inner().default_wants(),
                 }
             }
         }

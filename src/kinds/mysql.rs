@@ -18,7 +18,6 @@ static SHA2_HASHES: HashCache = HashCache::new(password::caching_sha2);
 /// The settings of a MySQL or MariaDB provider.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Mysql {
     /// The command that runs the client, with its connection options. Default: `mariadb` or `mysql` on the local socket.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -28,7 +28,6 @@ static VERIFIERS: HashCache = HashCache::new(scram_verifier);
 /// The settings of a PostgreSQL provider.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Postgresql {
     /// The command that runs `psql`, with its connection options. Default: `psql` on the local socket for `port`.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -15,8 +15,8 @@ use serde::{Deserialize, Serialize};
 
 use super::Wants;
 use super::kind::{
-    Account, Binding, Connection, Endpoint, Entry, GrantList, KindError, Owner, ProviderKind,
-    Script, Templates,
+    Account, Binding, Connection, Entry, GrantList, KindError, Owner, ProviderKind, Script,
+    Templates,
 };
 use super::percent::encode;
 use super::variables;
@@ -96,12 +96,8 @@ fn wants<'a>(account: &Account<'a>) -> Result<&'a RabbitmqWants, KindError> {
 }
 
 impl ProviderKind for Rabbitmq {
-    fn default_port(&self) -> Option<u16> {
-        Some(PORT)
-    }
-
-    fn default_tls_port(&self) -> Option<u16> {
-        Some(TLS_PORT)
+    fn default_port(&self, tls: bool) -> Option<u16> {
+        Some(if tls { TLS_PORT } else { PORT })
     }
 
     fn diagnose(&self, provider: &ServiceName, output: &[String]) -> Option<String> {
@@ -124,25 +120,13 @@ impl ProviderKind for Rabbitmq {
         })
     }
 
-    fn load(&self, owner: Owner<'_>) -> Script {
-        self.script(owner, "load")
+    fn scripts(&self, owner: Owner<'_>, _: &Connection) -> [Script; 2] {
+        ["load", "check"].map(|mode| self.script(owner, mode))
     }
 
-    fn check(&self, owner: Owner<'_>) -> Script {
-        self.script(owner, "check")
-    }
-
-    fn binding(&self, endpoint: &Endpoint, account: &Account<'_>) -> Result<Binding, KindError> {
-        self.binding_for(Connection::new(endpoint.clone()), account)
-    }
-
-    fn binding_for(
-        &self,
-        connection: Connection,
-        account: &Account<'_>,
-    ) -> Result<Binding, KindError> {
-        let endpoint = &connection.endpoint;
-        let scheme = if connection.tls { "amqps" } else { "amqp" };
+    fn binding(&self, to: &Connection, account: &Account<'_>) -> Result<Binding, KindError> {
+        let endpoint = &to.endpoint;
+        let scheme = if to.tls { "amqps" } else { "amqp" };
         let vhost = wants(account)?.vhost(account.consumer);
         let username = account.username();
         let password = account.secret.expose();
@@ -166,7 +150,7 @@ impl ProviderKind for Rabbitmq {
             ],
             env: vec![Entry::secret("AMQP_URL", uri)],
         };
-        binding.entries.extend(connection.certificates());
+        binding.entries.extend(to.certificates());
         variables::apply(binding, wants(account)?.env(), account)
     }
 }
@@ -174,6 +158,7 @@ impl ProviderKind for Rabbitmq {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::kinds::Endpoint;
     use crate::types::{Era, Generation, MeshName, Salt, ServiceName};
 
     #[test]
@@ -201,7 +186,9 @@ mod tests {
                 host: host.to_owned(),
                 port: 5672,
             };
-            let binding = Rabbitmq::default().binding(&endpoint, &account).unwrap();
+            let binding = Rabbitmq::default()
+                .binding(&Connection::new(endpoint), &account)
+                .unwrap();
             let lines: Vec<String> = binding
                 .entries
                 .iter()
@@ -251,12 +238,18 @@ AMQP_URL=amqp://prod.billing.7:it%27s%20a%3Ab%2Fc%40d@[2001:db8::1]:5672/%2F
             let head: Vec<&str> = text.lines().take(3).collect();
             head.join("\n")
         };
-        insta::assert_snapshot!(head(settings.load(owner)), @r#"
+        let to = Connection::new(Endpoint {
+            host: "127.0.0.1".to_owned(),
+            port: PORT,
+        });
+        let [load, _] = settings.scripts(owner, &to);
+        let [_, check] = Rabbitmq::default().scripts(owner, &to);
+        insta::assert_snapshot!(head(load), @r#"
 mode=load
 mark=grid.prod.broker
 ctl() { LC_ALL=C.UTF-8 'sudo' '-n' 'rabbitmqctl' "$@"; }
 "#);
-        insta::assert_snapshot!(head(Rabbitmq::default().check(owner)), @r#"
+        insta::assert_snapshot!(head(check), @r#"
 mode=check
 mark=grid.prod.broker
 ctl() { LC_ALL=C.UTF-8 rabbitmqctl "$@"; }

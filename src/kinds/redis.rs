@@ -76,7 +76,6 @@ enum Access {
 /// The settings of a Redis or Valkey provider.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Redis {
     /// The command that runs the client, with its connection options. Default: `redis-cli` or `valkey-cli` on
     /// 127.0.0.1 and `port`.

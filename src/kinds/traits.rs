@@ -102,7 +102,6 @@ impl Provider {
                 is_callee: custom.is_callee(),
                 ..Traits::default()
             },
-            Self::Tls(tls) => tls.inner().traits(),
         }
     }
 }

@@ -202,7 +202,7 @@ pub(crate) fn reload(
     let services = before.mesh.services.values();
     let uses_tls = services
         .filter_map(|service| service.provides.as_ref())
-        .any(|provides| matches!(provides.provider, crate::kinds::Provider::Tls(_)));
+        .any(|provides| provides.tls);
     if !uses_tls
         && (is_recent || before.directory_files.is_empty())
         && Sources::read(directory, before.environment())?.digest == before.digest

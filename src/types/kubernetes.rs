@@ -65,7 +65,6 @@ pub enum FieldNames {
 
 /// The structure of Kubernetes resources, which changed independently of the field names.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize, schemars::JsonSchema)]
-#[non_exhaustive]
 pub enum ResourceLayout {
     /// Seeds are in `spec.seeds`.
     #[default]

@@ -14,7 +14,6 @@ const MAX_NAME_BYTES: usize = 256;
 /// Settings for gateways and load balancers.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
-#[non_exhaustive]
 pub struct Routing {
     /// The address on which every site answers HAProxy agent checks, like "127.0.0.1:9093". Default: no listener.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -32,7 +31,6 @@ pub struct Routing {
 /// The order of providers that have spare capacity.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum RoutingPolicy {
     /// Nearest first, then least loaded.
     #[default]
@@ -46,7 +44,6 @@ pub enum RoutingPolicy {
 #[error(
     "a model or cluster name must have 1 to {MAX_NAME_BYTES} bytes, without control characters or surrounding spaces"
 )]
-#[non_exhaustive]
 pub struct RouteNameError;
 
 fn check(text: &str) -> Result<(), RouteNameError> {

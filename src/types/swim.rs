@@ -11,7 +11,6 @@ use super::{RandomSource, SWIM_PORT, Secret, SettingsError};
 /// The port and timing of SWIM membership and gossip.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
-#[non_exhaustive]
 pub struct SwimSettings {
     /// The UDP port of all sites. Default: 7946.
     #[schemars(range(min = 1))]

@@ -7,6 +7,7 @@ use std::process::{Command, Stdio};
 use grid::kinds::{NAMES, Owner, Provider};
 use grid::types::{MeshName, ServiceName};
 
+use crate::kinds::load_and_check;
 use crate::support::requirements::conda_program;
 
 /// Settings of a kind, with what is hardest to quote.
@@ -43,10 +44,10 @@ fn scripts() -> Vec<(String, String)> {
         .flat_map(|name| {
             let settings = toml::de::Deserializer::parse(settings(name)).unwrap();
             let provider = Provider::read(name, settings).unwrap().unwrap();
-            let kind = provider.kind();
+            let [load, check] = load_and_check(&provider, owner);
             [
-                (format!("{name} load"), kind.load(owner).0),
-                (format!("{name} check"), kind.check(owner).0),
+                (format!("{name} load"), load.0),
+                (format!("{name} check"), check.0),
             ]
         })
         .collect()

@@ -47,8 +47,7 @@ impl Context<'_> {
         let providers = declared.flat_map(|service| service.consumes.keys());
         let mut providers = providers.filter_map(|name| mesh.services.get(name)?.provides.as_ref());
         Self {
-            redirects_bindings: self.is_consumer
-                && providers.any(|provides| provides.provider.has_private_ca()),
+            redirects_bindings: self.is_consumer && providers.any(|provides| provides.ca.is_some()),
             ..self
         }
     }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::ShellScript;
 use crate::compose::World;
 use crate::compose::parts::{CLIENTS_FILE, FilesByPath, Parts};
-use crate::kinds::{Connection, Endpoint, Owner, Provider};
+use crate::kinds::{Endpoint, Owner, Provider};
 use crate::mesh::setup::Setup;
 use crate::mesh::{Node, Provides, Service};
 use crate::shell_library;
@@ -41,11 +41,7 @@ fn idle_apply(machine: &Machine, service: &Service, files: &[FileEntry]) -> Opti
         .filter(|file| !file.path.as_str().starts_with(&commands));
     let is_idle = FilesByPath::from_iter(own.map(|file| (&file.path, file)))
         == Parts::of(name, held, false).own
-        && held.provides.as_ref()
-            == service
-                .provides
-                .as_ref()
-                .map(|it| it.provider.without_tls())
+        && held.provides.as_ref() == service.provides.as_ref().map(|provides| &provides.provider)
         && machine.again.get(name).is_none_or(|due| *due <= held.again);
     let apply = held.command(name, Step::Apply.name()).filter(|_| is_idle);
     apply.map(|file| file.sha256)
@@ -77,11 +73,11 @@ impl<'a> OpenServer<'a> {
             }
             networks => networks.join("\n") + "\n",
         };
-        let connection = Connection::new(Endpoint {
+        let connection = provides.connection(Endpoint {
             host: host.to_owned(),
             port: provides.port,
         });
-        let admin_query = provides.provider.bind_address_script(owner, connection);
+        let admin_query = provides.provider.bind_address_script(owner, &connection);
         let held_apply = admin_query
             .as_ref()
             .and_then(|_| idle_apply(world.machine(&node.name), service, files));
@@ -139,8 +135,8 @@ impl<'a> OpenServer<'a> {
     /// Calls a function that the script of every server defines.
     pub(super) fn call(&self, function: &str, script: &mut ShellScript) {
         script.line("require_root \"configure the database server\"");
-        match self.provides.provider.without_tls() {
-            Provider::Rabbitmq(_) | Provider::Custom(_) | Provider::Tls(_) => return,
+        match self.provides.provider {
+            Provider::Rabbitmq(_) | Provider::Custom(_) => return,
             Provider::Postgresql(_) => script
                 .set("host", self.host)
                 .set("port", &self.provides.port.to_string())
@@ -161,14 +157,15 @@ impl<'a> OpenServer<'a> {
 /// the server.
 pub(in crate::compose) fn enforces_tls(service: &Service, setup: &Setup) -> bool {
     let Some(Provides {
-        provider: Provider::Tls(tls),
+        provider: Provider::Postgresql(server),
+        tls: true,
         host,
         ..
     }) = &service.provides
     else {
         return false;
     };
-    matches!(tls.inner(), Provider::Postgresql(server) if server.requires_tls())
+    server.requires_tls()
         && setup.listener.is_some()
         && service.apply.is_none()
         && !host.as_deref().is_some_and(is_loopback)
@@ -190,7 +187,9 @@ fn include_for_redis<'s>(
     provides: &Provides,
     source: &str,
 ) -> &'s mut ShellScript {
-    let admin = provides.provider.redis_admin_with_tls(provides.port);
+    let admin = provides
+        .provider
+        .redis_admin_with_tls(provides.port, provides.tls);
     let (port, has_tls) = admin.unwrap_or((provides.port, false));
     let options = if has_tls {
         "-e --raw --tls --insecure"

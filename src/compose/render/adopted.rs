@@ -56,7 +56,7 @@ impl Composer {
         Ok(ServiceManifest {
             bindings: bindings.collect(),
             unwaited: unwaited.map(|(provider, _)| provider.clone()).collect(),
-            provides: provides.map(|(provides, _)| provides.provider.without_tls().clone()),
+            provides: provides.map(|(provides, _)| provides.provider.clone()),
             endpoint: provides.and_then(|_| account_endpoint(world.mesh, service, node)),
             grants: grants.cloned(),
             files: files.take().into(),

@@ -33,9 +33,9 @@ pub(crate) fn binding(
         directory: Some(format!(
             "{root}/current/services/{consumer}/bindings/{provider}"
         )),
-        ..Connection::new(mesh.endpoint(provider)?)
+        ..provides.connection(mesh.endpoint(provider)?)
     };
-    Some(provides.provider.kind().binding_for(connection, &account))
+    Some(provides.provider.kind().binding(&connection, &account))
 }
 
 /// The connection of a provider's scripts on `node`.
@@ -49,9 +49,9 @@ pub(super) fn of_provider(
         host: node.host().to_owned(),
         port: provides.port,
     });
-    let mut connection = Connection::new(endpoint);
+    let mut connection = provides.connection(endpoint);
     connection.machine = node.name.to_string();
-    if matches!(provides.provider.without_tls(), Provider::Redis(_)) {
+    if matches!(provides.provider, Provider::Redis(_)) {
         connection.delivered = configuration_files(world, node, service);
     }
     connection

@@ -49,7 +49,7 @@ impl Composer {
             let mut connection = connection::of_provider(world, node, service, provides);
             connection.endpoint = service.admin_endpoint(connection.endpoint);
             connection.has_generated_rules = enforces_tls(service, &service.setup);
-            let [load, check] = kind.scripts(owner, connection);
+            let [load, check] = kind.scripts(owner, &connection);
             files.command(Step::Load.name(), &service.setup.load_script(service, load))?;
             files.command(
                 Step::Verify.name(),
@@ -74,7 +74,7 @@ impl Composer {
                 .map(|(provider, _)| provider.clone())
                 .collect(),
             provides: match &service.provides {
-                Some(provides) => Some(provides.provider.without_tls().clone()),
+                Some(provides) => Some(provides.provider.clone()),
                 None => former_provider.and_then(|held| held.provides.clone()),
             },
             endpoint: match former_provider {

@@ -1,6 +1,6 @@
 //! A *callee*: a custom provider without accounts, whose consumers get only its address.
 //!
-//! [`Custom`] can gain no field, so a reserved template path marks it. Its consumers still have provisions and grants,
+//! A reserved template path marks it, also in stored manifests. Its consumers still have provisions and grants,
 //! from which the rules derive the order of starts and moves. Their secrets reach no machine.
 
 use std::collections::BTreeMap;

@@ -67,9 +67,9 @@ impl AdminLogin {
 }
 
 impl Provider {
-    /// For a Redis server whose consumers use TLS on `port`: the admin's port, and whether that has TLS.
-    pub(crate) fn redis_admin_with_tls(&self, port: u16) -> Option<(u16, bool)> {
-        let (Self::Tls(_), Self::Redis(redis)) = (self, self.without_tls()) else {
+    /// For a Redis server whose consumers use `tls` on `port`: the admin's port, and whether that has TLS.
+    pub(crate) fn redis_admin_with_tls(&self, port: u16, tls: bool) -> Option<(u16, bool)> {
+        let (Self::Redis(redis), true) = (self, tls) else {
             return None;
         };
         let admin = redis.admin()?;

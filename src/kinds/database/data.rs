@@ -88,7 +88,7 @@ impl Wants {
 impl Provider {
     /// Whether this is a Redis with `data = true`.
     pub(crate) fn holds_keys(&self) -> bool {
-        matches!(self.without_tls(), Self::Redis(redis) if redis.holds_data())
+        matches!(self, Self::Redis(redis) if redis.holds_data())
     }
 
     /// Whether grid tracks, backs up and moves the server's data.
@@ -98,7 +98,7 @@ impl Provider {
 
     /// Whether the provider's machine reaches its server on the default socket.
     pub(crate) fn is_on_its_machine(&self) -> bool {
-        match self.without_tls() {
+        match self {
             Self::Postgresql(kind) => kind.admin().is_none() && kind.client().is_none(),
             Self::Mysql(kind) => kind.admin().is_none() && kind.client().is_none(),
             _ => self.holds_keys(),
@@ -106,11 +106,10 @@ impl Provider {
     }
 
     /// The script that prints the `bind_address` of a MySQL server with `admin`. Its input is the grant list.
-    pub(crate) fn bind_address_script(&self, owner: Owner<'_>, to: Connection) -> Option<String> {
+    pub(crate) fn bind_address_script(&self, owner: Owner<'_>, to: &Connection) -> Option<String> {
         match self {
-            Self::Tls(tls) => tls.inner().bind_address_script(owner, tls.secure(to)),
             Self::Mysql(kind) if kind.admin().is_some() => Some(
-                connect(kind, owner, &to)
+                connect(kind, owner, to)
                     .include(include_str!("../mysql/bind_address.sh"))
                     .finish(),
             ),
@@ -122,20 +121,17 @@ impl Provider {
     pub(crate) fn data_script(
         &self,
         owner: Owner<'_>,
-        to: Connection,
+        to: &Connection,
         variables: &[(&str, &str)],
     ) -> Option<Script> {
         let (mut script, programs, actions) = match self {
-            Self::Tls(tls) => return tls.inner().data_script(owner, tls.secure(to), variables),
-            Self::Postgresql(kind) => {
-                (connect(kind, owner, &to), [].as_slice(), POSTGRESQL_ACTIONS)
-            }
+            Self::Postgresql(kind) => (connect(kind, owner, to), [].as_slice(), POSTGRESQL_ACTIONS),
             Self::Mysql(kind) => (
-                connect(kind, owner, &to),
+                connect(kind, owner, to),
                 MYSQL_PROGRAMS.as_slice(),
                 MYSQL_ACTIONS,
             ),
-            Self::Redis(kind) => (connect(kind, owner, &to), [].as_slice(), REDIS_ACTIONS),
+            Self::Redis(kind) => (connect(kind, owner, to), [].as_slice(), REDIS_ACTIONS),
             _ => return None,
         };
         for (name, value) in variables {
@@ -201,7 +197,7 @@ mod tests {
                 port: 1,
             };
             let script = provider
-                .data_script(owner, Connection::new(server), &[])
+                .data_script(owner, &Connection::new(server), &[])
                 .unwrap();
             let bytes = quote(&options.of(script).0).len();
             assert!(

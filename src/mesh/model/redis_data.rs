@@ -7,7 +7,7 @@ impl Service {
     /// The reason that grid could not replace the keys of this Redis provider. It follows "`data = true`".
     pub(crate) fn obstacle_to_redis_data(&self) -> Option<String> {
         let provides = self.provides.as_ref()?;
-        let Provider::Redis(redis) = provides.provider.without_tls() else {
+        let Provider::Redis(redis) = &provides.provider else {
             return None;
         };
         let conflicts = [

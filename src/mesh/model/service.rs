@@ -14,7 +14,7 @@ use super::persist::PersistentPath;
 use super::setup::Setup;
 use super::web::{OVERLAP_PACKAGES, Route};
 use super::{FileDeclaration, Owner, ServiceSignals, firewall, tunnel};
-use crate::kinds::{Endpoint, ExecOptions, Provider, Traits, Wants};
+use crate::kinds::{Connection, Endpoint, ExecOptions, Provider, Traits, Wants};
 use crate::mesh::GitignoreSource;
 use crate::types::{Command, MeshName, NodeName, ReleasePath, ScrapeUrl, ServiceName};
 
@@ -97,6 +97,10 @@ pub struct Provides {
     pub host: Option<String>,
     /// The port that consumers connect to.
     pub port: u16,
+    /// Whether consumers connect over TLS. Manifests record only `provider`, because TLS does not affect the grant list.
+    pub tls: bool,
+    /// The declared CA certificates, in PEM format.
+    pub ca: Option<String>,
     /// Options for running the commands that load and check the grant list.
     pub runs: ExecOptions,
 }
@@ -254,6 +258,15 @@ impl Provides {
         let host = self.host.clone()?;
         let port = self.port;
         Some(Endpoint { host, port })
+    }
+
+    /// The connection to the server at `endpoint`, with the declared TLS settings.
+    pub fn connection(&self, endpoint: Endpoint) -> Connection {
+        Connection {
+            tls: self.tls,
+            ca: self.ca.clone(),
+            ..Connection::new(endpoint)
+        }
     }
 }
 

@@ -30,7 +30,7 @@ impl Setup {
         let provides = provides.filter(|_| self.secures_server || self.sets_admin_password())?;
         provides
             .provider
-            .secure_script(service.name.as_str(), provides.port)
+            .secure_script(service.name.as_str(), provides.port, provides.tls)
     }
 
     pub fn machine_login(&self, service: &Service) -> String {
@@ -54,10 +54,13 @@ impl Setup {
             self.sets_admin_password(),
         );
         match &service.provides {
-            Some(it) if is_owner || self.secures_server => {
-                it.provider
-                    .with_password_change(load, service.name.as_str(), it.port, is_owner)
-            }
+            Some(it) if is_owner || self.secures_server => it.provider.with_password_change(
+                load,
+                service.name.as_str(),
+                it.port,
+                it.tls,
+                is_owner,
+            ),
             _ => load,
         }
     }

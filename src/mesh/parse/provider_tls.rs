@@ -9,34 +9,34 @@ use super::input::Table;
 use super::raw;
 use super::read_error::quoted;
 use super::reader::read;
-use crate::kinds::{self, CaBundle, Provider};
+use crate::kinds::{self, Provider};
 use crate::mesh::diagnostics::span::Problem;
 use crate::mesh::validate::source_files::file_error;
 
 /// Several times the size of a system trust store.
 const MAX_CA_BYTES: u64 = 1024 * 1024;
 
-/// Applies the TLS settings in `table` to `provider`. `directory` contains the declaration.
-pub(crate) fn apply(
-    provider: Provider,
+/// Whether `table` enables TLS, and the text of its CA. `directory` contains the declaration.
+pub(crate) fn read_tls(
+    provider: &Provider,
     table: Table<'_>,
     directory: &Utf8Path,
     problems: &mut Vec<Problem>,
-) -> Provider {
+) -> (bool, Option<String>) {
     if !kinds::is_built_in(provider.name()) {
-        return provider; // the keys were reported as unknown
+        return (false, None); // the keys were reported as unknown
     }
     let before = problems.len();
     let settings = read::<raw::ProvidesTls>(table.only(raw::TLS), problems);
     let Some(settings) = settings.filter(|_| problems.len() == before) else {
-        return provider;
+        return (false, None);
     };
     if settings.tls != Some(true) {
         problems.extend(settings.ca.map(|ca| {
             let help = "set `tls = true`, or remove `ca`";
             Problem::new(ca.span, "`ca` requires `tls = true`", help)
         }));
-        return provider;
+        return (false, None);
     }
     let bundle = settings.ca.and_then(|ca| {
         let help =
@@ -45,10 +45,10 @@ pub(crate) fn apply(
             .map_err(|message| problems.push(Problem::new(ca.span, message, help)))
             .ok()
     });
-    provider.with_tls(bundle)
+    (true, bundle)
 }
 
-fn read_bundle(directory: &Utf8Path, path: &str) -> Result<CaBundle, String> {
+fn read_bundle(directory: &Utf8Path, path: &str) -> Result<String, String> {
     // Checked first, because opening a FIFO would block.
     if let Some(message) = file_error(directory, path) {
         return Err(message);
@@ -61,5 +61,5 @@ fn read_bundle(directory: &Utf8Path, path: &str) -> Result<CaBundle, String> {
     if bytes.len() as u64 > MAX_CA_BYTES {
         return Err(format!("{shown} is larger than 1 MiB"));
     }
-    CaBundle::parse(&bytes).map_err(|cause| format!("{shown} {cause}"))
+    kinds::ca_bundle(&bytes).map_err(|cause| format!("{shown} {cause}"))
 }

@@ -330,7 +330,7 @@ fn provides(
         }
     };
     let Some(provider) = provider else { return };
-    let provider = provider_tls::apply(provider, table, directory, problems);
+    let (tls, ca) = provider_tls::read_tls(&provider, table, directory, problems);
     draft.kind_sources = provider
         .kind()
         .sources()
@@ -343,7 +343,7 @@ fn provides(
     let declared = table.get("port").is_some();
     let port = match common.port.map(|port| port.0) {
         None if declared => return,
-        port => port.or_else(|| provider.kind().default_port()),
+        port => port.or_else(|| provider.kind().default_port(tls)),
     };
     let Some(port) = port else {
         problems.push(Problem::new(
@@ -357,6 +357,8 @@ fn provides(
         provider,
         host: common.host.map(|host| host.0),
         port,
+        tls,
+        ca,
         runs: ExecOptions {
             user: common.user.map(|user| user.0),
             via: common.via,

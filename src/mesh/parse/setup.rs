@@ -152,7 +152,7 @@ pub(crate) fn generate_admin_passwords(
                 "`admin.secret` is generated, but grid does not set this server's password",
                 "read the server's password with `env`, `file` or `command`",
             )),
-            None if is_owned => match (provider.without_tls_mut(), SecretName::new(&format!("grid-admin-{}", draft.service.name))) {
+            None if is_owned => match (provider, SecretName::new(&format!("grid-admin-{}", draft.service.name))) {
                 (Provider::Redis(redis), Ok(name)) => {
                     redis.set_default_admin(name.clone());
                     secrets.entry(name).or_insert(SecretSource::Generated(32));

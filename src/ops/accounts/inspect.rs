@@ -74,7 +74,9 @@ pub(crate) fn binding(
     let wants = wants(mesh, id, provision, &provides.provider);
     let account = account(mesh, id, credential, &wants);
     let kind = provides.provider.kind();
-    let binding = kind.binding(&endpoint, &account).ok()?;
+    let binding = kind
+        .binding(&provides.connection(endpoint), &account)
+        .ok()?;
     let entries = binding.entries.into_iter();
     let entries = entries.map(|entry| (entry.name, entry.value.expose().to_owned()));
     Some(entries.collect())

@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
-use crate::kinds::Provider;
 use crate::mesh::tunnel::{Encryption, tunnel_address};
 use crate::mesh::{Loaded, Node};
 use crate::ops::text::short_list;
@@ -83,7 +82,7 @@ fn links(loaded: &Loaded) -> Vec<Link<'_>> {
                     .into_iter()
                     .map(|it| it.host)
                     .collect(),
-                has_tls: provides.is_some_and(|it| matches!(it.provider, Provider::Tls(_))),
+                has_tls: provides.is_some_and(|provides| provides.tls),
             });
         }
         let drain = mesh.drain(name);

@@ -1,6 +1,6 @@
 //! Reports the isolation or verification that a consumer gives up for its `client`.
 
-use crate::kinds::{Provider, Wants};
+use crate::kinds::Wants;
 use crate::mesh::Mesh;
 use crate::types::ServiceName;
 
@@ -26,7 +26,7 @@ fn note(
         Wants::Mysql(wants) if wants.needs_host_name() => {
             let provides = mesh.services.get(provider)?.provides.as_ref()?;
             let address: std::net::IpAddr = mesh.endpoint(provider)?.host.parse().ok()?;
-            matches!(provides.provider, Provider::Tls(_)).then(|| {
+            provides.tls.then(|| {
                 format!(
                     "the `client` of {consumer} cannot match a certificate to the address {address}: \
                      set `host` of {provider} to a DNS name"

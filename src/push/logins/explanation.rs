@@ -2,7 +2,7 @@
 
 use super::subject::Outcome;
 use crate::delivery::{FailedStep, Failure, failure};
-use crate::kinds::{Endpoint, Provider};
+use crate::kinds::Endpoint;
 use crate::login::LoginErrorKind;
 use crate::mesh::{Mesh, Service};
 use crate::state::health::BindingId;
@@ -90,7 +90,7 @@ impl Route<'_> {
         let (node, name, endpoint) = (self.node, &self.provider.name, self.endpoint);
         let is_opened = self.provider.setup.listener.is_some();
         let provides = self.provider.provides.as_ref();
-        let has_tls = provides.is_some_and(|it| matches!(it.provider, Provider::Tls(_)));
+        let has_tls = provides.is_some_and(|provides| provides.tls);
         let servers = Vec::from_iter(self.provider.nodes.iter().map(NodeName::as_str)).join(" ");
         Some(match kind {
             LoginErrorKind::Unresolved => {

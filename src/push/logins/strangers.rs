@@ -5,7 +5,6 @@ use super::subject::attempt;
 use crate::compose::World;
 use crate::delivery::Dispatch;
 use crate::delivery::traffic::Machines;
-use crate::kinds::Provider;
 use crate::login::{Login, LoginErrorKind, Protocol};
 use crate::mesh::Mesh;
 use crate::push::action::ActionKind;
@@ -36,10 +35,9 @@ impl StrangerLogins {
             let provides = world.mesh.services.get(name)?.provides.as_ref();
             let provides = provides.filter(|_| setup.installs_server)?;
             let (provider, port) = (&provides.provider, provides.port);
-            let has_tls = matches!(provider, Provider::Tls(_));
             Some(Server {
                 id: BindingId::new(node, name, name),
-                login: Login::of_stranger(Protocol::of_kind(provider.name())?, port, has_tls),
+                login: Login::of_stranger(Protocol::of_kind(provider.name())?, port, provides.tls),
                 remedy: provider.closing_step(node, port, setup.secures_server)?,
             })
         };

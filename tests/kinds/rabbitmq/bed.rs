@@ -5,11 +5,12 @@ use std::io::Write as _;
 use std::path::PathBuf;
 use std::process::{Command, Output, Stdio};
 
-use grid::kinds::{Account, Endpoint, Owner, Script, Wants};
+use grid::kinds::{Account, Connection, Endpoint, Owner, Script, Wants};
 use grid::types::{Era, Generation, MeshName, Salt, Secret, ServiceName};
 
 use super::broker::Broker;
 use super::client::{Held, amqp};
+use crate::kinds::load_and_check;
 
 /// A way of loading: which shell, whose tools, whether with the public commands only; and whether all of
 /// the bed is to be done with it.
@@ -126,12 +127,12 @@ impl Bed<'_> {
     }
 
     pub fn load(&self, entries: &[Entry<'_>]) -> Output {
-        let script = self.broker.provider().kind().load(self.owner());
+        let [script, _] = load_and_check(&self.broker.provider(), self.owner());
         self.run(&script, &self.list(entries))
     }
 
     pub fn check(&self, entries: &[Entry<'_>]) -> Output {
-        let script = self.broker.provider().kind().check(self.owner());
+        let [_, script] = load_and_check(&self.broker.provider(), self.owner());
         self.run(&script, &self.list(entries))
     }
 
@@ -224,7 +225,9 @@ impl Bed<'_> {
         };
         let minted = self.minted(entry);
         let provider = self.broker.provider();
-        let binding = provider.kind().binding(&endpoint, &self.account(&minted));
+        let binding = provider
+            .kind()
+            .binding(&Connection::new(endpoint), &self.account(&minted));
         for file in binding.unwrap().entries {
             fs::write(folder.join(file.name), file.value.expose()).unwrap();
         }

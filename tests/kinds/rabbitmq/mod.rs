@@ -19,6 +19,7 @@ use std::time::Instant;
 use grid::kinds::{Provider, Script};
 use grid::types::{MeshName, ServiceName};
 
+use crate::kinds::load_and_check;
 use crate::support::requirements::exhaustive;
 use bed::{Bed, Entry, Way, said};
 use broker::Broker;
@@ -371,7 +372,7 @@ fn a_broker_of_another_version_is_loaded_by_the_public_commands(bed: &Bed<'_>) {
     if bed.way.public {
         return; // what it would come to is what all steps do
     }
-    let Script(text) = bed.broker.provider().kind().load(bed.owner());
+    let [Script(text), _] = load_and_check(&bed.broker.provider(), bed.owner());
     let changed = text.replace("{rabbit, is_running, 0}", "{rabbit, is_not_there, 0}");
     assert_ne!(text, changed);
     let arguments = bed.broker.folder.join("arguments");
@@ -407,7 +408,7 @@ fn a_load_waits_for_a_broker_that_is_starting(bed: &Bed<'_>) {
 fn unreached(bed: &Bed<'_>, rabbitmqctl: &[&str]) -> (String, String) {
     let settings = serde_json::json!({ "rabbitmqctl": rabbitmqctl });
     let provider = Provider::read("rabbitmq", settings).unwrap().unwrap();
-    let Script(text) = provider.kind().load(bed.owner());
+    let [Script(text), _] = load_and_check(&provider, bed.owner());
     let once = text.replace("pauses='1 2 3 4 5 5 5'", "pauses=''");
     assert_ne!(text, once);
     let output = bed.run(&Script(once), &bed.list(&[]));

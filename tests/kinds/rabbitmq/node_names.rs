@@ -3,6 +3,7 @@
 use grid::kinds::Provider;
 
 use super::bed::{Bed, said};
+use crate::kinds::load_and_check;
 use crate::support::requirements::exhaustive;
 
 pub fn the_declared_command_can_name_the_node(bed: &Bed<'_>) {
@@ -47,7 +48,8 @@ pub fn the_declared_command_can_name_the_node(bed: &Bed<'_>) {
         let settings = serde_json::json!({ "rabbitmqctl": command });
         let provider = Provider::read("rabbitmq", settings).unwrap().unwrap();
         entries.push(("named", generation, "existing = true\nvhost = '/'"));
-        let output = bed.run(&provider.kind().load(bed.owner()), &bed.list(&entries));
+        let [load, _] = load_and_check(&provider, bed.owner());
+        let output = bed.run(&load, &bed.list(&entries));
         assert_eq!(
             said(&output),
             "users: 1 written, 0 deleted; vhosts: 0 created; permissions: 1 set, 0 cleared\ngrid-verified\n",

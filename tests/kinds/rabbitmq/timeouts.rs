@@ -9,6 +9,8 @@ use std::process::{Command, Stdio};
 use grid::kinds::{Owner, Provider, Script};
 use grid::types::{MeshName, ServiceName};
 
+use crate::kinds::load_and_check;
+
 const SHELLS: [&[&str]; 3] = [&["dash"], &["bash", "--posix"], &["busybox", "sh"]];
 
 /// What 3.10 prints where no such node runs, and the number of the call in its own name.
@@ -90,7 +92,7 @@ fn each_load(load: Run<'_>, look: impl Fn(&str, usize)) {
         );
         let settings = serde_json::json!({ "rabbitmqctl": ["sh", "-c", text] });
         let provider = Provider::read("rabbitmq", settings).unwrap().unwrap();
-        let Script(text) = provider.kind().load(owner);
+        let [Script(text), _] = load_and_check(&provider, owner);
         let at_once = text.replace("pauses='1 2 3 4 5 5 5'", "pauses='0 0 0 0 0 0 0'");
         assert_ne!(text, at_once);
         let patient = at_once.replace(

@@ -21,7 +21,8 @@ fn binding(provides: &str, ca: &str) -> Result<String, String> {
         .map_err(|error| error.to_string())?
         .mesh;
     let broker = ServiceName::new("broker").unwrap();
-    let provider = &mesh.services[&broker].provides.as_ref().unwrap().provider;
+    let provides = mesh.services[&broker].provides.as_ref().unwrap();
+    let provider = &provides.provider;
     assert_eq!(
         serde_json::to_string(provider).unwrap(),
         r#"{"kind":"rabbitmq"}"#
@@ -40,8 +41,8 @@ fn binding(provides: &str, ca: &str) -> Result<String, String> {
         salt: Salt([0; 16]),
         wants: &provider.default_wants(),
     };
-    let endpoint = mesh.endpoint(&broker).unwrap();
-    let binding = provider.kind().binding(&endpoint, &account).unwrap();
+    let connection = provides.connection(mesh.endpoint(&broker).unwrap());
+    let binding = provider.kind().binding(&connection, &account).unwrap();
     let entries = binding.entries.iter().chain(&binding.env);
     Ok(entries
         .map(|entry| format!("{}={}\n", entry.name, entry.value.expose()))

@@ -206,6 +206,8 @@ impl Declared {
             provider: provider(),
             host: (s.machines.len() > 1).then(|| format!("all-of-s{index}")),
             port: 1,
+            tls: false,
+            ca: None,
             runs: grid::kinds::ExecOptions::default(),
         };
         let consumes = s
