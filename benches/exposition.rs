@@ -22,7 +22,7 @@ const BODIES: u32 = 64;
 fn main() {
     let limits = Limits::CONTRACT;
     let site = NodeName::new("atlas").unwrap();
-    let accepted = Accepted::contract();
+    let accepted = Accepted::with([]);
     println!(
         "{:<10} {:>12} {:>12} {:>14}",
         "body", "read", "64 bodies", "64, as a peer"

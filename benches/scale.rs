@@ -131,14 +131,19 @@ fn show(what: &str, used: Used) {
 fn pushed(count: usize, url: &str) -> Operator {
     let operator = Operator::new();
     let (identity, holder) = credentials(&operator);
-    let mut store =
-        MeshStore::open_or_create_etcd(url, identity, holder, &[], Duration::ZERO).unwrap();
+    let location = grid::store::StoreLocation::shared(&url.parse().unwrap()).unwrap();
+    let lock = location.lock(holder, Duration::ZERO).unwrap();
+    let mut store = MeshStore::under(lock, identity, &[])
+        .created_if_missing(Timestamp::now())
+        .unwrap();
     simulate_push(&operator, count, &mut store);
     operator
 }
 
 fn credentials(operator: &Operator) -> (Identity, Holder) {
-    let identity = Identity::find(None, None, Some(operator.home.as_os_str())).unwrap();
+    let identity =
+        Identity::read(&grid::store::default_path(None, Some(operator.home.as_os_str())).unwrap())
+            .unwrap();
     (identity, Holder::here("bench", "push 1", Timestamp::now()))
 }
 

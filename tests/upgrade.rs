@@ -23,7 +23,7 @@ use std::fs::{self, File};
 use std::path::PathBuf;
 use std::process::{Child, Command};
 
-use grid::store::{Holder, Identity, MeshStore, Store as _, StoreDir};
+use grid::store::{Holder, Identity, MeshStore, Store as _, StoreDir, StoreLocation};
 use serde_json::Value;
 
 use crate::support::delivery::sshd::runs;
@@ -107,7 +107,7 @@ impl Fixture {
         let identity = Identity::read(&self.bench.path("identity.txt")).unwrap();
         let holder = Holder::here("maria", "read", jiff::Timestamp::now());
         let directory = StoreDir::beside(&self.bench.mesh);
-        let mut store = MeshStore::open_reading(directory, identity, holder);
+        let mut store = MeshStore::reading(StoreLocation::directory(directory), identity, holder);
         let state = format!("{:?}", store.load().unwrap());
         for field in fields {
             assert!(

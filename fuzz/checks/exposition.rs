@@ -53,7 +53,7 @@ fn within(mut reader: Reader<'_>, body: &[u8], limits: Limits) {
     }
     assert!(samples <= limits.samples);
     let lines = body.split(|&byte| byte == b'\n').count() as u64;
-    let flaws: u64 = reader.flaws().iter().map(|(_, count)| count).sum();
+    let flaws: u64 = reader.flaws.iter().map(|(_, count)| count).sum();
     // A missing final line feed counts as an additional error.
     assert!(items + flaws <= lines + 1, "{items} {flaws} {lines}");
 }
@@ -80,13 +80,13 @@ fn serve(body: &[u8]) {
         assert_eq!(of("grid_provider").unwrap().value, "pool");
         served += 1;
     }
-    assert!(reader.flaws().is_empty(), "{}", response.body);
+    assert_eq!(reader.flaws.total(), 0, "{}", response.body);
     assert_eq!(served + response.left_out, scrape.rows.len() as u64);
 }
 
 fn take(body: &[u8]) {
     let site = NodeName::new("atlas").unwrap();
-    let accepted = Accepted::contract();
+    let accepted = Accepted::with([]);
     let date = NOW.http_date();
     let read = |body: &[u8]| {
         reading::read(&site, body, Some(&date), NOW, &accepted, Limits::CONTRACT).unwrap()
@@ -101,7 +101,7 @@ fn take(body: &[u8]) {
     let response = respond(&pulled.rows, &Query::default(), NOW, Limits::CONTRACT);
     if response.left_out == 0 {
         let again = read(response.body.as_bytes());
-        assert!(again.flaws.is_empty() && again.refused.is_empty());
+        assert!(again.flaws.total() == 0 && again.refused.total() == 0);
         assert_eq!(again.rows, pulled.rows);
     }
 }

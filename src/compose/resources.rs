@@ -113,7 +113,6 @@ pub fn resources(
         zone: location.zone,
         swim: None,
         tls: references(world, settings, at),
-        metrics_refresh: None,
     };
     let mut all = vec![network(&input, &settings.generation)];
     for node in mesh.nodes.values() {

@@ -68,7 +68,8 @@ impl Reason {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Finding {
     reason: Reason,
-    message: String,
+    /// A human-readable explanation of at most [`MAX_MESSAGE_BYTES`] bytes.
+    pub message: String,
 }
 
 impl Ledger {
@@ -105,22 +106,10 @@ impl Ledger {
 }
 
 impl Finding {
-    /// The condition's status.
-    #[must_use]
-    pub fn status(&self) -> Status {
-        self.reason.status()
-    }
-
     /// The reason for the status.
     #[must_use]
     pub fn reason(&self) -> Reason {
         self.reason
-    }
-
-    /// A human-readable explanation of at most [`MAX_MESSAGE_BYTES`] bytes.
-    #[must_use]
-    pub fn message(&self) -> &str {
-        &self.message
     }
 }
 
@@ -268,9 +257,9 @@ mod tests {
         let finding = ledger.condition(at(second));
         format!(
             "{:?}/{:?}: {}",
-            finding.status(),
+            finding.reason().status(),
             finding.reason(),
-            finding.message()
+            finding.message
         )
     }
 
@@ -306,9 +295,15 @@ mod tests {
         let mut ledger = Ledger::new();
         ledger.report(&of(1, 1, 1, false), at(0));
         ledger.report(&of(2, 1, 0, true), at(100_000));
-        assert_eq!(ledger.condition(at(100_000)).status(), Status::False);
+        assert_eq!(
+            ledger.condition(at(100_000)).reason().status(),
+            Status::False
+        );
         ledger.report(&of(1, 2, 1, true), at(100_001));
-        assert_eq!(ledger.condition(at(100_001)).status(), Status::True);
+        assert_eq!(
+            ledger.condition(at(100_001)).reason().status(),
+            Status::True
+        );
     }
 
     #[test]

@@ -197,13 +197,8 @@ impl Ledger {
         self.records.get(&epoch)
     }
 
-    /// Compares a legacy `report` with its epoch's record, and records it if accepted.
-    pub fn report(&mut self, report: &Report, now: Timestamp) -> Verdict {
-        self.apply(report, Protocol::Legacy, now)
-    }
-
-    /// Like [`Self::report`], under the rules of `protocol`.
-    pub(super) fn apply(&mut self, report: &Report, protocol: Protocol, now: Timestamp) -> Verdict {
+    /// Compares `report` with its epoch's record under the rules of `protocol`, and records it if accepted.
+    pub fn apply(&mut self, report: &Report, protocol: Protocol, now: Timestamp) -> Verdict {
         let stored = self.records.get(&report.epoch());
         let counter = match stored.map(Record::report) {
             Some(stored) if report == stored => return Verdict::Identical,

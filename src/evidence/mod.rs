@@ -7,25 +7,7 @@
 //!    its [`Condition`]) in one write, and returns an [`Answer`] for each report.
 //! 3. [`Writer::refresh`], called every few seconds, marks the condition stale when reports stop.
 //!
-//! [`reporter`] implements the client side. The ledger can also be used on its own:
-//!
-//! ```
-//! use grid::evidence::{Epoch, Ledger, Reason, Report, Verdict};
-//! use grid::words::Replica;
-//!
-//! let now: jiff::Timestamp = "2026-12-01T00:00:00Z".parse()?;
-//! let epoch: Epoch = "0123456789abcdef0123456789abcdef".parse()?;
-//! // Arguments: epoch, sequence, rejected count, clean flag, replica.
-//! let report = Report::new(epoch, 1, 0, true, Replica::new("gw-0")?)?;
-//!
-//! let mut ledger = Ledger::new();
-//! assert_eq!(ledger.report(&report, now), Verdict::Accepted { changed: true });
-//! assert_eq!(ledger.report(&report, now), Verdict::Identical);
-//! assert_eq!(ledger.condition(now).reason(), Reason::Clean);
-//! ledger.clear(epoch, now); // clears one epoch's rejection
-//! ledger.clear_stale(now); // clears those of all processes that stopped reporting
-//! # Ok::<(), Box<dyn std::error::Error>>(())
-//! ```
+//! [`reporter`] implements the client side.
 
 mod condition;
 mod decimal;
@@ -49,7 +31,8 @@ pub use headers::ReportError;
 pub use ledger::{
     CAPACITY, ClearOutcome, ConflictReason, EvidenceState, Ledger, MAX_FRESH_AGE, Record, Verdict,
 };
-pub(crate) use protocol::{HeaderError, Protocol, Submission, to_signed};
+pub(crate) use protocol::{HeaderError, to_signed};
+pub use protocol::{Protocol, Submission};
 pub(crate) use replica::AnyReplica;
 pub use report::Report;
 pub use writer::{Answer, Event, Failure, OPERATION_TIMEOUT, Outcome, Writer};

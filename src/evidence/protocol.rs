@@ -14,7 +14,7 @@ pub(crate) use standard::to_signed;
     Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, schemars::JsonSchema,
 )]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum Protocol {
+pub enum Protocol {
     /// The form that gateways send, with `x-grid-ingest-skew`.
     Standard,
     /// The form of grid 0.1.0, with `x-grid-ingest-clean`.
@@ -24,8 +24,10 @@ pub(crate) enum Protocol {
 
 /// A report and the protocol whose rules apply to it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Submission {
+pub struct Submission {
+    /// The report.
     pub report: Report,
+    /// The protocol of its headers.
     pub protocol: Protocol,
 }
 

@@ -255,12 +255,6 @@ impl Reporter {
         self.current.epoch
     }
 
-    /// The total number of ingests that the current process has rejected.
-    #[must_use]
-    pub fn rejected(&self) -> u64 {
-        self.current.rejected
-    }
-
     /// Starts a new epoch under the same replica name. Returns `false` and keeps the current epoch if it is unused.
     ///
     /// # Errors

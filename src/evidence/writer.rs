@@ -12,9 +12,7 @@ use std::time::Duration;
 use jiff::Timestamp;
 
 use super::storage::{PublishError, StatusStore, StorageError};
-use super::{
-    ClearOutcome, Condition, Document, Epoch, Ledger, Protocol, Reason, Report, Submission, Verdict,
-};
+use super::{ClearOutcome, Condition, Document, Epoch, Ledger, Reason, Submission, Verdict};
 
 /// Total time allowed for an operation, including reading the request, queueing and writing.
 pub const OPERATION_TIMEOUT: Duration = Duration::from_secs(5);
@@ -147,40 +145,11 @@ impl<H: StatusStore> Writer<H> {
         self.last_reason
     }
 
-    /// The underlying storage.
-    #[must_use]
-    pub fn home(&self) -> &H {
-        &self.store
-    }
-
-    /// Mutable access to the storage, which reading requires.
-    pub fn home_mut(&mut self) -> &mut H {
-        &mut self.store
-    }
-
-    /// Applies a batch of legacy reports received at `now`.
+    /// Applies a batch of reports received at `now`.
     ///
     /// `remaining` is called before each step and returns the time until the latest deadline in the batch. Omit reports
     /// whose own deadline has passed.
-    pub fn take(
-        &mut self,
-        reports: &[Report],
-        now: Timestamp,
-        remaining: &dyn Fn() -> Duration,
-    ) -> Outcome {
-        let legacy = |report: &Report| Submission {
-            report: report.clone(),
-            protocol: Protocol::Legacy,
-        };
-        self.submit(
-            &reports.iter().map(legacy).collect::<Vec<_>>(),
-            now,
-            remaining,
-        )
-    }
-
-    /// Like [`Self::take`], for reports of either protocol.
-    pub(crate) fn submit(
+    pub fn submit(
         &mut self,
         reports: &[Submission],
         now: Timestamp,

@@ -14,13 +14,6 @@ use super::schema::preserve_unknown;
 use super::{MANAGED_BY, network, provider, site};
 use crate::types::{ApiGeneration, ResourceLayout};
 
-/// The definitions of `GridNetwork` and `GridSite`.
-#[must_use]
-pub fn definitions(generation: &ApiGeneration) -> [Value; 2] {
-    let [network, site, _] = all_definitions(generation, ResourceLayout::Flat);
-    [network, site]
-}
-
 /// The definitions of `GridNetwork`, `GridSite` and `InferenceProvider`.
 #[must_use]
 pub fn all_definitions(generation: &ApiGeneration, layout: ResourceLayout) -> [Value; 3] {
@@ -127,7 +120,8 @@ mod tests {
     use crate::types::FieldNames;
 
     fn usual() -> [Value; 2] {
-        definitions(&ApiGeneration::default())
+        let [network, site, _] = all_definitions(&ApiGeneration::default(), ResourceLayout::Flat);
+        [network, site]
     }
 
     #[test]
@@ -213,7 +207,7 @@ mod tests {
                 field_names,
                 ..ApiGeneration::default()
             };
-            let [network, site] = definitions(&generation);
+            let [network, site, _] = all_definitions(&generation, ResourceLayout::Flat);
             let spec = |of: &Value| schema(of)["properties"]["spec"]["properties"].clone();
             assert!(spec(&network)["tls"]["properties"][key].is_object());
             assert!(spec(&site)[endpoint].is_object());

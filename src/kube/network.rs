@@ -17,61 +17,9 @@ pub const KIND: &str = "GridNetwork";
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Seconds(u32);
 
-impl Seconds {
-    /// Returns `None` if `seconds` is 0.
-    #[must_use]
-    pub fn new(seconds: u32) -> Option<Self> {
-        (seconds > 0).then_some(Self(seconds))
-    }
-}
-
 impl fmt::Display for Seconds {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}s", self.0)
-    }
-}
-
-/// The metrics refresh interval: whole seconds, or at least 1000 ms.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum RefreshInterval {
-    /// Seconds.
-    Seconds(Seconds),
-    /// Milliseconds.
-    Milliseconds(RefreshMilliseconds),
-}
-
-/// Milliseconds, 1000 or more.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct RefreshMilliseconds(u32);
-
-impl RefreshInterval {
-    /// The pattern that a resource's `metricsRefreshInterval` matches.
-    pub const PATTERN: &str = "^([1-9][0-9]*s|[1-9][0-9]{3,}ms)$";
-
-    /// Parses an interval that matches [`Self::PATTERN`] and fits in a `u32`.
-    #[must_use]
-    pub fn parse(text: &str) -> Option<Self> {
-        let number = |digits: &str| {
-            let is_canonical =
-                digits.bytes().all(|b| b.is_ascii_digit()) && !digits.starts_with('0');
-            digits.parse::<u32>().ok().filter(|_| is_canonical)
-        };
-        if let Some(digits) = text.strip_suffix("ms") {
-            let milliseconds = number(digits).filter(|n| *n >= 1000)?;
-            Some(Self::Milliseconds(RefreshMilliseconds(milliseconds)))
-        } else {
-            let seconds = number(text.strip_suffix('s')?)?;
-            Seconds::new(seconds).map(Self::Seconds)
-        }
-    }
-}
-
-impl fmt::Display for RefreshInterval {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Seconds(seconds) => seconds.fmt(f),
-            Self::Milliseconds(RefreshMilliseconds(n)) => write!(f, "{n}ms"),
-        }
     }
 }
 
@@ -150,8 +98,6 @@ pub struct NetworkInput {
     pub swim: Option<Swim>,
     /// The Secrets.
     pub tls: TlsReferences,
-    /// The metrics refresh interval, if declared.
-    pub metrics_refresh: Option<RefreshInterval>,
 }
 
 /// Renders the `GridNetwork`.
@@ -198,8 +144,6 @@ pub fn network(input: &NetworkInput, generation: &ApiGeneration) -> Value {
     put(&mut tls, swim_key, reference(&input.tls.swim_key));
     let has_tls = input.tls != TlsReferences::default();
     put(&mut spec, "tls", has_tls.then_some(tls));
-    let interval = input.metrics_refresh.map(|of| of.to_string());
-    put(&mut spec, "metricsRefreshInterval", interval);
     resource(generation, KIND, input.name.as_str(), spec)
 }
 
@@ -219,7 +163,6 @@ pub(super) mod sample {
             zone: None,
             swim: None,
             tls: TlsReferences::default(),
-            metrics_refresh: None,
         }
     }
 
@@ -246,7 +189,6 @@ pub(super) mod sample {
                 site: secret("grid-site", None),
                 swim_key: secret("grid-swim-key", Some("key")),
             },
-            metrics_refresh: RefreshInterval::parse("1500ms"),
             ..bare()
         }
     }
@@ -303,7 +245,6 @@ mod tests {
           name: prod
         spec:
           gridId: "00000000000000000000000000000e10"
-          metricsRefreshInterval: "1500ms"
           peerTrust:
             mode: spiffe
           region: eu
@@ -343,17 +284,5 @@ mod tests {
         assert_eq!(network["apiVersion"], "grid.praxis.fast/v1beta1");
         assert_eq!(network["spec"]["tls"]["swimKeyRef"]["key"], "key");
         assert!(network["spec"]["tls"]["swimKeySecretRef"].is_null());
-    }
-
-    #[test]
-    fn refresh_interval_is_whole_seconds_or_at_least_1000_ms() {
-        for good in ["1s", "30s", "1000ms", "1500ms"] {
-            assert_eq!(RefreshInterval::parse(good).unwrap().to_string(), good);
-        }
-        for invalid in [
-            "", "s", "0s", "05s", "999ms", "0999ms", "1.5s", "+1s", "1m", "1 s", "5",
-        ] {
-            assert_eq!(RefreshInterval::parse(invalid), None, "{invalid}");
-        }
     }
 }

@@ -34,7 +34,7 @@ pub(crate) use model::{
 pub(crate) use name_setting::declared_name;
 pub(crate) use parse::environment::list as environments;
 pub(crate) use parse::names::names_in;
-pub use parse::names::{Names, ServiceNames, names};
+pub use parse::names::{Names, ServiceNames};
 pub use parse::raw::schema::schema;
 pub(crate) use parse::source::require_environment;
 pub use parse::strings::reason as hold_reason;

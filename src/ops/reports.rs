@@ -120,7 +120,7 @@ fn send(
     let mut backoff = INITIAL_BACKOFF;
     let mut before = None;
     loop {
-        let sent = endpoint.send_as(
+        let sent = endpoint.send(
             protocol,
             report,
             until.min(Instant::now() + ATTEMPT_TIMEOUT),

@@ -47,7 +47,6 @@ pub struct NodeEvaluation {
     pub composition: Result<Composition, ComposeError>,
     /// The reasons the machine is behind, if any.
     pub reasons: Vec<Reason>,
-    rolled_back: bool,
 }
 
 impl NodeEvaluation {
@@ -55,12 +54,6 @@ impl NodeEvaluation {
     #[must_use]
     pub fn is_behind(&self) -> bool {
         !self.reasons.is_empty()
-    }
-
-    /// Whether the desired bundle is the one last rolled back.
-    #[must_use]
-    pub fn is_rolled_back(&self) -> bool {
-        self.rolled_back
     }
 }
 
@@ -172,11 +165,10 @@ pub fn evaluate(composer: &Composer, world: &World<'_>, node: &NodeName) -> Node
     let composition = composer.compose(world, node);
     let composed = composition.as_ref();
     let seen = composed.map(|composed| (&*composed.bundle.manifest, &composed.outline));
-    let (reasons, rolled_back) = behind_reasons(world, node, seen);
+    let (reasons, _) = behind_reasons(world, node, seen);
     NodeEvaluation {
         composition,
         reasons,
-        rolled_back,
     }
 }
 

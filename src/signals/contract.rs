@@ -80,12 +80,6 @@ impl Accepted {
         }
     }
 
-    /// Only the built-in metrics.
-    #[must_use]
-    pub fn contract() -> Self {
-        Self::with([])
-    }
-
     /// The scale of a metric, or `None` if the metric is not accepted.
     #[must_use]
     pub fn scale(&self, name: &str) -> Option<Scale> {
@@ -433,7 +427,7 @@ first 1 -9223372036854775808
         );
         assert_eq!(accepted.scale("grid_provider_ready"), Some(Scale::Part));
         assert_eq!(accepted.scale("go_goroutines"), None);
-        assert_eq!(Accepted::contract().scale("rabbitmq_queue_messages"), None);
+        assert_eq!(Accepted::with([]).scale("rabbitmq_queue_messages"), None);
     }
 
     #[test]

@@ -26,22 +26,10 @@ impl<R: Ord + Copy> Counts<R> {
         }
     }
 
-    /// The count for `reason`.
-    #[must_use]
-    pub fn of(&self, reason: R) -> u64 {
-        self.0.get(&reason).copied().unwrap_or(0)
-    }
-
     /// The sum of all counts.
     #[must_use]
     pub fn total(&self) -> u64 {
         self.0.values().copied().fold(0, u64::saturating_add)
-    }
-
-    /// Whether nothing was counted.
-    #[must_use]
-    pub fn is_empty(&self) -> bool {
-        self.0.is_empty()
     }
 
     /// The non-zero counts, sorted by reason.

@@ -175,7 +175,8 @@ pub struct Reader<'a> {
     limits: Limits,
     labels: Vec<Label<'a>>,
     samples: usize,
-    flaws: Counts<LineError>,
+    /// The lines skipped so far, by reason.
+    pub flaws: Counts<LineError>,
 }
 
 /// An item without its labels, which are stored in the reader.
@@ -224,12 +225,6 @@ impl<'a> Reader<'a> {
                 stamp,
             }),
         })
-    }
-
-    /// The lines skipped so far, by reason.
-    #[must_use]
-    pub fn flaws(&self) -> &Counts<LineError> {
-        &self.flaws
     }
 
     /// Consumes the reader and returns the counts of skipped lines.

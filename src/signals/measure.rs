@@ -99,13 +99,6 @@ impl Mapping {
         }
     }
 
-    /// The additional metrics to accept from peers ([`super::contract::Accepted::with`]).
-    pub fn added(&self) -> impl Iterator<Item = (MetricName, Scale)> + '_ {
-        self.declared
-            .iter()
-            .map(|(signal, name)| (name.clone(), signal.scale()))
-    }
-
     /// Derives signals from the rows of one provider at one site.
     #[must_use]
     pub fn measure<'a>(&self, rows: impl Iterator<Item = &'a Row> + Clone) -> Signals {
@@ -253,7 +246,7 @@ mod tests {
     #[test]
     fn declared_metric_overrides_contract_metric_and_is_accepted_from_peers() {
         let name = MetricName::new("rabbitmq_queue_messages").unwrap();
-        let mapping = Mapping::with([(Signal::QueueDepth, name.clone())]);
+        let mapping = Mapping::with([(Signal::QueueDepth, name)]);
         let signals = with(
             &mapping,
             &[
@@ -263,8 +256,6 @@ mod tests {
             ],
         );
         assert_eq!(value(signals.queue_depth), Some(42.0));
-        let added: Vec<_> = mapping.added().collect();
-        assert_eq!(added, [(name, Scale::Amount)]);
         let without = with(&mapping, &[("inference_pool_average_queue_size", 2.0, 2)]);
         assert_eq!(value(without.queue_depth), Some(2.0));
     }

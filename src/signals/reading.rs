@@ -213,7 +213,7 @@ mod tests {
             body.as_bytes(),
             Some(DATE),
             NOW,
-            &Accepted::contract(),
+            &Accepted::with([]),
             Limits::CONTRACT,
         )
         .unwrap()
@@ -333,7 +333,7 @@ mod tests {
                 b"",
                 date,
                 NOW,
-                &Accepted::contract(),
+                &Accepted::with([]),
                 Limits::CONTRACT,
             );
             assert_eq!(read, Err(ResponseError::NoDate));
@@ -360,7 +360,7 @@ grid_provider_ready 1
         let response = respond(&scrape.rows, &Query::default(), theirs, Limits::CONTRACT);
         assert_eq!(response.date, DATE);
         let pulled = pulled(&response.body);
-        assert!(pulled.refused.is_empty() && pulled.flaws.is_empty());
+        assert!(pulled.refused.total() == 0 && pulled.flaws.total() == 0);
         let expected: Vec<Row> = scrape
             .rows
             .into_iter()

@@ -245,7 +245,7 @@ mod tests {
             prop_assert_eq!(set, vec![(PROVIDER, row.provider.as_str()), (SITE, row.site.as_str())]);
             prop_assert_eq!(own, row.labels.iter().collect::<Vec<_>>());
             prop_assert_eq!(reader.next_item(), None);
-            prop_assert!(reader.flaws().is_empty());
+            prop_assert_eq!(reader.flaws.total(), 0);
         }
     }
 }

@@ -93,16 +93,11 @@ fn waiting_suffix(waits_for: &[String]) -> String {
 
 /// Checks that the daemon runs with the mode and trust in `config` and has loaded all its files; until then it rejects
 /// peers with a new pin or CA. In poll mode, also checks that it presents the configured certificate and that peers
-/// would accept that certificate.
+/// would accept that certificate. Returns its status.
 ///
 /// # Errors
 /// Returns the first mismatch.
-pub fn check(config: &Path) -> Result<(), CheckError> {
-    checked_status(config).map(drop)
-}
-
-/// Like [`check`], and returns the daemon's status.
-pub(crate) fn checked_status(config: &Path) -> Result<SiteStatus, CheckError> {
+pub fn checked_status(config: &Path) -> Result<SiteStatus, CheckError> {
     let declared = ConfigSource::new(&[config.to_owned()])?.read()?;
     let site = &declared.site;
     let path = Path::new(site.state.as_str()).join("status.json");

@@ -398,6 +398,6 @@ mod tests {
         )
         .unwrap();
         while reader.next_item().is_some() {}
-        assert!(reader.flaws().is_empty());
+        assert_eq!(reader.flaws.total(), 0);
     }
 }

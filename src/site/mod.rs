@@ -37,8 +37,7 @@ mod state;
 mod swim;
 mod tls;
 
-pub(crate) use check::checked_status;
-pub use check::{CheckError, check};
+pub use check::{CheckError, checked_status};
 pub use client::dial::PollError;
 pub use client::read::{ReadError, ReadRequest, read};
 pub use client::report::{Endpoint, ReportResponse, SendError};

@@ -145,16 +145,6 @@ pub enum Step {
 }
 
 impl Step {
-    /// Every step, in the order in which they run.
-    pub const ALL: [Self; 6] = [
-        Self::Test,
-        Self::Load,
-        Self::Verify,
-        Self::Apply,
-        Self::Check,
-        Self::Remove,
-    ];
-
     /// The name used in paths and output.
     #[must_use]
     pub fn name(self) -> &'static str {

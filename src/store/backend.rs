@@ -5,7 +5,7 @@ use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::path::Path;
 use std::time::Duration;
 
-use super::{ExitRelease, Holder, LockError, MeshLock, StoreError, Unlocked};
+use super::{ExitRelease, Holder, LockError, StoreError, Unlocked};
 use crate::types::StoreId;
 
 pub(super) type RowVisitor<'a> = &'a mut dyn FnMut(&str, &[u8]) -> Result<(), StoreError>;
@@ -114,10 +114,6 @@ pub(super) trait Lock: std::fmt::Debug + Send + Sync + UnwindSafe + RefUnwindSaf
     fn exit_release(&self) -> Option<Box<dyn ExitRelease>>;
     /// The previous holder, if it ended without releasing the lock.
     fn recovered_from(&self) -> Option<&Holder> {
-        None
-    }
-    /// For [`super::MeshStore::lock`].
-    fn as_file(&self) -> Option<&MeshLock> {
         None
     }
     /// A backend that writes under this lock.

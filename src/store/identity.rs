@@ -208,19 +208,11 @@ impl Identity {
     }
 
     /// Loads the identity from `$GRID_IDENTITY` (a path or the key itself), or else from the default file.
+    /// Decrypts one that a passphrase protects.
     ///
     /// # Errors
     /// Fails if the identity is missing or invalid.
-    pub fn find(
-        grid_identity: Option<&str>,
-        xdg_config_home: Option<&OsStr>,
-        home: Option<&OsStr>,
-    ) -> Result<Self, IdentityError> {
-        Self::find_with(grid_identity, xdg_config_home, home, &|_, _| Ok(None))
-    }
-
-    /// Like [`Self::find`], and also decrypts a passphrase-protected identity.
-    pub(crate) fn find_with(
+    pub(crate) fn find(
         grid_identity: Option<&str>,
         xdg_config_home: Option<&OsStr>,
         home: Option<&OsStr>,
@@ -392,6 +384,14 @@ mod tests {
         age::encrypt(&to, plain).unwrap()
     }
 
+    fn find(
+        grid_identity: Option<&str>,
+        xdg_config_home: Option<&OsStr>,
+        home: Option<&OsStr>,
+    ) -> Result<Identity, IdentityError> {
+        Identity::find(grid_identity, xdg_config_home, home, &|_, _| Ok(None))
+    }
+
     #[test]
     fn identity_file_is_created_once_with_mode_0600() {
         let dir = tempfile::tempdir().unwrap();
@@ -433,13 +433,13 @@ mod tests {
         let path = default_path(Some(dir.path().as_os_str()), None).unwrap();
         in_file.write_new(&path, Timestamp::UNIX_EPOCH).unwrap();
         let key = given.first.to_string();
-        let found = Identity::find(Some(key.expose_secret()), None, None).unwrap();
+        let found = find(Some(key.expose_secret()), None, None).unwrap();
         assert_eq!(found.public(), given.public());
-        let found = Identity::find(path.to_str(), None, None).unwrap();
+        let found = find(path.to_str(), None, None).unwrap();
         assert_eq!(found.public(), in_file.public());
-        let found = Identity::find(None, Some(dir.path().as_os_str()), None).unwrap();
+        let found = find(None, Some(dir.path().as_os_str()), None).unwrap();
         assert_eq!(found.public(), in_file.public());
-        let missing = Identity::find(
+        let missing = find(
             None,
             Some(OsStr::new("relative")),
             Some(dir.path().as_os_str()),
@@ -447,11 +447,8 @@ mod tests {
         assert!(
             matches!(missing, Err(IdentityError::Missing { path }) if path.ends_with(".config/grid/identity.txt"))
         );
-        assert!(matches!(
-            Identity::find(None, None, None),
-            Err(IdentityError::NoHome)
-        ));
-        let invalid = Identity::find(Some("AGE-SECRET-KEY-1HUNTER2"), None, None).unwrap_err();
+        assert!(matches!(find(None, None, None), Err(IdentityError::NoHome)));
+        let invalid = find(Some("AGE-SECRET-KEY-1HUNTER2"), None, None).unwrap_err();
         insta::assert_snapshot!(invalid, @"$GRID_IDENTITY is not a valid age identity (expected a line AGE-SECRET-KEY-1…)");
     }
 

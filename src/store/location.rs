@@ -17,11 +17,11 @@ const MAX_STALENESS: Duration = Duration::from_secs(10);
 
 /// Where a store is. Clones share their connections.
 #[derive(Debug, Clone)]
-pub(crate) struct StoreLocation(Arc<dyn Location>);
+pub struct StoreLocation(Arc<dyn Location>);
 
 /// The mesh lock, held until it is dropped.
 #[derive(Debug)]
-pub(crate) struct StoreLock(Box<dyn Lock>);
+pub struct StoreLock(Box<dyn Lock>);
 
 /// Releases a lock before an exit that runs no destructors.
 pub(crate) trait ExitRelease: fmt::Debug + Send {
@@ -35,6 +35,7 @@ pub(super) fn is_on_etcd(path: &Path) -> bool {
 }
 
 impl StoreLocation {
+    /// A store on this host.
     pub fn directory(dir: StoreDir) -> Self {
         Self(Arc::new(dir))
     }
@@ -51,7 +52,8 @@ impl StoreLocation {
         Ok(Self(Arc::new(etcd::Client::new(url)?)))
     }
 
-    pub(super) fn s3(
+    /// A store on S3, with the settings that `variables` gives.
+    pub fn s3(
         url: &S3Url,
         variables: &dyn Fn(&str) -> Option<String>,
         max_staleness: Duration,
@@ -80,7 +82,7 @@ impl StoreLocation {
         self.0.exists()
     }
 
-    pub fn require_store(&self) -> Result<(), StoreError> {
+    pub(crate) fn require_store(&self) -> Result<(), StoreError> {
         match self.exists()? {
             true => Ok(()),
             false => Err(StoreError::Missing {
@@ -94,7 +96,7 @@ impl StoreLocation {
         self.0.moved_to()
     }
 
-    pub fn check_not_moved(&self) -> Result<(), StoreError> {
+    pub(crate) fn check_not_moved(&self) -> Result<(), StoreError> {
         self.moved_to()?.map_or(Ok(()), |destination| {
             Err(BackendError::Moved(destination).at(self.path()))
         })
@@ -144,7 +146,7 @@ impl StoreLock {
         self.0.recovered_from()
     }
 
-    pub fn exit_release(&self) -> Option<Box<dyn ExitRelease>> {
+    pub(crate) fn exit_release(&self) -> Option<Box<dyn ExitRelease>> {
         self.0.exit_release()
     }
 

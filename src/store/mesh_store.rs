@@ -2,7 +2,6 @@
 
 mod access;
 mod profile;
-mod shared;
 mod transfer;
 
 use std::collections::BTreeSet;
@@ -12,7 +11,7 @@ use jiff::Timestamp;
 use zeroize::Zeroizing;
 
 pub(crate) use self::access::{AccessChanges, has_key};
-pub(crate) use self::profile::StoreProfile;
+pub use self::profile::StoreProfile;
 pub(crate) use self::transfer::StoreSummary;
 use super::backend::{Backend, Counters, Lock, Session, WriteBatch};
 use super::cipher::DataKey;
@@ -23,8 +22,7 @@ use super::record::{self, Meta, StoredRecipient};
 use super::vault::{self, ContentLog, KeyCache, Vault};
 use super::{
     BackendError, BrokenLink, Change, CheckoutRecord, Compacted, Contents, Holder, Identity,
-    JournalRecord, LockError, MeshLock, State, Store, StoreDir, StoreError, StoreLocation,
-    StoreLock,
+    JournalRecord, LockError, MeshLock, State, Store, StoreError, StoreLocation, StoreLock,
 };
 use crate::mesh::Recipient;
 use crate::types::{Digest, Era, StoreId};
@@ -44,20 +42,11 @@ pub struct MeshStore {
 }
 
 impl MeshStore {
-    /// Creates a store encrypted for `identity` and the declared recipients. Its era is `now` in Unix seconds.
+    /// Creates the store, encrypted for this identity and the declared recipients. Its era is `now` in Unix seconds.
     ///
     /// # Errors
     /// Fails with [`StoreError::Exists`] if a database exists, even a damaged one.
-    pub fn create(
-        lock: MeshLock,
-        identity: Identity,
-        declared: &[Recipient],
-        now: Timestamp,
-    ) -> Result<Self, StoreError> {
-        Self::open_locked(lock, identity, declared).created(now)
-    }
-
-    fn created(self, now: Timestamp) -> Result<Self, StoreError> {
+    pub fn created(self, now: Timestamp) -> Result<Self, StoreError> {
         let id = StoreId::draw(&mut SystemRandom);
         let mut sealed_for = vec![StoredRecipient {
             name: self.held_lock()?.holder().who.clone(),
@@ -89,38 +78,28 @@ impl MeshStore {
 
     /// Opens a store read-only, without the mesh lock. `holder` is shown to processes that wait for a transaction.
     #[must_use]
-    pub fn open_reading(dir: StoreDir, identity: Identity, holder: Holder) -> Self {
-        Self::reading(StoreLocation::directory(dir), identity, holder)
-    }
-
-    /// Like [`Self::open_reading`], for any backend.
-    pub(crate) fn reading(location: StoreLocation, identity: Identity, holder: Holder) -> Self {
+    pub fn reading(location: StoreLocation, identity: Identity, holder: Holder) -> Self {
         Self::new(location.into_backend(holder), identity, &[])
     }
 
     /// Opens a store for writing. The first commit adds newly declared recipients; [`MeshStore::take_out`] removes
     /// undeclared ones.
     #[must_use]
-    pub fn open_locked(lock: MeshLock, identity: Identity, declared: &[Recipient]) -> Self {
-        Self::under(lock.into(), identity, declared)
-    }
-
-    /// Like [`Self::open_locked`], for any backend.
-    pub(crate) fn under(lock: StoreLock, identity: Identity, declared: &[Recipient]) -> Self {
+    pub fn under(lock: StoreLock, identity: Identity, declared: &[Recipient]) -> Self {
         Self::new(lock.into_backend(), identity, declared)
     }
 
     /// Opens a store for writing, creating it if it is missing.
     ///
     /// # Errors
-    /// Fails like [`MeshStore::create`] or [`Store::load`].
+    /// Fails like [`MeshStore::created`] or [`Store::load`].
     pub fn open_or_create(
         lock: MeshLock,
         identity: Identity,
         declared: &[Recipient],
         now: Timestamp,
     ) -> Result<Self, StoreError> {
-        Self::open_locked(lock, identity, declared).created_if_missing(now)
+        Self::under(lock.into(), identity, declared).created_if_missing(now)
     }
 
     /// Makes consecutive operations faster, at the cost of a short delay for other processes.
@@ -129,7 +108,8 @@ impl MeshStore {
         self
     }
 
-    pub(crate) fn created_if_missing(mut self, now: Timestamp) -> Result<Self, StoreError> {
+    /// Creates the store unless it exists.
+    pub fn created_if_missing(mut self, now: Timestamp) -> Result<Self, StoreError> {
         match self.load() {
             Ok(_) => Ok(self),
             Err(StoreError::Missing { .. }) => self.created(now),
@@ -148,12 +128,6 @@ impl MeshStore {
         }
     }
 
-    /// The mesh lock, if the store is in a directory and open for writing.
-    #[must_use]
-    pub fn lock(&self) -> Option<&MeshLock> {
-        self.backend.lock()?.as_file()
-    }
-
     /// The directory or URL.
     pub(crate) fn path(&self) -> &std::path::Path {
         self.backend.path()
@@ -170,7 +144,7 @@ impl MeshStore {
     }
 
     /// A test for whether the mesh lock is still held. No send may start once it fails.
-    pub(crate) fn watch_lock(&self) -> Result<Box<dyn Fn() -> bool + Send + Sync>, LockError> {
+    pub fn watch_lock(&self) -> Result<Box<dyn Fn() -> bool + Send + Sync>, LockError> {
         match self.backend.lock() {
             Some(lock) => lock.watch(),
             None => Ok(Box::new(|| false)),
@@ -190,21 +164,6 @@ impl MeshStore {
         })?;
         self.declared.clone_from(&kept);
         Ok(kept)
-    }
-
-    /// The store's current recipients.
-    ///
-    /// # Errors
-    /// Those of [`Store::load`].
-    pub fn sealed_for(&mut self) -> Result<Vec<Recipient>, StoreError> {
-        self.read(|vault| Ok(to_recipients(&vault.meta.recipients)))
-    }
-
-    /// The recipients that a write with `declared` would remove. Empty until the store has been read.
-    #[must_use]
-    pub fn to_be_taken_out(&self, declared: &[Recipient]) -> Vec<Recipient> {
-        let changes = self.recipient_changes(declared);
-        changes.map_or_else(Vec::new, |changes| to_recipients(&changes.removed))
     }
 
     /// Whether this identity is neither declared nor the store's creator, and so loses access when another operator
@@ -242,7 +201,7 @@ impl MeshStore {
             .map(|key_cache| key_cache.opened_by.as_str())
     }
 
-    /// Removes the recipients in [`Self::to_be_taken_out`] by re-encrypting the whole store with a new data key, and
+    /// Removes the recipients that are no longer declared by re-encrypting the whole store with a new data key, and
     /// returns them. No file remains that they can decrypt. Writes nothing if there are none.
     ///
     /// # Errors

@@ -11,7 +11,7 @@ const MAX_HOST_BYTES: usize = 253;
 
 /// `etcd://HOST:PORT,HOST:PORT/PREFIX`, or `etcds://` for TLS.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct EtcdUrl {
+pub struct EtcdUrl {
     pub tls: bool,
     /// Never empty.
     pub endpoints: Vec<EtcdEndpoint>,
@@ -20,7 +20,7 @@ pub(crate) struct EtcdUrl {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct EtcdEndpoint {
+pub struct EtcdEndpoint {
     /// A name or an address; IPv6 without brackets.
     pub host: String,
     pub port: u16,
@@ -28,7 +28,7 @@ pub(crate) struct EtcdEndpoint {
 
 /// An invalid URL. No message quotes the input, which may contain a password.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum EtcdUrlError {
+pub enum EtcdUrlError {
     #[error("expected etcd://HOST:PORT/PREFIX or etcds://HOST:PORT/PREFIX")]
     Scheme,
     #[error("the URL must not contain credentials; set $GRID_ETCD_USER and $GRID_ETCD_PASSWORD")]

@@ -98,12 +98,6 @@ pub enum SettingsError {
 pub struct Milliseconds(u32);
 
 impl Milliseconds {
-    /// Wraps a number of milliseconds.
-    #[must_use]
-    pub const fn new(milliseconds: u32) -> Self {
-        Self(milliseconds)
-    }
-
     /// Converts to a [`Duration`].
     #[must_use]
     pub const fn duration(self) -> Duration {

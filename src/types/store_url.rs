@@ -8,15 +8,18 @@ use super::etcd_url::{EtcdUrl, EtcdUrlError, MAX_PREFIX_BYTES, is_word};
 
 const MAX_BUCKET_BYTES: usize = 255;
 
+/// The URL of a shared store.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum StoreUrl {
+pub enum StoreUrl {
+    /// A store on etcd.
     Etcd(EtcdUrl),
+    /// A store on S3.
     S3(S3Url),
 }
 
 /// `s3://BUCKET/PREFIX`. The endpoint comes from the environment.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct S3Url {
+pub struct S3Url {
     pub bucket: String,
     /// Empty, or ends in a slash.
     pub prefix: String,
@@ -24,7 +27,7 @@ pub(crate) struct S3Url {
 
 /// An invalid URL. No message quotes the input, which may contain a password.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum StoreUrlError {
+pub enum StoreUrlError {
     #[error("expected etcd://HOST:PORT/PREFIX, etcds://HOST:PORT/PREFIX or s3://BUCKET/PREFIX")]
     Scheme,
     #[error(transparent)]

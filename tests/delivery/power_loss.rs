@@ -8,7 +8,9 @@ use std::time::Duration;
 use crate::support::delivery::mount::Disk;
 use crate::support::delivery::sshd::runs;
 use crate::support::delivery::{Bed, Shell, service};
-use grid::store::{Change, Holder, Identity, MeshLock, MeshStore, Store as _, StoreDir};
+use grid::store::{
+    Change, Holder, Identity, MeshLock, MeshStore, Store as _, StoreDir, StoreLocation,
+};
 use grid::types::Digest;
 use zeroize::Zeroizing;
 
@@ -98,7 +100,11 @@ fn store_commit_of_any_size_survives_power_loss() {
     let lose_power = |what: &str, expected: &[Vec<u8>]| {
         disk.keep_now();
         disk.lose_power();
-        let mut store = MeshStore::open_reading(place.clone(), identity.clone(), holder());
+        let mut store = MeshStore::reading(
+            StoreLocation::directory(place.clone()),
+            identity.clone(),
+            holder(),
+        );
         let digests: BTreeSet<Digest> = expected.iter().map(|bytes| Digest::of(bytes)).collect();
         let kept = store.contents(&digests);
         assert_eq!(kept.map(|kept| kept.len()).unwrap(), 6, "{what}");
@@ -106,7 +112,9 @@ fn store_commit_of_any_size_survives_power_loss() {
 
     let is_large = || fs::read_dir(place.path().join("db/blobs")).unwrap().count() > 0;
 
-    let mut store = MeshStore::create(lock(), identity.clone(), &[], now).unwrap();
+    let mut store = MeshStore::under(lock().into(), identity.clone(), &[])
+        .created(now)
+        .unwrap();
     commit(&mut store, &contents(0));
     // What changes is put together now and then, and that is what is large.
     let mut push = 0;
@@ -118,7 +126,7 @@ fn store_commit_of_any_size_survives_power_loss() {
     drop(store);
     lose_power("a commit", &contents(0));
 
-    let mut store = MeshStore::open_locked(lock(), identity.clone(), &[]);
+    let mut store = MeshStore::under(lock().into(), identity.clone(), &[]);
     commit(&mut store, &contents(6));
     store.compact().unwrap();
     drop(store);

@@ -30,7 +30,9 @@ pub fn document(path: &Path) {
         let replica = Replica::new(&format!("gw-{number}")).unwrap();
         let report = Report::new(epoch(number), sequence, rejected, clean, replica).unwrap();
         let received = Timestamp::now() - SignedDuration::from_secs(ago);
-        let outcome = writer.take(&[report], received, &|| OPERATION_TIMEOUT);
+        let protocol = grid::evidence::Protocol::Legacy;
+        let submission = grid::evidence::Submission { report, protocol };
+        let outcome = writer.submit(&[submission], received, &|| OPERATION_TIMEOUT);
         assert!(outcome.failure.is_none());
     }
 }

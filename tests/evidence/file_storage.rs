@@ -9,7 +9,8 @@ use std::time::{Duration, Instant};
 use crate::support::delivery::mount::Mount;
 use grid::evidence::storage::{FileStatusStore, StatusStore as _, StorageError};
 use grid::evidence::{
-    Answer, Document, Epoch, Event, Failure, OPERATION_TIMEOUT, Outcome, Report, Verdict, Writer,
+    Answer, Document, Epoch, Event, Failure, OPERATION_TIMEOUT, Outcome, Protocol, Report,
+    Submission, Verdict, Writer,
 };
 use grid::types::Replica;
 use jiff::Timestamp;
@@ -35,7 +36,11 @@ fn writer(path: &Path) -> Writer<FileStatusStore> {
 
 fn take(writer: &mut Writer<FileStatusStore>, report: &Report) -> Outcome {
     let now = Timestamp::from_second(1_800_000_000).unwrap();
-    writer.take(std::slice::from_ref(report), now, &|| OPERATION_TIMEOUT)
+    let submission = Submission {
+        report: report.clone(),
+        protocol: Protocol::Legacy,
+    };
+    writer.submit(&[submission], now, &|| OPERATION_TIMEOUT)
 }
 
 fn is_held(outcome: &Outcome) -> bool {

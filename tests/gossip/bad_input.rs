@@ -3,6 +3,7 @@
 use grid::gossip::{DropReason, Keyring, MAX_DATAGRAM_BYTES};
 
 use super::network::{Datagram, Network, PROBE};
+use crate::support::counts::CountOf as _;
 
 const YEAR: i64 = 365 * 24 * 3_600_000;
 

@@ -3,6 +3,7 @@
 use grid::gossip::{DropReason, Keyring};
 
 use super::network::{Network, PROBE, ROUND, address, name};
+use crate::support::counts::CountOf as _;
 use crate::support::requirements::by_tier;
 
 pub fn seed() -> u64 {

@@ -11,6 +11,7 @@ use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 
 use super::network::{Network, ROUND, keys};
+use crate::support::counts::CountOf as _;
 
 const SITES: usize = 4;
 const MAX_RECORDS_PER_SITE: usize = 86;

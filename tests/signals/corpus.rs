@@ -42,7 +42,7 @@ fn corpus_parse_results_match_snapshot() {
             }
         }
         write!(seen, "{name}: {types} types, {samples} samples").unwrap();
-        for (flaw, count) in reader.flaws().iter() {
+        for (flaw, count) in reader.flaws.iter() {
             write!(seen, ", {} {count}", flaw.as_str()).unwrap();
         }
         let site = NodeName::new("atlas").unwrap();
@@ -96,7 +96,7 @@ fn served_corpus_rows_parse_without_errors() {
         while reader.next_item().is_some() {
             lines += 1;
         }
-        assert!(reader.flaws().is_empty(), "{name}: {}", response.body);
+        assert_eq!(reader.flaws.total(), 0, "{name}: {}", response.body);
         rows += scrape.rows.len();
     }
     assert!(rows > 20);
@@ -107,7 +107,7 @@ fn served_corpus_rows_parse_without_errors() {
 fn corpus_read_as_peer_responses_matches_snapshot() {
     let site = NodeName::new("atlas").unwrap();
     let take = |body: &[u8], date: Option<&str>| {
-        let accepted = Accepted::contract();
+        let accepted = Accepted::with([]);
         reading::read(&site, body, date, NOW, &accepted, Limits::CONTRACT)
     };
     let mut seen = String::new();
@@ -175,7 +175,7 @@ proptest! {
             prop_assert!((0..=MAX_AGE_MS).contains(&NOW.since(row.stamp)));
             prop_assert!(row.site == site && row.provider == provider);
         }
-        let accepted = Accepted::contract();
+        let accepted = Accepted::with([]);
         let date = NOW.http_date();
         let pulled =
             reading::read(&site, body.as_bytes(), Some(&date), NOW, &accepted, Limits::CONTRACT).unwrap();
@@ -195,7 +195,7 @@ proptest! {
             Limits::CONTRACT,
         );
         let again = again.unwrap();
-        prop_assert!(again.flaws.is_empty() && again.refused.is_empty());
+        prop_assert!(again.flaws.total() == 0 && again.refused.total() == 0);
         prop_assert_eq!(again.rows, pulled.rows);
     }
 }

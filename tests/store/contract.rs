@@ -6,8 +6,10 @@ use std::time::Duration;
 
 use grid::state::sent::Machine;
 use grid::store::{
-    Change, Holder, Identity, MeshLock, MeshStore, Store as _, StoreDir, StoreError, Touch, Touched,
+    Change, Holder, Identity, MeshStore, Store as _, StoreDir, StoreError, StoreLocation, Touch,
+    Touched,
 };
+use grid::types::StoreUrl;
 use grid::types::{Digest, NodeName};
 use jiff::Timestamp;
 
@@ -55,47 +57,30 @@ impl Fixture {
     }
 
     fn identity(&self) -> Identity {
-        Identity::find(None, Some(self.bench.path("../config").as_os_str()), None).unwrap()
+        Identity::read(
+            &grid::store::default_path(Some(self.bench.path("../config").as_os_str()), None)
+                .unwrap(),
+        )
+        .unwrap()
+    }
+
+    fn location(&self) -> StoreLocation {
+        let variable = |name: &str| self.bench.variables.get(name).cloned();
+        match self.url.as_ref().map(|url| url.parse().unwrap()) {
+            Some(StoreUrl::S3(url)) => StoreLocation::s3(&url, &variable, Duration::ZERO).unwrap(),
+            Some(url) => StoreLocation::shared(&url).unwrap(),
+            None => StoreLocation::directory(StoreDir::beside(&self.bench.mesh)),
+        }
     }
 
     pub fn writer(&self) -> MeshStore {
-        let store = match &self.url {
-            Some(url) if url.starts_with("s3:") => MeshStore::open_or_create_s3(
-                url,
-                &self.bench.variables,
-                self.identity(),
-                holder(),
-                &[],
-                Duration::ZERO,
-            ),
-            Some(url) => {
-                MeshStore::open_or_create_etcd(url, self.identity(), holder(), &[], Duration::ZERO)
-            }
-            None => {
-                let lock = MeshLock::take(
-                    &StoreDir::beside(&self.bench.mesh),
-                    holder(),
-                    Duration::ZERO,
-                );
-                MeshStore::open_or_create(lock.unwrap(), self.identity(), &[], Timestamp::now())
-            }
-        };
-        store.unwrap()
+        let lock = self.location().lock(holder(), Duration::ZERO).unwrap();
+        let store = MeshStore::under(lock, self.identity(), &[]);
+        store.created_if_missing(Timestamp::now()).unwrap()
     }
 
     pub fn reader(&self) -> MeshStore {
-        match &self.url {
-            Some(url) if url.starts_with("s3:") => {
-                MeshStore::open_reading_s3(url, &self.bench.variables, self.identity(), holder())
-                    .unwrap()
-            }
-            Some(url) => MeshStore::open_reading_etcd(url, self.identity(), holder()).unwrap(),
-            None => MeshStore::open_reading(
-                StoreDir::beside(&self.bench.mesh),
-                self.identity(),
-                holder(),
-            ),
-        }
+        MeshStore::reading(self.location(), self.identity(), holder())
     }
 }
 

@@ -87,7 +87,7 @@ fn another_mesh_can_neither_use_a_store_nor_change_its_recipients() {
     }
     says(f.grid("push --all"), 3, "the mesh was renamed");
     f.grid("rotate --secret session").exits(0);
-    assert_eq!(f.reader().sealed_for().unwrap().len(), 1);
+    assert_eq!(f.reader().profile().unwrap().recipients.len(), 1);
 
     f.bench.edit("[nodes.m]", "[nodes.n]");
     f.bench.edit("node = \"m\"", "node = 'n'");

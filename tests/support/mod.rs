@@ -5,6 +5,7 @@
 pub mod requirements;
 
 pub mod clock;
+pub mod counts;
 pub mod delivery;
 pub mod findings;
 pub mod schema;

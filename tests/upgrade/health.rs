@@ -3,7 +3,7 @@
 //!
 //! The fixture has no machines, so these tests run only commands that contact none.
 
-use grid::store::{Holder, Identity, MeshStore, Store as _, StoreDir};
+use grid::store::{Holder, Identity, MeshStore, Store as _, StoreDir, StoreLocation};
 
 use super::Fixture;
 
@@ -38,8 +38,11 @@ fn the_store_keeps_its_optional_fields() {
     // No command prints these fields.
     let identity = Identity::read(&fixture.bench.path("identity.txt")).unwrap();
     let holder = Holder::here("maria", "read", jiff::Timestamp::now());
-    let mut store =
-        MeshStore::open_reading(StoreDir::beside(&fixture.bench.mesh), identity, holder);
+    let mut store = MeshStore::reading(
+        StoreLocation::directory(StoreDir::beside(&fixture.bench.mesh)),
+        identity,
+        holder,
+    );
     let state = format!("{:?}", store.load().unwrap());
     for field in [
         r"stamped_push: Some\(2\)",

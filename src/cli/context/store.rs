@@ -224,7 +224,7 @@ impl Context {
     /// # Errors
     /// Fails if the store cannot be written.
     pub fn note_under(&self, lock: MeshLock, identity: Identity) -> Result<(), CommandError> {
-        self.journal(&mut MeshStore::open_locked(lock, identity, &[]))
+        self.journal(&mut MeshStore::under(lock.into(), identity, &[]))
     }
 
     /// Journals this command in a locked store.

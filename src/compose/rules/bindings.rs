@@ -28,28 +28,6 @@ use crate::state::version::Version;
 use crate::types::is_loopback;
 use crate::types::{NodeName, ServiceName};
 
-/// Binds `consumer` on `node` to `provider`, or returns `None` if it must wait. `here` holds the services placed on
-/// `node` so far. The caller applies rule 5 first, so the newest generation is live.
-#[must_use]
-pub fn bind(
-    world: &World<'_>,
-    provider: &ServiceName,
-    consumer: &Service,
-    consumption: &Consumption,
-    node: &NodeName,
-    here: &BTreeMap<ServiceName, Placed>,
-) -> Option<Bound> {
-    let is_early = logs_in_early(world, &Goals::new(), consumer, node);
-    bind_with(
-        world,
-        (provider, consumption),
-        consumer,
-        node,
-        here,
-        is_early,
-    )
-}
-
 /// Whether `consumer` may use an account on `node` itself while the machine still prepares its release.
 pub(super) fn logs_in_early(
     world: &World<'_>,
@@ -82,8 +60,9 @@ pub(super) fn logs_in_early(
         || held.is_some_and(|held| held.command(name, OVERLAP.name).is_some())
 }
 
-/// Like [`bind`], for a consumer that logs in early if `is_early`.
-pub(super) fn bind_with(
+/// Binds `consumer` on `node` to `provider`, or returns `None` if it must wait. `here` holds the services placed on
+/// `node` so far. The caller applies rule 5 first, so the newest generation is live.
+pub(super) fn bind(
     world: &World<'_>,
     (provider, consumption): (&ServiceName, &Consumption),
     consumer: &Service,

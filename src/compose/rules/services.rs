@@ -110,7 +110,7 @@ fn start(
         {
             missing.insert(provider.clone());
         }
-        match bindings::bind_with(
+        match bindings::bind(
             world,
             (provider, consumption),
             service,

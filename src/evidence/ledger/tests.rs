@@ -7,6 +7,12 @@ use crate::evidence::condition::Reason;
 
 const MAX: u64 = u64::MAX;
 
+impl Ledger {
+    pub(crate) fn report(&mut self, report: &Report, now: Timestamp) -> Verdict {
+        self.apply(report, Protocol::Legacy, now)
+    }
+}
+
 fn epoch(number: u8) -> Epoch {
     Epoch::from_bytes([number; 16])
 }

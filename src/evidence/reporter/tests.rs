@@ -116,7 +116,7 @@ fn reports_of_previous_process_are_sent_first_under_its_epoch() {
     assert_eq!(reporter.start(&mut Counted(1)), Ok(true));
     reporter.observe(Count::By(0), true).unwrap();
     assert_ne!(reporter.epoch(), first);
-    assert_eq!(reporter.rejected(), 0);
+    assert_eq!(reporter.current.rejected, 0);
     // A skipped epoch does not block the others.
     assert_eq!(reporter.next(&[first]).unwrap().epoch(), reporter.epoch());
     let left = reporter.next(&[]).unwrap();

@@ -7,11 +7,31 @@ use proptest::prelude::*;
 use super::*;
 use crate::evidence::storage::{Fault, MemoryStatusStore};
 use crate::evidence::{ConflictReason, Reason};
+use crate::evidence::{Protocol, Report};
 use crate::types::Replica;
 
 const ACCEPTED: Answer = Answer::Known(Verdict::Accepted { changed: true });
 const STILL: Answer = Answer::Known(Verdict::Accepted { changed: false });
 const IDENTICAL: Answer = Answer::Known(Verdict::Identical);
+
+impl<H: StatusStore> Writer<H> {
+    fn take(
+        &mut self,
+        reports: &[Report],
+        now: Timestamp,
+        remaining: &dyn Fn() -> Duration,
+    ) -> Outcome {
+        let legacy = |report: &Report| Submission {
+            report: report.clone(),
+            protocol: Protocol::Legacy,
+        };
+        self.submit(
+            &reports.iter().map(legacy).collect::<Vec<_>>(),
+            now,
+            remaining,
+        )
+    }
+}
 
 fn at(second: i64) -> Timestamp {
     Timestamp::from_second(1_800_000_000 + second).unwrap()
@@ -46,11 +66,11 @@ fn by_another(stored: Option<&Document>, report: &Report) -> Document {
 }
 
 fn persisted(writer: &Writer<MemoryStatusStore>) -> &Document {
-    writer.home().document.as_ref().unwrap()
+    writer.store.document.as_ref().unwrap()
 }
 
 fn holds(writer: &Writer<MemoryStatusStore>, report: &Report) -> bool {
-    let stored = writer.home().document.as_ref();
+    let stored = writer.store.document.as_ref();
     let record = stored.and_then(|stored| stored.ledger().record(report.epoch()));
     record.is_some_and(|record| record.report() == report)
 }
@@ -82,7 +102,7 @@ fn batched_reports_are_applied_in_order_in_one_write() {
     let statuses = outcome.answers.iter().map(|answer| answer.status());
     assert_eq!(statuses.collect::<Vec<_>>(), [204, 204, 204, 204, 409, 204]);
     assert!(outcome.events.is_empty() && outcome.failure.is_none());
-    assert_eq!((writer.home().reads, writer.home().writes), (1, 1));
+    assert_eq!((writer.store.reads, writer.store.writes), (1, 1));
     assert_eq!(persisted(&writer).condition().reason(), Reason::Clean);
 }
 
@@ -118,7 +138,7 @@ fn nothing_is_written_for_identical_refused_or_no_reports() {
         let outcome = take(&mut writer, &again, 86_400);
         assert!(outcome.failure.is_none());
     }
-    assert_eq!(writer.home().writes, 1);
+    assert_eq!(writer.store.writes, 1);
     assert_eq!(persisted(&writer), &before);
 }
 
@@ -127,9 +147,9 @@ fn each_overflow_is_counted_once() {
     let mut writer = writer([]);
     let full: Vec<Report> = (0..64).map(|number| of(number, 1, 0, true)).collect();
     take(&mut writer, &full, 0);
-    let other = by_another(writer.home().document.as_ref(), &of(9, 2, 0, true));
+    let other = by_another(writer.store.document.as_ref(), &of(9, 2, 0, true));
     writer
-        .home_mut()
+        .store
         .faults
         .push_back(Fault::Overtaken(Box::new(other)));
     let reports = [of(64, 1, 0, true), of(1, 2, 0, true), of(65, 1, 1, false)];
@@ -152,7 +172,7 @@ fn the_condition_goes_stale_without_a_report() {
         (
             condition.reason(),
             condition.last_transition_time(),
-            writer.home().writes,
+            writer.store.writes,
         )
     };
     assert_eq!(refresh(&mut writer, 0), (Reason::NoReports, at(0), 1));
@@ -198,7 +218,7 @@ fn clear_is_persisted_with_condition() {
     };
     assert_eq!(clearing(&mut writer, 4, 1), ClearOutcome::Unknown);
     assert_eq!(clearing(&mut writer, 3, 1), ClearOutcome::NothingInForce);
-    assert_eq!(writer.home().writes, 1);
+    assert_eq!(writer.store.writes, 1);
     assert_eq!(clearing(&mut writer, 1, 1), ClearOutcome::Cleared);
     assert_eq!(persisted(&writer).condition().reason(), Reason::Rejected);
     assert_eq!(writer.clear_stale(at(300), &plenty).unwrap(), []);
@@ -209,7 +229,7 @@ fn clear_is_persisted_with_condition() {
     assert_eq!(outcome.answers, [IDENTICAL, ACCEPTED]);
     // A failure to clear is reported.
     take(&mut writer, &[of(1, 2, 2, false)], 303);
-    writer.home_mut().faults.push_back(Fault::FailBefore);
+    writer.store.faults.push_back(Fault::FailBefore);
     assert!(writer.clear(epoch(1), at(304), &plenty).is_err());
     assert_eq!(persisted(&writer).condition().reason(), Reason::Rejected);
 }
@@ -248,8 +268,8 @@ proptest! {
                 .into_iter()
                 .map(|(number, sequence, rejected, clean)| of(number, sequence, rejected, clean))
                 .collect();
-            let mut other = writer.home().document.clone();
-            writer.home_mut().faults = (0_u64..)
+            let mut other = writer.store.document.clone();
+            writer.store.faults = (0_u64..)
                 .zip(faults)
                 .map(|(nth, fault)| match fault {
                     0 => Fault::FailBefore,
@@ -278,12 +298,12 @@ proptest! {
                     prop_assert!(stored.unwrap().report().sequence() >= report.sequence());
                 }
             }
-            if let Some(document) = &writer.home().document {
+            if let Some(document) = &writer.store.document {
                 let json = document.to_json().unwrap();
                 let read = Document::from_json(&json);
                 prop_assert_eq!(read.as_ref(), Ok(document));
             }
-            writer.home_mut().faults.clear();
+            writer.store.faults.clear();
             let again = take(&mut writer, &reports, second);
             prop_assert!(again.failure.is_none() && !again.answers.contains(&Answer::Unknown));
         }
@@ -370,34 +390,22 @@ fn possibly_undurable_document_is_republished_before_acknowledgement() {
     let outcome = take(&mut writer, std::slice::from_ref(&report), 500);
     assert_eq!(outcome.answers, [Answer::Unknown]);
     let outcome = take(&mut writer, std::slice::from_ref(&report), 500);
-    assert_eq!(
-        (outcome.answers, writer.home().writes),
-        (vec![IDENTICAL], 2)
-    );
+    assert_eq!((outcome.answers, writer.store.writes), (vec![IDENTICAL], 2));
     assert_eq!(persisted(&writer), &before);
     let outcome = take(&mut writer, std::slice::from_ref(&report), 500);
-    assert_eq!(
-        (outcome.answers, writer.home().writes),
-        (vec![IDENTICAL], 2)
-    );
+    assert_eq!((outcome.answers, writer.store.writes), (vec![IDENTICAL], 2));
     // Another failed write makes durability uncertain again.
     let next = of(1, 2, 0, true);
-    writer.home_mut().faults.push_back(Fault::FailAfter);
+    writer.store.faults.push_back(Fault::FailAfter);
     take(&mut writer, std::slice::from_ref(&next), 501);
     let before = persisted(&writer).clone();
     let outcome = take(&mut writer, std::slice::from_ref(&next), 502);
-    assert_eq!(
-        (outcome.answers, writer.home().writes),
-        (vec![IDENTICAL], 4)
-    );
+    assert_eq!((outcome.answers, writer.store.writes), (vec![IDENTICAL], 4));
     let report = next;
     // So does a daemon restart.
-    let mut writer = Writer::new(std::mem::take(writer.home_mut()));
+    let mut writer = Writer::new(std::mem::take(&mut writer.store));
     let outcome = take(&mut writer, std::slice::from_ref(&report), 500);
-    assert_eq!(
-        (outcome.answers, writer.home().writes),
-        (vec![IDENTICAL], 5)
-    );
+    assert_eq!((outcome.answers, writer.store.writes), (vec![IDENTICAL], 5));
     assert_eq!(persisted(&writer), &before);
 }
 
@@ -405,7 +413,7 @@ fn possibly_undurable_document_is_republished_before_acknowledgement() {
 fn failed_write_keeps_answers_that_do_not_depend_on_it() {
     let mut writer = writer([]);
     take(&mut writer, &[of(1, 5, 0, true)], 0);
-    writer.home_mut().faults.push_back(Fault::FailBefore);
+    writer.store.faults.push_back(Fault::FailBefore);
     let reports = [
         of(1, 5, 0, true), // identical to what is persisted
         of(1, 4, 0, true), // a replay
@@ -427,12 +435,12 @@ fn failed_write_keeps_answers_that_do_not_depend_on_it() {
 #[test]
 fn unreadable_storage_answers_unknown_and_is_not_written() {
     let mut writer = writer([]);
-    writer.home_mut().unreadable = true;
+    writer.store.unreadable = true;
     let outcome = take(&mut writer, &[of(1, 1, 0, true), of(2, 1, 0, true)], 0);
     assert_eq!(outcome.answers, [Answer::Unknown, Answer::Unknown]);
     assert_eq!(outcome.events, [Event::WriteFailure]);
-    assert_eq!(writer.home().writes, 0);
-    writer.home_mut().unreadable = false;
+    assert_eq!(writer.store.writes, 0);
+    writer.store.unreadable = false;
     assert_eq!(
         take(&mut writer, &[of(1, 1, 0, true)], 1).answers,
         [ACCEPTED]
@@ -456,6 +464,6 @@ fn no_operation_starts_after_deadline() {
         assert_eq!(outcome.answers, [Answer::Unknown]);
         assert!(matches!(outcome.failure, Some(Failure::Late)));
         assert!(outcome.events.is_empty());
-        assert_eq!((writer.home().reads, writer.home().writes), (reads, 0));
+        assert_eq!((writer.store.reads, writer.store.writes), (reads, 0));
     }
 }

@@ -3,7 +3,6 @@
 use serde_json::{Value, json};
 
 use super::{column, name, object, root, status, text};
-use crate::kube::network::RefreshInterval;
 use crate::kube::swim_key;
 use crate::types::{ApiGeneration, ResourceLayout};
 
@@ -123,7 +122,7 @@ pub(super) fn schema(generation: &ApiGeneration, layout: ResourceLayout) -> Valu
             "metricsRefreshInterval": {
                 "type": "string",
                 "description": "How often metrics are refreshed: whole seconds, or 1000 ms or more.",
-                "pattern": RefreshInterval::PATTERN,
+                "pattern": "^([1-9][0-9]*s|[1-9][0-9]{3,}ms)$",
                 "maxLength": 13,
             },
         },

@@ -47,12 +47,6 @@ impl Names {
 }
 
 /// The names declared in `directory`. Empty if the declaration is unreadable.
-#[must_use]
-pub fn names(directory: &Utf8Path) -> Names {
-    names_in(directory, None)
-}
-
-/// Like [`names`], in an environment.
 pub(crate) fn names_in(directory: &Utf8Path, environment: Option<&EnvironmentName>) -> Names {
     let Ok(sources) = Sources::read(directory, environment) else {
         return Names::default();
@@ -146,7 +140,7 @@ mod tests {
     fn of(text: &str) -> Names {
         let directory = tempfile::tempdir().unwrap();
         std::fs::write(directory.path().join("mesh.toml"), text).unwrap();
-        names(Utf8Path::from_path(directory.path()).unwrap())
+        names_in(Utf8Path::from_path(directory.path()).unwrap(), None)
     }
 
     #[test]
@@ -170,6 +164,9 @@ mod tests {
 
     #[test]
     fn missing_declaration_yields_no_names() {
-        assert_eq!(names(Utf8Path::new("/nonexistent")), Names::default());
+        assert_eq!(
+            names_in(Utf8Path::new("/nonexistent"), None),
+            Names::default()
+        );
     }
 }

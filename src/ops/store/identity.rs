@@ -43,7 +43,7 @@ impl IdentityLoader {
     pub fn find(&self) -> Result<Identity, IdentityError> {
         let mut cache = self.cache.lock().unwrap_or_else(PoisonError::into_inner);
         let result = cache.take().unwrap_or_else(|| {
-            Identity::find_with(
+            Identity::find(
                 self.given.as_ref().map(|text| text.as_str()),
                 std::env::var_os("XDG_CONFIG_HOME").as_deref(),
                 std::env::var_os("HOME").as_deref(),

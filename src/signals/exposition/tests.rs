@@ -6,6 +6,13 @@ use super::*;
 
 mod dear;
 
+impl<R: Ord + Copy> Counts<R> {
+    pub(crate) fn of(&self, reason: R) -> u64 {
+        let found = self.iter().find(|(counted, _)| *counted == reason);
+        found.map_or(0, |(_, count)| count)
+    }
+}
+
 /// Formats the items of a body one per line, followed by the error counts.
 fn read(body: impl AsRef<[u8]>) -> String {
     let mut reader = Reader::new(body.as_ref(), Limits::CONTRACT).unwrap();
@@ -26,7 +33,7 @@ fn read(body: impl AsRef<[u8]>) -> String {
             }
         }
     }
-    for (flaw, count) in reader.flaws().iter() {
+    for (flaw, count) in reader.flaws.iter() {
         writeln!(text, "{} {count}", flaw.as_str()).unwrap();
     }
     text
@@ -165,7 +172,7 @@ fn limits_are_enforced_at_their_boundaries() {
         read += 1;
     }
     assert_eq!(read, limits.samples);
-    assert_eq!(reader.flaws().of(LineError::TooManySamples), 2);
+    assert_eq!(reader.flaws.of(LineError::TooManySamples), 2);
 
     assert!(Reader::new(&vec![b'\n'; limits.body], limits).is_ok());
     let error = Reader::new(&vec![b'\n'; limits.body + 1], limits).unwrap_err();
@@ -181,7 +188,7 @@ fn worst_case_bodies_parse_to_completion() {
         while reader.next_item().is_some() {
             items += 1;
         }
-        let left_out = reader.flaws().total();
+        let left_out = reader.flaws.total();
         assert!(items + left_out <= lines, "{name}: {items} {left_out}");
         assert_eq!(items + left_out > 0, name != "newlines", "{name}");
     }
@@ -216,6 +223,6 @@ proptest! {
             }
         }
         prop_assert!(samples <= limits.samples);
-        prop_assert!(items + reader.flaws().total() <= lines);
+        prop_assert!(items + reader.flaws.total() <= lines);
     }
 }

@@ -66,7 +66,7 @@ fn non_default_settings_round_trip() {
     site.peers = ReleasePath::new("others.toml").unwrap();
     site.identity.key = MachinePath::try_from("keys/own.key".to_owned()).unwrap();
     site.identity.certificate = MachinePath::try_from("/etc/pki/site.pem".to_owned()).unwrap();
-    site.settings.poll_interval_ms = Milliseconds::new(1_000);
+    site.settings.poll_interval_ms = serde_json::from_str::<Milliseconds>("1000").unwrap();
     site.settings.special_addresses = true;
     site.watches.push(WatchConfig {
         score: Strategy::KvCachePressure,

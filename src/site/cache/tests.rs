@@ -34,7 +34,7 @@ fn get_page_within(
     to_peer: usize,
     now: Moment,
 ) -> Page {
-    let accepted = &Accepted::contract();
+    let accepted = &Accepted::with([]);
     cache.page(caller, query, PageOptions { accepted, to_peer }, now)
 }
 

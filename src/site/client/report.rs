@@ -101,16 +101,11 @@ impl SendError {
 }
 
 impl Endpoint {
-    /// Sends `report` with the legacy headers and returns the response.
+    /// Sends `report` with the headers of `protocol` and returns the response.
     ///
     /// # Errors
     /// Fails if there is no response by `until`. The report may still have been persisted.
-    pub fn send(&self, report: &Report, until: Instant) -> Result<ReportResponse, SendError> {
-        self.send_as(Protocol::Legacy, report, until)
-    }
-
-    /// Like [`Self::send`], with the headers of `protocol`.
-    pub(crate) fn send_as(
+    pub fn send(
         &self,
         protocol: Protocol,
         report: &Report,

@@ -9,9 +9,9 @@ use crate::store::vault::Vault;
 use crate::store::{Export, Identity, State, StoreError};
 
 #[derive(Debug)]
-pub(crate) struct StoreProfile {
+pub struct StoreProfile {
     /// `None` if only earlier versions of grid wrote the store.
-    pub owner: Option<StoreOwner>,
+    pub(crate) owner: Option<StoreOwner>,
     pub state: State,
     pub recipients: Vec<Recipient>,
 }
@@ -43,7 +43,8 @@ impl Export {
 }
 
 impl MeshStore {
-    pub(crate) fn profile(&mut self) -> Result<StoreProfile, StoreError> {
+    /// The state, the owner and the recipients.
+    pub fn profile(&mut self) -> Result<StoreProfile, StoreError> {
         self.read(profile)
     }
 

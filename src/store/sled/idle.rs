@@ -97,17 +97,21 @@ impl Shared {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::store::{Change, Holder, Identity, MeshLock, MeshStore, Store as _, StoreDir};
+    use crate::store::{
+        Change, Holder, Identity, MeshLock, MeshStore, Store as _, StoreDir, StoreLocation,
+    };
 
     fn writer_and_reader(directory: &tempfile::TempDir) -> (MeshStore, MeshStore) {
         let dir = StoreDir::beside(directory.path());
         let (identity, now) = (Identity::generate(), jiff::Timestamp::now());
         let holder = Holder::here("test", "push", now);
         let lock = MeshLock::take(&dir, holder.clone(), Duration::ZERO).unwrap();
-        let writer = MeshStore::create(lock, identity.clone(), &[], now).unwrap();
+        let writer = MeshStore::under(lock.into(), identity.clone(), &[])
+            .created(now)
+            .unwrap();
         (
             writer.kept_open(),
-            MeshStore::open_reading(dir, identity, holder),
+            MeshStore::reading(StoreLocation::directory(dir), identity, holder),
         )
     }
 

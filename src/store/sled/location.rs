@@ -66,10 +66,6 @@ impl Lock for MeshLock {
         self.took_over_from_dead.as_ref()
     }
 
-    fn as_file(&self) -> Option<&MeshLock> {
-        Some(self)
-    }
-
     fn into_backend(self: Box<Self>) -> Box<dyn Backend> {
         Box::new(SledBackend::locked(*self))
     }

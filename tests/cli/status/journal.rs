@@ -8,7 +8,9 @@ use crate::support::Bench;
 /// Journals `count` commands that concern no machine.
 fn lengthen_journal(bench: &Bench, count: usize) {
     let config = bench.path("../config");
-    let identity = Identity::find(None, Some(config.as_os_str()), None).unwrap();
+    let identity =
+        Identity::read(&grid::store::default_path(Some(config.as_os_str()), None).unwrap())
+            .unwrap();
     let holder = Holder::here("maria", "test", jiff::Timestamp::now());
     let lock = MeshLock::take(
         &StoreDir::beside(&bench.mesh),
@@ -16,7 +18,7 @@ fn lengthen_journal(bench: &Bench, count: usize) {
         std::time::Duration::ZERO,
     )
     .unwrap();
-    let mut store = MeshStore::open_locked(lock, identity, &[]);
+    let mut store = MeshStore::under(lock.into(), identity, &[]);
     let entry = Entry {
         push: None,
         machines: Default::default(),

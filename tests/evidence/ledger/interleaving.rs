@@ -304,7 +304,9 @@ impl Interleaving {
                 why: ConflictReason::Decreased,
             },
         };
-        let verdict = self.ledger.report(&report, stamp(self.now));
+        let verdict = self
+            .ledger
+            .apply(&report, grid::evidence::Protocol::Legacy, stamp(self.now));
         prop_assert_eq!(verdict, expected, "{:?}", said);
         prop_assert_eq!(verdict.status(), row.status());
         if let Some((epoch, stood)) = self.model.made_room {
@@ -365,7 +367,10 @@ impl Interleaving {
         self.ledger = read.ledger().clone();
         let condition = read.condition().clone();
         let (reason, status) = words(self.model.condition(self.now));
-        prop_assert_eq!((condition.reason(), condition.status()), (reason, status));
+        prop_assert_eq!(
+            (condition.reason(), condition.reason().status()),
+            (reason, status)
+        );
         let stays = self.written.as_ref().filter(|w| w.status == status);
         let since = stays.map_or(self.now / SECOND * SECOND, |written| written.since);
         prop_assert_eq!(condition.last_transition_time(), stamp(since));

@@ -142,7 +142,7 @@ fn lock_of_killed_process_is_taken_over_and_reported() {
         (dead.pid, dead.what.as_str(), dead.lives()),
         (child.id(), "push 7", Some(false))
     );
-    let mut store = MeshStore::open_locked(lock, home.identity.clone(), &[]);
+    let mut store = MeshStore::under(lock.into(), home.identity.clone(), &[]);
     let next = store.load().unwrap().push + 1;
     let changes = [
         Change::Push(next),

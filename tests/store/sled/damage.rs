@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use grid::store::{Identity, MeshStore, Store, StoreError};
+use grid::store::{Identity, MeshStore, Store, StoreError, StoreLocation};
 
 use super::fixture::{Home, holder, push};
 
@@ -101,13 +101,9 @@ fn a_database_that_lost_its_latest_commits_is_damaged() {
 fn a_database_of_another_store_is_damaged() {
     let (home, other) = (Home::filled(), Home::new());
     drop(
-        MeshStore::create(
-            other.lock(),
-            home.identity.clone(),
-            &[],
-            super::fixture::NOW,
-        )
-        .unwrap(),
+        MeshStore::under(other.lock().into(), home.identity.clone(), &[])
+            .created(super::fixture::NOW)
+            .unwrap(),
     );
     fs::remove_dir_all(home.place().path().join("db")).unwrap();
     copy_folder(
@@ -163,7 +159,11 @@ fn flipped_bytes_are_detected_or_harmless() {
 fn wrong_identity_error_lists_recipients() {
     let home = Home::filled();
     let eve = Identity::generate();
-    let mut store = MeshStore::open_reading(home.place(), eve.clone(), holder("status"));
+    let mut store = MeshStore::reading(
+        StoreLocation::directory(home.place()),
+        eve.clone(),
+        holder("status"),
+    );
     match store.load().unwrap_err() {
         StoreError::SealedForOthers {
             recipients,
@@ -178,7 +178,7 @@ fn wrong_identity_error_lists_recipients() {
         }
         other => panic!("{other:?}"),
     }
-    let mut store = MeshStore::open_locked(home.lock(), eve, &[]);
+    let mut store = MeshStore::under(home.lock().into(), eve, &[]);
     assert!(matches!(
         store.commit(&push(21)),
         Err(StoreError::SealedForOthers { .. })

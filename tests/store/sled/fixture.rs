@@ -10,7 +10,7 @@ use grid::state::location::Location;
 use grid::state::sent::{Attempt, Machine, Sent};
 use grid::store::{
     Change, Entry, Holder, Identity, MeshLock, MeshStore, Outcome, Store as _, StoreDir,
-    SystemRandom,
+    StoreLocation, SystemRandom,
 };
 use grid::types::{Digest, Era, NodeName, ServiceName, StoreId, Token};
 use jiff::Timestamp;
@@ -45,15 +45,21 @@ impl Home {
     }
 
     pub fn create(&self) -> MeshStore {
-        MeshStore::create(self.lock(), self.identity.clone(), &[], NOW).unwrap()
+        MeshStore::under(self.lock().into(), self.identity.clone(), &[])
+            .created(NOW)
+            .unwrap()
     }
 
     pub fn write(&self) -> MeshStore {
-        MeshStore::open_locked(self.lock(), self.identity.clone(), &[])
+        MeshStore::under(self.lock().into(), self.identity.clone(), &[])
     }
 
     pub fn read(&self) -> MeshStore {
-        MeshStore::open_reading(self.place(), self.identity.clone(), holder("status"))
+        MeshStore::reading(
+            StoreLocation::directory(self.place()),
+            self.identity.clone(),
+            holder("status"),
+        )
     }
 
     /// A store with a bit of everything in it.

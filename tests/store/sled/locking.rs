@@ -70,11 +70,12 @@ fn unlock_breaks_remote_lock_and_old_holder_cannot_commit() {
     let mut elsewhere = holder("push 1");
     elsewhere.host = "runner-7.example".to_owned();
     let lock = MeshLock::take(&home.place(), elsewhere.clone(), Duration::ZERO).unwrap();
-    let mut store = grid::store::MeshStore::open_locked(lock, home.identity.clone(), &[]);
+    let mut store = grid::store::MeshStore::under(lock.into(), home.identity.clone(), &[]);
     store.commit(&push(21)).unwrap();
+    let is_held = store.watch_lock().unwrap();
     let (taken, unlocking) = unlock(&home.place(), &holder("unlock")).unwrap();
     assert_eq!(taken, Unlocked::TakenAway(Some(elsewhere)));
-    assert!(!store.lock().unwrap().is_held());
+    assert!(!is_held());
     assert!(matches!(
         store.commit(&push(22)),
         Err(StoreError::NotLocked)

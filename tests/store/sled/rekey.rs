@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 
 use grid::mesh::Recipient;
-use grid::store::{Identity, MeshStore, Store, StoreError};
+use grid::store::{Identity, MeshStore, Store, StoreError, StoreLocation};
 
 use super::encryption::everything;
 use super::fixture::{Home, holder, push};
@@ -17,7 +17,11 @@ pub fn recipient(name: &str, identity: &Identity) -> Recipient {
 }
 
 pub fn opens(home: &Home, identity: &Identity) -> bool {
-    let mut store = MeshStore::open_reading(home.place(), identity.clone(), holder("status"));
+    let mut store = MeshStore::reading(
+        StoreLocation::directory(home.place()),
+        identity.clone(),
+        holder("status"),
+    );
     match store.load() {
         Ok(_) => true,
         Err(StoreError::SealedForOthers { .. }) => false,
@@ -27,7 +31,7 @@ pub fn opens(home: &Home, identity: &Identity) -> bool {
 
 /// A store that is open for writing by `identity` under a declaration that names `declared`.
 pub fn writing(home: &Home, identity: &Identity, declared: &[Recipient]) -> MeshStore {
-    let mut store = MeshStore::open_locked(home.lock(), identity.clone(), declared);
+    let mut store = MeshStore::under(home.lock().into(), identity.clone(), declared);
     store.load().unwrap();
     store
 }
@@ -68,7 +72,7 @@ fn added_recipient_gains_access_after_next_commit() {
     assert!(!opens(&home, &otto));
     store.commit(&push(21)).unwrap();
     assert!(opens(&home, &otto) && opens(&home, &home.identity));
-    assert_eq!(names(&store.sealed_for().unwrap())[1..], ["otto"]);
+    assert_eq!(names(&store.profile().unwrap().recipients)[1..], ["otto"]);
 }
 
 #[test]
@@ -89,7 +93,10 @@ fn removed_recipient_loses_access_and_data_is_unchanged() {
     assert_eq!((before.1.len(), before.2.len()), (21, 21));
 
     let mut store = writing(&home, &home.identity, &declared[..1]);
-    assert_eq!(names(&store.to_be_taken_out(&declared[..1])), ["eve"]);
+    assert_eq!(
+        names(&store.to_be_sealed_for(&declared[..1]))[1..],
+        ["otto"]
+    );
     assert!(opens(&home, &eve));
     assert_eq!(names(&store.take_out().unwrap()), ["eve"]);
     assert!(!opens(&home, &eve));
@@ -150,7 +157,7 @@ fn creator_is_removed_only_after_being_declared() {
     let mut store = writing(&home, &otto, &others);
     assert_eq!(names(&store.take_out().unwrap()), ["maria"]);
     assert!(!opens(&home, maria) && opens(&home, &otto));
-    assert_eq!(names(&store.sealed_for().unwrap()), ["otto"]);
+    assert_eq!(names(&store.profile().unwrap().recipients), ["otto"]);
 }
 
 #[test]
@@ -178,7 +185,11 @@ fn old_data_key_opens_earlier_copy_but_not_rekeyed_store() {
         .commit(&push(21))
         .unwrap();
     // She has the store open, and with it its data key, while she is taken out.
-    let mut hers = MeshStore::open_reading(home.place(), eve.clone(), holder("status"));
+    let mut hers = MeshStore::reading(
+        StoreLocation::directory(home.place()),
+        eve.clone(),
+        holder("status"),
+    );
     hers.load().unwrap();
     let of_hers = tempfile::tempdir().unwrap();
     let copied = of_hers.path().join(".grid");
@@ -200,7 +211,7 @@ fn old_data_key_opens_earlier_copy_but_not_rekeyed_store() {
         assert!(!old.contains(&key), "{key}");
     }
     let at = grid::store::StoreDir::at(copied);
-    let mut hers = MeshStore::open_reading(at, eve, holder("status"));
+    let mut hers = MeshStore::reading(StoreLocation::directory(at), eve, holder("status"));
     assert_eq!(hers.load().unwrap().push, 21);
 }
 

@@ -9,6 +9,7 @@ use crate::support::requirements::by_tier;
 use grid::mesh::Recipient;
 use grid::store::{
     Change, Holder, Identity, MeshLock, MeshStore, State, Store, StoreDir, StoreError,
+    StoreLocation,
 };
 
 use super::fixture::{Home, NOW, entry, holder, push};
@@ -33,7 +34,7 @@ const SIGKILL: i32 = 9;
 fn writing(folder: &Path, identity: Identity) -> MeshStore {
     let who = Holder::here("maria", "push", NOW);
     let lock = MeshLock::take(&StoreDir::beside(folder), who, std::time::Duration::ZERO).unwrap();
-    let mut store = MeshStore::open_locked(lock, identity, &[]);
+    let mut store = MeshStore::under(lock.into(), identity, &[]);
     store.load().unwrap();
     store
 }
@@ -65,7 +66,12 @@ fn kill_at(folder: &Path, call: &str, nth: usize) -> bool {
 
 fn read(folder: &Path, identity: &Identity) -> Result<State, StoreError> {
     let place = StoreDir::beside(folder);
-    MeshStore::open_reading(place, identity.clone(), holder("status")).load()
+    MeshStore::reading(
+        StoreLocation::directory(place),
+        identity.clone(),
+        holder("status"),
+    )
+    .load()
 }
 
 /// What is in the folder of a store.
@@ -83,7 +89,7 @@ fn kill_during_rekey_leaves_intact_store_and_next_writer_finishes() {
     require!("strace");
     let (home, eve) = (Home::filled(), Identity::generate());
     let hers: [Recipient; 1] = [recipient("eve", &eve)];
-    let mut store = MeshStore::open_locked(home.lock(), home.identity.clone(), &hers);
+    let mut store = MeshStore::under(home.lock().into(), home.identity.clone(), &hers);
     store.commit(&push(21)).unwrap();
     drop(store);
     let before = read(home.path(), &home.identity).unwrap();

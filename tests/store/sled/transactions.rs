@@ -130,12 +130,8 @@ fn store_is_created_once_and_missing_store_is_reported() {
         Err(StoreError::Missing { .. })
     ));
     drop(home.create());
-    let again = grid::store::MeshStore::create(
-        home.lock(),
-        home.identity.clone(),
-        &[],
-        super::fixture::NOW,
-    );
+    let again = grid::store::MeshStore::under(home.lock().into(), home.identity.clone(), &[])
+        .created(super::fixture::NOW);
     assert!(matches!(again, Err(StoreError::Exists { .. })));
     let state = home.read().load().unwrap();
     assert_eq!(

@@ -44,8 +44,8 @@ impl Interleaving {
     pub(super) fn look(&mut self, now: i128) -> Result<(), TestCaseError> {
         let why = self.model.condition(now);
         let finding = self.ledger.condition(stamp(now));
-        prop_assert_eq!((finding.reason(), finding.status()), words(why));
-        prop_assert!(!finding.message().is_empty() && finding.message().len() <= MAX_MESSAGE_BYTES);
+        prop_assert_eq!((finding.reason(), finding.reason().status()), words(why));
+        prop_assert!(!finding.message.is_empty() && finding.message.len() <= MAX_MESSAGE_BYTES);
         let processes = self.model.processes.values();
         let fresh: Vec<_> = processes.clone().filter(|p| p.is_fresh(now)).collect();
         let nobody_is_fresh = fresh.is_empty();
