@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use super::courier::{DeliveryEvent, Dispatch, Progress, QueryRequest, SendRequest};
 use super::inspect::{Inspection, ProbeDetails};
-use super::receipt::{Answer, FailedStep, Failure, Outcome, failure};
+use super::receipt::{Answer, Failure, Outcome, StepKind, failure};
 use super::settings::CourierSettings;
 use super::sudo::SudoPasswords;
 use super::worker::Worker;
@@ -119,7 +119,7 @@ impl Couriers {
                 for task in &tasks {
                     on_event(
                         name(task),
-                        on_failure(failure(FailedStep::Start, cause.clone())),
+                        on_failure(failure(StepKind::Start, cause.clone())),
                     );
                 }
                 return;
@@ -206,7 +206,7 @@ impl Drop for EventSender {
     fn drop(&mut self) {
         if let Some(on_failure) = self.on_failure.take() {
             self.emit(on_failure(failure(
-                FailedStep::Receipt,
+                StepKind::Receipt,
                 "internal error: the delivery thread panicked",
             )));
         }

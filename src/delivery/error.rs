@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use super::receipt::{FailedStep, Failure};
+use super::receipt::{Failure, StepKind, failure};
 use super::script::quote;
 
 /// The line with which OpenSSH 9.8 and later drops a connection.
@@ -168,25 +168,25 @@ impl DeliveryError {
         }
     }
 
-    fn step(&self) -> FailedStep {
+    fn step(&self) -> StepKind {
         match self {
-            Self::Resolve { .. } => FailedStep::Resolve,
+            Self::Resolve { .. } => StepKind::Resolve,
             Self::Connect { .. }
             | Self::Handshake { .. }
             | Self::Dropped { .. }
             | Self::Unsupported { .. }
             | Self::Negotiate { .. }
-            | Self::Config { .. } => FailedStep::Connect,
+            | Self::Config { .. } => StepKind::Connect,
             Self::KnownHosts { .. }
             | Self::HostUnknown { .. }
             | Self::HostChanged { .. }
             | Self::HostRevoked { .. }
-            | Self::HostCertified { .. } => FailedStep::HostKey,
+            | Self::HostCertified { .. } => StepKind::HostKey,
             Self::Authenticate { .. }
             | Self::UnsupportedCredential { .. }
             | Self::EncryptedKey { .. }
-            | Self::WrongPassphrase { .. } => FailedStep::Authenticate,
-            Self::Session { .. } | Self::Channel { .. } | Self::Spawn { .. } => FailedStep::Start,
+            | Self::WrongPassphrase { .. } => StepKind::Authenticate,
+            Self::Session { .. } | Self::Channel { .. } | Self::Spawn { .. } => StepKind::Start,
         }
     }
 
@@ -274,11 +274,8 @@ impl HoldAdvice {
 impl From<DeliveryError> for Failure {
     fn from(error: DeliveryError) -> Self {
         Self {
-            step: error.step(),
-            service: None,
-            cause: error.to_string(),
-            output: Vec::new(),
             hint: error.hint(),
+            ..failure(error.step(), error.to_string())
         }
     }
 }

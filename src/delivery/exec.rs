@@ -17,7 +17,7 @@ use super::courier::Target;
 use super::dispatch::Couriers;
 use super::link::{Link, upload};
 use super::protocol::message::sanitize;
-use super::receipt::{FailedStep, Failure, failure};
+use super::receipt::{Failure, StepKind, failure};
 use super::remote::disconnected;
 use super::script::{Launch, READY, resumable_script};
 use super::worker::Worker;
@@ -139,10 +139,7 @@ impl Couriers {
             output if output.is_empty() || result == Ok(0) => result,
             output => Err(Failure {
                 output,
-                ..failure(
-                    FailedStep::Start,
-                    "failed to start the command on a terminal",
-                )
+                ..failure(StepKind::Start, "failed to start the command on a terminal")
             }),
         }
     }
@@ -218,7 +215,7 @@ impl Job<'_, '_> {
             .as_mut()
             .map(|input| &mut **input as &mut dyn Input);
         let link = &mut InputLink::new(link, input);
-        let failed = |cause: String| failure(FailedStep::Receipt, cause);
+        let failed = |cause: String| failure(StepKind::Receipt, cause);
         let lost = |error: io::Error| failed(format!("connection lost: {error}"));
         let mut lines = LineReader::default();
         let mut started = Instant::now();
@@ -246,7 +243,7 @@ impl Job<'_, '_> {
             }
             match (result.trim().split_once(' '), &mut self.terminal) {
                 (Some(("refused", cause)), _) => {
-                    return Err(failure(FailedStep::Start, sanitize(cause)));
+                    return Err(failure(StepKind::Start, sanitize(cause)));
                 }
                 (Some(("process", id)), terminal) => {
                     link.write(format!("{id}\n").as_bytes(), deadline)

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::exec::{ExecEvent, ExecRequest, Input, InputEvent, Job};
-use super::{Couriers, FailedStep, Secrets, Target, sanitize};
+use super::{Couriers, Secrets, StepKind, Target, sanitize};
 use crate::types::shell::ShellScript;
 use crate::types::{Command, NodeName, parallel};
 
@@ -159,8 +159,8 @@ impl Invocation {
         });
         match result {
             Err(failure) => Err(ScriptError {
-                cause: failure.message().replace(" (--timeout)", ""),
-                has_started: failure.step == FailedStep::Receipt,
+                cause: failure.cause.replace(" (--timeout)", ""),
+                has_started: failure.step.kind == StepKind::Receipt,
             }),
             Ok(_) if is_too_long() => {
                 Err(format!("the output exceeds {} MiB", self.max_output_bytes >> 20).into())

@@ -7,7 +7,6 @@ mod activation;
 pub(crate) mod compression;
 pub(crate) mod container_data;
 mod courier;
-mod detail;
 mod dispatch;
 mod early_builds;
 mod early_sessions;
@@ -44,7 +43,6 @@ pub(crate) use activation::SendHook;
 pub use courier::{
     DeliveryEvent, Dispatch, Progress, QueryMode, QueryRequest, SendRequest, Target,
 };
-pub(crate) use detail::split_cause;
 pub use dispatch::Couriers;
 pub(crate) use error::HoldAdvice;
 pub use error::fingerprint_command;
@@ -57,7 +55,9 @@ pub(crate) use protocol::plan::{applied_services, conditional_builds, skippable_
 pub use protocol::prepared::transfer_size;
 pub use protocol::reader::MAX_OUTPUT_LINES;
 pub(crate) use receipt::failure;
-pub use receipt::{Answer, Applied, FailedStep, Failure, Outcome, ProbeResult, RemoteState};
+pub use receipt::{
+    Answer, Applied, FailedStep, Failure, Outcome, ProbeResult, RemoteState, StepKind,
+};
 pub(crate) use redact::FormCache;
 pub use redact::Secrets;
 pub use remote::{CommandOutput, RemoteCommand};

@@ -3,8 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use super::released_scripts::{failed_unit, process_of};
 use crate::state::Release;
 use crate::state::manifest::Grants;
+use crate::state::steps::{DeployStep, Phase, SETUP};
 use crate::types::{Digest, ServiceName, Token};
 
 /// The step at which a send failed. The JSON labels are stable.
@@ -12,7 +14,8 @@ use crate::types::{Digest, ServiceName, Token};
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, schemars::JsonSchema,
 )]
 #[serde(rename_all = "kebab-case")]
-pub enum FailedStep {
+#[schemars(rename = "FailedStep")]
+pub enum StepKind {
     /// The name does not resolve.
     Resolve,
     /// No connection: refused, unreachable, timed out.
@@ -51,7 +54,7 @@ pub enum FailedStep {
     Migrate,
 }
 
-impl FailedStep {
+impl StepKind {
     /// Whether the step runs a command from the current declaration. `remove` comes from an earlier release.
     #[must_use]
     pub fn runs_what_is_declared(self) -> bool {
@@ -62,10 +65,126 @@ impl FailedStep {
     }
 }
 
+/// A step for which its [`StepKind`] is only the nearest one.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum ExactStep {
+    /// A script of a service, such as `build`.
+    Script(&'static DeployStep),
+    Persist,
+    Sync,
+    /// A health test.
+    Health,
+    /// The test of a binding which the service has not got.
+    Login,
+}
+
+impl ExactStep {
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Script(step) => step.name,
+            Self::Persist => "persist",
+            Self::Sync => "sync",
+            Self::Health => "health",
+            Self::Login => "login",
+        }
+    }
+}
+
+/// The step at which a send failed, with the facts about its end. A courier names one by a constant, such as
+/// [`FailedStep::Connect`]. Compare [`Self::kind`], because the facts take part in `==`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct FailedStep {
+    /// The step, or the nearest one.
+    pub kind: StepKind,
+    pub(crate) exact: Option<ExactStep>,
+    pub(crate) has_timed_out: bool,
+    /// Whether a grant list is loaded except for some accounts.
+    pub(crate) is_partial_load: bool,
+    /// Whether a process of the service has exited.
+    pub(crate) is_crash: bool,
+    /// If the output has that of a process: a time before its start, in seconds since 1970.
+    pub(crate) process_start: Option<u64>,
+}
+
+macro_rules! constants {
+    ($($kind:ident),*) => {$(
+        #[doc = concat!("[`StepKind::", stringify!($kind), "`] without further facts.")]
+        #[allow(non_upper_case_globals, reason = "named after the variant")]
+        pub const $kind: Self = Self::of(StepKind::$kind);
+    )*};
+}
+
+impl FailedStep {
+    constants!(
+        Resolve,
+        Connect,
+        HostKey,
+        Authenticate,
+        Start,
+        Lock,
+        Source,
+        Unpack,
+        Verify,
+        Test,
+        Switch,
+        Install,
+        Load,
+        Apply,
+        Check,
+        Remove,
+        Receipt,
+        Migrate
+    );
+
+    pub(crate) const fn of(kind: StepKind) -> Self {
+        Self {
+            kind,
+            exact: None,
+            has_timed_out: false,
+            is_partial_load: false,
+            is_crash: false,
+            process_start: None,
+        }
+    }
+
+    /// Parses the receiver's name for a step.
+    pub(crate) fn named(name: &str) -> Self {
+        let (kind, exact) = match name {
+            "start" => (StepKind::Start, None),
+            "lock" => (StepKind::Lock, None),
+            "unpack" => (StepKind::Unpack, None),
+            "verify" => (StepKind::Verify, None),
+            "test" => (StepKind::Test, None),
+            "migrate" => (StepKind::Migrate, None),
+            "switch" => (StepKind::Switch, None),
+            "sync" => (StepKind::Switch, Some(ExactStep::Sync)),
+            "install" => (StepKind::Install, None),
+            "persist" => (StepKind::Install, Some(ExactStep::Persist)),
+            "load" => (StepKind::Load, None),
+            "apply" => (StepKind::Apply, None),
+            "check" => (StepKind::Check, None),
+            "remove" => (StepKind::Remove, None),
+            _ => {
+                let script = DeployStep::named(name);
+                let kind = match script.map(|script| script.phase) {
+                    Some(Phase::Prepare) => StepKind::Test,
+                    Some(Phase::Activate) => StepKind::Apply,
+                    None => StepKind::Receipt,
+                };
+                (kind, script.map(ExactStep::Script))
+            }
+        };
+        Self {
+            exact,
+            ..Self::of(kind)
+        }
+    }
+}
+
 /// A failure with only a step and a cause.
-pub(crate) fn failure(step: FailedStep, cause: impl Into<String>) -> Failure {
+pub(crate) fn failure(step: StepKind, cause: impl Into<String>) -> Failure {
     Failure {
-        step,
+        step: FailedStep::of(step),
         service: None,
         cause: cause.into(),
         output: Vec::new(),
@@ -80,12 +199,51 @@ pub struct Failure {
     pub step: FailedStep,
     /// The service that the step belongs to, if any.
     pub service: Option<ServiceName>,
-    /// The cause, one line. To display it, use [`Failure::message`].
+    /// The cause, one line.
     pub cause: String,
     /// An excerpt of the output of the step and its processes; at most 25 lines of at most 500 characters.
     pub output: Vec<String>,
     /// A suggested fix.
     pub hint: Option<String>,
+}
+
+impl Failure {
+    /// The name of the failed step, such as `build`, if its [`StepKind`] is only the nearest one.
+    pub fn exact_step(&self) -> Option<&'static str> {
+        self.step.exact.map(ExactStep::name)
+    }
+
+    /// Whether a service's command timed out.
+    pub fn is_out_of_time(&self) -> bool {
+        self.service.is_some() && self.step.has_timed_out
+    }
+
+    pub(crate) fn of_health_test(mut self) -> Self {
+        self.step.exact = Some(ExactStep::Health);
+        self
+    }
+
+    pub(crate) fn is_of_health_test(&self) -> bool {
+        self.step.exact == Some(ExactStep::Health)
+    }
+
+    pub(crate) fn of_new_binding(mut self) -> Self {
+        self.step.exact = Some(ExactStep::Login);
+        self
+    }
+
+    pub(crate) fn is_of_new_binding(&self) -> bool {
+        self.step.exact == Some(ExactStep::Login)
+    }
+
+    pub(crate) fn is_of_setup(&self) -> bool {
+        self.step.exact == Some(ExactStep::Script(&SETUP))
+    }
+
+    /// The process or job that a health test found at fault.
+    pub(crate) fn failed_process(&self) -> Option<&str> {
+        process_of(failed_unit(&self.cause)?)
+    }
 }
 
 /// A send that the machine acknowledged.
@@ -191,4 +349,25 @@ pub enum Answer {
     KeptBack,
     /// The query failed.
     Unknown(Failure),
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_step_has_an_exact_name_only_if_its_kind_has_another() {
+        for (name, kind, exact) in [
+            ("test", StepKind::Test, None),
+            ("verify", StepKind::Verify, None),
+            ("build", StepKind::Test, Some("build")),
+            ("stop", StepKind::Apply, Some("stop")),
+            ("persist", StepKind::Install, Some("persist")),
+            ("sync", StepKind::Switch, Some("sync")),
+            ("unknown", StepKind::Receipt, None),
+        ] {
+            let step = FailedStep::named(name);
+            assert_eq!((step.kind, step.exact.map(ExactStep::name)), (kind, exact));
+        }
+    }
 }

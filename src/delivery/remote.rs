@@ -10,7 +10,7 @@ use super::dispatch::Couriers;
 use super::link::{Link, upload};
 use super::protocol::message::sanitize;
 use super::protocol::reader::not_started;
-use super::receipt::{FailedStep, Failure, failure};
+use super::receipt::{Failure, StepKind, failure};
 use super::script::{Launch, READY};
 
 /// Wraps the command. It extends `PATH` because a non-interactive login may not find `grid`.
@@ -58,7 +58,7 @@ impl Couriers {
     ///
     /// # Errors
     /// Fails if the command cannot start or exceeds a limit. It may have run only if the step is
-    /// [`FailedStep::Receipt`].
+    /// [`StepKind::Receipt`].
     pub fn command(
         &self,
         target: &Target,
@@ -101,11 +101,11 @@ fn read_output(
             Ok(n) => n,
             Err(error) if error.kind() == io::ErrorKind::TimedOut => {
                 let cause = format!("timed out after {} s", command.limit.as_secs());
-                return Err(failure(FailedStep::Receipt, cause));
+                return Err(failure(StepKind::Receipt, cause));
             }
             Err(error) => {
                 let cause = format!("connection lost: {error}");
-                return Err(failure(FailedStep::Receipt, cause));
+                return Err(failure(StepKind::Receipt, cause));
             }
         };
         received.extend_from_slice(buffer.get(..n).unwrap_or_default());
@@ -149,7 +149,7 @@ fn read_output(
 
 fn output_too_large(most: usize) -> Failure {
     let cause = format!("the command printed more than {most} bytes");
-    failure(FailedStep::Receipt, cause)
+    failure(StepKind::Receipt, cause)
 }
 
 /// The output and exit code, if the last `new` bytes complete the end marker.
@@ -191,7 +191,7 @@ pub(super) fn disconnected(link: &mut dyn Link, has_started: bool) -> Failure {
         return Failure {
             output: stderr,
             ..failure(
-                FailedStep::Receipt,
+                StepKind::Receipt,
                 format!("the command was interrupted: {status}"),
             )
         };
@@ -256,16 +256,16 @@ mod tests {
 
     #[test]
     fn missing_markers_or_excess_output_fail() {
-        let step = |bytes: &[u8], most| received(bytes, 512, most).unwrap_err().step;
-        assert_eq!(step(b"", 10), FailedStep::Start);
-        assert_eq!(step(b"sh: not here\n", 10), FailedStep::Start);
+        let step = |bytes: &[u8], most| received(bytes, 512, most).unwrap_err().step.kind;
+        assert_eq!(step(b"", 10), StepKind::Start);
+        assert_eq!(step(b"sh: not here\n", 10), StepKind::Start);
         assert_eq!(
             step(&vec![b'x'; 2 * MAX_LOGIN_OUTPUT_BYTES], 10),
-            FailedStep::Start
+            StepKind::Start
         );
-        assert_eq!(step(b"\nm begin\nab", 10), FailedStep::Receipt);
-        assert_eq!(step(b"\nm begin\nab\nm end 0\n", 1), FailedStep::Receipt);
-        assert_eq!(step(b"\nm begin\nab\nm end 300\n", 10), FailedStep::Receipt);
+        assert_eq!(step(b"\nm begin\nab", 10), StepKind::Receipt);
+        assert_eq!(step(b"\nm begin\nab\nm end 0\n", 1), StepKind::Receipt);
+        assert_eq!(step(b"\nm begin\nab\nm end 300\n", 10), StepKind::Receipt);
         let endless = [b"\nm begin\n".to_vec(), vec![b'x'; 1_000_000]].concat();
         let failure = received(&endless, 512, 1000).unwrap_err();
         assert_eq!(failure.cause, "the command printed more than 1000 bytes");

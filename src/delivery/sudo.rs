@@ -13,7 +13,7 @@ use zeroize::Zeroizing;
 
 pub(crate) use self::passwords::SudoPasswords;
 use super::link::{Link, upload};
-use super::receipt::{FailedStep, Failure, failure};
+use super::receipt::{Failure, StepKind, failure};
 use super::script::{LOADER, READY};
 use crate::types::NodeName;
 use crate::types::shell::quote;
@@ -52,7 +52,7 @@ impl<'a> SudoLink<'a> {
                 io::ErrorKind::TimedOut => "timed out".to_owned(),
                 _ => error.to_string(),
             };
-            failure(FailedStep::Start, format!("failed to run sudo: {cause}"))
+            failure(StepKind::Start, format!("failed to run sudo: {cause}"))
         };
         let pending = Vec::new();
         let mut this = Self { link, pending };

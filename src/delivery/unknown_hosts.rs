@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::exec::{ExecRequest, Job};
 use super::worker::{Worker, uses_ssh};
-use super::{Couriers, FailedStep, Failure, Target};
+use super::{Couriers, Failure, StepKind, Target};
 use crate::types::{Command, NodeName, parallel};
 
 const SCRIPT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -63,5 +63,5 @@ fn rejection(worker: &Worker, target: &Target) -> Option<Failure> {
         raw: None,
     };
     let failure = job.run(worker, &|_| ()).err()?;
-    (failure.step == FailedStep::HostKey).then_some(failure)
+    (failure.step.kind == StepKind::HostKey).then_some(failure)
 }

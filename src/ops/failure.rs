@@ -2,21 +2,22 @@
 
 use std::collections::BTreeSet;
 
-use crate::delivery::{FailedStep, Failure, split_cause};
+use crate::delivery::{Failure, StepKind};
 use crate::types::ServiceName;
 
 /// Why a send failed.
 #[derive(Debug, Clone, serde::Serialize, schemars::JsonSchema)]
 pub struct FailureView {
     /// The step that failed.
-    pub step: FailedStep,
+    pub step: StepKind,
     /// The service.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub service: Option<ServiceName>,
     /// The cause, one line.
-    #[serde(flatten, serialize_with = "Cause::serialize_split")]
-    #[schemars(with = "Cause")]
     pub cause: String,
+    /// The failed step, such as "build", if `step` is only the nearest one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub detail: Option<&'static str>,
     /// An excerpt of the output of the step and its processes.
     pub output: Vec<String>,
     /// The suggested next step.
@@ -27,40 +28,15 @@ pub struct FailureView {
     pub lists: BTreeSet<ServiceName>,
 }
 
-#[derive(serde::Serialize, schemars::JsonSchema)]
-struct Cause<'a> {
-    /// The cause, one line.
-    cause: &'a str,
-    /// The failed step, such as "build", if `step` is only the nearest one.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    detail: Option<&'a str>,
-}
-
-impl Cause<'_> {
-    fn serialize_split<S: serde::Serializer>(
-        cause: &str,
-        serializer: S,
-    ) -> Result<S::Ok, S::Error> {
-        let (cause, detail) = split_cause(cause);
-        serde::Serialize::serialize(&Cause { cause, detail }, serializer)
-    }
-}
-
 impl From<Failure> for FailureView {
     fn from(failure: Failure) -> Self {
-        let Failure {
-            step,
-            service,
-            cause,
-            output,
-            hint,
-        } = failure;
         Self {
-            step,
-            service,
-            cause,
-            output,
-            hint,
+            step: failure.step.kind,
+            detail: failure.exact_step(),
+            service: failure.service,
+            cause: failure.cause,
+            output: failure.output,
+            hint: failure.hint,
             lists: BTreeSet::new(),
         }
     }

@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 use crate::support::delivery::mount::Mount;
 use crate::support::delivery::sshd::{Sshd, runs};
 use crate::support::delivery::{Bed, Shell, failure, service, token};
-use grid::delivery::{Answer, FailedStep, Outcome};
+use grid::delivery::{Answer, Outcome, StepKind};
 
 crate::under_every_shell!(
     read_only_or_full_root_is_reported_and_next_send_succeeds,
@@ -30,7 +30,7 @@ fn failed_install_keeps_original_file_and_rolls_back(shell: Shell) {
     mount.read_only();
     let app = service("app").file("a", "2").install(&there, "ours");
     let (failure, _) = bed.rolled_back(std::slice::from_ref(&app));
-    assert_eq!(failure.step, FailedStep::Install, "{failure:?}");
+    assert_eq!(failure.step.kind, StepKind::Install, "{failure:?}");
     assert_eq!(fs::read_to_string(&there).unwrap(), "before grid");
     assert_eq!(bed.read("services/app/a").unwrap(), "1");
     mount.writable();
@@ -46,7 +46,7 @@ fn read_only_or_full_root_is_reported_and_next_send_succeeds(shell: Shell) {
     let app = |a: &str| service("app").file("a", a);
     mount.read_only();
     let refused = bed.refused(&[app("1")]);
-    assert_eq!(refused.step, FailedStep::Start);
+    assert_eq!(refused.step.kind, StepKind::Start);
     assert!(
         refused.cause.contains("Read-only file system"),
         "{refused:?}"
@@ -66,7 +66,7 @@ fn read_only_or_full_root_is_reported_and_next_send_succeeds(shell: Shell) {
     );
     assert_eq!(bed.read("services/app/a").unwrap(), "1");
     // Nobody else sends there: the lock cannot be written, and that is what the hint is about.
-    assert_eq!(refused.step, FailedStep::Lock);
+    assert_eq!(refused.step.kind, StepKind::Lock);
     let hint = refused.hint.unwrap();
     assert!(hint.contains("remount it writable"), "{hint}");
     let answer = bed.answer();
@@ -103,7 +103,7 @@ fn mv_without_no_target_directory_option_is_reported(shell: Shell) {
     fs::set_permissions(&mv, fs::Permissions::from_mode(0o755)).unwrap();
     bed.instead = vec![("mv", mv)];
     let refused = bed.refused(&[app("2")]);
-    assert_eq!(refused.step, FailedStep::Start);
+    assert_eq!(refused.step.kind, StepKind::Start);
     assert!(
         refused
             .cause
@@ -132,7 +132,7 @@ fn each_tool_that_a_machine_lacks_is_named() {
         let mut bed = Bed::new(Shell::Dash);
         bed.lacks = vec![tool];
         let refused = bed.refused(&[service("app").file("a", "1")]);
-        assert_eq!(refused.step, FailedStep::Start);
+        assert_eq!(refused.step.kind, StepKind::Start);
         assert_eq!(refused.cause, format!("this machine lacks: {tool}"));
         assert!(!bed.root.exists());
         bed.lacks.clear();
@@ -228,7 +228,7 @@ fn disconnect_after_switch_is_uncertain_and_machine_finishes() {
             matches!(outcome, Outcome::Uncertain(_)),
             "{step}: {outcome:?}"
         );
-        assert_eq!(failed, FailedStep::Receipt, "{step}");
+        assert_eq!(failed, StepKind::Receipt, "{step}");
         assert!(cause.contains("connection"), "{step}: {cause}");
         // The machine did not notice.
         fs::write(state.join("go"), "\n").unwrap();

@@ -4,7 +4,7 @@ use std::fs;
 
 use crate::support::delivery::mount::Mount;
 use crate::support::delivery::{Bed, Shell, failure, grants, name, service};
-use grid::delivery::{FailedStep, Outcome};
+use grid::delivery::{Outcome, StepKind};
 
 crate::under_every_shell!(
     crash_at_any_point_is_recovered_by_next_query,
@@ -226,7 +226,7 @@ fn full_disk_is_reported_and_changes_nothing() {
     let holding = bed.ask();
     let (step, _, cause) = failure(&outcome);
     assert!(matches!(outcome, Outcome::Refused(_)), "{outcome:?}");
-    assert_eq!(step, FailedStep::Unpack);
+    assert_eq!(step, StepKind::Unpack);
     // In whichever words its tar says it.
     assert!(
         cause.contains("No space left") || cause.contains("Wrote only"),

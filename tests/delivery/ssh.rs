@@ -18,7 +18,7 @@ use crate::support::delivery::sshd::{Sshd, free_port, runs};
 use crate::support::delivery::{Bed, bundle, failure, service};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use grid::delivery::{Answer, DeliveryEvent, Dispatch, FailedStep, Outcome, Progress};
+use grid::delivery::{Answer, DeliveryEvent, Dispatch, Outcome, Progress, StepKind};
 
 #[test]
 fn bundle_is_delivered_over_ssh_and_resend_transfers_nothing() {
@@ -77,7 +77,7 @@ fn receiver_failure_during_upload_is_reported_without_waiting() {
     let (big, began) = (incompressible(8_000_000), Instant::now());
     for _ in 0..8 {
         let outcome = bed.send(&[service("app").file("big", &big)]);
-        assert_eq!(failure(&outcome).0, FailedStep::Unpack, "{outcome:?}");
+        assert_eq!(failure(&outcome).0, StepKind::Unpack, "{outcome:?}");
         bed.applied(&[service("app").file("small", "x")]);
     }
     // All of them take some seconds; one that sleeps takes longer than this by itself.
@@ -93,7 +93,7 @@ fn an_unknown_and_a_changed_host_key_are_refused_with_their_fingerprint() {
     fs::write(sshd.known_hosts(), "").unwrap();
     let outcome = bed.send(&[service("app")]);
     let (step, _, cause) = failure(&outcome);
-    assert_eq!(step, FailedStep::HostKey);
+    assert_eq!(step, StepKind::HostKey);
     assert!(
         cause.contains("is not known: ssh-ed25519 SHA256:"),
         "{cause}"
@@ -114,7 +114,7 @@ fn an_unknown_and_a_changed_host_key_are_refused_with_their_fingerprint() {
     let address = format!("[127.0.0.1]:{}", sshd.port);
     fs::write(sshd.known_hosts(), format!("{address} {other}")).unwrap();
     let (step, _, cause) = failure(&bed.send(&[service("app")]));
-    assert_eq!(step, FailedStep::HostKey);
+    assert_eq!(step, StepKind::HostKey);
     assert!(
         cause.contains("has changed") && cause.contains("known_hosts:1"),
         "{cause}"
@@ -128,7 +128,7 @@ fn an_unknown_and_a_changed_host_key_are_refused_with_their_fingerprint() {
     let key = fs::read_to_string(sshd.dir.path().join("host_key.pub")).unwrap();
     fs::write(sshd.known_hosts(), format!("@revoked * {key}")).unwrap();
     let (step, _, cause) = failure(&bed.send(&[service("app")]));
-    assert_eq!(step, FailedStep::HostKey);
+    assert_eq!(step, StepKind::HostKey);
     assert!(cause.contains("revoked"), "{cause}");
 }
 
@@ -181,7 +181,7 @@ fn ca_signed_host_key_gets_hint_to_use_openssh_courier() {
     fs::write(sshd.known_hosts(), line).unwrap();
     let mut bed = sshd.bed("127.0.0.1");
     let outcome = bed.send(&[service("app")]);
-    assert_eq!(failure(&outcome).0, FailedStep::HostKey, "{outcome:?}");
+    assert_eq!(failure(&outcome).0, StepKind::HostKey, "{outcome:?}");
     let Outcome::NotReached(refused) = outcome else {
         panic!("{outcome:?}");
     };
@@ -198,7 +198,7 @@ fn authentication_failure_lists_attempted_keys() {
     let mut bed = sshd.bed("127.0.0.1");
     fs::write(sshd.dir.path().join("authorized_keys"), "").unwrap();
     let (step, _, cause) = failure(&bed.send(&[service("app")]));
-    assert_eq!(step, FailedStep::Authenticate);
+    assert_eq!(step, StepKind::Authenticate);
     assert!(cause.contains("id_ed25519"), "{cause}");
     let key = sshd.home().join(".ssh/id_ed25519");
     let locked = Command::new("ssh-keygen")
@@ -208,7 +208,7 @@ fn authentication_failure_lists_attempted_keys() {
         .unwrap();
     assert!(locked.success());
     let (step, _, cause) = failure(&bed.send(&[service("app")]));
-    assert_eq!(step, FailedStep::Authenticate);
+    assert_eq!(step, StepKind::Authenticate);
     assert!(cause.contains("has a passphrase"), "{cause}");
 }
 
@@ -289,7 +289,7 @@ fn agent_that_never_signs_falls_back_to_key_file_or_is_reported() {
     let Outcome::NotReached(failure) = outcome else {
         panic!("{outcome:?}");
     };
-    assert_eq!(failure.step, FailedStep::Authenticate);
+    assert_eq!(failure.step.kind, StepKind::Authenticate);
     let told = format!("the agent at {} did not answer", socket.display());
     assert!(failure.cause.contains(&told), "{}", failure.cause);
     assert!(failure.hint.unwrap().contains("`ssh-add -l`"));
@@ -307,7 +307,7 @@ fn a_refused_port_is_retried_and_named() {
         let outcome = bed.send(&[service("app")]);
         let (step, _, cause) = failure(&outcome);
         assert!(matches!(outcome, Outcome::NotReached(_)));
-        assert_eq!(step, FailedStep::Connect);
+        assert_eq!(step, StepKind::Connect);
         let cause = cause.to_lowercase();
         assert!(cause.contains("connection refused"), "{cause}");
         let retries = bed
@@ -316,7 +316,7 @@ fn a_refused_port_is_retried_and_named() {
             .filter(|p| matches!(p, Progress::Retrying { .. }))
             .count();
         assert_eq!(retries, 2, "openssh: {openssh}");
-        assert!(matches!(bed.answer(), Answer::Unknown(f) if f.step == FailedStep::Connect));
+        assert!(matches!(bed.answer(), Answer::Unknown(f) if f.step.kind == StepKind::Connect));
     }
 }
 
@@ -364,7 +364,7 @@ fn missing_sudo_is_reported() {
     let outcome = bed.send(&[service("app")]);
     let (step, _, cause) = failure(&outcome);
     assert!(matches!(outcome, Outcome::Refused(_)), "{outcome:?}");
-    assert_eq!(step, FailedStep::Start);
+    assert_eq!(step, StepKind::Start);
     assert!(cause.contains("sudo: not found"), "{cause}");
 }
 
@@ -417,7 +417,7 @@ fn disconnect_during_upload_changes_nothing() {
     let outcome = bed.send(std::slice::from_ref(&big));
     let (step, _, cause) = failure(&outcome);
     assert!(matches!(outcome, Outcome::Refused(_)), "{outcome:?}");
-    assert_eq!(step, FailedStep::Unpack, "{cause}");
+    assert_eq!(step, StepKind::Unpack, "{cause}");
     bed.ssh = Some(("127.0.0.1".into(), sshd.port, sshd.home()));
     assert_eq!(bed.ask().token, held);
     assert!(bed.read("services/app/big").is_none());
@@ -434,7 +434,7 @@ fn unresponsive_machine_times_out() {
     bed.timeout = std::time::Duration::from_secs(1);
     bed.ssh = Some(("127.0.0.1".into(), port, sshd.home()));
     let (step, _, cause) = failure(&bed.send(&[service("app")]));
-    assert_eq!(step, FailedStep::Connect);
+    assert_eq!(step, StepKind::Connect);
     assert!(cause.contains("timed out"), "{cause}");
     drop(listener);
 }
@@ -469,7 +469,7 @@ fn machine_is_reached_through_jump_hosts_or_proxy_command() {
     let outcome = sshd.bed("atlas.invalid").send(&[service("app")]);
     let (step, _, cause) = failure(&outcome);
     assert!(matches!(outcome, Outcome::NotReached(_)), "{outcome:?}");
-    assert_eq!(step, FailedStep::Connect);
+    assert_eq!(step, StepKind::Connect);
     assert!(cause.contains("the proxy reported: no way"), "{cause}");
     assert!(cause.contains("through ProxyCommand"), "{cause}");
     sshd.config("Host atlas.invalid\n HostName 127.0.0.2\n ProxyJump root@bastion.invalid");
@@ -493,7 +493,7 @@ fn a_machine_is_reached_over_ipv6_and_known_by_its_port() {
     let mut bed = sshd.bed("::1");
     let app = service("app").file("a", "1").logged(&bed);
     let (step, _, cause) = failure(&bed.send(std::slice::from_ref(&app)));
-    assert_eq!(step, FailedStep::HostKey, "{cause}");
+    assert_eq!(step, StepKind::HostKey, "{cause}");
     let key = fs::read_to_string(sshd.dir.path().join("host_key.pub")).unwrap();
     let line = format!("[::1]:{} {key}", sshd.port);
     fs::write(sshd.known_hosts(), line).unwrap();
@@ -523,20 +523,20 @@ fn openssh_courier_delivers_and_separates_ssh_from_remote_failures() {
     let outcome = bed.send(std::slice::from_ref(&app));
     let (step, _, cause) = failure(&outcome);
     assert!(matches!(outcome, Outcome::Refused(_)), "{outcome:?}");
-    assert_eq!(step, FailedStep::Start);
+    assert_eq!(step, StepKind::Start);
     assert!(cause.contains("exit status: 255"), "{cause}");
 
     fs::write(sshd.dir.path().join("authorized_keys"), "").unwrap();
     let outcome = bed.send(std::slice::from_ref(&app));
     let (step, _, cause) = failure(&outcome);
     assert!(matches!(outcome, Outcome::NotReached(_)), "{outcome:?}");
-    assert_eq!(step, FailedStep::Authenticate);
+    assert_eq!(step, StepKind::Authenticate);
     assert!(cause.contains("Permission denied"), "{cause}");
 
     let known = fs::read_to_string(sshd.known_hosts()).unwrap();
     fs::write(sshd.known_hosts(), "").unwrap();
     let (step, ..) = failure(&bed.send(std::slice::from_ref(&app)));
-    assert_eq!(step, FailedStep::HostKey);
+    assert_eq!(step, StepKind::HostKey);
 
     // The mesh's own file vouches for it as well.
     fs::write(bed.dir.path().join("known_hosts"), known).unwrap();
@@ -545,11 +545,11 @@ fn openssh_courier_delivers_and_separates_ssh_from_remote_failures() {
 
     bed.ssh = Some(("127.0.0.1".into(), free_port(), sshd.home()));
     let (step, _, cause) = failure(&bed.send(std::slice::from_ref(&app)));
-    assert_eq!(step, FailedStep::Connect);
+    assert_eq!(step, StepKind::Connect);
     assert!(cause.contains("Connection refused"), "{cause}");
     bed.ssh = Some(("nowhere.invalid".into(), sshd.port, sshd.home()));
     let (step, ..) = failure(&bed.send(std::slice::from_ref(&app)));
-    assert_eq!(step, FailedStep::Resolve);
+    assert_eq!(step, StepKind::Resolve);
 }
 
 #[test]

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use crate::support::delivery::sshd::{Login, Sshd, runs};
 use crate::support::delivery::{Bed, Service, Shell, service};
-use grid::delivery::FailedStep;
+use grid::delivery::StepKind;
 use grid::kinds::{ExecOptions, Script, UserName};
 use grid::types::Command;
 
@@ -110,7 +110,7 @@ fn unknown_user_is_reported(shell: Shell) {
     let home = bed.dir.path().to_owned();
     let service = provider(&runs, &home, &["a"], &bed);
     let (failure, _) = bed.rolled_back(&[service]);
-    assert_eq!(failure.step, FailedStep::Load);
+    assert_eq!(failure.step.kind, StepKind::Load);
     assert_eq!(failure.output, ["this machine has no user nosuchuser"]);
     assert!(!home.join("list").exists());
 }
@@ -163,8 +163,8 @@ fn list_is_loaded_and_checked_through_via_command(shell: Shell) {
     // Its exit code comes through; and what was lost there is found missing.
     let (failure, _) = bed.rolled_back(&[bad]);
     assert_eq!(
-        (failure.step, failure.cause.as_str()),
-        (FailedStep::Load, "command exited with 65")
+        (failure.step.kind, failure.cause.as_str()),
+        (StepKind::Load, "command exited with 65")
     );
     fs::write(root.join("data/list"), "lost").unwrap();
     let applied = bed.applied(&[good]);
@@ -188,7 +188,7 @@ fn non_root_login_switches_user_with_sudo() {
     let runs = as_user(&login.name);
     let one = provider(&runs, &login.home, &["a"], &bed);
     let (failure, _) = bed.rolled_back(std::slice::from_ref(&one));
-    assert_eq!(failure.step, FailedStep::Load);
+    assert_eq!(failure.step.kind, StepKind::Load);
     assert!(
         failure.output[0].contains("a password is required"),
         "{failure:?}"

@@ -12,7 +12,7 @@ use crate::cli::output::set_aside::{amount, listing};
 use crate::cli::ui::Line;
 use crate::cli::view::set_aside::{MachineSetAside, SetAsideView};
 use crate::delivery::inspect::Inspection;
-use crate::delivery::{FailedStep, failure};
+use crate::delivery::{StepKind, failure};
 use crate::types::{NodeName, ServiceName};
 
 /// Arguments of `grid set-aside`.
@@ -93,7 +93,7 @@ fn query(
     context.probe(declaration, probes, &mut |node, result, mut details| {
         match result {
             Ok(result) if result.busy && must_be_idle => {
-                let failure = failure(FailedStep::Lock, "a send is in progress");
+                let failure = failure(StepKind::Lock, "a send is in progress");
                 view.failed.insert(node.clone(), failure.into());
                 return;
             }

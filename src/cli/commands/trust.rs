@@ -77,7 +77,11 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
     };
     let settings = CourierSettings::new(writing.folder.clone());
     let offered = host_keys(&target, &settings, wanted).map_err(|failure| {
-        let text = format!("{name}: {}: {}", phrases::step(failure.step), failure.cause);
+        let text = format!(
+            "{name}: {}: {}",
+            phrases::step(failure.step.kind),
+            failure.cause
+        );
         let error = CommandError::new(Exit::Incomplete, anyhow::anyhow!("{text}"));
         failure.hint.into_iter().fold(error, CommandError::hint)
     })?;

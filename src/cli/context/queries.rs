@@ -11,7 +11,7 @@ use crate::cli::output::phrases::short_list;
 use crate::cli::ui::{Line, TextStyle, Ui};
 use crate::cli::view::FailureView;
 use crate::delivery::inspect::ProbeDetails;
-use crate::delivery::{CourierSettings, Couriers, Failure, Gate, ProbeResult, split_cause};
+use crate::delivery::{CourierSettings, Couriers, Failure, Gate, ProbeResult};
 use crate::mesh::Loaded;
 use crate::ops::status::probe::{Probe, inspect};
 use crate::types::NodeName;
@@ -74,7 +74,7 @@ impl Ui {
     /// Prints the failure of a query to stderr.
     pub(in crate::cli) fn machine_failure(&mut self, node: &NodeName, failure: &FailureView) {
         let name = Line::new().look(TextStyle::Bad, format!("{node}: "));
-        self.note(&name.plain(split_cause(&failure.cause).0));
+        self.note(&name.plain(&failure.cause));
         for line in &failure.output {
             self.note(&Line::of(format!("  | {line}")));
         }

@@ -13,7 +13,7 @@ pub(crate) fn after_push(report: &Report) -> Vec<String> {
         let Some(failure) = phrases::failure_of(problem) else {
             continue;
         };
-        let start = failure.process_start();
+        let start = failure.step.process_start;
         // `--process` would miss the temporary instance of `overlap`.
         let process = failure.failed_process().filter(|_| start.is_none());
         if let Some(service) = &failure.service

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::fences::fences;
 use crate::cli::output::{phrases, rollouts};
 use crate::compose::rules::services::Wait;
-use crate::delivery::FailedStep;
+use crate::delivery::StepKind;
 use crate::mesh::is_network_service;
 use crate::mesh::{Loaded, Mesh};
 use crate::push::{Blocker, FenceOwner, Problem, Report, Verdict, unreached_balancer};
@@ -293,7 +293,7 @@ fn unverified_providers<'a>(
     node: &NodeName,
 ) -> Vec<(&'a ServiceName, &'a NodeName)> {
     let failure = report.failed.get(node).and_then(phrases::failure_of);
-    let failure = failure.filter(|failure| failure.step == FailedStep::Check);
+    let failure = failure.filter(|failure| failure.step.kind == StepKind::Check);
     let service = failure.and_then(|failure| mesh.services.get(failure.service.as_ref()?));
     let providers = service.into_iter().flat_map(|it| it.consumes.keys());
     let providers = providers.filter_map(|name| mesh.services.get(name));
@@ -335,7 +335,7 @@ fn unverified_provider_hints(mesh: &Mesh, report: &Report) -> Vec<String> {
 
 /// Whether the only problem is that the machine's result never arrived.
 fn is_unconfirmed(problem: &Problem) -> bool {
-    matches!(problem, Problem::Uncertain(failure) if failure.step == FailedStep::Receipt && failure.service.is_none())
+    matches!(problem, Problem::Uncertain(failure) if failure.step.kind == StepKind::Receipt && failure.service.is_none())
 }
 
 /// Unassigned providers that a consumer waits for.
@@ -371,7 +371,7 @@ pub(crate) fn describe_fix(loaded: &Loaded, report: &Report, nodes: BTreeSet<&No
         let failure = problem.and_then(phrases::failure_of);
         if let Some(Problem::Uncomposable(error)) = problem {
             sources.insert(error.remedy());
-        } else if let Some(balancer) = failure.and_then(|it| unreached_balancer(it.message())) {
+        } else if let Some(balancer) = failure.and_then(|it| unreached_balancer(&it.cause)) {
             balancers.insert(balancer);
         } else if let Some(command) = problem.and_then(|problem| failed_command(loaded, problem)) {
             commands.entry(command).or_default().insert(node);
@@ -429,16 +429,16 @@ fn declared_key<'a>(loaded: &Loaded, name: &ServiceName, step: &'a str) -> Optio
 fn failed_command(loaded: &Loaded, problem: &Problem) -> Option<String> {
     let failure = phrases::failure_of(problem).filter(|failure| failure.hint.is_none())?;
     let service = failure.service.as_ref()?;
-    if failure.is_crash() {
+    if failure.step.is_crash {
         return Some(service.to_string());
     }
-    let step = match failure.step {
-        FailedStep::Test => failure.exact_step().unwrap_or("test"),
-        FailedStep::Migrate => "migrate",
-        FailedStep::Apply => "apply",
-        FailedStep::Check => "check",
+    let step = match failure.step.kind {
+        StepKind::Test => failure.exact_step().unwrap_or("test"),
+        StepKind::Migrate => "migrate",
+        StepKind::Apply => "apply",
+        StepKind::Check => "check",
         // The load of a built-in kind fails through its server.
-        FailedStep::Load => declared_key(loaded, service, "load")?,
+        StepKind::Load => declared_key(loaded, service, "load")?,
         _ => return None,
     };
     if let Some(route) = loaded.mesh.route(service) {

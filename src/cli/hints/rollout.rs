@@ -35,7 +35,8 @@ impl RolloutAdvice {
 
     fn record_failure(&mut self, node: &NodeName, problem: &Problem) {
         let changed = self.sending.remove(node).unwrap_or_default();
-        let failure = failure_of(problem).filter(|failure| failure.step.runs_what_is_declared());
+        let failure =
+            failure_of(problem).filter(|failure| failure.step.kind.runs_what_is_declared());
         let Some(service) = failure.and_then(|failure| failure.service.as_ref()) else {
             return;
         };

@@ -141,7 +141,7 @@ pub(crate) fn print(
 /// The lint notes of the services whose commands failed.
 fn lint_notes(loaded: &Loaded, report: &Report) -> Vec<String> {
     let failures = report.failed.values().filter_map(phrases::failure_of);
-    let failures = failures.filter(|failure| failure.step.runs_what_is_declared());
+    let failures = failures.filter(|failure| failure.step.kind.runs_what_is_declared());
     let services: BTreeSet<&ServiceName> = failures.filter_map(|f| f.service.as_ref()).collect();
     let services = services
         .into_iter()

@@ -20,7 +20,7 @@ use camino::{Utf8Path, Utf8PathBuf};
 use serde::{Deserialize, Serialize};
 
 use crate::delivery::protocol::message::sanitize;
-use crate::delivery::receipt::{FailedStep, Failure, failure};
+use crate::delivery::receipt::{Failure, StepKind, failure};
 use crate::state::manifest::{FileEntry, Manifest};
 use crate::types::file::read_up_to;
 use crate::types::{Digest, Token, atomic_file};
@@ -77,7 +77,7 @@ pub(super) struct OutputDirectory {
     record: Record,
 }
 
-pub(super) fn failed(step: FailedStep, path: &Utf8Path, error: &io::Error) -> Failure {
+pub(super) fn failed(step: StepKind, path: &Utf8Path, error: &io::Error) -> Failure {
     failure(step, format!("{path}: {error}"))
 }
 
@@ -88,8 +88,8 @@ impl OutputDirectory {
             .recursive(true)
             .mode(0o755)
             .create(path);
-        made.map_err(|e| failed(FailedStep::Start, path, &e))?;
-        Self::open(path)?.ok_or_else(|| failure(FailedStep::Start, format!("{path} was deleted")))
+        made.map_err(|e| failed(StepKind::Start, path, &e))?;
+        Self::open(path)?.ok_or_else(|| failure(StepKind::Start, format!("{path} was deleted")))
     }
 
     /// Locks the directory and completes a pending send; `None` if the directory is missing.
@@ -111,7 +111,7 @@ impl OutputDirectory {
         let lock = match File::open(path) {
             Ok(directory) => directory,
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-            Err(error) => return Err(failed(FailedStep::Start, path, &error)),
+            Err(error) => return Err(failed(StepKind::Start, path, &error)),
         };
         let until = Instant::now() + LOCK_TIMEOUT;
         loop {
@@ -122,10 +122,10 @@ impl OutputDirectory {
                 }
                 Err(fs::TryLockError::WouldBlock) => {
                     let cause = format!("{path}: locked by another send");
-                    return Err(failure(FailedStep::Lock, cause));
+                    return Err(failure(StepKind::Lock, cause));
                 }
                 Err(fs::TryLockError::Error(error)) => {
-                    return Err(failed(FailedStep::Lock, path, &error));
+                    return Err(failed(StepKind::Lock, path, &error));
                 }
             }
         }
@@ -184,7 +184,7 @@ impl OutputDirectory {
             let path = self.path.join(name);
             if let Err(error) = stage(&path, bytes, *mode) {
                 self.remove_staged(&names);
-                return Err(failed(FailedStep::Install, &path, &error));
+                return Err(failed(StepKind::Install, &path, &error));
             }
         }
         Ok(())
@@ -243,11 +243,11 @@ impl OutputDirectory {
             let staged_path = staged_path(&path);
             if has_content(&staged_path, file)? {
                 fs::rename(&staged_path, &path)
-                    .map_err(|e| failed(FailedStep::Install, &path, &e))?;
+                    .map_err(|e| failed(StepKind::Install, &path, &e))?;
             } else if !has_content(&path, file)? {
                 let cause =
                     format!("{path} has unexpected content, and its staged copy is missing");
-                return Err(failure(FailedStep::Verify, cause));
+                return Err(failure(StepKind::Verify, cause));
             }
         }
         let wanted: Vec<&str> = named(&begun.manifest).map(|(name, _)| name).collect();
@@ -259,12 +259,12 @@ impl OutputDirectory {
             let path = self.path.join(name);
             match fs::remove_file(&path) {
                 Err(error) if error.kind() != io::ErrorKind::NotFound => {
-                    return Err(failed(FailedStep::Remove, &path, &error));
+                    return Err(failed(StepKind::Remove, &path, &error));
                 }
                 _ => self.record.files.remove(name),
             };
         }
-        sync(&self.path).map_err(|e| failed(FailedStep::Install, &self.path, &e))?;
+        sync(&self.path).map_err(|e| failed(StepKind::Install, &self.path, &e))?;
         self.record.token = Some(begun.token);
         self.record.manifest = Some(begun.manifest);
         self.record.begun = None;
@@ -282,15 +282,15 @@ impl OutputDirectory {
     fn write_record(&self) -> Result<(), Failure> {
         let path = self.path.join(RECORD);
         let text = serde_json::to_vec_pretty(&self.record)
-            .map_err(|e| failure(FailedStep::Install, format!("{path}: {e}")))?;
+            .map_err(|e| failure(StepKind::Install, format!("{path}: {e}")))?;
         atomic_file::replace(path.as_ref(), staged_path(&path).as_ref(), &text, 0o600)
-            .map_err(|e| failed(FailedStep::Install, &path, &e))
+            .map_err(|e| failed(StepKind::Install, &path, &e))
     }
 }
 
 fn read_record(path: &Utf8Path) -> Result<Record, Failure> {
     let invalid = |why: String| {
-        let mut failure = failure(FailedStep::Start, format!("{path}: {why}"));
+        let mut failure = failure(StepKind::Start, format!("{path}: {why}"));
         failure.hint = Some(
             "this file lists the files that grid manages; without it, grid overwrites nothing in the directory".to_owned(),
         );
@@ -299,10 +299,10 @@ fn read_record(path: &Utf8Path) -> Result<Record, Failure> {
     let file = match File::open(path) {
         Ok(file) => file,
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Record::none()),
-        Err(error) => return Err(failed(FailedStep::Start, path, &error)),
+        Err(error) => return Err(failed(StepKind::Start, path, &error)),
     };
     let bytes =
-        read_up_to(file, MAX_RECORD_BYTES + 1).map_err(|e| failed(FailedStep::Start, path, &e))?;
+        read_up_to(file, MAX_RECORD_BYTES + 1).map_err(|e| failed(StepKind::Start, path, &e))?;
     if bytes.len() > MAX_RECORD_BYTES {
         return Err(invalid(format!(
             "file is larger than {MAX_RECORD_BYTES} bytes"
@@ -345,7 +345,7 @@ pub(super) fn file_digest(path: &Utf8Path) -> io::Result<Option<Digest>> {
 }
 
 fn has_content(path: &Utf8Path, wanted: &FileEntry) -> Result<bool, Failure> {
-    let found = file_digest(path).map_err(|e| failed(FailedStep::Verify, path, &e))?;
+    let found = file_digest(path).map_err(|e| failed(StepKind::Verify, path, &e))?;
     Ok(found == Some(wanted.sha256))
 }
 

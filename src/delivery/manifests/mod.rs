@@ -23,7 +23,7 @@ use jiff::Timestamp;
 use super::courier::{QueryMode, QueryRequest, SendRequest};
 use super::protocol::message::sanitize;
 use super::receipt::{
-    Answer, Applied, FailedStep, Failure, Outcome, ProbeResult, RemoteState, failure,
+    Answer, Applied, Failure, Outcome, ProbeResult, RemoteState, StepKind, failure,
 };
 use crate::state::Release;
 use crate::state::bundle::Content;
@@ -98,7 +98,7 @@ fn reject_unmanaged(directory: &OutputDirectory, manifest: &Manifest) -> Result<
         let path = directory.path().join(name);
         if fs::symlink_metadata(&path).is_ok() {
             let mut failure = failure(
-                FailedStep::Install,
+                StepKind::Install,
                 format!("{path} already exists, and grid did not write it"),
             );
             failure.hint = Some("move it away, or give the machine another `folder`".to_owned());
@@ -121,11 +121,10 @@ fn contents<'a>(
             }
             _ => {
                 let path = directory.path().join(name);
-                let found =
-                    file_digest(&path).map_err(|e| failed(FailedStep::Verify, &path, &e))?;
+                let found = file_digest(&path).map_err(|e| failed(StepKind::Verify, &path, &e))?;
                 if found != Some(file.sha256) {
                     let cause = format!("{path} is modified or missing, and grid has no copy");
-                    return Err(failure(FailedStep::Verify, cause));
+                    return Err(failure(StepKind::Verify, cause));
                 }
             }
         }

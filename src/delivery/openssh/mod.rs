@@ -24,7 +24,7 @@ use super::courier::Target;
 use super::error::{AuthCause, DeliveryError, absent};
 use super::link::{Courier, Link};
 use super::local::{Pipe, start};
-use super::receipt::{FailedStep, Failure};
+use super::receipt::{Failure, StepKind, failure};
 use super::script::{Launch, MAX_COMMAND_BYTES};
 use super::settings::CourierSettings;
 use super::ssh::PROMPT_TIMEOUT;
@@ -228,22 +228,22 @@ impl Link for OpenSshLink {
         let mut cause = format!("ssh: {}", log.trim_start_matches("ssh: "));
         let mut hint = None;
         match (step, &self.identity) {
-            (FailedStep::Authenticate, Some(file)) if !file.exists() => {
+            (StepKind::Authenticate, Some(file)) if !file.exists() => {
                 cause = format!("{cause}; {}", absent(file));
                 hint = AuthCause::MissingFile.hint();
             }
-            (FailedStep::Authenticate, _) => {
+            (StepKind::Authenticate, _) => {
                 if let Some(file) = self.keys.iter().find(|file| has_passphrase(file)) {
                     cause = format!("{cause}; {} has a passphrase", file.display());
                     hint = Some("load the key with `ssh-add` first");
                 }
             }
-            (FailedStep::HostKey, _) if log.contains(UNKNOWN_HOST) => {
+            (StepKind::HostKey, _) if log.contains(UNKNOWN_HOST) => {
                 hint = Some(
                     "read the host key's fingerprint on the machine's console, then run `grid trust NODE SHA256:…`",
                 );
             }
-            (FailedStep::Connect, _) => {
+            (StepKind::Connect, _) => {
                 if let Some(proxy) = summarize(&self.proxy_messages()) {
                     cause = format!("{cause}; {proxy}");
                 }
@@ -251,17 +251,14 @@ impl Link for OpenSshLink {
             _ => {}
         }
         Some(Failure {
-            step,
-            service: None,
-            cause,
-            output: Vec::new(),
             hint: hint.map(str::to_owned),
+            ..failure(step, cause)
         })
     }
 
     fn connect_failure(&mut self) -> Option<String> {
         let own = self.transport_failure()?;
-        let is_transient = own.step == FailedStep::Connect
+        let is_transient = own.step.kind == StepKind::Connect
             && (is_not_connected(&self.log.text()) || is_not_connected(&self.proxy_messages()));
         is_transient.then_some(own.cause)
     }
@@ -273,16 +270,16 @@ fn is_not_connected(stderr: &str) -> bool {
     stderr.lines().any(matches)
 }
 
-fn step_of(stderr: &str) -> FailedStep {
+fn step_of(stderr: &str) -> StepKind {
     let has = |part: &str| stderr.contains(part);
     if has("Host key verification failed") || has("host key") {
-        FailedStep::HostKey
+        StepKind::HostKey
     } else if has("Permission denied") || has("Too many authentication failures") {
-        FailedStep::Authenticate
+        StepKind::Authenticate
     } else if has("Could not resolve hostname") {
-        FailedStep::Resolve
+        StepKind::Resolve
     } else {
-        FailedStep::Connect
+        StepKind::Connect
     }
 }
 
@@ -304,18 +301,18 @@ mod tests {
     #[test]
     fn ssh_stderr_maps_to_failed_step() {
         for (stderr, step) in [
-            ("Host key verification failed.", FailedStep::HostKey),
+            ("Host key verification failed.", StepKind::HostKey),
             (
                 "root@atlas: Permission denied (publickey).",
-                FailedStep::Authenticate,
+                StepKind::Authenticate,
             ),
             (
                 "ssh: Could not resolve hostname x: Name or service not known",
-                FailedStep::Resolve,
+                StepKind::Resolve,
             ),
             (
                 "ssh: connect to host x port 22: Connection refused",
-                FailedStep::Connect,
+                StepKind::Connect,
             ),
         ] {
             assert_eq!(step_of(stderr), step, "{stderr}");

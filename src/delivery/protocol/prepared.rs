@@ -13,7 +13,7 @@ use crate::delivery::compression::FrameCache;
 use crate::delivery::courier::{QueryMode, QueryRequest, SendRequest};
 use crate::delivery::early_builds::EarlyAction;
 use crate::delivery::inspect::Inspection;
-use crate::delivery::receipt::{FailedStep, Failure, failure};
+use crate::delivery::receipt::{Failure, StepKind, failure};
 use crate::delivery::script::Launch;
 use crate::delivery::traffic::assets::AssetScript;
 use crate::state::manifest::Manifest;
@@ -76,7 +76,7 @@ pub(in crate::delivery) struct Payload<'a> {
 }
 
 fn refused(cause: impl ToString) -> Failure {
-    failure(FailedStep::Source, cause.to_string())
+    failure(StepKind::Source, cause.to_string())
 }
 
 impl<'a> Payload<'a> {
@@ -260,10 +260,7 @@ pub(in crate::delivery) fn query(
         QueryMode::Look(None) => exchange.request("peek", sender),
         QueryMode::Look(Some(release)) => {
             let plan = Plan::of(release).map_err(|error| {
-                failure(
-                    FailedStep::Source,
-                    format!("the last sent release: {error}"),
-                )
+                failure(StepKind::Source, format!("the last sent release: {error}"))
             })?;
             Request {
                 digest: Some(release.digest()),

@@ -8,7 +8,7 @@ use super::reader::{MessageReader, ReadError};
 use crate::delivery::courier::{Progress, QueryMode, QueryRequest};
 use crate::delivery::inspect::ProbeDetails;
 use crate::delivery::link::Link;
-use crate::delivery::receipt::{Answer, FailedStep, Failure, ProbeResult, RemoteState, failure};
+use crate::delivery::receipt::{Answer, Failure, ProbeResult, RemoteState, StepKind, failure};
 use crate::state::Release;
 use crate::state::manifest::{Grants, Manifest};
 use crate::types::{Digest, ServiceName};
@@ -123,7 +123,7 @@ pub(in crate::delivery) fn ask(
             }
             Message::End(_) => {
                 return Answer::Unknown(reported.unwrap_or_else(|| {
-                    failure(FailedStep::Receipt, "the machine's result is inconsistent")
+                    failure(StepKind::Receipt, "the machine's result is inconsistent")
                 }));
             }
             _ => Err("unexpected message from the machine".to_owned()),

@@ -15,9 +15,8 @@ use super::tar::Tar;
 use super::withholding::{Disclosure, Withholding};
 use crate::delivery::compression::Codec;
 use crate::delivery::courier::Progress;
-use crate::delivery::detail;
 use crate::delivery::link::{Link, upload_framed};
-use crate::delivery::receipt::{FailedStep, Failure, failure};
+use crate::delivery::receipt::{FailedStep, Failure, StepKind, failure};
 use crate::delivery::redact::Secrets;
 use crate::delivery::script::{READS, READY, framed_receiver};
 use crate::mesh::is_network_service;
@@ -233,10 +232,11 @@ impl<'a> MessageReader<'a> {
         let (output, run) = printed.shown(step);
         let since = printed.since(step);
         let last_lines = printed.last_lines();
-        let (step_name, step) = (step, step_of(step));
+        let (step_name, step) = (step, FailedStep::named(step));
         let removed = service.as_ref().filter(|service| {
             let wanted = self.wanted;
-            step == FailedStep::Load && wanted.is_some_and(|w| !w.services.contains_key(*service))
+            step.kind == StepKind::Load
+                && wanted.is_some_and(|w| !w.services.contains_key(*service))
         });
         let codes = Vec::from_iter(std::mem::take(&mut self.codes));
         let provider = service
@@ -263,17 +263,17 @@ impl<'a> MessageReader<'a> {
             ),
         };
         let hint = process_hint(hint, &printed, run.as_ref());
-        let failure = Failure {
-            step,
+        Failure {
+            step: FailedStep {
+                has_timed_out: codes.contains(&ErrorCode::Timeout),
+                is_crash: since.is_some() && run.is_some_and(|run| run.has_ended()),
+                process_start: since,
+                ..step
+            },
             service,
             hint,
             cause,
             output,
-        }
-        .with_details(step_name, codes.contains(&ErrorCode::Timeout));
-        match since {
-            Some(since) => failure.with_process(since, run.is_some_and(|it| it.has_ended())),
-            None => failure,
         }
     }
 
@@ -311,7 +311,7 @@ impl<'a> MessageReader<'a> {
                 return Failure {
                     output: login_output,
                     hint: Some(hint.to_owned()),
-                    ..failure(FailedStep::Start, cause)
+                    ..failure(StepKind::Start, cause)
                 };
             }
             return not_started(cause, login_output);
@@ -330,7 +330,7 @@ impl<'a> MessageReader<'a> {
         };
         Failure {
             output: login_output,
-            ..failure(FailedStep::Receipt, cause)
+            ..failure(StepKind::Receipt, cause)
         }
     }
 }
@@ -342,7 +342,7 @@ pub(in crate::delivery) fn not_started(cause: String, login_output: Vec<String>)
     Failure {
         output: login_output,
         hint,
-        ..failure(FailedStep::Start, cause)
+        ..failure(StepKind::Start, cause)
     }
 }
 
@@ -350,10 +350,4 @@ pub(in crate::delivery) fn not_started(cause: String, login_output: Vec<String>)
 fn relevant_line(lines: &[String]) -> Option<&String> {
     let is_relevant = |line: &&String| !line.starts_with("Could not chdir to home directory");
     lines.iter().rev().find(is_relevant).or(lines.last())
-}
-
-pub(super) fn step_of(name: &str) -> FailedStep {
-    detail::released_step(name)
-        .or(detail::nearest_step(name))
-        .unwrap_or(FailedStep::Receipt)
 }

@@ -16,7 +16,7 @@ use super::tar::{StreamError, TRAILER_BYTES, Tar};
 use crate::delivery::compression::FrameCache;
 use crate::delivery::courier::{Progress, SendRequest};
 use crate::delivery::link::Link;
-use crate::delivery::receipt::{Applied, FailedStep, Failure, Outcome, failure};
+use crate::delivery::receipt::{Applied, Failure, Outcome, StepKind, failure};
 use crate::delivery::traffic::assets::AssetReports;
 use crate::types::excerpt::{MAX_LINES, excerpt, heading};
 use crate::types::{ServiceName, Token};
@@ -77,7 +77,7 @@ pub(in crate::delivery) fn send(
             Err(read_error) => {
                 let is_over = matches!(read_error, ReadError::Ended);
                 let failure = reader.read_failure(read_error);
-                let never_began = is_over && failure.step == FailedStep::Start;
+                let never_began = is_over && failure.step.kind == StepKind::Start;
                 return if may_act && !never_began {
                     Outcome::Uncertain(failure)
                 } else {
@@ -120,10 +120,10 @@ pub(in crate::delivery) fn send(
                                 format!("connection lost: {error}")
                             }
                         };
-                        return Outcome::Uncertain(failure(FailedStep::Receipt, cause));
+                        return Outcome::Uncertain(failure(StepKind::Receipt, cause));
                     }
                     Err(TransferError::Source(cause)) => {
-                        return Outcome::Refused(failure(FailedStep::Source, cause));
+                        return Outcome::Refused(failure(StepKind::Source, cause));
                     }
                     // The script may have reported why it stopped reading.
                     Err(TransferError::Link { error, at_the_end }) => {
@@ -267,13 +267,13 @@ fn stopped(
             cause,
         }) => Outcome::Refused(reader.reported(&step, service, cause)),
         _ if at_the_end => Outcome::Uncertain(failure(
-            FailedStep::Receipt,
+            StepKind::Receipt,
             format!("connection lost at the end of the transfer: {error}"),
         )),
         _ => Outcome::Refused(Failure {
             hint: Some("the machine is unchanged; push again".to_owned()),
             ..failure(
-                FailedStep::Unpack,
+                StepKind::Unpack,
                 format!("connection lost during the transfer: {error}"),
             )
         }),
@@ -289,7 +289,7 @@ fn with_restored_files(mut failure: Failure, files: &[String]) -> Failure {
         } else {
             ""
         };
-        failure.append_message(&format!(
+        failure.cause.push_str(&format!(
             "; the repair had already restored {first}{others}"
         ));
     }
@@ -353,12 +353,14 @@ fn with_rollback(mut failure: Failure, rollback: Failure) -> Failure {
         .as_ref()
         .map(|s| format!("{s}: "))
         .unwrap_or_default();
-    let cause = rollback.message();
-    failure.append_message(&format!("; and the rollback failed: {of}{cause}"));
+    let cause = &rollback.cause;
+    failure
+        .cause
+        .push_str(&format!("; and the rollback failed: {of}{cause}"));
     // The hint for `remove` is about unassigning a service, so it does not apply to rolling back a new one.
     let rollback_hint = rollback
         .hint
-        .filter(|_| rollback.step != FailedStep::Remove)
+        .filter(|_| rollback.step.kind != StepKind::Remove)
         .filter(|hint| failure.output.is_empty() || !hint.ends_with(PRINTED_NOTHING));
     failure.hint = failure.hint.or(rollback_hint);
     if !rollback.output.is_empty() {

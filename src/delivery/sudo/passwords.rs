@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 
 use crate::compose::sources::SourceError;
-use crate::delivery::receipt::{FailedStep, Failure, failure};
+use crate::delivery::receipt::{Failure, StepKind, failure};
 use crate::mesh::BecomePassword;
 use crate::types::{NodeName, Secret, SecretName};
 
@@ -92,14 +92,14 @@ impl SudoPasswords {
             _ if !has_exited && attempts.rejected.len() < MAX_ATTEMPTS => return Ok(()),
             _ => "sudo rejected the password".to_owned(),
         };
-        let failure = failure(FailedStep::Start, cause);
+        let failure = failure(StepKind::Start, cause);
         Err(attempts.failure.insert(failure).clone())
     }
 
     fn read(&self, name: &SecretName) -> Result<Secret, Failure> {
         let unusable = |why: &str| {
             let cause = format!("cannot use secret {name} as the sudo password: {why}");
-            failure(FailedStep::Start, cause)
+            failure(StepKind::Start, cause)
         };
         let password = (self.read_secret)(name).map_err(|error| Failure {
             hint: error.remedy,
@@ -127,7 +127,7 @@ impl SudoPasswords {
             let cause = "sudo requires a password, and there is no terminal to prompt on";
             return Err(Failure {
                 hint: Some("set `become_password = { secret = \"NAME\" }`".to_owned()),
-                ..failure(FailedStep::Start, cause)
+                ..failure(StepKind::Start, cause)
             });
         };
         let again = if attempts.rejected.is_empty() {
@@ -141,7 +141,7 @@ impl SudoPasswords {
         };
         state.is_cancelled = entered.is_none();
         let cause = "sudo requires a password, and none was entered";
-        let entered = entered.ok_or_else(|| failure(FailedStep::Start, cause))?;
+        let entered = entered.ok_or_else(|| failure(StepKind::Start, cause))?;
         state.latest = Some(entered.clone());
         Ok(attempts.current.insert(entered).clone())
     }

@@ -10,7 +10,7 @@ use crate::delivery::invocation::Invocation;
 use crate::delivery::protocol::message::{sanitize, sanitize_finding};
 use crate::delivery::released_scripts::failed_unit;
 use crate::delivery::worker::uses_ssh;
-use crate::delivery::{FailedStep, Failure, Target, container_data, failure};
+use crate::delivery::{Failure, StepKind, Target, container_data, failure};
 use crate::mesh::drain::Drain;
 use crate::shell_library;
 use crate::types::excerpt::{MAX_LINES, excerpt};
@@ -23,7 +23,7 @@ const ORDER_SECONDS: u64 = 600;
 /// The time for listing the files that the containers of one service have written.
 const CONTAINER_SECONDS: u64 = 300;
 
-/// The step of an unhealthy service is [`FailedStep::Check`]. Any other means that its health is unknown.
+/// The step of an unhealthy service is [`StepKind::Check`]. Any other means that its health is unknown.
 pub(crate) type HealthFailures = BTreeMap<(NodeName, ServiceName), Failure>;
 
 #[derive(Default)]
@@ -178,7 +178,7 @@ impl TrafficControl {
             }
         }
         for (instance, found) in &findings {
-            if let Some(unit) = failed_unit(found.message()) {
+            if let Some(unit) = failed_unit(&found.cause) {
                 report
                     .failed_units
                     .insert(instance.clone(), unit.to_owned());
@@ -241,7 +241,7 @@ impl TrafficControl {
         };
         Some(Failure {
             output: excerpt(&lines, MAX_LINES),
-            ..failure(FailedStep::Check, cause)
+            ..failure(StepKind::Check, cause)
         })
     }
 
@@ -284,7 +284,7 @@ impl TrafficControl {
                     fields(output, "down").find_map(|line| fields(line, node.as_str()).next())
                 {
                     let cause = format!("{via} on {balancer}: {}", sanitize(cause));
-                    findings.extend([finding(node, service, failure(FailedStep::Check, cause))]);
+                    findings.extend([finding(node, service, failure(StepKind::Check, cause))]);
                 }
             }
         }
@@ -296,7 +296,7 @@ impl TrafficControl {
                 node,
                 service,
                 failure(
-                    FailedStep::Check,
+                    StepKind::Check,
                     format!("{via} has no server with this machine's name or address"),
                 ),
             );
@@ -328,7 +328,7 @@ fn complete<'a>(answers: &'a Results<String>, node: &NodeName) -> Result<&'a str
         _ => "the answer is incomplete",
     };
     Err(failure(
-        FailedStep::Verify,
+        StepKind::Verify,
         format!("its health test failed: {cause}"),
     ))
 }

@@ -14,8 +14,8 @@ use super::{Results, ScriptError};
 use crate::delivery::invocation::Invocation;
 use crate::delivery::site_daemon::DaemonAction;
 use crate::delivery::{
-    ActivationHook, Answer, Couriers, DeliveryEvent, Dispatch, FailedStep, Outcome, Progress,
-    QueryMode, QueryRequest, Secrets, SendHook, SendRequest, Target, failure, relay,
+    ActivationHook, Answer, Couriers, DeliveryEvent, Dispatch, Outcome, Progress, QueryMode,
+    QueryRequest, Secrets, SendHook, SendRequest, StepKind, Target, failure, relay,
 };
 use crate::login::{Login, LoginResult};
 use crate::mesh::Mesh;
@@ -324,7 +324,7 @@ impl Machines for PlainDispatch {
                 .is_some_and(|hook| !hook.pause(request).is_zero())
         };
         for request in requests.extract_if(.., pauses) {
-            let refused = Outcome::Refused(failure(FailedStep::Start, UNSUPPORTED));
+            let refused = Outcome::Refused(failure(StepKind::Start, UNSUPPORTED));
             on_event(&request.target.node.name, DeliveryEvent::Settled(refused));
         }
         dispatch.send(requests, on_event);

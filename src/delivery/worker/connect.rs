@@ -13,7 +13,7 @@ use crate::delivery::courier::{Progress, Target};
 use crate::delivery::error::DeliveryError;
 use crate::delivery::link::{Courier, Link};
 use crate::delivery::openssh::UNKNOWN_HOST;
-use crate::delivery::receipt::{FailedStep, Failure, failure};
+use crate::delivery::receipt::{Failure, StepKind, failure};
 use crate::delivery::script::Launch;
 use crate::delivery::settings::CourierSettings;
 use crate::delivery::ssh::Permit;
@@ -76,7 +76,7 @@ impl Worker {
             CourierKind::Openssh => Ok(&*self.openssh),
             CourierKind::Local => Ok(&*self.local),
             CourierKind::Manifests => Err(failure(
-                FailedStep::Start,
+                StepKind::Start,
                 "the manifests courier cannot run commands",
             )),
         }
@@ -177,7 +177,8 @@ impl Worker {
                     };
                     permit = link.permit.take();
                     let is_unknown = |failure: Failure| {
-                        failure.step == FailedStep::HostKey && failure.cause.contains(UNKNOWN_HOST)
+                        failure.step.kind == StepKind::HostKey
+                            && failure.cause.contains(UNKNOWN_HOST)
                     };
                     if self.host_key_prompt.is_some()
                         && link.transport_failure().is_some_and(is_unknown)

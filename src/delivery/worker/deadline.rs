@@ -6,7 +6,7 @@ use std::time::Instant;
 use super::Worker;
 use crate::delivery::link::Link;
 use crate::delivery::pool::Session;
-use crate::delivery::receipt::Failure;
+use crate::delivery::receipt::{FailedStep, Failure};
 use crate::delivery::ssh::Permit;
 
 impl Worker {
@@ -21,6 +21,7 @@ impl Worker {
             && Instant::now() >= end
             && failure.service.is_none()
         {
+            failure.step = FailedStep::of(failure.step.kind);
             failure.cause = format!("timed out after {} s (--timeout)", limit.as_secs());
         }
     }

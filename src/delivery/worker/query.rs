@@ -5,7 +5,7 @@ use crate::delivery::courier::{Progress, QueryMode, QueryRequest};
 use crate::delivery::inspect::{Inspection, ProbeDetails};
 use crate::delivery::manifests;
 use crate::delivery::protocol::{prepared, query};
-use crate::delivery::receipt::{Answer, FailedStep};
+use crate::delivery::receipt::{Answer, StepKind};
 use crate::mesh::CourierKind;
 
 impl Worker {
@@ -55,7 +55,7 @@ impl Worker {
                     on_progress,
                 );
                 match answer {
-                    Answer::Unknown(failure) if failure.step == FailedStep::Start => {
+                    Answer::Unknown(failure) if failure.step.kind == StepKind::Start => {
                         Answer::Unknown(link.transport_failure().unwrap_or(failure))
                     }
                     answer => answer,

@@ -9,7 +9,7 @@ use crate::delivery::manifests;
 use crate::delivery::pauses::Pauses;
 use crate::delivery::protocol::prepared::{Exchange, Payload, PreparedSend};
 use crate::delivery::protocol::send;
-use crate::delivery::receipt::{FailedStep, Outcome};
+use crate::delivery::receipt::{Outcome, StepKind};
 use crate::delivery::ssh::Permit;
 use crate::mesh::CourierKind;
 
@@ -119,7 +119,7 @@ impl Worker {
                     send::send(link, request, &prepared, timeout, pauses, on_progress)
                 });
                 match outcome {
-                    Outcome::Refused(failure) if failure.step == FailedStep::Start => link
+                    Outcome::Refused(failure) if failure.step.kind == StepKind::Start => link
                         .transport_failure()
                         .map_or(Outcome::Refused(failure), Outcome::NotReached),
                     outcome => outcome,

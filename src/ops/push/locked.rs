@@ -14,7 +14,7 @@ use super::refusal::{refuse_file_loss, refuse_superseded, refuse_widened_account
 use super::{Declaration, Frontend, Notice, Presentation, Purpose, PushRequest, refuse_renamed};
 use crate::compose::firewall::open_brokers;
 use crate::compose::sources::Sources;
-use crate::delivery::FailedStep;
+use crate::delivery::StepKind;
 use crate::mesh::{Loaded, Mesh};
 use crate::ops::accounts::reused::{self, ReusedAccount};
 use crate::ops::lint::{push_warnings, servers_left_open};
@@ -157,7 +157,7 @@ fn is_source_failure<F: Frontend>(event: &Event) -> bool {
         return false;
     };
     let (_, failure) = F::describe(problem);
-    failure.is_some_and(|failure| failure.step == FailedStep::Source)
+    failure.is_some_and(|failure| failure.step.kind == StepKind::Source)
 }
 
 fn check_declaration<F: Frontend>(

@@ -108,13 +108,13 @@ impl Restore<'_> {
             std::thread::sleep(Duration::from_secs(1));
         };
         for ((node, user), failure) in &earlier {
-            let cause = failure.message();
+            let cause = &failure.cause;
             let text =
                 format!("{user} is unhealthy on {node}, as it was before the restore: {cause}");
             (self.control.note)(FindingKind::Health.warning(text).of(user).on(node));
         }
         Vec::from_iter(new.iter().map(|((node, user), failure)| {
-            DataFailure::new(Some(user), failure.message())
+            DataFailure::new(Some(user), &failure.cause)
                 .during(format!("{user} is unhealthy on {node}"))
         }))
     }

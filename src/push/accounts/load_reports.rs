@@ -7,7 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::AccountProgress;
 use crate::delivery::{
-    Failure, MAX_OUTPUT_LINES, Outcome, Progress, SendRequest, released_scripts,
+    FailedStep, Failure, MAX_OUTPUT_LINES, Outcome, Progress, SendRequest, StepKind,
+    released_scripts,
 };
 use crate::kinds::{Account, FailedAccounts, LoadReport, Owner};
 use crate::push::failures::{Failures, Problem};
@@ -249,9 +250,14 @@ fn partial_failure(
         })
     });
     Some(Failure {
+        step: FailedStep {
+            is_partial_load: true,
+            ..FailedStep::of(StepKind::Load)
+        },
+        service: Some(first.clone()),
+        cause: "some accounts could not be loaded or closed".to_owned(),
         output: output.collect(),
         hint: provides.and_then(|provides| provides.kind().diagnose(first, &load.output)),
-        ..Failure::partial_load(first.clone())
     })
 }
 

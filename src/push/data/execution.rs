@@ -13,7 +13,7 @@ use crate::data::moving::record_move;
 use crate::data::relocations::users;
 use crate::data::{DataControl, DataError, Ledger};
 use crate::delivery::traffic::TrafficControl;
-use crate::delivery::{FailedStep, failure};
+use crate::delivery::{StepKind, failure};
 use crate::push::failures::{Failures, Problem};
 use crate::push::inputs::Inputs;
 use crate::push::progress::Progress;
@@ -186,7 +186,7 @@ impl DataSteps<'_, '_> {
     /// The machines on which the transfer of `name` is unfinished.
     fn unfinished_places(&self, name: &ServiceName) -> Failures {
         let cause = format!("a transfer of the data of {name} is unfinished here");
-        let problem = Problem::NotReached(failure(FailedStep::Start, cause));
+        let problem = Problem::NotReached(failure(StepKind::Start, cause));
         self.transfer_places(name)
             .filter(|place| is_declared(self.inputs, place))
             .map(|place| (place.node.clone(), problem.clone()))

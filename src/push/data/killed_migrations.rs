@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Instant;
 
 use crate::data::tracking::places;
-use crate::delivery::{Dispatch, FailedStep, Outcome, Progress, SendRequest};
+use crate::delivery::{Dispatch, Outcome, Progress, SendRequest, StepKind};
 use crate::kinds::{Account, Owner, SessionControl};
 use crate::push::action::ActionKind;
 use crate::push::planner::Planner;
@@ -42,7 +42,7 @@ impl KilledMigrations {
         if let Outcome::Refused(failure)
         | Outcome::RolledBack { failure, .. }
         | Outcome::Uncertain(failure) = outcome
-            && failure.step == FailedStep::Migrate
+            && failure.step.kind == StepKind::Migrate
             && failure.is_out_of_time()
             && let Some(name) = &failure.service
             && let Some(sent) = request.bundle.manifest.services.get(name)

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 
 use self::fence_owner::FenceOwner;
 use crate::compose::ComposeError;
-use crate::delivery::{FailedStep, Failure};
+use crate::delivery::{Failure, StepKind};
 use crate::types::{NodeName, ServiceName, Token};
 
 /// Why a machine failed in a push.
@@ -57,7 +57,7 @@ impl Problem {
     pub(super) fn is_on_controller(&self) -> bool {
         match self {
             Self::Uncomposable(_) => true,
-            Self::Refused(failure) => failure.step == FailedStep::Source,
+            Self::Refused(failure) => failure.step.kind == StepKind::Source,
             _ => false,
         }
     }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::compose::firewall::{Rules, rules_digest};
 use crate::delivery::traffic::firewall::{Connections, FirewallTest};
-use crate::delivery::{FailedStep, Failure, failure};
+use crate::delivery::{Failure, StepKind, failure};
 use crate::mesh::firewall::FIREWALL_SERVICE;
 use crate::push::batch::Send;
 use crate::push::health::execution::HealthTests;
@@ -64,7 +64,7 @@ impl HealthTests<'_, '_> {
         self.state.before_contact()?;
         let found = match self.inputs.traffic_control(self.state).test_firewall(test) {
             Ok(connections) => self.record_connections(test, connections),
-            Err(cause) => Some(failure(FailedStep::Check, cause)),
+            Err(cause) => Some(failure(StepKind::Check, cause)),
         };
         if let (Some(mut found), Ok(name)) = (found, ServiceName::new(FIREWALL_SERVICE)) {
             found.service = Some(name.clone());
@@ -107,7 +107,7 @@ impl HealthTests<'_, '_> {
             format!("add the machine's address to `firewall = {{ allow = [\"…\"] }}` of {node}");
         Some(Failure {
             hint: Some(hint),
-            ..failure(FailedStep::Check, found.rejection?)
+            ..failure(StepKind::Check, found.rejection?)
         })
     }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::delivery::{Dispatch, FailedStep, failure};
+use crate::delivery::{Dispatch, StepKind, failure};
 use crate::push::action::ActionKind;
 use crate::push::batch::Batch;
 use crate::push::failures::Problem;
@@ -84,7 +84,7 @@ impl Step for RequireBalancers {
             let cause = format!("the move cannot update this balancer: {cause}");
             run.fail(
                 &node,
-                Problem::NotReached(failure(FailedStep::Connect, cause)),
+                Problem::NotReached(failure(StepKind::Connect, cause)),
             );
         }
         run.progress.handover.required_balancers.extend(nodes);

@@ -9,7 +9,7 @@ use super::scope::Scope;
 use super::selection::is_retained;
 use super::steps::Watch;
 use crate::delivery::traffic::health::{HealthFailures, HealthTest};
-use crate::delivery::{FailedStep, Failure, failure};
+use crate::delivery::{Failure, StepKind, failure};
 use crate::push::batch::Send;
 use crate::push::failures::{Failures, Problem};
 use crate::push::inputs::Inputs;
@@ -107,7 +107,7 @@ impl HealthTests<'_, '_> {
         // A test that could not run says nothing about the version.
         let Some(((node, _), failure)) = findings
             .iter()
-            .min_by_key(|(_, failure)| failure.step != FailedStep::Check)
+            .min_by_key(|(_, failure)| failure.step.kind != StepKind::Check)
         else {
             return;
         };
@@ -130,7 +130,7 @@ impl HealthTests<'_, '_> {
                 true => deployment.restart_halt = inputs.map(|inputs| RestartHalt { halt, inputs }),
                 false => {
                     deployment.halt = Some(halt);
-                    deployment.is_reverted = failure.step == FailedStep::Check;
+                    deployment.is_reverted = failure.step.kind == StepKind::Check;
                 }
             });
     }
@@ -325,6 +325,6 @@ fn earlier_failure(service: Option<&ServiceName>, push: u64) -> Failure {
     let cause = format!("the failure in push {push} is not known to be repaired");
     Failure {
         service: service.cloned(),
-        ..failure(FailedStep::Check, cause)
+        ..failure(StepKind::Check, cause)
     }
 }

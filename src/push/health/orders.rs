@@ -16,7 +16,7 @@ pub(crate) fn dns_remedy(failure: &Failure) -> Option<String> {
     let lines = failure.output.iter().map(String::as_str);
     let domains = Vec::from_iter(
         lines
-            .chain([failure.message()])
+            .chain([failure.cause.as_str()])
             .filter_map(unresolved_domain),
     );
     (!domains.is_empty()).then(|| {

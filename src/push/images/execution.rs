@@ -6,7 +6,7 @@ use super::ImageProgress;
 use super::planning::is_rolled_back;
 use crate::compose::World;
 use crate::delivery::invocation::ScriptError;
-use crate::delivery::{FailedStep, Failure, Target, failure};
+use crate::delivery::{Failure, StepKind, Target, failure};
 use crate::image::{Delivery, ImageError, Images, Lookup, Resolution};
 use crate::mesh::image::ImageSource;
 use crate::provision::secrets;
@@ -235,7 +235,7 @@ pub(in crate::push) fn outdated_machines(
             .get(name)
             .zip(progress.errors.get(name))
         {
-            let problem = Problem::Refused(failure(FailedStep::Source, cause));
+            let problem = Problem::Refused(failure(StepKind::Source, cause));
             let nodes = service.nodes.iter().filter(|node| !inputs.is_on_hold(node));
             failures.extend(nodes.map(|node| (node.clone(), problem.clone())));
         }
@@ -293,12 +293,12 @@ pub(in crate::push) fn deliver_images(
                 node,
                 Problem::Refused(Failure {
                     service: Some(service),
-                    ..failure(FailedStep::Unpack, error.cause)
+                    ..failure(StepKind::Unpack, error.cause)
                 }),
             )),
             Err((_, error)) => failures.push((
                 node,
-                Problem::NotReached(failure(FailedStep::Connect, error.cause)),
+                Problem::NotReached(failure(StepKind::Connect, error.cause)),
             )),
         }
     }

@@ -8,7 +8,7 @@ use crate::compose::replacements::domains::{backend_of, route_files};
 use crate::compose::rules::closed_accounts::has_closed_account;
 use crate::compose::schedule::Restriction;
 use crate::compose::{World, secrets_read_by};
-use crate::delivery::FailedStep;
+use crate::delivery::StepKind;
 use crate::mesh::SITE_SERVICE;
 use crate::push::inputs::Inputs;
 use crate::state::health::FailedChange;
@@ -63,7 +63,7 @@ impl<'a> Neighbours<'a> {
         let change = self.changes.get(name).filter(|_| may_run);
         let restriction = change.map_or(Restriction::Frozen, ServiceChange::restriction);
         let mut pending = Vec::new();
-        if restriction == Restriction::Frozen && failure.step != FailedStep::Source && !is_down {
+        if restriction == Restriction::Frozen && failure.step != StepKind::Source && !is_down {
             pending = self.readers_of_same_secret(name);
         }
         pending.push((name.clone(), restriction, Cause::Failed));

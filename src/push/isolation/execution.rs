@@ -10,7 +10,7 @@ use super::held_versions::record_running_versions;
 use super::outcomes::ServiceReport;
 use crate::compose::rules::rollouts::has_files_of;
 use crate::compose::schedule::Schedule;
-use crate::delivery::FailedStep;
+use crate::delivery::StepKind;
 use crate::push::failures::{Failures, Problem};
 use crate::push::planner::Planner;
 use crate::push::report::event::Event;
@@ -22,12 +22,12 @@ use crate::types::{FindingKind, NodeName, ServiceName, Severity};
 
 pub(super) fn service_failure(problem: &Problem) -> Option<ServiceFailure> {
     let (service, step, is_of_setup) = match problem {
-        Problem::Uncomposable(error) => (error.service()?.clone(), FailedStep::Source, false),
+        Problem::Uncomposable(error) => (error.service()?.clone(), StepKind::Source, false),
         Problem::Refused(failure)
         | Problem::RolledBack { failure, .. }
         | Problem::Unwell(failure) => (
             failure.service.clone()?,
-            failure.step,
+            failure.step.kind,
             failure.is_of_setup(),
         ),
         _ => return None,
@@ -80,7 +80,7 @@ impl Run<'_> {
                 .failures
                 .entry(failure.service.clone())
                 .or_insert_with(|| failure.clone());
-            if is_down && failure.step == FailedStep::Load {
+            if is_down && failure.step == StepKind::Load {
                 isolation.dead_providers.insert(failure.service.clone());
             }
             let mut neighbours = Neighbours::new(self.inputs, &world, node, &kept);

@@ -17,7 +17,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::cached_state::{CachedState, ScheduleInput};
 use super::subjects::Subjects;
 use crate::compose::schedule::Restriction;
-use crate::delivery::{FailedStep, Progress, SendRequest};
+use crate::delivery::{Progress, SendRequest, StepKind};
 use crate::types::{NodeName, ServiceName};
 
 /// The step by which a machine names a service that its rollback failed to restore.
@@ -44,7 +44,7 @@ struct Attempts {
 struct ServiceFailure {
     service: ServiceName,
     /// `Source` stands for any failure on the controller.
-    step: FailedStep,
+    step: StepKind,
     is_of_setup: bool,
 }
 

@@ -8,7 +8,7 @@ use super::dependents::is_halted;
 use super::outcomes::{FailedMachine, ServiceState};
 use crate::compose::schedule::Restriction;
 use crate::compose::{Composer, World};
-use crate::delivery::FailedStep;
+use crate::delivery::StepKind;
 use crate::push::rollout::rollback::check_available;
 use crate::types::ServiceName;
 
@@ -19,7 +19,7 @@ impl FailedMachine<'_, '_> {
         let failures = self.isolation.into_iter().flat_map(|it| &it.failures);
         let outside = failures.filter(|(name, failure)| {
             failure.is_of_setup
-                || failure.step == FailedStep::Source
+                || failure.step == StepKind::Source
                 || (self.is_frozen(name)
                     && !(failure.step.runs_what_is_declared() && self.has_untried_rollback(name)))
         });

@@ -1,7 +1,7 @@
 //! Judges a failed login, and names the setting that helps.
 
 use super::subject::Outcome;
-use crate::delivery::{FailedStep, Failure, failure};
+use crate::delivery::{Failure, StepKind, failure};
 use crate::kinds::Endpoint;
 use crate::login::LoginErrorKind;
 use crate::mesh::{Mesh, Service};
@@ -71,7 +71,7 @@ impl Explanation {
         Failure {
             service: self.finding.service.clone(),
             hint: self.finding.remedy.clone(),
-            ..failure(FailedStep::Check, &self.finding.message)
+            ..failure(StepKind::Check, &self.finding.message)
         }
     }
 }

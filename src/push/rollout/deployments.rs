@@ -290,9 +290,9 @@ impl Rollouts<'_, '_> {
 
 /// The failed step and its cause, like `check: command exited with 1`.
 pub(in crate::push) fn describe(failure: &Failure) -> String {
-    let step = serde_json::to_value(failure.step).unwrap_or_default();
+    let step = serde_json::to_value(failure.step.kind).unwrap_or_default();
     let step = failure.exact_step().or(step.as_str()).unwrap_or_default();
-    format!("{step}: {}", failure.message())
+    format!("{step}: {}", failure.cause)
 }
 
 /// `stored`, updated with the machines' acknowledgements and without unused versions.

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use crate::compose::rules::provider_departure::continuing_providers;
 use crate::compose::rules::services::Wait;
 use crate::compose::{Composition, World};
-use crate::delivery::{FailedStep, Failure, failure};
+use crate::delivery::{Failure, StepKind, failure};
 use crate::push::batch::tasks::Tasks;
 use crate::push::batch::{Batch, Deferral, Omission, Send};
 use crate::push::failures::Problem;
@@ -177,7 +177,7 @@ impl Planner<'_> {
             Err((service, cause)) => {
                 let problem = Problem::Refused(Failure {
                     service: Some(service),
-                    ..failure(FailedStep::Source, cause)
+                    ..failure(StepKind::Source, cause)
                 });
                 batch.omitted.push((node.clone(), Omission::Fails(problem)));
             }

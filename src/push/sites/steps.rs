@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::diagnosis::{diagnose, has_daemon};
 use crate::delivery::site_daemon::DaemonAction;
 use crate::delivery::traffic::Operation;
-use crate::delivery::{Dispatch, FailedStep, Secrets, Target, failure};
+use crate::delivery::{Dispatch, Secrets, StepKind, Target, failure};
 use crate::push::action::{Action, ActionKind};
 use crate::push::failures::Problem;
 use crate::push::planner::Planner;
@@ -110,7 +110,7 @@ impl Step for RestartDaemons {
             );
             if let Some(Err(error)) = results.remove(node) {
                 let cause = format!("failed to restart the site daemon: {}", error.cause);
-                let mut found = failure(FailedStep::Apply, cause);
+                let mut found = failure(StepKind::Apply, cause);
                 found.service = Some(self.0.service.clone());
                 run.fail(node, Problem::Unwell(found));
                 has_failed = true;

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::hook::{BatchHook, SendLog};
 use crate::delivery::traffic::health::HealthTest;
 use crate::delivery::traffic::{Member, TrafficControl};
-use crate::delivery::{FailedStep, Outcome, SendRequest, Target, failure};
+use crate::delivery::{Outcome, SendRequest, StepKind, Target, failure};
 use crate::mesh::drain::Drain;
 use crate::push::failures::{Failures, Problem};
 use crate::push::health::selection::is_retained;
@@ -170,7 +170,7 @@ impl Drains<'_, '_> {
                         .warning(format!("{node}: {cause}"))
                         .on(&node),
                 ),
-                false => failures.push((node, Problem::Unwell(failure(FailedStep::Switch, cause)))),
+                false => failures.push((node, Problem::Unwell(failure(StepKind::Switch, cause)))),
             }
         }
         Ok(failures)

@@ -72,7 +72,7 @@ pub(crate) fn advise_hold(failure: &mut Failure, mesh: &Mesh, fleet: &Fleet, nod
         };
         advice.hint()
     };
-    if let Some(balancer) = unreached_balancer(failure.message()) {
+    if let Some(balancer) = unreached_balancer(&failure.cause) {
         let hint = hint(&balancer).replace("NODE", balancer.as_str());
         failure.hint = Some(format!("its balancer on {balancer} is unreachable: {hint}"));
     } else if failure.hint.as_deref() == Some(HoldAdvice::Plain.hint()) {

@@ -8,7 +8,7 @@ use super::handshakes::{PairResults, tunnel_failure};
 use crate::compose::tunnel::Pair;
 use crate::delivery::traffic::TrafficControl;
 use crate::delivery::traffic::tunnel::{PeersByNode, TunnelAction};
-use crate::delivery::{FailedStep, Failure, Target};
+use crate::delivery::{Failure, StepKind, Target};
 use crate::mesh::tunnel::tunnel_address;
 use crate::mesh::{Mesh, Node};
 use crate::types::{NodeName, SignalMode};
@@ -160,7 +160,7 @@ impl<'a> ConnectionTest<'a> {
             .entry(node.name.clone())
             .or_insert(Failure {
                 hint: hint.map(str::to_owned),
-                ..tunnel_failure(FailedStep::Check, cause)
+                ..tunnel_failure(StepKind::Check, cause)
             });
     }
 

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use crate::compose::tunnel::{Pair, Tunnels};
 use crate::delivery::traffic::tunnel::{PeersByNode, TunnelAction};
 use crate::delivery::traffic::{Results, TrafficControl};
-use crate::delivery::{FailedStep, Failure, Target, failure};
+use crate::delivery::{Failure, StepKind, Target, failure};
 use crate::mesh::Mesh;
 use crate::mesh::tunnel::TUNNEL_SERVICE;
 use crate::types::text::short_list;
@@ -32,7 +32,7 @@ pub(crate) struct PairResults {
     pub failures: BTreeMap<NodeName, Failure>,
 }
 
-pub(super) fn tunnel_failure(step: FailedStep, cause: String) -> Failure {
+pub(super) fn tunnel_failure(step: StepKind, cause: String) -> Failure {
     Failure {
         service: ServiceName::new(TUNNEL_SERVICE).ok(),
         ..failure(step, cause)
@@ -117,7 +117,7 @@ impl HandshakeTest {
                 Err(error) if !error.has_started && is_bystander(node) => None,
                 Err(error) => {
                     let cause = format!("failed to test the handshakes: {}", error.cause);
-                    Some(tunnel_failure(FailedStep::Check, cause))
+                    Some(tunnel_failure(StepKind::Check, cause))
                 }
             };
             results
@@ -134,7 +134,7 @@ impl HandshakeTest {
             hint: Some(format!(
                 "admit UDP port {port} between the machines, also in the cloud's firewall"
             )),
-            ..tunnel_failure(FailedStep::Check, cause)
+            ..tunnel_failure(StepKind::Check, cause)
         })
     }
 }

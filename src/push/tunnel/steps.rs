@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::connections::ConnectionTest;
 use super::handshakes::{HandshakeTest, tunnel_failure};
 use crate::delivery::traffic::tunnel::TunnelAction;
-use crate::delivery::{Dispatch, FailedStep};
+use crate::delivery::{Dispatch, StepKind};
 use crate::mesh::tunnel::{TUNNEL_SERVICE, tunnel_address};
 use crate::push::action::ActionKind;
 use crate::push::failures::Problem;
@@ -83,7 +83,7 @@ impl Step for Preflight {
         for (node, cause) in refusals {
             run.fail(
                 &node,
-                Problem::Refused(tunnel_failure(FailedStep::Test, cause)),
+                Problem::Refused(tunnel_failure(StepKind::Test, cause)),
             );
         }
         Ok(())

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::delivery::{FailedStep, Outcome, SendRequest};
+use crate::delivery::{Outcome, SendRequest, StepKind};
 use crate::push::failures::Problem;
 use crate::push::report::event::Event;
 use crate::push::rounds::outcome::{emptied, mark_refused};
@@ -38,7 +38,7 @@ impl Run<'_> {
         for name in request.bundle.manifest.services.keys() {
             let has_failed = match outcome {
                 Outcome::Refused(failure) => {
-                    matches!(failure.step, FailedStep::Apply | FailedStep::Check)
+                    matches!(failure.step.kind, StepKind::Apply | StepKind::Check)
                         && failure.service.as_ref() == Some(name)
                 }
                 Outcome::Uncertain(_) | Outcome::RolledBack { .. } => true,
@@ -90,11 +90,10 @@ impl Run<'_> {
             Outcome::KeptBack => self.record_skipped(node),
             Outcome::NotReached(failure) => self.fail(node, Problem::NotReached(failure)),
             Outcome::Refused(failure) => {
-                let problem = match failure.step {
-                    FailedStep::Start
-                    | FailedStep::Lock
-                    | FailedStep::Source
-                    | FailedStep::Unpack => Problem::Refused(failure),
+                let problem = match failure.step.kind {
+                    StepKind::Start | StepKind::Lock | StepKind::Source | StepKind::Unpack => {
+                        Problem::Refused(failure)
+                    }
                     _ => {
                         let push = self.state.push;
                         let failed_checks = &mut self.state.machine(node).unwell;

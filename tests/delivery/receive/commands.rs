@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use grid::delivery::{FailedStep, Outcome, Progress};
+use grid::delivery::{Outcome, Progress, StepKind};
 
 use crate::support::delivery::{Bed, Shell, failure, name, service};
 use crate::under_every_shell;
@@ -30,16 +30,16 @@ fn hanging_command_is_killed_at_timeout(shell: Shell) {
         .command("test", "echo waiting; exec sleep 600")
         .limit(1);
     let failure = bed.refused(&[hangs]);
-    assert_eq!(failure.step, FailedStep::Test);
-    assert_eq!(failure.message(), "timed out after 1 s");
+    assert_eq!(failure.step.kind, StepKind::Test);
+    assert_eq!(failure.cause, "timed out after 1 s");
     assert!(failure.is_out_of_time());
     assert_eq!(failure.output, ["waiting"]);
     // Each step ends alike, and what is there comes back.
     for (step, expected) in [
-        ("load", FailedStep::Load),
-        ("verify", FailedStep::Check),
-        ("apply", FailedStep::Apply),
-        ("check", FailedStep::Check),
+        ("load", StepKind::Load),
+        ("verify", StepKind::Check),
+        ("apply", StepKind::Apply),
+        ("check", StepKind::Check),
     ] {
         let hangs = service("broker")
             .grants(&["app"], &bed)
@@ -47,7 +47,7 @@ fn hanging_command_is_killed_at_timeout(shell: Shell) {
             .command(step, "echo waiting; exec sleep 600")
             .limit(1);
         let (failure, _) = bed.rolled_back(&[hangs]);
-        assert_eq!(failure.step, expected, "{step}");
+        assert_eq!(failure.step.kind, expected, "{step}");
         assert!(failure.cause.contains("after 1 s"), "{step}: {failure:?}");
         assert_eq!(
             failure.output.last().map(String::as_str),
@@ -88,11 +88,11 @@ fn failure_reason_survives_output_flood_in_every_step(shell: Shell) {
         echo; printf 'the \\033]0;reason\\377\\n'; exit 3";
     // Two of them are tried again until their time is up, which may end the last try before its reason.
     for (step, expected, limit) in [
-        ("test", FailedStep::Test, 60),
-        ("load", FailedStep::Load, 60),
-        ("verify", FailedStep::Check, 5),
-        ("apply", FailedStep::Apply, 60),
-        ("check", FailedStep::Check, 5),
+        ("test", StepKind::Test, 60),
+        ("load", StepKind::Load, 60),
+        ("verify", StepKind::Check, 5),
+        ("apply", StepKind::Apply, 60),
+        ("check", StepKind::Check, 5),
     ] {
         let broker = service("broker")
             .grants(&["app"], &bed)
@@ -115,7 +115,7 @@ fn failure_reason_survives_output_flood_in_every_step(shell: Shell) {
             .collect();
         let reason = "the \u{fffd}]0;reason\u{fffd}";
         match expected {
-            FailedStep::Check => assert!(shown.iter().any(|line| *line == reason), "{step}"),
+            StepKind::Check => assert!(shown.iter().any(|line| *line == reason), "{step}"),
             _ => assert_eq!(failure.output.last().unwrap(), reason, "{step}"),
         }
         assert!(shown.iter().all(|line| !line.contains('\u{1b}')), "{step}");

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use grid::delivery::{FailedStep, Outcome};
+use grid::delivery::{Outcome, StepKind};
 
 use crate::support::delivery::{Bed, Service, Shell, failure, grants, name, service, token};
 use crate::under_every_shell;
@@ -26,7 +26,7 @@ fn a_failing_test_changes_nothing(shell: Shell) {
         .logged(&bed)
         .command("test", "echo \"a is $(cat a) in $GRID_RELEASE\"; exit 3");
     let failure = bed.refused(&[worse]);
-    assert_eq!(failure.step, FailedStep::Test);
+    assert_eq!(failure.step.kind, StepKind::Test);
     assert_eq!(failure.service, Some(name("app")));
     assert_eq!(failure.cause, "command exited with 3");
     assert!(failure.output[0].starts_with("a is 2 in /"), "{failure:?}");
@@ -55,7 +55,7 @@ fn failed_apply_rolls_back_and_keeps_newer_grant_list(shell: Shell) {
         .without("apply")
         .command("apply", "cat a; echo; echo no such vhost >&2; exit 1");
     let (failure, lists) = bed.rolled_back(&[new.clone(), bad]);
-    assert_eq!(failure.step, FailedStep::Apply);
+    assert_eq!(failure.step.kind, StepKind::Apply);
     assert_eq!(failure.output, ["2", "no such vhost"]);
     assert_eq!(lists, ["broker"]);
     assert_eq!(bed.read("services/app/a").unwrap(), "1");
@@ -120,7 +120,7 @@ fn load_and_check_failures_are_distinguished(shell: Shell) {
         .without("load")
         .command("load", "echo b is taken; exit 65");
     let (failure, lists) = bed.rolled_back(&[refuses]);
-    assert_eq!(failure.step, FailedStep::Load);
+    assert_eq!(failure.step.kind, StepKind::Load);
     assert_eq!(failure.cause, "command exited with 65");
     assert_eq!(failure.output, ["b is taken"]);
     assert!(lists.is_empty());
@@ -129,7 +129,7 @@ fn load_and_check_failures_are_distinguished(shell: Shell) {
         .without("load")
         .command("load", "cat >/dev/null");
     let (failure, lists) = bed.rolled_back(&[lies]);
-    assert_eq!(failure.step, FailedStep::Check);
+    assert_eq!(failure.step.kind, StepKind::Check);
     assert!(failure.cause.contains("verification failed"), "{failure:?}");
     assert!(lists.is_empty());
     // Tried again until its time is up: what ended by itself is the reason, not what the time ended.
@@ -140,7 +140,7 @@ fn load_and_check_failures_are_distinguished(shell: Shell) {
     );
     let ill = two.without("check").command("check", &ill);
     let (failure, lists) = bed.rolled_back(&[ill]);
-    assert_eq!(failure.step, FailedStep::Check);
+    assert_eq!(failure.step.kind, StepKind::Check);
     assert_eq!(
         failure.cause,
         "still failing after 1 s; command exited with 7"
@@ -161,7 +161,7 @@ fn failed_first_release_is_removed(shell: Shell) {
         );
     app.binds = vec!["broker"];
     let (failure, lists) = bed.rolled_back(&[broker, app]);
-    assert_eq!(failure.step, FailedStep::Apply);
+    assert_eq!(failure.step.kind, StepKind::Apply);
     assert!(lists.is_empty());
     assert_eq!(
         bed.log(),
@@ -196,7 +196,7 @@ fn failed_rollback_marks_only_its_service(shell: Shell) {
         .command("check", check.as_str());
     let outcome = bed.send(&[breaks]);
     let (step, _, cause) = failure(&outcome);
-    assert_eq!(step, FailedStep::Check);
+    assert_eq!(step, StepKind::Check);
     assert!(cause.contains("the rollback failed: app:"), "{cause}");
     // What either printed is told.
     let Outcome::RolledBack { failure: told, .. } = &outcome else {

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use grid::delivery::{FailedStep, Outcome};
+use grid::delivery::{Outcome, StepKind};
 
 use crate::support::delivery::{Bed, Service, Shell, failure, service};
 
@@ -56,7 +56,7 @@ fn timeout_names_its_own_service_and_rolls_all_back(shell: Shell) {
     let [a, b, c, d] = group(&bed, "2", "case $name in b) sleep 3 ;; c) sleep 60 ;; esac");
     let outcome = bed.send(&[a, b, c.limit(1), d]);
     let (step, name, _) = failure(&outcome);
-    assert_eq!((step, name.as_deref()), (FailedStep::Apply, Some("c")));
+    assert_eq!((step, name.as_deref()), (StepKind::Apply, Some("c")));
     assert_eq!(versions(&bed), "1111");
 }
 

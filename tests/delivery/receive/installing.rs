@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use grid::delivery::{FailedStep, Outcome};
+use grid::delivery::{Outcome, StepKind};
 use grid::types::AbsolutePath;
 
 use crate::support::delivery::{Bed, Service, Shell, bundle, service};
@@ -46,7 +46,7 @@ fn switch_between_file_and_directory_is_delivered_and_rolled_back(shell: Shell) 
     bed.applied(&[file()]);
     // What was there before stands in the way, and is nobody's to take away.
     let (failure, _) = bed.rolled_back(&[folder()]);
-    assert_eq!(failure.step, FailedStep::Install);
+    assert_eq!(failure.step.kind, StepKind::Install);
     assert_eq!(text(&x), "file");
     bed.applied(&[service("app").file("a", "1")]);
     assert_eq!(text(&x), "theirs");
@@ -116,7 +116,7 @@ fn installed_files_are_saved_restored_and_removed(shell: Shell) {
     assert!(!fresh.exists());
     // A folder is in the way.
     let (failure, _) = bed.rolled_back(&[service("app").install(&etc, "x")]);
-    assert_eq!(failure.step, FailedStep::Install);
+    assert_eq!(failure.step.kind, StepKind::Install);
     assert!(failure.cause.contains("is a directory"), "{failure:?}");
 }
 

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use grid::delivery::{FailedStep, Outcome};
+use grid::delivery::{Outcome, StepKind};
 
 use crate::support::delivery::{Bed, Service, Shell, bundle, name, service};
 use crate::under_every_shell;
@@ -102,8 +102,8 @@ fn provider_loads_list_with_updated_load_script(shell: Shell) {
     // A script that fails is found by the send that brings it, and the one that worked is put back. The list is no newer one.
     let (failure, kept) = bed.rolled_back(&[broker("exit 4", &bed)]);
     assert_eq!(
-        (failure.step, failure.cause.as_str()),
-        (FailedStep::Load, "command exited with 4")
+        (failure.step.kind, failure.cause.as_str()),
+        (StepKind::Load, "command exited with 4")
     );
     assert!(kept.is_empty(), "{kept:?}");
     assert_eq!(
@@ -243,13 +243,13 @@ fn partly_loaded_first_list_is_emptied_on_rollback(shell: Shell) {
             bed.applied(&before);
         }
         for (step, command, expected) in [
-            ("verify", "exit 1", FailedStep::Check),
-            ("load", &half_way, FailedStep::Load),
+            ("verify", "exit 1", StepKind::Check),
+            ("load", &half_way, StepKind::Load),
         ] {
             let broker = service("broker").file("a", "1").grants(&["app"], &bed);
             let broker = broker.without(step).command(step, command).limit(1);
             let (failure, kept) = bed.rolled_back(&[broker]);
-            assert_eq!(failure.step, expected, "{failure:?}");
+            assert_eq!(failure.step.kind, expected, "{failure:?}");
             assert!(kept.is_empty(), "{step}: {kept:?}");
             let admitted = fs::read_to_string(&list).unwrap();
             assert_eq!(admitted, "nobody\n", "{step}, {} before", before.len());

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use grid::delivery::{FailedStep, Outcome};
+use grid::delivery::{Outcome, StepKind};
 
 use crate::support::delivery::{Bed, Shell, bundle, name, service};
 use crate::under_every_shell;
@@ -214,7 +214,7 @@ fn directory_in_place_of_current_symlink_is_left_alone(shell: Shell) {
     let mut bed = Bed::new(shell);
     fs::create_dir_all(bed.current().join("somebody's")).unwrap();
     let failure = bed.refused(&[service("app").file("a", "1")]);
-    assert_eq!(failure.step, FailedStep::Switch);
+    assert_eq!(failure.step.kind, StepKind::Switch);
     assert!(
         failure.cause.ends_with("current is not a symbolic link"),
         "{failure:?}"

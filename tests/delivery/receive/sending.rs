@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use grid::delivery::{FailedStep, Outcome};
+use grid::delivery::{Outcome, StepKind};
 
 use crate::support::delivery::{Bed, Shell, failure, service, token};
 use crate::under_every_shell;
@@ -100,7 +100,7 @@ fn only_changed_files_are_sent_and_changed_services_applied(shell: Shell) {
     assert_eq!(bed.read("services/app/a").unwrap(), "1");
     assert_eq!(bed.releases(), 2);
     let _ = (
-        FailedStep::Apply,
+        StepKind::Apply,
         Path::new(""),
         fs::metadata("/").is_ok(),
         Option::<Outcome>::None,
@@ -135,7 +135,7 @@ fn kept_service_reuses_files_on_machine(shell: Shell) {
     assert_eq!(bed.read("services/app/big").unwrap().len(), 100_000);
     fs::write(bed.current().join("services/app/big"), "edited").unwrap();
     let failure = bed.refused(&[kept, service("new").file("a", "2")]);
-    assert_eq!(failure.step, FailedStep::Verify);
+    assert_eq!(failure.step.kind, StepKind::Verify);
     assert!(failure.cause.contains("services/app/big"), "{failure:?}");
 }
 
@@ -155,7 +155,7 @@ fn source_changed_during_send_is_reported() {
     let outcome = bed.deliver(parcel);
     let (step, _, cause) = failure(&outcome);
     assert!(matches!(outcome, Outcome::Refused(_)), "{outcome:?}");
-    assert_eq!(step, FailedStep::Source);
+    assert_eq!(step, StepKind::Source);
     assert!(
         cause.ends_with("source changed while it was sent"),
         "{cause}"
@@ -224,7 +224,7 @@ fn lock_is_taken_over_only_from_dead_process(shell: Shell) {
     let start = me.rsplit(") ").next().unwrap().split(' ').nth(19).unwrap();
     hold(70, start, &boot);
     let failure = bed.refused(&[service("app").file("a", "2")]);
-    assert_eq!(failure.step, FailedStep::Lock);
+    assert_eq!(failure.step.kind, StepKind::Lock);
     assert!(failure.cause.ends_with("eva@ci push 7"), "{failure:?}");
     fs::write(bed.root.join("lock/70"), "").unwrap();
     bed.applied(&[service("app").file("a", "2")]);
@@ -251,7 +251,7 @@ fn missing_tools_are_named(shell: Shell) {
         return;
     }
     let failure = bed.refused(&[service("app")]);
-    assert_eq!(failure.step, FailedStep::Start);
+    assert_eq!(failure.step.kind, StepKind::Start);
     assert_eq!(failure.cause, "this machine lacks: sha256sum mkfifo");
 }
 
@@ -261,7 +261,7 @@ fn an_owner_that_does_not_exist_is_named_before_anything_changes(shell: Shell) {
     let mut app = service("app").file("a", "1").logged(&bed);
     app.owner = Some("nosuchuser");
     let failure = bed.refused(&[app.clone()]);
-    assert_eq!(failure.step, FailedStep::Verify);
+    assert_eq!(failure.step.kind, StepKind::Verify);
     assert!(failure.cause.contains("nosuchuser"), "{failure:?}");
     assert!(!bed.current().exists());
     app.owner = Some("daemon:daemon");

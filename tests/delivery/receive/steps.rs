@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use grid::delivery::{ActivationHook, FailedStep, SendRequest};
+use grid::delivery::{ActivationHook, SendRequest, StepKind};
 
 use super::directories::mesh;
 use crate::support::delivery::{Bed, Shell, name, service};
@@ -145,8 +145,8 @@ fn accounts_close_although_another_service_fails_its_test(shell: Shell) {
     bed.applied(&[open, app("true")]);
     let (failure, lists) = bed.rolled_back(&[closed.clone(), app("false")]);
     assert_eq!(
-        (failure.step, lists),
-        (FailedStep::Test, vec!["broker".to_owned()])
+        (failure.step.kind, lists),
+        (StepKind::Test, vec!["broker".to_owned()])
     );
     let list = fs::read_to_string(bed.state().join("broker.list")).unwrap();
     assert_eq!(list, "app");

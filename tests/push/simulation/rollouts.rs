@@ -8,7 +8,7 @@ use std::sync::Arc;
 use camino::Utf8Path;
 use grid::compose::sources::{SourceError, SourceFile, Sources};
 use grid::delivery::{
-    DeliveryEvent, Dispatch, FailedStep, Outcome, Progress, QueryRequest, SendRequest,
+    DeliveryEvent, Dispatch, Outcome, Progress, QueryRequest, SendRequest, StepKind,
 };
 use grid::mesh::{DeployPolicy, FileContent, Mesh, WaveSize};
 use grid::push::{DeployOptions, Report, RollbackError, Verdict, retained_contents, roll_back};
@@ -454,7 +454,7 @@ impl Dispatch for Observer<'_, '_> {
                             seen.push("migration failed");
                         }
                         Outcome::RolledBack { failure, .. }
-                            if failure.step == FailedStep::Migrate =>
+                            if failure.step.kind == StepKind::Migrate =>
                         {
                             self.model.migrated.remove(version);
                             seen.push("rolled back before the migration");

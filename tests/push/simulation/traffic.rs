@@ -19,8 +19,8 @@ use crate::delivery::traffic::assets::{AssetAction, AssetDirectories};
 use crate::delivery::traffic::balancer::BalancerAction;
 use crate::delivery::traffic::{Machines, Operation, Results, ScriptError};
 use crate::delivery::{
-    Applied, DeliveryEvent, Dispatch, FailedStep, Failure, Gate, Outcome, Secrets, SendHook,
-    SendRequest, Target, failure,
+    Applied, DeliveryEvent, Dispatch, Failure, Gate, Outcome, Secrets, SendHook, SendRequest,
+    StepKind, Target, failure,
 };
 use crate::mesh::Loaded;
 use crate::ops::push::DryRunStore;
@@ -318,7 +318,7 @@ impl Machines for SimulatedMachines {
             if let Some(service) = changed.next().filter(|_| world.failing.remove(node)) {
                 let failure = Failure {
                     service: service.parse().ok(),
-                    ..failure(FailedStep::Check, "injected")
+                    ..failure(StepKind::Check, "injected")
                 };
                 outcomes.push(Outcome::RolledBack {
                     failure,

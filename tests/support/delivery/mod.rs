@@ -12,8 +12,8 @@ use std::time::Duration;
 
 use camino::Utf8PathBuf;
 use grid::delivery::{
-    Answer, Applied, CourierSettings, Couriers, DeliveryEvent, Dispatch, FailedStep, Failure,
-    Outcome, Progress, QueryMode, QueryRequest, RemoteState, Secrets, SendRequest, Target,
+    Answer, Applied, CourierSettings, Couriers, DeliveryEvent, Dispatch, Failure, Outcome,
+    Progress, QueryMode, QueryRequest, RemoteState, Secrets, SendRequest, StepKind, Target,
 };
 use grid::kinds::{CustomWants, Wants};
 use grid::mesh::{CourierKind, Node};
@@ -600,15 +600,15 @@ const TOOLS: &[&str] = &[
     "sudo",
 ];
 
-pub fn failure(outcome: &Outcome) -> (FailedStep, Option<String>, String) {
+pub fn failure(outcome: &Outcome) -> (StepKind, Option<String>, String) {
     match outcome {
         Outcome::NotReached(f) | Outcome::Refused(f) | Outcome::Uncertain(f) => (
-            f.step,
+            f.step.kind,
             f.service.as_ref().map(ToString::to_string),
             f.cause.clone(),
         ),
         Outcome::RolledBack { failure: f, .. } => (
-            f.step,
+            f.step.kind,
             f.service.as_ref().map(ToString::to_string),
             f.cause.clone(),
         ),

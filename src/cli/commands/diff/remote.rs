@@ -11,7 +11,7 @@ use crate::cli::ui::Line;
 use crate::cli::view::diff::{DiffView, MachineDiff};
 use crate::cli::view::{DriftView, ProbeView};
 use crate::delivery::inspect::Inspection;
-use crate::delivery::{FailedStep, Failure, ProbeResult, failure};
+use crate::delivery::{Failure, ProbeResult, StepKind, failure};
 use crate::ops::diff::remote::{KnownSecrets, edits, maskable_paths};
 use crate::ops::diff::{FileDiff, known_secrets};
 use crate::ops::exec;
@@ -91,12 +91,12 @@ fn notes(
     let state = &reading.state;
     let machine = state.fleet.get(node).cloned().unwrap_or_default();
     if result.busy {
-        return Err(failure(FailedStep::Lock, "a send is in progress"));
+        return Err(failure(StepKind::Lock, "a send is in progress"));
     }
     let sent = machine.sent.as_ref().map(|sent| sent.manifest.digest());
     if machine.attempt.is_some() && result.current != sent {
         let cause = "the outcome of the last send is unknown; the next push resolves it";
-        return Err(failure(FailedStep::Verify, cause));
+        return Err(failure(StepKind::Verify, cause));
     }
     let total = usize::try_from(result.differing).unwrap_or(usize::MAX);
     let is_unlisted = |path: &&String| files.iter().all(|file| file.path != **path);

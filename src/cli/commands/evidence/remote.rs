@@ -15,7 +15,7 @@ use crate::cli::output::phrases;
 use crate::cli::ui::{Line, Ui, strip_errno};
 use crate::cli::view::{ClearedView, EvidenceView};
 use crate::delivery::{
-    CommandOutput, CourierSettings, Couriers, FailedStep, Failure, Gate, RemoteCommand, Target,
+    CommandOutput, CourierSettings, Couriers, Failure, Gate, RemoteCommand, StepKind, Target,
 };
 use crate::evidence::{Epoch, MAX_DOCUMENT_BYTES};
 use crate::mesh::{Loaded, Mesh, Node, Signals};
@@ -206,7 +206,7 @@ impl RemoteSite {
             Selection::Stale => args.push("--stale".to_owned()),
         }
         let result = self.run(args, MAX_CLEAR_OUTPUT_BYTES).map_err(|failure| {
-            if failure.step != FailedStep::Receipt { return (Touch::NotReached, self.connection_error(failure)); }
+            if failure.step.kind != StepKind::Receipt { return (Touch::NotReached, self.connection_error(failure)); }
 let hint = format!("the outcome is unknown: check with `grid evidence {}`, or rerun this command, which is safe", self.name());
 (Touch::Uncertain, self.connection_error(failure).hint(hint)) })?;
         if result.code != 0 {
@@ -246,8 +246,8 @@ let hint = format!("the outcome is unknown: check with `grid evidence {}`, or re
 
     fn connection_error(&self, failure: Failure) -> CommandError {
         let cause = strip_errno(&failure.cause);
-        let why = match failure.step {
-            FailedStep::Receipt => cause,
+        let why = match failure.step.kind {
+            StepKind::Receipt => cause,
             step => format!("{}: {cause}", phrases::step(step)),
         };
         failure

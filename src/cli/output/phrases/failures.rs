@@ -2,37 +2,37 @@
 
 use super::list;
 use crate::cli::ui::strip_errno;
-use crate::delivery::{FailedStep, Failure};
+use crate::delivery::{Failure, StepKind};
 use crate::push::{FenceOwner, Problem};
 
 /// The name of a step, for use within a sentence.
-pub(crate) fn step(step: FailedStep) -> &'static str {
+pub(crate) fn step(step: StepKind) -> &'static str {
     match step {
-        FailedStep::Resolve => "resolving the host name",
-        FailedStep::Connect => "connecting",
-        FailedStep::HostKey => "checking the host key",
-        FailedStep::Authenticate => "logging in",
-        FailedStep::Start => "starting the remote script",
-        FailedStep::Lock => "locking the machine",
-        FailedStep::Source => "reading the sources",
-        FailedStep::Unpack => "unpacking",
-        FailedStep::Verify => "verifying",
-        FailedStep::Test => "test",
-        FailedStep::Migrate => "migrate",
-        FailedStep::Switch => "switching",
-        FailedStep::Install => "installing",
-        FailedStep::Load => "load",
-        FailedStep::Apply => "apply",
-        FailedStep::Check => "check",
-        FailedStep::Remove => "remove",
-        FailedStep::Receipt => "waiting for the result",
+        StepKind::Resolve => "resolving the host name",
+        StepKind::Connect => "connecting",
+        StepKind::HostKey => "checking the host key",
+        StepKind::Authenticate => "logging in",
+        StepKind::Start => "starting the remote script",
+        StepKind::Lock => "locking the machine",
+        StepKind::Source => "reading the sources",
+        StepKind::Unpack => "unpacking",
+        StepKind::Verify => "verifying",
+        StepKind::Test => "test",
+        StepKind::Migrate => "migrate",
+        StepKind::Switch => "switching",
+        StepKind::Install => "installing",
+        StepKind::Load => "load",
+        StepKind::Apply => "apply",
+        StepKind::Check => "check",
+        StepKind::Remove => "remove",
+        StepKind::Receipt => "waiting for the result",
     }
 }
 
 /// `load of broker: exit status 1`.
 fn failure(failure: &Failure) -> String {
-    let cause = strip_errno(failure.message());
-    let step = failure.exact_step().unwrap_or(step(failure.step));
+    let cause = strip_errno(&failure.cause);
+    let step = failure.exact_step().unwrap_or(step(failure.step.kind));
     match &failure.service {
         Some(service) => format!("{step} of {service}: {cause}"),
         None => format!("{step}: {cause}"),
@@ -53,20 +53,16 @@ pub(crate) fn problem(problem: &Problem) -> String {
                 .as_ref()
                 .map(ToString::to_string)
                 .unwrap_or_default();
-            format!("{service} is unhealthy: {}", why.message())
+            format!("{service} is unhealthy: {}", why.cause)
         }
         Problem::Refused(why) | Problem::Unwell(why) if why.is_of_new_binding() => {
-            format!(
-                "the new binding of {} {}",
-                list(&why.service),
-                why.message()
-            )
+            format!("the new binding of {} {}", list(&why.service), why.cause)
         }
         Problem::Refused(why) | Problem::Unwell(why) => format!("failed at {}", failure(why)),
         Problem::RolledBack { failure: why, .. } => format!("failed at {}", failure(why)),
         Problem::Uncertain(why) => {
-            let word = match why.step {
-                FailedStep::Receipt => "while",
+            let word = match why.step.kind {
+                StepKind::Receipt => "while",
                 _ => "after",
             };
             format!("uncertain {word} {}", failure(why))
@@ -108,15 +104,15 @@ pub(crate) fn aftermath(problem: &Problem, first: bool) -> Option<String> {
         Problem::Unwell(why) if why.is_of_new_binding() => {
             "held back: the service keeps its old binding, which logs in".to_owned()
         }
-        Problem::Refused(why) if why.step == FailedStep::Migrate => PARTLY_MIGRATED.to_owned(),
+        Problem::Refused(why) if why.step.kind == StepKind::Migrate => PARTLY_MIGRATED.to_owned(),
         Problem::Refused(_) | Problem::Fenced { .. } => "the machine is unchanged".to_owned(),
-        Problem::Unwell(why) if why.is_partial_load() => {
+        Problem::Unwell(why) if why.step.is_partial_load => {
             "the release is active; the next push loads the grant list again".to_owned()
         }
         Problem::Unwell(why) if why.is_of_health_test() => return None,
         Problem::Unwell(_) => "repair stopped; the release is unchanged".to_owned(),
         Problem::RolledBack { lists, failure } => {
-            let rollback = if failure.step == FailedStep::Migrate {
+            let rollback = if failure.step.kind == StepKind::Migrate {
                 PARTLY_MIGRATED
             } else if first {
                 "rolled back: first release removed"
@@ -158,19 +154,14 @@ mod tests {
     #[test]
     fn a_missing_result_is_not_reported_as_a_completed_step() {
         let uncertain = |step| {
-            problem(&Problem::Uncertain(Failure {
-                step,
-                service: None,
-                cause: "timed out after 3 s".to_owned(),
-                output: Vec::new(),
-                hint: None,
-            }))
+            let failure = crate::delivery::failure(step, "timed out after 3 s");
+            problem(&Problem::Uncertain(failure))
         };
-        let receipt = uncertain(FailedStep::Receipt);
+        let receipt = uncertain(StepKind::Receipt);
         assert_eq!(
             receipt,
             "uncertain while waiting for the result: timed out after 3 s"
         );
-        assert!(uncertain(FailedStep::Apply).starts_with("uncertain after apply: "));
+        assert!(uncertain(StepKind::Apply).starts_with("uncertain after apply: "));
     }
 }

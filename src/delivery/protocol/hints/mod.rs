@@ -4,10 +4,9 @@
 mod not_run;
 
 use super::message::ErrorCode;
-use super::reader::step_of;
 use super::step_output::{Run, StepOutput};
 use crate::delivery::Failure;
-use crate::delivery::receipt::FailedStep;
+use crate::delivery::receipt::{FailedStep, StepKind};
 use crate::delivery::released_scripts::Verdict;
 use crate::kinds::Provider;
 use crate::mesh::SITE_SERVICE;
@@ -33,9 +32,9 @@ pub(super) fn failure_hint(
     cause: &str,
     output: &[String],
 ) -> Option<String> {
-    let step = step_of(name);
+    let step = FailedStep::named(name).kind;
     match service {
-        Some(service) if step == FailedStep::Remove => Some(format!(
+        Some(service) if step == StepKind::Remove => Some(format!(
             "this `remove` is from an earlier push: assign {service} to the machine again with a working `remove`, push, then unassign it; \
              or remove it by hand and run `grid forget NODE --service {service}`"
         )),
@@ -57,8 +56,9 @@ pub(super) fn generated_service_hint(
     cause: &str,
     output: &[String],
 ) -> Option<String> {
+    let step = FailedStep::named(name).kind;
     let hint = match output.iter().find_map(|line| output_hint(line)) {
-        _ if !step_of(name).runs_what_is_declared() => machine_hint(step_of(name), codes, cause),
+        _ if !step.runs_what_is_declared() => machine_hint(step, codes, cause),
         None if codes.contains(&ErrorCode::Timeout) && name != SETUP.name => Some(
             "if the machine is slow, give it a longer `sync_timeout`, which also applies to grid's own services",
         ),
@@ -226,12 +226,12 @@ fn output_hint(line: &str) -> Option<&'static str> {
 }
 
 /// The hint for a failure of the receiving script's own work.
-fn machine_hint(step: FailedStep, codes: &[ErrorCode], cause: &str) -> Option<&'static str> {
+fn machine_hint(step: StepKind, codes: &[ErrorCode], cause: &str) -> Option<&'static str> {
     let in_root = codes.contains(&ErrorCode::RootIo);
-    let installs = step == FailedStep::Install;
+    let installs = step == StepKind::Install;
     let of_os = OS_ERRORS.iter().filter(|(text, _)| cause.contains(text));
     // `mkdir -p` fails this way on a file system that takes no new directories, such as /proc.
-    let is_virtual = step == FailedStep::Start && cause.ends_with("No such file or directory");
+    let is_virtual = step == StepKind::Start && cause.ends_with("No such file or directory");
     let mut observed = of_os
         .map(|(_, code)| code)
         .chain(codes)
@@ -247,7 +247,7 @@ fn machine_hint(step: FailedStep, codes: &[ErrorCode], cause: &str) -> Option<&'
                 "the declared `owner` must exist on the machine, and changing ownership requires root (`become = \"sudo\"`)"
             }
             ErrorCode::DiskFull if in_root => "free some space on the file system of the machine's `root`",
-            ErrorCode::Obstructed if in_root && step == FailedStep::Start => {
+            ErrorCode::Obstructed if in_root && step == StepKind::Start => {
                 "part of the path is not a directory: move it away, or set another `root` for the machine"
             }
             ErrorCode::ReadOnly if in_root => {
@@ -356,7 +356,7 @@ fn timeout_hint(key: &str, service: &ServiceName) -> String {
 #[cfg(test)]
 mod tests {
     use super::ErrorCode::{Exit, MissingTools, ReadBack, ReadOnly, RootIo, Timeout};
-    use super::FailedStep::{Start, Unpack};
+    use super::StepKind::{Start, Unpack};
     use super::*;
 
     fn command(step: &str, service: &str, codes: &[ErrorCode], output: &str) -> Option<String> {

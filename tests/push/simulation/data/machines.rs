@@ -15,7 +15,7 @@ use crate::delivery::traffic::balancer::BalancerAction;
 use crate::delivery::traffic::{Machines, Operation, Results, ScriptError};
 use crate::delivery::{
     Answer, Applied, DeliveryEvent, Dispatch, FailedStep, Outcome, Progress, QueryRequest,
-    RemoteState, Secrets, SendHook, SendRequest, Target, failure,
+    RemoteState, Secrets, SendHook, SendRequest, StepKind, Target, failure,
 };
 use crate::image::{Delivered, Delivery, ImageError, Images, Lookup, Resolution};
 use crate::kinds::Owner;
@@ -66,7 +66,7 @@ fn build(world: &mut World, request: &SendRequest) -> Option<Outcome> {
     let fails = world.broken_builder.as_deref() == Some(node)
         && consumers.any(|(name, _)| !world.machine(node).holds(name.as_str()));
     world.seen.extend(fails.then_some("a build fails"));
-    fails.then(|| Outcome::Refused(failure(FailedStep::Test, "the build failed")))
+    fails.then(|| Outcome::Refused(failure(StepKind::Test, "the build failed")))
 }
 
 /// Installed files are outside the service's directory, so their removal builds nothing. The bed `php-moves` checks that.
@@ -108,7 +108,8 @@ fn stand_by(world: &mut World, request: &SendRequest) -> Option<Outcome> {
     let node = host_at(request.target.node.host());
     match locked_out_build(world, request) {
         Some(name) if world.builds_need_account && !world.machine(node).holds(name.as_str()) => {
-            let mut failed = failure(FailedStep::Test, "authentication failed [grid:build]");
+            let mut failed = failure(StepKind::Test, "authentication failed");
+            failed.step = FailedStep::named("build");
             failed.service = Some(name);
             Some(Outcome::Refused(failed))
         }
@@ -202,9 +203,9 @@ impl Dispatch for Network {
             }) {
                 Ok(outcome) => outcome,
                 Err(error) if error.has_started => {
-                    Outcome::Uncertain(failure(FailedStep::Receipt, error.cause))
+                    Outcome::Uncertain(failure(StepKind::Receipt, error.cause))
                 }
-                Err(error) => Outcome::NotReached(failure(FailedStep::Connect, error.cause)),
+                Err(error) => Outcome::NotReached(failure(StepKind::Connect, error.cause)),
             };
             let provider: ServiceName = "db".parse().unwrap();
             if matches!(&outcome, Outcome::Applied(applied) if applied.applied.contains(&provider))
@@ -233,7 +234,7 @@ impl Dispatch for Network {
                 })
             });
             let answer = answer
-                .unwrap_or_else(|error| Answer::Unknown(failure(FailedStep::Connect, error.cause)));
+                .unwrap_or_else(|error| Answer::Unknown(failure(StepKind::Connect, error.cause)));
             on_event(node, DeliveryEvent::Answered(answer));
         }
     }
@@ -309,7 +310,7 @@ impl Machines for Network {
                 stand_by(world, request)
             }) {
             Ok(refusal) => refusal.unwrap_or(Outcome::Applied(Applied::default())),
-            Err(error) => Outcome::NotReached(failure(FailedStep::Connect, error.cause)),
+            Err(error) => Outcome::NotReached(failure(StepKind::Connect, error.cause)),
         };
         requests
             .iter()
