@@ -9,40 +9,26 @@ use super::traffic::assets::{AssetReports, AssetScript};
 use crate::types::ServiceName;
 
 /// Acts on a machine that has unpacked, verified, built and tested a release, and has not yet disturbed a service.
-pub trait ActivationHook: std::fmt::Debug + Send + Sync {
-    /// How long the machine waits for [`Self::before_activation`], in whole seconds. With zero, that method is not called
+pub trait SendHook: std::fmt::Debug + Send + Sync {
+    /// How long the machine waits for [`Self::before_disturbing`], in whole seconds. With zero, that method is not called
     /// and the send needs no additional round trip.
     fn pause(&self, request: &SendRequest) -> Duration;
 
-    /// Runs on the send's thread, before the activation or the first repair.
-    ///
-    /// # Errors
-    /// An error becomes the cause of a refused send.
-    fn before_activation(&self, request: &SendRequest) -> Result<(), String>;
-
-    /// Like [`Self::before_activation`], which it calls by default, with the services that the machine is about to
-    /// apply or remove. Before a repair, these are all of its services.
-    ///
-    /// # Errors
-    /// An error becomes the cause of a refused send.
+    /// Runs on the send's thread, with the services that the machine is about to apply or remove. Before a repair,
+    /// these are all of its services. An error becomes the cause of a refused send.
     fn before_disturbing(
         &self,
         request: &SendRequest,
-        _services: &BTreeSet<ServiceName>,
-    ) -> Result<(), String> {
-        self.before_activation(request)
-    }
-}
+        services: &BTreeSet<ServiceName>,
+    ) -> Result<(), String>;
 
-/// The hook of a push.
-pub(crate) trait SendHook: ActivationHook {
     /// The script that the prepared machine runs before its pause.
     fn asset_script(&self, request: &SendRequest) -> AssetScript;
 
-    /// Receives the output of that script, before [`ActivationHook::before_disturbing`].
+    /// Receives the output of that script, before [`Self::before_disturbing`].
     fn observe_assets(&self, request: &SendRequest, reports: AssetReports);
 
-    /// The services that [`ActivationHook::before_disturbing`] leaves to [`Self::hold`].
+    /// The services that [`Self::before_disturbing`] leaves to [`Self::hold`].
     fn web_services(&self, request: &SendRequest) -> Vec<ServiceName>;
 
     /// Drains a web service whose turn has come, also in a rollback. An error becomes the cause of a failed send.

@@ -76,14 +76,9 @@ impl Couriers {
 
     /// Calls `hook` between the preparation and the activation of each send.
     #[must_use]
-    pub fn with_activation_hook(mut self, hook: std::sync::Arc<dyn super::ActivationHook>) -> Self {
-        self.0.activation = Some(hook);
+    pub fn with_send_hook(mut self, hook: Arc<dyn super::SendHook>) -> Self {
+        self.0.send_hook = Some(hook);
         self
-    }
-
-    pub(super) fn with_send_hook(mut self, hook: Arc<dyn super::SendHook>) -> Self {
-        self.0.send_hook = Some(Arc::clone(&hook));
-        self.with_activation_hook(hook)
     }
 
     /// Looks up the duration of a machine's latest send, without its wait in the queue, also while sends are running.

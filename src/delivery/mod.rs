@@ -38,8 +38,7 @@ pub(crate) mod traffic;
 mod unknown_hosts;
 mod worker;
 
-pub use activation::ActivationHook;
-pub(crate) use activation::SendHook;
+pub use activation::SendHook;
 pub use courier::{
     DeliveryEvent, Dispatch, Progress, QueryMode, QueryRequest, SendRequest, Target,
 };
@@ -64,3 +63,4 @@ pub use remote::{CommandOutput, RemoteCommand};
 pub use settings::{AskPassphrase, CourierSettings};
 pub(crate) use ssh::HostIdentity;
 pub use ssh::{HostKey, host_keys, match_blocks};
+pub use traffic::assets::{AssetReports, AssetScript};

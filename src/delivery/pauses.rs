@@ -6,7 +6,7 @@ use std::thread::{Builder, Scope};
 use std::time::Duration;
 
 use super::traffic::assets::AssetReports;
-use super::{ActivationHook, SendHook, SendRequest};
+use super::{SendHook, SendRequest};
 use crate::types::ServiceName;
 
 /// The machine then attends to its other web services, and asks again.
@@ -14,8 +14,7 @@ const PATIENCE: Duration = Duration::from_millis(500);
 
 pub(super) struct Pauses<'scope, 'env> {
     pub request: &'env SendRequest,
-    pub activation_hook: Option<&'env dyn ActivationHook>,
-    pub send_hook: Option<&'env dyn SendHook>,
+    pub hook: Option<&'env dyn SendHook>,
     pub scope: &'scope Scope<'scope, 'env>,
     /// The result of the drain in progress. A machine asks for one at a time.
     pub drain: Option<mpsc::Receiver<Result<(), String>>>,
@@ -27,17 +26,15 @@ impl Pauses<'_, '_> {
         services: &BTreeSet<ServiceName>,
         assets: AssetReports,
     ) -> Result<(), String> {
-        if let Some(hook) = self.send_hook {
+        self.hook.map_or(Ok(()), |hook| {
             hook.observe_assets(self.request, assets);
-        }
-        self.activation_hook.map_or(Ok(()), |hook| {
             hook.before_disturbing(self.request, services)
         })
     }
 
     /// `None` while the drain goes on.
     pub fn on_hold(&mut self, web_service: ServiceName) -> Option<Result<(), String>> {
-        let (request, hook) = (self.request, self.send_hook);
+        let (request, hook) = (self.request, self.hook);
         let drain = self.drain.take().unwrap_or_else(|| {
             let (sender, receiver) = mpsc::channel();
             let hold =
@@ -57,7 +54,7 @@ impl Pauses<'_, '_> {
     }
 
     pub fn on_started(&self, web_service: &ServiceName) -> Result<(), String> {
-        self.send_hook
+        self.hook
             .map_or(Ok(()), |hook| hook.confirm_reach(self.request, web_service))
     }
 }

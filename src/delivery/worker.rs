@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use self::send_times::SendTimes;
-use super::activation::{ActivationHook, SendHook};
+use super::activation::SendHook;
 use super::compression::FrameCache;
 use super::courier::Target;
 use super::early_builds::{EarlyAction, EarlyBuilds};
@@ -36,8 +36,6 @@ pub(super) struct Worker {
     openssh: Arc<OpenSsh>,
     local: Arc<Local>,
     fallback: Arc<Fallback>,
-
-    pub activation: Option<Arc<dyn ActivationHook>>,
     pub send_hook: Option<Arc<dyn SendHook>>,
     pub early_builds: Arc<EarlyBuilds>,
     /// Set if the sends are early builds.
@@ -74,8 +72,6 @@ impl Worker {
             is_early_session: false,
             settings: Arc::new(settings),
             fallback: Arc::default(),
-
-            activation: None,
             handshakes: Arc::default(),
             times: SendTimes::default(),
             sudo_passwords: None,
@@ -88,7 +84,6 @@ impl Worker {
     pub(super) fn for_early_build(&self, action: EarlyAction) -> Self {
         Self {
             early_action: Some(action),
-            activation: None,
             send_hook: None,
             times: SendTimes::default(),
             ..self.clone()

@@ -55,11 +55,11 @@ pub(crate) enum AssetAction<'a> {
 }
 
 /// The output of an [`AssetScript`] for each service on which it succeeded.
-pub(crate) type AssetReports = BTreeMap<ServiceName, String>;
+pub type AssetReports = BTreeMap<ServiceName, String>;
 
 /// Does [`AssetAction::Prepare`] inside a send. Its argument is one of the services.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct AssetScript {
+pub struct AssetScript {
     pub services: Vec<String>,
     pub text: String,
 }

@@ -14,8 +14,8 @@ use super::{Results, ScriptError};
 use crate::delivery::invocation::Invocation;
 use crate::delivery::site_daemon::DaemonAction;
 use crate::delivery::{
-    ActivationHook, Answer, Couriers, DeliveryEvent, Dispatch, Outcome, Progress, QueryMode,
-    QueryRequest, Secrets, SendHook, SendRequest, StepKind, Target, failure, relay,
+    Answer, Couriers, DeliveryEvent, Dispatch, Outcome, Progress, QueryMode, QueryRequest, Secrets,
+    SendHook, SendRequest, StepKind, Target, failure, relay,
 };
 use crate::login::{Login, LoginResult};
 use crate::mesh::Mesh;
@@ -139,11 +139,6 @@ pub(crate) trait Machines: std::fmt::Debug + Send + Sync {
     fn is_dry_run(&self) -> bool {
         false
     }
-
-    /// The caller's own hook, which a push's hook must call.
-    fn activation_hook(&self) -> Option<Arc<dyn ActivationHook>> {
-        None
-    }
 }
 
 impl Machines for Couriers {
@@ -246,10 +241,6 @@ impl Machines for Couriers {
         Invocation::run_all(self, targets, secrets, |target| {
             Some(invocation(target)?.durable_if(is_durable))
         })
-    }
-
-    fn activation_hook(&self) -> Option<Arc<dyn ActivationHook>> {
-        self.worker().activation
     }
 
     fn log_in(&self, sessions: Vec<(Target, Vec<Login>)>) -> BTreeMap<NodeName, Vec<LoginResult>> {

@@ -69,19 +69,15 @@ impl Worker {
         end: Option<Instant>,
         on_progress: &mut dyn FnMut(Progress),
     ) -> Outcome {
-        let hook = self.activation.as_deref();
+        let hook = self.send_hook.as_deref();
         let exchange = Exchange {
             pause: hook.map_or(Duration::ZERO, |hook| hook.pause(request)),
-            assets: self
-                .send_hook
-                .as_ref()
+            assets: hook
                 .map(|hook| hook.asset_script(request))
                 .unwrap_or_default(),
-            web_services: self
-                .send_hook
-                .iter()
-                .flat_map(|hook| hook.web_services(request))
-                .collect(),
+            web_services: hook
+                .map(|hook| hook.web_services(request))
+                .unwrap_or_default(),
             ..self.exchange(&request.target, SEND_LOCK_TIMEOUT)
         };
         let mut payload = match Payload::new(request) {
@@ -101,18 +97,19 @@ impl Worker {
             Some(|outcome| matches!(outcome, Outcome::Applied(_))),
             permit,
             end,
-            &mut |progress| match (&progress, &self.send_hook) {
-                (Progress::Step { step, service }, hook) if step == "activated" => hook
-                    .iter()
-                    .for_each(|hook| hook.after_activation(request, service.as_ref())),
+            &mut |progress| match &progress {
+                Progress::Step { step, service } if step == "activated" => {
+                    if let Some(hook) = hook {
+                        hook.after_activation(request, service.as_ref());
+                    }
+                }
                 _ => on_progress(progress),
             },
             |link, on_progress| {
                 let outcome = thread::scope(|scope| {
                     let pauses = Pauses {
                         request,
-                        activation_hook: hook,
-                        send_hook: self.send_hook.as_deref(),
+                        hook,
                         scope,
                         drain: None,
                     };

@@ -1,13 +1,13 @@
 //! Acts on each machine of a batch once it is prepared: shares its assets, and drains it.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use super::assets::AssetExchanges;
 use crate::delivery::traffic::assets::{AssetDirectories, AssetReports, AssetScript};
 use crate::delivery::traffic::{Member, ScriptError, TrafficControl};
-use crate::delivery::{ActivationHook, Outcome, SendHook, SendRequest, Target};
+use crate::delivery::{Outcome, SendHook, SendRequest, Target};
 use crate::mesh::drain::DrainMethod;
 use crate::push::batch::tasks::{DrainTask, Tasks};
 use crate::types::{Finding, NodeName, ServiceName, Severity};
@@ -48,8 +48,6 @@ pub(in crate::push) struct BatchHook {
     pub(super) control: TrafficControl,
     pub(super) tasks: BTreeMap<NodeName, Tasks>,
     assets: AssetExchanges,
-    /// The hook that the couriers already had.
-    inner: Option<Arc<dyn ActivationHook>>,
     logs: Mutex<BTreeMap<NodeName, SendLog>>,
     /// Held while a balancer is changed, so that two machines cannot each rely on the other.
     balancers: Mutex<()>,
@@ -63,7 +61,6 @@ impl BatchHook {
     ) -> Self {
         Self {
             assets,
-            inner: control.machines.activation_hook(),
             control,
             tasks,
             logs: Mutex::default(),
@@ -96,11 +93,6 @@ impl BatchHook {
     }
 
     fn run(&self, request: &SendRequest, log: &mut SendLog) -> Result<(), String> {
-        if let Some(inner) = self.inner.as_ref()
-            && !inner.pause(request).is_zero()
-        {
-            inner.before_disturbing(request, &log.disturbed)?;
-        }
         let Some(tasks) = self.tasks.get(&request.target.node.name) else {
             return Ok(());
         };
@@ -207,25 +199,19 @@ impl BatchHook {
     }
 }
 
-impl ActivationHook for BatchHook {
+impl SendHook for BatchHook {
     fn pause(&self, request: &SendRequest) -> Duration {
-        let mut pause = (self.inner.as_ref()).map_or(Duration::ZERO, |inner| inner.pause(request));
-        if let Some(tasks) = self.tasks.get(&request.target.node.name) {
-            // In the worst case, every other machine of the batch has its turn first.
-            let turns = u32::try_from(self.tasks.len() + 1).unwrap_or(u32::MAX);
-            let drains = tasks.drains.values().map(|task| &task.drain);
-            let drains = drains.chain(&tasks.reloads).map(TrafficControl::step_time);
-            let assets = tasks.assets.values().map(|_| ASSETS_TIME);
-            pause = (drains.map(|time| time.saturating_mul(turns)))
-                .chain(assets)
-                .fold(pause, Duration::saturating_add);
-        }
-        pause
-    }
-
-    fn before_activation(&self, request: &SendRequest) -> Result<(), String> {
-        let services = request.bundle.manifest.services.keys().cloned().collect();
-        self.before_disturbing(request, &services)
+        let Some(tasks) = self.tasks.get(&request.target.node.name) else {
+            return Duration::ZERO;
+        };
+        // In the worst case, every other machine of the batch has its turn first.
+        let turns = u32::try_from(self.tasks.len() + 1).unwrap_or(u32::MAX);
+        let drains = tasks.drains.values().map(|task| &task.drain);
+        let drains = drains.chain(&tasks.reloads).map(TrafficControl::step_time);
+        let assets = tasks.assets.values().map(|_| ASSETS_TIME);
+        (drains.map(|time| time.saturating_mul(turns)))
+            .chain(assets)
+            .fold(Duration::ZERO, Duration::saturating_add)
     }
 
     fn before_disturbing(
@@ -243,9 +229,7 @@ impl ActivationHook for BatchHook {
         self.log(&request.target.node.name, |stored| *stored = log);
         result
     }
-}
 
-impl SendHook for BatchHook {
     fn asset_script(&self, request: &SendRequest) -> AssetScript {
         let tasks = self.tasks.get(&request.target.node.name).into_iter();
         AssetScript::of(

@@ -1,11 +1,13 @@
 //! The order of a send's steps: setup, closing accounts, the pause before activation, renames and repairs.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use grid::delivery::{ActivationHook, SendRequest, StepKind};
+use grid::delivery::{AssetReports, AssetScript, SendHook, SendRequest, StepKind, Target};
+use grid::types::ServiceName;
 
 use super::directories::mesh;
 use crate::support::delivery::{Bed, Shell, name, service};
@@ -100,15 +102,39 @@ struct Observer {
     result: Result<(), String>,
 }
 
-impl ActivationHook for Observer {
+impl SendHook for Observer {
     fn pause(&self, _: &SendRequest) -> Duration {
         Duration::from_secs(60)
     }
 
-    fn before_activation(&self, _: &SendRequest) -> Result<(), String> {
+    fn before_disturbing(&self, _: &SendRequest, _: &BTreeSet<ServiceName>) -> Result<(), String> {
         let log = fs::read_to_string(&self.log).unwrap_or_default();
         self.seen.lock().unwrap().push(log);
         self.result.clone()
+    }
+
+    fn asset_script(&self, _: &SendRequest) -> AssetScript {
+        AssetScript::default()
+    }
+
+    fn observe_assets(&self, _: &SendRequest, _: AssetReports) {}
+
+    fn web_services(&self, _: &SendRequest) -> Vec<ServiceName> {
+        Vec::new()
+    }
+
+    fn hold(&self, _: &SendRequest, _: &ServiceName) -> Result<(), String> {
+        Ok(())
+    }
+
+    fn confirm_reach(&self, _: &SendRequest, _: &ServiceName) -> Result<(), String> {
+        Ok(())
+    }
+
+    fn after_activation(&self, _: &SendRequest, _: Option<&ServiceName>) {}
+
+    fn expected_targets(&self) -> Vec<Target> {
+        Vec::new()
     }
 }
 

@@ -295,7 +295,7 @@ pub struct Bed {
     pub become_root: Option<grid::mesh::Become>,
     /// Who logs in, where it is reached by ssh.
     pub user: String,
-    pub hook: Option<Arc<dyn grid::delivery::ActivationHook>>,
+    pub hook: Option<Arc<dyn grid::delivery::SendHook>>,
 }
 
 impl Bed {
@@ -429,7 +429,7 @@ impl Bed {
             settings.home = Some(home.clone());
         }
         match &self.hook {
-            Some(hook) => Couriers::new(settings).with_activation_hook(Arc::clone(hook)),
+            Some(hook) => Couriers::new(settings).with_send_hook(Arc::clone(hook)),
             None => Couriers::new(settings),
         }
     }
