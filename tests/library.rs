@@ -152,7 +152,7 @@ fn a_dispatcher_that_cannot_drain_fails_the_machine_except_in_a_dry_run() {
     let drain = "drain = { via = 'proxy', disable = ['true'], enable = ['true'] }\n[services.proxy]\nnode = 'a'";
     bench.edit("rollout = { waves = [1] }", drain);
     assert_eq!(
-        push_through(&bench, &mut Wrapper(DryRunDispatch)).verdict(),
+        push_through(&bench, &mut DryRunDispatch).verdict(),
         Verdict::Done
     );
     let report = push_through(&bench, &mut Wrapper(couriers(&bench)));

@@ -131,6 +131,11 @@ pub trait Dispatch {
         None
     }
 
+    /// Whether sends only pretend to succeed.
+    fn is_dry_run(&self) -> bool {
+        false
+    }
+
     /// Sends each bundle.
     fn send(
         &mut self,

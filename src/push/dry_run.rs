@@ -12,6 +12,10 @@ use crate::types::NodeName;
 pub struct DryRunDispatch;
 
 impl Dispatch for DryRunDispatch {
+    fn is_dry_run(&self) -> bool {
+        true
+    }
+
     fn send(&mut self, requests: Vec<SendRequest>, hear: &mut dyn FnMut(&NodeName, DeliveryEvent)) {
         for request in requests {
             let outcome = match transfer_size(&request) {

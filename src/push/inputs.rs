@@ -40,7 +40,7 @@ impl<'a> Inputs<'a> {
         (options, deploy): (&'a PushOptions, DeployOptions),
         gate: Gate,
         mut hooks: Hooks<'a>,
-        dispatch: &mut dyn Dispatch,
+        dispatch: &dyn Dispatch,
         state: &State,
     ) -> Self {
         let composer = Composer::new(mesh, Arc::clone(&sources));
@@ -54,7 +54,7 @@ impl<'a> Inputs<'a> {
         let remote = hooks
             .remote
             .take()
-            .unwrap_or_else(|| Remote::of(dispatch, mesh, needs_operations));
+            .unwrap_or_else(|| Remote::of(dispatch, needs_operations));
         Self {
             mesh,
             options,

@@ -10,7 +10,6 @@ use crate::delivery::Dispatch;
 use crate::delivery::invocation::ScriptExit;
 use crate::delivery::traffic::{Machines, PlainDispatch};
 use crate::image::{Delivered, Delivery, Engines, ImageError, Images, Lookup, Resolution};
-use crate::mesh::Mesh;
 
 #[derive(Clone)]
 pub(crate) struct Remote {
@@ -21,7 +20,7 @@ pub(crate) struct Remote {
 
 impl Remote {
     /// The machines behind `dispatch`.
-    pub(super) fn of(dispatch: &mut dyn Dispatch, mesh: &Mesh, needs_operations: bool) -> Self {
+    pub(super) fn of(dispatch: &dyn Dispatch, needs_operations: bool) -> Self {
         match dispatch.couriers() {
             Some(couriers) => Self {
                 machines: Arc::new(couriers.clone()),
@@ -29,7 +28,10 @@ impl Remote {
                 images: Arc::new(Engines::new(couriers.clone())),
             },
             None => Self::offline(
-                PlainDispatch::of(dispatch, mesh, needs_operations),
+                PlainDispatch {
+                    is_dry_run: needs_operations && dispatch.is_dry_run(),
+                    needs_operations,
+                },
                 Assumption::Available,
             ),
         }
@@ -37,7 +39,11 @@ impl Remote {
 
     /// Contacts nothing, and assumes that every action succeeds.
     pub fn dry_run(assumption: Assumption) -> Self {
-        Self::offline(PlainDispatch::DRY_RUN, assumption)
+        let machines = PlainDispatch {
+            is_dry_run: true,
+            needs_operations: true,
+        };
+        Self::offline(machines, assumption)
     }
 
     fn offline(machines: PlainDispatch, assumption: Assumption) -> Self {

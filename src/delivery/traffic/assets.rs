@@ -60,12 +60,12 @@ pub type AssetReports = BTreeMap<ServiceName, String>;
 /// Does [`AssetAction::Prepare`] inside a send. Its argument is one of the services.
 #[derive(Debug, Clone, Default)]
 pub struct AssetScript {
-    pub services: Vec<String>,
-    pub text: String,
+    pub(crate) services: Vec<String>,
+    pub(crate) text: String,
 }
 
 impl AssetScript {
-    pub fn of<'a>(all: impl IntoIterator<Item = AssetDirectories<'a>>) -> Self {
+    pub(crate) fn of<'a>(all: impl IntoIterator<Item = AssetDirectories<'a>>) -> Self {
         let (mut services, mut cases) = (Vec::new(), Vec::new());
         for directories in all {
             let arguments = directories.arguments(AssetAction::Prepare);

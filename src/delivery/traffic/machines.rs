@@ -14,11 +14,10 @@ use super::{Results, ScriptError};
 use crate::delivery::invocation::Invocation;
 use crate::delivery::site_daemon::DaemonAction;
 use crate::delivery::{
-    Answer, Couriers, DeliveryEvent, Dispatch, Outcome, Progress, QueryMode, QueryRequest, Secrets,
-    SendHook, SendRequest, StepKind, Target, failure, relay,
+    Couriers, DeliveryEvent, Dispatch, Outcome, Progress, Secrets, SendHook, SendRequest, StepKind,
+    Target, failure, relay,
 };
 use crate::login::{Login, LoginResult};
-use crate::mesh::Mesh;
 use crate::mesh::drain::Drain;
 use crate::types::{AbsolutePath, Digest, NodeName, parallel};
 
@@ -263,38 +262,9 @@ impl Machines for Couriers {
 /// A [`Dispatch`] that can only send and query. A dry run assumes that operations succeed.
 #[derive(Debug)]
 pub(crate) struct PlainDispatch {
-    is_dry_run: bool,
-    needs_operations: bool,
-}
-
-impl PlainDispatch {
-    pub const DRY_RUN: Self = Self {
-        is_dry_run: true,
-        needs_operations: true,
-    };
-
-    /// If operations are needed, a query tells whether `dispatch` is a dry run.
-    pub fn of(dispatch: &mut dyn Dispatch, mesh: &Mesh, needs_operations: bool) -> Self {
-        let mut is_dry_run = false;
-        if let Some(node) = mesh.nodes.values().next().filter(|_| needs_operations) {
-            let target = Target {
-                mesh: mesh.name.clone(),
-                node: Arc::new(node.clone()),
-            };
-            let query = QueryRequest {
-                target,
-                manner: QueryMode::Look(None),
-                secrets: Secrets::default(),
-            };
-            dispatch.ask(vec![query], &mut |_, event| {
-                is_dry_run |= matches!(event, DeliveryEvent::Answered(Answer::KeptBack))
-            });
-        }
-        Self {
-            is_dry_run,
-            needs_operations,
-        }
-    }
+    pub is_dry_run: bool,
+    /// Whether the mesh relies on operations. Health is then tested, so that the push fails rather than skips a test.
+    pub needs_operations: bool,
 }
 
 impl Machines for PlainDispatch {

@@ -38,6 +38,10 @@ web = { domains = ['blog.example'], https = false, port = 8001 }
 struct Refusing(&'static str);
 
 impl Dispatch for Refusing {
+    fn is_dry_run(&self) -> bool {
+        true
+    }
+
     fn send(&mut self, requests: Vec<SendRequest>, hear: &mut dyn FnMut(&NodeName, DeliveryEvent)) {
         let is_refused = |request: &&SendRequest| {
             let new = request.bundle.manifest.services.get(self.0);
