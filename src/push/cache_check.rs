@@ -19,7 +19,7 @@ impl CacheCheck {
         }
     }
 
-    /// Compares the debug output, because a survey is public and has no `PartialEq`.
+    /// Compares the debug output, because a survey has no `PartialEq`.
     pub fn compare<T: Debug>(self, name: &str, cached: &T, compute: impl FnOnce() -> T) {
         if self.is_on {
             let (cached, current) = (format!("{cached:?}"), format!("{:?}", compute()));

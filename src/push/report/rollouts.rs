@@ -19,7 +19,6 @@ use crate::types::{Digest, NodeName, ServiceName};
 
 /// A service whose rollout is unfinished, or which is held or rolled back.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize, schemars::JsonSchema)]
-#[non_exhaustive]
 pub struct RolloutStatus {
     /// The id of the version being delivered.
     pub version: Digest,
@@ -67,7 +66,6 @@ pub struct RolloutStatus {
 
 /// A service that keeps its version until the version of another service has succeeded.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize, schemars::JsonSchema)]
-#[non_exhaustive]
 pub struct HeldService {
     /// The other service.
     pub leader: ServiceName,

@@ -21,7 +21,6 @@ use crate::types::{Digest, NodeName, ServiceName};
 
 /// Why a rollback was refused.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum RollbackError {
     /// A store operation failed.
     #[error(transparent)]
