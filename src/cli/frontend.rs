@@ -219,12 +219,7 @@ fn print_json(
         }
     };
     let print_event = &mut |event: &Event| {
-        let mut milliseconds = 0;
-        if let Event::Sent { node, .. } = event {
-            let took = (presentation.send_time)(node).unwrap_or_default();
-            milliseconds = u64::try_from(took.as_millis()).unwrap_or(u64::MAX);
-        }
-        if let Some(view) = PushEvent::of(event, milliseconds, presentation.is_dry_run) {
+        if let Some(view) = PushEvent::of(event, presentation.is_dry_run) {
             keep_error(ui.borrow_mut().json(&view, true));
         }
     };
@@ -252,8 +247,7 @@ fn narrate(
         dry_run: presentation.is_dry_run,
     };
     let mesh = &presentation.loaded.mesh;
-    let send_time = presentation.send_time;
-    let mut narrator = Narrator::new(&mut context.ui, mesh, heading, send_time);
+    let mut narrator = Narrator::new(&mut context.ui, mesh, heading);
     #[cfg(debug_assertions)]
     let stop_after = crate::cli::stop_after::StopAfter::default();
     let result = run(&mut |event| {

@@ -81,12 +81,6 @@ impl Couriers {
         self
     }
 
-    /// Looks up the duration of a machine's latest send, without its wait in the queue, also while sends are running.
-    pub(crate) fn send_times(&self) -> impl Fn(&NodeName) -> Option<Duration> + use<> {
-        let times = self.0.times.clone();
-        move |node| times.get(node)
-    }
-
     pub(super) fn for_early_session(&self) -> Self {
         Self(self.0.for_early_session())
     }

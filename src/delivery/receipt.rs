@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use super::released_scripts::{failed_unit, process_of};
 use crate::state::Release;
@@ -263,6 +264,8 @@ pub struct Applied {
     pub removed: Vec<ServiceName>,
     /// Notes for the operator, one line each.
     pub notes: Vec<String>,
+    /// The duration of the send, without its wait in the queue.
+    pub took: Option<Duration>,
 }
 
 impl Applied {

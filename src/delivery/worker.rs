@@ -4,13 +4,11 @@ mod connect;
 mod deadline;
 mod query;
 mod send;
-mod send_times;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use self::send_times::SendTimes;
 use super::activation::SendHook;
 use super::compression::FrameCache;
 use super::courier::Target;
@@ -45,7 +43,6 @@ pub(super) struct Worker {
     is_early_session: bool,
     pub(super) pool: Arc<Pool>,
     handshakes: Arc<HandshakeLimiter>,
-    pub times: SendTimes,
     pub host_key_prompt: Option<Arc<HostKeyPrompt>>,
     pub sudo_passwords: Option<Arc<SudoPasswords>>,
     /// The machines on which a send verifies the files of unchanged services too. `None` means all.
@@ -73,7 +70,6 @@ impl Worker {
             settings: Arc::new(settings),
             fallback: Arc::default(),
             handshakes: Arc::default(),
-            times: SendTimes::default(),
             sudo_passwords: None,
             host_key_prompt: None,
             fully_verified: None,
@@ -85,7 +81,6 @@ impl Worker {
         Self {
             early_action: Some(action),
             send_hook: None,
-            times: SendTimes::default(),
             ..self.clone()
         }
     }

@@ -1,7 +1,6 @@
 //! Prints a push as it runs: one line per machine and round, once the outcome is known.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 
 use super::phrases;
 use super::progress::{Bars, message};
@@ -37,7 +36,6 @@ pub(crate) struct Narrator<'a> {
     heading: Heading,
     columns: Columns,
     bars: Bars,
-    send_time: &'a dyn Fn(&NodeName) -> Option<Duration>,
     active: BTreeMap<NodeName, ActiveSend>,
     /// Machines with a state query in progress.
     querying: BTreeSet<NodeName>,
@@ -62,12 +60,7 @@ struct ActiveSend {
 }
 
 impl<'a> Narrator<'a> {
-    pub fn new(
-        ui: &'a mut Ui,
-        mesh: &'a Mesh,
-        heading: Heading,
-        send_time: &'a dyn Fn(&NodeName) -> Option<Duration>,
-    ) -> Self {
+    pub fn new(ui: &'a mut Ui, mesh: &'a Mesh, heading: Heading) -> Self {
         let columns = Columns::new(ui.width(), mesh);
         let bars = Bars::new(ui.show_bars());
         Self {
@@ -76,7 +69,6 @@ impl<'a> Narrator<'a> {
             heading,
             columns,
             bars,
-            send_time,
             active: BTreeMap::new(),
             querying: BTreeSet::new(),
             emptied: BTreeSet::new(),
@@ -208,7 +200,7 @@ impl<'a> Narrator<'a> {
             } => {
                 self.bars.end(node);
                 self.ui.recent_failures.clear();
-                let outcome = self.sent((self.send_time)(node), applied);
+                let outcome = self.sent(applied);
                 self.print_outcome(node, (*round, None), TextStyle::Plain, &outcome);
                 self.details(&applied.mended);
                 self.details(&applied.notes);
@@ -401,7 +393,7 @@ impl<'a> Narrator<'a> {
     }
 
     /// Describes a successful send.
-    fn sent(&self, took: Option<Duration>, applied: &Applied) -> String {
+    fn sent(&self, applied: &Applied) -> String {
         if self.heading.dry_run {
             let files = usize::try_from(applied.files).unwrap_or(usize::MAX);
             return match files {
@@ -413,7 +405,7 @@ impl<'a> Narrator<'a> {
                 ),
             };
         }
-        let begin = match took {
+        let begin = match applied.took {
             Some(took) => format!("sent {:.1} s", took.as_secs_f64()),
             None => "sent".to_owned(),
         };

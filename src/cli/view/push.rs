@@ -236,7 +236,7 @@ impl PushEvent {
     /// Converts an event for printing. `None` for transfer progress, which only progress bars use, and for the end,
     /// whose summary needs the whole result.
     #[must_use]
-    pub fn of(event: &Event, milliseconds: u64, dry_run: bool) -> Option<Self> {
+    pub fn of(event: &Event, dry_run: bool) -> Option<Self> {
         Some(match event.clone() {
             Event::Began { mesh, push } => Self::Began {
                 mesh,
@@ -336,7 +336,8 @@ impl PushEvent {
             } => Self::Sent {
                 node,
                 round,
-                milliseconds,
+                milliseconds: u64::try_from(applied.took.unwrap_or_default().as_millis())
+                    .unwrap_or(u64::MAX),
                 applied: applied.into(),
             },
             Event::Contacted { node, .. } if dry_run => Self::WouldContact { node },
@@ -370,6 +371,7 @@ impl From<Applied> for AppliedView {
             mended,
             removed,
             notes,
+            took: _,
         } = applied;
         Self {
             bytes,

@@ -26,9 +26,10 @@ impl Worker {
             return Outcome::KeptBack;
         }
         let started = Instant::now();
-        let outcome = self.deliver(request, permit, on_progress);
-        self.times
-            .record(&request.target.node.name, started.elapsed());
+        let mut outcome = self.deliver(request, permit, on_progress);
+        if let Outcome::Applied(applied) = &mut outcome {
+            applied.took = Some(started.elapsed());
+        }
         outcome
     }
 

@@ -126,7 +126,6 @@ impl<'a> DryRun<'a> {
             loaded: &reading.loaded,
             git: reading.git.as_ref(),
             is_dry_run: true,
-            send_time: &|_| None,
         };
         frontend.present(presentation, |observer| {
             let couriers: &mut dyn Dispatch = match &mut take_over {

@@ -1,7 +1,6 @@
 //! The operator's side of a push: credentials, prompts and output.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use camino::{Utf8Path, Utf8PathBuf};
 use jiff::civil::Date;
@@ -15,7 +14,7 @@ use crate::ops::sources::FsSources;
 use crate::ops::store::{Reading, Writing};
 use crate::push::{Event, Problem, PushError, PushResult};
 use crate::store::{AccessChanges, Entry, LockError, MeshStore, StoreError};
-use crate::types::{Finding, NodeName, ServiceName};
+use crate::types::{Finding, ServiceName};
 
 /// A declaration with its directory.
 pub(crate) type Declaration = (Utf8PathBuf, Loaded);
@@ -89,7 +88,6 @@ pub(crate) struct Presentation<'a> {
     pub loaded: &'a Loaded,
     pub git: Option<&'a GitCheckout>,
     pub is_dry_run: bool,
-    pub send_time: &'a dyn Fn(&NodeName) -> Option<Duration>,
 }
 
 pub(crate) struct Observer<'a> {

@@ -99,7 +99,6 @@ pub(crate) fn run_push<F: Frontend>(
         loaded: &writing.loaded,
         git: writing.git.as_ref(),
         is_dry_run: false,
-        send_time: &couriers.send_times(),
     };
     let stop_prompt = frontend.stop_prompt(gate.clone());
     let shows_findings_inline = frontend.shows_findings_inline();
