@@ -150,19 +150,11 @@ pub(super) fn load_with(
     load_all(directory, environment, need, texts).map_err(|error| error.all)
 }
 
-/// Like [`load`], for callers that go on to check referenced files and report all errors together.
+/// Like [`load_as`], for callers that go on to check referenced files and report all errors together.
 ///
 /// # Errors
 /// Those of [`load`], along with the declaration if it could still be built.
-pub fn load_to_check(directory: &Utf8Path) -> Result<Loaded, LoadError> {
-    load_in(directory, None)
-}
-
-/// Like [`load_to_check`], with the declaration overlaid by `env/NAME.toml` if an environment is given.
-///
-/// # Errors
-/// Those of [`load_to_check`], and if the environment has no file.
-pub fn load_in(
+pub fn load_to_check(
     directory: &Utf8Path,
     environment: Option<&EnvironmentName>,
 ) -> Result<Loaded, LoadError> {
@@ -185,14 +177,10 @@ impl From<Diagnostics> for LoadError {
 }
 
 /// Reloads the declaration in `directory`, reusing `before` if its files are unchanged.
+/// If `before` is recent, its listings of directory sources count as unchanged.
 ///
 /// # Errors
 /// Those of [`load`].
-pub fn load_again(directory: &Utf8Path, before: Loaded) -> Result<Loaded, Diagnostics> {
-    reload(directory, before, false)
-}
-
-/// Like [`load_again`]. If `before` is recent, its listings of directory sources count as unchanged.
 pub(crate) fn reload(
     directory: &Utf8Path,
     before: Loaded,
@@ -339,7 +327,6 @@ fn load_all(
             .collect(),
         mesh: Mesh {
             name,
-            grid: settings.grid.map(|versions| versions.value.0),
             recipients: settings.recipients,
             secrets,
             nodes: machines.nodes,

@@ -15,8 +15,7 @@ mod validate;
 
 pub use diagnostics::{Diagnostic, DiagnosticKind, Diagnostics, Position};
 pub use edit::{EditError, set_hold, set_nodes};
-pub(crate) use edit::{set_hold_in, set_nodes_in};
-pub use load::{LoadError, Loaded, load, load_again, load_in, load_to_check, this_version};
+pub use load::{LoadError, Loaded, load, load_to_check, this_version};
 pub(crate) use load::{SourceNeed, load_as, reload};
 pub use model::policy::{DeployPolicies, DeployPolicy, WaveSize};
 pub use model::provider_options::{ProviderOptions, ScrapeAuth};

@@ -93,7 +93,7 @@ proptest! {
         // Editing must not panic either, and a rejected edit must leave the file unchanged.
         let service = ServiceName::new("billing").unwrap();
         let nodes = [Selector::Node("atlas".into()), Selector::Node("here".into())];
-        if set_nodes(folder.path(), &service, &nodes).is_err() {
+        if set_nodes(folder.path(), None, &service, &nodes).is_err() {
             prop_assert_eq!(std::fs::read_to_string(folder.path().join("mesh.toml")).unwrap(), text);
         }
     }

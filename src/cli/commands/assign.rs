@@ -12,7 +12,7 @@ use crate::cli::exit::CommandError;
 use crate::cli::output::phrases::{list, short_list};
 use crate::cli::ui::Line;
 use crate::cli::view::Changed;
-use crate::mesh::{EditError, Mesh, Selector, set_nodes_in};
+use crate::mesh::{EditError, Mesh, Selector, set_nodes};
 use crate::ops::accounts;
 use crate::ops::persist::data_left_by;
 use crate::types::{NodeName, ServiceName, nearest};
@@ -62,7 +62,7 @@ pub(super) fn assign(context: &mut Context, arguments: &AssignArguments) -> crat
     let mut writing = context.writing("assign", Duration::ZERO)?;
     let before = nodes_of(&writing.loaded.mesh, &service);
     let digest_before = writing.loaded.digest;
-    writing.loaded = set_nodes_in(&writing.folder, context.environment(), &service, &selectors)?;
+    writing.loaded = set_nodes(&writing.folder, context.environment(), &service, &selectors)?;
     if let Some(warning) = data_left_by(&writing.loaded, &writing.state.fleet, &service) {
         context.ui.note(&Line::note(warning));
     }
@@ -99,7 +99,7 @@ pub(super) fn unassign(context: &mut Context, arguments: &UnassignArguments) -> 
     let mut writing = context.writing("unassign", Duration::ZERO)?;
     check_declared(&writing.loaded.mesh, &service)?;
     let nodes = nodes_of(&writing.loaded.mesh, &service);
-    writing.loaded = set_nodes_in(&writing.folder, context.environment(), &service, &[])?;
+    writing.loaded = set_nodes(&writing.folder, context.environment(), &service, &[])?;
     if let Some(warning) = data_left_by(&writing.loaded, &writing.state.fleet, &service) {
         context.ui.note(&Line::note(warning));
     }

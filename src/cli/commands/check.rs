@@ -38,7 +38,7 @@ pub struct Arguments {}
 
 pub(super) fn run(context: &mut Context, _: Arguments) -> crate::cli::Result {
     let directory = context.folder()?;
-    let (loaded, mut invalid) = match mesh::load_in(&directory, context.environment()) {
+    let (loaded, mut invalid) = match mesh::load_to_check(&directory, context.environment()) {
         Ok(loaded) => (Some(Box::new(loaded)), NO_ERRORS),
         Err(invalid) => (invalid.says, invalid.all),
     };

@@ -15,7 +15,7 @@ use crate::cli::ui::Line;
 use crate::cli::view::Changed;
 use crate::compose::Composer;
 use crate::delivery::CourierSettings;
-use crate::mesh::{Hold, hold_reason, set_hold_in};
+use crate::mesh::{Hold, hold_reason, set_hold};
 use crate::ops::status;
 use crate::push::{Hooks, Ports, PushOptions, maintenance, survey};
 use crate::store::{Store as _, SystemRandom};
@@ -72,7 +72,7 @@ pub(super) fn hold(context: &mut Context, arguments: HoldArguments) -> crate::cl
     };
     let nodes = select(context, arguments.node)?;
     let mut writing = context.writing("hold", Duration::ZERO)?;
-    writing.loaded = set_hold_in(&writing.folder, context.environment(), &nodes, Some(&hold))?;
+    writing.loaded = set_hold(&writing.folder, context.environment(), &nodes, Some(&hold))?;
     let changed = nodes
         .iter()
         .map(|node| Changed::Held {
@@ -102,7 +102,7 @@ pub(super) fn unhold(context: &mut Context, arguments: UnholdArguments) -> crate
         .iter()
         .map(|node| Changed::Unheld { node: node.clone() });
     let changed: Vec<Changed> = unheld.chain(not_held).collect();
-    writing.loaded = set_hold_in(&writing.folder, context.environment(), &held, None)?;
+    writing.loaded = set_hold(&writing.folder, context.environment(), &held, None)?;
     let mut drained = held.clone();
     drained.retain(|node| writing.state.deployments.drains.contains_key(node));
     let composer = composer(context, &writing.folder, &writing.loaded);

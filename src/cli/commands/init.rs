@@ -176,7 +176,8 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
         "review"
     } else if converted.is_some() {
         "add your services to"
-    } else if load_to_check(&arguments.dir).is_ok_and(|loaded| !loaded.mesh.nodes.is_empty()) {
+    } else if load_to_check(&arguments.dir, None).is_ok_and(|loaded| !loaded.mesh.nodes.is_empty())
+    {
         "review"
     } else {
         "add your machines to"

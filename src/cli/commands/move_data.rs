@@ -8,7 +8,7 @@ use super::data::{choose, confirm_stopped};
 use super::push;
 use crate::cli::context::Context;
 use crate::cli::duration::parse_wait;
-use crate::mesh::set_nodes_in;
+use crate::mesh::set_nodes;
 use crate::ops::layout::services_to_move;
 use crate::ops::push::{PushRequest, Targets, no_preparation};
 use crate::push::{DataOptions, DeployOptions};
@@ -51,7 +51,7 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
         context.choose(&directory, &loaded.mesh, std::slice::from_ref(node))?;
         let _lock = context.writing("move", arguments.wait.unwrap_or_default())?;
         let Ok(selector) = node.parse();
-        set_nodes_in(
+        set_nodes(
             &directory,
             context.environment(),
             &service.name,

@@ -197,11 +197,6 @@ impl Context {
     ///
     /// # Errors
     /// Fails if the identity cannot be loaded or the store cannot be opened.
-    pub fn who_notes(&self, place: &StoreDir) -> Result<Option<Identity>, CommandError> {
-        self.journal_identity(&StoreLocation::directory(place.clone()))
-    }
-
-    /// Like [`Context::who_notes`], for any backend.
     pub(in crate::cli) fn journal_identity(
         &self,
         location: &StoreLocation,
@@ -217,14 +212,6 @@ impl Context {
             Err(StoreError::Missing { .. }) => Ok(None),
             Err(error) => Err(error.into()),
         }
-    }
-
-    /// Journals this command and releases the lock. Does not read the declaration, which may be invalid.
-    ///
-    /// # Errors
-    /// Fails if the store cannot be written.
-    pub fn note_under(&self, lock: MeshLock, identity: Identity) -> Result<(), CommandError> {
-        self.journal(&mut MeshStore::under(lock.into(), identity, &[]))
     }
 
     /// Journals this command in a locked store.

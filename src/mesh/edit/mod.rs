@@ -15,7 +15,7 @@ use toml_edit::{InlineTable, Value};
 
 use self::text::{Target, declare, set};
 use super::diagnostics::Diagnostics;
-use super::load::{Loaded, SourceNeed, load, load_as, load_with};
+use super::load::{Loaded, SourceNeed, load_as, load_with};
 use super::model::Hold;
 use super::model::select::{Selector, select};
 use super::parse::environment;
@@ -24,22 +24,12 @@ use crate::types::atomic_file::{StagedFile, write_synced};
 use crate::types::{EnvironmentName, NodeName, ServiceName, nearest};
 
 /// Assigns a service to exactly these machines, writing `node = "x"` for one, `nodes = […]` for several and neither key
-/// for none. Returns the updated declaration.
+/// for none. Returns the updated declaration, whose sources may be missing.
 ///
 /// # Errors
 /// If the service is unknown, the declaration is invalid before or after the edit, or the file cannot be written. The
 /// declaration is left unchanged.
 pub fn set_nodes(
-    directory: &Utf8Path,
-    service: &ServiceName,
-    nodes: &[Selector],
-) -> Result<Loaded, EditError> {
-    let before = load(directory).map_err(EditError::Declaration)?;
-    edit_nodes(directory, before, service, nodes)
-}
-
-/// Like [`set_nodes`], in an environment. Sources may be missing.
-pub(crate) fn set_nodes_in(
     directory: &Utf8Path,
     environment: Option<&EnvironmentName>,
     service: &ServiceName,
@@ -47,15 +37,6 @@ pub(crate) fn set_nodes_in(
 ) -> Result<Loaded, EditError> {
     let before =
         load_as(directory, environment, SourceNeed::Optional).map_err(EditError::Declaration)?;
-    edit_nodes(directory, before, service, nodes)
-}
-
-fn edit_nodes(
-    directory: &Utf8Path,
-    before: Loaded,
-    service: &ServiceName,
-    nodes: &[Selector],
-) -> Result<Loaded, EditError> {
     if !before.mesh.services.contains_key(service) {
         let names = before.mesh.services.keys().map(ServiceName::as_str);
         return Err(EditError::UnknownService {
@@ -84,22 +65,12 @@ fn edit_nodes(
     edit.write()
 }
 
-/// Sets or removes the hold of machines. Returns the updated declaration.
+/// Sets or removes the hold of machines. Returns the updated declaration, whose sources may be missing.
 ///
 /// # Errors
 /// If a machine is unknown, the declaration is invalid before or after the edit, the hold to remove is in `[defaults]`,
 /// or a file cannot be written. The declaration is left unchanged.
 pub fn set_hold(
-    directory: &Utf8Path,
-    nodes: &BTreeSet<NodeName>,
-    hold: Option<&Hold>,
-) -> Result<Loaded, EditError> {
-    let before = load(directory).map_err(EditError::Declaration)?;
-    edit_hold(directory, before, nodes, hold)
-}
-
-/// Like [`set_hold`], in an environment. Sources may be missing.
-pub(crate) fn set_hold_in(
     directory: &Utf8Path,
     environment: Option<&EnvironmentName>,
     nodes: &BTreeSet<NodeName>,
@@ -107,15 +78,6 @@ pub(crate) fn set_hold_in(
 ) -> Result<Loaded, EditError> {
     let before =
         load_as(directory, environment, SourceNeed::Optional).map_err(EditError::Declaration)?;
-    edit_hold(directory, before, nodes, hold)
-}
-
-fn edit_hold(
-    directory: &Utf8Path,
-    before: Loaded,
-    nodes: &BTreeSet<NodeName>,
-    hold: Option<&Hold>,
-) -> Result<Loaded, EditError> {
     let known = &before.mesh.nodes;
     if let Some(name) = nodes.iter().find(|name| !known.contains_key(*name)) {
         return Err(EditError::UnknownNode {
@@ -401,11 +363,17 @@ node = \"atlas\" # for now
         }
         fn nodes(&self, words: &[&str]) -> Result<Loaded, EditError> {
             let nodes: Vec<Selector> = words.iter().map(|word| word.parse().unwrap()).collect();
-            set_nodes(self.path(), &ServiceName::new("billing").unwrap(), &nodes)
+            set_nodes(
+                self.path(),
+                None,
+                &ServiceName::new("billing").unwrap(),
+                &nodes,
+            )
         }
         fn hold(&self, node: &str, hold: Option<&Hold>) -> Result<Loaded, EditError> {
             set_hold(
                 self.path(),
+                None,
                 &BTreeSet::from([NodeName::new(node).unwrap()]),
                 hold,
             )
@@ -472,7 +440,7 @@ node = \"atlas\" # for now
     fn unknown_names_and_invalid_declarations_are_rejected() {
         let directory = TestDir::new();
         let name = ServiceName::new("biling").unwrap();
-        let error = set_nodes(directory.path(), &name, &[]).unwrap_err();
+        let error = set_nodes(directory.path(), None, &name, &[]).unwrap_err();
         insta::assert_snapshot!(error, @"unknown service biling; did you mean billing?");
         let error = directory.hold("zeus", None).unwrap_err();
         insta::assert_snapshot!(error, @"unknown machine zeus");
@@ -503,11 +471,16 @@ node = \"atlas\" # for now
             names.collect::<BTreeSet<_>>()
         };
         let both = nodes(&["atlas", "borealis"]);
-        let loaded = set_hold(directory.path(), &both, Some(&hold)).unwrap();
+        let loaded = set_hold(directory.path(), None, &both, Some(&hold)).unwrap();
         assert!(loaded.mesh.nodes.values().all(|node| node.hold.is_some()));
-        set_hold(directory.path(), &both, None).unwrap();
+        set_hold(directory.path(), None, &both, None).unwrap();
         assert_eq!(directory.read("mesh.toml"), MAIN);
-        let error = set_hold(directory.path(), &nodes(&["atlas", "zeus"]), Some(&hold));
+        let error = set_hold(
+            directory.path(),
+            None,
+            &nodes(&["atlas", "zeus"]),
+            Some(&hold),
+        );
         assert!(matches!(error, Err(EditError::UnknownNode { .. })));
         assert_eq!(directory.read("mesh.toml"), MAIN);
     }
@@ -540,8 +513,8 @@ node = \"atlas\" # for now
             }
             seen
         });
-        set_hold(directory.path(), &nodes, Some(&hold)).unwrap();
-        set_hold(directory.path(), &nodes, None).unwrap();
+        set_hold(directory.path(), None, &nodes, Some(&hold)).unwrap();
+        set_hold(directory.path(), None, &nodes, None).unwrap();
         drop(end);
         let seen = reader.join().unwrap();
         assert!(seen.iter().all(|held| [0, 40].contains(held)), "{seen:?}");
@@ -560,12 +533,13 @@ node = \"atlas\" # for now
         };
         let in_the_way = format!("mesh.d/.more.toml.{}.new", std::process::id());
         std::fs::create_dir(directory.path().join(&in_the_way)).unwrap();
-        let error = set_hold(directory.path(), &nodes.clone().into(), Some(&hold)).unwrap_err();
+        let error =
+            set_hold(directory.path(), None, &nodes.clone().into(), Some(&hold)).unwrap_err();
         assert!(matches!(error, EditError::File { .. }), "{error}");
         assert_eq!(directory.read("mesh.toml"), MAIN);
         assert_eq!(directory.read("mesh.d/more.toml"), more);
         std::fs::remove_dir(directory.path().join(&in_the_way)).unwrap();
-        set_hold(directory.path(), &nodes.into(), Some(&hold)).unwrap();
+        set_hold(directory.path(), None, &nodes.into(), Some(&hold)).unwrap();
         assert!(directory.read("mesh.toml").contains("hold"));
         assert!(directory.read("mesh.d/more.toml").contains("hold"));
         let names = ["billing.toml", "mesh.d", "mesh.toml", "more.toml"];

@@ -26,7 +26,6 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock};
 
 use camino::{Utf8Path, Utf8PathBuf};
-use semver::VersionReq;
 
 use self::application::Application;
 use self::dependency_graph::Graph;
@@ -54,8 +53,6 @@ use crate::types::{
 pub struct Mesh {
     /// The mesh name.
     pub name: MeshName,
-    /// The grid versions allowed to push this mesh.
-    pub grid: Option<VersionReq>,
     /// Additional recipients that can decrypt the stored secrets.
     pub recipients: Vec<Recipient>,
     /// Secrets supplied by the operator.
@@ -104,7 +101,6 @@ impl Mesh {
     pub fn new(name: MeshName) -> Self {
         Self {
             name,
-            grid: None,
             recipients: Vec::new(),
             secrets: BTreeMap::new(),
             nodes: BTreeMap::new(),

@@ -24,7 +24,7 @@ fn location(node: &Node) -> (String, u16) {
 /// A host is shared on purpose if the environment's file gives its address and the roots differ.
 pub(super) fn run(directory: &Utf8Path, loaded: &Loaded) -> Option<String> {
     let environment = loaded.environment()?;
-    let base = match mesh::load_to_check(directory) {
+    let base = match mesh::load_to_check(directory, None) {
         Ok(base) => base.mesh,
         Err(error) => error.says?.mesh,
     };

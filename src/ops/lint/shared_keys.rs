@@ -17,7 +17,7 @@ pub(super) fn run(directory: &Utf8Path, loaded: &Loaded, is_thorough: bool) -> V
     let base = std::cell::LazyCell::new(|| {
         loaded
             .environment()
-            .and_then(|_| mesh::load_to_check(directory).ok())
+            .and_then(|_| mesh::load_to_check(directory, None).ok())
     });
     let uses = loaded.mesh.services.values().flat_map(|service| {
         service
