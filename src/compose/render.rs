@@ -37,7 +37,7 @@ use super::files::Files;
 use super::rules::closed_accounts::locked_out_services;
 use super::rules::leaders;
 use super::rules::provider_departure::continuing_providers;
-use super::rules::services::{Outline, Placed, Wait, keep_until_wave, outline_with};
+use super::rules::services::{Outline, Placed, Wait, keep_until_wave, outline};
 use super::serving::Serving;
 use super::sources::Sources;
 use super::templates::Templates;
@@ -147,7 +147,7 @@ impl Composer {
             .get(node)
             .ok_or_else(|| ComposeError::NoNode(node.clone()))?;
         let goals = self.goals(world);
-        let mut outline = outline_with(world, goals, node);
+        let mut outline = outline(world, goals, node);
         loop {
             let mut waiting = BTreeMap::new();
             let rendered = self.render_outline(

@@ -254,7 +254,7 @@ impl Sample {
     }
 
     pub fn outline(&self, on: &str) -> Outline {
-        outline(&self.world(), &node(on))
+        outline(&self.world(), &BTreeMap::new(), &node(on))
     }
 
     /// Whether a service is composed with a list on a machine.

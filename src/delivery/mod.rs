@@ -62,5 +62,5 @@ pub use redact::Secrets;
 pub use remote::{CommandOutput, RemoteCommand};
 pub use settings::{AskPassphrase, CourierSettings};
 pub(crate) use ssh::HostIdentity;
-pub use ssh::{HostKey, host_keys, match_blocks};
+pub use ssh::{HostKey, host_keys};
 pub use traffic::assets::{AssetReports, AssetScript};

@@ -3,7 +3,7 @@
 //! Only [`storage`] does I/O or reads the clock. A report is handled in these steps:
 //!
 //! 1. The request headers, in the standard or the legacy form ([`headers`]), are parsed into a [`Report`].
-//! 2. [`Writer::take`] applies a batch of reports to the stored [`Ledger`], publishes the [`Document`] (the ledger and
+//! 2. [`Writer::submit`] applies a batch of reports to the stored [`Ledger`], publishes the [`Document`] (the ledger and
 //!    its [`Condition`]) in one write, and returns an [`Answer`] for each report.
 //! 3. [`Writer::refresh`], called every few seconds, marks the condition stale when reports stop.
 //!

@@ -76,9 +76,7 @@ pub use report::rollouts::{HeldService, RolloutStatus};
 pub(crate) use report::rollouts::{number_rollbacks, rollout_statuses};
 pub use report::{Report, Verdict, Waiting, owes};
 pub use rollout::rollback::{RollbackError, roll_back};
-pub(crate) use rollout::rollback::{
-    has_previous_version, last_delivery, roll_back_services, with_followers,
-};
+pub(crate) use rollout::rollback::{has_previous_version, last_delivery, with_followers};
 pub use superseded::{CommitRelation, Origin, Superseded, superseded};
 pub(crate) use superseded::{History, Repository, compare_checkout, superseded_copy};
 pub use survey::{NodeEvaluation, NodeSummary, Reason, Survey, evaluate, survey};

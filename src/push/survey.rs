@@ -139,7 +139,7 @@ pub(super) fn summary_of(
     let outline = match composed {
         Ok((_, outline)) => outline,
         Err(_) => Outline {
-            keeps: outline(world, node).keeps,
+            keeps: outline(world, &BTreeMap::new(), node).keeps,
             ..Outline::default()
         },
     };

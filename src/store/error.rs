@@ -110,12 +110,6 @@ pub enum StoreError {
         /// The underlying error.
         source: io::Error,
     },
-    /// A simulated failure: the commit was not applied.
-    #[error("the simulated store failed")]
-    Simulated,
-    /// A simulated controller crash. Every call fails until the store is reopened.
-    #[error("the simulated controller crashed")]
-    SimulatedDeath,
 }
 
 /// The cause of a [`StoreError::Io`] that is not a system error.

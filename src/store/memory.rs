@@ -1,4 +1,4 @@
-//! An in-memory store with fault injection, for simulations and tests.
+//! An in-memory store, for dry runs and library callers.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -9,27 +9,14 @@ use super::journal::{ChainVerifier, Head};
 use super::{BrokenLink, Change, JournalRecord, State, Store, StoreError, check_contents};
 use crate::types::{Digest, Era, StoreId};
 
-/// A fault to inject into a commit.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Fault {
-    /// The commit fails and is not applied.
-    Fail,
-    /// The controller crashes before the commit is applied.
-    DieBefore,
-    /// The controller crashes after the commit is applied, before seeing the result.
-    DieAfter,
-}
-
 /// An in-memory store. A clone is an independent copy with the same id.
 #[derive(Clone)]
 pub struct MemoryStore {
-    state: State,
+    /// What the commits have led to.
+    pub state: State,
     contents: BTreeMap<Digest, Arc<Zeroizing<Vec<u8>>>>,
     journal: Vec<Vec<u8>>,
     head: Head,
-    commits: u64,
-    faults: BTreeMap<u64, Fault>,
-    dead: bool,
 }
 
 impl std::fmt::Debug for MemoryStore {
@@ -37,8 +24,6 @@ impl std::fmt::Debug for MemoryStore {
         f.debug_struct("MemoryStore")
             .field("state", &self.state)
             .field("contents", &self.contents.len())
-            .field("commits", &self.commits)
-            .field("dead", &self.dead)
             .finish_non_exhaustive()
     }
 }
@@ -59,49 +44,7 @@ impl MemoryStore {
             contents: BTreeMap::new(),
             journal: Vec::new(),
             head: Head::initial(id),
-            commits: 0,
-            faults: BTreeMap::new(),
-            dead: false,
         }
-    }
-
-    /// The number of attempted commits, including failed ones.
-    #[must_use]
-    pub fn commits(&self) -> u64 {
-        self.commits
-    }
-
-    /// Injects a fault into the `nth` commit, counted from 1.
-    pub fn fault_at(&mut self, nth: u64, fault: Fault) {
-        self.faults.insert(nth, fault);
-    }
-
-    /// Injects a fault into the next commit.
-    pub fn fault_next(&mut self, fault: Fault) {
-        self.fault_at(self.commits.saturating_add(1), fault);
-    }
-
-    /// Reopens the store after a simulated crash, keeping the committed data.
-    pub fn revive(&mut self) {
-        self.dead = false;
-    }
-
-    /// Sets the era, to simulate importing a store.
-    pub fn set_era(&mut self, era: Era) {
-        self.state.era = era;
-    }
-
-    /// The current state, available even after a simulated crash.
-    #[must_use]
-    pub fn peek(&self) -> &State {
-        &self.state
-    }
-
-    fn alive(&self) -> Result<(), StoreError> {
-        if self.dead {
-            return Err(StoreError::SimulatedDeath);
-        }
-        Ok(())
     }
 
     fn apply(&mut self, change: &Change) {
@@ -133,29 +76,18 @@ impl MemoryStore {
 
 impl Store for MemoryStore {
     fn load(&mut self) -> Result<State, StoreError> {
-        self.alive()?;
         Ok(self.state.clone())
     }
 
     fn commit(&mut self, changes: &[Change]) -> Result<(), StoreError> {
-        self.alive()?;
-        self.commits = self.commits.saturating_add(1);
-        let fault = self.faults.remove(&self.commits);
-        self.dead = matches!(fault, Some(Fault::DieBefore | Fault::DieAfter));
-        match fault {
-            Some(Fault::Fail) => return Err(StoreError::Simulated),
-            Some(Fault::DieBefore) => return Err(StoreError::SimulatedDeath),
-            Some(Fault::DieAfter) | None => {}
-        }
         check_contents(changes)?;
         for change in changes {
             self.apply(change);
         }
-        self.alive()
+        Ok(())
     }
 
     fn content(&mut self, digest: &Digest) -> Result<Option<Zeroizing<Vec<u8>>>, StoreError> {
-        self.alive()?;
         Ok(self
             .contents
             .get(digest)
@@ -163,7 +95,6 @@ impl Store for MemoryStore {
     }
 
     fn journal(&mut self, last: usize) -> Result<Vec<JournalRecord>, StoreError> {
-        self.alive()?;
         let last = last.min(JournalRecord::MAX_LISTED);
         let skipped = self.journal.len().saturating_sub(last);
         Ok(self
@@ -175,7 +106,6 @@ impl Store for MemoryStore {
     }
 
     fn check_journal(&mut self) -> Result<Option<BrokenLink>, StoreError> {
-        self.alive()?;
         let mut verifier = ChainVerifier::of(self.state.id);
         for bytes in &self.journal {
             if let Err(broken) = verifier.step(bytes) {
@@ -194,25 +124,6 @@ mod tests {
 
     fn store() -> MemoryStore {
         MemoryStore::new(StoreId([7; 8]), Era(1))
-    }
-
-    #[test]
-    fn injected_crash_keeps_only_completed_commits() {
-        let mut store = store();
-        store.fault_at(1, Fault::DieBefore);
-        store.fault_at(2, Fault::DieAfter);
-        let died = |result| matches!(result, Err(StoreError::SimulatedDeath));
-        assert!(died(store.commit(&[Change::Push(1)])));
-        assert!(died(store.load().map(drop)));
-        store.revive();
-        assert_eq!(store.load().unwrap().push, 0);
-        assert!(died(store.commit(&[Change::Push(2)])));
-        store.revive();
-        assert_eq!(store.load().unwrap().push, 2);
-        store.fault_next(Fault::Fail);
-        let failed = store.commit(&[Change::Push(3)]);
-        assert!(matches!(failed, Err(StoreError::Simulated)));
-        assert_eq!(store.load().unwrap().push, 2);
     }
 
     #[test]

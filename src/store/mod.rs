@@ -51,7 +51,7 @@ pub use identity::{Identity, IdentityError, default_path, open_age_file};
 pub use journal::{BrokenLink, Entry, Fence, GitCommit, JournalRecord, Outcome, Touch, Touched};
 pub(crate) use location::ExitRelease;
 pub use location::{StoreLocation, StoreLock};
-pub use memory::{Fault, MemoryStore};
+pub use memory::MemoryStore;
 pub use mesh_store::MeshStore;
 pub(crate) use mesh_store::{AccessChanges, StoreProfile, StoreSummary, has_key};
 pub use random::SystemRandom;

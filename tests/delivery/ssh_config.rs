@@ -119,15 +119,4 @@ fn match_block_in_included_file_is_ignored_and_reported() {
         refused.contains("`Match` blocks (~/.ssh/config.d/at-home:2)"),
         "{refused}"
     );
-    let mut settings =
-        grid::delivery::CourierSettings::new(bed.bench.mesh.clone().try_into().unwrap());
-    settings.home = Some(bed.home());
-    let loaded = grid::mesh::load(&settings.declaration_dir).unwrap();
-    let notes = grid::delivery::match_blocks(&settings, loaded.mesh.nodes.values()).join("\n");
-    for line in [2, 6] {
-        let note = format!(
-            "~/.ssh/config.d/at-home:{line}: this `Match` block may apply to atlas, but only `courier = \"openssh\"` evaluates it"
-        );
-        assert!(notes.contains(&note), "{notes}");
-    }
 }

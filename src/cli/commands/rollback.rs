@@ -12,7 +12,7 @@ use crate::cli::ui::Line;
 use crate::delivery::{CourierSettings, Gate};
 use crate::mesh::{Mesh, Service};
 use crate::ops::push::{Preparation, PushRequest, Targets};
-use crate::push::{DeployOptions, RollbackError, roll_back_services, with_followers};
+use crate::push::{DeployOptions, RollbackError, roll_back, with_followers};
 use crate::types::{ServiceName, nearest};
 
 /// Arguments of `grid rollback`.
@@ -69,7 +69,7 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
     let print_note = context.ui.stderr_printer();
     let prepare: Preparation<'_, CommandError> = &|mesh, store, sources| {
         let named = services(mesh, arguments)?;
-        let notes = roll_back_services(
+        let notes = roll_back(
             mesh,
             &named,
             arguments.to,

@@ -13,8 +13,7 @@ use crate::mesh::{self, Loaded};
 use crate::ops::store::{Reading, RecipientUpdate, Writing, ownership};
 use crate::push::Superseded;
 use crate::store::{
-    Change, Entry, Identity, MeshLock, MeshStore, Outcome, State, Store, StoreDir, StoreError,
-    StoreLocation, Touched,
+    Change, Entry, Identity, MeshStore, Outcome, State, Store, StoreError, StoreLocation, Touched,
 };
 use crate::types::NodeName;
 

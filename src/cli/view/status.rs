@@ -14,7 +14,7 @@ pub use crate::ops::status::MachineState;
 pub use crate::ops::status::verdict::{CurrentView, DriftView, ProbeView};
 use crate::provision::ProvisionId;
 use crate::push::{FenceOwner, Reason, RolloutStatus};
-use crate::store::{Holder, Touch};
+use crate::store::Holder;
 use crate::types::{Digest, Finding, MeshName, NodeName, ServiceName, Token};
 
 /// The status of a mesh according to its store and, with `--probe`, its machines.
@@ -211,10 +211,4 @@ pub struct LastPushView {
     /// The next step suggested at the time. Omitted if a later change to the declaration may have made it obsolete.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub hint: Option<String>,
-    /// The outcome, which selects the hint. Text only.
-    #[serde(skip)]
-    pub how: Touch,
-    /// Whether the journal has the output of the failed step. Text only.
-    #[serde(skip)]
-    pub has_output: bool,
 }

@@ -23,9 +23,9 @@ pub(crate) type Goals = BTreeMap<ServiceName, Goal>;
 
 /// The version that a service should reach.
 #[derive(Debug, Clone)]
-pub(crate) struct Goal {
-    pub declared: Arc<Version>,
-    pub target: Arc<Version>,
+pub struct Goal {
+    pub(crate) declared: Arc<Version>,
+    pub(crate) target: Arc<Version>,
     pub policy: Option<DeployPolicy>,
     /// Whether the stored deployment still applies. Otherwise the next push starts another.
     pub is_started: bool,
@@ -33,12 +33,12 @@ pub(crate) struct Goal {
     /// Whether the target shares a changed source with an unfinished or rolled-back version of another service.
     pub shares_change: bool,
     /// Set by rule 7, if the service must keep its version.
-    pub held: Option<Held>,
+    pub(crate) held: Option<Held>,
 }
 
 impl Goal {
     /// `stored` must be a deployment of the `declared` version.
-    pub fn new(
+    pub(crate) fn new(
         declared: Arc<Version>,
         policy: Option<DeployPolicy>,
         stored: Option<&Deployment>,

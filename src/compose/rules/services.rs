@@ -144,14 +144,8 @@ fn start(
     Ok(Placed::Declared { bindings, grants })
 }
 
-/// Applies rules 1 to 5 to `node`.
-#[must_use]
-pub fn outline(world: &World<'_>, node: &NodeName) -> Outline {
-    outline_with(world, &Goals::new(), node)
-}
-
 /// Applies all rules to `node`. Placing a provider can unblock local consumers, so this iterates to a fixed point.
-pub(crate) fn outline_with(world: &World<'_>, goals: &Goals, node: &NodeName) -> Outline {
+pub fn outline(world: &World<'_>, goals: &Goals, node: &NodeName) -> Outline {
     let mut outline = Outline::default();
     let mut todo: Vec<&Service> = world.services_on(node).collect();
     let extra_routes = world
@@ -287,8 +281,7 @@ fn try_place(
 
 #[cfg(test)]
 mod tests {
-    use super::outline;
-    use crate::compose::sample::{Sample, bound, bound_unwaited, name, node, with};
+    use crate::compose::sample::{Sample, bound, bound_unwaited, name, with};
 
     #[test]
     fn removed_provider_is_kept_while_in_use() {
@@ -298,7 +291,7 @@ mod tests {
         assert_eq!(sample.composed("m0"), "");
         let sample = sample.sent("m1", vec![("billing", bound("broker:1@m0"))]);
         assert_eq!(sample.composed("m0"), "broker(kept)[billing:1]");
-        let keeps = |on: &str| outline(&sample.world(), &node(on)).keeps;
+        let keeps = |on: &str| sample.outline(on).keeps;
         assert_eq!(
             keeps("m0"),
             [(name("broker"), [name("billing")].into())].into()

@@ -5,7 +5,7 @@
 use jiff::civil::Date;
 
 use super::rollouts::{Goals, identify, select, updated};
-use super::services::outline_with;
+use super::services::outline;
 use crate::compose::World;
 use crate::compose::schedule::Wave;
 use crate::mesh::Service;
@@ -40,7 +40,7 @@ pub(crate) fn next_waves(
     // An unsettled machine may already have the target, so it takes up a place in the wave.
     pending.sort_by_key(|node| (!may_have_target(world, service, node), !is_named(node)));
     let is_ready = |node: &&NodeName| {
-        let outline = outline_with(world, goals, node);
+        let outline = outline(world, goals, node);
         !outline.waits.contains_key(name) && !outline.revoked.contains(name)
     };
     let mut ready = pending.into_iter().filter(is_ready);

@@ -23,8 +23,6 @@ const MAX_TOTAL_BYTES: usize = 16 * 1024 * 1024;
 pub(super) struct ConfigFiles {
     home: PathBuf,
     sections: Vec<Section>,
-    /// The `Match` blocks in the user's files. The system's are omitted, because users cannot act on a note about them.
-    pub matches: Vec<MatchBlock>,
     unsupported: Vec<UnsupportedLine>,
 }
 
@@ -60,22 +58,20 @@ impl Section {
 }
 
 /// A `Match` block, which is not evaluated.
-#[derive(Debug, PartialEq, Eq)]
-pub(super) struct MatchBlock {
+#[derive(Debug, Clone)]
+struct MatchBlock {
     /// Its file and line.
-    pub place: String,
+    place: String,
     /// The block's host patterns; `None` if it may apply to any host.
-    pub hosts: Option<String>,
-    /// Whether the block has a setting that affects connections.
-    pub matters: bool,
+    hosts: Option<String>,
 }
 
 /// The conditions that enclose a line.
 #[derive(Debug, Clone, Default)]
 struct Scope {
     hosts: Vec<Vec<String>>,
-    /// The index of the enclosing `Match` block.
-    block: Option<usize>,
+    /// The outermost enclosing `Match` block.
+    block: Option<MatchBlock>,
 }
 
 impl ConfigFiles {
@@ -93,12 +89,10 @@ impl ConfigFiles {
         if let Some(users) = home.map(|home| home.join(".ssh/config")) {
             files.file(&users, &users, &Scope::default(), 0, &mut left)?;
         }
-        let own = files.matches.len();
         // Like `ssh`, skip an unreadable system file.
         if std::fs::File::open(system).is_ok() {
             files.file(system, system, &Scope::default(), 0, &mut left)?;
         }
-        files.matches.truncate(own);
         Ok(files)
     }
 
@@ -147,11 +141,9 @@ impl ConfigFiles {
                 }
                 "match" => {
                     scope = enclosing.clone();
-                    scope.block = scope.block.or(Some(self.matches.len()));
-                    self.matches.push(MatchBlock {
+                    scope.block.get_or_insert(MatchBlock {
                         place: format!("{shown}:{number}"),
                         hosts: hosts_of(&words()?),
-                        matters: false,
                     });
                 }
                 "include" if depth == MAX_INCLUDE_DEPTH => {
@@ -210,8 +202,7 @@ impl ConfigFiles {
             hosts: scope.hosts.clone(),
             match_hosts: None,
         };
-        if let Some(block) = scope.block.and_then(|block| self.matches.get_mut(block)) {
-            block.matters = true;
+        if let Some(block) = &scope.block {
             line.feature = format!("`Match` blocks ({})", block.place);
             line.match_hosts.clone_from(&block.hosts);
         }
@@ -374,7 +365,6 @@ mod tests {
                 "nc \"%h\" '%p' # x".to_owned()
             ))
         );
-        assert_eq!(files.matches, []);
     }
 
     #[test]
@@ -389,19 +379,18 @@ mod tests {
         ]);
         let files = read(&home).unwrap();
         assert_eq!(settings(&files, "c", "port").as_deref(), Some("3"));
-        let named: Vec<_> = files.matches.iter().filter(|block| block.matters).collect();
-        let block = |place: &str, hosts: &str| MatchBlock {
-            place: place.to_owned(),
-            hosts: Some(hosts.to_owned()),
-            matters: true,
-        };
-        assert_eq!(
-            named,
-            [
-                &block("~/.ssh/at-home:1", "*.example.org,b"),
-                &block("~/.ssh/config:4", "c")
-            ]
-        );
+        let reported = |host| files.unsupported(host, host);
+        for (host, place) in [
+            ("a.example.org", "at-home:1"),
+            ("b", "at-home:1"),
+            ("c", "config:4"),
+        ] {
+            assert_eq!(
+                reported(host),
+                Some(format!("`Match` blocks (~/.ssh/{place})"))
+            );
+        }
+        assert_eq!(reported("d"), None);
     }
 
     #[test]

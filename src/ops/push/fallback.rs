@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::{Frontend, Notice, Purpose, PushRequest, Targets};
 use crate::compose::sources::Sources;
 use crate::ops::store::Writing;
-use crate::push::{DeployOptions, PushResult, last_delivery, roll_back_services};
+use crate::push::{DeployOptions, PushResult, last_delivery, roll_back};
 use crate::store::Store as _;
 use crate::types::FindingKind;
 
@@ -25,7 +25,7 @@ pub(crate) fn prepare_fallback<F: Frontend>(
             frontend.sources(&writing.folder, &writing.loaded, &writing.sealed_for);
         let before = last_delivery(store, name, result.report.push)?;
         let is_small = store.has_small_quota();
-        let outcome = roll_back_services(mesh, &[service], before, store, &sources, None, is_small);
+        let outcome = roll_back(mesh, &[service], before, store, &sources, None, is_small);
         let deployments = store.load()?.deployments.services;
         let text = match outcome {
             Err((_, error)) => format!("cannot roll back {name}: {error}"),

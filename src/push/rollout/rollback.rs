@@ -65,29 +65,12 @@ fn describe_missing(push: Option<u64>, kept: &[u64]) -> String {
     }
 }
 
-/// Rolls `service` back to its version at push `to`, or else to the one before the version last pushed. Its followers
-/// return to the versions that they had at that push. The rollback stays in force until the declared version changes.
-/// The caller must hold the mesh lock.
+/// Rolls all of `named`, or none, back to their versions at push `to`, or else to the ones before those last pushed.
+/// Their followers return to the versions that they had at that push. A rollback stays in force until the declared
+/// version changes. With `couriers`, a version whose image is lost is refused. The caller must hold the mesh lock.
 ///
-/// # Errors
-/// See [`RollbackError`]. All targets are then unchanged.
-pub fn roll_back(
-    mesh: &Mesh,
-    service: &Service,
-    to: Option<u64>,
-    store: &mut dyn Store,
-    sources: &Arc<dyn Sources>,
-) -> Result<(), RollbackError> {
-    match roll_back_services(mesh, &[service], to, store, sources, None, false) {
-        Ok(_) => Ok(()),
-        Err((_, error)) => Err(error),
-    }
-}
-
-/// Like [`roll_back`], for all of `named` or none. Returns notes on the parts that the rollback leaves as they are.
-/// An error comes with the service that caused it, if any.
-/// With `couriers`, a version whose image is lost is refused.
-pub(crate) fn roll_back_services<'a>(
+/// Returns notes on the parts that the rollback leaves as they are. An error comes with the service that caused it, if any.
+pub fn roll_back<'a>(
     mesh: &'a Mesh,
     named: &[&Service],
     to: Option<u64>,

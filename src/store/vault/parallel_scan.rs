@@ -109,13 +109,13 @@ mod tests {
         let table = table(5000);
         for invalid in ["machine/000000", "machine/002500", "machine/004999"] {
             let read = read_all(&table, "machine/", |name, _| match name {
-                _ if name == invalid => Err(StoreError::Simulated),
+                _ if name == invalid => Err(StoreError::NotLocked),
                 _ => Ok(()),
             });
-            assert!(matches!(read, Err(StoreError::Simulated)), "{invalid}");
+            assert!(matches!(read, Err(StoreError::NotLocked)), "{invalid}");
         }
         let all = read_all(&table, "machine/", |_, _| {
-            Err::<(), _>(StoreError::Simulated)
+            Err::<(), _>(StoreError::NotLocked)
         });
         assert!(all.is_err());
     }

@@ -100,13 +100,13 @@ fn delivered(failing: &'static str, edits: &[(&str, &str)]) -> String {
     let (bench, mut store) = (Bench::new(MESH), MemoryStore::new(StoreId([1; 8]), Era(1)));
     bench.file("program", "");
     assert_eq!(push(&bench, &mut store, &mut DryRunDispatch), Verdict::Done);
-    let before = store.peek().fleet["m"].clone();
+    let before = store.state.fleet["m"].clone();
     edits.iter().for_each(|(old, new)| bench.edit(old, new));
     assert_eq!(
         push(&bench, &mut store, &mut Refusing(failing)),
         Verdict::Incomplete
     );
-    let services = store.peek().fleet["m"].services();
+    let services = store.state.fleet["m"].services();
     let changed = services.filter(|(name, now)| before.holds(name) != Some(*now));
     Vec::from_iter(changed.map(|(name, _)| name.as_str())).join(" ")
 }

@@ -222,7 +222,7 @@ impl Courier<'_> {
     /// Whether the store takes the machine for one that holds what the parcel brings.
     fn is_contact(&self, parcel: &SendRequest) -> bool {
         let store = self.floor.store.borrow();
-        let known = store.peek().fleet.get(&parcel.target.node.name);
+        let known = store.state.fleet.get(&parcel.target.node.name);
         known.and_then(|machine| machine.token) == Some(parcel.token)
     }
 

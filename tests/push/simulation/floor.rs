@@ -160,7 +160,7 @@ impl Floor {
         };
         let is_live = {
             let store = self.store.borrow();
-            let provision = store.peek().provisions.get(provider, consumer);
+            let provision = store.state.provisions.get(provider, consumer);
             provision.is_some_and(|p| p.is_live(bound.generation))
         };
         if self.given_up.contains(&(node.clone(), consumer.clone())) {
@@ -304,7 +304,7 @@ impl Floor {
     /// Whether a consumption of the service is revoked.
     pub fn is_taken_away(&self, name: &ServiceName) -> bool {
         let store = self.store.borrow();
-        let provisions = &store.peek().provisions;
+        let provisions = &store.state.provisions;
         self.mesh.services.get(name).is_some_and(|service| {
             service.consumes.keys().any(|provider| {
                 provisions
@@ -317,7 +317,7 @@ impl Floor {
     /// Who did not wait is excused until its account is acknowledged: from then on it is as any other.
     pub fn end_excuses(&mut self) {
         let store = self.store.borrow();
-        let fleet = &store.peek().fleet;
+        let fleet = &store.state.fleet;
         self.excused.retain(|(_, consumer, provider), bound| {
             let grant = Grant {
                 consumer: consumer.clone(),
@@ -338,7 +338,7 @@ impl Floor {
     /// The consumers on a machine that use a generation which is stored no more.
     pub fn using_what_was_dropped(&self, node: &NodeName) -> BTreeSet<ServiceName> {
         let store = self.store.borrow();
-        let provisions = &store.peek().provisions;
+        let provisions = &store.state.provisions;
         let is_dropped = |consumer: &ServiceName, provider: &ServiceName, bound: &Bound| {
             let stored = provisions.get(provider, consumer);
             stored.is_none_or(|provision| provision.get(bound.generation).is_none())
@@ -360,7 +360,7 @@ impl Floor {
     pub fn check_admission(&mut self, when: &str) {
         let mut found = None;
         let store = self.store.borrow();
-        let provisions = &store.peek().provisions;
+        let provisions = &store.state.provisions;
         for (node, machine) in &self.machines {
             for (consumer, service) in &machine.running {
                 if self.given_up.contains(&(node.clone(), consumer.clone())) {

@@ -10,9 +10,7 @@ use grid::provision::{Provision, ProvisionId};
 use grid::push;
 use grid::push::{DryRunDispatch, Event, Named, Ports, PushError, PushOptions, Report, Verdict};
 use grid::state::manifest::Bound;
-use grid::store::{
-    BrokenLink, Change, Fault, JournalRecord, MemoryStore, State, Store, StoreError,
-};
+use grid::store::{BrokenLink, Change, JournalRecord, MemoryStore, State, Store, StoreError};
 use grid::types::{Digest, Era, Generation, NodeName, RandomSource, ServiceName, StoreId};
 use zeroize::Zeroizing;
 
@@ -47,26 +45,65 @@ pub struct Shared {
     pub commits: u64,
 }
 
+/// What happens to a commit.
+#[derive(Clone, Copy)]
+pub enum Fault {
+    /// It fails and is not applied.
+    Fail,
+    /// The controller crashes before it is applied.
+    DieBefore,
+    /// The controller crashes after it is applied, before seeing the result.
+    DieAfter,
+}
+
+const DISK_FULL: &str = "found no space for";
+const CRASHED: &str = "crashed at";
+
+fn simulated(doing: &'static str) -> StoreError {
+    StoreError::Io {
+        doing,
+        path: "the simulated store".into(),
+        source: std::io::ErrorKind::Other.into(),
+    }
+}
+
+impl Shared {
+    /// Every call fails once the controller has crashed.
+    fn alive(&self) -> Result<std::cell::RefMut<'_, MemoryStore>, StoreError> {
+        match self.dies_at {
+            Some((nth, Fault::DieBefore | Fault::DieAfter))
+                if (1..=self.commits).contains(&nth) =>
+            {
+                Err(simulated(CRASHED))
+            }
+            _ => Ok(self.store.borrow_mut()),
+        }
+    }
+}
+
 impl Store for Shared {
     fn load(&mut self) -> Result<State, StoreError> {
-        self.store.borrow_mut().load()
+        self.alive()?.load()
     }
     fn commit(&mut self, changes: &[Change]) -> Result<(), StoreError> {
         self.commits += 1;
-        let mut store = self.store.borrow_mut();
-        if let Some((_, fault)) = self.dies_at.filter(|(nth, _)| *nth == self.commits) {
-            store.fault_next(fault);
+        match self.dies_at.filter(|(nth, _)| *nth == self.commits) {
+            Some((_, Fault::Fail)) => Err(simulated(DISK_FULL)),
+            Some((_, Fault::DieAfter)) => {
+                self.store.borrow_mut().commit(changes)?;
+                Err(simulated(CRASHED))
+            }
+            Some((_, Fault::DieBefore)) | None => self.alive()?.commit(changes),
         }
-        store.commit(changes)
     }
     fn content(&mut self, digest: &Digest) -> Result<Option<Zeroizing<Vec<u8>>>, StoreError> {
-        self.store.borrow_mut().content(digest)
+        self.alive()?.content(digest)
     }
     fn journal(&mut self, last: usize) -> Result<Vec<JournalRecord>, StoreError> {
-        self.store.borrow_mut().journal(last)
+        self.alive()?.journal(last)
     }
     fn check_journal(&mut self) -> Result<Option<BrokenLink>, StoreError> {
-        self.store.borrow_mut().check_journal()
+        self.alive()?.check_journal()
     }
 }
 
@@ -300,7 +337,7 @@ impl History {
 
     fn nth_provision(&self, n: usize) -> Option<ProvisionId> {
         let store = self.store.borrow();
-        let ids: Vec<ProvisionId> = store.peek().provisions.iter().map(|(id, _)| id).collect();
+        let ids: Vec<ProvisionId> = store.state.provisions.iter().map(|(id, _)| id).collect();
         ids.get(n.checked_rem(ids.len())?).cloned()
     }
 
@@ -323,7 +360,7 @@ impl History {
         ) -> bool,
     ) {
         let mut store = self.store.borrow_mut();
-        let mut provisions = store.peek().provisions.clone();
+        let mut provisions = store.state.provisions.clone();
         if change(&mut provisions, id, &mut self.chance) {
             let changed: Option<&Provision> = provisions.get(&id.provider, &id.consumer);
             let record = Change::Provision(id.clone(), changed.unwrap().clone());
@@ -334,7 +371,7 @@ impl History {
     /// The nth uncertain machine is out of reach.
     fn lose(&mut self, nth: usize, loss: Loss) {
         let store = self.store.borrow();
-        let fleet = store.peek().fleet.iter();
+        let fleet = store.state.fleet.iter();
         let uncertain: Vec<NodeName> = fleet
             .filter(|(_, machine)| machine.attempt.is_some())
             .map(|(node, _)| node.clone())
@@ -360,7 +397,7 @@ impl History {
 
     /// `grid forget NODE --service S`, of a machine that is down.
     fn forget(&mut self, node: &NodeName, nth: usize) {
-        let known = self.store.borrow().peek().fleet.get(node).cloned();
+        let known = self.store.borrow().state.fleet.get(node).cloned();
         let Some(mut known) = known else {
             return;
         };
@@ -405,7 +442,7 @@ impl History {
     }
 
     fn empty(&mut self, node: &NodeName) {
-        let known = self.store.borrow().peek().fleet.get(node).cloned();
+        let known = self.store.borrow().state.fleet.get(node).cloned();
         let machine = std::mem::take(self.floor.machine(node));
         if machine.token.is_none() {
             return;
@@ -497,8 +534,8 @@ impl History {
         let mut sendings = Vec::new();
         let trace = self.floor.trace;
         let before = self.floor.violation.is_some();
-        let provisions = self.store.borrow().peek().provisions.clone();
-        let number = self.store.borrow().peek().push;
+        let provisions = self.store.borrow().state.provisions.clone();
+        let number = self.store.borrow().state.push;
         let mut courier = Courier {
             floor: &mut self.floor,
             faults: &plan.faults,
@@ -537,15 +574,16 @@ impl History {
         }));
         let (disturbed, contacted) = (courier.disturbed, courier.contacted.clone());
         let taken_by_asking = std::mem::take(&mut courier.taken_by_asking);
-        self.store.borrow_mut().revive();
         self.sendings = sendings;
         let ended = match pushed {
             Ok(Ok(report)) => Ended::Reported(Box::new(report)),
-            Ok(Err(PushError::Store(StoreError::Simulated))) => {
+            Ok(Err(PushError::Store(StoreError::Io {
+                doing: DISK_FULL, ..
+            }))) => {
                 self.saw("disk full");
                 Ended::Died
             }
-            Ok(Err(PushError::Store(StoreError::SimulatedDeath))) => Ended::Died,
+            Ok(Err(PushError::Store(StoreError::Io { doing: CRASHED, .. }))) => Ended::Died,
             Ok(Err(other)) => {
                 self.floor.violate(format!("the push stopped: {other}"));
                 Ended::Died
@@ -569,11 +607,11 @@ impl History {
                 rollouts::after_push(self, &mesh, None);
                 lasting_faults::after_push(self, plan, None);
                 self.floor.outcomes.clear();
-                let fleet = self.store.borrow().peek().fleet.clone();
+                let fleet = self.store.borrow().state.fleet.clone();
                 // What it did not come to note nobody can know.
                 self.floor.unwell = invariants::noted_unwell(&fleet);
                 let store = self.store.borrow();
-                let fleet = &store.peek().fleet;
+                let fleet = &store.state.fleet;
                 // Whose answer was lost holds what another store sent, as before.
                 for node in taken_by_asking {
                     let held = self.floor.machines.get(&node).and_then(|m| m.token);
@@ -606,7 +644,7 @@ impl History {
     /// What `--dry-run` says of this push; `None` where something is unknown that only machines can tell.
     fn pretend(&mut self, mesh: &Mesh, orders: &PushOptions, plan: &PushPlan) -> Option<Sendings> {
         let mut copy = self.store.borrow().clone();
-        let fleet = copy.peek().fleet.clone();
+        let fleet = copy.state.fleet.clone();
         let unknown = fleet.values().any(|machine| machine.attempt.is_some());
         if unknown
             || plan.death.is_some()

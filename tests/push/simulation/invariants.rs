@@ -18,7 +18,7 @@ use super::history::History;
 pub fn secrets_stay(history: &mut History) {
     let store = history.store.borrow();
     let mut changed = None;
-    for (id, provision) in store.peek().provisions.iter() {
+    for (id, provision) in store.state.provisions.iter() {
         for credential in provision.generations() {
             let key = (
                 id.provider.clone(),
@@ -47,11 +47,7 @@ pub fn the_store_knows(history: &mut History) {
     let mut wrong = Vec::new();
     let mut unknown = Vec::new();
     for (node, uncertain) in &history.floor.outcomes {
-        let attempt = store
-            .peek()
-            .fleet
-            .get(node)
-            .and_then(|m| m.attempt.as_ref());
+        let attempt = store.state.fleet.get(node).and_then(|m| m.attempt.as_ref());
         if *uncertain && attempt.is_none() {
             wrong.push(format!(
                 "nobody knows how the last send to {node} ended, and the store does not say so"
@@ -64,7 +60,7 @@ pub fn the_store_knows(history: &mut History) {
         }
     }
     for (node, machine) in &history.floor.machines {
-        let known = store.peek().fleet.get(node).cloned().unwrap_or_default();
+        let known = store.state.fleet.get(node).cloned().unwrap_or_default();
         if history.floor.strangers.contains(node) {
             if known.token == machine.token && known.token.is_some() {
                 wrong.push(format!(
@@ -152,7 +148,7 @@ pub fn noted_unwell(fleet: &Fleet) -> BTreeMap<NodeName, BTreeMap<Option<Service
 
 /// The store has for not well what a contact found so, until a send or a contact looked at it.
 pub fn unwell_is_what_nobody_looked_at_since(history: &mut History) {
-    let fleet = history.store.borrow().peek().fleet.clone();
+    let fleet = history.store.borrow().state.fleet.clone();
     let noted = noted_unwell(&fleet);
     history.floor.unwell.retain(|_, found| !found.is_empty());
     if noted != history.floor.unwell {
@@ -164,7 +160,7 @@ pub fn unwell_is_what_nobody_looked_at_since(history: &mut History) {
 
 pub fn note_uncertain(history: &mut History) {
     let store = history.store.borrow();
-    let fleet = store.peek().fleet.clone();
+    let fleet = store.state.fleet.clone();
     drop(store);
     for (node, machine) in &fleet {
         if machine.attempt.is_none() {
@@ -209,7 +205,7 @@ fn is_at(mesh: &Mesh, node: &NodeName, at: &Location) -> bool {
 pub fn of_what_was_minted(history: &mut History, before: &Provisions) {
     let store = history.store.borrow();
     let mesh = &history.floor.mesh;
-    let minted = store.peek().provisions.iter().find(|(id, _)| {
+    let minted = store.state.provisions.iter().find(|(id, _)| {
         before.get(&id.provider, &id.consumer).is_none()
             && mesh.services.get(&id.consumer).is_none_or(|consumer| {
                 consumer.nodes.is_empty() || !consumer.consumes.contains_key(&id.provider)
@@ -224,7 +220,7 @@ pub fn of_what_was_minted(history: &mut History, before: &Provisions) {
 
 /// A survey compares packed manifests instead of hashing them, which must never hide a machine that is behind.
 pub fn the_survey_matches_full_composition(history: &mut History) {
-    let mut state = history.store.borrow().peek().clone();
+    let mut state = history.store.borrow().state.clone();
     // A sample of the pushes keeps the simulation fast.
     if state.push % 3 != 2 {
         return;
@@ -267,7 +263,7 @@ pub fn the_survey_matches_full_composition(history: &mut History) {
 /// A machine that is uncertain is behind.
 pub fn uncertain_is_behind(history: &mut History) {
     let store = history.store.borrow();
-    let stored = store.peek();
+    let stored = &store.state;
     let mesh = &history.floor.mesh;
     let mut wrong = None;
     for node in mesh.nodes.keys() {

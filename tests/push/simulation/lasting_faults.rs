@@ -165,7 +165,7 @@ pub fn after_push(history: &mut History, plan: &PushPlan, report: Option<&Report
     let Some(report) = report else {
         return;
     };
-    let mut unwell = noted_unwell(&history.store.borrow().peek().fleet);
+    let mut unwell = noted_unwell(&history.store.borrow().state.fleet);
     for (node, name) in down
         .into_iter()
         .filter(|_| floor.lasting.is_only_obstacle)
@@ -199,7 +199,7 @@ pub fn after_push(history: &mut History, plan: &PushPlan, report: Option<&Report
 }
 
 fn check_closed_accounts(floor: &mut Floor, node: &NodeName) {
-    let state = floor.store.borrow().peek().clone();
+    let state = floor.store.borrow().state.clone();
     // An unfinished take-over gets no further send.
     if state.fleet[node]
         .sent
@@ -228,7 +228,7 @@ fn check_neighbours(
     node: &NodeName,
     blocked: &BTreeSet<ServiceName>,
 ) {
-    let provisions = floor.store.borrow().peek().provisions.clone();
+    let provisions = floor.store.borrow().state.provisions.clone();
     for (name, running) in floor.machines[node].running.clone() {
         let waits = report
             .waiting

@@ -448,7 +448,7 @@ fn machine_is_queried_after_rolled_back_take_over() {
     };
     push(&mut history, &taking_over);
     assert!(
-        history.store.borrow().peek().fleet[&machine(2)]
+        history.store.borrow().state.fleet[&machine(2)]
             .attempt
             .is_some()
     );
@@ -686,7 +686,7 @@ fn failed_check_clears_only_when_send_verifies_that_service() {
     let mesh: &[(&[usize], &[usize])] = &[(&[0], &[]), (&[0], &[]), (&[0], &[])];
     let found = |history: &History| {
         let store = history.store.borrow();
-        let unwell = &store.peek().fleet[&machine(0)].unwell;
+        let unwell = &store.state.fleet[&machine(0)].unwell;
         (0..3)
             .filter(|&s| unwell.services.contains_key(&service(s)))
             .collect::<Vec<_>>()

@@ -53,7 +53,7 @@ pub fn of_a_report(
             .floor
             .violate("fenced, and nobody else was there".to_owned());
     }
-    let number = history.store.borrow().peek().push;
+    let number = history.store.borrow().state.push;
     if !history.sendings.is_empty() && number != report.push {
         let what = format!("push {} is stored as {number}", report.push);
         history.floor.violate(what);
@@ -64,7 +64,7 @@ pub fn of_a_report(
     }
     history.floor.coverage.saw("push done");
     let store = history.store.borrow();
-    let stored = store.peek().clone();
+    let stored = store.state.clone();
     drop(store);
     let mesh = history.floor.mesh.clone();
     history.floor.end_excuses();
@@ -342,7 +342,7 @@ pub fn repaired(history: &History, report: &Report) -> Result<(), String> {
     let mesh = &history.floor.mesh;
     let eye = Eye {
         mesh,
-        stored: store.peek(),
+        stored: &store.state,
     };
     for (service, rollout) in &report.rollouts {
         if rollout.halted.is_some()

@@ -18,7 +18,7 @@ pub fn check_round(
     let causes = requests.iter().filter_map(|request| {
         Some((
             request.target.node.name.clone(),
-            cause(store.peek(), name, request)?,
+            cause(&store.state, name, request)?,
         ))
     });
     let causes: Vec<_> = causes.collect();

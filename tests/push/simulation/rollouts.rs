@@ -155,11 +155,20 @@ pub fn request_rollback(history: &mut History, name: &ServiceName, pushes_ago: O
         return;
     };
     let mut store = history.store.borrow_mut();
-    let before = store.peek().clone();
+    let before = store.state.clone();
     let to = pushes_ago.map(|ago| before.push.saturating_sub(ago));
     let model = &mut history.rollouts;
-    match roll_back(&mesh, service, to, &mut *store, &model.sources()) {
-        Ok(()) => {
+    let outcome = roll_back(
+        &mesh,
+        &[service],
+        to,
+        &mut *store,
+        &model.sources(),
+        None,
+        false,
+    );
+    match outcome.map_err(|(_, error)| error) {
+        Ok(_) => {
             for other in mesh.services.keys() {
                 if other == name || model.leaders.of(other).any(|leader| leader == name) {
                     model.halts.remove(other);
@@ -168,7 +177,7 @@ pub fn request_rollback(history: &mut History, name: &ServiceName, pushes_ago: O
             }
         }
         Err(RollbackError::NotKept { .. } | RollbackError::MissingProvider(_))
-            if *store.peek() == before =>
+            if store.state == before =>
         {
             history.floor.coverage.saw("rollback refused")
         }
@@ -185,7 +194,7 @@ pub fn before_push(history: &mut History, mesh: &Mesh) {
         .keys()
         .map(|name| (name, model.declaration(mesh, name).unwrap()))
         .collect();
-    let number = history.store.borrow().peek().push + 1;
+    let number = history.store.borrow().state.push + 1;
     model
         .pushed
         .extend(declared.values().map(|declared| (number, declared.0)));
@@ -214,7 +223,7 @@ pub fn before_push(history: &mut History, mesh: &Mesh) {
         let versions = |node: &NodeName| -> BTreeSet<Digest> {
             let store = history.store.borrow();
             let releases = store
-                .peek()
+                .state
                 .fleet
                 .get(node)
                 .into_iter()
@@ -269,7 +278,7 @@ pub fn after_push(history: &mut History, mesh: &Mesh, report: Option<&Report>) {
         let has_target = |node: &NodeName| {
             let store = history.store.borrow();
             let held = store
-                .peek()
+                .state
                 .fleet
                 .get(node)
                 .and_then(|known| known.holds(name));
@@ -327,7 +336,7 @@ pub fn after_push(history: &mut History, mesh: &Mesh, report: Option<&Report>) {
         }
     }
     let mut store = history.store.borrow_mut();
-    let state = store.peek().clone();
+    let state = store.state.clone();
     let retained = retained_contents(&mut *store, &state).unwrap();
     store.commit(&[Change::KeepContents(retained)]).unwrap();
 }
@@ -373,7 +382,7 @@ impl Observer<'_, '_> {
                 continue;
             };
             let version = version_of(name, new);
-            let old = floor.store.borrow().peek().fleet[node].holds(name).cloned();
+            let old = floor.store.borrow().state.fleet[node].holds(name).cloned();
             // A forgotten service counts as new on its machine.
             let old = old.filter(|_| !request.bundle.said_gone.contains(name));
             if release.migrations().contains_key(name) {

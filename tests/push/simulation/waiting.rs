@@ -17,14 +17,14 @@ use super::invariants::is_elsewhere;
 /// A service waits only where rule 2 or 4 has it wait.
 pub fn nothing_waits_without_a_cause(history: &mut History) {
     let store = history.store.borrow();
-    let stored = store.peek();
+    let stored = &store.state;
     let mesh = &history.floor.mesh;
     let eye = Eye { mesh, stored };
     let world = World::new(mesh, &stored.provisions, &stored.fleet);
     let mut wrong = Vec::new();
     let mut seen = Vec::new();
     for node in mesh.nodes.keys() {
-        let composed = outline(&world, node);
+        let composed = outline(&world, &Default::default(), node);
         for (consumer, wait) in &composed.waits {
             match wait {
                 Wait::Grant(providers) => {

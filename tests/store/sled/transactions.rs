@@ -18,7 +18,7 @@ fn committed_state_is_loaded_after_reopen() {
     let loaded = home.read().load().unwrap();
     let mut memory = MemoryStore::new(loaded.id, loaded.era);
     memory.commit(&changes).unwrap();
-    assert_eq!(&loaded, memory.peek());
+    assert_eq!(&loaded, &memory.state);
     assert_eq!(loaded.push, 3);
     let journal = home.read().journal(2).unwrap();
     assert_eq!(journal, memory.journal(2).unwrap());

@@ -142,8 +142,6 @@ fn machine_view(reading: &Reading, node: NodeName, row: NodeStatus) -> MachineVi
             cause: last.cause,
             declared_otherwise: last.declaration_changed,
             hint: last.hint,
-            how: last.how,
-            has_output: last.has_output,
         }),
         older: row.older,
         unwell: failed.pushes().last().copied(),

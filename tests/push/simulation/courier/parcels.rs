@@ -5,7 +5,7 @@ use super::*;
 impl Courier<'_> {
     /// The number of a push is on disk before any machine is contacted.
     pub(super) fn check_number(&mut self) {
-        let stored = self.floor.store.borrow().peek().push;
+        let stored = self.floor.store.borrow().state.push;
         if stored != self.push {
             let what = format!(
                 "push {} contacts machines, and {stored} is stored",
@@ -51,7 +51,7 @@ impl Courier<'_> {
     pub(super) fn check_attempt(&mut self, parcel: &SendRequest) {
         let node = &parcel.target.node.name;
         let store = self.floor.store.borrow();
-        let known = store.peek().fleet.get(node);
+        let known = store.state.fleet.get(node);
         let attempt = known.and_then(|m| m.attempt.as_ref());
         let contact = known.and_then(|m| m.token) == Some(parcel.token);
         let recorded = attempt.is_some_and(|a| a.token == parcel.token);
@@ -67,7 +67,7 @@ impl Courier<'_> {
             .filter_map(|(name, service)| Some((name, service.grants.as_ref()?)))
         {
             for grant in list {
-                let stored = store.peek().provisions.get(provider, &grant.consumer);
+                let stored = store.state.provisions.get(provider, &grant.consumer);
                 if stored.is_none_or(|p| p.get(grant.generation).is_none()) {
                     wrong = Some(format!(
                         "{provider} is told of an account that is not stored"
@@ -90,7 +90,7 @@ impl Courier<'_> {
                 continue;
             };
             let store = self.floor.store.borrow();
-            let fleet = &store.peek().fleet;
+            let fleet = &store.state.fleet;
             let held = fleet.get(node).is_some_and(|m| m.holds(name).is_some());
             if held || !service.nodes.contains(node) {
                 continue;

@@ -28,7 +28,7 @@ use crate::push::{
     Remote, push_with_hooks,
 };
 use crate::store::{
-    BrokenLink, Change, Fault, Identity, IdentityError, JournalRecord, MemoryStore, State, Store,
+    BrokenLink, Change, Identity, IdentityError, JournalRecord, MemoryStore, State, Store,
     StoreError, SystemRandom,
 };
 use crate::types::{Digest, Era, StoreId};
@@ -47,7 +47,11 @@ impl Store for CrashingStore {
 
     fn commit(&mut self, changes: &[Change]) -> Result<(), StoreError> {
         if !self.1.world().step() {
-            self.0.fault_next(Fault::Fail);
+            return Err(StoreError::Io {
+                doing: "failed to write",
+                path: "the simulated store".into(),
+                source: std::io::ErrorKind::Other.into(),
+            });
         }
         self.0.commit(changes)
     }
