@@ -1,7 +1,13 @@
 //! `grid` deploys services to a mesh of machines and manages the accounts that they need on each other.
 //!
 //! [`Push`] deploys a declaration, as `grid push` does. To supply your own store or couriers, call [`push::push_with`]
-//! with [`FsSources::for_declaration`](cli::sources::FsSources::for_declaration).
+//! with [`mesh::load()`] and [`FsSources::for_declaration`](cli::sources::FsSources::for_declaration). It takes a
+//! [`Store`](store::Store), such as that of [`MeshStore::open_or_create`](store::MeshStore::open_or_create), and a
+//! [`Dispatch`](delivery::Dispatch), such as [`Couriers`](delivery::Couriers).
+//!
+//! Later releases keep these items. The types that their signatures reach may change.
+//!
+//! # The source
 //!
 //! The program starts in [`cli::run`], and has two halves.
 //!

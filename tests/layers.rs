@@ -49,7 +49,7 @@ fn imports_point_down() {
             continue;
         };
         let parts = Vec::from_iter(stem.trim_end_matches("/mod").split('/'));
-        if matches!(stem, "lib" | "main" | "testing") || parts.contains(&"tests") {
+        if matches!(stem, "lib" | "main") || parts.contains(&"tests") {
             continue;
         }
         let own = level(parts[0]).unwrap_or_else(|| panic!("the table lacks the module of {name}"));
