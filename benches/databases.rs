@@ -16,8 +16,8 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::process::{Command, Output};
 use std::time::Instant;
 
-use grid::kinds::{Account, Owner};
-use grid::types::{Era, Generation, Salt, Secret, ServiceName};
+use grid::testing::kinds::{Account, Owner};
+use grid::testing::types::{Era, Generation, Salt, Secret, ServiceName};
 
 /// A server from `tests/beds/support/database-servers.sh`. Stopped on drop.
 struct Server(tempfile::TempDir);
@@ -72,7 +72,7 @@ fn measure(name: &str, count: usize) {
     let keys = String::from_utf8(started.stdout).unwrap();
     let declaration = format!("[mesh]\nname = 'bench'\n[services.db]\nprovides = {{ {keys} }}\n");
     fs::write(directory.join("mesh.toml"), declaration).unwrap();
-    let mesh = grid::mesh::load(directory).unwrap().mesh;
+    let mesh = grid::testing::mesh::load(directory).unwrap().mesh;
     let service = &mesh.services["db"];
     let provides = service.provides.as_ref().unwrap();
     let kind = provides.provider.kind();

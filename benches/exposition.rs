@@ -12,10 +12,10 @@ mod dear;
 
 use std::time::Instant;
 
-use grid::signals::contract::Accepted;
-use grid::signals::exposition::{Limits, Reader};
-use grid::signals::{EpochMs, reading};
-use grid::types::NodeName;
+use grid::testing::signals::contract::Accepted;
+use grid::testing::signals::exposition::{Limits, Reader};
+use grid::testing::signals::{EpochMs, reading};
+use grid::testing::types::NodeName;
 
 const BODIES: u32 = 64;
 

@@ -27,10 +27,12 @@ use std::time::Duration;
 
 use bed::{Operator, Used, conditions, measure, middle};
 use camino::Utf8PathBuf;
-use grid::cli::sources::FsSources;
-use grid::delivery::Gate;
-use grid::push::{DeployOptions, DryRunDispatch, Named, Ports, PushOptions, Verdict, push_with};
-use grid::store::{Holder, Identity, MeshStore, SystemRandom};
+use grid::testing::cli::sources::FsSources;
+use grid::testing::delivery::Gate;
+use grid::testing::push::{
+    DeployOptions, DryRunDispatch, Named, Ports, PushOptions, Verdict, push_with,
+};
+use grid::testing::store::{Holder, Identity, MeshStore, SystemRandom};
 use jiff::Timestamp;
 
 /// Accounts per machine.
@@ -131,7 +133,7 @@ fn show(what: &str, used: Used) {
 fn pushed(count: usize, url: &str) -> Operator {
     let operator = Operator::new();
     let (identity, holder) = credentials(&operator);
-    let location = grid::store::StoreLocation::shared(&url.parse().unwrap()).unwrap();
+    let location = grid::testing::store::StoreLocation::shared(&url.parse().unwrap()).unwrap();
     let lock = location.lock(holder, Duration::ZERO).unwrap();
     let mut store = MeshStore::under(lock, identity, &[])
         .created_if_missing(Timestamp::now())
@@ -141,16 +143,17 @@ fn pushed(count: usize, url: &str) -> Operator {
 }
 
 fn credentials(operator: &Operator) -> (Identity, Holder) {
-    let identity =
-        Identity::read(&grid::store::default_path(None, Some(operator.home.as_os_str())).unwrap())
-            .unwrap();
+    let identity = Identity::read(
+        &grid::testing::store::default_path(None, Some(operator.home.as_os_str())).unwrap(),
+    )
+    .unwrap();
     (identity, Holder::here("bench", "push 1", Timestamp::now()))
 }
 
 fn simulate_push(operator: &Operator, count: usize, store: &mut MeshStore) {
     operator.write("mesh.toml", declaration(count));
     let folder = Utf8PathBuf::from_path_buf(operator.mesh.clone()).unwrap();
-    let loaded = grid::mesh::load(&folder).unwrap();
+    let loaded = grid::testing::mesh::load(&folder).unwrap();
     let orders = PushOptions {
         named: Named::Behind,
         max_rounds: None,
@@ -165,7 +168,7 @@ fn simulate_push(operator: &Operator, count: usize, store: &mut MeshStore) {
         sources: Arc::new(FsSources::for_declaration(
             folder,
             &loaded,
-            Box::new(|| Err(grid::store::IdentityError::NoHome)),
+            Box::new(|| Err(grid::testing::store::IdentityError::NoHome)),
         )),
         chance: &mut SystemRandom,
         gate: Gate::default(),

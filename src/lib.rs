@@ -33,25 +33,24 @@
 )]
 
 pub mod cli;
-pub mod compose;
+mod compose;
 mod data;
 pub mod delivery;
-pub mod evidence;
+mod evidence;
 mod git;
-#[doc(hidden)]
-pub mod gossip;
+mod gossip;
 mod image;
 mod init;
-pub mod kinds;
-pub mod kube;
+mod kinds;
+mod kube;
 mod login;
 pub mod mesh;
 mod ops;
-pub mod provision;
+mod provision;
 pub mod push;
 mod shell_library;
-pub mod signals;
-pub mod site;
+mod signals;
+mod site;
 pub mod state;
 pub mod store;
 mod template;

@@ -2,19 +2,22 @@
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
+use std::time::Duration;
 
 use camino::Utf8PathBuf;
 use grid::Push;
 use grid::cli::exit::Exit;
 use grid::cli::sources::FsSources;
-
 use grid::delivery::{
-    CourierSettings, Couriers, DeliveryEvent, Dispatch, Gate, QueryRequest, SendRequest,
+    Answer, Applied, CourierSettings, Couriers, DeliveryEvent, Dispatch, FailedStep, Failure, Gate,
+    Outcome, QueryRequest, RemoteState, SendRequest,
 };
-use grid::push::{
-    DeployOptions, DryRunDispatch, Event, Named, Ports, Problem, PushOptions, Report, Verdict,
+use grid::push::{DeployOptions, Event, Named, Ports, Problem, PushOptions, Report, Verdict};
+use grid::state::bundle::Content;
+use grid::store::{
+    Holder, Identity, IdentityError, MemoryStore, MeshLock, MeshStore, Store, StoreDir,
+    SystemRandom,
 };
-use grid::store::{IdentityError, MemoryStore, SystemRandom};
 use grid::types::{Era, NodeName, StoreId};
 
 use crate::support::Bench;
@@ -78,6 +81,14 @@ fn push_sends_nothing_to_an_unknown_machine_or_after_a_stop() {
 
 /// Pushes as a caller that supplies its own ports.
 fn push_through(bench: &Bench, couriers: &mut dyn Dispatch) -> Report {
+    push_into(
+        bench,
+        &mut MemoryStore::new(StoreId([1; 8]), Era(1)),
+        couriers,
+    )
+}
+
+fn push_into(bench: &Bench, store: &mut dyn Store, couriers: &mut dyn Dispatch) -> Report {
     let loaded = grid::mesh::load(&path(bench, ".")).unwrap();
     let mesh = &loaded.mesh;
     let no_identity = Box::new(|| Err(IdentityError::NoHome));
@@ -86,7 +97,7 @@ fn push_through(bench: &Bench, couriers: &mut dyn Dispatch) -> Report {
         &loaded,
         no_identity,
     ));
-    let mut store = MemoryStore::new(StoreId([1; 8]), Era(1));
+
     let mut push = |named| {
         let options = PushOptions {
             named,
@@ -97,7 +108,7 @@ fn push_through(bench: &Bench, couriers: &mut dyn Dispatch) -> Report {
             today: jiff::civil::date(2026, 1, 1),
         };
         let ports = Ports {
-            store: &mut store,
+            store,
             couriers,
             sources: sources.clone(),
             chance: &mut SystemRandom,
@@ -113,6 +124,110 @@ fn push_through(bench: &Bench, couriers: &mut dyn Dispatch) -> Report {
 
 fn couriers(bench: &Bench) -> Couriers {
     Couriers::new(CourierSettings::new(path(bench, ".")))
+}
+
+/// A caller's courier. It lists the files of each release, and refuses the one that has the text `refused`.
+#[derive(Default)]
+struct Lister {
+    files: Vec<String>,
+    refused: Option<&'static str>,
+    is_dry_run: bool,
+}
+
+impl Lister {
+    fn list(&mut self, request: &SendRequest) -> Outcome {
+        let mut applied = Applied::default();
+        for file in request.bundle.manifest.files() {
+            if let Some(Content::Bytes(bytes)) = request.bundle.contents.get(&file.sha256)
+                && self
+                    .refused
+                    .is_some_and(|text| text.as_bytes() == bytes.as_slice())
+            {
+                return Outcome::Refused(Failure {
+                    step: FailedStep::Source,
+                    service: None,
+                    cause: format!("{} is unwanted", file.path),
+                    output: Vec::new(),
+                    hint: None,
+                });
+            }
+            self.files
+                .push(format!("{}: {}", request.target.node.name, file.path));
+            applied.files += 1;
+        }
+        Outcome::Applied(applied)
+    }
+}
+
+impl Dispatch for Lister {
+    fn is_dry_run(&self) -> bool {
+        self.is_dry_run
+    }
+
+    fn send(
+        &mut self,
+        requests: Vec<SendRequest>,
+        on_event: &mut dyn FnMut(&NodeName, DeliveryEvent),
+    ) {
+        for request in requests {
+            on_event(
+                &request.target.node.name,
+                DeliveryEvent::Settled(self.list(&request)),
+            );
+        }
+    }
+
+    fn ask(
+        &mut self,
+        queries: Vec<QueryRequest>,
+        on_event: &mut dyn FnMut(&NodeName, DeliveryEvent),
+    ) {
+        for query in queries {
+            let answer = Answer::Holds(RemoteState::default());
+            on_event(&query.target.node.name, DeliveryEvent::Answered(answer));
+        }
+    }
+}
+
+#[test]
+fn a_callers_courier_gets_every_release_and_reports_its_own_failure() {
+    let bench = bench();
+    let mut lister = Lister::default();
+    assert_eq!(push_through(&bench, &mut lister).verdict(), Verdict::Done);
+    for file in ["a: services/app/greeting", "b: services/app/greeting"] {
+        assert!(
+            lister.files.iter().any(|listed| listed == file),
+            "{:?}",
+            lister.files
+        );
+    }
+    assert!(!bench.path("a/current").exists());
+
+    lister.refused = Some("hello");
+    let report = push_through(&bench, &mut lister);
+    let Some(Problem::Refused(failure)) = report.failed.get("a") else {
+        panic!("{report:?}")
+    };
+    assert_eq!(failure.cause, "services/app/greeting is unwanted");
+}
+
+#[test]
+fn the_command_opens_a_store_that_a_caller_has_created() {
+    let bench = bench();
+    let identity = Identity::read(&bench.path("../config/grid/identity.txt")).unwrap();
+    let now = jiff::Timestamp::now();
+    let directory = StoreDir::beside(&bench.mesh);
+    let lock = MeshLock::take(
+        &directory,
+        Holder::here("maria", "push", now),
+        Duration::ZERO,
+    )
+    .unwrap();
+    let mut store = MeshStore::open_or_create(lock, identity, &[], now).unwrap();
+    let report = push_into(&bench, &mut store, &mut couriers(&bench));
+    assert_eq!(report.verdict(), Verdict::Done);
+    drop(store);
+    bench.grid(&["status", "--exit-code"]).exits(0);
 }
 
 #[test]
@@ -152,7 +267,14 @@ fn a_dispatcher_that_cannot_drain_fails_the_machine_except_in_a_dry_run() {
     let drain = "drain = { via = 'proxy', disable = ['true'], enable = ['true'] }\n[services.proxy]\nnode = 'a'";
     bench.edit("rollout = { waves = [1] }", drain);
     assert_eq!(
-        push_through(&bench, &mut DryRunDispatch).verdict(),
+        push_through(
+            &bench,
+            &mut Lister {
+                is_dry_run: true,
+                ..Lister::default()
+            }
+        )
+        .verdict(),
         Verdict::Done
     );
     let report = push_through(&bench, &mut Wrapper(couriers(&bench)));

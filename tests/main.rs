@@ -32,4 +32,4 @@ mod store;
 mod upgrade;
 
 // `fuzz_corpus` compiles the library's private receipt parser, which imports this module from the crate root.
-use grid::types;
+use grid::testing::types;

@@ -23,7 +23,7 @@ use std::fs::{self, File};
 use std::path::PathBuf;
 use std::process::{Child, Command};
 
-use grid::store::{Holder, Identity, MeshStore, Store as _, StoreDir, StoreLocation};
+use grid::testing::store::{Holder, Identity, MeshStore, Store as _, StoreDir, StoreLocation};
 use serde_json::Value;
 
 use crate::support::delivery::sshd::runs;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use grid::store::{
+use grid::testing::store::{
     Change, Entry, MeshLock, MeshStore, Outcome, Store as _, StoreDir, Touch, Touched,
 };
 use jiff::Timestamp;

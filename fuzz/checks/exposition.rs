@@ -1,12 +1,12 @@
 //! Checks the parsing of metrics from providers and peers.
 
-use grid::signals::EpochMs;
-use grid::signals::contract::{Accepted, MAX_AGE_MS, scrape};
-use grid::signals::exposition::{Item, Limits, Reader};
-use grid::signals::query::Query;
-use grid::signals::reading;
-use grid::signals::response::respond;
-use grid::types::{NodeName, ProviderName};
+use grid::testing::signals::EpochMs;
+use grid::testing::signals::contract::{Accepted, MAX_AGE_MS, scrape};
+use grid::testing::signals::exposition::{Item, Limits, Reader};
+use grid::testing::signals::query::Query;
+use grid::testing::signals::reading;
+use grid::testing::signals::response::respond;
+use grid::testing::types::{NodeName, ProviderName};
 
 const NOW: EpochMs = EpochMs::new(784_111_777_000);
 

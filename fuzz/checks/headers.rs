@@ -1,6 +1,6 @@
 //! Checks the parsing of report headers. The input has one header per line.
 
-use grid::evidence::headers::{parse, write};
+use grid::testing::evidence::headers::{parse, write};
 
 /// The length limit of an error, in bytes. Errors must not echo the input.
 const SAID: usize = 200;

@@ -8,7 +8,7 @@ mod parser;
 
 /// Resolves the import in `message.rs`.
 mod redact {
-    pub use grid::delivery::Secrets;
+    pub use grid::testing::delivery::Secrets;
 }
 
 use message::Message;

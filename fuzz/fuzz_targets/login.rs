@@ -1,7 +1,7 @@
 #![no_main]
 
 // Resolves the imports of the private handshakes, which are included by path.
-use grid::types;
+use grid::testing::types;
 
 #[path = "../checks/login.rs"]
 mod login;

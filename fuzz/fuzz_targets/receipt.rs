@@ -1,7 +1,7 @@
 #![no_main]
 
 // Resolves the imports of the private parser, which is included by path.
-use grid::{types};
+use grid::testing::types;
 
 #[path = "../checks/receipt.rs"]
 mod receipt;

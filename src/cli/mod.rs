@@ -1,9 +1,9 @@
 //! The command line: parses arguments, runs a command, prints its output and returns an exit code.
 
 mod backup_path;
-pub mod commands;
+pub(crate) mod commands;
 mod complete;
-pub mod context;
+pub(crate) mod context;
 mod duration;
 mod environment;
 pub mod exit;
@@ -11,7 +11,6 @@ mod frontend;
 mod help;
 mod hints;
 mod interrupt;
-#[doc(hidden)]
 pub mod memory;
 mod mesh_dir;
 mod output;
@@ -19,8 +18,8 @@ mod passphrase;
 pub mod sources;
 #[cfg(debug_assertions)]
 mod stop_after;
-pub mod view;
-pub mod who;
+pub(crate) mod view;
+pub(crate) mod who;
 
 use std::ffi::OsString;
 
@@ -33,7 +32,7 @@ use context::Context;
 use exit::{CommandError, Exit};
 use hints::usage;
 use output::redact;
-pub use output::ui;
+pub(crate) use output::ui;
 use ui::{Color, Ui};
 
 const LONG_ABOUT: &str = "Deploys applications to your own machines, with HTTPS, databases and no downtime.\n\n\

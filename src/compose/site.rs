@@ -15,19 +15,18 @@ pub use super::site_files::{Shared, file};
 use super::site_files::{SharedFile, path};
 use super::{ComposeError, World};
 use crate::gossip::config::{KEY_FILES, SETTINGS_FILE};
-use crate::kube::{secret::Notation, yaml};
+use crate::kube::secret::Notation;
 use crate::mesh::{Node, Service, Signals};
 use crate::provision::{Identity, certificate};
 use crate::signals::providers;
-use crate::signals::site::{Peer, Peers, Pins, Scrape, Site};
+use crate::signals::site::{AUTHORITIES, CERTIFICATE, KEY, PEERS, Peer, Peers, Pins, Scrape, Site};
 use crate::state::bundle::Content;
 use crate::state::manifest::{Manifest, SiteManifest, default_mode};
-use crate::types::{Digest, MachinePath, NodeName, PeerHost, ProviderName, ServiceName};
+use crate::types::{Digest, MachinePath, NodeName, PeerHost, ProviderName, ServiceName, yaml};
 
 /// The name of the daemon's configuration file.
 pub const CONFIG: &str = "site.toml";
 // The daemon's default file names.
-pub use crate::signals::site::{AUTHORITIES, CERTIFICATE, KEY, PEERS};
 
 /// The files common to all sites, which are rendered on first use.
 fn shared<'w>(world: &'w World<'_>) -> Result<&'w Shared, ComposeError> {

@@ -24,13 +24,11 @@ pub mod storage;
 mod versioned;
 mod writer;
 
-pub use condition::{Condition, Finding, MAX_MESSAGE_BYTES, Reason, Status};
-pub use document::{Document, DocumentError, FORMAT, MAX_DOCUMENT_BYTES};
-pub use epoch::{Epoch, EpochError};
+pub use condition::{Condition, MAX_MESSAGE_BYTES, Reason, Status};
+pub use document::{Document, DocumentError, MAX_DOCUMENT_BYTES};
+pub use epoch::Epoch;
 pub use headers::ReportError;
-pub use ledger::{
-    CAPACITY, ClearOutcome, ConflictReason, EvidenceState, Ledger, MAX_FRESH_AGE, Record, Verdict,
-};
+pub use ledger::{ClearOutcome, ConflictReason, EvidenceState, Ledger, Record, Verdict};
 pub(crate) use protocol::{HeaderError, to_signed};
 pub use protocol::{Protocol, Submission};
 pub(crate) use replica::AnyReplica;

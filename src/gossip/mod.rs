@@ -16,7 +16,7 @@ mod sample;
 mod suspicions;
 
 pub(crate) use config::{SwimConfig, SwimFile};
-pub use keyring::{KeyError, Keyring, MAX_DATAGRAM_BYTES};
+pub use keyring::{Keyring, MAX_DATAGRAM_BYTES};
 pub use message::DropReason;
 pub use node::GossipNode;
 

@@ -21,10 +21,7 @@ mod traits;
 mod variables;
 
 pub(crate) use client_options::{ClientOptions, TlsDialect};
-pub use custom::{
-    BINDING_NAMES, BindingType, Custom, CustomWants, EntryName, Extension, Inline, Variable,
-    WantName, WantValue,
-};
+pub use custom::{Custom, CustomWants, Variable, WantValue};
 pub use database::SqlWants;
 pub(crate) use database::{Access, DatabaseAccess, data_argument};
 pub use exec::{ExecOptions, UserName};
@@ -33,9 +30,8 @@ pub use kind::{
     Script, SettingError, Templates, Value,
 };
 pub use mysql::Mysql;
-pub use name::NameError;
 pub use postgresql::Postgresql;
-pub use rabbitmq::{Permission, Rabbitmq, RabbitmqWants, Vhost, WantError};
+pub use rabbitmq::{Rabbitmq, RabbitmqWants};
 pub use redis::{Redis, RedisWants};
 pub(crate) use report::{FailedAccounts, LoadReport};
 pub(crate) use tls::ca_bundle;

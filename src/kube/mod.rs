@@ -20,7 +20,6 @@ mod proxy;
 mod schema;
 pub mod secret;
 pub mod site;
-pub mod yaml;
 
 use serde_json::{Value, json};
 

@@ -203,8 +203,7 @@ pub(super) mod sample {
 mod tests {
     use super::sample::{bare, complete};
     use super::*;
-    use crate::kube::yaml;
-    use crate::types::FieldNames;
+    use crate::types::{FieldNames, yaml};
 
     #[test]
     fn minimal_network_has_no_signal_transport() {

@@ -10,8 +10,8 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use zeroize::Zeroizing;
 
-use super::{MANAGED_BY, yaml};
-use crate::types::{ObjectName, Secret};
+use super::MANAGED_BY;
+use crate::types::{ObjectName, Secret, yaml};
 
 /// The Kubernetes Secret type.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

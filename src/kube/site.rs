@@ -112,8 +112,7 @@ pub(super) mod sample {
 mod tests {
     use super::sample::input;
     use super::*;
-    use crate::kube::yaml;
-    use crate::types::{FieldNames, Seed};
+    use crate::types::{FieldNames, Seed, yaml};
 
     fn rendered(input: &SiteInput, field_names: FieldNames) -> Value {
         let generation = ApiGeneration {

@@ -17,7 +17,8 @@ use crate::provision::Need;
 use crate::provision::certificate::CertificateError;
 use crate::push::plan::PlannedRound;
 use crate::signals::providers::{self, ProvidersFile};
-use crate::signals::site::{Peers, Site};
+
+use crate::signals::site::{AUTHORITIES, PEERS, Peers, Site};
 use crate::site::{LiveChange, Restart, SiteDeployment, difference, peers_differ};
 use crate::state::manifest::Manifest;
 use crate::state::sent::Sent;
@@ -208,9 +209,7 @@ impl Deployed<'_> {
         manifest: &Manifest,
         wanted: &Peers,
     ) -> Result<Option<Vec<LiveChange>>, DiffError> {
-        let (Some(file), Some(store)) =
-            (composed::file(manifest, composed::PEERS), &mut self.store)
-        else {
+        let (Some(file), Some(store)) = (composed::file(manifest, PEERS), &mut self.store) else {
             return Ok(None);
         };
         if let Some(known) = self.peers.get(&file.sha256) {
@@ -284,13 +283,13 @@ fn compare(
     };
     let (mut why, mut live) = difference(&deployment, &next);
     let digest = |name| composed::file(manifest, name).map(|file| file.sha256);
-    if digest(composed::AUTHORITIES) != Some(wanted.authorities) {
+    if digest(AUTHORITIES) != Some(wanted.authorities) {
         live.push(LiveChange::Authorities);
     }
     let next_trust = wanted.config.trust;
     let describe = |live: &LiveChange| describe(live, &view.node, next_trust);
     view.live = live.iter().map(describe).collect();
-    if digest(composed::PEERS) != Some(wanted.peers) {
+    if digest(PEERS) != Some(wanted.peers) {
         let list = composed::peers(world)
             .map_err(|error| DiffError::Compose(view.node.clone(), Box::new(error)))?;
         match deployed.peers(manifest, &list)? {
@@ -384,7 +383,7 @@ pub(crate) fn sent_peers(
     store: &mut dyn Store,
     manifest: &Manifest,
 ) -> Result<Option<Peers>, StoreError> {
-    let Some(file) = composed::file(manifest, composed::PEERS) else {
+    let Some(file) = composed::file(manifest, PEERS) else {
         return Ok(None);
     };
     let content = store.content(&file.sha256)?;

@@ -14,7 +14,7 @@ pub use generation::{
     Credential, Issued, Provision, ProvisionError, ProvisionId, Provisions, State,
 };
 pub use identity::{
-    Authorities, Authority, FORCED_RENEWAL_DAYS, Identities, Identity, Need, RENEWAL_WINDOW_DAYS,
-    SiteIdentity, days_left, forced_renewal_date,
+    Authorities, Authority, Identities, Identity, Need, RENEWAL_WINDOW_DAYS, SiteIdentity,
+    days_left, forced_renewal_date,
 };
 pub use mint::{mint, missing, wanted_by};

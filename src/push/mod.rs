@@ -21,7 +21,7 @@ mod cached_state;
 mod conclusion;
 mod data;
 mod diff;
-mod dry_run;
+pub(crate) mod dry_run;
 mod failures;
 mod fence;
 mod firewall;
@@ -37,7 +37,7 @@ pub(crate) mod rejected_hosts;
 mod remote;
 mod report;
 mod restarts;
-mod rollout;
+pub(crate) mod rollout;
 mod rounds;
 mod run;
 mod schedule;
@@ -48,7 +48,7 @@ mod step_history;
 mod stored_state;
 mod subjects;
 mod superseded;
-mod survey;
+pub(crate) mod survey;
 mod traffic;
 mod tunnel;
 mod verification;
@@ -65,25 +65,30 @@ use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-pub use diff::{Difference, SiteChange, differences};
-pub use dry_run::DryRunDispatch;
+pub(crate) use diff::Difference;
+pub(crate) use dry_run::DryRunDispatch;
 pub use failures::Problem;
-pub use failures::fence_owner::{FenceOwner, fence_owner};
-pub use report::blocker::{Blocker, blockers};
-pub use report::event::{Event, SendReason};
-pub use report::held_credentials::{locked_out, pending_lockouts, still_granted};
-pub use report::rollouts::{HeldService, RolloutStatus};
-pub(crate) use report::rollouts::{number_rollbacks, rollout_statuses};
-pub use report::{Report, Verdict, Waiting, owes};
-pub use rollout::rollback::{RollbackError, roll_back};
-pub(crate) use rollout::rollback::{has_previous_version, last_delivery, with_followers};
-pub use superseded::{CommitRelation, Origin, Superseded, superseded};
-pub(crate) use superseded::{History, Repository, compare_checkout, superseded_copy};
-pub use survey::{NodeEvaluation, NodeSummary, Reason, Survey, evaluate, survey};
+pub(crate) use failures::fence_owner::{FenceOwner, fence_owner};
+pub(crate) use report::blocker::{Blocker, blockers};
+pub use report::event::Event;
+pub(crate) use report::event::SendReason;
+pub(crate) use report::held_credentials::{
+    locked_out, lockout_faults, pending_lockouts, still_granted,
+};
+pub(crate) use report::rollouts::{HeldService, RolloutStatus, number_rollbacks, rollout_statuses};
+pub use report::{Report, Verdict};
+pub(crate) use report::{Waiting, owes, plan, problems, report};
+pub(crate) use rollout::rollback::{
+    RollbackError, has_previous_version, last_delivery, roll_back, with_followers,
+};
+pub(crate) use superseded::{
+    CommitRelation, History, Origin, Repository, Superseded, compare_checkout, superseded,
+    superseded_copy,
+};
+pub(crate) use survey::{Reason, Survey, survey};
 pub(crate) use tunnel::handshakes::HandshakeTest;
-pub use versions::retained_contents;
+pub(crate) use versions::retained_contents;
 
-pub use crate::compose::rules::rollouts::LeaderState;
 use crate::compose::sources::Sources;
 use crate::data::event::DataEvent;
 use crate::delivery::{Dispatch, Gate};
@@ -102,10 +107,8 @@ use inputs::Inputs;
 pub(crate) use isolation::{outcomes, remedies::rollback_hints};
 pub(crate) use logins::probe::probe_logins;
 pub(crate) use remote::Remote;
-pub(crate) use report::held_credentials::lockout_faults;
 pub(crate) use report::job_waits::job_waits;
 pub(crate) use report::stopped::StoppedProcess;
-pub(crate) use report::{plan, problems, report};
 pub(crate) use rollout::migrations::migrations_ahead;
 use run::Run;
 pub(crate) use sites::diagnosis as site_diagnosis;

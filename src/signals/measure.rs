@@ -12,8 +12,7 @@ use super::catalog;
 use super::clock::EpochMs;
 use super::contract::Scale;
 use super::row::Row;
-use crate::types::MetricName;
-pub use crate::types::Signal;
+use crate::types::{MetricName, Signal};
 
 /// The age at which a signal becomes stale, equal to the time to live of a row.
 pub const STALE_MS: u64 = super::reading::TTL_MS;

@@ -37,7 +37,6 @@ pub(crate) mod weights;
 #[cfg(test)]
 mod sample;
 
-pub use crate::types::{LabelName, MetricName, ProviderName};
 pub use clock::{EpochMs, Moment};
 pub use counts::Counts;
 pub use row::Row;

@@ -10,9 +10,8 @@ use serde::{Deserialize, Serialize};
 use super::clock::EpochMs;
 use super::measure::{Mapping, Signals};
 use super::row::Row;
-use super::score::{Scored, Strategy};
-use crate::types::ProviderName;
-use crate::types::{NodeName, SignalMode};
+use super::score::Scored;
+use crate::types::{NodeName, ProviderName, SignalMode, Strategy};
 
 /// The signals and score of one provider at one site. Timestamps use the local clock.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, schemars::JsonSchema)]
@@ -71,9 +70,8 @@ pub fn observe(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::signals::measure::Signal;
     use crate::signals::sample::row;
-    use crate::types::MetricName;
+    use crate::types::{MetricName, Signal};
 
     fn shown(mode: SignalMode) -> Vec<String> {
         let rows = [

@@ -12,8 +12,7 @@ use super::conditions::Conditions;
 use super::measure::{Load, Measured};
 use super::observation::Observation;
 use super::score::Score;
-use crate::types::ProviderName;
-use crate::types::{FormatHeader, MeshName, NodeName, SignalMode};
+use crate::types::{FormatHeader, MeshName, NodeName, ProviderName, SignalMode};
 
 /// The format version that this grid reads and writes.
 pub const FORMAT: u32 = 1;
@@ -231,7 +230,7 @@ impl OverlayRow {
 mod tests {
     use super::*;
     use crate::signals::measure::Signals;
-    use crate::signals::score::Strategy;
+    use crate::types::Strategy;
 
     const NOW: EpochMs = EpochMs::new(1_700_000_000_000);
 

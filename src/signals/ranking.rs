@@ -8,9 +8,9 @@ use serde::Serialize;
 use super::observation::Watch;
 use super::overlay::{OverlayFile, OverlaySignals, SignalState};
 use super::providers::ProvidersFile;
-use super::score::{Score, Strategy};
+use super::score::Score;
 use super::weights::Congestion;
-use crate::types::{NodeName, ProviderName, RoutingPolicy};
+use crate::types::{NodeName, ProviderName, RoutingPolicy, Strategy};
 
 /// The fraction of the queue's capacity above which a provider is saturated.
 const MAX_QUEUE_FILL: f64 = 0.85;

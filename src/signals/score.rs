@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::clock::EpochMs;
 use super::contract::Scale;
 use super::measure::{Measured, STALE_MS, Signals};
-pub use crate::types::{Capacity, CapacityError, Strategy};
+use crate::types::Strategy;
 
 /// A score, from 0 to 1, in steps of a thousandth.
 #[derive(
@@ -108,8 +108,9 @@ impl Strategy {
 mod tests {
     use proptest::prelude::*;
 
-    use super::{Strategy, *};
+    use super::*;
     use crate::signals::measure::Load;
+    use crate::types::Capacity;
 
     const NOW: EpochMs = EpochMs::new(1_700_000_000_000);
 

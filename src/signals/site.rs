@@ -14,12 +14,10 @@ use super::contract::Accepted;
 use super::measure::Mapping;
 use super::observation::Watch;
 use crate::types::{
-    AbsolutePath, Digest, FormatHeader, MAX_PINS, METRICS_PORT, MachinePath, MeshName, MetricName,
-    NodeName, PeerHost, PeerTrust, ProviderName, ReleasePath, SIGNALS_PORT, ScrapeUrl, Signal,
-    SignalMode, Strategy,
+    AbsolutePath, Digest, FormatHeader, MAX_METRIC_MAPPINGS as MAX_MAPS, MAX_PINS, METRICS_PORT,
+    MachinePath, MeshName, MetricName, NodeName, PeerHost, PeerTrust, ProviderName, ReleasePath,
+    SIGNALS_PORT, ScrapeUrl, Settings, SettingsError, Signal, SignalMode, Strategy,
 };
-
-pub use crate::types::{MAX_METRIC_MAPPINGS as MAX_MAPS, Milliseconds, Settings, SettingsError};
 
 /// File name of the site's certificate chain.
 pub const CERTIFICATE: &str = "identity.pem";

@@ -11,8 +11,7 @@ use std::time::Duration;
 
 use super::clock::MonotonicMs;
 use super::ranking::{Group, Placement, RankedProvider, percent};
-use super::score::Strategy;
-use crate::types::ProviderName;
+use crate::types::{ProviderName, Strategy};
 
 /// HAProxy rounds down, so this keeps a server in use if its configured weight is at least 10.
 const MIN_WEIGHT: f64 = 10.0;

@@ -21,15 +21,14 @@ use crate::signals::catalog::MAX_UNSUMMARIZED_SERIES;
 use crate::signals::clock::MonotonicMs;
 use crate::signals::contract::Accepted;
 use crate::signals::exposition::Limits;
-use crate::signals::local;
 use crate::signals::observation::{Watch, observe};
 use crate::signals::overlay::Overlay;
 use crate::signals::query::Query;
 use crate::signals::reading::TTL_MS;
 use crate::signals::response::respond;
-use crate::signals::{EpochMs, Moment, ProviderName, Row};
+use crate::signals::{EpochMs, Moment, Row, local};
 use crate::types::sync::MutexExt as _;
-use crate::types::{MeshName, NodeName, SignalMode};
+use crate::types::{MeshName, NodeName, ProviderName, SignalMode};
 
 /// A larger change in the offset between the wall clock and the monotonic clock is treated as a step, not as slewing.
 const MAX_SLEW_MS: u64 = 1_000;

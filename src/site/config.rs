@@ -17,12 +17,13 @@ use super::provider_config::ProviderConfig;
 use super::swim;
 use super::tls::identity::{Identity, IdentityError, authorities};
 use crate::gossip::SwimConfig;
-use crate::signals::ProviderName;
 use crate::signals::contract::Accepted;
 use crate::signals::observation::Watch;
 use crate::signals::providers;
 use crate::signals::site::{MAX_BYTES, Peers, Pins, Site, SiteError};
-use crate::types::{AbsolutePath, Digest, MachinePath, PeerHost, PeerTrust, SignalMode};
+use crate::types::{
+    AbsolutePath, Digest, MachinePath, PeerHost, PeerTrust, ProviderName, SignalMode,
+};
 
 const START_ORDER: &str = "services start in the order of their names: the file's writer needs a name before \
                            `site`, and a `check` that waits";

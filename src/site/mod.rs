@@ -37,17 +37,17 @@ mod state;
 mod swim;
 mod tls;
 
-pub use check::{CheckError, checked_status};
+pub use check::checked_status;
 pub use client::dial::PollError;
 pub use client::read::{ReadError, ReadRequest, read};
 pub use client::report::{Endpoint, ReportResponse, SendError};
 pub use config::ConfigError;
 pub use difference::{LiveChange, SiteDeployment, difference, peers as peers_differ};
-pub use metrics::{Family, FamilyKind, families};
+pub use metrics::families;
 pub use restart::Restart;
 pub use run::{ExitReason, RunError, run};
 pub(crate) use state::StatusFile;
-pub use state::{SiteStatus, StateDir, evidence_in};
+pub use state::{StateDir, evidence_in};
 
 const SIGNALS_PATH: &str = "/v1/site/signals";
 const INGEST_PATH: &str = "/v1/site/signals/ingest";

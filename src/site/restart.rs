@@ -130,7 +130,7 @@ mod tests {
         let running = site(SignalMode::Poll, PeerTrust::Pin);
         let mut declared = running.clone();
         declared.scrapes.push(crate::signals::site::Scrape {
-            provider: crate::signals::ProviderName::new("broker").unwrap(),
+            provider: crate::types::ProviderName::new("broker").unwrap(),
             url: crate::types::ScrapeUrl::new("http://h/").unwrap(),
         });
         assert_eq!(why(&running, &declared), None);

@@ -7,7 +7,7 @@ mod database;
 pub(super) mod directory;
 mod idle;
 mod location;
-pub(super) mod lock;
+pub(crate) mod lock;
 mod transaction;
 
 use std::path::Path;

@@ -3,7 +3,7 @@
 use crate::support::{
     Bench, a_push_that_applies, all_current, go_on, kill_a_push_of_cygnus, three_machines, told,
 };
-use grid::store::{Holder, MeshLock, StoreDir};
+use grid::testing::store::{Holder, MeshLock, StoreDir};
 
 #[test]
 fn try_runs_demo_and_keeps_mesh() {

@@ -3,7 +3,7 @@
 
 use std::path::{Path, PathBuf};
 
-use grid::cli::commands::{Shell, man_pages};
+use grid::testing::cli::commands::{Shell, man_pages};
 
 use crate::support::{Bench, normal};
 
@@ -55,7 +55,7 @@ fn man_pages_completions_and_schemas_are_current() {
     ]
     .map(str::to_owned)
     .to_vec();
-    for (name, schema) in grid::cli::view::schemas() {
+    for (name, schema) in grid::testing::cli::view::schemas() {
         let text = format!("{}\n", serde_json::to_string_pretty(&schema).unwrap());
         compare_or_update(
             &format!("schemas/{name}.schema.json"),
@@ -98,7 +98,7 @@ fn shipped_files_cite_no_design_notes() {
 
 /// The help of every command, one after the other.
 fn whole_help() -> String {
-    let mut tree = grid::cli::tree().term_width(100);
+    let mut tree = grid::testing::cli::tree().term_width(100);
     tree.build();
     let mut text = tree.render_long_help().to_string();
     let mut append = |name: &str, command: &mut clap::Command| {
@@ -142,7 +142,7 @@ fn help_snapshot_is_current() {
 
 #[test]
 fn every_command_has_an_example() {
-    for command in grid::cli::tree().get_subcommands() {
+    for command in grid::testing::cli::tree().get_subcommands() {
         let after = command
             .get_after_help()
             .map(ToString::to_string)
@@ -265,7 +265,7 @@ fn documented_commands_parse() {
             });
             let arguments: Vec<String> = std::iter::once("grid".to_owned()).chain(words).collect();
             seen += 1;
-            if let Err(error) = grid::cli::tree().try_get_matches_from(&arguments) {
+            if let Err(error) = grid::testing::cli::tree().try_get_matches_from(&arguments) {
                 let shown = !error.use_stderr()
                     || error.kind() == clap::error::ErrorKind::MissingRequiredArgument;
                 // In running text a command may be named without its arguments.
@@ -392,7 +392,7 @@ fn check_section(path: &str, begin: &str, end: &str, expected: &str) {
 
 #[test]
 fn exit_code_table_is_current() {
-    let rows: Vec<String> = grid::cli::exit::Exit::ALL
+    let rows: Vec<String> = grid::testing::cli::exit::Exit::ALL
         .iter()
         .map(|exit| format!("| {} | {} |", exit.code(), exit.meaning()))
         .collect();

@@ -285,8 +285,9 @@ fn a_secret_with_a_tab_is_redacted_in_a_push() {
 
 #[test]
 fn overlapping_secrets_are_redacted_together() {
-    let secrets = ["abcd-efgh", "efgh-ijkl"].map(|it| grid::types::Secret::new(it.to_owned()));
-    let secrets = grid::delivery::Secrets::new(secrets);
+    let secrets =
+        ["abcd-efgh", "efgh-ijkl"].map(|it| grid::testing::types::Secret::new(it.to_owned()));
+    let secrets = grid::testing::delivery::Secrets::new(secrets);
     assert_eq!(
         secrets.redact("é abcd-efgh-ijkl é".to_owned()),
         "é [redacted] é"

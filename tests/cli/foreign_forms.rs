@@ -203,7 +203,7 @@ fn a_list_of_migrations_runs_in_order_until_one_fails() {
 fn a_rollout_without_waves_takes_one_machine_at_a_time() {
     let policies = |line| {
         let bench = one_service(line);
-        grid::mesh::load(bench.path("").as_path().try_into().unwrap())
+        grid::testing::mesh::load(bench.path("").as_path().try_into().unwrap())
             .unwrap()
             .mesh
             .policies

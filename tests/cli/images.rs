@@ -185,7 +185,7 @@ fn hand_written_containers_are_pointed_to_image() {
 /// An archive as `docker save` writes it, with one layer.
 fn image_archive() -> Vec<u8> {
     let layer = "x".repeat(4096);
-    let id = grid::types::Digest::of(layer.as_bytes());
+    let id = grid::testing::types::Digest::of(layer.as_bytes());
     let config = format!(r#"{{"rootfs": {{"diff_ids": ["sha256:{id}"]}}}}"#);
     let manifest = r#"[{"Config": "config", "Layers": ["layer"]}]"#;
     let mut archive = tar::Builder::new(Vec::new());

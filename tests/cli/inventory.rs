@@ -19,8 +19,8 @@ fn convert(bench: &Bench, text: impl AsRef<[u8]>) -> Seen {
 
 /// The settings and the effective variables of each machine.
 fn machines(bench: &Bench) -> Value {
-    let loaded = grid::mesh::load(bench.mesh.as_path().try_into().unwrap()).unwrap();
-    let machine = |node: &grid::mesh::Node| {
+    let loaded = grid::testing::mesh::load(bench.mesh.as_path().try_into().unwrap()).unwrap();
+    let machine = |node: &grid::testing::mesh::Node| {
         let sudo = if node.become_root.is_some() {
             " sudo"
         } else {

@@ -2,7 +2,7 @@
 
 use std::os::unix::fs::PermissionsExt as _;
 
-use grid::store::Identity;
+use grid::testing::store::Identity;
 
 use crate::support::{Bench, one_service};
 

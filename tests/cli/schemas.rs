@@ -32,25 +32,25 @@ fn is_current_text(name: &str, now: &str) {
 
 #[test]
 fn the_schema_of_the_declaration_is_current() {
-    is_current("mesh.schema.json", &grid::mesh::schema());
+    is_current("mesh.schema.json", &grid::testing::mesh::schema());
 }
 
 #[test]
 fn the_schema_of_the_routing_overlay_is_current() {
     is_current(
         "overlay.schema.json",
-        grid::signals::overlay::schema().as_value(),
+        grid::testing::signals::overlay::schema().as_value(),
     );
 }
 
 #[test]
 fn crd_files_are_current() {
-    use grid::kube::definitions::all_definitions;
-    use grid::kube::yaml;
-    use grid::types::{ApiGeneration, ResourceLayout};
+    use grid::testing::kube::definitions::all_definitions;
+    use grid::testing::types::yaml_document;
+    use grid::testing::types::{ApiGeneration, ResourceLayout};
     let [network, site, provider] =
         all_definitions(&ApiGeneration::default(), ResourceLayout::Flat);
-    is_current_text("inferenceproviders.crd.yaml", &yaml::document(&provider));
-    is_current_text("gridnetworks.crd.yaml", &yaml::document(&network));
-    is_current_text("gridsites.crd.yaml", &yaml::document(&site));
+    is_current_text("inferenceproviders.crd.yaml", &yaml_document(&provider));
+    is_current_text("gridnetworks.crd.yaml", &yaml_document(&network));
+    is_current_text("gridsites.crd.yaml", &yaml_document(&site));
 }

@@ -16,14 +16,14 @@ use std::sync::Arc;
 use serde::Deserialize;
 
 use declared::{Consumes, Declared, DeclaredService, NoFiles, machine, service, wants};
-use grid::compose::rules::services::Wait;
-use grid::compose::{Composer, World};
-use grid::provision::{Credential, Provision, ProvisionId, Provisions, State};
-use grid::state::Release;
-use grid::state::location::Location;
-use grid::state::manifest::{Bound, FORMAT, Grant, Grants, Manifest, ServiceManifest};
-use grid::state::sent::{Attempt, Fleet, Machine, Sent};
-use grid::types::{
+use grid::testing::compose::rules::services::Wait;
+use grid::testing::compose::{Composer, World};
+use grid::testing::provision::{Credential, Provision, ProvisionId, Provisions, State};
+use grid::testing::state::Release;
+use grid::testing::state::location::Location;
+use grid::testing::state::manifest::{Bound, FORMAT, Grant, Grants, Manifest, ServiceManifest};
+use grid::testing::state::sent::{Attempt, Fleet, Machine, Sent};
+use grid::testing::types::{
     Digest, Era, Generation, MeshName, NodeName, Salt, Secret, ServiceName, StoreId, Token,
 };
 
@@ -223,7 +223,7 @@ fn fleet(told: &Told, composed: &Composed) -> Fleet {
                 .filter(|(on, _)| on == name)
                 .map(|(_, service)| named(service))
                 .collect(),
-            unwell: grid::state::health::FailedChecks::no(),
+            unwell: grid::testing::state::health::FailedChecks::no(),
             former: Vec::new(),
             again: BTreeMap::new(),
             reloads: BTreeMap::new(),
@@ -261,7 +261,7 @@ fn compare(told: &Told, composed: &mut Composed) {
     let world = World::new(&mesh, &provisions, &fleet);
     let composer = Composer::new(&mesh, NoFiles::shared());
     for (name, machine) in &told.machines {
-        let standing = grid::push::evaluate(&composer, &world, &node(name));
+        let standing = grid::testing::push::evaluate(&composer, &world, &node(name));
         let composition = standing.composition.as_ref().unwrap();
         let services = &composition.bundle.manifest.services;
         let names: BTreeSet<ServiceName> = services.keys().cloned().collect();

@@ -3,8 +3,8 @@
 use std::fs;
 use std::path::Path;
 
-use grid::delivery::{MAX_OUTPUT_LINES, Progress};
-use grid::store::{Touch, Touched};
+use grid::testing::delivery::{MAX_OUTPUT_LINES, Progress};
+use grid::testing::store::{Touch, Touched};
 
 use crate::support::delivery::{Bed, Shell, service};
 

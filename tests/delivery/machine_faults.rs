@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 use crate::support::delivery::mount::Mount;
 use crate::support::delivery::sshd::{Sshd, runs};
 use crate::support::delivery::{Bed, Shell, failure, service, token};
-use grid::delivery::{Answer, Outcome, StepKind};
+use grid::testing::delivery::{Answer, Outcome, StepKind};
 
 crate::under_every_shell!(
     read_only_or_full_root_is_reported_and_next_send_succeeds,

@@ -5,7 +5,7 @@ use std::process::Stdio;
 
 use crate::support::delivery::sshd::{Sshd, runs};
 use crate::support::{Bench, Seen};
-use grid::store::{StoreDir, running};
+use grid::testing::store::{StoreDir, running};
 
 const RIGHT: &str = "the right words, with a ü";
 

@@ -8,10 +8,10 @@ use std::time::Duration;
 use crate::support::delivery::mount::Disk;
 use crate::support::delivery::sshd::runs;
 use crate::support::delivery::{Bed, Shell, service};
-use grid::store::{
+use grid::testing::store::{
     Change, Holder, Identity, MeshLock, MeshStore, Store as _, StoreDir, StoreLocation,
 };
-use grid::types::Digest;
+use grid::testing::types::Digest;
 use zeroize::Zeroizing;
 
 crate::under_every_shell!(

@@ -4,7 +4,7 @@ use std::fs;
 
 use crate::support::delivery::mount::Mount;
 use crate::support::delivery::{Bed, Shell, failure, grants, name, service};
-use grid::delivery::{Outcome, StepKind};
+use grid::testing::delivery::{Outcome, StepKind};
 
 crate::under_every_shell!(
     crash_at_any_point_is_recovered_by_next_query,

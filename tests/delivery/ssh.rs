@@ -18,7 +18,7 @@ use crate::support::delivery::sshd::{Sshd, free_port, runs};
 use crate::support::delivery::{Bed, bundle, failure, service};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use grid::delivery::{Answer, DeliveryEvent, Dispatch, Outcome, Progress, StepKind};
+use grid::testing::delivery::{Answer, DeliveryEvent, Dispatch, Outcome, Progress, StepKind};
 
 #[test]
 fn bundle_is_delivered_over_ssh_and_resend_transfers_nothing() {
@@ -356,7 +356,7 @@ fn missing_sudo_is_reported() {
     require!("root", "sshd");
     let sshd = Sshd::start();
     let mut bed = sshd.bed("127.0.0.1");
-    bed.become_root = Some(grid::mesh::Become::Sudo);
+    bed.become_root = Some(grid::testing::mesh::Become::Sudo);
     // A machine without sudo: the login's shell says so.
     sshd.authorize(
         "command=\"PATH=/nowhere; export PATH; exec /bin/sh -c \\\"$SSH_ORIGINAL_COMMAND\\\"\" ",

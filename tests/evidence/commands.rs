@@ -9,9 +9,9 @@ use crate::support::schema::hold;
 use crate::support::site::client::{Caller, post, report};
 use crate::support::site::{Authority, Site, until};
 use crate::support::{Bench, Seen};
-use grid::evidence::storage::FileStatusStore;
-use grid::evidence::{Epoch, OPERATION_TIMEOUT, Report, Writer};
-use grid::types::Replica;
+use grid::testing::evidence::storage::FileStatusStore;
+use grid::testing::evidence::{Epoch, OPERATION_TIMEOUT, Report, Writer};
+use grid::testing::types::Replica;
 use jiff::{SignedDuration, Timestamp};
 use serde_json::Value;
 
@@ -30,8 +30,8 @@ pub fn document(path: &Path) {
         let replica = Replica::new(&format!("gw-{number}")).unwrap();
         let report = Report::new(epoch(number), sequence, rejected, clean, replica).unwrap();
         let received = Timestamp::now() - SignedDuration::from_secs(ago);
-        let protocol = grid::evidence::Protocol::Legacy;
-        let submission = grid::evidence::Submission { report, protocol };
+        let protocol = grid::testing::evidence::Protocol::Legacy;
+        let submission = grid::testing::evidence::Submission { report, protocol };
         let outcome = writer.submit(&[submission], received, &|| OPERATION_TIMEOUT);
         assert!(outcome.failure.is_none());
     }

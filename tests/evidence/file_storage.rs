@@ -7,12 +7,12 @@ use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use crate::support::delivery::mount::Mount;
-use grid::evidence::storage::{FileStatusStore, StatusStore as _, StorageError};
-use grid::evidence::{
+use grid::testing::evidence::storage::{FileStatusStore, StatusStore as _, StorageError};
+use grid::testing::evidence::{
     Answer, Document, Epoch, Event, Failure, OPERATION_TIMEOUT, Outcome, Protocol, Report,
     Submission, Verdict, Writer,
 };
-use grid::types::Replica;
+use grid::testing::types::Replica;
 use jiff::Timestamp;
 
 /// Where a writer that is to be killed writes.

@@ -1,6 +1,6 @@
 //! Invalid datagrams, wrong clocks and oversized state.
 
-use grid::gossip::{DropReason, Keyring, MAX_DATAGRAM_BYTES};
+use grid::testing::gossip::{DropReason, Keyring, MAX_DATAGRAM_BYTES};
 
 use super::network::{Datagram, Network, PROBE};
 use crate::support::counts::CountOf as _;

@@ -1,6 +1,6 @@
 //! Joining, spreading, failure and healing. `GRID_SIM_SEED=N` selects another seed.
 
-use grid::gossip::{DropReason, Keyring};
+use grid::testing::gossip::{DropReason, Keyring};
 
 use super::network::{Network, PROBE, ROUND, address, name};
 use crate::support::counts::CountOf as _;

@@ -5,8 +5,8 @@
 
 use std::time::{Duration, Instant};
 
-use grid::gossip::DropReason;
-use grid::signals::Counts;
+use grid::testing::gossip::DropReason;
+use grid::testing::signals::Counts;
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 

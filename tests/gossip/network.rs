@@ -4,12 +4,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 
-use grid::gossip::{GossipNode, Keyring, MAX_DATAGRAM_BYTES};
-use grid::signals::clock::MonotonicMs;
-use grid::signals::measure::{Load, Measured, Signals};
-use grid::signals::observation::Observation;
-use grid::signals::{EpochMs, Moment};
-use grid::types::{NodeName, ProviderName, SignalMode, Strategy, SwimSettings};
+use grid::testing::gossip::{GossipNode, Keyring, MAX_DATAGRAM_BYTES};
+use grid::testing::signals::clock::MonotonicMs;
+use grid::testing::signals::measure::{Load, Measured, Signals};
+use grid::testing::signals::observation::Observation;
+use grid::testing::signals::{EpochMs, Moment};
+use grid::testing::types::{NodeName, ProviderName, SignalMode, Strategy, SwimSettings};
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 

@@ -7,9 +7,9 @@ use std::path::{Path, PathBuf};
 
 use crate::support::delivery::sshd::{Login, Sshd, runs};
 use crate::support::delivery::{Bed, Service, Shell, service};
-use grid::delivery::StepKind;
-use grid::kinds::{ExecOptions, Script, UserName};
-use grid::types::Command;
+use grid::testing::delivery::StepKind;
+use grid::testing::kinds::{ExecOptions, Script, UserName};
+use grid::testing::types::Command;
 
 crate::under_every_shell!(
     list_is_loaded_and_checked_as_declared_user,

@@ -7,7 +7,7 @@ mod rabbitmq;
 mod rotation_age;
 mod scripts;
 
-use grid::kinds::{Connection, Endpoint, Owner, Provider, Script};
+use grid::testing::kinds::{Connection, Endpoint, Owner, Provider, Script};
 
 /// The scripts for a server on the default port of the loopback address.
 fn load_and_check(provider: &Provider, owner: Owner<'_>) -> [Script; 2] {

@@ -4,8 +4,8 @@
 use std::io::Write as _;
 use std::process::{Command, Stdio};
 
-use grid::kinds::{NAMES, Owner, Provider};
-use grid::types::{MeshName, ServiceName};
+use grid::testing::kinds::{NAMES, Owner, Provider};
+use grid::testing::types::{MeshName, ServiceName};
 
 use crate::kinds::load_and_check;
 use crate::support::requirements::conda_program;

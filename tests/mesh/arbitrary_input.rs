@@ -1,7 +1,7 @@
 //! Property tests: no input makes loading or editing panic.
 
-use grid::mesh::{Selector, set_nodes};
-use grid::types::ServiceName;
+use grid::testing::mesh::{Selector, set_nodes};
+use grid::testing::types::ServiceName;
 use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::sample::{Index, select};

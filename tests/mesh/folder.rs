@@ -1,7 +1,7 @@
 //! Fixtures for loading declarations.
 
 use camino::Utf8Path;
-use grid::mesh::{Diagnostics, Loaded, load};
+use grid::testing::mesh::{Diagnostics, Loaded, load};
 
 /// A temporary directory with a declaration.
 pub struct Folder {

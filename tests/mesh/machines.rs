@@ -1,6 +1,6 @@
 //! Errors in machine declarations.
 
-use grid::mesh::Become;
+use grid::testing::mesh::Become;
 
 use super::folder::{Folder, errors};
 

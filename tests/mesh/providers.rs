@@ -1,6 +1,6 @@
 //! Errors in `provides`.
 
-use grid::types::ServiceName;
+use grid::testing::types::ServiceName;
 
 use super::folder::{Folder, MACHINES, errors_in, is_right};
 
@@ -27,7 +27,7 @@ provides = { kind = "rabbitmq" }
         runs("a").via.unwrap().words(),
         ["podman", "exec", "-i", "it's"]
     );
-    assert_eq!(runs("b"), grid::kinds::ExecOptions::default());
+    assert_eq!(runs("b"), grid::testing::kinds::ExecOptions::default());
     let wrong = r#"
 [services.a]
 provides = { kind = "rabbitmq", as = "a b" }

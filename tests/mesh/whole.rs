@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use grid::mesh::{Become, CourierKind, DiagnosticKind, Limits, Move};
-use grid::types::NodeName;
+use grid::testing::mesh::{Become, CourierKind, DiagnosticKind, Limits, Move};
+use grid::testing::types::NodeName;
 
 use super::folder::{Folder, MACHINES, errors, good};
 

@@ -4,17 +4,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use camino::Utf8PathBuf;
-use grid::cli::sources::FsSources;
-use grid::compose::rules::identities::blocking;
-use grid::delivery::{DeliveryEvent, Dispatch, Gate, QueryRequest, SendRequest};
-use grid::mesh::{Loaded, Mesh};
-use grid::provision::days_left;
-use grid::push::{
+use grid::testing::cli::sources::FsSources;
+use grid::testing::compose::rules::identities::blocking;
+use grid::testing::delivery::{DeliveryEvent, Dispatch, Gate, QueryRequest, SendRequest};
+use grid::testing::mesh::{Loaded, Mesh};
+use grid::testing::provision::days_left;
+use grid::testing::push::{
     DeployOptions, DryRunDispatch, Event, Named, Ports, PushOptions, Report, Verdict, push_with,
 };
-use grid::signals::site::{Peers, Site};
-use grid::store::{Change, MemoryStore, Store as _, SystemRandom};
-use grid::types::{Digest, Era, NodeName, StoreId};
+use grid::testing::signals::site::{Peers, Site};
+use grid::testing::store::{Change, MemoryStore, Store as _, SystemRandom};
+use grid::testing::types::{Digest, Era, NodeName, StoreId};
 use jiff::ToSpan as _;
 use jiff::civil::{Date, date};
 
@@ -33,7 +33,7 @@ impl Dispatch for Machines {
                 before.into_values().map(|b| (Digest::of(&b), b)).collect();
             for file in parcel.bundle.manifest.files() {
                 let bytes = match parcel.bundle.contents.get(&file.sha256) {
-                    Some(grid::state::bundle::Content::Bytes(bytes)) => bytes.to_vec(),
+                    Some(grid::testing::state::bundle::Content::Bytes(bytes)) => bytes.to_vec(),
                     _ => by_digest[&file.sha256].clone(),
                 };
                 held.insert(file.path.to_string(), bytes);
@@ -80,7 +80,7 @@ impl Bed {
     }
 
     fn load(&self) -> Loaded {
-        let loaded = grid::mesh::load(&self.folder);
+        let loaded = grid::testing::mesh::load(&self.folder);
         loaded.unwrap_or_else(|wrong| panic!("{wrong:?}"))
     }
 
@@ -120,7 +120,7 @@ impl Bed {
             sources: Arc::new(FsSources::for_declaration(
                 self.folder.clone(),
                 &loaded,
-                Box::new(|| Err(grid::store::IdentityError::NoHome)),
+                Box::new(|| Err(grid::testing::store::IdentityError::NoHome)),
             )),
             chance: &mut SystemRandom,
             gate: Gate::default(),
@@ -413,7 +413,7 @@ fn site_with_external_certificate_gets_config_and_blocks_renewals() {
     let state = bed.store.load().unwrap();
     // Until it has its own, its peers admit what it was given.
     let (pins, _) =
-        grid::compose::rules::identities::pins(&state.world(&mesh), &mesh.nodes["cygnus"]);
+        grid::testing::compose::rules::identities::pins(&state.world(&mesh), &mesh.nodes["cygnus"]);
     assert_eq!(pins.len(), 2);
     assert!(pins.iter().any(|pin| grids.contains(&pin.to_string())));
     bed.push(TODAY);
@@ -456,14 +456,18 @@ fn external_cas_are_trusted_alongside_mesh_ca() {
     // One that is past the bound is refused whole, although it begins with certificates.
     let past = other.cert.pem().repeat(200);
     std::fs::write(bed.folder.join("ca.pem"), past).unwrap();
-    let refused = grid::mesh::load(&bed.folder).unwrap_err().to_string();
+    let refused = grid::testing::mesh::load(&bed.folder)
+        .unwrap_err()
+        .to_string();
     assert!(
         refused.contains("file is larger than 65536 bytes"),
         "{refused}"
     );
     for wrong in ["", "x", &other.signing_key.serialize_pem()] {
         std::fs::write(bed.folder.join("ca.pem"), wrong).unwrap();
-        let refused = grid::mesh::load(&bed.folder).unwrap_err().to_string();
+        let refused = grid::testing::mesh::load(&bed.folder)
+            .unwrap_err()
+            .to_string();
         assert!(
             refused.contains("ca.pem: file must contain one or more certificates"),
             "{refused}"
@@ -476,7 +480,9 @@ fn external_identity_requires_certificate_key_and_pins() {
     let bed = Bed::new(POLL);
     let refused = |more: &str| {
         bed.declare(POLL, more);
-        grid::mesh::load(&bed.folder).unwrap_err().to_string()
+        grid::testing::mesh::load(&bed.folder)
+            .unwrap_err()
+            .to_string()
     };
     let without = refused("site = { certificate = \"/a\", key = \"/b\" }");
     assert!(without.contains("add `pins = "), "{without}");
@@ -528,8 +534,8 @@ fn settings_and_metric_mappings_reach_every_site() {
         assert_eq!(watched.maps[0].metric.as_str(), "rabbitmq_queue_messages");
         assert_eq!(
             watched.score.to_owned(),
-            grid::types::Strategy::QueueDepth {
-                capacity: grid::types::Capacity::new(100.0).unwrap()
+            grid::testing::types::Strategy::QueueDepth {
+                capacity: grid::testing::types::Capacity::new(100.0).unwrap()
             }
         );
     }

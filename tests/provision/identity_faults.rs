@@ -10,20 +10,22 @@ use std::sync::Arc;
 
 use crate::support::requirements::by_tier;
 use camino::Utf8PathBuf;
-use grid::cli::sources::FsSources;
-use grid::compose::rules::identities::in_use;
-use grid::delivery::{
+use grid::testing::cli::sources::FsSources;
+use grid::testing::compose::rules::identities::in_use;
+use grid::testing::delivery::{
     Answer, Applied, DeliveryEvent, Dispatch, FailedStep, Failure, Gate, Outcome, QueryRequest,
     RemoteState, SendRequest,
 };
-use grid::mesh::{Loaded, Mesh};
-use grid::provision::Need;
-use grid::push::{DeployOptions, Event, Named, Ports, PushOptions, Report, Verdict, push_with};
-use grid::signals::site::Peers;
-use grid::state::Release;
-use grid::state::bundle::Content;
-use grid::store::{Change, MemoryStore, Store as _, SystemRandom};
-use grid::types::{Digest, Era, NodeName, StoreId, Token};
+use grid::testing::mesh::{Loaded, Mesh};
+use grid::testing::provision::Need;
+use grid::testing::push::{
+    DeployOptions, Event, Named, Ports, PushOptions, Report, Verdict, push_with,
+};
+use grid::testing::signals::site::Peers;
+use grid::testing::state::Release;
+use grid::testing::state::bundle::Content;
+use grid::testing::store::{Change, MemoryStore, Store as _, SystemRandom};
+use grid::testing::types::{Digest, Era, NodeName, StoreId, Token};
 use jiff::ToSpan as _;
 use jiff::civil::{Date, date};
 use proptest::prelude::*;
@@ -314,7 +316,7 @@ impl History {
             }
         }
         std::fs::write(self.folder.join("mesh.toml"), text).unwrap();
-        grid::mesh::load(&self.folder).unwrap()
+        grid::testing::mesh::load(&self.folder).unwrap()
     }
 
     fn push(&mut self) -> Report {
@@ -334,7 +336,7 @@ impl History {
             sources: Arc::new(FsSources::for_declaration(
                 self.folder.clone(),
                 &loaded,
-                Box::new(|| Err(grid::store::IdentityError::NoHome)),
+                Box::new(|| Err(grid::testing::store::IdentityError::NoHome)),
             )),
             chance: &mut SystemRandom,
             gate: Gate::default(),

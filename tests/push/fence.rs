@@ -316,7 +316,7 @@ fn lie(bench: &Bench) {
     services["evil"] = provider;
     services["user"] = consumer;
     let bytes = manifest.to_string();
-    let digest = grid::types::Digest::of(bytes.as_bytes()).to_string();
+    let digest = grid::testing::types::Digest::of(bytes.as_bytes()).to_string();
     let release = format!("releases/{digest}");
     std::fs::create_dir(root.join(&release)).unwrap();
     for (file, text) in [

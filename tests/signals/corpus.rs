@@ -6,14 +6,15 @@ use std::path::Path;
 
 use proptest::prelude::*;
 
-use grid::signals::contract::{Accepted, MAX_AGE_MS, scrape};
-use grid::signals::exposition::{Item, Limits, Reader};
-use grid::signals::query::Query;
-use grid::signals::reading;
-use grid::signals::reading::ResponseError;
-use grid::signals::response::respond;
-use grid::signals::{EpochMs, ProviderName};
-use grid::types::NodeName;
+use grid::testing::signals::EpochMs;
+use grid::testing::signals::contract::{Accepted, MAX_AGE_MS, scrape};
+use grid::testing::signals::exposition::{Item, Limits, Reader};
+use grid::testing::signals::query::Query;
+use grid::testing::signals::reading;
+use grid::testing::signals::reading::ResponseError;
+use grid::testing::signals::response::respond;
+use grid::testing::types::NodeName;
+use grid::testing::types::ProviderName;
 
 const NOW: EpochMs = EpochMs::new(784_111_777_000);
 

@@ -2,7 +2,7 @@
 
 use crate::support::Bench;
 use base64::Engine as _;
-use grid::types::Digest;
+use grid::testing::types::Digest;
 use serde_json::Value;
 
 /// Two local machines, of which atlas says all that a resource has room for.

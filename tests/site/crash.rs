@@ -7,8 +7,8 @@ use std::thread::JoinHandle;
 
 use crate::support::site::client::{Caller, post, report};
 use crate::support::site::{Authority, Certified, Site, until};
-use grid::evidence::{Document, Epoch, Report};
-use grid::types::Replica;
+use grid::testing::evidence::{Document, Epoch, Report};
+use grid::testing::types::Replica;
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 

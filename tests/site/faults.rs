@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use crate::support::delivery::mount::Mount;
 use crate::support::site::client::{Caller, get, post, report};
 use crate::support::site::{Authority, Provider, Site, until};
-use grid::evidence::{Document, Reason};
+use grid::testing::evidence::{Document, Reason};
 
 const EPOCH: &str = "0123456789abcdef0123456789abcdef";
 const OTHER: &str = "fedcba9876543210fedcba9876543210";

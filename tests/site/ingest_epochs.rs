@@ -8,8 +8,10 @@ use std::net::SocketAddr;
 use crate::evidence::ledger::model::{Model, Row, Said, Stands, Why};
 use crate::support::site::client::{Caller, post};
 use crate::support::site::{Authority, Certified, Site, until};
-use grid::evidence::storage::FileStatusStore;
-use grid::evidence::{ClearOutcome, Document, Epoch, EvidenceState, OPERATION_TIMEOUT, Writer};
+use grid::testing::evidence::storage::FileStatusStore;
+use grid::testing::evidence::{
+    ClearOutcome, Document, Epoch, EvidenceState, OPERATION_TIMEOUT, Writer,
+};
 use jiff::Timestamp;
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
@@ -280,10 +282,10 @@ fn random_histories_of_eight_processes_match_model() {
     }
     let reason = document.condition().reason();
     let why = match all.condition(0) {
-        Why::Rejected => grid::evidence::Reason::Rejected,
-        Why::NoReports => grid::evidence::Reason::NoReports,
-        Why::Stale => grid::evidence::Reason::Stale,
-        Why::Clean => grid::evidence::Reason::Clean,
+        Why::Rejected => grid::testing::evidence::Reason::Rejected,
+        Why::NoReports => grid::testing::evidence::Reason::NoReports,
+        Why::Stale => grid::testing::evidence::Reason::Stale,
+        Why::Clean => grid::testing::evidence::Reason::Clean,
     };
     assert_eq!(reason, why);
     for what in [

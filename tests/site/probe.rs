@@ -196,7 +196,7 @@ fn an_older_daemon_is_judged_by_the_fields_that_it_writes() {
         .unwrap()
         .retain(|key, _| !["faults", "reached_peers"].contains(&key.as_str()));
     std::fs::remove_file(atlas.state("overlay.json")).unwrap();
-    let state = grid::site::StateDir::open(&atlas.state("")).unwrap();
+    let state = grid::testing::site::StateDir::open(&atlas.state("")).unwrap();
     let _lock = state.hold("status.json", &status).unwrap();
     assert_has(
         &bench.grid(PROBE).exits(6).all(),

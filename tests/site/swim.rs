@@ -148,7 +148,7 @@ fn polling_works_while_the_udp_port_is_taken_and_swim_starts_once_it_is_free() {
     wait_for_depth(&atlas, Some(3.0));
     wait_for_problem(&atlas, "failed to bind UDP port 17946");
     wait_until_crossing(&atlas);
-    grid::site::checked_status(&atlas.config()).unwrap();
+    grid::testing::site::checked_status(&atlas.config()).unwrap();
     drop(taken);
     wait_for_metric(&atlas, "grid_swim_members");
 }

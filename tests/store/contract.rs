@@ -4,13 +4,13 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use grid::state::sent::Machine;
-use grid::store::{
+use grid::testing::state::sent::Machine;
+use grid::testing::store::{
     Change, Holder, Identity, MeshStore, Store as _, StoreDir, StoreError, StoreLocation, Touch,
     Touched,
 };
-use grid::types::StoreUrl;
-use grid::types::{Digest, NodeName};
+use grid::testing::types::StoreUrl;
+use grid::testing::types::{Digest, NodeName};
 use jiff::Timestamp;
 
 use super::etcd::server::Etcd;
@@ -58,8 +58,11 @@ impl Fixture {
 
     fn identity(&self) -> Identity {
         Identity::read(
-            &grid::store::default_path(Some(self.bench.path("../config").as_os_str()), None)
-                .unwrap(),
+            &grid::testing::store::default_path(
+                Some(self.bench.path("../config").as_os_str()),
+                None,
+            )
+            .unwrap(),
         )
         .unwrap()
     }

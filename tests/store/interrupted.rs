@@ -55,7 +55,7 @@ pub fn assert_resumes(f: &Fixture) {
 pub fn assert_delivers_the_granted_secret(f: &Fixture) {
     let granted = f.bench.read("machines/atlas/accounts");
     f.grid("push --behind --wait").exits(0);
-    assert!(
-        granted.contains(&grid::types::Digest::of(f.bench.read(PASSWORD).as_bytes()).to_string())
-    );
+    assert!(granted.contains(
+        &grid::testing::types::Digest::of(f.bench.read(PASSWORD).as_bytes()).to_string()
+    ));
 }

@@ -379,7 +379,7 @@ fn a_removed_key_returns_only_by_readmission() {
 #[test]
 fn a_removal_that_only_the_journal_records_counts_too() {
     slow!();
-    use grid::store::{Change, Store as _};
+    use grid::testing::store::{Change, Store as _};
     let carol = Person::new();
     let f = super::contract::Fixture::new(None);
     f.grid("push --all").exits(0);

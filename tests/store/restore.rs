@@ -54,7 +54,7 @@ fn generation(f: &Fixture) -> String {
 fn accepts(f: &Fixture, password: &str) -> bool {
     f.bench
         .read("machines/atlas/accounts")
-        .contains(&grid::types::Digest::of(password.as_bytes()).to_string())
+        .contains(&grid::testing::types::Digest::of(password.as_bytes()).to_string())
 }
 
 #[test]

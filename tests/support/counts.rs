@@ -1,6 +1,6 @@
 //! Reads one count of a daemon's metrics.
 
-use grid::signals::counts::Counts;
+use grid::testing::signals::counts::Counts;
 
 pub trait CountOf<R> {
     fn of(&self, reason: R) -> u64;

@@ -38,7 +38,7 @@ impl Bench {
         bench.file("mesh.toml", mesh_toml);
         // `grid init` would write the same file, but takes a tenth of a second in a debug build.
         let identity = bench.dir.path().join("config/grid/identity.txt");
-        grid::store::Identity::generate()
+        grid::testing::store::Identity::generate()
             .write_new(&identity, jiff::Timestamp::now())
             .unwrap();
         bench

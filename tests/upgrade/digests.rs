@@ -1,7 +1,7 @@
 //! The digests that a store, a backup or a machine keeps. A change would end a rollback, repeat a build or restart a
 //! service. b5e7444a computed every expected value, so never update one.
 
-use grid::types::Digest;
+use grid::testing::types::Digest;
 
 use super::Fixture;
 use super::keys::{import, unpack};

@@ -3,7 +3,7 @@
 //!
 //! The fixture has no machines, so these tests run only commands that contact none.
 
-use grid::store::{Holder, Identity, MeshStore, Store as _, StoreDir, StoreLocation};
+use grid::testing::store::{Holder, Identity, MeshStore, Store as _, StoreDir, StoreLocation};
 
 use super::Fixture;
 

@@ -4,10 +4,9 @@ use clap::{Args, ValueEnum};
 
 use crate::cli::context::Context;
 use crate::cli::exit::Exit;
-use crate::cli::view::MachineState;
 use crate::cli::view::graph::{GraphMachine, GraphView};
 use crate::compose::Composer;
-use crate::ops::status::evaluate;
+use crate::ops::status::{MachineState, evaluate};
 
 /// Arguments of `grid graph`.
 #[derive(Debug, Args)]

@@ -44,7 +44,7 @@ use super::Result;
 use super::context::Context;
 use super::exit::CommandError;
 
-pub use completions::{Shell, completions};
+pub use completions::Shell;
 pub use library::Push;
 pub use man::pages as man_pages;
 pub(super) use trust::fingerprint_hint;

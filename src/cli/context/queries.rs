@@ -9,10 +9,10 @@ use super::{Context, Reading};
 use crate::cli::exit::CommandError;
 use crate::cli::output::phrases::short_list;
 use crate::cli::ui::{Line, TextStyle, Ui};
-use crate::cli::view::FailureView;
 use crate::delivery::inspect::ProbeDetails;
 use crate::delivery::{CourierSettings, Couriers, Failure, Gate, ProbeResult};
 use crate::mesh::Loaded;
+use crate::ops::failure::FailureView;
 use crate::ops::status::probe::{Probe, inspect};
 use crate::types::NodeName;
 

@@ -4,8 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::phrases::short_list;
 use super::ui::{Line, TextStyle};
+use crate::compose::rules::rollouts::LeaderState;
 use crate::mesh::Mesh;
-use crate::push::{HeldService, LeaderState, RolloutStatus, unreached_balancer};
+use crate::push::{HeldService, RolloutStatus, unreached_balancer};
 use crate::state::deployment::Halt;
 use crate::types::{NodeName, ServiceName};
 

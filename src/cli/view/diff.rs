@@ -1,7 +1,7 @@
 //! The result of `grid diff`.
 
-use super::FailureView;
 use crate::ops::diff::FileDiff;
+use crate::ops::failure::FailureView;
 use crate::types::NodeName;
 
 /// The differences between the last releases sent and the next ones or, with `--remote`, the machines' files.

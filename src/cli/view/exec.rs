@@ -1,6 +1,6 @@
 //! The output of `grid exec --json`.
 
-use super::FailureView;
+use crate::ops::failure::FailureView;
 use crate::types::NodeName;
 
 /// One line of `grid exec --json`. Each machine's last event is `exited` or `failed`.

@@ -2,9 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::MachineState;
 use crate::mesh::Mesh;
-use crate::ops::status::NodeStatus;
+use crate::ops::status::{MachineState, NodeStatus};
 use crate::types::{MeshName, NodeName, ServiceName};
 
 /// The machines and services of a mesh.

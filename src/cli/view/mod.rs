@@ -34,19 +34,15 @@ pub use evidence::{
 pub(crate) use evidence::{SiteEvidenceView, SitesEvidenceView};
 pub(crate) use history::HistoryView;
 pub use history::{HistoryEntry, UnfinishedPush};
-pub use problem::{FailureView, FenceView, ProblemView};
 pub(crate) use provisions::{GenerationView, ProvisionView, ProvisionsView};
+pub use push::PushEvent;
 pub(crate) use push::PushOutput;
-pub use push::{AppliedView, PushEvent};
-pub use signals::{SignalView, SignalsView, SiteDiffView, SiteEffect, SitesDiffView};
+pub use signals::{SignalView, SignalsView, SitesDiffView};
 pub(crate) use status::StatusView;
-pub use status::{
-    AuthorityView, CurrentView, DriftView, FencedView, LastPushView, MachineState, MachineView,
-    ProbeView,
-};
+pub use status::{AuthorityView, FencedView, LastPushView, MachineView};
 pub(crate) use store::StoreView;
-pub use summary::{HeldView, PushSummary};
-pub use waiting::{BlockerView, WaitView, WaitingView};
+pub use summary::PushSummary;
+pub use waiting::WaitingView;
 
 /// Builds the serialization schema, in which fields that are omitted when empty are optional.
 fn output_schema<T: schemars::JsonSchema>() -> schemars::Schema {

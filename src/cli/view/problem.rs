@@ -1,6 +1,6 @@
 //! Machine failures in `grid push --json`.
 
-pub use crate::ops::failure::FailureView;
+use crate::ops::failure::FailureView;
 use crate::push::{FenceOwner, Problem};
 
 /// Why a machine failed in a push.

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use super::FailureView;
 pub(crate) use crate::delivery::inspect::MachineSetAside;
+use crate::ops::failure::FailureView;
 use crate::types::NodeName;
 
 /// The files that pushes set aside.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-pub use crate::ops::sites::{SiteDiffView, SiteEffect};
+use crate::ops::sites::SiteDiffView;
 use crate::types::NodeName;
 
 /// The signals served by a site.

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-pub use crate::compose::error::KindChange;
+use crate::compose::error::KindChange;
 use crate::compose::sources::SourceError;
 use crate::compose::{ComposeError, World};
 use crate::kinds::{Provider, Wants};

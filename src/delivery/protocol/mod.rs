@@ -10,7 +10,7 @@ mod patch;
 pub(super) mod plan;
 pub(super) mod prepared;
 pub(super) mod query;
-pub(super) mod reader;
+pub(crate) mod reader;
 mod request;
 pub(super) mod send;
 mod step_inputs;

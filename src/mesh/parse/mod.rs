@@ -27,7 +27,7 @@ pub(super) mod names;
 mod persist;
 pub(super) mod provider_options;
 mod provider_tls;
-pub(super) mod raw;
+pub(crate) mod raw;
 pub(super) mod read_error;
 pub(super) mod reader;
 pub(super) mod renamed;

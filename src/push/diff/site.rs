@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use crate::compose::site::{AUTHORITIES, CERTIFICATE, KEY, PEERS};
+use crate::signals::site::{AUTHORITIES, CERTIFICATE, KEY, PEERS};
 use crate::state::manifest::Manifest;
 use crate::types::ReleasePath;
 

@@ -2,7 +2,7 @@
 
 pub(super) mod deployments;
 pub(super) mod migrations;
-pub(super) mod rollback;
+pub(crate) mod rollback;
 mod waves;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,5 +1,7 @@
 use super::*;
-use crate::types::{HostError, UrlError};
+use crate::types::host::HostError;
+use crate::types::settings::Milliseconds;
+use crate::types::url::UrlError;
 
 fn site() -> Site {
     Site::new(

@@ -11,7 +11,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::signals::catalog::{REFUSED, UP};
 use crate::signals::contract::{Accepted, MAX_AGE_MS};
 use crate::signals::ranking::Placement;
-use crate::signals::{EpochMs, MetricName, Row};
+use crate::signals::{EpochMs, Row};
+use crate::types::MetricName;
 
 const MAX_NAMES: usize = 64;
 const MAX_ROWS: usize = 4095;

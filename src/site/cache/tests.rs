@@ -81,7 +81,7 @@ fn the_overlay_has_scores_under_gossip_and_none_under_poll() {
         NodeName::new("atlas").unwrap(),
     );
     let watch = Watch {
-        strategy: crate::signals::score::Strategy::KvCachePressure,
+        strategy: crate::types::Strategy::KvCachePressure,
         ..Watch::default()
     };
     let watches = BTreeMap::from([(pool, watch)]);

@@ -8,7 +8,6 @@ use tokio::time::timeout;
 use zeroize::Zeroizing;
 
 use super::dial::{Dial, PollError};
-use crate::signals::ProviderName;
 use crate::signals::local;
 use crate::signals::site::Pins;
 use crate::site::SIGNALS_PATH;
@@ -16,7 +15,7 @@ use crate::site::tls::credentials::Credentials;
 use crate::site::tls::identity::{Identity, IdentityError, authorities};
 use crate::site::tls::trust::TrustStore;
 use crate::types::runtime::block_on;
-use crate::types::{NodeName, PeerHost, PeerTrust};
+use crate::types::{NodeName, PeerHost, PeerTrust, ProviderName};
 
 /// Timeout for the whole request, including DNS resolution.
 const TIMEOUT: Duration = Duration::from_secs(10);

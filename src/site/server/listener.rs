@@ -23,10 +23,10 @@ use tokio_rustls::server::TlsStream;
 
 use super::handler::{Handler, Session, closing};
 use super::write_timeout::WriteTimeout;
-use crate::signals::site::Settings;
 use crate::site::admission::{Admission, LimitExceeded, STALL_AGE, Slot};
 use crate::site::metrics::{Counter, Metrics};
 use crate::site::tls::credentials::Credentials;
+use crate::types::Settings;
 
 /// Length of the kernel's accept queue.
 const BACKLOG: u32 = 1024;

@@ -6,7 +6,7 @@ use std::net::{TcpListener, TcpStream};
 use std::process::Command;
 use std::sync::{Arc, Mutex, MutexGuard};
 
-use grid::types::Digest;
+use grid::testing::types::Digest;
 
 const PYTHON_INDEX: &str = "/github/versions/main/v1/python-build-standalone.ndjson";
 

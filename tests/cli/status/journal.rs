@@ -1,6 +1,8 @@
 //! The parts of the journal that `grid status` and `grid history --node` search.
 
-use grid::store::{Change, Entry, Holder, Identity, MeshLock, MeshStore, Store as _, StoreDir};
+use grid::testing::store::{
+    Change, Entry, Holder, Identity, MeshLock, MeshStore, Store as _, StoreDir,
+};
 
 use super::{assert_in_order, push_build, shop};
 use crate::support::Bench;
@@ -8,9 +10,10 @@ use crate::support::Bench;
 /// Journals `count` commands that concern no machine.
 fn lengthen_journal(bench: &Bench, count: usize) {
     let config = bench.path("../config");
-    let identity =
-        Identity::read(&grid::store::default_path(Some(config.as_os_str()), None).unwrap())
-            .unwrap();
+    let identity = Identity::read(
+        &grid::testing::store::default_path(Some(config.as_os_str()), None).unwrap(),
+    )
+    .unwrap();
     let holder = Holder::here("maria", "test", jiff::Timestamp::now());
     let lock = MeshLock::take(
         &StoreDir::beside(&bench.mesh),

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use grid::delivery::{Outcome, Progress, StepKind};
+use grid::testing::delivery::{Outcome, Progress, StepKind};
 
 use crate::support::delivery::{Bed, Shell, failure, name, service};
 use crate::under_every_shell;

@@ -8,7 +8,7 @@ use crate::support::Bench;
 use crate::support::delivery::mount::Mount;
 use crate::support::delivery::sshd::runs;
 use crate::support::delivery::{Bed, Shell, service};
-use grid::delivery::{Answer, Outcome};
+use grid::testing::delivery::{Answer, Outcome};
 
 #[test]
 fn rollback_works_on_an_exhausted_file_system_and_frees_the_failed_version() {

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use grid::delivery::{Outcome, StepKind};
+use grid::testing::delivery::{Outcome, StepKind};
 
 use crate::support::delivery::{Bed, Service, Shell, failure, grants, name, service, token};
 use crate::under_every_shell;
@@ -75,7 +75,7 @@ fn failed_apply_rolls_back_and_keeps_newer_grant_list(shell: Shell) {
     // A send of the old release, as after an undone edit, returns to its list.
     let mut same = bed.parcel(crate::support::delivery::bundle(&[service("x")]));
     let manifest = bed.base.clone().unwrap();
-    same.bundle = std::sync::Arc::new(grid::state::bundle::Bundle {
+    same.bundle = std::sync::Arc::new(grid::testing::state::bundle::Bundle {
         digest: manifest.digest(),
         manifest,
         contents: std::collections::BTreeMap::new(),

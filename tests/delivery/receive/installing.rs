@@ -3,8 +3,8 @@
 use std::fs;
 use std::path::Path;
 
-use grid::delivery::{Outcome, StepKind};
-use grid::types::AbsolutePath;
+use grid::testing::delivery::{Outcome, StepKind};
+use grid::testing::types::AbsolutePath;
 
 use crate::support::delivery::{Bed, Service, Shell, bundle, service};
 use crate::under_every_shell;

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use grid::delivery::{Outcome, StepKind};
+use grid::testing::delivery::{Outcome, StepKind};
 
 use crate::support::delivery::{Bed, Service, Shell, bundle, name, service};
 use crate::under_every_shell;

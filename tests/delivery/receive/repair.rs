@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use grid::delivery::{Outcome, StepKind};
+use grid::testing::delivery::{Outcome, StepKind};
 
 use crate::support::delivery::{Bed, Shell, bundle, name, service};
 use crate::under_every_shell;
@@ -162,7 +162,8 @@ fn receipt_distinguishes_loaded_from_applied_services(shell: Shell) {
         broker(&["app", "more"], "1"),
         broker(&["app", "more"], "2"),
     );
-    let told = |applied: grid::delivery::Applied| (applied.loaded.len(), applied.applied.len());
+    let told =
+        |applied: grid::testing::delivery::Applied| (applied.loaded.len(), applied.applied.len());
     assert_eq!(told(bed.applied(&[first])), (1, 1));
     assert_eq!(told(bed.applied(&[listed])), (1, 0));
     assert_eq!(told(bed.applied(std::slice::from_ref(&edited))), (1, 1));
@@ -220,7 +221,10 @@ fn directory_in_place_of_current_symlink_is_left_alone(shell: Shell) {
         "{failure:?}"
     );
     assert!(bed.current().join("somebody's").exists());
-    assert!(matches!(bed.answer(), grid::delivery::Answer::Unknown(_)));
+    assert!(matches!(
+        bed.answer(),
+        grid::testing::delivery::Answer::Unknown(_)
+    ));
 }
 
 fn take_over_reapplies_release_that_is_still_on_disk(shell: Shell) {

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use grid::delivery::{Outcome, StepKind};
+use grid::testing::delivery::{Outcome, StepKind};
 
 use crate::support::delivery::{Bed, Shell, failure, service, token};
 use crate::under_every_shell;
@@ -148,7 +148,7 @@ fn source_changed_during_send_is_reported() {
         crate::support::delivery::bundle(&[service("app").file("a", "what was composed")]);
     let from = camino::Utf8PathBuf::from_path_buf(from).unwrap();
     for content in bundle.contents.values_mut() {
-        *content = grid::state::bundle::Content::Source(from.clone());
+        *content = grid::testing::state::bundle::Content::Source(from.clone());
     }
     fs::write(&from, "what is there now").unwrap();
     let parcel = bed.parcel(bundle.clone());

@@ -6,8 +6,8 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use grid::delivery::{AssetReports, AssetScript, SendHook, SendRequest, StepKind, Target};
-use grid::types::ServiceName;
+use grid::testing::delivery::{AssetReports, AssetScript, SendHook, SendRequest, StepKind, Target};
+use grid::testing::types::ServiceName;
 
 use super::directories::mesh;
 use crate::support::delivery::{Bed, Shell, name, service};

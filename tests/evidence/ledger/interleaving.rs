@@ -2,11 +2,11 @@
 
 mod compared;
 
-use grid::evidence::{
+use grid::testing::evidence::{
     ClearOutcome, Condition, ConflictReason, Document, Epoch, EvidenceState, Ledger, Report,
     Status, Verdict,
 };
-use grid::types::Replica;
+use grid::testing::types::Replica;
 use jiff::Timestamp;
 use proptest::prelude::*;
 
@@ -304,9 +304,11 @@ impl Interleaving {
                 why: ConflictReason::Decreased,
             },
         };
-        let verdict = self
-            .ledger
-            .apply(&report, grid::evidence::Protocol::Legacy, stamp(self.now));
+        let verdict = self.ledger.apply(
+            &report,
+            grid::testing::evidence::Protocol::Legacy,
+            stamp(self.now),
+        );
         prop_assert_eq!(verdict, expected, "{:?}", said);
         prop_assert_eq!(verdict.status(), row.status());
         if let Some((epoch, stood)) = self.model.made_room {

@@ -5,8 +5,8 @@ use std::io::Write as _;
 use std::path::PathBuf;
 use std::process::{Command, Output, Stdio};
 
-use grid::kinds::{Account, Connection, Endpoint, Owner, Script, Wants};
-use grid::types::{Era, Generation, MeshName, Salt, Secret, ServiceName};
+use grid::testing::kinds::{Account, Connection, Endpoint, Owner, Script, Wants};
+use grid::testing::types::{Era, Generation, MeshName, Salt, Secret, ServiceName};
 
 use super::broker::Broker;
 use super::client::{Held, amqp};

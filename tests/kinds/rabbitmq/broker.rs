@@ -6,7 +6,7 @@ use std::net::TcpListener;
 use std::path::PathBuf;
 use std::process::{Child, ChildStdin, Command, Stdio};
 
-use grid::kinds::Provider;
+use grid::testing::kinds::Provider;
 
 /// The busybox applets that stand for what the scripts call.
 pub const APPLETS: [&str; 10] = [

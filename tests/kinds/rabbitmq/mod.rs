@@ -16,8 +16,8 @@ use std::fs;
 use std::process::Command;
 use std::time::Instant;
 
-use grid::kinds::{Provider, Script};
-use grid::types::{MeshName, ServiceName};
+use grid::testing::kinds::{Provider, Script};
+use grid::testing::types::{MeshName, ServiceName};
 
 use crate::kinds::load_and_check;
 use crate::support::requirements::exhaustive;
@@ -418,7 +418,7 @@ fn unreached(bed: &Bed<'_>, rabbitmqctl: &[&str]) -> (String, String) {
     assert!(!said.contains('\u{1b}'), "{said}");
     let lines: Vec<String> = said.lines().map(str::to_owned).collect();
     assert!(lines.len() <= 22, "{said}");
-    let hint = grid::kinds::rabbitmq::hints::diagnose(&bed.service, &lines);
+    let hint = grid::testing::kinds::rabbitmq::hints::diagnose(&bed.service, &lines);
     (said.clone(), hint.unwrap_or_else(|| panic!("{said}")))
 }
 

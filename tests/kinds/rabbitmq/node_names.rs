@@ -1,6 +1,6 @@
 //! Every way of naming the node in the declared `rabbitmqctl` leaves standard input connected.
 
-use grid::kinds::Provider;
+use grid::testing::kinds::Provider;
 
 use super::bed::{Bed, said};
 use crate::kinds::load_and_check;

@@ -6,8 +6,8 @@ use std::io::Write as _;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-use grid::kinds::{Owner, Provider, Script};
-use grid::types::{MeshName, ServiceName};
+use grid::testing::kinds::{Owner, Provider, Script};
+use grid::testing::types::{MeshName, ServiceName};
 
 use crate::kinds::load_and_check;
 

@@ -3,8 +3,8 @@
 use std::fs;
 
 use camino::Utf8Path;
-use grid::kinds::{Account, Owner};
-use grid::types::{Era, Generation, Salt, Secret, ServiceName};
+use grid::testing::kinds::{Account, Owner};
+use grid::testing::types::{Era, Generation, Salt, Secret, ServiceName};
 
 const WITH_CA: &str = "kind = 'rabbitmq', tls = true, ca = 'ca.pem'";
 
@@ -17,7 +17,7 @@ fn binding(provides: &str, ca: &str) -> Result<String, String> {
     );
     fs::write(directory.join("mesh.toml"), text).unwrap();
     fs::write(directory.join("ca.pem"), ca).unwrap();
-    let mesh = grid::mesh::load(directory)
+    let mesh = grid::testing::mesh::load(directory)
         .map_err(|error| error.to_string())?
         .mesh;
     let broker = ServiceName::new("broker").unwrap();

@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
-use grid::cli::sources::FsSources;
-use grid::delivery::{
+use grid::testing::cli::sources::FsSources;
+use grid::testing::delivery::{
     DeliveryEvent, Dispatch, FailedStep, Failure, Gate, Outcome, QueryRequest, SendRequest,
 };
-use grid::push::{DeployOptions, DryRunDispatch, Named, Ports, PushOptions, Verdict};
-use grid::store::{IdentityError, MemoryStore, SystemRandom};
-use grid::types::{Era, NodeName, StoreId};
+use grid::testing::push::{DeployOptions, DryRunDispatch, Named, Ports, PushOptions, Verdict};
+use grid::testing::store::{IdentityError, MemoryStore, SystemRandom};
+use grid::testing::types::{Era, NodeName, StoreId};
 
 use crate::support::Bench;
 
@@ -70,7 +70,7 @@ impl Dispatch for Refusing {
 
 fn push(bench: &Bench, store: &mut MemoryStore, couriers: &mut dyn Dispatch) -> Verdict {
     let directory = camino::Utf8PathBuf::try_from(bench.path(".")).unwrap();
-    let loaded = grid::mesh::load(&directory).unwrap();
+    let loaded = grid::testing::mesh::load(&directory).unwrap();
     let no_identity = Box::new(|| Err(IdentityError::NoHome));
     let options = PushOptions {
         named: Named::Behind,
@@ -90,7 +90,7 @@ fn push(bench: &Bench, store: &mut MemoryStore, couriers: &mut dyn Dispatch) -> 
     };
     let mut deploy = DeployOptions::default();
     deploy.keeps_all_versions = true;
-    grid::push::push_with(&loaded.mesh, &options, deploy, ports)
+    grid::testing::push::push_with(&loaded.mesh, &options, deploy, ports)
         .unwrap()
         .verdict()
 }

@@ -3,14 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use grid::delivery::{
+use grid::testing::delivery::{
     Answer, Applied, DeliveryEvent, Dispatch, FailedStep, Failure, Outcome, Progress, QueryRequest,
     RemoteState, SendRequest,
 };
-use grid::mesh::{Move, Node};
-use grid::state::bundle::Content;
-use grid::state::manifest::{FileEntry, Grants, Manifest, ServiceManifest};
-use grid::types::{NodeName, ServiceName};
+use grid::testing::mesh::{Move, Node};
+use grid::testing::state::bundle::Content;
+use grid::testing::state::manifest::{FileEntry, Grants, Manifest, ServiceManifest};
+use grid::testing::types::{NodeName, ServiceName};
 
 mod parcels;
 
@@ -671,7 +671,7 @@ impl Courier<'_> {
         }
     }
 
-    fn take(&mut self, node: &NodeName, manifest: &Arc<grid::state::Release>) {
+    fn take(&mut self, node: &NodeName, manifest: &Arc<grid::testing::state::Release>) {
         let left = {
             let machine = self.floor.machine(node);
             let left = machine.release.as_ref().is_some_and(|old| {
@@ -713,7 +713,7 @@ impl Courier<'_> {
         &mut self,
         node: &NodeName,
         back: &Unfinished,
-    ) -> BTreeSet<grid::types::ServiceName> {
+    ) -> BTreeSet<grid::testing::types::ServiceName> {
         let machine = self.floor.machine(node);
         let newer = machine.newer_lists(back);
         let steps = machine.steps_back(back);
@@ -735,7 +735,7 @@ impl Courier<'_> {
     }
 
     /// A test or migration runs before its release loads any list. Accounts on other machines are checked at each step.
-    fn check_early_logins(&mut self, node: &NodeName, release: &grid::state::Release) {
+    fn check_early_logins(&mut self, node: &NodeName, release: &grid::testing::state::Release) {
         let machine = self.floor.machine(node).clone();
         for (name, service) in &release.services {
             let test = format!("commands/{name}/test");

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use grid::push::Verdict;
+use grid::testing::push::Verdict;
 
 use super::declared::{machine, service};
 use super::history::{Ended, History};

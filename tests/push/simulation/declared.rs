@@ -4,13 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use camino::Utf8Path;
-use grid::compose::sources::{SourceError, SourceFile, Sources};
-use grid::kinds::{Provider, Wants};
-use grid::mesh::{
+use grid::testing::compose::sources::{SourceError, SourceFile, Sources};
+use grid::testing::kinds::{Provider, Wants};
+use grid::testing::mesh::{
     Consumption, CourierKind, FileContent, FileDeclaration, FilePath, Hold, Mesh, Move, Node,
     Provides, Service,
 };
-use grid::types::{
+use grid::testing::types::{
     AbsolutePath, Command, MeshName, NodeName, ReleasePath, Secret, SecretName, ServiceName,
 };
 
@@ -208,7 +208,7 @@ impl Declared {
             port: 1,
             tls: false,
             ca: None,
-            runs: grid::kinds::ExecOptions::default(),
+            runs: grid::testing::kinds::ExecOptions::default(),
         };
         let consumes = s
             .consumes

@@ -1,10 +1,10 @@
 //! An independent view of the rules' inputs, for the invariants.
 
-use grid::mesh::Mesh;
-use grid::provision::{Provisions, State};
-use grid::state::manifest::{Bound, Grant, Grants};
-use grid::store::State as Stored;
-use grid::types::{NodeName, ServiceName};
+use grid::testing::mesh::Mesh;
+use grid::testing::provision::{Provisions, State};
+use grid::testing::state::manifest::{Bound, Grant, Grants};
+use grid::testing::store::State as Stored;
+use grid::testing::types::{NodeName, ServiceName};
 
 /// What the rules read, for what is written anew here.
 pub struct Eye<'a> {

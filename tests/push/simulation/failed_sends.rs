@@ -1,6 +1,6 @@
 //! The pushes that follow a failed send, in situations that random histories rarely reach.
 
-use grid::push::Verdict;
+use grid::testing::push::Verdict;
 
 use super::declared::{machine, service};
 use super::history::{Ended, History};

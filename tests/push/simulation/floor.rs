@@ -4,11 +4,11 @@ use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
-use grid::mesh::{Mesh, Move};
-use grid::provision::State;
-use grid::state::manifest::{Bound, Grant, Manifest, ServiceManifest};
-use grid::store::MemoryStore;
-use grid::types::{Digest, Era, NodeName, ServiceName, StoreId, Token};
+use grid::testing::mesh::{Mesh, Move};
+use grid::testing::provision::State;
+use grid::testing::state::manifest::{Bound, Grant, Manifest, ServiceManifest};
+use grid::testing::store::MemoryStore;
+use grid::testing::types::{Digest, Era, NodeName, ServiceName, StoreId, Token};
 
 use super::coverage::Coverage;
 use super::lasting_faults::LastingFaults;
@@ -449,7 +449,7 @@ pub fn short(step: &Step) -> String {
     }
 }
 
-pub fn lines(list: &grid::state::manifest::Grants) -> String {
+pub fn lines(list: &grid::testing::state::manifest::Grants) -> String {
     let all: Vec<String> = list
         .iter()
         .map(|g| format!("{}:{}", g.consumer, g.generation))

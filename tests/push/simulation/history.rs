@@ -5,13 +5,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::rc::Rc;
 
-use grid::mesh::Mesh;
-use grid::provision::{Provision, ProvisionId};
-use grid::push;
-use grid::push::{DryRunDispatch, Event, Named, Ports, PushError, PushOptions, Report, Verdict};
-use grid::state::manifest::Bound;
-use grid::store::{BrokenLink, Change, JournalRecord, MemoryStore, State, Store, StoreError};
-use grid::types::{Digest, Era, Generation, NodeName, RandomSource, ServiceName, StoreId};
+use grid::testing::mesh::Mesh;
+use grid::testing::provision::{Provision, ProvisionId};
+use grid::testing::push;
+use grid::testing::push::{
+    DryRunDispatch, Event, Named, Ports, PushError, PushOptions, Report, Verdict,
+};
+use grid::testing::state::manifest::Bound;
+use grid::testing::store::{
+    BrokenLink, Change, JournalRecord, MemoryStore, State, Store, StoreError,
+};
+use grid::testing::types::{Digest, Era, Generation, NodeName, RandomSource, ServiceName, StoreId};
 use zeroize::Zeroizing;
 
 use super::courier::{Courier, Killed};
@@ -354,7 +358,7 @@ impl History {
         &mut self,
         id: &ProvisionId,
         change: impl FnOnce(
-            &mut grid::provision::Provisions,
+            &mut grid::testing::provision::Provisions,
             &ProvisionId,
             &mut dyn RandomSource,
         ) -> bool,
@@ -566,7 +570,7 @@ impl History {
                     model: &mut self.rollouts,
                 },
                 sources,
-                gate: grid::delivery::Gate::default(),
+                gate: grid::testing::delivery::Gate::default(),
                 chance,
                 hear: &mut hear,
             };
@@ -661,7 +665,7 @@ impl History {
             store: &mut copy,
             couriers: &mut DryRunDispatch,
             sources: self.rollouts.sources(),
-            gate: grid::delivery::Gate::default(),
+            gate: grid::testing::delivery::Gate::default(),
             chance: &mut chance,
             hear: &mut |event| hear(&event, &mut sendings, false),
         };

@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use grid::compose::{Composer, World};
-use grid::mesh::Mesh;
-use grid::provision::Provisions;
-use grid::push::Reason;
-use grid::state::location::Location;
-use grid::state::sent::{Fleet, Machine as Known};
-use grid::types::{NodeName, ServiceName};
+use grid::testing::compose::{Composer, World};
+use grid::testing::mesh::Mesh;
+use grid::testing::provision::Provisions;
+use grid::testing::push::Reason;
+use grid::testing::state::location::Location;
+use grid::testing::state::sent::{Fleet, Machine as Known};
+use grid::testing::types::{NodeName, ServiceName};
 
 use super::declared::{NoFiles, REFUSING};
 use super::floor::lines;
@@ -69,7 +69,7 @@ pub fn the_store_knows(history: &mut History) {
             }
             continue;
         }
-        let refuses = |node: &grid::mesh::Node| node.root.as_str() == REFUSING;
+        let refuses = |node: &grid::testing::mesh::Node| node.root.as_str() == REFUSING;
         let misrooted = history.floor.mesh.nodes.get(node).is_some_and(refuses);
         if known.token.is_none() && known.attempt.is_none() && !misrooted {
             unknown.push(node.clone());
@@ -231,7 +231,7 @@ pub fn the_survey_matches_full_composition(history: &mut History) {
     let expected: Vec<_> = mesh
         .nodes
         .keys()
-        .map(|node| grid::push::evaluate(&composer, &world, node).reasons)
+        .map(|node| grid::testing::push::evaluate(&composer, &world, node).reasons)
         .collect();
     for sent in state
         .fleet
@@ -243,9 +243,10 @@ pub fn the_survey_matches_full_composition(history: &mut History) {
             .services
             .values_mut()
             .for_each(|service| service.files.pack());
-        sent.manifest = grid::state::Release::named(manifest, sent.manifest.digest()).into();
+        sent.manifest =
+            grid::testing::state::Release::named(manifest, sent.manifest.digest()).into();
     }
-    let survey = grid::push::survey(
+    let survey = grid::testing::push::survey(
         &composer,
         &World::new(mesh, &state.provisions, &state.fleet),
     );
@@ -273,7 +274,7 @@ pub fn uncertain_is_behind(history: &mut History) {
         }
         let world = World::new(mesh, &stored.provisions, &stored.fleet);
         let composer = Composer::new(mesh, NoFiles::shared());
-        let standing = grid::push::evaluate(&composer, &world, node);
+        let standing = grid::testing::push::evaluate(&composer, &world, node);
         if !standing.reasons.contains(&Reason::Uncertain) {
             wrong = Some(format!("{node} is uncertain and not behind for it"));
         }

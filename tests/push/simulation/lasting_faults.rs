@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use grid::push::{Problem, Report, Verdict};
-use grid::state::manifest::{Manifest, ServiceManifest};
-use grid::types::{Digest, NodeName, ServiceName};
+use grid::testing::push::{Problem, Report, Verdict};
+use grid::testing::state::manifest::{Manifest, ServiceManifest};
+use grid::testing::types::{Digest, NodeName, ServiceName};
 use proptest::collection::vec;
 use proptest::prelude::*;
 
@@ -47,7 +47,7 @@ pub struct LastingFaults {
 
 fn declared_version(floor: &Floor, name: &ServiceName) -> Option<Digest> {
     match &floor.mesh.services.get(name)?.files[0].content {
-        grid::mesh::FileContent::Inline(text) => Some(Digest::of(text.as_bytes())),
+        grid::testing::mesh::FileContent::Inline(text) => Some(Digest::of(text.as_bytes())),
         _ => None,
     }
 }

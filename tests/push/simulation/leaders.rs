@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use grid::mesh::Mesh;
-use grid::types::ServiceName;
+use grid::testing::mesh::Mesh;
+use grid::testing::types::ServiceName;
 
 type Follows = BTreeMap<ServiceName, ServiceName>;
 

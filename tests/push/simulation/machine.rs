@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use grid::state::Release;
-use grid::state::manifest::{Grants, Manifest, ServiceManifest};
-use grid::types::{Digest, ServiceName, Token};
+use grid::testing::state::Release;
+use grid::testing::state::manifest::{Grants, Manifest, ServiceManifest};
+use grid::testing::types::{Digest, ServiceName, Token};
 
 /// What a machine really is.
 #[derive(Debug, Clone, Default)]

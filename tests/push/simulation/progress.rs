@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use grid::push::{Problem, Report, Verdict};
+use grid::testing::push::{Problem, Report, Verdict};
 
 use super::declared::{Consumes, Declared, DeclaredService, machine, service};
 use super::history::{Ended, History};
@@ -81,7 +81,7 @@ pub fn current(machines: usize, services: &[(&[usize], &[usize])]) -> History {
 /// The version of a service that runs on a machine is the declared one.
 pub fn is_up_to_date(history: &History, s: usize, m: usize) -> bool {
     let text = format!("s{s} {}", history.declared.services[s].version);
-    let digest = grid::types::Digest::of(text.as_bytes());
+    let digest = grid::testing::types::Digest::of(text.as_bytes());
     history.floor.machines[&machine(m)]
         .running
         .get(&service(s))

@@ -2,12 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use grid::compose::Composer;
-use grid::mesh::Mesh;
-use grid::push::{LeaderState, Report, Verdict};
-use grid::state::manifest::{Bound, Grant, Grants};
-use grid::store::State as Stored;
-use grid::types::{NodeName, ServiceName};
+use grid::testing::compose::Composer;
+use grid::testing::mesh::Mesh;
+use grid::testing::push::{LeaderState, Report, Verdict};
+use grid::testing::state::manifest::{Bound, Grant, Grants};
+use grid::testing::store::State as Stored;
+use grid::testing::types::{NodeName, ServiceName};
 
 use super::eye::Eye;
 use super::floor::lines;
@@ -110,7 +110,7 @@ fn done(
         if known.is_some_and(|m| !m.forgotten.is_empty()) {
             wrong.push(format!("what is gone from {node} is not made good"));
         }
-        let standing = grid::push::evaluate(&composer, &world, node);
+        let standing = grid::testing::push::evaluate(&composer, &world, node);
         if standing.is_behind() {
             wrong.push(format!("{node} is behind: {:?}", standing.reasons));
         }

@@ -1,9 +1,9 @@
 //! Checks that no more than one wave of a service restarts at a time, independently of the production rules.
 
-use grid::delivery::SendRequest;
-use grid::state::manifest::{FileEntry, ServiceManifest};
-use grid::store::State;
-use grid::types::ServiceName;
+use grid::testing::delivery::SendRequest;
+use grid::testing::state::manifest::{FileEntry, ServiceManifest};
+use grid::testing::store::State;
+use grid::testing::types::ServiceName;
 
 use super::floor::Floor;
 

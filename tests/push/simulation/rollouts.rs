@@ -6,15 +6,17 @@ use std::num::NonZeroUsize;
 use std::sync::Arc;
 
 use camino::Utf8Path;
-use grid::compose::sources::{SourceError, SourceFile, Sources};
-use grid::delivery::{
+use grid::testing::compose::sources::{SourceError, SourceFile, Sources};
+use grid::testing::delivery::{
     DeliveryEvent, Dispatch, Outcome, Progress, QueryRequest, SendRequest, StepKind,
 };
-use grid::mesh::{DeployPolicy, FileContent, Mesh, WaveSize};
-use grid::push::{DeployOptions, Report, RollbackError, Verdict, retained_contents, roll_back};
-use grid::state::manifest::ServiceManifest;
-use grid::store::{Change, Store};
-use grid::types::{Command, Digest, NodeName, Secret, SecretName, ServiceName};
+use grid::testing::mesh::{DeployPolicy, FileContent, Mesh, WaveSize};
+use grid::testing::push::{
+    DeployOptions, Report, RollbackError, Verdict, retained_contents, roll_back,
+};
+use grid::testing::state::manifest::ServiceManifest;
+use grid::testing::store::{Change, Store};
+use grid::testing::types::{Command, Digest, NodeName, Secret, SecretName, ServiceName};
 
 use super::courier::Courier;
 use super::declared::NoFiles;

@@ -1,12 +1,12 @@
 //! Checks, independently of the production rules, that a service waits exactly when it must.
 
-use grid::compose::World;
-use grid::compose::rules::services::{Placed, Wait, outline};
-use grid::mesh::Move;
-use grid::provision::State;
-use grid::state::manifest::Grant;
-use grid::state::sent::FormerLocation;
-use grid::types::{Digest, NodeName, ServiceName};
+use grid::testing::compose::World;
+use grid::testing::compose::rules::services::{Placed, Wait, outline};
+use grid::testing::mesh::Move;
+use grid::testing::provision::State;
+use grid::testing::state::manifest::Grant;
+use grid::testing::state::sent::FormerLocation;
+use grid::testing::types::{Digest, NodeName, ServiceName};
 
 use super::declared::index_of;
 use super::eye::Eye;

@@ -1,6 +1,6 @@
 //! The machines and services that a rollout passes over or holds back.
 
-use grid::push::Verdict;
+use grid::testing::push::Verdict;
 
 use super::history::History;
 use super::plan::{Op, PushPlan, Whom};

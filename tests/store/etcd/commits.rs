@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::SeqCst};
 
-use grid::store::{Change, Store as _};
+use grid::testing::store::{Change, Store as _};
 
 use super::server::Etcd;
 use crate::store::contract::{Fixture, machines, node};

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use grid::store::Store as _;
+use grid::testing::store::Store as _;
 use rustix::process::{Pid, Signal, kill_process};
 
 use super::server::Etcd;

@@ -2,7 +2,7 @@
 
 use std::net::TcpListener;
 
-use grid::store::Store as _;
+use grid::testing::store::Store as _;
 use rustix::process::Signal;
 
 use super::server::Etcd;

@@ -2,7 +2,7 @@
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use grid::store::Store as _;
+use grid::testing::store::Store as _;
 
 use super::proxy::{self, Proxy, Request};
 use super::server::{Minio, minio};

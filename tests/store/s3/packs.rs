@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use grid::store::{Change, Store as _, Touch, Touched};
-use grid::types::Digest;
+use grid::testing::store::{Change, Store as _, Touch, Touched};
+use grid::testing::types::Digest;
 
 use super::proxy::{Proxy, Request};
 use super::server::{Minio, minio};

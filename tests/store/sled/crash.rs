@@ -6,7 +6,7 @@ use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
 use crate::support::requirements::by_tier;
-use grid::store::{Change, Holder, Identity, MeshLock, MeshStore, Store, StoreDir};
+use grid::testing::store::{Change, Holder, Identity, MeshLock, MeshStore, Store, StoreDir};
 
 use super::fixture::{Home, NOW, content, entry, holder, machine, node, push};
 
@@ -126,7 +126,7 @@ fn lock_of_killed_process_is_taken_over_and_reported() {
         held.contains("otto@") && held.contains("push 7") && held.contains("2025-11-29"),
         "{held}"
     );
-    let lives = grid::store::unlock(&home.place(), &holder("unlock")).unwrap_err();
+    let lives = grid::testing::store::unlock(&home.place(), &holder("unlock")).unwrap_err();
     assert!(
         lives
             .to_string()

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use grid::store::{Identity, MeshStore, Store, StoreError, StoreLocation};
+use grid::testing::store::{Identity, MeshStore, Store, StoreError, StoreLocation};
 
 use super::fixture::{Home, holder, push};
 

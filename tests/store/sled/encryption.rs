@@ -5,9 +5,9 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::sync::Arc;
 
-use grid::provision::{Credential, Provision, State};
-use grid::store::{Change, Store};
-use grid::types::{Digest, Era, Generation, Salt, Secret};
+use grid::testing::provision::{Credential, Provision, State};
+use grid::testing::store::{Change, Store};
+use grid::testing::types::{Digest, Era, Generation, Salt, Secret};
 use zeroize::Zeroizing;
 
 use super::fixture::{Home, account, entry, node};

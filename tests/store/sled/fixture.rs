@@ -4,15 +4,15 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use grid::provision::{Provision, ProvisionId};
-use grid::state::Release;
-use grid::state::location::Location;
-use grid::state::sent::{Attempt, Machine, Sent};
-use grid::store::{
+use grid::testing::provision::{Provision, ProvisionId};
+use grid::testing::state::Release;
+use grid::testing::state::location::Location;
+use grid::testing::state::sent::{Attempt, Machine, Sent};
+use grid::testing::store::{
     Change, Entry, Holder, Identity, MeshLock, MeshStore, Outcome, Store as _, StoreDir,
     StoreLocation, SystemRandom,
 };
-use grid::types::{Digest, Era, NodeName, ServiceName, StoreId, Token};
+use grid::testing::types::{Digest, Era, NodeName, ServiceName, StoreId, Token};
 use jiff::Timestamp;
 use tempfile::TempDir;
 use zeroize::Zeroizing;

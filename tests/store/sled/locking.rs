@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use grid::store::{LockError, MeshLock, Store, StoreError, Unlocked, unlock};
+use grid::testing::store::{LockError, MeshLock, Store, StoreError, Unlocked, unlock};
 
 use super::fixture::{Home, holder, push};
 
@@ -70,7 +70,7 @@ fn unlock_breaks_remote_lock_and_old_holder_cannot_commit() {
     let mut elsewhere = holder("push 1");
     elsewhere.host = "runner-7.example".to_owned();
     let lock = MeshLock::take(&home.place(), elsewhere.clone(), Duration::ZERO).unwrap();
-    let mut store = grid::store::MeshStore::under(lock.into(), home.identity.clone(), &[]);
+    let mut store = grid::testing::store::MeshStore::under(lock.into(), home.identity.clone(), &[]);
     store.commit(&push(21)).unwrap();
     let is_held = store.watch_lock().unwrap();
     let (taken, unlocking) = unlock(&home.place(), &holder("unlock")).unwrap();

@@ -3,8 +3,8 @@
 use std::fs;
 use std::path::Path;
 
-use grid::mesh::Recipient;
-use grid::store::{Identity, MeshStore, Store, StoreError, StoreLocation};
+use grid::testing::mesh::Recipient;
+use grid::testing::store::{Identity, MeshStore, Store, StoreError, StoreLocation};
 
 use super::encryption::everything;
 use super::fixture::{Home, holder, push};
@@ -210,7 +210,7 @@ fn old_data_key_opens_earlier_copy_but_not_rekeyed_store() {
     for key in wrapped_keys(&now) {
         assert!(!old.contains(&key), "{key}");
     }
-    let at = grid::store::StoreDir::at(copied);
+    let at = grid::testing::store::StoreDir::at(copied);
     let mut hers = MeshStore::reading(StoreLocation::directory(at), eve, holder("status"));
     assert_eq!(hers.load().unwrap().push, 21);
 }

@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use crate::support::requirements::by_tier;
-use grid::mesh::Recipient;
-use grid::store::{
+use grid::testing::mesh::Recipient;
+use grid::testing::store::{
     Change, Holder, Identity, MeshLock, MeshStore, State, Store, StoreDir, StoreError,
     StoreLocation,
 };

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use grid::store::{Change, MemoryStore, Store, StoreError};
-use grid::types::{Digest, Era, StoreId};
+use grid::testing::store::{Change, MemoryStore, Store, StoreError};
+use grid::testing::types::{Digest, Era, StoreId};
 
 use super::fixture::{Home, content, entry, machine, node, push};
 
@@ -130,8 +130,9 @@ fn store_is_created_once_and_missing_store_is_reported() {
         Err(StoreError::Missing { .. })
     ));
     drop(home.create());
-    let again = grid::store::MeshStore::under(home.lock().into(), home.identity.clone(), &[])
-        .created(super::fixture::NOW);
+    let again =
+        grid::testing::store::MeshStore::under(home.lock().into(), home.identity.clone(), &[])
+            .created(super::fixture::NOW);
     assert!(matches!(again, Err(StoreError::Exists { .. })));
     let state = home.read().load().unwrap();
     assert_eq!(

@@ -11,18 +11,18 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use camino::Utf8PathBuf;
-use grid::delivery::{
+use grid::testing::delivery::{
     Answer, Applied, CourierSettings, Couriers, DeliveryEvent, Dispatch, Failure, Outcome,
     Progress, QueryMode, QueryRequest, RemoteState, Secrets, SendRequest, StepKind, Target,
 };
-use grid::kinds::{CustomWants, Wants};
-use grid::mesh::{CourierKind, Node};
-use grid::state::Release;
-use grid::state::bundle::{Bundle, Content};
-use grid::state::manifest::{
+use grid::testing::kinds::{CustomWants, Wants};
+use grid::testing::mesh::{CourierKind, Node};
+use grid::testing::state::Release;
+use grid::testing::state::bundle::{Bundle, Content};
+use grid::testing::state::manifest::{
     FORMAT, FileEntry, Grant, Grants, Manifest, ServiceManifest, StepSeconds,
 };
-use grid::types::{
+use grid::testing::types::{
     AbsolutePath, Digest, Era, Generation, MeshName, NodeName, ReleasePath, ServiceName, StoreId,
     Token,
 };
@@ -93,7 +93,7 @@ impl Service {
         let path = format!("services/{}/{path}", self.name);
         self.files.push((
             path,
-            grid::mesh::FileMode::SYMLINK.bits(),
+            grid::testing::mesh::FileMode::SYMLINK.bits(),
             target.into(),
             None,
         ));
@@ -209,7 +209,7 @@ pub fn bundle(services: &[Service]) -> Bundle {
             .binds
             .iter()
             .map(|provider| {
-                let bound = grid::state::manifest::Bound {
+                let bound = grid::testing::state::manifest::Bound {
                     generation: Generation {
                         number: 1,
                         era: Era(1),
@@ -292,10 +292,10 @@ pub struct Bed {
     pub ssh: Option<(String, u16, PathBuf)>,
     /// By the system's `ssh`.
     pub openssh: bool,
-    pub become_root: Option<grid::mesh::Become>,
+    pub become_root: Option<grid::testing::mesh::Become>,
     /// Who logs in, where it is reached by ssh.
     pub user: String,
-    pub hook: Option<Arc<dyn grid::delivery::SendHook>>,
+    pub hook: Option<Arc<dyn grid::testing::delivery::SendHook>>,
 }
 
 impl Bed {

@@ -65,7 +65,7 @@ pub struct Certified {
 
 impl Certified {
     pub fn pin(&self) -> String {
-        grid::types::Digest::of(&self.der).to_string()
+        grid::testing::types::Digest::of(&self.der).to_string()
     }
 }
 

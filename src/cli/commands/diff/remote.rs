@@ -9,13 +9,12 @@ use crate::cli::exit::CommandError;
 use crate::cli::output::phrases::{count, first_of};
 use crate::cli::ui::Line;
 use crate::cli::view::diff::{DiffView, MachineDiff};
-use crate::cli::view::{DriftView, ProbeView};
 use crate::delivery::inspect::Inspection;
 use crate::delivery::{Failure, ProbeResult, StepKind, failure};
 use crate::ops::diff::remote::{KnownSecrets, edits, maskable_paths};
 use crate::ops::diff::{FileDiff, known_secrets};
 use crate::ops::exec;
-use crate::ops::status::verdict::classify;
+use crate::ops::status::verdict::{DriftView, ProbeView, classify};
 use crate::push::fence_owner;
 use crate::types::NodeName;
 

@@ -8,8 +8,8 @@ use crate::cli::exit::{CommandError, Exit};
 use crate::cli::output::phrases;
 use crate::cli::output::phrases::short_list;
 use crate::cli::ui::{Line, TextStyle, Ui};
-use crate::cli::view::{SiteEffect, SitesDiffView};
-use crate::ops::sites::{self, DiffError};
+use crate::cli::view::SitesDiffView;
+use crate::ops::sites::{self, DiffError, SiteEffect};
 use crate::store::Store;
 
 /// Arguments of `grid signals diff`.

@@ -21,12 +21,11 @@ use crate::compose::site::authorities_pem;
 use crate::mesh::{Mesh, Node, Signals};
 use crate::ops::sites::sent_site;
 use crate::provision::certificate;
-use crate::signals::ProviderName;
 use crate::signals::local::LocalSignals;
 use crate::signals::reading::ResponseError;
 use crate::signals::site::Pins;
 use crate::site::{PollError, ReadError, ReadRequest, read};
-use crate::types::{NodeName, PeerHost, PeerTrust, SignalMode};
+use crate::types::{NodeName, PeerHost, PeerTrust, ProviderName, SignalMode};
 
 /// Size limit for a certificate or key file.
 const MAX_PEM_BYTES: u64 = 64 * 1024;

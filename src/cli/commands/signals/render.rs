@@ -13,12 +13,13 @@ use crate::compose::resources::extended::{for_layout, full};
 use crate::compose::resources::notes::{missing_gateways, required_flags};
 use crate::compose::resources::{ResourceError, all_have_identities, secrets};
 use crate::kube::client::{Cluster, block_on};
+use crate::kube::definitions::all_definitions;
 use crate::kube::installed::InstalledDefinitions;
 use crate::kube::ownership::{InstalledResources, Owner, OwnershipError};
-use crate::kube::{definitions::all_definitions, secret::Notation, yaml};
+use crate::kube::secret::Notation;
 use crate::mesh::{Mesh, Node, Resources};
 use crate::store::State;
-use crate::types::{ApiGeneration, ObjectName, ResourceLayout, Secret};
+use crate::types::{ApiGeneration, ObjectName, ResourceLayout, Secret, yaml};
 
 /// Arguments of `grid signals render`.
 #[derive(Debug, Args)]

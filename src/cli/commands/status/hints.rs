@@ -9,12 +9,13 @@ use crate::cli::hints::fences::fences;
 use crate::cli::hints::mesh as mesh_hints;
 use crate::cli::output::{phrases, rollouts};
 use crate::cli::ui::{Line, clean};
-use crate::cli::view::{CurrentView, DriftView, MachineState, ProbeView};
 use crate::compose::rules::identities::needs_authority;
 use crate::compose::rules::services::revoked_accounts;
 use crate::mesh::{FileContent, FilePath, Loaded, Mesh};
 use crate::ops::processes::{ProcessState, ProcessStatus};
 use crate::ops::push::previous_name;
+use crate::ops::status::MachineState;
+use crate::ops::status::verdict::{CurrentView, DriftView, ProbeView};
 use crate::store::Touch;
 use crate::types::{FindingKind, NodeName};
 

@@ -10,9 +10,9 @@ use crate::cli::context::{Context, Reading};
 use crate::cli::exit::CommandError;
 use crate::cli::output::phrases;
 use crate::cli::view::{
-    AccessView, AuthorityView, FencedView, LastPushView, MachineState, MachineView, StatusView,
-    WaitingView,
+    AccessView, AuthorityView, FencedView, LastPushView, MachineView, StatusView, WaitingView,
 };
+use crate::ops::status::MachineState;
 use crate::push::problems::data_problems;
 use crate::state::health::FailedChecks;
 use crate::types::{Finding, FindingKind, NodeName, SignalMode};

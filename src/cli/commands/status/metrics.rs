@@ -7,9 +7,10 @@ use jiff::tz::Offset;
 
 use super::{NodeStatus, StatusReport};
 use crate::cli::context::Reading;
-use crate::cli::view::{MachineState, ProbeView};
 use crate::delivery::released_scripts::certificate_expiry;
 use crate::mesh::SITE_SERVICE;
+use crate::ops::status::MachineState;
+use crate::ops::status::verdict::ProbeView;
 use crate::types::{Finding, NodeName};
 
 /// A name, without the common prefix, and its help.

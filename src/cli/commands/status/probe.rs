@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use crate::cli::output::phrases;
 use crate::cli::output::phrases::count;
-use crate::cli::view::{CurrentView, DriftView, ProbeView};
 use crate::ops::processes::ProcessStatus;
+use crate::ops::status::verdict::{CurrentView, DriftView, ProbeView};
 use crate::push::FenceOwner;
 use crate::types::{Finding, ServiceName};
 

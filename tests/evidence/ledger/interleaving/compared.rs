@@ -1,6 +1,6 @@
 //! Compares the ledger's records and condition with the model.
 
-use grid::evidence::{Epoch, MAX_MESSAGE_BYTES, Reason, Record, Status};
+use grid::testing::evidence::{Epoch, MAX_MESSAGE_BYTES, Reason, Record, Status};
 use proptest::prelude::*;
 
 use super::{Interleaving, of, stamp};
