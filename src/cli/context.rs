@@ -82,7 +82,6 @@ fn local_date() -> jiff::civil::Date {
 
 impl Context {
     /// Builds the context from the global arguments and the environment.
-    #[must_use]
     pub fn new(global: &GlobalArgs, typed: String) -> Self {
         let mut ui = Ui::new(global.color);
         ui.json = global.json;
@@ -153,7 +152,6 @@ impl Context {
     }
 
     /// The environment from `--env` or `$GRID_ENV`.
-    #[must_use]
     pub fn environment(&self) -> Option<&EnvironmentName> {
         self.environment.as_ref()
     }
@@ -168,9 +166,6 @@ impl Context {
     }
 
     /// Installs the Ctrl-C handler. The first interrupt closes the returned gate; the second exits.
-    ///
-    /// # Errors
-    /// Fails if the handler cannot be installed.
     pub(super) fn gate(&mut self) -> Result<Gate, CommandError> {
         let flag = match &self.interrupted {
             Some(flag) => Arc::clone(flag),
@@ -211,9 +206,6 @@ impl Context {
     }
 
     /// The declaration's directory: the given one, or the nearest one upwards that has a `mesh.toml`.
-    ///
-    /// # Errors
-    /// Fails if no declaration is found, or it lacks the selected environment.
     pub fn folder(&self) -> Result<Utf8PathBuf, CommandError> {
         let folder = mesh_dir::find(self.mesh_dir.as_deref())?;
         if let Some(name) = self.environment() {
@@ -231,15 +223,11 @@ impl Context {
     }
 
     /// Whether `--mesh` or `$GRID_MESH` was given.
-    #[must_use]
     pub fn names_a_mesh(&self) -> bool {
         self.mesh_dir.is_some()
     }
 
     /// Reads and checks the declaration.
-    ///
-    /// # Errors
-    /// Fails if the declaration is missing or invalid.
     pub fn load(&self) -> Result<(Utf8PathBuf, Loaded), CommandError> {
         let folder = self.folder()?;
         let loaded = mesh::load_as(&folder, self.environment(), self.source_need)?;
@@ -247,7 +235,6 @@ impl Context {
     }
 
     /// The store directory for the declaration in `folder`.
-    #[must_use]
     pub fn place(&self, folder: &Utf8Path) -> StoreDir {
         let base = match &self.store_dir {
             Some(store) => StoreDir::at(store.clone()),
@@ -257,13 +244,11 @@ impl Context {
     }
 
     /// The current holder of the mesh lock. Neither waits for the lock nor acquires it.
-    #[must_use]
     pub fn running(&self, folder: &Utf8Path) -> Option<Holder> {
         self.location(folder).ok()?.running()
     }
 
     /// The lock record that describes this process.
-    #[must_use]
     pub fn holder(&self, what: &str) -> Holder {
         Holder::here(&who::user(), what, self.started)
     }
@@ -280,15 +265,11 @@ impl Context {
     }
 
     /// The operator's identity.
-    ///
-    /// # Errors
-    /// Fails if the identity cannot be loaded.
     pub fn identity(&self) -> Result<Identity, CommandError> {
         Ok(self.identity.find()?)
     }
 
     /// The sources of a declaration. `sealed_for` lists the store's recipients.
-    #[must_use]
     pub fn sources_of(
         &self,
         folder: &Utf8Path,

@@ -62,7 +62,6 @@ impl Exit {
     ];
 
     /// The numeric exit code.
-    #[must_use]
     pub const fn code(self) -> u8 {
         match self {
             Self::Done => 0,
@@ -80,7 +79,6 @@ impl Exit {
     }
 
     /// The description used in messages and the man page.
-    #[must_use]
     pub const fn meaning(self) -> &'static str {
         match self {
             Self::Done => "success; after a push, nothing is behind or waiting",
@@ -162,14 +160,12 @@ impl CommandError {
     }
 
     /// Prefixes the error with the operation that failed.
-    #[must_use]
     pub fn context(mut self, doing: impl fmt::Display + Send + Sync + 'static) -> Self {
         self.cause = self.cause.context(doing);
         self
     }
 
     /// Adds a suggested next step.
-    #[must_use]
     pub fn hint(mut self, hint: impl Into<String>) -> Self {
         self.hints.push(hint.into());
         self

@@ -22,9 +22,6 @@ const QUIT_MESSAGE_TIMEOUT: Duration = Duration::from_millis(500);
 /// The first signal calls `on_interrupt`. The second calls `on_quit` with a timeout, then runs the signal's default
 /// action. A third terminates immediately. While `is_asking`, no work is in progress, so the first signal acts as the
 /// second. Signals ignored at startup (`nohup`, a shell's `&`) stay ignored.
-///
-/// # Errors
-/// If registering a handler or spawning the thread fails.
 pub(super) fn install(
     is_asking: Arc<AtomicBool>,
     on_interrupt: impl FnOnce() + Send + 'static,

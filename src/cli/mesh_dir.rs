@@ -9,9 +9,6 @@ use super::exit::{CommandError, Exit};
 use crate::store::Identity;
 
 /// Returns the given directory, or else the current one or its nearest parent with a `mesh.toml`.
-///
-/// # Errors
-/// Fails if no directory is found or its `mesh.toml` is not a file.
 pub(super) fn find(named: Option<&Utf8Path>) -> Result<Utf8PathBuf, CommandError> {
     let directory = match named {
         Some(directory) => require_directory(directory)?.to_owned(),
@@ -82,9 +79,6 @@ fn has_declaration(directory: &Utf8Path) -> bool {
 }
 
 /// Accepts a path that is a file or does not exist.
-///
-/// # Errors
-/// Fails for a directory or a broken symbolic link.
 pub(super) fn is_a_file(path: &Utf8Path) -> Result<(), CommandError> {
     let problem = if path.is_dir() {
         "a directory, not a file"

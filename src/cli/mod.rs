@@ -89,7 +89,6 @@ pub struct GlobalArgs {
 }
 
 /// The clap command tree, for completions, man pages and tests.
-#[must_use]
 pub fn tree() -> clap::Command {
     help::group_commands(Cli::command())
 }

@@ -1,7 +1,6 @@
 //! Identifies the operator for the journal, the lock and machine logs. The values are not authenticated.
 
 /// The user name from `$USER`, `$LOGNAME` or `/etc/passwd`, falling back to the uid.
-#[must_use]
 pub fn user() -> String {
     let from_env = ["USER", "LOGNAME"]
         .into_iter()
@@ -25,7 +24,6 @@ fn name_in(users: &str, uid: u32) -> Option<&str> {
 }
 
 /// The CI job's URL, `CI` for an unrecognized CI system, or `None` outside CI.
-#[must_use]
 pub fn ci_job() -> Option<String> {
     ci_job_from(&|name| std::env::var(name).ok().filter(|value| !value.is_empty()))
 }

@@ -5,7 +5,6 @@ use super::rules::identities::authorities;
 use crate::provision::certificate;
 
 /// The PEM bundle of trusted CAs: the mesh's own, then those added by the declaration.
-#[must_use]
 pub fn authorities_pem(world: &World<'_>) -> String {
     let own = authorities(world).into_iter();
     let own = own.map(|one| certificate::pem(&one.certificate));

@@ -37,9 +37,6 @@ pub enum EnvironmentError {
 
 /// Renders the file, or returns `None` if no binding has a variable. A name shared by several bindings is written only
 /// with a provider prefix, as in `BROKER_AMQP_URL`.
-///
-/// # Errors
-/// If a value contains a control character, or two names collide.
 pub fn write(
     bindings: &BTreeMap<ServiceName, Binding>,
 ) -> Result<Option<Zeroizing<String>>, EnvironmentError> {

@@ -85,7 +85,6 @@ pub enum ComposeError {
 
 impl ComposeError {
     /// The suggested fix, as an imperative clause. It always concerns the controller, never the machine.
-    #[must_use]
     pub fn remedy(&self) -> String {
         let place = match self {
             Self::NoNode(node) => format!("[nodes.{node}]"),
@@ -161,7 +160,6 @@ pub struct KindChange {
 
 impl KindChange {
     /// The suggested fix, as an imperative clause.
-    #[must_use]
     pub fn remedy(&self) -> String {
         let Self {
             provider, was, now, ..

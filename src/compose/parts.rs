@@ -28,7 +28,6 @@ pub struct Parts<'a> {
 impl<'a> Parts<'a> {
     /// Groups the files. `is_bound` is true if this version of the service, or the one it is compared with, has
     /// bindings.
-    #[must_use]
     pub fn of(name: &ServiceName, service: &'a ServiceManifest, is_bound: bool) -> Self {
         let list = service.grant_file(name).map(|file| &file.path);
         let bindings = format!("services/{name}/bindings/");

@@ -102,9 +102,6 @@ impl Composer {
     }
 
     /// Composes one machine.
-    ///
-    /// # Errors
-    /// If a source cannot be read, or a template or value fails to render.
     pub fn compose(&self, world: &World<'_>, node: &NodeName) -> Result<Composition, ComposeError> {
         let mut contents = BTreeMap::new();
         let (release, outline) = self.render(world, node, Some(&mut contents))?;
@@ -123,9 +120,6 @@ impl Composer {
     }
 
     /// Like [`Composer::compose`], without keeping file contents.
-    ///
-    /// # Errors
-    /// Those of [`Composer::compose`].
     pub fn release(
         &self,
         world: &World<'_>,
@@ -321,9 +315,7 @@ impl Composer {
 
 impl Release {
     /// Like [`Release::of`], for a newly composed manifest that will be stored.
-    ///
-    /// # Errors
-    /// If the manifest exceeds [`Manifest::MAX_BYTES`], since the store could not read it back.
+    /// Fails if the manifest exceeds [`Manifest::MAX_BYTES`], since the store could not read it back.
     pub fn composed(manifest: Manifest) -> Result<Self, ComposeError> {
         let canonical = manifest.canonical();
         if canonical.len() > Manifest::MAX_BYTES {

@@ -67,9 +67,6 @@ fn names(nodes: &[NodeName]) -> String {
 }
 
 /// Checks that every site has an identity if trust is `pin`.
-///
-/// # Errors
-/// Lists the sites without one.
 pub fn all_have_identities(world: &World<'_>) -> Result<(), ResourceError> {
     let trust = world.mesh.signals.as_ref().map(|signals| signals.trust());
     let by_pin = trust == Some(PeerTrust::Pin);
@@ -88,9 +85,6 @@ pub fn all_have_identities(world: &World<'_>) -> Result<(), ResourceError> {
 /// cluster: it has the site's region and zone, and refers to its certificate if grid mints it.
 ///
 /// Sites without a pin are rendered too; use [`all_have_identities`] to detect them.
-///
-/// # Errors
-/// If a site has too many pins.
 pub fn resources(
     world: &World<'_>,
     settings: &Resources,
@@ -189,9 +183,6 @@ fn references(world: &World<'_>, settings: &Resources, at: Option<&Node>) -> Tls
 
 /// The Secrets for the cluster of `at`: the CA certificates, the site's certificate and key if grid mints them, and the
 /// SWIM keys.
-///
-/// # Errors
-/// If the key cannot be encoded.
 pub fn secrets(
     world: &World<'_>,
     settings: &Resources,

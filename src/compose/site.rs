@@ -88,9 +88,6 @@ pub struct DesiredSite {
 }
 
 /// The desired state of the site on `node`, or `None` if it has no observed site or no identity yet.
-///
-/// # Errors
-/// If the site's files fail to render.
 pub fn wanted(world: &World<'_>, node: &Node) -> Result<Option<DesiredSite>, ComposeError> {
     let Some(signals) = &world.mesh.signals else {
         return Ok(None);
@@ -108,9 +105,6 @@ pub fn wanted(world: &World<'_>, node: &Node) -> Result<Option<DesiredSite>, Com
 }
 
 /// The list of sites, which is the same for all of them.
-///
-/// # Errors
-/// If the list fails to render.
 pub fn peers(world: &World<'_>) -> Result<Peers, ComposeError> {
     let bytes = &shared(world)?.peers.bytes;
     Peers::read(bytes).map_err(|e| ComposeError::Site {

@@ -14,7 +14,6 @@ pub(super) fn path(name: &str) -> String {
 }
 
 /// Finds a site file in `manifest` by name.
-#[must_use]
 pub fn file<'a>(manifest: &'a Manifest, name: &str) -> Option<&'a FileEntry> {
     let service = manifest.services.get(SERVICE)?;
     let path = path(name);

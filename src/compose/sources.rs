@@ -24,7 +24,6 @@ pub struct SourceError {
 
 impl SourceError {
     /// The suggested fix, as an imperative clause.
-    #[must_use]
     pub fn remedy(&self) -> String {
         let usual = || format!("fix {}", self.what);
         self.remedy.clone().unwrap_or_else(usual)
@@ -46,15 +45,9 @@ pub struct SourceFile {
 /// same version.
 pub trait Sources: Send + Sync {
     /// Reads a template of at most 4 MiB.
-    ///
-    /// # Errors
-    /// If the file cannot be read, is larger, or is not UTF-8.
     fn template(&self, path: &Utf8Path) -> Result<String, SourceError>;
 
     /// Reads a template that another one includes, extends or imports.
-    ///
-    /// # Errors
-    /// As for [`Sources::template`], and if the path escapes the declaration's directory.
     fn included(&self, path: &Utf8Path) -> Result<String, SourceError> {
         if escapes_directory(path) {
             return Err(SourceError {
@@ -68,9 +61,6 @@ pub trait Sources: Send + Sync {
     }
 
     /// Reads a file verbatim.
-    ///
-    /// # Errors
-    /// If the file cannot be read.
     fn file(&self, path: &Utf8Path) -> Result<SourceFile, SourceError>;
 
     /// Resolves `path` for streaming during a send.
@@ -89,9 +79,6 @@ pub trait Sources: Send + Sync {
     }
 
     /// Fetches a declared secret.
-    ///
-    /// # Errors
-    /// If the secret is unavailable.
     fn secret(&self, name: &SecretName) -> Result<Secret, SourceError>;
 
     /// The secrets fetched so far, for redaction.
@@ -101,7 +88,6 @@ pub trait Sources: Send + Sync {
 }
 
 /// Whether `path` is absolute or contains `..`.
-#[must_use]
 pub fn escapes_directory(path: &Utf8Path) -> bool {
     use camino::Utf8Component::{CurDir, Normal};
     !path

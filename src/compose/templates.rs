@@ -38,9 +38,6 @@ pub struct SyntaxError {
 }
 
 /// Checks a template's syntax without rendering it.
-///
-/// # Errors
-/// The first syntax error.
 pub fn parse(source: &str) -> Result<(), SyntaxError> {
     let source = &*header::translate(source).map_err(|error| SyntaxError {
         line: error.line,
@@ -71,14 +68,12 @@ pub fn parse(source: &str) -> Result<(), SyntaxError> {
 const NAMES: [&str; 6] = ["mesh", "node", "service", "vars", "bindings", "secrets"];
 
 /// Whether a verbatim file resembles a template: it parses and uses any variable, or mentions one of grid's.
-#[must_use]
 pub fn looks_like_template(text: &str) -> bool {
     let is_named = |name: &&str| text.contains(&format!("{{{{ {name}."));
     !variables(text).is_empty() || NAMES.iter().any(is_named)
 }
 
 /// Whether `text` parses as a template and uses one of grid's variables.
-#[must_use]
 pub fn uses_template_variables(text: &str) -> bool {
     let asked = variables(text);
     NAMES.iter().any(|name| asked.contains(*name))
@@ -342,9 +337,6 @@ impl Templates {
     }
 
     /// Renders the template at `path` for a service on a machine.
-    ///
-    /// # Errors
-    /// If the template cannot be read or parsed, or uses an undefined name.
     pub fn render(
         &self,
         path: &str,

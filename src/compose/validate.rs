@@ -50,7 +50,6 @@ pub struct BindingError {
 }
 
 /// Validates every template of `mesh`.
-#[must_use]
 pub fn templates(mesh: &Mesh, sources: &Arc<dyn Sources>) -> TemplateReport {
     let secret = Secret::new(PLACEHOLDER.to_owned());
     let mut report = TemplateReport::default();

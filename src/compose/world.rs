@@ -51,7 +51,6 @@ pub struct World<'a> {
 
 impl<'a> World<'a> {
     /// Indexes the assignments and the accounts in use.
-    #[must_use]
     pub fn new(mesh: &'a Mesh, provisions: &'a Provisions, fleet: &'a Fleet) -> Self {
         let mut assigned: BTreeMap<&NodeName, Vec<&Service>> = BTreeMap::new();
         for service in mesh.services.values() {
@@ -78,7 +77,6 @@ impl<'a> World<'a> {
     }
 
     /// Sets the site identities.
-    #[must_use]
     pub fn with_identities(mut self, identities: &'a Identities) -> Self {
         self.identities = identities;
         self
@@ -154,20 +152,17 @@ impl<'a> World<'a> {
 
     /// Whether the declared address or root differs from the one last reached. The new location may be empty or a
     /// different host, so this holds until a release is found or delivered there.
-    #[must_use]
     pub fn is_elsewhere(&self, node: &NodeName) -> bool {
         is_elsewhere(self.mesh, self.machine(node), node)
     }
 
     /// Whether the state at the declared location is unknown: a send is unsettled, the location changed, or the token
     /// belongs to a first send that was rolled back elsewhere.
-    #[must_use]
     pub fn is_uncertain(&self, node: &NodeName) -> bool {
         is_uncertain(self.mesh, self.fleet, node)
     }
 
     /// The recorded state of `node`. Empty if it was never sent to.
-    #[must_use]
     pub fn machine(&self, node: &NodeName) -> &'a Machine {
         self.fleet.get(node).unwrap_or(&UNKNOWN)
     }

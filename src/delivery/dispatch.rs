@@ -28,14 +28,12 @@ pub struct Couriers(Worker);
 
 impl Couriers {
     /// Couriers with these settings.
-    #[must_use]
     pub fn new(settings: CourierSettings) -> Self {
         Self(Worker::new(settings))
     }
 
     /// Lets machines that declare no `courier` use the system's `ssh` when the built-in client lacks a feature that
     /// they need. Otherwise such a connection is refused.
-    #[must_use]
     pub fn with_ssh_fallback(mut self, loaded: &Loaded) -> Self {
         self.0.allow_fallback(loaded.without_courier.clone());
 
@@ -69,13 +67,11 @@ impl Couriers {
     }
 
     /// The machines that have fallen back to the system's `ssh` so far, one line per reason.
-    #[must_use]
     pub fn fallback_notes(&self) -> Vec<String> {
         self.0.fallback_notes()
     }
 
     /// Calls `hook` between the preparation and the activation of each send.
-    #[must_use]
     pub fn with_send_hook(mut self, hook: Arc<dyn super::SendHook>) -> Self {
         self.0.send_hook = Some(hook);
         self

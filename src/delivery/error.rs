@@ -15,7 +15,6 @@ pub(super) fn absent(file: &Path) -> String {
 }
 
 /// Describes the command that prints a host key's fingerprint on the machine. `kind` is the SSH key type, if known.
-#[must_use]
 pub fn fingerprint_command(kind: Option<&str>) -> String {
     let file = match kind {
         Some("ssh-rsa") => "rsa",

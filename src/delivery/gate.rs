@@ -27,7 +27,6 @@ impl fmt::Debug for Allowed {
 
 impl Gate {
     /// A gate that shuts when `flag` is set, for example by a signal handler.
-    #[must_use]
     pub fn shut_by(flag: Arc<AtomicBool>) -> Self {
         Self {
             shut: flag,
@@ -36,7 +35,6 @@ impl Gate {
     }
 
     /// Also shuts the gate while `allowed` returns false. A push that lost its lock could send an outdated release.
-    #[must_use]
     pub fn while_allowed(mut self, allowed: impl Fn() -> bool + Send + Sync + 'static) -> Self {
         self.allowed = Some(Allowed(Arc::new(allowed)));
         self
@@ -48,7 +46,6 @@ impl Gate {
     }
 
     /// Whether new deliveries are stopped.
-    #[must_use]
     pub fn is_shut(&self) -> bool {
         match self.deferred.load(Ordering::SeqCst) {
             true => !self.is_allowed(),
@@ -76,13 +73,11 @@ impl Gate {
     }
 
     /// Whether [`Self::narrow`] was called.
-    #[must_use]
     pub fn is_narrow(&self) -> bool {
         self.narrowed.load(Ordering::SeqCst)
     }
 
     /// Whether a send may start. `awaited` means that a consumer waits for a provider on the machine.
-    #[must_use]
     pub fn admits(&self, awaited: bool) -> bool {
         !self.is_shut() && (awaited || !self.is_narrow())
     }

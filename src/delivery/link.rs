@@ -64,9 +64,7 @@ pub(super) trait Courier {
 }
 
 /// Sends `script` to a loader that has requested it.
-///
-/// # Errors
-/// On a timeout. After any other failure the next read reports how the command ended, which says more than a broken
+/// Fails on a timeout. After any other failure the next read reports how the command ended, which says more than a broken
 /// pipe.
 pub(super) fn upload(link: &mut dyn Link, script: &str, deadline: Instant) -> io::Result<()> {
     upload_framed(link, framed(script).as_bytes(), deadline)

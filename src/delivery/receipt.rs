@@ -57,7 +57,6 @@ pub enum StepKind {
 
 impl StepKind {
     /// Whether the step runs a command from the current declaration. `remove` comes from an earlier release.
-    #[must_use]
     pub fn runs_what_is_declared(self) -> bool {
         matches!(
             self,
@@ -270,7 +269,6 @@ pub struct Applied {
 
 impl Applied {
     /// Whether resending an unchanged release repaired, reloaded or reapplied anything.
-    #[must_use]
     pub fn has_mended(&self) -> bool {
         !(self.mended.is_empty() && self.loaded.is_empty() && self.applied.is_empty())
     }

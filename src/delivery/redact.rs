@@ -83,7 +83,6 @@ impl fmt::Debug for Secrets {
 
 impl Secrets {
     /// Indexes `secrets`. Each line of a multi-line secret is redacted separately.
-    #[must_use]
     pub fn new(secrets: impl IntoIterator<Item = Secret>) -> Self {
         let (mut minted, mut others) = (BTreeSet::new(), BTreeSet::new());
         for secret in secrets {
@@ -141,7 +140,6 @@ impl Secrets {
     }
 
     /// Replaces each secret in `line` with `[redacted]`.
-    #[must_use]
     pub fn redact(&self, line: String) -> String {
         let Some(index) = self.index() else {
             return line;

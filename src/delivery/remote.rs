@@ -55,8 +55,6 @@ pub struct CommandOutput {
 
 impl Couriers {
     /// Runs `command` on a machine.
-    ///
-    /// # Errors
     /// Fails if the command cannot start or exceeds a limit. It may have run only if the step is
     /// [`StepKind::Receipt`].
     pub fn command(

@@ -52,7 +52,6 @@ pub struct CourierSettings {
 
 impl CourierSettings {
     /// The defaults: 16 machines at a time, 30 seconds, three attempts, and the home directory from `HOME`.
-    #[must_use]
     pub fn new(declaration_dir: Utf8PathBuf) -> Self {
         Self {
             parallel: 16,
@@ -70,7 +69,6 @@ impl CourierSettings {
     }
 
     /// The resolved path of the machine's `identity` key file, if it declares one.
-    #[must_use]
     pub fn identity_of(&self, node: &Node) -> Option<PathBuf> {
         let directory = self.declaration_dir.as_std_path();
         let path = node.identity.as_ref()?;

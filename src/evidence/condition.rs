@@ -43,7 +43,6 @@ impl Reason {
     pub const ALL: [Self; 4] = [Self::Clean, Self::Rejected, Self::NoReports, Self::Stale];
 
     /// The name used in the condition.
-    #[must_use]
     pub const fn label(self) -> &'static str {
         match self {
             Self::Clean => "Clean",
@@ -54,7 +53,6 @@ impl Reason {
     }
 
     /// The status that this reason implies.
-    #[must_use]
     pub fn status(self) -> Status {
         match self {
             Self::Clean => Status::True,
@@ -74,7 +72,6 @@ pub struct Finding {
 
 impl Ledger {
     /// Evaluates the `GatewayIngest` condition at `now`.
-    #[must_use]
     pub fn condition(&self, now: Timestamp) -> Finding {
         let known = self.records().len();
         let rejected: Vec<&Record> = self.records().filter(|r| r.is_rejected()).collect();
@@ -107,7 +104,6 @@ impl Ledger {
 
 impl Finding {
     /// The reason for the status.
-    #[must_use]
     pub fn reason(&self) -> Reason {
         self.reason
     }
@@ -166,7 +162,6 @@ pub struct Condition {
 
 impl Condition {
     /// Builds the successor of `previous`, keeping the transition time unless the status changed.
-    #[must_use]
     pub fn following(previous: Option<&Self>, finding: Finding, now: Timestamp) -> Self {
         let Finding { reason, message } = finding;
         let status = reason.status();
@@ -183,25 +178,21 @@ impl Condition {
     }
 
     /// The condition's status.
-    #[must_use]
     pub fn status(&self) -> Status {
         self.status
     }
 
     /// The reason for the status.
-    #[must_use]
     pub fn reason(&self) -> Reason {
         self.reason
     }
 
     /// A human-readable explanation of at most [`MAX_MESSAGE_BYTES`] bytes, without control characters.
-    #[must_use]
     pub fn message(&self) -> &str {
         &self.message
     }
 
     /// The time the status last changed.
-    #[must_use]
     pub fn last_transition_time(&self) -> Timestamp {
         self.last_transition_time
     }

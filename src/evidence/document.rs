@@ -49,36 +49,28 @@ pub enum DocumentError {
 
 impl Document {
     /// Builds a document from `ledger` and its condition at `now`. `previous` is the last persisted condition.
-    #[must_use]
     pub fn new(ledger: Ledger, previous: Option<&Condition>, now: Timestamp) -> Self {
         let condition = Condition::following(previous, ledger.condition(now), now);
         Self { ledger, condition }
     }
 
     /// The per-epoch records.
-    #[must_use]
     pub fn ledger(&self) -> &Ledger {
         &self.ledger
     }
 
     /// The condition at the time the document was written.
-    #[must_use]
     pub fn condition(&self) -> &Condition {
         &self.condition
     }
 
     /// Parses a document.
-    ///
-    /// # Errors
     /// Fails if the input is too large, corrupt or in a newer format. Empty input counts as corrupt.
     pub fn from_json(json: &[u8]) -> Result<Self, DocumentError> {
         versioned::from_json(json, MAX_DOCUMENT_BYTES, FORMAT)
     }
 
     /// Serializes the document as pretty-printed JSON.
-    ///
-    /// # Errors
-    /// Fails only if the JSON serializer does.
     pub fn to_json(&self) -> Result<Vec<u8>, serde_json::Error> {
         versioned::to_json(self)
     }

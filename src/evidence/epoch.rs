@@ -20,7 +20,6 @@ pub struct EpochError;
 
 impl Epoch {
     /// Generates a random epoch.
-    #[must_use]
     pub fn draw(rng: &mut dyn RandomSource) -> Self {
         let mut bytes = [0; 16];
         rng.fill(&mut bytes);
@@ -28,15 +27,11 @@ impl Epoch {
     }
 
     /// An epoch from its bytes.
-    #[must_use]
     pub fn from_bytes(bytes: [u8; 16]) -> Self {
         Self(bytes)
     }
 
     /// Parses an epoch.
-    ///
-    /// # Errors
-    /// Fails unless `text` is exactly 32 lowercase hexadecimal digits.
     pub fn parse(text: &[u8]) -> Result<Self, EpochError> {
         if text.iter().any(u8::is_ascii_uppercase) {
             return Err(EpochError);

@@ -9,9 +9,6 @@ use super::{Epoch, Report};
 use crate::types::Replica;
 
 /// Parses a report from request headers. Names are case-insensitive and values are raw bytes.
-///
-/// # Errors
-/// Returns the first error in the order of [`Header::ALL`].
 pub fn parse<'a>(
     headers: impl IntoIterator<Item = (&'a str, &'a [u8])>,
 ) -> Result<Report, ReportError> {
@@ -55,7 +52,6 @@ pub fn parse<'a>(
 }
 
 /// Encodes `report` as request headers.
-#[must_use]
 pub fn write(report: &Report) -> [(Header, String); 6] {
     Header::ALL.map(|header| {
         let value = match header {

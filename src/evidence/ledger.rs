@@ -72,37 +72,31 @@ impl Record {
     }
 
     /// The last accepted report, which is the baseline for the next one.
-    #[must_use]
     pub fn report(&self) -> &Report {
         &self.report
     }
 
     /// The time the report was received.
-    #[must_use]
     pub fn received(&self) -> Timestamp {
         self.received
     }
 
     /// The state of the evidence.
-    #[must_use]
     pub fn standing(&self) -> EvidenceState {
         self.standing
     }
 
     /// The time since the report was received, or zero if the clock jumped back.
-    #[must_use]
     pub fn age(&self, now: Timestamp) -> Duration {
         Duration::try_from(now.duration_since(self.received)).unwrap_or(Duration::ZERO)
     }
 
     /// Whether the record is no older than [`MAX_FRESH_AGE`].
-    #[must_use]
     pub fn is_fresh(&self, now: Timestamp) -> bool {
         self.age(now) <= MAX_FRESH_AGE
     }
 
     /// Whether the record has an active rejection.
-    #[must_use]
     pub fn is_rejected(&self) -> bool {
         self.standing == EvidenceState::Rejected
     }
@@ -129,7 +123,6 @@ pub enum Verdict {
 
 impl Verdict {
     /// The HTTP status of the response.
-    #[must_use]
     pub fn status(self) -> u16 {
         match self {
             Self::Accepted { .. } | Self::Identical => 204,
@@ -169,7 +162,6 @@ pub struct Ledger {
 
 impl Ledger {
     /// Creates an empty ledger.
-    #[must_use]
     pub fn new() -> Self {
         Self::default()
     }
@@ -192,7 +184,6 @@ impl Ledger {
     }
 
     /// The record of `epoch`.
-    #[must_use]
     pub fn record(&self, epoch: Epoch) -> Option<&Record> {
         self.records.get(&epoch)
     }

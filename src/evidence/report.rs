@@ -19,9 +19,6 @@ pub struct Report {
 
 impl Report {
     /// Creates a report.
-    ///
-    /// # Errors
-    /// Fails if `clean` is set and the sequence or counter is `u64::MAX`.
     pub fn new(
         epoch: Epoch,
         sequence: u64,
@@ -45,31 +42,26 @@ impl Report {
     }
 
     /// The run of the reporting process.
-    #[must_use]
     pub fn epoch(&self) -> Epoch {
         self.epoch
     }
 
     /// The sequence number, strictly increasing within the epoch.
-    #[must_use]
     pub fn sequence(&self) -> u64 {
         self.sequence
     }
 
     /// The number of ingests rejected since the process started.
-    #[must_use]
     pub fn rejected(&self) -> u64 {
         self.rejected
     }
 
     /// Whether the process reports itself as clean.
-    #[must_use]
     pub fn clean(&self) -> bool {
         self.clean
     }
 
     /// The self-reported name of the process. For diagnostics only, never for authorization.
-    #[must_use]
     pub fn replica(&self) -> &Replica {
         &self.replica
     }
@@ -107,7 +99,6 @@ impl Header {
     ];
 
     /// The lowercase header name.
-    #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
             Self::Version => "x-grid-ingest-version",
@@ -192,7 +183,6 @@ pub enum ReportError {
 
 impl ReportError {
     /// The HTTP status: 431 for an oversized value, 413 for a body, otherwise 400.
-    #[must_use]
     pub fn status(self) -> u16 {
         match self {
             Self::Oversized { .. } => 431,

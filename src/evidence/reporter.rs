@@ -240,7 +240,6 @@ impl Run {
 
 impl Reporter {
     /// Creates the reporter for a new process.
-    #[must_use]
     pub fn new(replica: Replica, rng: &mut dyn RandomSource) -> Self {
         Self {
             protocol: Protocol::default(),
@@ -250,15 +249,11 @@ impl Reporter {
     }
 
     /// The epoch of the current process.
-    #[must_use]
     pub fn epoch(&self) -> Epoch {
         self.current.epoch
     }
 
     /// Starts a new epoch under the same replica name. Returns `false` and keeps the current epoch if it is unused.
-    ///
-    /// # Errors
-    /// Fails if too many earlier processes have unacknowledged rejections.
     pub fn start(&mut self, rng: &mut dyn RandomSource) -> Result<bool, ReporterError> {
         if self.current.sequence == 0 && self.current.is_settled() {
             return Ok(false);
@@ -284,8 +279,6 @@ impl Reporter {
     }
 
     /// Records the process's rejection count and `clean` flag.
-    ///
-    /// # Errors
     /// Fails, leaving the state unchanged, if the observation cannot form a valid report.
     pub fn observe(&mut self, count: Count, clean: bool) -> Result<(), ReporterError> {
         self.current.observe(count, clean)
@@ -325,7 +318,6 @@ impl Reporter {
     }
 
     /// The pending reports, in sending order.
-    #[must_use]
     pub fn waiting(&self) -> Vec<PendingReport> {
         let runs = self.earlier.iter().chain(std::iter::once(&self.current));
         runs.flat_map(Run::waiting).collect()

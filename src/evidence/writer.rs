@@ -46,7 +46,6 @@ impl Event {
     ];
 
     /// The metric label value.
-    #[must_use]
     pub const fn label(self) -> &'static str {
         match self {
             Self::Conflict => "conflict",
@@ -69,7 +68,6 @@ pub enum Answer {
 
 impl Answer {
     /// The HTTP status of the response. A 204 must echo the report's epoch and sequence.
-    #[must_use]
     pub fn status(self) -> u16 {
         match self {
             Self::Known(verdict) => verdict.status(),
@@ -130,7 +128,6 @@ pub struct Writer<H> {
 
 impl<H: StatusStore> Writer<H> {
     /// Creates a writer for `store`.
-    #[must_use]
     pub fn new(store: H) -> Self {
         Self {
             store,
@@ -140,7 +137,6 @@ impl<H: StatusStore> Writer<H> {
     }
 
     /// The reason of the condition last seen in storage. `None` if there was none.
-    #[must_use]
     pub fn shown(&self) -> Option<Reason> {
         self.last_reason
     }
@@ -211,9 +207,6 @@ impl<H: StatusStore> Writer<H> {
 
     /// Updates the stored condition as time passes. Publishes if the reason changed, no document exists, or a record is
     /// dated after `now`. Appends metric events to `events`.
-    ///
-    /// # Errors
-    /// Fails if the document cannot be read or published.
     pub fn refresh(
         &mut self,
         now: Timestamp,
@@ -233,8 +226,6 @@ impl<H: StatusStore> Writer<H> {
     }
 
     /// Applies [`Ledger::clear`] and persists the result.
-    ///
-    /// # Errors
     /// Fails if the document cannot be read or published. The write may still have taken effect.
     pub fn clear(
         &mut self,
@@ -254,8 +245,6 @@ impl<H: StatusStore> Writer<H> {
     }
 
     /// Applies [`Ledger::clear_stale`], persists the result and returns the cleared epochs.
-    ///
-    /// # Errors
     /// Fails if the document cannot be read or published. The write may still have taken effect.
     pub fn clear_stale(
         &mut self,

@@ -36,9 +36,6 @@ pub struct Keyring {
 
 impl Keyring {
     /// Builds a keyring from raw keys. `next` may be empty, and `previous` is a concatenation of up to six keys.
-    ///
-    /// # Errors
-    /// Fails if an entry has the wrong length.
     pub fn from_entries(key: &[u8], next: &[u8], previous: &[u8]) -> Result<Self, KeyError> {
         let parse = |bytes: &[u8]| SwimKey::from_bytes(bytes).ok_or(KeyError(bytes.len()));
         if previous.len() > MAX_PREVIOUS_KEYS * SwimKey::BYTES {
@@ -69,7 +66,6 @@ impl Keyring {
     }
 
     /// Encrypts a message with the current key. `salt` must be random. Returns `None` if the message is too large.
-    #[must_use]
     pub fn seal(&self, mut message: Vec<u8>, salt: [u8; SALT_BYTES]) -> Option<Vec<u8>> {
         let (key, nonce) = derive(&self.current, &salt)?;
         key.seal_in_place_append_tag(nonce, Aad::empty(), &mut message)
@@ -79,9 +75,6 @@ impl Keyring {
     }
 
     /// Decrypts a datagram with any of the keys.
-    ///
-    /// # Errors
-    /// Returns the reason to drop the datagram.
     pub fn open(&self, datagram: &[u8]) -> Result<Vec<u8>, DropReason> {
         if datagram.len() > MAX_DATAGRAM_BYTES {
             return Err(DropReason::TooLarge);

@@ -126,7 +126,6 @@ impl DropReason {
     ];
 
     /// The `reason` label of `grid_swim_dropped_total`.
-    #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Truncated => "truncated",

@@ -66,7 +66,6 @@ fn milliseconds(time: MonotonicMs) -> u64 {
 
 impl GossipNode {
     /// Creates a node without peers. Outside tests, `seed` must come from a secure random source.
-    #[must_use]
     pub fn new(
         site: &NodeName,
         mode: SignalMode,
@@ -114,7 +113,6 @@ impl GossipNode {
     }
 
     /// The interval at which to call [`Self::tick`].
-    #[must_use]
     pub fn round_interval(&self) -> Duration {
         Duration::from_millis(u64::from(self.settings.probe_interval_ms) / ROUNDS_PER_PROBE)
     }

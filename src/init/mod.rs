@@ -34,7 +34,6 @@ const EXAMPLE: Flags<'static> = Flags {
 
 /// The relative paths and contents of a new, valid declaration: `mesh.toml`, `.gitignore` and a JSON Schema for
 /// editors.
-#[must_use]
 pub fn starter(name: &MeshName) -> Vec<(&'static str, String)> {
     vec![
         ("mesh.toml", mesh_toml(name, None)),

@@ -77,7 +77,6 @@ const LIST_NAMES: [&str; 4] = ["mesh", "provider", "mark", "accounts"];
 
 impl Custom {
     /// The undefined names in the grant list template, in source order, whether or not rendering reaches them.
-    #[must_use]
     pub fn unknown_in_list(&self, source: &str) -> Vec<TemplateError> {
         let unknown = template::unknown(source, &LIST_NAMES).into_iter();
         let (mut line, mut counted) = (1_usize, 0);
@@ -105,7 +104,6 @@ impl Custom {
     }
 
     /// The undefined names in the binding templates, as pairs of the setting's key and the name.
-    #[must_use]
     pub fn unknown_names(&self) -> Vec<(String, String)> {
         let uri = self.uri.iter().map(|uri| ("uri".to_owned(), uri));
         let entries = self.entries.iter();

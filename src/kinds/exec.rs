@@ -12,7 +12,6 @@ pub struct UserName(String);
 
 impl UserName {
     /// `None` unless `text` is 1 to 32 characters of `[A-Za-z0-9_.-]` with no leading hyphen.
-    #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
         let portable = (1..=32).contains(&text.len())
             && !text.starts_with('-')
@@ -23,7 +22,6 @@ impl UserName {
     }
 
     /// The name.
-    #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
     }
@@ -53,7 +51,6 @@ exec su -s /bin/sh -c "$t" "$u" grid "$GRID_RELEASE"
 
 impl ExecOptions {
     /// Wraps the script. With default options the script is unchanged.
-    #[must_use]
     pub fn of(&self, script: Script) -> Script {
         let Script(mut text) = script;
         if let Some(via) = &self.via {

@@ -19,7 +19,6 @@ pub struct Owner<'a> {
 
 impl Owner<'_> {
     /// The ownership tag: `grid.<mesh>.<provider>`.
-    #[must_use]
     pub fn mark(&self) -> String {
         format!("grid.{}.{}", self.mesh, self.provider)
     }
@@ -45,7 +44,6 @@ pub struct Account<'a> {
 
 impl Account<'_> {
     /// `<mesh>.<consumer>.<generation>`, so that two generations can coexist during a rotation.
-    #[must_use]
     pub fn username(&self) -> String {
         [
             self.owner.mesh.as_str(),
@@ -78,7 +76,6 @@ pub struct Endpoint {
 
 impl Endpoint {
     /// `host:port` for a URI, with brackets around an IPv6 address.
-    #[must_use]
     pub fn authority(&self) -> String {
         if self.host.contains(':') {
             format!("[{}]:{}", self.host, self.port)
@@ -109,7 +106,6 @@ pub struct Connection {
 
 impl Connection {
     /// A connection without TLS.
-    #[must_use]
     pub fn new(endpoint: Endpoint) -> Self {
         Self {
             endpoint,
@@ -139,7 +135,6 @@ pub enum Value {
 
 impl Value {
     /// The text, whether secret or not.
-    #[must_use]
     pub fn expose(&self) -> &str {
         match self {
             Self::Plain(text) => text,
@@ -159,7 +154,6 @@ pub struct Entry {
 
 impl Entry {
     /// A world-readable entry.
-    #[must_use]
     pub fn plain(name: &str, value: impl Into<String>) -> Self {
         Self {
             name: name.to_owned(),
@@ -168,7 +162,6 @@ impl Entry {
     }
 
     /// An entry that holds a secret.
-    #[must_use]
     pub fn secret(name: &str, value: impl Into<String>) -> Self {
         Self {
             name: name.to_owned(),
@@ -279,9 +272,6 @@ pub trait ProviderKind {
     }
 
     /// Renders the grant list. `accounts` is sorted by consumer and generation; an empty list revokes every account.
-    ///
-    /// # Errors
-    /// If an account cannot be represented in the kind's format.
     fn list(
         &self,
         owner: Owner<'_>,
@@ -290,9 +280,6 @@ pub trait ProviderKind {
     ) -> Result<GrantList, KindError>;
 
     /// Renders the list that revokes every account when the provider leaves a machine.
-    ///
-    /// # Errors
-    /// As for [`Self::list`].
     fn removal_list(
         &self,
         owner: Owner<'_>,

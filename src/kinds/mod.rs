@@ -62,13 +62,11 @@ macro_rules! kinds {
 
         impl Provider {
             /// The kind's name in the declaration.
-            #[must_use]
             pub fn name(&self) -> &'static str {
                 match self { $(Self::$variant(_) => $name,)* }
             }
 
             /// The kind's implementation.
-            #[must_use]
             pub fn kind(&self) -> &dyn ProviderKind {
                 match self { $(Self::$variant(settings) => settings,)* }
             }
@@ -82,9 +80,6 @@ macro_rules! kinds {
             }
 
             /// Parses the kind-specific keys of a `consumes` table.
-            ///
-            /// # Errors
-            /// If a key is unknown or a value is invalid.
             pub fn read_wants<'de, D: serde::Deserializer<'de>>(&self, rest: D) -> Result<Wants, D::Error> {
                 match self {
                     $(Self::$variant(_) => $wants::deserialize(rest).map(Wants::$variant),)*
@@ -92,7 +87,6 @@ macro_rules! kinds {
             }
 
             /// The options of a consumer that declares none.
-            #[must_use]
             pub fn default_wants(&self) -> Wants {
                 match self {
                     $(Self::$variant(_) => Wants::$variant($wants::default()),)*
@@ -102,14 +96,12 @@ macro_rules! kinds {
 
         impl Wants {
             /// The name of the kind that these options belong to.
-            #[must_use]
             pub fn name(&self) -> &'static str {
                 match self { $(Self::$variant(_) => $name,)* }
             }
         }
 
         /// Each kind's name, the schema of its settings and the schema of its consumer options.
-        #[must_use]
         pub fn schemas(generator: &mut schemars::SchemaGenerator) -> Vec<(&'static str, schemars::Schema, schemars::Schema)> {
             vec![$(($name, generator.subschema_for::<$variant>(), generator.subschema_for::<$wants>()),)*]
         }

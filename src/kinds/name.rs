@@ -14,9 +14,6 @@ macro_rules! text {
 
         impl $name {
             /// Parses the name.
-            ///
-            /// # Errors
-            /// If the name is invalid.
             pub fn new(text: &str) -> Result<Self, NameError> {
                 let is_valid: fn(&str) -> bool = $is_valid;
                 if is_valid(text) {
@@ -27,7 +24,6 @@ macro_rules! text {
             }
 
             /// The text.
-            #[must_use]
             pub fn as_str(&self) -> &str {
                 &self.0
             }

@@ -15,7 +15,6 @@ use super::{MANAGED_BY, network, provider, site};
 use crate::types::{ApiGeneration, ResourceLayout};
 
 /// The definitions of `GridNetwork`, `GridSite` and `InferenceProvider`.
-#[must_use]
 pub fn all_definitions(generation: &ApiGeneration, layout: ResourceLayout) -> [Value; 3] {
     [
         definition(

@@ -101,7 +101,6 @@ pub struct NetworkInput {
 }
 
 /// Renders the `GridNetwork`.
-#[must_use]
 pub fn network(input: &NetworkInput, generation: &ApiGeneration) -> Value {
     let mut spec = json!({});
     let mode = |word: &str| json!({ "mode": word });

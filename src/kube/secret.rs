@@ -46,7 +46,6 @@ pub struct Base64(Secret);
 
 impl Base64 {
     /// Returns `None` if `text` is not valid base64.
-    #[must_use]
     pub fn new(text: Secret) -> Option<Self> {
         let bytes = STANDARD.decode(text.expose()).map(Zeroizing::new);
         bytes.is_ok().then_some(Self(text))
@@ -59,7 +58,6 @@ pub struct DataKey(Box<str>);
 
 impl DataKey {
     /// Returns `None` if `text` is not a valid key.
-    #[must_use]
     pub fn new(text: &str) -> Option<Self> {
         let allowed = |b: u8| b.is_ascii_alphanumeric() || matches!(b, b'-' | b'_' | b'.');
         let is_key = (1..=253).contains(&text.len())
@@ -70,7 +68,6 @@ impl DataKey {
     }
 
     /// The key as text.
-    #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
     }
@@ -99,7 +96,6 @@ pub enum Notation {
 }
 
 /// Renders the Secret.
-#[must_use]
 pub fn secret(input: &SecretInput, notation: Notation) -> Secret {
     let length = |data: &SecretData| match data {
         SecretData::Text(text) => text.expose().len().saturating_mul(2),

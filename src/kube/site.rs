@@ -56,7 +56,6 @@ pub struct SiteInput {
 }
 
 /// Renders the `GridSite` for one site of `mesh`.
-#[must_use]
 pub fn site(input: &SiteInput, mesh: &MeshName, generation: &ApiGeneration) -> Value {
     let mut spec = json!({ "gridNetworkRef": mesh.as_str() });
     let endpoint = input

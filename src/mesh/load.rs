@@ -82,14 +82,12 @@ pub struct Loaded {
 
 impl Loaded {
     /// The environment that overlays the declaration, if any.
-    #[must_use]
     pub fn environment(&self) -> Option<&EnvironmentName> {
         self.environment.as_ref()
     }
 
     /// A diagnostic at a service's `provides`, for errors found after loading. The excerpt shows the file as it was
     /// loaded, even if it has changed since.
-    #[must_use]
     pub fn wrong_provides(&self, service: &ServiceName, message: String) -> Diagnostic {
         let span = self.provides.get(service);
         let (file, at) = span.cloned().unwrap_or_default();
@@ -103,7 +101,6 @@ impl Loaded {
     }
 
     /// A diagnostic at a secret's `file`, for errors found after loading.
-    #[must_use]
     pub fn wrong_secret_file(
         &self,
         secret: &SecretName,
@@ -151,9 +148,6 @@ pub(super) fn load_with(
 }
 
 /// Like [`load_as`], for callers that go on to check referenced files and report all errors together.
-///
-/// # Errors
-/// Those of [`load`], along with the declaration if it could still be built.
 pub fn load_to_check(
     directory: &Utf8Path,
     environment: Option<&EnvironmentName>,
@@ -178,9 +172,6 @@ impl From<Diagnostics> for LoadError {
 
 /// Reloads the declaration in `directory`, reusing `before` if its files are unchanged.
 /// If `before` is recent, its listings of directory sources count as unchanged.
-///
-/// # Errors
-/// Those of [`load`].
 pub(crate) fn reload(
     directory: &Utf8Path,
     before: Loaded,
@@ -201,7 +192,6 @@ pub(crate) fn reload(
 }
 
 /// The version of this build of grid.
-#[must_use]
 pub fn this_version() -> semver::Version {
     // Cargo guarantees a valid version.
     semver::Version::parse(env!("CARGO_PKG_VERSION")).unwrap_or(semver::Version::new(0, 0, 0))

@@ -40,7 +40,6 @@ impl std::fmt::Display for GitCheckout {
 }
 
 /// The checkout that contains `directory`. `None` outside a repository, before the first commit, or if git fails.
-#[must_use]
 pub fn checkout(directory: &Utf8Path) -> Option<GitCheckout> {
     let arguments = [
         "status",
@@ -65,7 +64,6 @@ pub(crate) fn lacks_commit(directory: &Utf8Path, commit: &str) -> bool {
 }
 
 /// The relation of commit `ours` to `theirs`, or `None` if git cannot determine it, as in a shallow clone.
-#[must_use]
 pub fn commit_relation(directory: &Utf8Path, ours: &str, theirs: &str) -> Option<CommitRelation> {
     let revision = format!("{theirs}^{{commit}}");
     if query(directory, &["cat-file", "-e", &revision]).is_none() {

@@ -112,14 +112,12 @@ impl FsSources {
     }
 
     /// Sets the handler for the standard error of secret commands.
-    #[must_use]
     pub fn heard_by(mut self, on_stderr: StderrHandler) -> Self {
         self.on_stderr = on_stderr;
         self
     }
 
     /// Sets the public keys of the store's recipients, so that suggested `age` commands include all of them.
-    #[must_use]
     pub fn sealed_for(mut self, keys: Vec<String>) -> Self {
         self.sealed_for = keys;
         self

@@ -22,7 +22,6 @@ const ORGANISATION: &str = "ai-grid";
 pub const DOMAIN: &str = "grid.internal";
 
 /// The SPIFFE id of a site.
-#[must_use]
 pub fn spiffe_id(site: &NodeName) -> String {
     format!("spiffe://{DOMAIN}/site/{site}")
 }
@@ -47,7 +46,6 @@ impl std::fmt::Debug for Key {
 
 impl Key {
     /// Generates a random key.
-    #[must_use]
     pub fn draw(rng: &mut dyn RandomSource) -> Self {
         loop {
             let mut bytes = Zeroizing::new([0; 32]);
@@ -60,7 +58,6 @@ impl Key {
     }
 
     /// Restores a stored key. `None` if the bytes are not a valid scalar.
-    #[must_use]
     pub fn from_bytes(bytes: Zeroizing<[u8; 32]>) -> Option<Self> {
         SecretKey::from_slice(&*bytes)
             .is_ok()
@@ -68,15 +65,11 @@ impl Key {
     }
 
     /// The raw key bytes, for storage.
-    #[must_use]
     pub fn expose(&self) -> &[u8; 32] {
         &self.0
     }
 
     /// Encodes the key as PKCS #8 PEM.
-    ///
-    /// # Errors
-    /// Fails if encoding fails.
     pub fn pem(&self) -> Result<Secret, CertificateError> {
         let encoded = SecretKey::from_slice(&*self.0)
             .map_err(|e| e.to_string())
@@ -135,9 +128,6 @@ pub struct Validity {
 }
 
 /// Creates a self-signed CA certificate as DER. `number` distinguishes the CAs of one mesh.
-///
-/// # Errors
-/// Fails if encoding fails.
 pub fn of_authority(
     mesh: &MeshName,
     number: u32,
@@ -163,9 +153,6 @@ fn ca_params(mesh: &MeshName, number: u32, pair: &KeyPair) -> CertificateParams 
 
 /// Creates a site's leaf certificate as DER, signed by the CA with the given number and key. It carries the site's DNS
 /// name and SPIFFE ID, is valid for server and client authentication, and allows only `digitalSignature`.
-///
-/// # Errors
-/// Fails if encoding fails.
 pub fn of_site(
     mesh: &MeshName,
     ca: (u32, &Key),
@@ -246,7 +233,6 @@ fn failed(subject: &str, cause: impl std::fmt::Display) -> CertificateError {
 }
 
 /// Encodes a DER certificate as PEM.
-#[must_use]
 pub fn pem(der: &[u8]) -> String {
     let lines = ::pem::EncodeConfig::new().set_line_ending(::pem::LineEnding::LF);
     ::pem::encode_config(&::pem::Pem::new("CERTIFICATE", der), lines)

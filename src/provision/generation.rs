@@ -102,7 +102,6 @@ pub struct Provision {
 
 impl Provision {
     /// Mints a first generation.
-    #[must_use]
     pub fn draw(by_hand: bool, era: Era, rng: &mut dyn RandomSource) -> Self {
         Self {
             by_hand,
@@ -114,7 +113,6 @@ impl Provision {
     }
 
     /// Restores a stored provision. `None` if `generations` is empty.
-    #[must_use]
     pub fn from_stored(by_hand: bool, mut generations: Vec<Credential>) -> Option<Self> {
         generations.sort_by_key(|credential| credential.generation);
         let newest = generations.pop()?;
@@ -128,7 +126,6 @@ impl Provision {
     }
 
     /// The newest generation.
-    #[must_use]
     pub fn newest(&self) -> &Credential {
         &self.newest
     }
@@ -139,21 +136,18 @@ impl Provision {
     }
 
     /// Looks up a generation. `None` if it is unknown or was pruned.
-    #[must_use]
     pub fn get(&self, generation: Generation) -> Option<&Credential> {
         self.generations()
             .find(|credential| credential.generation == generation)
     }
 
     /// Whether a generation may appear on a grant list.
-    #[must_use]
     pub fn is_live(&self, generation: Generation) -> bool {
         self.get(generation)
             .is_some_and(|credential| credential.state == State::Live)
     }
 
     /// Whether the newest generation, and therefore the account, is revoked.
-    #[must_use]
     pub fn is_revoked(&self) -> bool {
         self.newest.state == State::Revoked
     }
@@ -201,7 +195,6 @@ pub struct Provisions {
 
 impl Provisions {
     /// Looks up the provision of `consumer` on `provider`.
-    #[must_use]
     pub fn get(&self, provider: &ServiceName, consumer: &ServiceName) -> Option<&Provision> {
         self.accounts.get(provider)?.get(consumer)
     }
@@ -236,7 +229,6 @@ impl Provisions {
     }
 
     /// The number of provisions.
-    #[must_use]
     pub fn len(&self) -> usize {
         self.accounts
             .values()
@@ -245,7 +237,6 @@ impl Provisions {
     }
 
     /// Whether there are no provisions.
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.accounts.values().all(|consumers| consumers.is_empty())
     }
@@ -305,9 +296,6 @@ impl Provisions {
     }
 
     /// Mints a new generation (`grid rotate`). With `cut`, older generations are closed immediately.
-    ///
-    /// # Errors
-    /// Fails if the account is missing or revoked.
     pub fn rotate(
         &mut self,
         id: &ProvisionId,
@@ -327,9 +315,6 @@ impl Provisions {
     }
 
     /// Revokes every generation of the account (`grid revoke`).
-    ///
-    /// # Errors
-    /// Fails if the account does not exist.
     pub fn revoke(&mut self, id: &ProvisionId) -> Result<(), ProvisionError> {
         self.get_mut(id)?.close(State::Revoked);
         Ok(())

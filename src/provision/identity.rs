@@ -62,7 +62,6 @@ pub struct Identity {
 
 impl Identity {
     /// The SHA-256 digest of the certificate, which peers pin.
-    #[must_use]
     pub fn pin(&self) -> Digest {
         Digest::of(&self.certificate)
     }
@@ -77,7 +76,6 @@ pub struct SiteIdentity {
 
 impl SiteIdentity {
     /// Restores a stored identity. `None` if `generations` is empty.
-    #[must_use]
     pub fn from_stored(mut generations: Vec<Identity>) -> Option<Self> {
         generations.sort_by_key(|identity| identity.number);
         let newest = generations.pop()?;
@@ -88,7 +86,6 @@ impl SiteIdentity {
     }
 
     /// The newest generation.
-    #[must_use]
     pub fn newest(&self) -> &Identity {
         &self.newest
     }
@@ -99,13 +96,11 @@ impl SiteIdentity {
     }
 
     /// The second-newest retained generation.
-    #[must_use]
     pub fn before_newest(&self) -> Option<&Identity> {
         self.older.last()
     }
 
     /// Looks up a generation. `None` if it is unknown or was pruned.
-    #[must_use]
     pub fn get(&self, number: u32) -> Option<&Identity> {
         self.generations()
             .find(|identity| identity.number == number)
@@ -120,7 +115,6 @@ impl SiteIdentity {
 }
 
 /// The first day on which an identity expiring on `until` is replaced without waiting for acknowledgements.
-#[must_use]
 pub fn forced_renewal_date(until: Date) -> Date {
     until.saturating_sub((FORCED_RENEWAL_DAYS - 1).days())
 }
@@ -149,7 +143,6 @@ pub struct Authorities {
 
 impl Authorities {
     /// Restores the stored CAs and counter.
-    #[must_use]
     pub fn from_stored(given: u64, mut all: Vec<Authority>) -> Self {
         all.sort_by_key(|authority| authority.number);
         Self {
@@ -160,19 +153,16 @@ impl Authorities {
     }
 
     /// All CAs, oldest first.
-    #[must_use]
     pub fn all(&self) -> &[Authority] {
         &self.all
     }
 
     /// The CA that issues new identities.
-    #[must_use]
     pub fn newest(&self) -> Option<&Authority> {
         self.all.last()
     }
 
     /// Whether the issuing CA is due for renewal: it has less than an identity's lifetime plus the renewal window left.
-    #[must_use]
     pub fn are_due(&self, today: Date) -> bool {
         self.newest().is_some_and(|newest| {
             days_left(newest.until, today) < IDENTITY_DAYS.saturating_add(RENEWAL_WINDOW_DAYS)
@@ -180,7 +170,6 @@ impl Authorities {
     }
 
     /// The effective expiry date of an identity: its own or its issuer's, whichever is earlier.
-    #[must_use]
     pub fn end_of(&self, identity: &Identity) -> Date {
         let mut all = self.all.iter();
         let issuer = all.find(|authority| authority.number == identity.authority);
@@ -199,7 +188,6 @@ impl Authorities {
 }
 
 /// Whole days until `until`; negative once it is past.
-#[must_use]
 pub fn days_left(until: Date, today: Date) -> i64 {
     today
         .until(until)
@@ -215,13 +203,11 @@ pub struct Identities {
 
 impl Identities {
     /// The certificate authorities.
-    #[must_use]
     pub fn authorities(&self) -> &Authorities {
         &self.authorities
     }
 
     /// The identity of a site.
-    #[must_use]
     pub fn of(&self, site: &NodeName) -> Option<&SiteIdentity> {
         self.sites.get(site)
     }
@@ -254,7 +240,6 @@ impl Identities {
     ///
     /// `in_use` is the generation deployed on the site. `is_known` returns whether every site has acknowledged
     /// everything up to a given serial.
-    #[must_use]
     pub fn need(
         &self,
         site: &NodeName,
@@ -283,8 +268,6 @@ impl Identities {
     }
 
     /// Carries out `need` for a site, creating a CA if none exists.
-    ///
-    /// # Errors
     /// Fails if a certificate cannot be created. Only the CAs may have changed in that case.
     pub fn mint(
         &mut self,
@@ -308,9 +291,6 @@ impl Identities {
 
     /// Mints a new generation of a site's identity unconditionally (`grid rotate --site`). If the CA is due for
     /// renewal, a new CA is minted first and issues the identity.
-    ///
-    /// # Errors
-    /// Fails if a certificate cannot be created.
     pub fn renew(
         &mut self,
         mesh: &MeshName,
@@ -353,9 +333,6 @@ impl Identities {
     }
 
     /// Mints a new CA if the issuing CA is due for renewal on `today`, and returns its number.
-    ///
-    /// # Errors
-    /// Fails if the certificate cannot be created.
     pub fn renew_due_authority(
         &mut self,
         mesh: &MeshName,
@@ -370,9 +347,6 @@ impl Identities {
     }
 
     /// Adds a new CA alongside the old ones (`grid rotate --ca`). Identities are reissued once all sites trust it.
-    ///
-    /// # Errors
-    /// Fails if the certificate cannot be created.
     pub fn renew_authority(
         &mut self,
         mesh: &MeshName,

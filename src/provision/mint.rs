@@ -18,7 +18,6 @@ fn lacks(provisions: &Provisions, id: &ProvisionId) -> bool {
 }
 
 /// The accounts that `services` consume but do not have yet. A machine with a missing account is behind.
-#[must_use]
 pub fn missing<'a>(
     services: impl Iterator<Item = &'a Service>,
     provisions: &Provisions,
@@ -30,7 +29,6 @@ pub fn missing<'a>(
 }
 
 /// The accounts to mint before composing `nodes`: every missing account whose consumer or provider runs on one of them.
-#[must_use]
 pub fn wanted_by(
     mesh: &Mesh,
     provisions: &Provisions,

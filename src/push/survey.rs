@@ -51,7 +51,6 @@ pub struct NodeEvaluation {
 
 impl NodeEvaluation {
     /// Whether the machine is behind.
-    #[must_use]
     pub fn is_behind(&self) -> bool {
         !self.reasons.is_empty()
     }
@@ -80,7 +79,6 @@ pub struct NodeSummary {
 
 impl NodeSummary {
     /// Whether the machine is behind.
-    #[must_use]
     pub fn is_behind(&self) -> bool {
         !self.reasons.is_empty()
     }
@@ -93,7 +91,6 @@ pub type Survey = BTreeMap<NodeName, NodeSummary>;
 const PARALLEL_THRESHOLD: usize = 64;
 
 /// Evaluates every declared machine.
-#[must_use]
 pub fn survey(composer: &Composer, world: &World<'_>) -> Survey {
     complete_survey(composer, world, Survey::new())
 }
@@ -160,7 +157,6 @@ pub(super) fn summary_of(
 }
 
 /// Composes `node` and compares the result with its recorded state.
-#[must_use]
 pub fn evaluate(composer: &Composer, world: &World<'_>, node: &NodeName) -> NodeEvaluation {
     let composition = composer.compose(world, node);
     let composed = composition.as_ref();

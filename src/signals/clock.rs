@@ -31,37 +31,31 @@ const HTTP_DATE_LEN: usize = 29;
 
 impl EpochMs {
     /// Creates a timestamp from milliseconds since the epoch.
-    #[must_use]
     pub const fn new(milliseconds: i64) -> Self {
         Self(milliseconds)
     }
 
     /// Milliseconds since the epoch.
-    #[must_use]
     pub const fn get(self) -> i64 {
         self.0
     }
 
     /// Milliseconds since `earlier`. Negative if `earlier` is after `self`.
-    #[must_use]
     pub const fn since(self, earlier: Self) -> i64 {
         self.0.saturating_sub(earlier.0)
     }
 
     /// Age at `now` in milliseconds, or 0 for a timestamp in the future.
-    #[must_use]
     pub fn age_at(self, now: Self) -> u64 {
         u64::try_from(now.since(self)).unwrap_or(0)
     }
 
     /// Subtracts `milliseconds`.
-    #[must_use]
     pub const fn before(self, milliseconds: i64) -> Self {
         Self(self.0.saturating_sub(milliseconds))
     }
 
     /// Formats an HTTP `Date` (RFC 9110, section 5.6.7) in whole seconds, clamped to the years 1970 to 9999.
-    #[must_use]
     pub fn http_date(self) -> String {
         Timestamp::from_millisecond(self.0.clamp(0, MAX_DATE_MS))
             .and_then(|moment| DateTimePrinter::new().timestamp_to_rfc9110_string(&moment))
@@ -69,7 +63,6 @@ impl EpochMs {
     }
 
     /// Parses an HTTP `Date`. The two obsolete formats are rejected.
-    #[must_use]
     pub fn from_http_date(text: &str) -> Option<Self> {
         if text.len() != HTTP_DATE_LEN || !text.ends_with(" GMT") {
             return None;
@@ -85,13 +78,11 @@ pub struct MonotonicMs(u64);
 
 impl MonotonicMs {
     /// Creates a reading from milliseconds since the clock's origin.
-    #[must_use]
     pub const fn new(milliseconds: u64) -> Self {
         Self(milliseconds)
     }
 
     /// Milliseconds elapsed between this reading and `now`.
-    #[must_use]
     pub const fn age_at(self, now: Self) -> u64 {
         now.0.saturating_sub(self.0)
     }
@@ -108,7 +99,6 @@ pub struct Moment {
 
 impl Moment {
     /// How far the wall clock was stepped since `earlier`, in milliseconds. Negative if it was set back.
-    #[must_use]
     pub fn set_since(self, earlier: Self) -> i64 {
         let elapsed = i128::from(self.steady.0) - i128::from(earlier.steady.0);
         let wall_elapsed = i128::from(self.wall.0) - i128::from(earlier.wall.0);

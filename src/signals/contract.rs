@@ -34,7 +34,6 @@ pub enum Scale {
 
 impl Scale {
     /// Whether `value` is in range. NaN and infinities never are.
-    #[must_use]
     pub fn holds(self, value: f64) -> bool {
         match self {
             Self::Amount => value.is_finite() && value >= 0.0,
@@ -73,7 +72,6 @@ pub struct Accepted {
 
 impl Accepted {
     /// The built-in metrics plus `added`. The scale of a built-in metric cannot be overridden.
-    #[must_use]
     pub fn with(added: impl IntoIterator<Item = (MetricName, Scale)>) -> Self {
         Self {
             added: added.into_iter().collect(),
@@ -81,7 +79,6 @@ impl Accepted {
     }
 
     /// The scale of a metric, or `None` if the metric is not accepted.
-    #[must_use]
     pub fn scale(&self, name: &str) -> Option<Scale> {
         let built_in = BUILT_IN.iter().find(|(own, _)| *own == name);
         built_in
@@ -110,7 +107,6 @@ pub enum WithholdReason {
 
 impl WithholdReason {
     /// The value used in metric labels.
-    #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Kind => "kind",
@@ -136,7 +132,6 @@ pub struct Scrape {
 
 impl Scrape {
     /// Number of samples parsed, served or not. Zero if the body is not in Prometheus format.
-    #[must_use]
     pub fn samples(&self) -> u64 {
         let served = u64::try_from(self.rows.len()).unwrap_or(u64::MAX);
         served.saturating_add(self.withheld.total())
@@ -144,9 +139,6 @@ impl Scrape {
 }
 
 /// Converts the metrics that `provider` returned at time `scraped` into rows.
-///
-/// # Errors
-/// Fails if the body exceeds the size limit.
 pub fn scrape(
     site: &NodeName,
     provider: &ProviderName,

@@ -27,7 +27,6 @@ impl<R: Ord + Copy> Counts<R> {
     }
 
     /// The sum of all counts.
-    #[must_use]
     pub fn total(&self) -> u64 {
         self.0.values().copied().fold(0, u64::saturating_add)
     }

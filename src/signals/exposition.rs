@@ -97,7 +97,6 @@ pub enum LineError {
 
 impl LineError {
     /// The value used in metric labels.
-    #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Unterminated => "unterminated",
@@ -187,9 +186,6 @@ enum ParsedLine<'a> {
 
 impl<'a> Reader<'a> {
     /// Creates a reader for `body`.
-    ///
-    /// # Errors
-    /// Fails if the body exceeds the size limit.
     pub fn new(body: &'a [u8], limits: Limits) -> Result<Self, ExpositionError> {
         if body.len() > limits.body {
             return Err(ExpositionError::TooLarge {
@@ -228,7 +224,6 @@ impl<'a> Reader<'a> {
     }
 
     /// Consumes the reader and returns the counts of skipped lines.
-    #[must_use]
     pub fn into_flaws(self) -> Counts<LineError> {
         self.flaws
     }

@@ -66,9 +66,6 @@ impl LocalSignals {
 }
 
 /// Parses a response. `date` is its `Date` header, if it had exactly one.
-///
-/// # Errors
-/// Fails if the body is too large or the date is missing or invalid.
 pub fn read(
     body: &[u8],
     date: Option<&str>,

@@ -31,9 +31,6 @@ pub struct LoadError(f64);
 
 impl Load {
     /// Validates a load value.
-    ///
-    /// # Errors
-    /// Fails if the value is negative, infinite or NaN.
     pub fn new(value: f64) -> Result<Self, LoadError> {
         if Scale::Amount.holds(value) {
             Ok(Self(value + 0.0)) // normalizes -0.0
@@ -43,7 +40,6 @@ impl Load {
     }
 
     /// The number.
-    #[must_use]
     pub fn get(self) -> f64 {
         self.0
     }
@@ -64,7 +60,6 @@ impl From<Load> for f64 {
 
 impl Signal {
     /// The signal's valid range.
-    #[must_use]
     pub fn scale(self) -> Scale {
         if self.is_part() {
             Scale::Part
@@ -91,7 +86,6 @@ pub struct Mapping {
 
 impl Mapping {
     /// Creates a mapping in which `declared` takes precedence over the built-in metrics.
-    #[must_use]
     pub fn with(declared: impl IntoIterator<Item = (Signal, MetricName)>) -> Self {
         Self {
             declared: declared.into_iter().collect(),
@@ -99,7 +93,6 @@ impl Mapping {
     }
 
     /// Derives signals from the rows of one provider at one site.
-    #[must_use]
     pub fn measure<'a>(&self, rows: impl Iterator<Item = &'a Row> + Clone) -> Signals {
         let of = |signal| self.measured(signal, rows.clone());
         Signals {
@@ -154,7 +147,6 @@ pub struct Measured {
 
 impl Measured {
     /// The value, or `None` if it is stale.
-    #[must_use]
     pub fn fresh(&self, now: EpochMs) -> Option<Load> {
         (self.stamp.age_at(now) < STALE_MS).then_some(self.value)
     }

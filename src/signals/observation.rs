@@ -38,7 +38,6 @@ pub struct Watch {
 
 /// Builds observations from `rows`, sorted by site and provider. A provider that is not in `watches` gets the built-in
 /// mapping and no score.
-#[must_use]
 pub fn observe(
     rows: &[Row],
     watches: &BTreeMap<ProviderName, Watch>,

@@ -142,7 +142,6 @@ pub enum SignalState {
 }
 
 /// The JSON Schema (2020-12) of the document.
-#[must_use]
 pub fn schema() -> schemars::Schema {
     let settings = schemars::generate::SchemaSettings::draft2020_12().for_serialize();
     settings
@@ -165,7 +164,6 @@ impl SignalState {
 
 impl Overlay {
     /// Builds the overlay of `site` at `now`. If a site and provider occur twice, the last observation wins.
-    #[must_use]
     pub fn new(
         mesh: Option<MeshName>,
         site: NodeName,
@@ -191,9 +189,6 @@ impl Overlay {
     }
 
     /// Parses an overlay.
-    ///
-    /// # Errors
-    /// Fails if the document is too large, malformed or in an unsupported format.
     pub fn read(document: &[u8]) -> Result<Self, OverlayError> {
         if document.len() > MAX_BYTES {
             return Err(OverlayError::TooLarge(document.len()));

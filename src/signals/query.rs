@@ -39,9 +39,6 @@ pub struct Query {
 
 impl Query {
     /// Parses a query string, without the leading `?`. An empty query selects all rows.
-    ///
-    /// # Errors
-    /// Fails if the query cannot be decoded or exceeds a limit.
     pub fn parse(text: &str) -> Result<Self, QueryError> {
         if text.len() > MAX_BYTES {
             return Err(QueryError::TooLong(text.len()));
@@ -74,7 +71,6 @@ impl Query {
     }
 
     /// Whether the query selects `row`.
-    #[must_use]
     pub fn picks(&self, row: &Row) -> bool {
         let target = self.target.as_deref();
         target.is_none_or(|name| name == row.provider.as_str())

@@ -62,7 +62,6 @@ pub enum RejectReason {
 
 impl RejectReason {
     /// The `reason` label of `grid_peer_signals_refused_total`.
-    #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Site => "site",
@@ -92,9 +91,6 @@ pub struct PeerSignals {
 /// Extracts the accepted rows from a response of `site`, whose identity TLS has verified.
 ///
 /// `date` is the response's `Date` header, if it had exactly one; `now` is the time of arrival.
-///
-/// # Errors
-/// Fails if the body is too large or the date is missing or invalid.
 pub fn read(
     site: &NodeName,
     body: &[u8],

@@ -42,9 +42,6 @@ pub struct Labels(Vec<(LabelName, Box<str>)>);
 
 impl Labels {
     /// Validates and sorts labels.
-    ///
-    /// # Errors
-    /// Fails if there are too many labels, or one is duplicated or reserved.
     pub fn new(mut labels: Vec<(LabelName, Box<str>)>) -> Result<Self, LabelsError> {
         if labels.len() > MAX_LABELS {
             return Err(LabelsError::TooMany);
@@ -95,7 +92,6 @@ pub struct Row {
 
 impl Row {
     /// Orders rows by site, provider, metric and labels. Rows that compare equal belong to the same series.
-    #[must_use]
     pub fn order(&self, other: &Self) -> Ordering {
         let (site, provider) = (&self.site, &self.provider);
         (site, provider, &self.name, &self.labels).cmp(&(

@@ -27,9 +27,6 @@ impl Score {
     pub const NEUTRAL: Self = Self(0.5);
 
     /// Validates a score and rounds it to the nearest thousandth.
-    ///
-    /// # Errors
-    /// Fails if the value is not between 0 and 1.
     pub fn new(value: f64) -> Result<Self, ScoreError> {
         if Scale::Part.holds(value) {
             // Rounding keeps floating-point noise from changing the overlay file.
@@ -40,7 +37,6 @@ impl Score {
     }
 
     /// The number.
-    #[must_use]
     pub fn get(self) -> f64 {
         self.0
     }
@@ -71,7 +67,6 @@ pub struct Scored {
 
 impl Scored {
     /// The score at `now`, which is neutral once an input is stale.
-    #[must_use]
     pub fn at(&self, now: EpochMs) -> Score {
         match self.stamp {
             Some(stamp) if stamp.age_at(now) >= STALE_MS => Score::NEUTRAL,
@@ -82,7 +77,6 @@ impl Scored {
 
 impl Strategy {
     /// Scores a provider. `None` if scoring is disabled.
-    #[must_use]
     pub fn score(self, signals: &Signals, now: EpochMs) -> Option<Scored> {
         let fresh = |of: Option<Measured>| of.filter(|measured| measured.fresh(now).is_some());
         let (measured, full_at) = match self {

@@ -89,7 +89,6 @@ pub struct Network(Option<MeshName>);
 
 impl Network {
     /// The mesh, if there is one.
-    #[must_use]
     pub fn mesh(&self) -> Option<&MeshName> {
         self.0.as_ref()
     }
@@ -192,7 +191,6 @@ pub struct Map {
 
 impl Site {
     /// Creates a configuration with default values.
-    #[must_use]
     pub fn new(network: MeshName, site: NodeName, state: AbsolutePath) -> Self {
         Self {
             format: FORMAT,
@@ -212,7 +210,6 @@ impl Site {
     }
 
     /// The signal settings of each provider.
-    #[must_use]
     pub fn watches(&self) -> BTreeMap<ProviderName, Watch> {
         let watch = |watched: &WatchConfig| {
             let maps = watched.maps.iter();
@@ -224,16 +221,12 @@ impl Site {
     }
 
     /// The metrics accepted from peers.
-    #[must_use]
     pub fn accepted(&self) -> Accepted {
         let maps = self.watches.iter().flat_map(|watched| &watched.maps);
         Accepted::with(maps.map(|map| (map.metric.clone(), map.signal.scale())))
     }
 
     /// Reads `site.toml`.
-    ///
-    /// # Errors
-    /// Fails if the file is invalid or exceeds a limit.
     pub fn read(bytes: &[u8]) -> Result<Self, SiteError> {
         let site: Self = parse(bytes)?;
         site.check()?;
@@ -241,9 +234,6 @@ impl Site {
     }
 
     /// Serializes the configuration deterministically.
-    ///
-    /// # Errors
-    /// Fails if [`Self::read`] would reject the result.
     pub fn write(&self) -> Result<String, SiteError> {
         self.check()?;
         toml::to_string(self).map_err(|error| SiteError::Syntax(error.to_string()))
@@ -315,7 +305,6 @@ pub struct Peer {
 
 impl Peers {
     /// Creates a peer list sorted by name.
-    #[must_use]
     pub fn new(mut peers: Vec<Peer>) -> Self {
         peers.sort_by(|one, other| one.name.cmp(&other.name));
         Self {
@@ -325,9 +314,6 @@ impl Peers {
     }
 
     /// Reads `peers.toml`.
-    ///
-    /// # Errors
-    /// Fails if the file is invalid, exceeds a limit, or lists a name or pin twice.
     pub fn read(bytes: &[u8]) -> Result<Self, SiteError> {
         let peers: Self = parse(bytes)?;
         peers.check()?;
@@ -335,9 +321,6 @@ impl Peers {
     }
 
     /// Serializes the peer list deterministically.
-    ///
-    /// # Errors
-    /// Fails if [`Self::read`] would reject the result.
     pub fn write(&self) -> Result<String, SiteError> {
         self.check()?;
         toml::to_string(self).map_err(|error| SiteError::Syntax(error.to_string()))
@@ -383,9 +366,6 @@ pub struct Pins(Vec<Digest>);
 
 impl Pins {
     /// Collects the digests of DER-encoded certificates.
-    ///
-    /// # Errors
-    /// Fails if there are more than two distinct digests.
     pub fn new(pins: impl IntoIterator<Item = Digest>) -> Result<Self, PinsError> {
         let mut kept: Vec<Digest> = Vec::new();
         for pin in pins {
@@ -400,7 +380,6 @@ impl Pins {
     }
 
     /// Whether there are no pins, in which case `pin` mode rejects the peer.
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
@@ -411,7 +390,6 @@ impl Pins {
     }
 
     /// Whether `certificate` is pinned.
-    #[must_use]
     pub fn contains(&self, certificate: &Digest) -> bool {
         self.0.contains(certificate)
     }

@@ -65,7 +65,6 @@ pub enum Source {
 }
 
 impl Source {
-    #[must_use]
     pub fn of(address: IpAddr) -> Self {
         match address.to_canonical() {
             IpAddr::V4(address) => Self::V4(address),
@@ -94,7 +93,6 @@ impl LimitExceeded {
     pub const ALL: [Self; 4] = [Self::Full, Self::PeersFull, Self::Source, Self::Share];
 
     /// The value used in metric labels.
-    #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Full => "full",
@@ -267,7 +265,6 @@ pub struct Admission {
 }
 
 impl Admission {
-    #[must_use]
     pub fn new(limits: Limits) -> Self {
         let table = SlotTable {
             limits,
@@ -285,7 +282,6 @@ impl Admission {
     }
 
     /// The current connection counts.
-    #[must_use]
     pub fn held(&self) -> ConnectionCounts {
         self.table.locked().held
     }

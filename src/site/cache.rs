@@ -272,7 +272,6 @@ impl SignalCache {
     }
 
     /// Builds the response for `caller`.
-    #[must_use]
     pub fn page(
         &self,
         caller: &Caller,
@@ -285,7 +284,6 @@ impl SignalCache {
     }
 
     /// Builds the routing overlay.
-    #[must_use]
     pub fn overlay(
         &self,
         (mesh, site): (Option<&MeshName>, &NodeName),

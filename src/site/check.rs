@@ -94,9 +94,6 @@ fn waiting_suffix(waits_for: &[String]) -> String {
 /// Checks that the daemon runs with the mode and trust in `config` and has loaded all its files; until then it rejects
 /// peers with a new pin or CA. In poll mode, also checks that it presents the configured certificate and that peers
 /// would accept that certificate. Returns its status.
-///
-/// # Errors
-/// Returns the first mismatch.
 pub fn checked_status(config: &Path) -> Result<SiteStatus, CheckError> {
     let declared = ConfigSource::new(&[config.to_owned()])?.read()?;
     let site = &declared.site;

@@ -12,7 +12,6 @@ const STEADY_CLOCK: ClockId = ClockId::Boottime;
 const STEADY_CLOCK: ClockId = ClockId::Monotonic;
 
 /// The current time.
-#[must_use]
 pub fn now() -> Moment {
     let uptime = clock_gettime(STEADY_CLOCK);
     let seconds = u64::try_from(uptime.tv_sec).unwrap_or(0);

@@ -111,13 +111,11 @@ impl LoadedConfig {
     }
 
     /// A digest over the presence and contents of all files.
-    #[must_use]
     pub fn digest(&self) -> Digest {
         self.digest_of(|_| true)
     }
 
     /// The digest that a 0.1.0 daemon reports. It may still be running after an upgrade, and reads no SWIM files.
-    #[must_use]
     pub fn digest_without_swim(&self) -> Digest {
         self.digest_of(|path| !swim::files::is_swim_file(path))
     }
@@ -160,7 +158,6 @@ impl ConfigSource {
     }
 
     /// Whether the files are byte-identical to those of `loaded`. Lets most reload checks skip parsing.
-    #[must_use]
     pub fn is_unchanged(&self, loaded: &LoadedConfig) -> bool {
         if let Some(config) = self.latest_generated() {
             return loaded.has_same_files(|path| config.read(path));

@@ -39,7 +39,6 @@ pub enum LiveChange {
 }
 
 /// Returns the reasons to restart and the live changes needed to go from `held` to `wanted`.
-#[must_use]
 pub fn difference(
     held: &SiteDeployment,
     wanted: &SiteDeployment,
@@ -64,7 +63,6 @@ pub fn difference(
 }
 
 /// Returns the changes to the peer list, which all sites share.
-#[must_use]
 pub fn peers(held: &Peers, wanted: &Peers) -> Vec<LiveChange> {
     fn by_name(list: &Peers) -> BTreeMap<&NodeName, &Peer> {
         list.peers.iter().map(|peer| (&peer.name, peer)).collect()

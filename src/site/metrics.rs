@@ -38,7 +38,6 @@ pub enum FamilyKind {
 
 impl FamilyKind {
     /// The name used in `TYPE` lines.
-    #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Gauge => "gauge",
@@ -153,7 +152,6 @@ pub struct Metrics {
 
 impl Metrics {
     /// Counters with a small fixed label set start at 0, so that Prometheus sees the first event as an increase.
-    #[must_use]
     pub fn new(mesh: &str, site: &str, mode: &str) -> Self {
         let metrics = Self {
             counts: Mutex::default(),
@@ -259,7 +257,6 @@ impl Metrics {
     }
 
     /// Renders all metrics in the Prometheus text format.
-    #[must_use]
     pub fn text(&self, held: ConnectionCounts, peers: usize) -> String {
         let config = *self.config_gauges.locked();
         let mut text = String::new();

@@ -272,7 +272,6 @@ impl Reloader {
 }
 
 /// Builds the trust store for a configuration.
-#[must_use]
 pub fn trust_store(loaded: &LoadedConfig, own: Digest) -> TrustStore {
     TrustStore::new(
         loaded.site.site.clone(),

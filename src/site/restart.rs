@@ -42,7 +42,6 @@ impl fmt::Display for Restart {
 }
 
 /// Every reason why going from `running` to `declared` needs a restart. Empty if all changes can be reloaded live.
-#[must_use]
 pub fn restarts(
     running: &Site,
     running_cert: Option<Digest>,

@@ -81,9 +81,6 @@ pub(super) fn io(doing: impl Into<String>) -> impl FnOnce(io::Error) -> RunError
 }
 
 /// Runs the daemon until it receives a stop signal or needs a restart.
-///
-/// # Errors
-/// Fails if the daemon cannot start or one of its tasks exits.
 pub fn run(configs: &[PathBuf]) -> Result<ExitReason, RunError> {
     let source = ConfigSource::new(configs)?;
     let loaded = source.read()?;

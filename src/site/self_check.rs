@@ -118,7 +118,6 @@ fn issuer_problem(
 }
 
 /// Returns the reason peers would reject `identity`, or `None` if they would accept it.
-#[must_use]
 pub fn check_certificate(
     loaded: &LoadedConfig,
     identity: &Identity,

@@ -73,7 +73,6 @@ pub(crate) struct StatusFile<'a> {
 }
 
 /// The path of the evidence file in a state directory.
-#[must_use]
 pub fn evidence_in(dir: &Path) -> PathBuf {
     dir.join("evidence.json")
 }
@@ -84,9 +83,6 @@ pub struct StateDir(PathBuf);
 
 impl StateDir {
     /// Opens the directory, creating it if necessary.
-    ///
-    /// # Errors
-    /// Fails if the directory cannot be created.
     pub fn open(path: &Path) -> io::Result<Self> {
         use std::os::unix::fs::DirBuilderExt as _;
         fs::DirBuilder::new()
@@ -97,13 +93,11 @@ impl StateDir {
     }
 
     /// The path of the evidence file.
-    #[must_use]
     pub fn evidence(&self) -> PathBuf {
         evidence_in(&self.0)
     }
 
     /// Whether the file `name` exists.
-    #[must_use]
     pub fn has(&self, name: &str) -> bool {
         self.0.join(name).exists()
     }
@@ -114,17 +108,11 @@ impl StateDir {
     }
 
     /// Atomically replaces a JSON file. Recreates a deleted directory, which also lets evidence writes resume.
-    ///
-    /// # Errors
-    /// Fails if the file cannot be written.
     pub fn replace(&self, name: &str, document: &impl Serialize) -> io::Result<()> {
         self.hold(name, document).map(drop)
     }
 
     /// Like [`Self::replace`], but keeps the file locked until the returned handle is dropped.
-    ///
-    /// # Errors
-    /// Fails if the file cannot be written.
     pub fn hold(&self, name: &str, document: &impl Serialize) -> io::Result<File> {
         let mut json = serde_json::to_vec(document)?;
         json.push(b'\n');
@@ -167,7 +155,6 @@ pub enum LockState {
 
 impl LockState {
     /// Tests the lock of `file`, which was opened from `path`. Needs only read access.
-    #[must_use]
     pub fn of(file: &File, path: &Path) -> Self {
         // A shared lock keeps concurrent readers from mistaking each other for the writer.
         match file.try_lock_shared() {

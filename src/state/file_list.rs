@@ -34,7 +34,6 @@ pub struct FileEntry {
 
 impl FileEntry {
     /// Whether the file is a symbolic link.
-    #[must_use]
     pub fn is_link(&self) -> bool {
         self.mode == FileMode::SYMLINK.bits()
     }

@@ -18,7 +18,6 @@ pub struct FailedChecks {
 
 impl FailedChecks {
     /// No failures.
-    #[must_use]
     pub const fn no() -> Self {
         Self {
             machine: None,
@@ -27,7 +26,6 @@ impl FailedChecks {
     }
 
     /// Whether there are no failures.
-    #[must_use]
     pub fn is_no(&self) -> bool {
         self.machine.is_none() && self.services.is_empty()
     }
@@ -50,7 +48,6 @@ impl FailedChecks {
     }
 
     /// The pushes that found the failures.
-    #[must_use]
     pub fn pushes(&self) -> BTreeSet<u64> {
         let of_services = self.services.values().copied();
         self.machine.into_iter().chain(of_services).collect()

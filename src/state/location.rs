@@ -14,7 +14,6 @@ pub struct Location {
 
 impl Location {
     /// The declared location of a machine.
-    #[must_use]
     pub fn of(declared: &Node) -> Self {
         Self {
             address: declared.host().to_owned(),
@@ -23,14 +22,12 @@ impl Location {
     }
 
     /// Whether the address and root match `declared`.
-    #[must_use]
     pub fn is_at(&self, declared: &Node) -> bool {
         self.address == declared.host()
             && self.root.as_ref().is_none_or(|root| *root == declared.root)
     }
 
     /// Formats the address, followed by the root if that differs from the declared one.
-    #[must_use]
     pub fn told(&self, declared: Option<&Node>) -> String {
         let other = self
             .root

@@ -146,7 +146,6 @@ pub enum Step {
 
 impl Step {
     /// The name used in paths and output.
-    #[must_use]
     pub fn name(self) -> &'static str {
         match self {
             Self::Test => "test",
@@ -159,13 +158,11 @@ impl Step {
     }
 
     /// The script's path in a release: `commands/<service>/<step>`.
-    #[must_use]
     pub fn path(self, service: &ServiceName) -> String {
         format!("commands/{service}/{}", self.name())
     }
 
     /// The path of the empty grant list, which closes all accounts when a provider is removed.
-    #[must_use]
     pub fn empty_path(service: &ServiceName) -> String {
         format!("commands/{service}/empty")
     }
@@ -184,14 +181,12 @@ impl Manifest {
     pub const MAX_BYTES: usize = 64 * 1024 * 1024;
 
     /// The canonical bytes.
-    #[must_use]
     pub fn canonical(&self) -> Vec<u8> {
         // Cannot fail: all map keys are strings and no field has a fallible serializer.
         serde_json::to_vec(self).unwrap_or_default()
     }
 
     /// The digest that names the bundle: SHA-256 over the canonical bytes.
-    #[must_use]
     pub fn digest(&self) -> Digest {
         Digest::of(&self.canonical())
     }
@@ -203,7 +198,6 @@ impl Manifest {
 
     /// The services in apply order: providers before their local consumers, otherwise by name. A cycle is broken at a
     /// service that waits for none of the remaining ones, so a waiting consumer always follows its provider.
-    #[must_use]
     pub fn apply_order(&self) -> Vec<&ServiceName> {
         let mut left: Vec<(&ServiceName, &ServiceManifest)> = self.services.iter().collect();
         // A port is closed before its server starts, and a route exists before its client does.
@@ -271,7 +265,6 @@ impl ServiceManifest {
     }
 
     /// The grant list file, `services/<service>/grants.<extension>`.
-    #[must_use]
     pub fn grant_file(&self, service: &ServiceName) -> Option<&FileEntry> {
         let prefix = format!("services/{service}/grants.");
         self.files
@@ -281,7 +274,6 @@ impl ServiceManifest {
 
     /// Whether this service, named `consumer`, is bound to `provider` at `endpoint`. Every kind's binding has `host`
     /// and `port` entries.
-    #[must_use]
     pub fn is_told(
         &self,
         consumer: &ServiceName,

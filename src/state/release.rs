@@ -37,14 +37,12 @@ pub struct Release {
 
 impl Release {
     /// Computes the digest.
-    #[must_use]
     pub fn of(manifest: Manifest) -> Self {
         let digest = manifest.digest();
         Self::named(manifest, digest)
     }
 
     /// Trusts `digest`, which the caller has verified or authenticated by decryption.
-    #[must_use]
     pub fn named(manifest: Manifest, digest: Digest) -> Self {
         Self {
             manifest,
@@ -129,13 +127,11 @@ impl Release {
     }
 
     /// The services whose `migrate` command must succeed before this release is activated, with the timeout in seconds.
-    #[must_use]
     pub fn migrations(&self) -> &BTreeMap<ServiceName, u64> {
         &self.migrations
     }
 
     /// The digest that names the bundle.
-    #[must_use]
     pub fn digest(&self) -> Digest {
         self.digest
     }

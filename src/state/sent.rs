@@ -47,7 +47,6 @@ impl Sent {
     }
 
     /// The grant list that is loaded for a provider.
-    #[must_use]
     pub fn grants(&self, provider: &ServiceName) -> Option<&Grants> {
         self.lists
             .get(provider)
@@ -86,7 +85,6 @@ impl FormerLocation {
     pub const MAX_COUNT: usize = 8;
 
     /// A location without a release, which may still have accepted the send identified by `token`.
-    #[must_use]
     pub const fn of(at: Location, token: Option<Token>) -> Self {
         Self {
             at,
@@ -97,20 +95,17 @@ impl FormerLocation {
     }
 
     /// Sets the acknowledged release.
-    #[must_use]
     pub fn with(mut self, sent: Sent) -> Self {
         self.sent = Some(sent);
         self
     }
 
     /// Whether a release may remain there.
-    #[must_use]
     pub const fn holds_something(&self) -> bool {
         self.sent.is_some() || self.attempt.is_some()
     }
 
     /// Whether `token` identifies a send to this location.
-    #[must_use]
     pub fn took(&self, token: &Token) -> bool {
         let attempted = self.attempt.as_ref().map(|attempt| &attempt.token);
         self.token.as_ref() == Some(token) || attempted == Some(token)
@@ -146,7 +141,6 @@ pub enum AcknowledgedGrants<'a> {
 
 impl<'a> AcknowledgedGrants<'a> {
     /// Whether `grant` is acknowledged.
-    #[must_use]
     pub fn contains(self, grant: &Grant) -> bool {
         match self {
             Self::Nothing => false,
@@ -195,7 +189,6 @@ pub struct Machine {
 
 impl Machine {
     /// A machine with no recorded state.
-    #[must_use]
     pub const fn unknown() -> Self {
         Self {
             token: None,
@@ -236,14 +229,12 @@ impl Machine {
     }
 
     /// Whether the machine has, or may have, accepted a send.
-    #[must_use]
     pub fn is_known(&self) -> bool {
         self.sent.is_some() || self.attempt.is_some() || !self.former.is_empty()
     }
 
     /// The previous locations, until the first delivery to the declared one. Their releases count as in use, because
     /// the new location may be a mistake.
-    #[must_use]
     pub fn left(&self) -> &[FormerLocation] {
         match self.sent {
             None => &self.former,
@@ -258,7 +249,6 @@ impl Machine {
     }
 
     /// Formats the locations at which the machine was last reached, if they differ from `declared`.
-    #[must_use]
     pub fn elsewhere(&self, declared: Option<&Node>) -> Option<String> {
         let elsewhere = self
             .last_reached()
@@ -268,7 +258,6 @@ impl Machine {
     }
 
     /// The machine now declared at this machine's last location.
-    #[must_use]
     pub fn declared_there<'a>(&self, mesh: &'a Mesh) -> Option<&'a NodeName> {
         let place = self.last_reached().next()?;
         let mut nodes = mesh.nodes.values();
@@ -276,7 +265,6 @@ impl Machine {
     }
 
     /// Formats the previous locations that still have a release after a move.
-    #[must_use]
     pub fn left_behind(&self, declared: Option<&Node>) -> Vec<String> {
         let former = self.places_left(declared);
         former.map(|former| former.at.told(declared)).collect()
@@ -301,7 +289,6 @@ impl Machine {
 
     /// The services that may still run at previous locations: all of those at another address, and those removed since
     /// at the same address.
-    #[must_use]
     pub fn left_running(&self, declared: Option<&Node>) -> BTreeSet<ServiceName> {
         let now = self.sent.as_ref();
         let runs_on = |former: &FormerLocation, service: &ServiceName| {
@@ -373,7 +360,6 @@ impl Machine {
     }
 
     /// Whether `token` identifies a recorded send to this machine at any location.
-    #[must_use]
     pub fn took(&self, token: &Token) -> bool {
         self.took_here(token) || self.former.iter().any(|former| former.took(token))
     }
@@ -381,7 +367,6 @@ impl Machine {
     /// Whether this store sent `release`, either in the attempt with token `held` (`None` if the machine lost its
     /// token) or in an acknowledged send. The token alone is no proof: a rolled-back takeover leaves this store's token
     /// with another store's release.
-    #[must_use]
     pub fn was_sent(&self, held: Option<&Token>, release: &Digest) -> bool {
         let is_of = |attempt: &Attempt| held.is_none_or(|held| attempt.token == *held);
         let former = || self.former.iter();
@@ -394,7 +379,6 @@ impl Machine {
     }
 
     /// Whether `release` is recorded as composed by this store for this machine.
-    #[must_use]
     pub fn is_composed(&self, release: &Digest) -> bool {
         let former = || self.former.iter();
         let attempts = former().filter_map(|former| former.attempt.as_ref());
@@ -469,7 +453,6 @@ impl Machine {
 
     /// Records the start of a send. Returns the forgotten services that it delivers again, which the caller must mark
     /// as forgotten if the send does not arrive.
-    #[must_use]
     pub fn begin(&mut self, attempt: Attempt) -> BTreeSet<ServiceName> {
         let brought = |name: &ServiceName| attempt.manifest.services.contains_key(name);
         let forgotten = std::mem::take(&mut self.forgotten).into_iter();
@@ -480,20 +463,17 @@ impl Machine {
     }
 
     /// The last acknowledged version of `service`, unless it was forgotten.
-    #[must_use]
     pub fn holds(&self, service: &ServiceName) -> Option<&ServiceManifest> {
         let held = self.sent.as_ref()?.manifest.services.get(service)?;
         (!self.forgotten.contains(service)).then_some(held)
     }
 
     /// Whether the manifest is known only from the machine's report. See [`Sent::is_hearsay`].
-    #[must_use]
     pub fn is_hearsay(&self) -> bool {
         self.sent.as_ref().is_some_and(|sent| sent.is_hearsay)
     }
 
     /// Like [`Machine::holds`], but only if this store composed the release, which makes it safe to reuse.
-    #[must_use]
     pub fn holds_composed(&self, service: &ServiceName) -> Option<&ServiceManifest> {
         self.holds(service).filter(|held| !self.is_reported(held))
     }
@@ -512,7 +492,6 @@ impl Machine {
     }
 
     /// Whether `service` is in the acknowledged release and in any unsettled attempt.
-    #[must_use]
     pub fn surely_holds(&self, service: &ServiceName) -> bool {
         let attempt = self.attempt.as_ref();
         self.holds(service).is_some()
@@ -574,7 +553,6 @@ impl Machine {
 
     /// The acknowledged grants of `provider` (rule 2): those on the last acknowledged list and also on the list of any
     /// unsettled attempt. `None` if the machine never had a list.
-    #[must_use]
     pub fn admits(&self, provider: &ServiceName) -> Option<AcknowledgedGrants<'_>> {
         let held = self
             .holds(provider)

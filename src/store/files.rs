@@ -17,8 +17,6 @@ pub(super) fn set_mode(path: &Path, mode: u32) -> io::Result<()> {
 }
 
 /// Creates a file with `mode`, subject to the umask.
-///
-/// # Errors
 /// Fails with [`AlreadyExists`](io::ErrorKind::AlreadyExists) if the path exists, leaving it unchanged. After a write
 /// error, the new file is removed, since a later run would mistake it for the user's own.
 pub fn write_new(path: &Path, bytes: &[u8], mode: u32) -> io::Result<()> {

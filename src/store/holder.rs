@@ -28,13 +28,11 @@ impl Holder {
     pub const PUSH: &'static str = "push";
 
     /// Whether the operation is a push.
-    #[must_use]
     pub fn is_a_push(&self) -> bool {
         self.what == Self::PUSH
     }
 
     /// This process on this host.
-    #[must_use]
     pub fn here(user: &str, what: &str, since: Timestamp) -> Self {
         let host = host_name();
         Self {
@@ -47,7 +45,6 @@ impl Holder {
     }
 
     /// Whether the process is running, or `None` if it is on another host.
-    #[must_use]
     pub fn lives(&self) -> Option<bool> {
         (self.host == host_name()).then(|| process_exists(self.pid))
     }
@@ -98,7 +95,6 @@ pub(super) fn describe_holder(holder: Option<&Holder>) -> String {
 
 impl Entry {
     /// Whether this is the start entry of the command for which `holder` took the mesh lock.
-    #[must_use]
     pub fn is_begun_by(&self, holder: &Holder) -> bool {
         self.outcome == Outcome::Begun && self.started == holder.since && self.who == holder.who
     }

@@ -119,7 +119,6 @@ impl std::fmt::Debug for Identity {
 
 impl Identity {
     /// Generates a random identity.
-    #[must_use]
     pub fn generate() -> Self {
         Self {
             first: x25519::Identity::generate(),
@@ -129,9 +128,6 @@ impl Identity {
 
     /// Parses an identity file: one key per line, with `#` comments. Plugin and post-quantum keys are skipped. `from`
     /// names the source in errors.
-    ///
-    /// # Errors
-    /// Fails if the text has no usable key or has an invalid line.
     pub fn parse(text: &str, from: &str) -> Result<Self, IdentityError> {
         let invalid = || IdentityError::NotAnIdentity {
             from: from.to_owned(),
@@ -209,9 +205,6 @@ impl Identity {
 
     /// Loads the identity from `$GRID_IDENTITY` (a path or the key itself), or else from the default file.
     /// Decrypts one that a passphrase protects.
-    ///
-    /// # Errors
-    /// Fails if the identity is missing or invalid.
     pub(crate) fn find(
         grid_identity: Option<&str>,
         xdg_config_home: Option<&OsStr>,
@@ -228,22 +221,17 @@ impl Identity {
     }
 
     /// The path in `$GRID_IDENTITY`, or `None` if the value is empty or is the key itself.
-    #[must_use]
     pub fn file_named(grid_identity: &str) -> Option<&Path> {
         let is_key = resembles_key(grid_identity) && !Path::new(grid_identity).exists();
         (!is_key && !grid_identity.is_empty()).then(|| Path::new(grid_identity))
     }
 
     /// The public key, `age1…`.
-    #[must_use]
     pub fn public(&self) -> String {
         self.first.to_public().to_string()
     }
 
     /// Writes the identity to a new file with mode 0600, creating parent directories with mode 0700.
-    ///
-    /// # Errors
-    /// Fails if the file exists or cannot be written.
     pub fn write_new(&self, path: &Path, now: Timestamp) -> Result<(), IdentityError> {
         let io = |source: io::Error| match source.kind() {
             io::ErrorKind::AlreadyExists => IdentityError::Exists {
@@ -339,9 +327,6 @@ fn decrypt_with(
 }
 
 /// The default identity file: `$XDG_CONFIG_HOME/grid/identity.txt`, or `~/.config/grid/identity.txt`.
-///
-/// # Errors
-/// Fails if neither variable is an absolute path.
 pub fn default_path(
     xdg_config_home: Option<&OsStr>,
     home: Option<&OsStr>,
@@ -358,9 +343,6 @@ pub fn default_path(
 }
 
 /// Decrypts a binary or armored age file, without trimming the text.
-///
-/// # Errors
-/// Fails if the file is encrypted for other keys, damaged, larger than 1 MiB, or not UTF-8.
 pub fn open_age_file(bytes: &[u8], identity: &Identity) -> Result<Secret, IdentityError> {
     if bytes.len() > MAX_AGE_FILE_BYTES {
         return Err(IdentityError::TooLarge);

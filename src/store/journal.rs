@@ -83,7 +83,6 @@ pub struct Touched {
 
 impl Touched {
     /// A result without details.
-    #[must_use]
     pub const fn new(how: Touch) -> Self {
         Self {
             how,
@@ -98,13 +97,11 @@ impl Touched {
 
     /// Whether the entire machine was forgotten. If only a service or a former location was, `why` names it and the
     /// machine's recorded state remains valid.
-    #[must_use]
     pub fn is_forgotten_whole(&self) -> bool {
         self.how == Touch::Forgotten && self.why.is_none()
     }
 
     /// Adds an excerpt of the failed step's output.
-    #[must_use]
     pub fn printed(mut self, lines: &[String]) -> Self {
         self.output = excerpt(lines, MAX_LINES);
         self
@@ -133,7 +130,6 @@ pub struct GitCommit {
 
 impl GitCommit {
     /// The hash abbreviated to seven characters.
-    #[must_use]
     pub fn short(&self) -> String {
         self.hash.chars().take(7).collect()
     }

@@ -30,14 +30,12 @@ impl std::fmt::Debug for MemoryStore {
 
 impl MemoryStore {
     /// A store with the given state, no file contents and an empty journal.
-    #[must_use]
     pub fn of(state: State) -> Self {
         let empty = Self::new(state.id, state.era);
         Self { state, ..empty }
     }
 
     /// An empty store.
-    #[must_use]
     pub fn new(id: StoreId, era: Era) -> Self {
         Self {
             state: State::new(id, era),

@@ -43,8 +43,6 @@ pub struct MeshStore {
 
 impl MeshStore {
     /// Creates the store, encrypted for this identity and the declared recipients. Its era is `now` in Unix seconds.
-    ///
-    /// # Errors
     /// Fails with [`StoreError::Exists`] if a database exists, even a damaged one.
     pub fn created(self, now: Timestamp) -> Result<Self, StoreError> {
         let id = StoreId::draw(&mut SystemRandom);
@@ -77,14 +75,12 @@ impl MeshStore {
     }
 
     /// Opens a store read-only, without the mesh lock. `holder` is shown to processes that wait for a transaction.
-    #[must_use]
     pub fn reading(location: StoreLocation, identity: Identity, holder: Holder) -> Self {
         Self::new(location.into_backend(holder), identity, &[])
     }
 
     /// Opens a store for writing. The first commit adds newly declared recipients; [`MeshStore::take_out`] removes
     /// undeclared ones.
-    #[must_use]
     pub fn under(lock: StoreLock, identity: Identity, declared: &[Recipient]) -> Self {
         Self::new(lock.into_backend(), identity, declared)
     }
@@ -152,9 +148,6 @@ impl MeshStore {
     }
 
     /// Keeps the current recipients regardless of the declaration. Returns them, except for an undeclared creator.
-    ///
-    /// # Errors
-    /// Those of [`Store::load`].
     pub fn keep_recipients(&mut self) -> Result<Vec<Recipient>, StoreError> {
         let kept = self.read(|vault| {
             let unnamed = usize::from(!vault.meta.all_are_named);
@@ -168,14 +161,12 @@ impl MeshStore {
 
     /// Whether this identity is neither declared nor the store's creator, and so loses access when another operator
     /// writes.
-    #[must_use]
     pub fn is_not_named(&self, declared: &[Recipient]) -> bool {
         self.recipient_changes(declared)
             .is_some_and(|changes| changes.writer_is_undeclared)
     }
 
     /// The recipients after a write with `declared`, including this identity.
-    #[must_use]
     pub fn to_be_sealed_for(&self, declared: &[Recipient]) -> Vec<Recipient> {
         let changes = self.recipient_changes(declared);
         changes.map_or_else(
@@ -194,7 +185,6 @@ impl MeshStore {
     }
 
     /// The public key that decrypted the store, or `None` until the store has been read.
-    #[must_use]
     pub fn opened_by(&self) -> Option<&str> {
         self.key_cache
             .as_ref()
@@ -203,8 +193,6 @@ impl MeshStore {
 
     /// Removes the recipients that are no longer declared by re-encrypting the whole store with a new data key, and
     /// returns them. No file remains that they can decrypt. Writes nothing if there are none.
-    ///
-    /// # Errors
     /// Fails like [`Store::commit`], leaving the store unchanged.
     pub fn take_out(&mut self) -> Result<Vec<Recipient>, StoreError> {
         self.held_lock()?;
@@ -225,8 +213,6 @@ impl MeshStore {
     }
 
     /// Rewrites the database to reclaim the space of deleted rows.
-    ///
-    /// # Errors
     /// Fails like [`Store::commit`], leaving the store unchanged.
     pub fn compact(&mut self) -> Result<Compacted, StoreError> {
         self.held_lock()?;

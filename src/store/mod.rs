@@ -143,7 +143,6 @@ pub struct State {
 
 impl State {
     /// The state of a new store.
-    #[must_use]
     pub fn new(id: StoreId, era: Era) -> Self {
         Self {
             id,
@@ -158,7 +157,6 @@ impl State {
 
     /// The digests of all files in sent releases and unresolved attempts, including those at former locations.
     /// Also those of rollouts and rollbacks in progress. [`Change::KeepContents`] must keep all of them.
-    #[must_use]
     pub fn contents(&self) -> BTreeSet<Digest> {
         let releases = self.fleet.values().flat_map(Machine::releases);
         let masks = releases.filter_map(|release| release.masks());
@@ -173,7 +171,6 @@ impl State {
     }
 
     /// Combines the state with a declaration, as input to the composition rules.
-    #[must_use]
     pub fn world<'a>(&'a self, mesh: &'a Mesh) -> World<'a> {
         World::new(mesh, &self.provisions, &self.fleet)
             .with_identities(&self.identities)

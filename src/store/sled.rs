@@ -28,7 +28,6 @@ const COMPACT_RATIO: u64 = 4;
 
 /// The latest push number, read from the commit marker without a lock or an identity. `None` if the store is missing or
 /// records no push.
-#[must_use]
 pub fn newest_push(dir: &StoreDir) -> Option<u64> {
     let push = CommitMarker::read(dir)?.push;
     (push > 0).then_some(push)

@@ -16,7 +16,6 @@ const BLOCKS: [&str; 9] = [
 ];
 
 /// Describes a syntax error caused by mismatched block tags.
-#[must_use]
 pub fn describe_block_error(error: &Error) -> Option<String> {
     let (detail, source) = (error.detail()?, error.template_source()?);
     let Some(unknown) = detail.strip_prefix("unknown statement ") else {

@@ -30,7 +30,6 @@ fn base() -> Registry {
 }
 
 /// A configured engine with no templates loaded.
-#[must_use]
 pub fn engine(names: KeyLister) -> Environment<'static> {
     let mut engine = BASE.engine.clone();
     engine.set_formatter(move |out, state, value| print(out, state, value, names));

@@ -23,7 +23,6 @@ pub struct TemplateError {
 
 impl TemplateError {
     /// An error that is not about an undefined name.
-    #[must_use]
     pub fn new(template: impl Into<String>, line: Option<usize>, why: impl Into<String>) -> Self {
         Self {
             template: template.into(),
@@ -36,7 +35,6 @@ impl TemplateError {
     }
 
     /// An error for the undefined names in `found`, if any, with `remark` appended to each message.
-    #[must_use]
     pub fn of_missing(
         found: Vec<LocatedName>,
         remark: impl Fn(&UndefinedName) -> String,
@@ -54,7 +52,6 @@ impl TemplateError {
     }
 
     /// Combines errors into one; `None` if there are none.
-    #[must_use]
     pub fn together(all: impl IntoIterator<Item = Self>) -> Option<Self> {
         let mut all = all.into_iter().flat_map(Self::apart);
         let mut first = all.next()?;
@@ -63,14 +60,12 @@ impl TemplateError {
     }
 
     /// Splits a combined error.
-    #[must_use]
     pub fn apart(mut self) -> Vec<Self> {
         let more = std::mem::take(&mut self.more);
         std::iter::once(self).chain(more).collect()
     }
 
     /// The templates and lines to fix.
-    #[must_use]
     pub fn place(&self) -> String {
         let mut locations: Vec<(&str, Vec<usize>)> = Vec::new();
         for error in std::iter::once(self).chain(&self.more) {

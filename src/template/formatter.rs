@@ -34,9 +34,6 @@ impl fmt::Display for Unprintable {
 impl std::error::Error for Unprintable {}
 
 /// Prints a value, for [`minijinja::Environment::set_formatter`].
-///
-/// # Errors
-/// If the value is a map or a list; see [`describe_unprintable`].
 pub(super) fn print(
     out: &mut Output<'_>,
     state: &mut State<'_, '_>,
@@ -52,7 +49,6 @@ pub(super) fn print(
 }
 
 /// Describes an error from the formatter; `None` for other errors. Map keys are listed only if `show_keys`.
-#[must_use]
 pub fn describe_unprintable(error: &Error, source: &str, show_keys: bool) -> Option<String> {
     let unprintable = std::error::Error::source(error)?.downcast_ref::<Unprintable>()?;
     let inner = |text: &'static [char]| move |c: char| text.contains(&c) || c.is_whitespace();

@@ -76,7 +76,6 @@ pub struct UndefinedName {
 
 impl UndefinedName {
     /// The name that was likely meant.
-    #[must_use]
     pub fn meant(&self) -> Option<String> {
         let names = || self.there.iter().map(String::as_str);
         let requested = self.name.as_str();
@@ -165,7 +164,6 @@ pub struct LocatedName {
 }
 
 /// The root cause of an error, such as the error inside an included template.
-#[must_use]
 pub fn innermost(error: &minijinja::Error) -> &minijinja::Error {
     let source = std::error::Error::source(error);
     match source.and_then(|source| source.downcast_ref::<minijinja::Error>()) {
@@ -176,7 +174,6 @@ pub fn innermost(error: &minijinja::Error) -> &minijinja::Error {
 
 /// The undefined name that caused `error`: one item, or none if the cause was different. `template` returns the name and source
 /// of the template an error belongs to; `render` repeats the rendering.
-#[must_use]
 pub fn missing(
     error: &minijinja::Error,
     engine: &Environment<'static>,

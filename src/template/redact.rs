@@ -11,7 +11,6 @@ pub(crate) fn written_expression(error: &minijinja::Error, guarded: &str) -> Opt
 }
 
 /// The error's detail, if it names only the types of an operator's operands.
-#[must_use]
 pub fn type_mismatch(error: &minijinja::Error) -> Option<&str> {
     let is_type_mismatch = |detail: &&str| {
         detail.starts_with("tried to use ") && detail.contains(" operator on unsupported types ")
@@ -20,7 +19,6 @@ pub fn type_mismatch(error: &minijinja::Error) -> Option<&str> {
 }
 
 /// The error's detail, if it concerns an included file whose name is a literal in `source`.
-#[must_use]
 pub fn include_failure<'a>(error: &'a minijinja::Error, source: &str) -> Option<&'a str> {
     let detail = error.detail()?;
     let (name, _) = detail.split_once(": ")?;

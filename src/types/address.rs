@@ -15,7 +15,6 @@ const METADATA_V6: [Ipv6Addr; 2] = [
 ];
 
 /// Whether an address is loopback, link-local, unspecified, multicast, broadcast or a cloud metadata endpoint.
-#[must_use]
 pub fn is_special(address: IpAddr) -> bool {
     match address.to_canonical() {
         IpAddr::V4(address) => {

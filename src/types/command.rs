@@ -28,9 +28,6 @@ pub enum CommandError {
 
 impl Command {
     /// A command from its program and arguments.
-    ///
-    /// # Errors
-    /// Fails if the program name is missing or an argument contains a NUL byte.
     pub fn new(arguments: Vec<String>) -> Result<Self, CommandError> {
         if arguments.first().is_none_or(String::is_empty) {
             return Err(CommandError::Empty);
@@ -42,13 +39,11 @@ impl Command {
     }
 
     /// The program and its arguments, with `{release}` unexpanded.
-    #[must_use]
     pub fn words(&self) -> &[String] {
         &self.0
     }
 
     /// Quotes the command for a POSIX shell. `{release}` becomes `$GRID_RELEASE`.
-    #[must_use]
     pub fn to_shell(&self) -> String {
         let quoted: Vec<String> = self.0.iter().map(|argument| quote(argument)).collect();
         quoted.join(" ")
@@ -88,7 +83,6 @@ impl From<Command> for Vec<String> {
 }
 
 /// Guesses a script's interpreter from its file extension. Default: `sh`.
-#[must_use]
 pub fn interpreter_of(script: &str) -> &'static str {
     match script.rsplit('.').next() {
         Some("bash") => "bash",

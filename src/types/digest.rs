@@ -18,7 +18,6 @@ pub struct DigestError;
 
 impl Digest {
     /// The digest of `bytes`.
-    #[must_use]
     pub fn of(bytes: &[u8]) -> Self {
         let mut hasher = Hasher::default();
         hasher.update(bytes);
@@ -26,9 +25,6 @@ impl Digest {
     }
 
     /// Streams `reader` to its end and returns the digest and the number of bytes read.
-    ///
-    /// # Errors
-    /// Fails if reading fails.
     pub fn of_reader(reader: &mut impl std::io::Read) -> std::io::Result<(Self, u64)> {
         let mut hasher = Hasher::default();
         let mut buffer = vec![0; 64 * 1024];
@@ -48,7 +44,6 @@ impl Digest {
     }
 
     /// The 32 bytes.
-    #[must_use]
     pub fn as_bytes(&self) -> &[u8; 32] {
         &self.0
     }
@@ -65,7 +60,6 @@ impl Digest {
     }
 
     /// The first twelve digits, for display.
-    #[must_use]
     pub fn short(&self) -> String {
         self.to_string().chars().take(12).collect()
     }
@@ -88,7 +82,6 @@ impl Hasher {
     }
 
     /// Returns the digest of the input.
-    #[must_use]
     pub fn finish(self) -> Digest {
         let mut digest = [0; 32];
         for (to, from) in digest.iter_mut().zip(self.0.finish().as_ref()) {

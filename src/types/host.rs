@@ -31,9 +31,6 @@ pub enum PeerHost {
 
 impl PeerHost {
     /// Parses a host.
-    ///
-    /// # Errors
-    /// Fails if `text` is neither an IP address nor a DNS name.
     pub fn new(text: &str) -> Result<Self, HostError> {
         if let Ok(address) = text.parse() {
             return Ok(Self::Address(address));

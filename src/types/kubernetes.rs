@@ -104,7 +104,6 @@ impl ObjectName {
     }
 
     /// `grid-<mesh>-<suffix>`, for per-mesh objects. Needs no validation because the mesh name is a DNS label.
-    #[must_use]
     pub(crate) fn of_mesh(mesh: &MeshName, suffix: &'static str) -> Self {
         Self(format!("grid-{mesh}-{suffix}").into())
     }

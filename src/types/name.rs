@@ -58,16 +58,12 @@ macro_rules! name {
 
         impl $name {
             /// Parses a name.
-            ///
-            /// # Errors
-            /// Fails if `text` is not a valid name of this type.
             pub fn new(text: &str) -> Result<Self, $error> {
                 $check(text)?;
                 Ok(Self(text.into()))
             }
 
             /// The name as text.
-            #[must_use]
             pub fn as_str(&self) -> &str {
                 &self.0
             }

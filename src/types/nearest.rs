@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 
 /// The closest match for `input`, if any. A name matches if `input` abbreviates its words, or if up to a third of the
 /// characters (but not all of them) differ.
-#[must_use]
 pub fn nearest<'a>(input: &str, names: impl Iterator<Item = &'a str>) -> Option<String> {
     let length = input.chars().count();
     names

@@ -98,17 +98,11 @@ macro_rules! path {
 
         impl $name {
             /// Parses a path.
-            ///
-            /// # Errors
-            /// Fails if `text` is not a valid path of this type.
             pub fn new(text: &str) -> Result<Self, PathError> {
                 Self::try_from(text.to_owned())
             }
 
             /// Converts a string to a path without copying.
-            ///
-            /// # Errors
-            /// Returns the error together with `text` if the path is invalid.
             pub fn of(text: String) -> Result<Self, (PathError, String)> {
                 let strip: fn(&str) -> Option<&str> = $strip;
                 let checked = strip(&text).ok_or(PathError::Root($invalid)).and_then(check);
@@ -119,15 +113,11 @@ macro_rules! path {
             }
 
             /// The path as text.
-            #[must_use]
             pub fn as_str(&self) -> &str {
                 &self.0
             }
 
             /// Appends a relative path.
-            ///
-            /// # Errors
-            /// Fails if `below` is not a valid relative path or the result is too long.
             pub fn join(&self, below: &str) -> Result<Self, PathError> {
                 check(below)?;
                 Self::try_from(format!("{}/{below}", self.0))
@@ -195,7 +185,6 @@ pub enum MachinePath {
 
 impl MachinePath {
     /// The path as text.
-    #[must_use]
     pub fn as_str(&self) -> &str {
         match self {
             Self::Beside(path) => path.as_str(),
@@ -223,7 +212,6 @@ impl From<MachinePath> for String {
 
 /// Strips a leading `bindings/` (the directory of a service's credentials) or a misspelling of it. `None` if the path
 /// starts with neither.
-#[must_use]
 pub fn below_bindings(path: &str) -> Option<&str> {
     let (directory, below) = path.split_once('/')?;
     nearest(directory, ["bindings"].into_iter()).map(|_| below)

@@ -20,7 +20,6 @@ pub struct Secret(Zeroizing<String>);
 
 impl Secret {
     /// Generates a URL-safe secret of 43 characters from `[A-Za-z0-9_-]`.
-    #[must_use]
     pub fn draw(rng: &mut dyn RandomSource) -> Self {
         Self::generate(SECRET_BYTES, rng)
     }
@@ -33,13 +32,11 @@ impl Secret {
     }
 
     /// Wraps an existing secret.
-    #[must_use]
     pub fn new(text: String) -> Self {
         Self(Zeroizing::new(text))
     }
 
     /// The plain text.
-    #[must_use]
     pub fn expose(&self) -> &str {
         &self.0
     }
@@ -64,7 +61,6 @@ pub struct Salt(pub [u8; 16]);
 
 impl Salt {
     /// Generates a random salt.
-    #[must_use]
     pub fn draw(rng: &mut dyn RandomSource) -> Self {
         let mut bytes = [0; 16];
         rng.fill(&mut bytes);

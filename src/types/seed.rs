@@ -41,9 +41,6 @@ enum Host {
 
 impl Seed {
     /// Parses an endpoint, using `port` as the default port.
-    ///
-    /// # Errors
-    /// Fails if the host or port is invalid.
     pub fn parse(text: &str, port: u16) -> Result<Self, SeedError> {
         let (host, rest) = match text.strip_prefix('[') {
             Some(inner) => {
@@ -70,7 +67,6 @@ impl Seed {
     }
 
     /// The host: a name, or an address without brackets.
-    #[must_use]
     pub fn host(&self) -> String {
         match &self.host {
             Host::Address(address) => address.to_string(),
@@ -79,7 +75,6 @@ impl Seed {
     }
 
     /// The port.
-    #[must_use]
     pub fn port(&self) -> u16 {
         self.port
     }

@@ -16,7 +16,6 @@ pub const READING_TTL_MS: u64 = 120_000;
 
 impl SettingsError {
     /// The keys involved. If two keys conflict, the declaration may contain only one of them.
-    #[must_use]
     pub fn keys(&self) -> [&'static str; 2] {
         match self {
             Self::Range { key, .. } | Self::Outlives { key, .. } => [key, key],
@@ -99,7 +98,6 @@ pub struct Milliseconds(u32);
 
 impl Milliseconds {
     /// Converts to a [`Duration`].
-    #[must_use]
     pub const fn duration(self) -> Duration {
         Duration::from_millis(self.0 as u64)
     }
@@ -156,9 +154,6 @@ macro_rules! settings {
 
 impl Settings {
     /// Checks that a daemon can run with these settings.
-    ///
-    /// # Errors
-    /// Returns the first error found.
     pub fn check(&self) -> Result<(), SettingsError> {
         self.fatal_errors().into_iter().next().map_or(Ok(()), Err)
     }
@@ -175,7 +170,6 @@ impl Settings {
 
     /// Validates the settings for a declaration. Returns all errors that prevent a daemon from running or, if there are
     /// none, all inconsistencies. A manually configured daemon tolerates inconsistencies.
-    #[must_use]
     pub fn undeclarable(&self) -> Vec<SettingsError> {
         let fatal_errors = self.fatal_errors();
         match fatal_errors.is_empty() {

@@ -22,7 +22,6 @@ pub enum Signal {
 
 impl Signal {
     /// Whether values are fractions from 0 to 1 rather than counts.
-    #[must_use]
     pub fn is_part(self) -> bool {
         match self {
             Self::QueueDepth => false,
@@ -43,9 +42,6 @@ pub struct CapacityError(f64);
 
 impl Capacity {
     /// Validates a capacity.
-    ///
-    /// # Errors
-    /// Fails unless `value` is finite and greater than 0.
     pub fn new(value: f64) -> Result<Self, CapacityError> {
         if value.is_finite() && value > 0.0 {
             Ok(Self(value))
@@ -55,7 +51,6 @@ impl Capacity {
     }
 
     /// The number.
-    #[must_use]
     pub fn get(self) -> f64 {
         self.0
     }

@@ -16,7 +16,6 @@ pub struct StoreId(pub [u8; 8]);
 
 impl StoreId {
     /// Generates a random ID.
-    #[must_use]
     pub fn draw(rng: &mut dyn RandomSource) -> Self {
         let mut bytes = [0; 8];
         rng.fill(&mut bytes);
@@ -52,7 +51,6 @@ pub struct TokenError;
 
 impl Token {
     /// Generates the token for a new send.
-    #[must_use]
     pub fn draw(store: StoreId, era: Era, push: u64, rng: &mut dyn RandomSource) -> Self {
         let mut random = [0; 8];
         rng.fill(&mut random);

@@ -78,7 +78,6 @@ pub enum TransportError {
 
 impl SignalMode {
     /// The value used in the declaration and in `spec.signalTransport.mode`.
-    #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Gossip => "gossip",
@@ -89,7 +88,6 @@ impl SignalMode {
 
 impl PeerTrust {
     /// The value used in the declaration and in `spec.peerTrust.mode`.
-    #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Pin => "pin",

@@ -31,9 +31,6 @@ pub struct ScrapeUrl {
 
 impl ScrapeUrl {
     /// Parses a URL.
-    ///
-    /// # Errors
-    /// Fails if `text` is not a valid `http://` or `https://` URL.
     pub fn new(text: &str) -> Result<Self, UrlError> {
         let is_plain =
             |b: u8| (b'!'..=b'~').contains(&b) && !matches!(b, b'#' | b'"' | b'\\' | b'<' | b'>');
@@ -88,31 +85,26 @@ impl ScrapeUrl {
     }
 
     /// Whether the scheme is `https`.
-    #[must_use]
     pub fn is_https(&self) -> bool {
         self.is_https
     }
 
     /// The host: a name, or an address without brackets.
-    #[must_use]
     pub fn host(&self) -> &str {
         &self.host
     }
 
     /// The port.
-    #[must_use]
     pub fn port(&self) -> u16 {
         self.port
     }
 
     /// The path, and the query if there is one.
-    #[must_use]
     pub fn path(&self) -> &str {
         &self.path
     }
 
     /// The value for the `Host` header.
-    #[must_use]
     pub fn authority(&self) -> String {
         if self.host.contains(':') {
             format!("[{}]:{}", self.host, self.port)

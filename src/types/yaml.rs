@@ -13,7 +13,6 @@ use serde_json::Value;
 const KEYWORDS: [&str; 9] = ["y", "n", "yes", "no", "on", "off", "true", "false", "null"];
 
 /// Formats a value as a YAML document.
-#[must_use]
 pub fn document(value: &Value) -> String {
     let mut out = String::new();
     block(&mut out, value, 0, false);
@@ -21,7 +20,6 @@ pub fn document(value: &Value) -> String {
 }
 
 /// Formats values as a multi-document stream.
-#[must_use]
 pub fn documents<'a>(values: impl IntoIterator<Item = &'a Value>) -> String {
     let documents: Vec<String> = values.into_iter().map(document).collect();
     documents.join("---\n")

@@ -21,7 +21,6 @@ impl Shell {
     pub const ALL: [Self; 3] = [Self::Bash, Self::Zsh, Self::Fish];
 
     /// The file name that the shell expects.
-    #[must_use]
     pub const fn file(self) -> &'static str {
         match self {
             Self::Bash => "grid.bash",
@@ -46,7 +45,6 @@ pub struct Arguments {
 }
 
 /// Returns the completion script for `shell`.
-#[must_use]
 pub const fn completions(shell: Shell) -> &'static str {
     match shell {
         Shell::Bash => include_str!("../../../completions/grid.bash"),

@@ -23,9 +23,6 @@ pub struct Arguments {
 }
 
 /// Returns the file name and content of every man page.
-///
-/// # Errors
-/// Never in practice, since pages are rendered in memory.
 pub fn pages() -> io::Result<Vec<(String, Vec<u8>)>> {
     let mut tree = crate::cli::tree();
     tree.build();

@@ -60,8 +60,6 @@ impl Context {
     }
 
     /// Resolves machine names and `@tag` selectors.
-    ///
-    /// # Errors
     /// Fails if a name or tag matches nothing. A machine that is in the store but no longer declared gets its own
     /// error.
     pub fn choose(

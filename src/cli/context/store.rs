@@ -19,9 +19,6 @@ use crate::types::NodeName;
 
 impl Context {
     /// Reads the declaration and the state without the mesh lock.
-    ///
-    /// # Errors
-    /// Fails if the declaration is invalid or the store cannot be read.
     pub fn reading(&self) -> Result<Reading, CommandError> {
         let (folder, loaded) = self.load()?;
         self.reading_of(folder, loaded)
@@ -77,9 +74,6 @@ impl Context {
     }
 
     /// Opens the store read-only.
-    ///
-    /// # Errors
-    /// Fails if the store is missing or the identity cannot be loaded.
     pub fn open_reading(&self, folder: &Utf8Path, what: &str) -> Result<MeshStore, CommandError> {
         let location = self.location(folder)?;
         // Checked first because no identity is needed without a store.
@@ -90,9 +84,6 @@ impl Context {
     }
 
     /// Acquires the mesh lock, reads the declaration, and opens or creates the store.
-    ///
-    /// # Errors
-    /// Fails if the declaration is invalid, the lock is held, or the store cannot be opened.
     pub fn writing(&mut self, what: &str, wait: Duration) -> Result<Writing, CommandError> {
         // Validate first, so that an invalid declaration neither waits for the lock nor creates a store.
         let (folder, loaded) = self.load()?;
@@ -100,9 +91,6 @@ impl Context {
     }
 
     /// Like [`Context::writing`], for a declaration that is already loaded. Reloads it under the lock if it changed.
-    ///
-    /// # Errors
-    /// Those of [`Context::writing`].
     pub fn writing_to(
         &mut self,
         folder: Utf8PathBuf,
@@ -167,7 +155,6 @@ impl Context {
     }
 
     /// A journal entry for this command.
-    #[must_use]
     pub fn entry(&self, writing: &Writing, exit: Exit) -> Entry {
         Entry {
             declaration: Some(writing.loaded.digest),
@@ -177,9 +164,6 @@ impl Context {
     }
 
     /// Commits the command's changes and its journal entry in one transaction.
-    ///
-    /// # Errors
-    /// Fails if the store cannot be written.
     pub fn commit(
         &self,
         writing: &mut Writing,
@@ -193,9 +177,6 @@ impl Context {
     }
 
     /// The identity for journaling a command, checked against the store. `None` if no store exists yet.
-    ///
-    /// # Errors
-    /// Fails if the identity cannot be loaded or the store cannot be opened.
     pub(in crate::cli) fn journal_identity(
         &self,
         location: &StoreLocation,

@@ -52,7 +52,6 @@ impl TextStyle {
 }
 
 /// Makes text safe to print by replacing control characters and bidirectional marks with U+FFFD.
-#[must_use]
 pub fn clean(text: &str) -> String {
     text.chars()
         .map(|c| match c {
@@ -76,19 +75,16 @@ pub struct Line {
 
 impl Line {
     /// An empty line.
-    #[must_use]
     pub fn new() -> Self {
         Self::default()
     }
 
     /// A plain line.
-    #[must_use]
     pub fn of(text: impl Display) -> Self {
         Self::new().plain(text)
     }
 
     /// A line prefixed with `note:`.
-    #[must_use]
     pub fn note(text: impl Display) -> Self {
         Self::new().look(TextStyle::Warn, "note: ").plain(text)
     }
@@ -101,7 +97,6 @@ impl Line {
     }
 
     /// Appends styled text.
-    #[must_use]
     pub fn look(mut self, look: TextStyle, text: impl Display) -> Self {
         self.spans
             .push((look, clean(&redact::keys(&text.to_string()))));
@@ -109,13 +104,11 @@ impl Line {
     }
 
     /// Appends unstyled text.
-    #[must_use]
     pub fn plain(self, text: impl Display) -> Self {
         self.look(TextStyle::Plain, text)
     }
 
     /// Appends styled text padded to `width` characters, and starts a new column.
-    #[must_use]
     pub fn column(self, look: TextStyle, text: impl Display, width: usize) -> Self {
         let text = text.to_string();
         let rest = width.saturating_sub(text.chars().count());
@@ -126,7 +119,6 @@ impl Line {
     }
 
     /// Disables wrapping.
-    #[must_use]
     pub fn verbatim(mut self) -> Self {
         self.verbatim = true;
         self

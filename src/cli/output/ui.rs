@@ -126,7 +126,6 @@ impl std::fmt::Debug for Ui {
 
 impl Ui {
     /// Wraps this process's stdout and stderr.
-    #[must_use]
     pub fn new(color: Color) -> Self {
         let choice = match color {
             Color::Auto => ColorChoice::Auto,
@@ -169,7 +168,6 @@ impl Ui {
     }
 
     /// The terminal width, or `None` if stdout is not a terminal.
-    #[must_use]
     pub fn width(&self) -> Option<usize> {
         width_of(&io::stdout())
     }
@@ -183,23 +181,17 @@ impl Ui {
     }
 
     /// Whether stdout is a terminal.
-    #[must_use]
     pub fn result_is_on_a_terminal(&self) -> bool {
         io::stdout().is_terminal()
     }
 
     /// Prints a line to stdout.
-    ///
-    /// # Errors
-    /// If the write fails for any reason other than a closed pipe.
+    /// Fails if the write fails for any reason other than a closed pipe.
     pub fn result(&mut self, line: &Line) -> Result<(), CommandError> {
         self.results(std::slice::from_ref(line))
     }
 
     /// Prints lines to stdout in one write.
-    ///
-    /// # Errors
-    /// See [`Ui::result`].
     pub fn results(&mut self, lines: &[Line]) -> Result<(), CommandError> {
         self.results_within(lines, self.width())
     }
@@ -219,15 +211,11 @@ impl Ui {
 
     /// Lays out a borderless table, to be printed with [`Ui::results`]: the header, then one line for each row, so
     /// callers can insert detail lines. Empty if there are no rows. Put free text in the last column, which wraps.
-    #[must_use]
     pub(crate) fn table(&self, headers: &[&str], rows: Vec<Vec<Line>>) -> Vec<Line> {
         super::line::table(headers, rows)
     }
 
     /// Prints JSON to stdout. Set `one_line` for event streams.
-    ///
-    /// # Errors
-    /// See [`Ui::result`].
     pub fn json(&mut self, value: &impl Serialize, one_line: bool) -> Result<(), CommandError> {
         let text = to_json(value, one_line).and_then(|text| {
             if redact::keys(&text) == text {
@@ -250,9 +238,6 @@ impl Ui {
     }
 
     /// Writes to stdout without sanitising. Only for output that grid generates, such as man pages and manifests.
-    ///
-    /// # Errors
-    /// See [`Ui::result`].
     pub fn own_bytes(&mut self, bytes: &[u8]) -> Result<(), CommandError> {
         self.write_out(bytes)
     }

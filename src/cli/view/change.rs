@@ -206,7 +206,6 @@ pub enum Changed {
 
 impl ChangeView {
     /// Whether the command changed nothing.
-    #[must_use]
     pub fn is_no_change(&self) -> bool {
         let unchanged = |changed: &Changed| match changed {
             Changed::AlreadyAssigned { .. }

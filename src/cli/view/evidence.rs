@@ -103,7 +103,6 @@ pub enum EvidenceStateView {
 
 impl EvidenceStateView {
     /// The label in text output.
-    #[must_use]
     pub const fn word(self) -> &'static str {
         match self {
             Self::Rejected => "rejected",
@@ -115,7 +114,6 @@ impl EvidenceStateView {
 
 impl EvidenceView {
     /// Evaluates a status document at `now`.
-    #[must_use]
     pub fn new(document: &Document, now: Timestamp) -> Self {
         let ledger = document.ledger();
         let written = document.condition();
@@ -218,7 +216,6 @@ pub enum ReportStatus {
 
 impl ReportedView {
     /// Describes a report that was sent.
-    #[must_use]
     pub fn sent(report: &Report, what: ReportStatus) -> Self {
         Self {
             what,
@@ -230,7 +227,6 @@ impl ReportedView {
     }
 
     /// Describes a pending report.
-    #[must_use]
     pub fn waiting(waiting: &PendingReport) -> Self {
         Self {
             what: ReportStatus::Waits,

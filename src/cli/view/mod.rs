@@ -52,7 +52,6 @@ fn output_schema<T: schemars::JsonSchema>() -> schemars::Schema {
 
 /// The schemas under `schemas/`, each with its file name without `.schema.json`. The declaration's schema comes from
 /// `crate::mesh::schema`.
-#[must_use]
 pub fn schemas() -> Vec<(&'static str, schemars::Schema)> {
     vec![
         ("backup", output_schema::<backup::BackupView>()),

@@ -235,7 +235,6 @@ pub struct AppliedView {
 impl PushEvent {
     /// Converts an event for printing. `None` for transfer progress, which only progress bars use, and for the end,
     /// whose summary needs the whole result.
-    #[must_use]
     pub fn of(event: &Event, dry_run: bool) -> Option<Self> {
         Some(match event.clone() {
             Event::Began { mesh, push } => Self::Began {

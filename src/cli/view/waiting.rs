@@ -106,7 +106,6 @@ impl From<&Blocker> for BlockerView {
 
 impl WaitingView {
     /// Combines a reason for waiting with each provider's blockers.
-    #[must_use]
     pub fn new(wait: &Wait, blocked: &BTreeMap<ServiceName, BTreeSet<Blocker>>) -> Self {
         Self {
             wait: wait.into(),

@@ -124,7 +124,6 @@ pub(super) fn bind(
 }
 
 /// The grant that the declaration requires: the consumer's newest generation with its current settings.
-#[must_use]
 pub fn declared(consumer: &Service, consumption: &Consumption, provision: &Provision) -> Grant {
     Grant {
         consumer: consumer.name.clone(),
@@ -135,7 +134,6 @@ pub fn declared(consumer: &Service, consumption: &Consumption, provision: &Provi
 
 /// The grants of `provider` that are certainly loaded on `machine`, or `None` if it never received a grant list. Empty
 /// if the machine's location changed, because the new address may be a different host.
-#[must_use]
 pub fn acknowledged_on<'a>(
     world: &'a World<'_>,
     provider: &ServiceName,
@@ -208,7 +206,6 @@ fn leaves_loopback(
 
 /// Maps each consumer that keeps running on an older grant to the providers that have not acknowledged its new
 /// generation or settings. These consumers do not wait.
-#[must_use]
 pub fn outdated(
     world: &World<'_>,
     outline: &Outline,

@@ -11,7 +11,6 @@ use crate::state::manifest::{Manifest, ServiceManifest};
 use crate::types::{Digest, NodeName, ServiceName};
 
 /// The services with a closed account in `release` and in every release that `node` may have.
-#[must_use]
 pub fn locked_out_services(
     world: &World<'_>,
     node: &NodeName,

@@ -14,7 +14,6 @@ use crate::state::manifest::{Grant, Grants};
 use crate::types::ServiceName;
 
 /// The grant list of `provider`.
-#[must_use]
 pub fn list(world: &World<'_>, provider: &ServiceName) -> Grants {
     let mut grants = owners(world, provider);
     let mut outside = sharing::beside(world, provider, &grants);
@@ -64,7 +63,6 @@ pub(crate) fn owners(world: &World<'_>, provider: &ServiceName) -> Grants {
 
 /// The settings granted to an account's newest generation: those of its assigned consumer, or the provider's defaults
 /// if it was issued manually and has no consumer. `None` if the account is listed only while in use.
-#[must_use]
 pub fn wanted(
     mesh: &Mesh,
     provider: &ServiceName,

@@ -25,7 +25,6 @@ fn possible(machine: &Machine) -> impl Iterator<Item = Option<&SiteManifest>> {
 }
 
 /// The numbers of the identities that a site may have now.
-#[must_use]
 pub fn in_use(machine: &Machine) -> BTreeSet<u32> {
     possible(machine)
         .flatten()
@@ -34,7 +33,6 @@ pub fn in_use(machine: &Machine) -> BTreeSet<u32> {
 }
 
 /// The highest serial that the machine certainly trusts, or `None` if it may not be a site.
-#[must_use]
 pub fn trusted_serial(machine: &Machine) -> Option<u64> {
     let mut all = possible(machine).map(|site| site.map(|site| site.knows));
     let first = all.next()??;
@@ -69,7 +67,6 @@ pub struct Slowest([Option<(u64, NodeName)>; 2]);
 
 impl Slowest {
     /// Scans all sites.
-    #[must_use]
     pub fn of(world: &World<'_>) -> Self {
         let mut slowest = Self::default();
         let nodes = world.mesh.nodes.keys();
@@ -98,7 +95,6 @@ impl Slowest {
 }
 
 /// The identity operations that are due on `today`.
-#[must_use]
 pub fn needs(world: &World<'_>, today: Date) -> Vec<(NodeName, Need)> {
     let sites = world.mesh.nodes.keys().filter(|node| is_site(world, node));
     let least = lowest_trusted_serial(world);
@@ -130,7 +126,6 @@ pub(crate) fn overdue(world: &World<'_>, today: Date) -> Vec<(NodeName, Need)> {
 
 /// Whether a push on `today` must mint a new CA: the current one expires soon and issues for at least one site. The new
 /// CA starts issuing once all sites trust it.
-#[must_use]
 pub fn needs_authority(world: &World<'_>, today: Date) -> bool {
     world.mesh.signals.is_some()
         && world.identities.authorities().are_due(today)
@@ -148,7 +143,6 @@ pub enum CaRenewalBlocker {
 }
 
 /// Checks whether the previous CA renewal blocks the next. Former sites are ignored, since they are never renewed.
-#[must_use]
 pub fn ca_renewal_blocker(world: &World<'_>) -> Option<CaRenewalBlocker> {
     let authorities = world.identities.authorities();
     let newest = authorities.newest()?;
@@ -179,7 +173,6 @@ pub fn ca_renewal_blocker(world: &World<'_>) -> Option<CaRenewalBlocker> {
 }
 
 /// Whether a machine is a site without an identity.
-#[must_use]
 pub fn lacks_identity(world: &World<'_>, node: &NodeName) -> bool {
     is_site(world, node) && world.identities.of(node).is_none()
 }
@@ -243,7 +236,6 @@ pub struct Renewal {
 }
 
 /// The status of every site that has an identity.
-#[must_use]
 pub fn statuses(world: &World<'_>) -> BTreeMap<NodeName, IdentityStatus> {
     if world.mesh.signals.is_none() {
         return BTreeMap::new();
@@ -280,7 +272,6 @@ pub fn statuses(world: &World<'_>) -> BTreeMap<NodeName, IdentityStatus> {
 }
 
 /// The peers that block the renewal of `site`.
-#[must_use]
 pub fn blocking(world: &World<'_>, site: &NodeName) -> BTreeSet<NodeName> {
     let status = statuses(world).remove(site);
     let renewal = status.and_then(|status| status.renewal);
@@ -288,7 +279,6 @@ pub fn blocking(world: &World<'_>, site: &NodeName) -> BTreeSet<NodeName> {
 }
 
 /// The identity that a site is composed with, or `None` if none has been minted.
-#[must_use]
 pub fn identity<'a>(world: &World<'a>, site: &NodeName) -> Option<&'a Identity> {
     let identity = world.identities.of(site)?;
     if !is_blocked(world, site, identity) {
@@ -300,7 +290,6 @@ pub fn identity<'a>(world: &World<'a>, site: &NodeName) -> Option<&'a Identity> 
 }
 
 /// The identity numbers to retain: those in use and, for an unobserved site, the one before the newest.
-#[must_use]
 pub fn needed(
     mesh: &Mesh,
     machine: &Machine,
@@ -333,7 +322,6 @@ fn accepted<'a>(
 }
 
 /// The CAs to trust: the newest, and the issuers of all accepted identities.
-#[must_use]
 pub fn authorities<'a>(world: &World<'a>) -> Vec<&'a Authority> {
     let all = world.identities.authorities();
     let sites = world.identities.iter();
@@ -349,7 +337,6 @@ pub fn authorities<'a>(world: &World<'a>) -> Vec<&'a Authority> {
 }
 
 /// The pins of a site, and the greatest serial among its identities.
-#[must_use]
 pub fn pins(world: &World<'_>, node: &Node) -> (BTreeSet<Digest>, u64) {
     let Some(identity) = world.identities.of(&node.name) else {
         return (node.pins.clone(), 0);

@@ -27,7 +27,6 @@ pub enum Placed {
 
 impl Placed {
     /// The grant list, if the service is a provider.
-    #[must_use]
     pub fn grants(&self) -> Option<&Grants> {
         match self {
             Self::Declared { grants, .. } | Self::Kept { grants } => grants.as_ref(),
@@ -74,7 +73,6 @@ pub fn revoked_accounts(world: &World<'_>, service: &Service) -> impl Iterator<I
 }
 
 /// Rule 5: whether `service` consumes a revoked account.
-#[must_use]
 pub fn has_revoked_account(world: &World<'_>, service: &Service) -> bool {
     revoked_accounts(world, service).next().is_some()
 }

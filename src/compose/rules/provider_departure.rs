@@ -50,7 +50,6 @@ impl From<Endpoint> for AccountServer {
 
 /// The endpoint that stores the accounts loaded on `node`: the declared one, or `node` itself if the declared host is
 /// another machine of the provider. `None` if no host is declared.
-#[must_use]
 pub fn account_endpoint(mesh: &Mesh, provider: &Service, node: &NodeName) -> Option<Endpoint> {
     let declared = provider.declared_endpoint()?;
     let is_at_host = |machine: &NodeName| {
@@ -94,7 +93,6 @@ fn places(world: &World<'_>, node: &NodeName, held: &ServiceManifest) -> Vec<Acc
 
 /// The providers whose accounts must stay open when they leave `node` or are rolled back there. With `state_unknown`
 /// (another store may have sent to the machine), this includes every provider with a declared host on another machine.
-#[must_use]
 pub fn continuing_providers(
     world: &World<'_>,
     node: &NodeName,
@@ -221,7 +219,6 @@ pub fn closes<'a>(
 }
 
 /// Whether the provider's machines may share accounts. Without a declared host, it runs on one machine only.
-#[must_use]
 pub fn may_be_shared(held: &ServiceManifest) -> bool {
     held.endpoint.is_some()
 }

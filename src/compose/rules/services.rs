@@ -41,7 +41,6 @@ fn stays(world: &World<'_>, name: &ServiceName, node: &NodeName) -> bool {
 }
 
 /// Whether a service must stay on `node` regardless of the declaration: it is in use there, or starts elsewhere first.
-#[must_use]
 pub fn is_kept_there(world: &World<'_>, name: &ServiceName, node: &NodeName) -> bool {
     match world.is_assigned(name, node) {
         true => world.uses.is_machine_in_use(name, node),

@@ -24,7 +24,6 @@ pub struct Uses<'a> {
 
 impl<'a> Uses<'a> {
     /// Indexes `fleet`.
-    #[must_use]
     pub fn of(fleet: &'a Fleet) -> Self {
         let mut uses = Self::default();
         for (node, machine) in fleet {
@@ -106,7 +105,6 @@ impl<'a> Uses<'a> {
     }
 
     /// Whether any consumer is bound to `provider`.
-    #[must_use]
     pub fn is_bound_to(&self, provider: &ServiceName) -> bool {
         self.machines
             .get(provider)
@@ -114,7 +112,6 @@ impl<'a> Uses<'a> {
     }
 
     /// Whether any consumer is bound to `provider` on `node`.
-    #[must_use]
     pub fn is_machine_in_use(&self, provider: &ServiceName, node: &NodeName) -> bool {
         self.machines
             .get(provider)
@@ -142,7 +139,6 @@ impl<'a> Uses<'a> {
 
     /// Whether a consumer keeps the leaving `provider` on `node`. A cycle of leaving services would keep itself
     /// forever, so a `wait = false` consumer counts only if it, or one of its transitive consumers, is `assigned`.
-    #[must_use]
     pub fn is_kept(
         &self,
         provider: &ServiceName,

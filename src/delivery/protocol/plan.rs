@@ -138,7 +138,6 @@ pub struct SkippedServices {
 
 /// The services of `manifest` that a send skips when `base` is active. `is_loaded` returns whether a provider's grant
 /// list is reloaded even if unchanged. This follows from the inputs alone; only the receiver knows the order of steps.
-#[must_use]
 pub fn skipped_services(
     base: Option<&Manifest>,
     is_loaded: impl Fn(&ServiceName) -> bool,

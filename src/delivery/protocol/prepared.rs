@@ -239,9 +239,6 @@ impl<'a> PreparedSend<'a> {
 }
 
 /// The number of files and content bytes that a send would transfer, given its base release.
-///
-/// # Errors
-/// Fails if a file has an invalid owner or a path that cannot be archived.
 pub fn transfer_size(request: &SendRequest) -> Result<(u64, u64), Failure> {
     let payload = Payload::new(request)?;
     let delta = payload.archive(ArchiveKind::Delta).map_err(refused)?;

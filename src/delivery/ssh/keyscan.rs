@@ -37,16 +37,12 @@ pub struct HostKey {
 
 impl HostKey {
     /// The line of a known_hosts file.
-    #[must_use]
     pub fn line(&self) -> String {
         format!("{} {} {}", self.name, self.kind, self.key)
     }
 }
 
 /// Fetches the machine's host keys, stopping at the one with the fingerprint `wanted`.
-///
-/// # Errors
-/// Fails if the machine is unreachable or presents no key.
 pub fn host_keys(
     target: &Target,
     settings: &CourierSettings,

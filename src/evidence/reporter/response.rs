@@ -27,7 +27,6 @@ pub enum ResponseKind {
 impl ResponseKind {
     /// Classifies the response to `report`. A 204 is an acknowledgement only if `headers` echo the report's epoch and
     /// sequence, each exactly once.
-    #[must_use]
     pub fn of<'a>(
         report: &Report,
         status: u16,

@@ -29,9 +29,6 @@ pub enum StateError {
 
 impl Reporter {
     /// Parses stored state.
-    ///
-    /// # Errors
-    /// Fails if the input is too large, corrupt or in a newer format.
     pub fn from_json(json: &[u8]) -> Result<Self, StateError> {
         versioned::from_json(json, MAX_STATE_BYTES, FORMAT).map_err(|error| match error {
             DocumentError::Damaged { why } => StateError::Damaged(why),
@@ -41,9 +38,6 @@ impl Reporter {
     }
 
     /// Serializes the state as pretty-printed JSON.
-    ///
-    /// # Errors
-    /// Fails only if the JSON serializer does.
     pub fn to_json(&self) -> Result<Vec<u8>, serde_json::Error> {
         versioned::to_json(self)
     }

@@ -34,7 +34,6 @@ pub struct AtomicFile {
 impl AtomicFile {
     /// Uses the file at `path`, with permissions `mode` and a limit of `max` bytes. The parent directory must exist;
     /// the file need not.
-    #[must_use]
     pub fn new(path: impl Into<PathBuf>, mode: u32, max: usize) -> Self {
         Self {
             path: path.into(),
@@ -44,7 +43,6 @@ impl AtomicFile {
     }
 
     /// The path of the file.
-    #[must_use]
     pub fn path(&self) -> &Path {
         &self.path
     }
@@ -64,9 +62,6 @@ impl AtomicFile {
 
     /// Reads up to one byte beyond the size limit, so that callers can detect an oversized file. `None` if the file
     /// does not exist.
-    ///
-    /// # Errors
-    /// Fails if the path is not a regular file or cannot be read.
     pub fn bytes(&self) -> Result<Option<Vec<u8>>, StorageError> {
         let failed = |doing| io_error(doing, &self.path);
         // Check the type first: opening a FIFO would block until it has a writer.
@@ -91,8 +86,6 @@ impl AtomicFile {
     }
 
     /// Durably replaces the content with `bytes`. The caller must hold the [`Lock`].
-    ///
-    /// # Errors
     /// Fails on an I/O error, after which the file may have either the old or the new content.
     pub fn replace(&self, bytes: &[u8]) -> Result<(), StorageError> {
         let next = self.with_suffix(".next");
@@ -138,9 +131,6 @@ pub struct Lock(File);
 
 impl Lock {
     /// Locks `file`, waiting up to `timeout`.
-    ///
-    /// # Errors
-    /// Fails on timeout, or if the lock file cannot be opened or locked.
     pub fn take(file: &AtomicFile, timeout: Duration) -> Result<Self, StorageError> {
         let path = &file.with_suffix(".lock");
         let failed = |doing| io_error(doing, path);

@@ -21,13 +21,11 @@ pub struct FileStatusStore(AtomicFile);
 
 impl FileStatusStore {
     /// Uses the file at `path`. The parent directory must exist; the file need not.
-    #[must_use]
     pub fn new(path: impl Into<PathBuf>) -> Self {
         Self(AtomicFile::new(path, MODE, MAX_DOCUMENT_BYTES))
     }
 
     /// The path of the file.
-    #[must_use]
     pub fn path(&self) -> &Path {
         self.0.path()
     }

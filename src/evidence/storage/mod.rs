@@ -46,15 +46,11 @@ pub struct Snapshot {
 /// their own deadline too.
 pub trait StatusStore {
     /// Reads the current document, never a cached copy.
-    ///
-    /// # Errors
     /// Fails if the document is unreadable, corrupt or in a newer format. It must not be overwritten in that case.
     fn read(&mut self, timeout: Duration) -> Result<Snapshot, StorageError>;
 
     /// Atomically replaces version `expected` with `document`. Once the write is durable, returns the stored state for
     /// the caller to verify.
-    ///
-    /// # Errors
     /// Fails if the stored version differs or the write fails. A failed write may still have taken effect.
     fn publish(
         &mut self,

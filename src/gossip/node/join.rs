@@ -44,7 +44,6 @@ impl EpochConflicts {
 
 impl GossipNode {
     /// Whether another daemon is running under this site's name.
-    #[must_use]
     pub fn has_duplicate(&self) -> bool {
         self.conflicts.recent(self.round) >= DUPLICATE_CONFLICTS
     }

@@ -32,7 +32,6 @@ impl GossipNode {
     }
 
     /// The observations of a peer, with timestamps by the local clock. Empty unless the peer is alive.
-    #[must_use]
     pub fn observations(&self, name: &NodeName, now: Moment) -> Vec<Observation> {
         let site = site_id(name);
         if !self.peers.get(&site).is_some_and(|peer| peer.is_alive) {
@@ -55,7 +54,6 @@ impl GossipNode {
     }
 
     /// The number of stored records, including the site's own.
-    #[must_use]
     pub fn record_count(&self) -> usize {
         self.replica.len()
     }

@@ -22,7 +22,6 @@ const REJECTED: &str = "Authentication failed (rejected by the remote node)";
 const UNREACHABLE: &str = "unable to perform an operation on node '";
 
 /// A hint for the output of a failed load or check, if the output shows a known cause.
-#[must_use]
 pub fn diagnose(provider: &ServiceName, output: &[String]) -> Option<String> {
     let output: Vec<String> = output.iter().map(|line| current_wording(line)).collect();
     let settled = output.iter().rposition(|line| line == RECOVERED);

@@ -49,9 +49,6 @@ pub struct Vhost(String);
 
 impl Vhost {
     /// Parses a vhost's name.
-    ///
-    /// # Errors
-    /// If the name is invalid.
     pub fn new(text: &str) -> Result<Self, WantError> {
         if text.is_empty() {
             return Err(WantError::VhostEmpty);
@@ -73,7 +70,6 @@ impl Vhost {
     }
 
     /// The name as text.
-    #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
     }
@@ -111,9 +107,6 @@ pub struct Permission(smol_str::SmolStr);
 
 impl Permission {
     /// Parses a permission. The load script has the broker compile the expression before any change.
-    ///
-    /// # Errors
-    /// If the text is too long or contains a control character.
     pub fn new(text: &str) -> Result<Self, WantError> {
         if text.len() > MAX_PERMISSION_BYTES {
             return Err(WantError::PermissionTooLong(text.len()));
@@ -125,13 +118,11 @@ impl Permission {
     }
 
     /// The permission that matches every name.
-    #[must_use]
     pub fn all() -> Self {
         Self(smol_str::SmolStr::new_static(".*"))
     }
 
     /// The expression as text.
-    #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
     }

@@ -69,7 +69,6 @@ impl RabbitmqWants {
     }
 
     /// The vhost of this consumer.
-    #[must_use]
     pub fn vhost<'a>(&'a self, consumer: &'a ServiceName) -> &'a str {
         self.0
             .vhost
@@ -78,25 +77,21 @@ impl RabbitmqWants {
     }
 
     /// The queues and exchanges that the consumer may declare and delete.
-    #[must_use]
     pub fn configure(&self) -> &Permission {
         &self.0.configure
     }
 
     /// The resources that the consumer may publish to.
-    #[must_use]
     pub fn write(&self) -> &Permission {
         &self.0.write
     }
 
     /// The resources that the consumer may read from.
-    #[must_use]
     pub fn read(&self) -> &Permission {
         &self.0.read
     }
 
     /// Whether the vhost is managed outside grid.
-    #[must_use]
     pub fn existing(&self) -> bool {
         self.0.existing
     }

@@ -152,7 +152,6 @@ pub struct Diagnostic {
 
 impl Diagnostic {
     /// An error in a template. `range` is its byte range in `text`; without one, the whole line is marked.
-    #[must_use]
     pub fn in_template(
         file: String,
         text: &str,
@@ -189,7 +188,6 @@ impl Diagnostic {
     }
 
     /// An error for an unreadable template.
-    #[must_use]
     pub fn of_template(file: String, message: String) -> Self {
         Self {
             kind: DiagnosticKind::Template,

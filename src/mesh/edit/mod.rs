@@ -25,9 +25,7 @@ use crate::types::{EnvironmentName, NodeName, ServiceName, nearest};
 
 /// Assigns a service to exactly these machines, writing `node = "x"` for one, `nodes = […]` for several and neither key
 /// for none. Returns the updated declaration, whose sources may be missing.
-///
-/// # Errors
-/// If the service is unknown, the declaration is invalid before or after the edit, or the file cannot be written. The
+/// Fails if the service is unknown, the declaration is invalid before or after the edit, or the file cannot be written. The
 /// declaration is left unchanged.
 pub fn set_nodes(
     directory: &Utf8Path,
@@ -66,9 +64,7 @@ pub fn set_nodes(
 }
 
 /// Sets or removes the hold of machines. Returns the updated declaration, whose sources may be missing.
-///
-/// # Errors
-/// If a machine is unknown, the declaration is invalid before or after the edit, the hold to remove is in `[defaults]`,
+/// Fails if a machine is unknown, the declaration is invalid before or after the edit, the hold to remove is in `[defaults]`,
 /// or a file cannot be written. The declaration is left unchanged.
 pub fn set_hold(
     directory: &Utf8Path,

@@ -174,14 +174,12 @@ impl Mesh {
     }
 
     /// A machine's location, falling back to that of `[signals]`.
-    #[must_use]
     pub fn location(&self, node: &Node) -> Location {
         let mesh = self.signals.as_ref().map(|signals| &signals.location);
         node.location.or(mesh.unwrap_or(&Location::default()))
     }
 
     /// The signals settings, and the name of the service that delivers the site daemon.
-    #[must_use]
     pub fn site_service(&self) -> Option<(&Signals, ServiceName)> {
         let name = ServiceName::new(SITE_SERVICE).ok()?;
         self.signals.as_ref().map(|signals| (signals, name))
@@ -198,7 +196,6 @@ impl Mesh {
 
     /// The endpoint of a provider: its `host`, or else the address of its only machine. `None` if it has neither or is
     /// not a provider.
-    #[must_use]
     pub fn endpoint(&self, provider: &ServiceName) -> Option<Endpoint> {
         let service = self.services.get(provider)?;
         let provides = service.provides.as_ref()?;
@@ -219,7 +216,6 @@ impl Mesh {
     }
 
     /// The dependency of `consumer` on `provider`. `None` if there is none or `consumer` is unassigned.
-    #[must_use]
     pub fn consumption(
         &self,
         provider: &ServiceName,
@@ -233,7 +229,6 @@ impl Mesh {
     }
 
     /// Whether `consumer` lists `provider` in `consumes`, even if `consumer` is unassigned.
-    #[must_use]
     pub fn declares(&self, provider: &ServiceName, consumer: &ServiceName) -> bool {
         let consumer = self.services.get(consumer);
         consumer.is_some_and(|service| service.consumes.contains_key(provider))
@@ -241,7 +236,6 @@ impl Mesh {
 
     /// The number of services in the longest dependency chain; 1 for a service that consumes nothing. All services in a
     /// cycle (allowed with `wait = false`) are counted. `--max-rounds` defaults to twice this number plus four.
-    #[must_use]
     pub fn longest_chain(&self) -> usize {
         let services = self.services.iter();
         Graph::new(services.map(|(name, service)| (name, service.consumes.keys()))).longest_chain()
@@ -312,13 +306,11 @@ impl FileMode {
     }
 
     /// `None` if `bits` exceeds 0o7777.
-    #[must_use]
     pub fn new(bits: u16) -> Option<Self> {
         (bits <= 0o7777).then_some(Self(bits))
     }
 
     /// The mode of a manifest entry, which need not be a regular file.
-    #[must_use]
     pub fn from_entry(bits: u16) -> Option<Self> {
         let mode = Self(bits);
         let is_special = mode.is_directory() || [Self::SYMLINK, Self::ABSENT].contains(&mode);
@@ -326,13 +318,11 @@ impl FileMode {
     }
 
     /// The bits.
-    #[must_use]
     pub fn bits(self) -> u16 {
         self.0
     }
 
     /// Parses `0640` or `640`.
-    #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
         if !(3..=5).contains(&text.len()) || !text.bytes().all(|b| b.is_ascii_digit()) {
             return None;
@@ -353,7 +343,6 @@ pub struct Owner(String);
 
 impl Owner {
     /// Parses an owner; `None` when it is not `user` or `user:group`.
-    #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
         let portable = |name: &str| {
             !name.is_empty()
@@ -370,7 +359,6 @@ impl Owner {
     }
 
     /// The owner as declared.
-    #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
     }
@@ -423,7 +411,6 @@ pub struct Signals {
 
 impl Signals {
     /// The grid executable on the machines: `PROGRAM` if the site's check is `PROGRAM site check …`, otherwise `grid`.
-    #[must_use]
     pub fn program(&self) -> &str {
         let words = self.check.as_ref().map_or(&[][..], Command::words);
         match words {
@@ -433,7 +420,6 @@ impl Signals {
     }
 
     /// The method by which sites authenticate each other.
-    #[must_use]
     pub fn trust(&self) -> PeerTrust {
         self.declared_trust.unwrap_or_default()
     }
@@ -453,7 +439,6 @@ pub struct Location {
 
 impl Location {
     /// Fills in missing values from `other`, unless `self` has a region: a zone is never taken from another region.
-    #[must_use]
     pub fn or(&self, other: &Self) -> Self {
         match (&self.region, &self.zone) {
             (None, None) => other.clone(),

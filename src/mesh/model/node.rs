@@ -98,31 +98,26 @@ impl Node {
     }
 
     /// The host that consumers on other machines connect to: the address, or else the machine name.
-    #[must_use]
     pub fn host(&self) -> &str {
         self.address.as_deref().unwrap_or(self.name.as_str())
     }
 
     /// Whether grid can verify that a delivered release is active. False for the `manifests` courier.
-    #[must_use]
     pub fn is_observed(&self) -> bool {
         self.courier != CourierKind::Manifests
     }
 
     /// Whether the site identity is issued externally.
-    #[must_use]
     pub fn has_own_identity(&self) -> bool {
         !self.pins.is_empty() || self.site.is_some()
     }
 
     /// Whether grid delivers a site to this machine when the mesh has signals.
-    #[must_use]
     pub fn is_sent_a_site(&self) -> bool {
         self.pins.is_empty() || self.site.is_some() || !self.is_observed()
     }
 
     /// The hold that is active on `today`, if any.
-    #[must_use]
     pub fn hold_in_force(&self, today: jiff::civil::Date) -> Option<&Hold> {
         self.hold.as_ref().filter(|hold| hold.is_in_force(today))
     }
@@ -168,7 +163,6 @@ pub struct Hold {
 
 impl Hold {
     /// Whether the hold is active on `today`.
-    #[must_use]
     pub fn is_in_force(&self, today: jiff::civil::Date) -> bool {
         self.until.is_none_or(|until| today < until)
     }

@@ -55,9 +55,6 @@ pub enum SelectError {
 }
 
 /// The machines that match any of the selectors.
-///
-/// # Errors
-/// If a selector matches no machine.
 pub fn select(mesh: &Mesh, selectors: &[Selector]) -> Result<BTreeSet<NodeName>, SelectError> {
     let mut chosen = BTreeSet::new();
     for selector in selectors {

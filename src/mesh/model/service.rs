@@ -151,7 +151,6 @@ impl Service {
     }
 
     /// The endpoint for consumers, if this is a provider with an explicit `host`.
-    #[must_use]
     pub fn declared_endpoint(&self) -> Option<Endpoint> {
         self.provides.as_ref()?.declared_endpoint()
     }
@@ -253,7 +252,6 @@ impl Service {
 
 impl Provides {
     /// The endpoint for consumers, if `host` is set.
-    #[must_use]
     pub fn declared_endpoint(&self) -> Option<Endpoint> {
         let host = self.host.clone()?;
         let port = self.port;

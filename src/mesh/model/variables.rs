@@ -20,7 +20,6 @@ pub struct Variables {
 
 impl Variables {
     /// A machine's variables: the global ones, overridden by those of its tags and then by its own.
-    #[must_use]
     pub fn of(&self, node: &Node) -> Values {
         let layers = std::iter::once(&self.global).chain(self.overrides(node));
         layers.flat_map(Values::clone).collect()

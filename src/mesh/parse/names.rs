@@ -35,7 +35,6 @@ pub struct ServiceNames {
 
 impl Names {
     /// The number of machines with each tag.
-    #[must_use]
     pub fn tags(&self) -> BTreeMap<&Tag, usize> {
         let mut tags = BTreeMap::new();
         for tag in self.nodes.values().flatten() {

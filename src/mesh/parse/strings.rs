@@ -311,9 +311,6 @@ pub(crate) fn login(text: &str) -> Result<String, String> {
 }
 
 /// Validates the reason for a hold.
-///
-/// # Errors
-/// If the text is blank, is longer than 200 characters or contains control characters.
 pub fn reason(text: &str) -> Result<String, String> {
     if text.trim().is_empty() {
         return Err("the text must not be empty".into());

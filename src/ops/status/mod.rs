@@ -72,7 +72,6 @@ pub enum MachineState {
 
 impl MachineState {
     /// The label in text output.
-    #[must_use]
     pub const fn word(self) -> &'static str {
         match self {
             Self::Undeclared => "undeclared",
@@ -87,7 +86,6 @@ impl MachineState {
     }
 
     /// Whether this state alone makes `--exit-code` fail.
-    #[must_use]
     pub const fn is_to_be_mended(self) -> bool {
         matches!(
             self,

@@ -31,13 +31,11 @@ pub enum ProbeView {
 
 impl ProbeView {
     /// Whether the probe found no problem.
-    #[must_use]
     pub const fn is_well(&self) -> bool {
         matches!(self, Self::Known | Self::Busy)
     }
 
     /// The status label that replaces `current` if the probe found a problem.
-    #[must_use]
     pub const fn word(&self) -> Option<&'static str> {
         match self {
             Self::Known | Self::Busy => None,

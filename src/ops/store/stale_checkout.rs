@@ -19,9 +19,6 @@ pub(crate) const MAX_JOURNAL_ENTRIES: usize = 1000;
 const RECENT_ENTRIES: usize = 8;
 
 /// Reports how the last push superseded the declaration in `directory`, if it did.
-///
-/// # Errors
-/// Fails if the journal cannot be read.
 pub(crate) fn superseded_by(
     directory: &Utf8Path,
     loaded: &Loaded,

@@ -21,7 +21,6 @@ use crate::state::version::Version;
 use crate::types::{ReleasePath, ServiceName};
 
 /// The differences between two manifests. Empty only if they are equal.
-#[must_use]
 pub fn differences(held: &Manifest, wanted: &Manifest) -> Vec<Difference> {
     let mut found = Vec::new();
     if held.format != wanted.format {

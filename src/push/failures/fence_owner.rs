@@ -21,7 +21,6 @@ pub enum FenceOwner {
 }
 
 /// Classifies the token `held` found on `node`. `next` is the number of the running push, or else of the next one.
-#[must_use]
 pub fn fence_owner(state: &State, next: u64, node: &NodeName, held: Option<&Token>) -> FenceOwner {
     let Some(held) = held else {
         return FenceOwner::Nobody;

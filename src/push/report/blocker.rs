@@ -29,7 +29,6 @@ pub enum Blocker {
 
 /// The reasons `provider` has not acknowledged the grant of `consumer`. `waits` returns whether the provider is itself
 /// waiting on a machine.
-#[must_use]
 pub fn blockers(
     world: &World<'_>,
     provider: &ServiceName,

@@ -12,7 +12,6 @@ use crate::provision::{Provision, ProvisionId};
 use crate::types::{Finding, FindingKind, Generation, NodeName, Severity};
 
 /// For each machine on hold, the accounts whose older secret stays valid because the machine uses it.
-#[must_use]
 pub fn still_granted(world: &World<'_>, today: Date) -> BTreeMap<NodeName, BTreeSet<ProvisionId>> {
     held_accounts(world, today, |_, provision, generation| {
         provision.newest().generation != generation && provision.is_live(generation)
@@ -20,7 +19,6 @@ pub fn still_granted(world: &World<'_>, today: Date) -> BTreeMap<NodeName, BTree
 }
 
 /// For each machine on hold, the revoked or cut accounts that providers no longer accept, locking its services out.
-#[must_use]
 pub fn locked_out(world: &World<'_>, today: Date) -> BTreeMap<NodeName, BTreeSet<ProvisionId>> {
     held_accounts(world, today, |id, provision, generation| {
         !provision.is_live(generation) && !may_be_granted(world, id, generation)
@@ -28,7 +26,6 @@ pub fn locked_out(world: &World<'_>, today: Date) -> BTreeMap<NodeName, BTreeSet
 }
 
 /// For each machine on hold, the revoked or cut accounts that a provider may accept until the next push.
-#[must_use]
 pub fn pending_lockouts(
     world: &World<'_>,
     today: Date,

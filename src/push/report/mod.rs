@@ -141,7 +141,6 @@ impl Report {
     }
 
     /// The first that applies of: interrupted, fenced, failed, out of rounds, waiting, done.
-    #[must_use]
     pub fn verdict(&self) -> Verdict {
         problems::verdict(&problems::reported(self))
     }
@@ -245,7 +244,6 @@ fn nowhere(world: &World<'_>, node: &NodeName) -> BTreeSet<ServiceName> {
 
 /// The providers on `node` with an unacknowledged grant or revocation. If the machine is on hold, they make the push
 /// incomplete.
-#[must_use]
 pub fn owes(world: &World<'_>, node: &NodeName, evaluation: &NodeSummary) -> BTreeSet<ServiceName> {
     let machine = world.machine(node);
     let held = machine

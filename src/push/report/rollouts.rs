@@ -118,7 +118,6 @@ impl RolloutStatus {
     }
 
     /// The failure that halted the delivery of the version.
-    #[must_use]
     pub fn version_halt(&self) -> Option<&Halt> {
         self.halted
             .as_ref()

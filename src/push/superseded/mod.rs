@@ -105,7 +105,6 @@ pub enum Superseded {
 
 /// Checks whether the last push in `journal` (oldest first) supersedes `ours`. `relation` compares the checked-out
 /// commit with the given hash, if git can.
-#[must_use]
 pub fn superseded(
     journal: &[JournalRecord],
     ours: &Origin,

@@ -221,9 +221,6 @@ fn drop_oldest(entries: &mut Vec<CatalogEntry>) {
 }
 
 /// The contents that [`Change::KeepContents`] should keep: [`State::contents`] and the versions kept for rollbacks.
-///
-/// # Errors
-/// If the store cannot be read.
 pub fn retained_contents(
     store: &mut dyn Store,
     state: &State,

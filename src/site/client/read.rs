@@ -60,9 +60,6 @@ pub enum ReadError {
 }
 
 /// Reads the site's signals.
-///
-/// # Errors
-/// Fails if the site does not respond within 10 s, authentication fails on either side, or the response is invalid.
 pub fn read(request: &ReadRequest<'_>) -> Result<local::LocalSignals, ReadError> {
     let identity = Identity::read(request.certificate, request.key).map_err(ReadError::Identity)?;
     let anchors = match request.trust {

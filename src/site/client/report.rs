@@ -91,7 +91,6 @@ pub enum SendError {
 impl SendError {
     /// Whether a retry may succeed. That includes a certificate mismatch, because a renewed identity does not reach the
     /// daemon and the gateway at the same time.
-    #[must_use]
     pub fn may_pass(&self) -> bool {
         matches!(
             self,
@@ -102,8 +101,6 @@ impl SendError {
 
 impl Endpoint {
     /// Sends `report` with the headers of `protocol` and returns the response.
-    ///
-    /// # Errors
     /// Fails if there is no response by `until`. The report may still have been persisted.
     pub fn send(
         &self,

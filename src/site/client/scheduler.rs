@@ -60,7 +60,6 @@ pub struct PollScheduler {
 
 impl PollScheduler {
     /// Creates an empty scheduler that polls each peer once per `interval`.
-    #[must_use]
     pub fn new(interval: Duration, max: usize) -> Self {
         let max = max.max(1);
         let reserved = if max == 1 { 0 } else { (max / 4).max(1) };
@@ -161,7 +160,6 @@ impl PollScheduler {
     }
 
     /// The next time a poll can start. `None` if none can start until a poll finishes or a peer is added.
-    #[must_use]
     pub fn next_due(&self) -> Option<Instant> {
         if self.polls >= self.max {
             return None;

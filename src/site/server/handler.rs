@@ -347,7 +347,6 @@ fn not_allowed(method: &'static str) -> Reply {
 }
 
 /// Builds a plain-text response.
-#[must_use]
 pub fn text(status: StatusCode, body: &str) -> Reply {
     let mut reply = Response::new(Full::new(Bytes::copy_from_slice(body.as_bytes())));
     *reply.status_mut() = status;

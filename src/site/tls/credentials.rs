@@ -53,7 +53,6 @@ pub struct Credentials {
 }
 
 impl Credentials {
-    #[must_use]
     pub fn new(identity: Arc<Identity>, trust_store: TrustStore) -> Self {
         Self {
             identity: Mutex::new(identity),
@@ -61,12 +60,10 @@ impl Credentials {
         }
     }
 
-    #[must_use]
     pub fn identity(&self) -> Arc<Identity> {
         Arc::clone(&self.identity.locked())
     }
 
-    #[must_use]
     pub fn trust_store(&self) -> Arc<TrustStore> {
         Arc::clone(&self.trust_store.locked())
     }

@@ -71,7 +71,6 @@ impl Leaf {
     }
 
     /// Whether `now` is within the validity period.
-    #[must_use]
     pub fn is_valid_at(&self, now: UnixTime) -> bool {
         let now = i64::try_from(now.as_secs()).unwrap_or(i64::MAX);
         (self.not_before..=self.not_after).contains(&now)

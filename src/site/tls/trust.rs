@@ -70,7 +70,6 @@ pub struct TrustStore {
 
 impl TrustStore {
     /// The trust store of `site`, whose own certificate has the digest `own`.
-    #[must_use]
     pub fn new(
         site: NodeName,
         own: Digest,
@@ -97,7 +96,6 @@ impl TrustStore {
     }
 
     /// A client's trust store that trusts only `site`, even if the client uses that site's own certificate.
-    #[must_use]
     pub fn for_single_site(
         site: NodeName,
         own: Digest,

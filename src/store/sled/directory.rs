@@ -40,19 +40,16 @@ pub struct StoreDir(PathBuf);
 
 impl StoreDir {
     /// The default location for the declaration in `dir`.
-    #[must_use]
     pub fn beside(dir: &Path) -> Self {
         Self(dir.join(".grid"))
     }
 
     /// An explicit location, as given by `$GRID_STORE`.
-    #[must_use]
     pub fn at(directory: PathBuf) -> Self {
         Self(directory)
     }
 
     /// The store of `environment`, given this store of the base declaration.
-    #[must_use]
     pub fn for_environment(self, environment: Option<&EnvironmentName>) -> Self {
         match environment {
             Some(name) => Self(self.0.join(ENVIRONMENTS).join(name.as_str())),
@@ -61,7 +58,6 @@ impl StoreDir {
     }
 
     /// The directory's path.
-    #[must_use]
     pub fn path(&self) -> &Path {
         &self.0
     }

@@ -236,15 +236,11 @@ impl MeshLock {
     }
 
     /// False once `grid unlock` has broken the lock. No send may start after that.
-    #[must_use]
     pub fn is_held(&self) -> bool {
         self.lock.is_held()
     }
 
     /// Returns an [`is_held`](Self::is_held) check that does not borrow the lock. Valid until the lock is dropped.
-    ///
-    /// # Errors
-    /// Fails if the file descriptor cannot be duplicated.
     pub fn watch(&self) -> Result<impl Fn() -> bool + Send + Sync + use<>, LockError> {
         let path = self.lock.path.clone();
         // Keeping the file open prevents reuse of its inode number.
@@ -254,7 +250,6 @@ impl MeshLock {
     }
 
     /// The directory of the locked store.
-    #[must_use]
     pub fn place(&self) -> &StoreDir {
         &self.dir
     }
@@ -263,7 +258,6 @@ impl MeshLock {
 /// The holder of the mesh lock, or `None` if the lock is free or its holder died on this host.
 ///
 /// Only reads the record, because probing the lock could make a concurrent attempt to acquire it fail.
-#[must_use]
 pub fn running(dir: &StoreDir) -> Option<Holder> {
     FileLock::holder(&dir.lock()).filter(|holder| holder.lives() != Some(false))
 }
@@ -307,9 +301,6 @@ pub struct LockRecord {
 
 impl LockRecord {
     /// Creates a handle for `lock`.
-    ///
-    /// # Errors
-    /// Fails if the file descriptor cannot be duplicated.
     pub fn of(lock: &MeshLock) -> io::Result<Self> {
         Ok(Self {
             file: lock.lock.file.try_clone()?,
@@ -356,9 +347,6 @@ impl Unlocked {
 
 /// Clears a dead holder's record, or breaks the lock of a holder on another host. In both cases `by` gets the lock, so
 /// that no other command runs before the unlock is journaled.
-///
-/// # Errors
-/// Fails if the holder is running on this host, another unlock is in progress, or a file operation fails.
 pub fn unlock(dir: &StoreDir, by: &Holder) -> Result<(Unlocked, Option<MeshLock>), LockError> {
     let path = dir.lock();
     if dir.is_unrelated() || !path.exists() {

@@ -41,9 +41,6 @@ impl Secrets {
     }
 
     /// Whether the file must be redacted.
-    ///
-    /// # Errors
-    /// When the content cannot be read.
     pub(super) fn must_redact(&self, file: &FileEntry, mut content: impl Read) -> io::Result<bool> {
         if file.mode & 0o007 == 0 && !file.path.as_str().starts_with("commands/") {
             return Ok(true);

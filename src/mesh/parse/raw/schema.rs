@@ -9,7 +9,6 @@ use crate::kinds;
 use crate::types::ServiceName;
 
 /// The JSON Schema (2020-12) of `mesh.toml` and `mesh.d/*.toml`. The output is deterministic.
-#[must_use]
 pub fn schema() -> Value {
     let generator = SchemaSettings::draft2020_12().into_generator();
     let mut schema = generator.into_root_schema_for::<Declaration>().to_value();
