@@ -37,7 +37,10 @@ fn imports_point_down() {
         .find(|section| section.starts_with("Modules"))
         .unwrap();
     let row = Regex::new(r"(?m)^\| `(\w+)` \|").unwrap();
-    let layers = Vec::from_iter(row.captures_iter(table).map(|row| row[1].to_owned()));
+    let layers: Vec<_> = row
+        .captures_iter(table)
+        .map(|row| row[1].to_owned())
+        .collect();
     let level = |module: &str| layers.iter().position(|layer| layer == module);
 
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("src");
@@ -48,7 +51,7 @@ fn imports_point_down() {
         let Some(stem) = name.strip_suffix(".rs") else {
             continue;
         };
-        let parts = Vec::from_iter(stem.trim_end_matches("/mod").split('/'));
+        let parts: Vec<_> = stem.trim_end_matches("/mod").split('/').collect();
         if matches!(stem, "lib" | "main") || parts.contains(&"tests") {
             continue;
         }

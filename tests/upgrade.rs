@@ -279,7 +279,7 @@ fn the_plan_after_30900c1_restarts_only_the_services_with_run_or_image() {
     let restarted = steps.filter_map(|step| step.split([',', ';', ' ', '\n']).next());
     // Applying the route only reloads the balancer, as the bed `upgrade-web` shows.
     assert_eq!(
-        Vec::from_iter(restarted),
+        restarted.collect::<Vec<_>>(),
         ["app-web", "app", "worker"],
         "{plan}"
     );

@@ -87,11 +87,10 @@ fn journal_pushes(store: &mut MeshStore, first: u64, last: u64) {
 /// The programs take turns, so that a change of the machine's load affects both.
 fn compare_layouts(operator: &Operator) {
     let baseline = bed::baseline();
-    let mut cases = Vec::from_iter(
-        baseline
-            .iter()
-            .map(|program| ("the baseline", program.as_path(), None)),
-    );
+    let mut cases: Vec<_> = baseline
+        .iter()
+        .map(|program| ("the baseline", program.as_path(), None))
+        .collect();
     let layouts = ["--format=plain", "--format=overview", "--json"];
     cases.extend(layouts.map(|flag| (flag, bed::grid(), Some(flag))));
     let mut runs = vec![Vec::<Used>::new(); cases.len()];

@@ -178,9 +178,10 @@ impl Context {
                 let is_asking = Arc::clone(&self.ui.is_asking);
                 let on_quit = move || {
                     under_way.clear_lock_record();
-                    let message = match is_asking.load(Ordering::SeqCst) {
-                        true => "nothing was changed".to_owned(),
-                        false => under_way.exit_message(),
+                    let message = if is_asking.load(Ordering::SeqCst) {
+                        "nothing was changed".to_owned()
+                    } else {
+                        under_way.exit_message()
                     };
                     print(&Line::new().look(TextStyle::Bad, "quit: ").plain(message));
                 };

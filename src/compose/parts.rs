@@ -52,10 +52,10 @@ impl<'a> Parts<'a> {
             part.push((&file.path, file));
         }
         Self {
-            list: BTreeMap::from_iter(in_list),
-            commands: BTreeMap::from_iter(in_commands),
-            bound: BTreeMap::from_iter(bound),
-            own: BTreeMap::from_iter(own),
+            list: in_list.into_iter().collect(),
+            commands: in_commands.into_iter().collect(),
+            bound: bound.into_iter().collect(),
+            own: own.into_iter().collect(),
         }
     }
 }

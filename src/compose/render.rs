@@ -305,7 +305,7 @@ impl Composer {
             let frozen = release
                 .services
                 .keys()
-                .filter(|it| world.is_frozen(it, node));
+                .filter(|name| world.is_frozen(name, node));
             release.frozen = frozen.cloned().collect();
             release.set_masks(masks::with_privacy_marker(masks));
         }

@@ -75,9 +75,10 @@ pub fn all_have_identities(world: &World<'_>) -> Result<(), ResourceError> {
         .filter(|node| by_pin && lacks_identity(world, node))
         .cloned()
         .collect();
-    match lacking.is_empty() {
-        true => Ok(()),
-        false => Err(ResourceError::NoIdentity(lacking)),
+    if lacking.is_empty() {
+        Ok(())
+    } else {
+        Err(ResourceError::NoIdentity(lacking))
     }
 }
 

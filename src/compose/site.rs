@@ -115,9 +115,10 @@ pub fn peers(world: &World<'_>) -> Result<Peers, ComposeError> {
 
 /// The identity to deliver: `Some(None)` if the site has its own, `None` if no site is delivered.
 fn sent_identity<'a>(world: &World<'a>, node: &Node) -> Option<Option<&'a Identity>> {
-    let identity = match node.has_own_identity() {
-        true => None,
-        false => identity(world, &node.name),
+    let identity = if node.has_own_identity() {
+        None
+    } else {
+        identity(world, &node.name)
     };
     // A site is not delivered before its identity is minted.
     let is_sent = node.is_sent_a_site() && (identity.is_some() || node.has_own_identity());
@@ -285,9 +286,10 @@ pub(crate) fn service(signals: &Signals, node: &Node, name: &ServiceName) -> Ser
         |command: &Option<crate::types::Command>| command.clone().filter(|_| node.is_observed());
     Service {
         owner: signals.owner.clone(),
-        files: match node.is_observed() {
-            true => signals.files.clone(),
-            false => Vec::new(),
+        files: if node.is_observed() {
+            signals.files.clone()
+        } else {
+            Vec::new()
         },
         apply: here(&signals.apply),
         check: here(&signals.check),

@@ -243,9 +243,10 @@ fn node_value(node: &Node, variables: &TemplateVariables) -> Value {
     let tags: Vec<String> = node.tags.iter().map(|tag| tag.to_string()).collect();
     let (name, address) = (node.name.as_str(), node.host());
     // Templates can print a whole machine, so an empty `vars` would change their output.
-    match variables.is_empty() {
-        true => minijinja::context! { name, address, tags },
-        false => minijinja::context! { name, address, tags, vars => variables.of(node) },
+    if variables.is_empty() {
+        minijinja::context! { name, address, tags }
+    } else {
+        minijinja::context! { name, address, tags, vars => variables.of(node) }
     }
 }
 

@@ -398,9 +398,10 @@ impl Sources for PlaceholderSources {
 
     fn secret(&self, _: &SecretName) -> Result<Secret, SourceError> {
         self.has_read_secret.store(true, Ordering::Relaxed);
-        let placeholder = match self.is_number.load(Ordering::Relaxed) {
-            true => "7",
-            false => PLACEHOLDER,
+        let placeholder = if self.is_number.load(Ordering::Relaxed) {
+            "7"
+        } else {
+            PLACEHOLDER
         };
         Ok(Secret::new(placeholder.to_owned()))
     }

@@ -250,16 +250,17 @@ impl DataControl<'_> {
 }
 
 fn require_live(copy: &LiveCopy, dataset: &Dataset, found: &Observations) -> Result<()> {
-    match found
+    if found
         .get(&copy.database)
         .is_some_and(|found| found.is_of(copy))
     {
-        true => Ok(()),
-        false => Err(DataError::Missing(format!(
+        Ok(())
+    } else {
+        Err(DataError::Missing(format!(
             "{} no longer has the live copy of {}",
             copy.place,
             dataset.item.name()
-        ))),
+        )))
     }
 }
 

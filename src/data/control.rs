@@ -56,9 +56,10 @@ impl DataControl<'_> {
     }
 
     pub fn check_gate(&self) -> Result<()> {
-        match self.gate.is_interrupted() {
-            true => Err(DataError::Interrupted(None)),
-            false => Ok(()),
+        if self.gate.is_interrupted() {
+            Err(DataError::Interrupted(None))
+        } else {
+            Ok(())
         }
     }
 
@@ -103,9 +104,10 @@ impl DataControl<'_> {
 
     /// An interruption reaches a stream as a failed write.
     fn stream_error(&self, error: DataError) -> DataError {
-        match self.gate.is_interrupted() {
-            true => DataError::Interrupted(Some(Box::new(error))),
-            false => error,
+        if self.gate.is_interrupted() {
+            DataError::Interrupted(Some(Box::new(error)))
+        } else {
+            error
         }
     }
 
@@ -144,9 +146,10 @@ impl DataControl<'_> {
     }
 
     pub(super) fn refuse_defects(&self, call: Call<'_>, defects: &[String]) -> Result<()> {
-        match defects.is_empty() {
-            true => Ok(()),
-            false => Err(self.error(call, &defects.join("; "))),
+        if defects.is_empty() {
+            Ok(())
+        } else {
+            Err(self.error(call, &defects.join("; ")))
         }
     }
 
@@ -208,9 +211,10 @@ impl DataControl<'_> {
                 .join()
                 .unwrap_or_else(|_| Err(DataError::Io(io::Error::other("the thread stopped"))));
             // The side that failed first has the cause.
-            match is_closed || is_complete {
-                true => self.interpret(call, exit).and(produced),
-                false => produced.and_then(|()| self.interpret(call, exit).map(drop)),
+            if is_closed || is_complete {
+                self.interpret(call, exit).and(produced)
+            } else {
+                produced.and_then(|()| self.interpret(call, exit).map(drop))
             }
         })
         .map_err(|error| self.stream_error(error))?;
@@ -249,15 +253,15 @@ impl DataControl<'_> {
     pub fn inspect(&self, place: &Place, items: &[Item]) -> Result<Observations> {
         let call = Call::new(Action::Inspect, place, items);
         let answer = self.ask(call)?;
-        let found = Observations::from_iter(
-            answer
-                .lines()
-                .filter_map(|line| parse_observation(place, line)),
-        );
+        let found: Observations = answer
+            .lines()
+            .filter_map(|line| parse_observation(place, line))
+            .collect();
         let is_found = |item: &Item| found.contains_key(&item.database().map(str::to_owned));
-        match items.iter().all(is_found) {
-            true => Ok(found),
-            false => Err(self.error(call, INCOMPLETE)),
+        if items.iter().all(is_found) {
+            Ok(found)
+        } else {
+            Err(self.error(call, INCOMPLETE))
         }
     }
 
@@ -271,10 +275,11 @@ impl DataControl<'_> {
                 .parse::<u64>()
                 .ok()
         };
-        let counts = Vec::from_iter(self.ask(call)?.lines().filter_map(count));
-        match counts.len() == items.len() {
-            true => Ok(counts.iter().any(|count| *count > 0)),
-            false => Err(self.error(call, INCOMPLETE)),
+        let counts: Vec<_> = self.ask(call)?.lines().filter_map(count).collect();
+        if counts.len() == items.len() {
+            Ok(counts.iter().any(|count| *count > 0))
+        } else {
+            Err(self.error(call, INCOMPLETE))
         }
     }
 
@@ -324,12 +329,13 @@ fn cause(code: u8, errors: Vec<String>) -> String {
         .iter()
         .position(|line| line.to_lowercase().contains("error"));
     let lines = errors.into_iter().skip(start.unwrap_or(0));
-    Vec::from_iter(lines.take(MAX_CAUSE_LINES)).join("; ")
+    lines.take(MAX_CAUSE_LINES).collect::<Vec<_>>().join("; ")
 }
 
 /// Parses `found NAME NUMBER OWNER CONTENT`, where `-` stands for an absent value.
 fn parse_observation(place: &Place, line: &str) -> Option<(Option<String>, Observation)> {
-    let ["found", name, number, owner, content @ ("0" | "1")] = Vec::from_iter(line.split(' '))[..]
+    let ["found", name, number, owner, content @ ("0" | "1")] =
+        line.split(' ').collect::<Vec<_>>()[..]
     else {
         return None;
     };

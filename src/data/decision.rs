@@ -121,9 +121,10 @@ impl Candidate<'_> {
     fn compare(&self, found: &Observation) -> CopyState {
         let is_former = self.is_former();
         // A live copy whose number could not be written is still newer than its predecessors.
-        let expected = match is_former {
-            true => self.copy.highest_number(),
-            false => self.copy.number,
+        let expected = if is_former {
+            self.copy.highest_number()
+        } else {
+            self.copy.number
         };
         if found.number.is_some_and(|number| number < expected) {
             return CopyState::Outdated;
@@ -145,9 +146,10 @@ impl Candidate<'_> {
     /// Whether content without a number may be the operator's copy. A copy of Redis's files would have the number.
     fn may_be_manual_copy(&self) -> bool {
         let copy = self.copy;
-        match copy.traits().may_be_empty {
-            true => copy.number == 0 && copy.place.is_same_local_port(self.place),
-            false => copy.place.former_name.is_none(),
+        if copy.traits().may_be_empty {
+            copy.number == 0 && copy.place.is_same_local_port(self.place)
+        } else {
+            copy.place.former_name.is_none()
         }
     }
 

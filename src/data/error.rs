@@ -73,7 +73,7 @@ pub(crate) enum DataError {
         source: Box<DataError>,
     },
     /// The causes for the datasets that a backup cannot read.
-    #[error("{}", Vec::from_iter(.0.iter().map(ToString::to_string)).join("; "))]
+    #[error("{}", .0.iter().map(ToString::to_string).collect::<Vec<_>>().join("; "))]
     Unreadable(Vec<DataError>),
     #[error("{0}; the data is as it was")]
     Undone(#[source] Box<DataError>),

@@ -58,7 +58,11 @@ impl fmt::Display for DataEvent {
                 services,
                 milliseconds,
             } => {
-                let names = Vec::from_iter(services.iter().map(ServiceName::as_str)).join(", ");
+                let names = services
+                    .iter()
+                    .map(ServiceName::as_str)
+                    .collect::<Vec<_>>()
+                    .join(", ");
                 let seconds = f64::from(*milliseconds) / 1000.0;
                 write!(f, "the move paused {names} for {seconds:.1} s")
             }

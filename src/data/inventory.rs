@@ -88,9 +88,10 @@ impl<'a> Inventory<'a> {
             }
         }
         let declared_paths = control.mesh.persist(name).iter().map(ToString::to_string);
-        let common = match is_data_server(service) {
-            true => databases(state, control),
-            false => declared_paths.map(Dataset::path).collect(),
+        let common = if is_data_server(service) {
+            databases(state, control)
+        } else {
+            declared_paths.map(Dataset::path).collect()
         };
         // The known copies leave out a service whose `persist` is no longer declared.
         let known = with_known_copies(control.mesh, state);
@@ -109,10 +110,9 @@ impl<'a> Inventory<'a> {
     /// The datasets that make up `copy`. A database has none once its last consumer has left.
     pub(super) fn datasets_of(&self, copy: &LiveCopy) -> Vec<&Dataset> {
         let all = self.paths.get(&copy.place.node).unwrap_or(&self.common);
-        Vec::from_iter(
-            all.iter()
-                .filter(|dataset| dataset.item.database() == copy.database.as_deref()),
-        )
+        all.iter()
+            .filter(|dataset| dataset.item.database() == copy.database.as_deref())
+            .collect()
     }
 
     /// The datasets at `place` that `fits` accepts: the deployed ones, or else those that the next push adds.
@@ -126,10 +126,11 @@ impl<'a> Inventory<'a> {
         let deployed = databases
             .flat_map(|copy| self.datasets_of(copy))
             .chain(paths);
-        let found = Vec::from_iter(deployed.filter(|dataset| fits(dataset)));
-        match found.is_empty() {
-            true => self.common.iter().filter(|dataset| fits(dataset)).collect(),
-            false => found,
+        let found: Vec<_> = deployed.filter(|dataset| fits(dataset)).collect();
+        if found.is_empty() {
+            self.common.iter().filter(|dataset| fits(dataset)).collect()
+        } else {
+            found
         }
     }
 
@@ -137,7 +138,7 @@ impl<'a> Inventory<'a> {
     pub(super) fn unrecorded_machines(&self) -> impl Iterator<Item = &NodeName> {
         let live = self.records.copies.iter().map(|copy| &copy.place.node);
         let former = self.records.former.iter().map(|copy| &copy.place.node);
-        let recorded = BTreeSet::from_iter(live.chain(former));
+        let recorded: BTreeSet<_> = live.chain(former).collect();
         self.paths
             .keys()
             .filter(move |node| !recorded.contains(node))
@@ -236,7 +237,11 @@ fn all_grants(state: &State, control: &DataControl<'_>) -> Grants {
             })
         });
     let next = grants::owners(&state.world(control.mesh), provider);
-    let written = BTreeSet::from_iter(next.iter().filter(|grant| writes(grant)).map(database_of));
+    let written: BTreeSet<_> = next
+        .iter()
+        .filter(|grant| writes(grant))
+        .map(database_of)
+        .collect();
     let others = acknowledged
         .chain(declared)
         .filter(|grant| !written.contains(&database_of(grant)));

@@ -24,9 +24,10 @@ pub(crate) struct LeftBehind {
 
 impl LeftBehind {
     fn noun(&self) -> &'static str {
-        match self.items.iter().any(|item| item.traits().is_whole_server) {
-            true => "key",
-            false => "message",
+        if self.items.iter().any(|item| item.traits().is_whole_server) {
+            "key"
+        } else {
+            "message"
         }
     }
 
@@ -111,7 +112,11 @@ fn items<'a>(grants: impl Iterator<Item = &'a Grant>) -> Vec<Item> {
         name: name.to_owned(),
         account: String::new(),
     };
-    BTreeSet::from_iter(names).into_iter().map(item).collect()
+    names
+        .collect::<BTreeSet<_>>()
+        .into_iter()
+        .map(item)
+        .collect()
 }
 
 impl DataControl<'_> {

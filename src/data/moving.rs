@@ -48,9 +48,10 @@ impl Relocation {
             place: place.clone(),
             is_target: *place == self.to,
             items: self.items.clone(),
-            consumers: match *place == self.to {
-                true => self.target_consumers.clone(),
-                false => self.source_consumers.clone(),
+            consumers: if *place == self.to {
+                self.target_consumers.clone()
+            } else {
+                self.source_consumers.clone()
             },
         })
     }
@@ -383,8 +384,8 @@ impl<'a> DataControl<'a> {
             summarize(to, CopyRole::New)?,
         );
         let (old, new) = (
-            BTreeSet::from_iter(old.lines()),
-            BTreeSet::from_iter(new.lines()),
+            old.lines().collect::<BTreeSet<_>>(),
+            new.lines().collect::<BTreeSet<_>>(),
         );
         let difference = match old.symmetric_difference(&new).next() {
             Some(line) => sanitize(line),

@@ -74,7 +74,7 @@ pub(crate) fn problems(world: &World<'_>) -> Vec<DataProblem> {
         }
         let schemas = data.restored_schemas.iter();
         let mismatches = schemas.filter_map(|(user, schema)| unmigrated(world, name, user, schema));
-        problems.extend(mismatches.map(|it| it.on(world.uses.holders(name))));
+        problems.extend(mismatches.map(|mismatch| mismatch.on(world.uses.holders(name))));
         if let Some(service) = world.mesh.services.get(name) {
             problems
                 .extend(unmerged(world.mesh, service, data).map(|copy| left_behind(name, copy)));
@@ -116,9 +116,10 @@ fn abandoned(world: &World<'_>, name: &ServiceName, succession: &Succession) -> 
                 .is_some_and(|names| names.contains(old))
     };
     let problem = |data: String, old: &ServiceName, other_key: String| {
-        let key = match is_renamed(old) {
-            true => other_key,
-            false => format!("`renamed_from = \"{old}\"`"),
+        let key = if is_renamed(old) {
+            other_key
+        } else {
+            format!("`renamed_from = \"{old}\"`")
         };
         let message = format!(
             "{name} would start without {data}; {key} in `[services.{name}]` keeps that data"
@@ -147,8 +148,12 @@ fn abandoned(world: &World<'_>, name: &ServiceName, succession: &Succession) -> 
 }
 
 fn unfinished(name: &ServiceName, transfer: &Transfer) -> DataProblem {
-    let places =
-        Vec::from_iter(transfer.parts.iter().map(|part| part.place.to_string())).join(" and ");
+    let places = transfer
+        .parts
+        .iter()
+        .map(|part| part.place.to_string())
+        .collect::<Vec<_>>()
+        .join(" and ");
     let phase = match transfer.committed {
         Some(_) => "has yet to switch to the new copy",
         None => "has no whole copy yet",
@@ -194,25 +199,22 @@ fn awaited(name: &ServiceName, copy: &LiveCopy, place: &Place) -> DataProblem {
         CopyState::Outdated => "is an outdated copy",
         CopyState::Unknown | CopyState::Usable => "is not confirmed",
     };
-    let (state, live) = match copy.place == *place {
-        true => (DataState::Lost, ", which had the live copy".to_owned()),
+    let (state, live) = if copy.place == *place {
+        (DataState::Lost, ", which had the live copy".to_owned())
+    } else if copy.place.address != place.address && copy.place.to_string() == place.to_string() {
         // A loopback server has the same name on both hosts.
-        false
-            if copy.place.address != place.address
-                && copy.place.to_string() == place.to_string() =>
-        {
-            (
-                DataState::Elsewhere,
-                format!(
-                    "; the live copy is at its former address {}",
-                    copy.place.address
-                ),
-            )
-        }
-        false => (
+        (
+            DataState::Elsewhere,
+            format!(
+                "; the live copy is at its former address {}",
+                copy.place.address
+            ),
+        )
+    } else {
+        (
             DataState::Elsewhere,
             format!("; the live copy is on {}", copy.place),
-        ),
+        )
     };
     // Another `host` or `port` on the same machine is usually the same server.
     let is_same_machine = *place

@@ -71,9 +71,10 @@ pub(crate) fn relocations(
     let target = merge_target(world.mesh, service, data);
     for (index, copy) in data.copies.iter().enumerate() {
         let needed = copy.select(&items);
-        let merged = match target == Some(copy) {
-            true => leftovers(world.mesh, service, data).cloned().collect(),
-            false => Vec::new(),
+        let merged = if target == Some(copy) {
+            leftovers(world.mesh, service, data).cloned().collect()
+        } else {
+            Vec::new()
         };
         if (copy.destination.is_none() && merged.is_empty()) || needed.is_empty() {
             continue;

@@ -40,7 +40,7 @@ pub(super) fn follow_machines(mesh: &Mesh, fleet: &Fleet, records: &mut DataReco
 fn abandoned_nodes(records: &DataRecords) -> BTreeSet<NodeName> {
     let former = records.services.values().flat_map(|data| &data.former);
     let unmoved = former.filter(|copy| copy.shut_by.is_none());
-    let mut nodes = BTreeSet::from_iter(unmoved.map(|copy| copy.place.node.clone()));
+    let mut nodes: BTreeSet<_> = unmoved.map(|copy| copy.place.node.clone()).collect();
     for copy in records.services.values().flat_map(|data| &data.copies) {
         nodes.remove(&copy.place.node);
     }
@@ -62,7 +62,7 @@ pub(super) fn follow_services(mesh: &Mesh, records: &mut DataRecords) {
         .services
         .keys()
         .filter(|name| !mesh.services.contains_key(*name));
-    for old in Vec::from_iter(undeclared.cloned()) {
+    for old in undeclared.cloned().collect::<Vec<_>>() {
         if let Some(new) = heir(mesh, records, &old)
             && let Some(data) = records.services.remove(&old)
         {

@@ -31,7 +31,7 @@ fn migrated_version(deployment: &Deployment) -> Option<SchemaVersion> {
 
 fn code_digest(version: &Version) -> Option<Digest> {
     let definition = &version.definition;
-    let files = Vec::from_iter(definition.files.iter().map(|file| &file.content));
+    let files: Vec<_> = definition.files.iter().map(|file| &file.content).collect();
     let image = definition
         .application
         .as_ref()

@@ -168,9 +168,14 @@ fn add_server_actions(
     ];
     let connection = provides.connection(request.service.admin_endpoint(server.clone()));
     let engine = match &provides.provider {
-        Provider::Rabbitmq(broker) => {
-            broker.count_script(&Vec::from_iter(request.call.items.iter().map(Item::name)))
-        }
+        Provider::Rabbitmq(broker) => broker.count_script(
+            &request
+                .call
+                .items
+                .iter()
+                .map(Item::name)
+                .collect::<Vec<_>>(),
+        ),
         _ => provides
             .provider
             .data_script(owner(request), &connection, &variables)

@@ -41,7 +41,7 @@ impl DataControl<'_> {
             return Err(self.error(call, "the answer is incomplete"));
         }
         Ok(EndedSessions {
-            count: BTreeSet::from_iter(values(&answer, "session ")).len(),
+            count: values(&answer, "session ").collect::<BTreeSet<_>>().len(),
             blockers: values(&answer, "blocker ").map(sanitize).collect(),
         })
     }

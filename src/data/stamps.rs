@@ -31,17 +31,19 @@ impl DataControl<'_> {
         }
         let tag = new_tag();
         self.stamp(Action::Stamp, old, &tag)?;
-        Ok(match new_has(&tag)? {
-            true => Disks::Same,
-            false => Disks::Cloned,
+        Ok(if new_has(&tag)? {
+            Disks::Same
+        } else {
+            Disks::Cloned
         })
     }
 
     fn stamp(&self, action: Action, place: &Place, value: &str) -> Result<()> {
         let call = Call::new(action, place, &[]).in_transfer(value);
-        match self.ask(call)?.trim() == value {
-            true => Ok(()),
-            false => Err(self.error(call, "the script did not confirm the result")),
+        if self.ask(call)?.trim() == value {
+            Ok(())
+        } else {
+            Err(self.error(call, "the script did not confirm the result"))
         }
     }
 

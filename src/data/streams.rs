@@ -31,12 +31,13 @@ impl Answer {
 
 impl Write for Answer {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        match self.bytes.len() < self.max_mib << 20 {
-            true => self.bytes.write(bytes),
-            false => Err(io::Error::other(format!(
+        if self.bytes.len() < self.max_mib << 20 {
+            self.bytes.write(bytes)
+        } else {
+            Err(io::Error::other(format!(
                 "the answer exceeds {} MiB",
                 self.max_mib
-            ))),
+            )))
         }
     }
 
@@ -52,9 +53,10 @@ pub(super) struct Interruptible<'a> {
 
 impl Write for Interruptible<'_> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        match self.gate.is_interrupted() {
-            true => Err(io::Error::other("interrupted")),
-            false => self.output.write(bytes),
+        if self.gate.is_interrupted() {
+            Err(io::Error::other("interrupted"))
+        } else {
+            self.output.write(bytes)
         }
     }
 

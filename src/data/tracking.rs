@@ -66,20 +66,22 @@ pub(crate) fn mark_unique_files(records: &mut DataRecords) {
 
 /// The places at which machines have acknowledged `service` as `holder`. During a move, the old machine has the data.
 fn held_places(mesh: &Mesh, service: &Service, holder: &ServiceName, state: &State) -> Vec<Place> {
-    let mut places = Vec::from_iter(
-        state
-            .fleet
-            .keys()
-            .filter_map(|node| held_place(mesh, service, holder, node, state)),
-    );
+    let mut places: Vec<_> = state
+        .fleet
+        .keys()
+        .filter_map(|node| held_place(mesh, service, holder, node, state))
+        .collect();
     places.sort_by_key(|place| service.nodes.contains(&place.node));
     places
 }
 
 fn add_databases(mesh: &Mesh, service: &Service, state: &State, data: &mut ServiceData) {
     let name = &service.name;
-    let mut known =
-        BTreeSet::from_iter(data.copies.iter().filter_map(|copy| copy.database.clone()));
+    let mut known: BTreeSet<_> = data
+        .copies
+        .iter()
+        .filter_map(|copy| copy.database.clone())
+        .collect();
     for place in held_places(mesh, service, name, state) {
         let node = &place.node;
         let grants = state
@@ -128,7 +130,7 @@ fn add_files(
     let known = recorded
         .chain(expected)
         .filter(|place| place.holder(&service.name) == holder);
-    let known = BTreeSet::from_iter(known.map(|place| place.node));
+    let known: BTreeSet<_> = known.map(|place| place.node).collect();
     for place in held_places(mesh, service, holder, state)
         .into_iter()
         .filter(|place| !known.contains(&place.node))
@@ -162,10 +164,11 @@ fn may_be_used_on(
     let bindings = services
         .filter(|(name, _)| **name == grant.consumer)
         .filter_map(|(_, held)| held.bindings.get(provider));
-    let servers = BTreeSet::from_iter(bindings.flat_map(|bound| &bound.nodes));
-    match servers.is_empty() {
-        true => is_external || is_untracked,
-        false => servers.contains(node),
+    let servers: BTreeSet<_> = bindings.flat_map(|bound| &bound.nodes).collect();
+    if servers.is_empty() {
+        is_external || is_untracked
+    } else {
+        servers.contains(node)
     }
 }
 
@@ -315,13 +318,12 @@ pub(crate) fn items(world: &World<'_>, service: &Service) -> Vec<Item> {
         .as_ref()
         .filter(|_| is_data_server(service))
     else {
-        return Vec::from_iter(
-            world
-                .mesh
-                .persist(name)
-                .iter()
-                .map(|path| Item::Path(path.to_string())),
-        );
+        return world
+            .mesh
+            .persist(name)
+            .iter()
+            .map(|path| Item::Path(path.to_string()))
+            .collect::<Vec<_>>();
     };
     let item = |(database, grants): (String, Vec<Grant>)| {
         // The oldest generation is the one in use.
@@ -354,12 +356,11 @@ pub(crate) fn items(world: &World<'_>, service: &Service) -> Vec<Item> {
 
 /// The place of `service` on each of its machines. A database server has one, that of its data if it is still assigned.
 pub(crate) fn places(world: &World<'_>, service: &Service) -> Vec<Place> {
-    let mut places = Vec::from_iter(
-        service
-            .nodes
-            .iter()
-            .filter_map(|node| place_on(world.mesh, service, node)),
-    );
+    let mut places: Vec<_> = service
+        .nodes
+        .iter()
+        .filter_map(|node| place_on(world.mesh, service, node))
+        .collect();
     if is_data_server(service) {
         let copies = world
             .deployments

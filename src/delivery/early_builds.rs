@@ -133,7 +133,10 @@ impl EarlyBuilds {
         builds.queued.retain(|request| !is_obsolete(request));
         let complete = builds.complete.values().map(|(request, _)| request);
         let started = builds.running.values().chain(complete);
-        let obsolete = Vec::from_iter(started.filter(|request| is_obsolete(request)).cloned());
+        let obsolete: Vec<_> = started
+            .filter(|request| is_obsolete(request))
+            .cloned()
+            .collect();
         drop(builds);
         let worker = worker.for_early_build(EarlyAction::Discard);
         parallel::map(obsolete, worker.parallel(), |request| {

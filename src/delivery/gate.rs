@@ -47,9 +47,10 @@ impl Gate {
 
     /// Whether new deliveries are stopped.
     pub fn is_shut(&self) -> bool {
-        match self.deferred.load(Ordering::SeqCst) {
-            true => !self.is_allowed(),
-            false => self.is_interrupted(),
+        if self.deferred.load(Ordering::SeqCst) {
+            !self.is_allowed()
+        } else {
+            self.is_interrupted()
         }
     }
 

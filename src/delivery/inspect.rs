@@ -200,7 +200,7 @@ fn runtime(fields: &str) -> Option<RuntimeStatus> {
 /// Parses `SERVICE STAMP COUNT BYTES` and the records `BYTES ./PATH`, of which the last may be truncated.
 fn set_aside(fields: &str, body: &[u8]) -> Option<SetAside> {
     let [service, stamp, count, bytes]: [&str; 4] =
-        Vec::from_iter(fields.split(' ')).try_into().ok()?;
+        fields.split(' ').collect::<Vec<_>>().try_into().ok()?;
     // The stamp returns to the machine as part of a path to delete.
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_.:".contains(c);
     if !stamp.starts_with(|c: char| c.is_ascii_alphanumeric()) || !stamp.chars().all(is_plain) {
@@ -214,7 +214,10 @@ fn set_aside(fields: &str, body: &[u8]) -> Option<SetAside> {
         })
     };
     let records = String::from_utf8_lossy(body);
-    let mut files = Vec::from_iter(records.split_inclusive(RECORD_END).filter_map(file));
+    let mut files: Vec<_> = records
+        .split_inclusive(RECORD_END)
+        .filter_map(file)
+        .collect();
     files.sort_by(|a, b| a.path.cmp(&b.path));
     Some(SetAside {
         service: ServiceName::new(service).ok()?,
@@ -259,7 +262,7 @@ impl Couriers {
         let tasks = queries.into_iter();
         let tasks = tasks.map(|(query, inspection)| (query, inspection, Arc::clone(&results)));
         self.run(
-            Vec::from_iter(tasks),
+            tasks.collect::<Vec<_>>(),
             |(query, ..)| &query.target.node.name,
             |failure| DeliveryEvent::Answered(Answer::Unknown(failure)),
             |worker, (query, inspection, results), on_progress| {

@@ -65,7 +65,7 @@ impl ScriptExit {
             return Ok(self.text);
         }
         let text = secrets.redact_cut_start(&self.text);
-        let lines = Vec::from_iter(text.lines().filter(|line| !line.is_empty()));
+        let lines: Vec<_> = text.lines().filter(|line| !line.is_empty()).collect();
         if lines.is_empty() {
             return Err(format!("command exited with {}", self.code).into());
         }
@@ -73,7 +73,7 @@ impl ScriptExit {
             .iter()
             .skip(lines.len().saturating_sub(MAX_CAUSE_LINES));
         let last = last.map(|line| sanitize(&secrets.redact((*line).to_owned())));
-        Err(Vec::from_iter(last).join("; ").into())
+        Err(last.collect::<Vec<_>>().join("; ").into())
     }
 }
 
@@ -179,8 +179,10 @@ impl Invocation {
         secrets: &Secrets,
         of: impl Fn(&Target) -> Option<Self>,
     ) -> Results<String> {
-        let distinct =
-            BTreeMap::from_iter(targets.iter().map(|target| (&target.node.name, target)));
+        let distinct: BTreeMap<_, _> = targets
+            .iter()
+            .map(|target| (&target.node.name, target))
+            .collect();
         let jobs = distinct
             .into_values()
             .filter_map(|target| Some((target, of(target)?)));
@@ -191,11 +193,9 @@ impl Invocation {
                 exit.and_then(|exit| exit.into_text(secrets)),
             )
         };
-        Results::from_iter(parallel::map(
-            jobs.collect(),
-            couriers.worker().parallel(),
-            run,
-        ))
+        parallel::map(jobs.collect(), couriers.worker().parallel(), run)
+            .into_iter()
+            .collect()
     }
 }
 

@@ -166,7 +166,11 @@ impl Secrets {
         let index = (stream.len() >= CUT_STREAM_BYTES).then(|| self.index());
         let line = stream.lines().next().unwrap_or_default();
         let found = sanitized::search(line, |text| {
-            Vec::from_iter(index.flatten().and_then(|index| index.find_end(text)))
+            index
+                .flatten()
+                .and_then(|index| index.find_end(text))
+                .into_iter()
+                .collect::<Vec<_>>()
         });
         match found.first().and_then(|range| stream.get(range.end..)) {
             Some(rest) => [REDACTED, rest].concat().into(),
@@ -183,9 +187,9 @@ impl Secrets {
             .enumerate()
             .filter(|(_, window)| is_minted(window));
         let others = self.others.iter().map(|other| &other.0);
-        let others = Vec::from_iter(
-            others.flat_map(|other| forms::encoded(other.expose()).chain([other.clone()])),
-        );
+        let others: Vec<_> = others
+            .flat_map(|other| forms::encoded(other.expose()).chain([other.clone()]))
+            .collect();
         // An environment file or a string literal escapes these characters, and keeps the parts between them.
         let others = others.iter().flat_map(|other| {
             let whole = other.expose();

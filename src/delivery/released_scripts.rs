@@ -24,9 +24,10 @@ pub(crate) fn load_report(line: &str) -> LoadReport<'_> {
 
 /// Classifies the text of a `grid-note:` line.
 pub(crate) fn finding(default_kind: FindingKind, note: &str) -> Finding {
-    match note.contains(UNSAVED_CONTAINER_FILES) {
-        true => FindingKind::Data.warning(note),
-        false => default_kind.parse_note(Severity::Note, note),
+    if note.contains(UNSAVED_CONTAINER_FILES) {
+        FindingKind::Data.warning(note)
+    } else {
+        default_kind.parse_note(Severity::Note, note)
     }
 }
 
@@ -98,7 +99,8 @@ impl<'a> Verdict<'a> {
         if is_unit && OF_UNIT.iter().any(|text| rest.starts_with(text)) {
             return Some(Self::Unit(subject.trim_end_matches(".service")));
         }
-        let is_of_url = subject.starts_with("http") && OF_URL.iter().any(|it| rest.contains(it));
+        let is_of_url =
+            subject.starts_with("http") && OF_URL.iter().any(|text| rest.contains(text));
         (is_of_url || OTHERS.iter().any(|text| line.starts_with(text))).then_some(Self::Unready)
     }
 }

@@ -19,9 +19,12 @@ impl Couriers {
 
     /// The SSH machines among `targets` that known_hosts lacks. Opens no connection.
     pub(crate) fn unlisted_hosts(&self, targets: &[Target]) -> BTreeSet<NodeName> {
-        let mut targets = Vec::from_iter(targets.iter().filter(|target| uses_ssh(target)));
+        let mut targets: Vec<_> = targets.iter().filter(|target| uses_ssh(target)).collect();
         self.worker().ssh.retain_unknown(&mut targets);
-        BTreeSet::from_iter(targets.iter().map(|target| target.node.name.clone()))
+        targets
+            .iter()
+            .map(|target| target.node.name.clone())
+            .collect()
     }
 
     /// Asks about `targets` from [`Self::unlisted_hosts`]. A declined machine fails only at its send: an earlier

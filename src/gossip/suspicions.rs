@@ -61,9 +61,10 @@ impl Suspicions {
         let mut actions = Vec::new();
         for suspect in suspects {
             let mut suspicion = previous.get(&suspect).copied().unwrap_or_default();
-            let limit = match suspicion.is_own {
-                true => self.rounds,
-                false => self.rounds.max(ROUNDS_PER_PROBE),
+            let limit = if suspicion.is_own {
+                self.rounds
+            } else {
+                self.rounds.max(ROUNDS_PER_PROBE)
             };
             if suspicion.silent_rounds >= limit {
                 actions.push((suspect, Action::Remove));

@@ -113,18 +113,18 @@ impl ImageFiles {
         let user = user.and_then(|user| user.split(':').next());
         files.has_user = !matches!(user, None | Some("" | "0" | "root"));
         let volumes = config.pointer("/config/Volumes").and_then(Value::as_object);
-        files.volumes = Vec::from_iter(
-            volumes
-                .into_iter()
-                .flatten()
-                .take(MAX_VOLUMES)
-                .map(|(path, _)| path.clone()),
-        );
-        match files.layer_ids.len() == files.layers.len() {
-            true => Ok(files),
-            false => Err(invalid(
+        files.volumes = volumes
+            .into_iter()
+            .flatten()
+            .take(MAX_VOLUMES)
+            .map(|(path, _)| path.clone())
+            .collect();
+        if files.layer_ids.len() == files.layers.len() {
+            Ok(files)
+        } else {
+            Err(invalid(
                 "the manifest and the configuration list different layers",
-            )),
+            ))
         }
     }
 
@@ -140,7 +140,7 @@ impl ImageFiles {
                     .pointer("/platform/os")
                     .is_none_or(|os| os != "unknown")
             });
-            let images = std::collections::BTreeSet::from_iter(images.filter_map(blob));
+            let images: std::collections::BTreeSet<_> = images.filter_map(blob).collect();
             document = self.json(images.first().filter(|_| images.len() == 1).ok_or_else(
                 || invalid("the index must have exactly one image, for one platform"),
             )?)?;
@@ -163,10 +163,11 @@ impl ImageFiles {
 
     /// The digest that the file `name` of a layer must have, if the archive states one.
     fn stated_digest<'a>(&self, name: &'a str, layer_id: &'a str) -> io::Result<Option<&'a str>> {
-        Ok(match self.compression(name)?.is_some() {
-            true => name.strip_prefix("blobs/sha256/"),
+        Ok(if self.compression(name)?.is_some() {
+            name.strip_prefix("blobs/sha256/")
+        } else {
             // The ID of a layer is the digest of its uncompressed form.
-            false => Some(layer_id.trim_start_matches("sha256:")),
+            Some(layer_id.trim_start_matches("sha256:"))
         })
     }
 
@@ -224,7 +225,9 @@ impl ImageFiles {
         let mut archive = tar::Builder::new(output);
         let (config, names) = (
             format!("{}.json", self.id()),
-            Vec::from_iter((0..self.layers.len()).map(|index| format!("{index}.tar"))),
+            (0..self.layers.len())
+                .map(|index| format!("{index}.tar"))
+                .collect::<Vec<_>>(),
         );
         let manifest =
             json!([{ "Config": config, "RepoTags": [tag], "Layers": names }]).to_string();

@@ -245,7 +245,7 @@ fn last_lines(mut log: File, secrets: &[(&str, Secret)]) -> Vec<String> {
     // The first line may start inside a secret.
     let whole = text.lines().skip(usize::from(is_cut));
     let lines = whole.filter(|line| !line.trim().is_empty()).map(sanitize);
-    excerpt(&Vec::from_iter(lines), MAX_LINES)
+    excerpt(&lines.collect::<Vec<_>>(), MAX_LINES)
 }
 
 impl ImageFiles {
@@ -264,14 +264,13 @@ impl ImageFiles {
 /// Gives the copy the modes of a git checkout, whatever the umask.
 fn copy(source: &Path, (root, path): (&Path, &str), kind: &ContextFile) -> io::Result<()> {
     let target = root.join(path);
-    for parent in Vec::from_iter(
-        target
-            .ancestors()
-            .skip(1)
-            .take_while(|parent| !parent.exists()),
-    )
-    .into_iter()
-    .rev()
+    for parent in target
+        .ancestors()
+        .skip(1)
+        .take_while(|parent| !parent.exists())
+        .collect::<Vec<_>>()
+        .into_iter()
+        .rev()
     {
         fs::create_dir(parent)?;
         fs::set_permissions(parent, Permissions::from_mode(0o755))?;
@@ -287,9 +286,10 @@ fn copy(source: &Path, (root, path): (&Path, &str), kind: &ContextFile) -> io::R
                 &target,
                 Permissions::from_mode(if *is_executable { 0o755 } else { 0o644 }),
             )?;
-            match Digest::of_reader(&mut File::open(target)?)?.0 == *digest {
-                true => Ok(()),
-                false => Err(io::Error::other("the file changed during the push")),
+            if Digest::of_reader(&mut File::open(target)?)?.0 == *digest {
+                Ok(())
+            } else {
+                Err(io::Error::other("the file changed during the push"))
             }
         }
     }

@@ -14,7 +14,7 @@ pub(crate) enum ImageError {
     /// Has the failure of each program that was tried.
     #[error(
         "this computer has no container engine: {}",
-        Vec::from_iter(.0.iter().map(ToString::to_string)).join("; ")
+        .0.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ")
     )]
     NoEngine(Vec<ImageError>),
     #[error("{}", .0.lines().join("\n"))]

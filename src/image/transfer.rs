@@ -194,14 +194,18 @@ impl Transfer<'_> {
     /// Sends all but the first `known` layers.
     fn load(&self, files: &ImageFiles, known: usize, inventory: &Inventory) -> Delivered {
         let (tag, is_zstd) = (self.tag(), inventory.has("zstd"));
-        let write = |output: &mut dyn Write| match inventory.has("containerd") {
-            true => files.write_oci(&tag, known, output),
-            false => files.write(&tag, known, output),
+        let write = |output: &mut dyn Write| {
+            if inventory.has("containerd") {
+                files.write_oci(&tag, known, output)
+            } else {
+                files.write(&tag, known, output)
+            }
         };
         let (archive, size) = compress(write, is_zstd).map_err(ImageError::io("pack the image"))?;
-        match self.ask(Action::Load { archive, is_zstd })?.has("present") {
-            true => Ok(Some(size)),
-            false => Err(ImageError::UnconfirmedLoad.into()),
+        if self.ask(Action::Load { archive, is_zstd })?.has("present") {
+            Ok(Some(size))
+        } else {
+            Err(ImageError::UnconfirmedLoad.into())
         }
     }
 

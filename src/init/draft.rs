@@ -153,7 +153,7 @@ impl Draft {
             .build
             .iter()
             .map(|command| command.0.replace("\", \"", " "));
-        Vec::from_iter(commands).join(";\n")
+        commands.collect::<Vec<_>>().join(";\n")
     }
 
     pub fn is_set(&self, variable: &str) -> bool {
@@ -203,9 +203,10 @@ impl Draft {
             return;
         }
         let name = self.add_secret(name, secret);
-        let template = match name.contains('-') {
-            true => format!("{{{{ secrets['{name}'] }}}}"),
-            false => format!("{{{{ secrets.{name} }}}}"),
+        let template = if name.contains('-') {
+            format!("{{{{ secrets['{name}'] }}}}")
+        } else {
+            format!("{{{{ secrets.{name} }}}}")
         };
         self.set_template(variable, &template);
     }
@@ -315,11 +316,15 @@ impl Draft {
             let excluded = [".env", ".env.*"]
                 .into_iter()
                 .chain(self.excluded.iter().map(String::as_str));
-            let excluded = Vec::from_iter(distinct(excluded).map(string)).join(", ");
+            let excluded = distinct(excluded)
+                .map(string)
+                .collect::<Vec<_>>()
+                .join(", ");
             lines.push(format!("user = \"{}\"", user(mesh)));
-            let excluded = match self.excluded.is_empty() {
-                true => excluded,
-                false => format!("\n  {excluded},\n"),
+            let excluded = if self.excluded.is_empty() {
+                excluded
+            } else {
+                format!("\n  {excluded},\n")
             };
             let project = format!(
                 r#"files = [{{ path = ".", source = ".", gitignore = true, exclude = [{excluded}] }}]"#
@@ -360,7 +365,7 @@ impl Draft {
             ),
             _ => format!("env.{name} = {}", string(value)),
         };
-        let mut lines = Vec::from_iter(self.env.iter().map(assignment));
+        let mut lines: Vec<_> = self.env.iter().map(assignment).collect();
         if !self.optional_variables.is_empty() {
             lines.push("# The project also has these variables, which are not set:".to_owned());
         }
@@ -373,7 +378,7 @@ impl Draft {
     }
 
     fn operation(&self) -> Vec<String> {
-        let persist = strings("persist", &Vec::from_iter(&self.persist));
+        let persist = strings("persist", &self.persist.iter().collect::<Vec<_>>());
         let lines = [
             persist.map(|line| line + "  # outlives versions, and is backed up"),
             commands("build", &self.build),
@@ -402,9 +407,10 @@ impl Draft {
         for (key, value) in self.directives.get(name).into_iter().flatten() {
             settings += &format!(", systemd.Service.{key} = {}", string(value));
         }
-        match settings.is_empty() {
-            true => format!("run.{name} = {command}"),
-            false => format!("run.{name} = {{ command = {command}{settings} }}"),
+        if settings.is_empty() {
+            format!("run.{name} = {command}")
+        } else {
+            format!("run.{name} = {{ command = {command}{settings} }}")
         }
     }
 
@@ -437,9 +443,10 @@ impl Draft {
 /// Each mesh has its own user, so that projects on one machine cannot read each other's secrets.
 fn user(mesh: &MeshName) -> String {
     let name = format!("app-{mesh}");
-    match name.len() <= MAX_USER_BYTES {
-        true => name,
-        false => format!("{name:.25}-{:.6}", Digest::of(name.as_bytes()).short()),
+    if name.len() <= MAX_USER_BYTES {
+        name
+    } else {
+        format!("{name:.25}-{:.6}", Digest::of(name.as_bytes()).short())
     }
 }
 
@@ -452,7 +459,7 @@ pub(super) fn label(text: &str) -> String {
             '-'
         }
     });
-    match String::from_iter(characters.take(56)).trim_matches('-') {
+    match characters.take(56).collect::<String>().trim_matches('-') {
         "" => "unnamed".to_owned(),
         label => label.to_owned(),
     }
@@ -464,7 +471,9 @@ fn distinct<'a>(items: impl Iterator<Item = &'a str>) -> impl Iterator<Item = &'
 }
 
 fn table<'a>(entries: impl Iterator<Item = (&'a str, String)>) -> String {
-    let entries = Vec::from_iter(entries.map(|(key, value)| format!("{key} = {value}")));
+    let entries: Vec<_> = entries
+        .map(|(key, value)| format!("{key} = {value}"))
+        .collect();
     format!("{{ {} }}", entries.join(", "))
 }
 
@@ -477,7 +486,9 @@ pub(super) fn string_table(entries: &[(&str, impl AsRef<str>)]) -> String {
 }
 
 fn strings(key: &str, items: &[impl AsRef<str>]) -> Option<String> {
-    let items = Vec::from_iter(distinct(items.iter().map(AsRef::as_ref)).map(string));
+    let items: Vec<_> = distinct(items.iter().map(AsRef::as_ref))
+        .map(string)
+        .collect();
     match items.join(", ") {
         line if line.is_empty() => None,
         line if line.len() <= MAX_INLINE_LIST => Some(format!("{key} = [{line}]")),
@@ -494,5 +505,8 @@ fn commands(key: &str, commands: &[Command]) -> Option<String> {
 }
 
 fn rows(key: &str, rows: impl Iterator<Item = String>) -> String {
-    format!("{key} = [\n  {},\n]", Vec::from_iter(rows).join(",\n  "))
+    format!(
+        "{key} = [\n  {},\n]",
+        rows.collect::<Vec<_>>().join(",\n  ")
+    )
 }

@@ -56,13 +56,13 @@ firewall = true  # closes the ports of applications and databases to other machi
 
 {tables}"#
     );
-    let lines =
-        form.lines().map(
-            |line| match is_active || line.is_empty() || line.starts_with('#') {
-                true => format!("{line}\n"),
-                false => format!("#{line}\n"),
-            },
-        );
+    let lines = form.lines().map(|line| {
+        if is_active || line.is_empty() || line.starts_with('#') {
+            format!("{line}\n")
+        } else {
+            format!("#{line}\n")
+        }
+    });
     format!(
         r#"#:schema ./{SCHEMA}
 # The machines and services of this mesh. Run `grid check` to validate and `grid push` to deploy.
@@ -74,7 +74,7 @@ grid = ">={version}"
 
 {form}"#,
         version = env!("CARGO_PKG_VERSION"),
-        form = String::from_iter(lines),
+        form = lines.collect::<String>(),
     )
 }
 

@@ -144,7 +144,11 @@ pub(crate) fn propose(
 }
 
 fn with_failures(message: String, root: &Project) -> String {
-    Vec::from_iter([message].into_iter().chain(root.take_failures())).join(": ")
+    [message]
+        .into_iter()
+        .chain(root.take_failures())
+        .collect::<Vec<_>>()
+        .join(": ")
 }
 
 /// The error is the `chosen` recipe, if it does not recognise the project.

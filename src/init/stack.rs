@@ -172,15 +172,19 @@ pub(crate) fn built_servers<'a>(root: &Project, compose: &'a Compose) -> Vec<&'a
             code.has_match(r"(?i)^\s*(?:COPY|ADD)\s") || service.is_for_development(root);
         has_files && !is_stock && !service.name.has_match(PROXY)
     };
-    let mut servers = Vec::from_iter(compose.services.iter().filter(|service| {
-        !service.ports.is_empty()
-            && !service.has_profile
-            && !is_worker(service)
-            && service
-                .build
-                .as_ref()
-                .is_some_and(|build| is_own_program(service, build))
-    }));
+    let mut servers: Vec<_> = compose
+        .services
+        .iter()
+        .filter(|service| {
+            !service.ports.is_empty()
+                && !service.has_profile
+                && !is_worker(service)
+                && service
+                    .build
+                    .as_ref()
+                    .is_some_and(|build| is_own_program(service, build))
+        })
+        .collect();
     servers.sort_by_key(|service| rank(service));
     servers
 }
@@ -208,7 +212,7 @@ fn only_image(compose: &Compose, fits: impl Fn(&Service) -> bool) -> Option<&str
             && !is_provided(service)
             && fits(service)
     });
-    let mut images = BTreeSet::from_iter(services.map(|service| service.image.as_str()));
+    let mut images: BTreeSet<_> = services.map(|service| service.image.as_str()).collect();
     images.pop_first().filter(|_| images.is_empty())
 }
 

@@ -111,11 +111,10 @@ impl Survey {
             None => read_hosting(root, &compose, &stack, image.as_ref()),
         };
         let django = Settings::read(&project, stated_settings(&hosting, image.as_ref()));
-        let installed = Vec::from_iter(
-            image
-                .iter()
-                .flat_map(|image| image.dockerfile.requirements_files()),
-        );
+        let installed: Vec<_> = image
+            .iter()
+            .flat_map(|image| image.dockerfile.requirements_files())
+            .collect();
         let requirements = Requirements::read(&project, &installed);
         let mut sources = project.sources();
         sources.retain(|file| {
@@ -151,7 +150,7 @@ impl Survey {
             .dependencies
             .keys()
             .chain(self.requirements.libraries.keys());
-        let mut libraries = BTreeSet::from_iter(known.chain(&self.gemfile.gems).cloned());
+        let mut libraries: BTreeSet<_> = known.chain(&self.gemfile.gems).cloned().collect();
         for file in self.project.delivered(OTHER_MANIFESTS) {
             let text = self.project.code(&file).to_lowercase();
             let direct = text.lines().filter(|line| !line.contains("// "));
@@ -210,7 +209,10 @@ fn has_other_platform(root: &Project, image: Option<&Image>) -> bool {
             .next()
             .is_some(),
         None => {
-            let mut built = compose.services.iter().filter(|it| it.build.is_some());
+            let mut built = compose
+                .services
+                .iter()
+                .filter(|service| service.build.is_some());
             built.any(|service| !service.has_profile && !service.is_for_development(root))
                 || stack::published_image(root, &compose).is_some()
         }

@@ -5,7 +5,7 @@ mod names;
 mod template;
 mod wants;
 
-pub use names::{BindingType, EntryName, Extension, Variable, WantName};
+pub use names::{BindingType, EntryName, Extension, Variable};
 pub use template::Inline;
 pub use wants::{CustomWants, WantValue};
 
@@ -119,7 +119,10 @@ impl Custom {
     }
 
     fn binding_names(&self) -> Vec<&'static str> {
-        Vec::from_iter(BINDING_NAMES.into_iter().filter(|name| self.binds(name)))
+        BINDING_NAMES
+            .into_iter()
+            .filter(|name| self.binds(name))
+            .collect()
     }
 }
 
@@ -166,7 +169,10 @@ impl ProviderKind for Custom {
     }
 
     fn sources(&self) -> Vec<&ReleasePath> {
-        Vec::from_iter((!self.is_callee()).then_some(&self.template))
+        (!self.is_callee())
+            .then_some(&self.template)
+            .into_iter()
+            .collect()
     }
 
     fn declared_commands(&self) -> Vec<(&'static str, &Command)> {

@@ -187,7 +187,7 @@ impl<K: DatabaseKind> ProviderKind for K {
                 });
             }
         }
-        let rows = BTreeSet::from_iter(self.rows(accounts)?);
+        let rows: BTreeSet<_> = self.rows(accounts)?.into_iter().collect();
         let rows: String = rows.into_iter().map(|row| row + "\n").collect();
         Ok(grant_list(owner, &rows))
     }

@@ -8,7 +8,6 @@ pub mod hints;
 mod names;
 mod wants;
 
-pub use names::{Permission, Vhost, WantError};
 pub use wants::RabbitmqWants;
 
 use serde::{Deserialize, Serialize};

@@ -107,9 +107,10 @@ fn run(program: &str, plugin: &ExecConfig) -> Result<PluginCredentials, String> 
         json!({ "apiVersion": plugin.api_version, "kind": "ExecCredential", "spec": spec });
     let variables = plugin.env.iter().flatten();
     // Login prompts must reach a terminal, but nothing may reach a log.
-    let (stderr, timeout) = match std::io::stderr().is_terminal() {
-        true => (Stdio::inherit(), LOGIN_TIMEOUT),
-        false => (Stdio::null(), PLUGIN_TIMEOUT),
+    let (stderr, timeout) = if std::io::stderr().is_terminal() {
+        (Stdio::inherit(), LOGIN_TIMEOUT)
+    } else {
+        (Stdio::null(), PLUGIN_TIMEOUT)
     };
     let mut command = Command::new(program);
     command

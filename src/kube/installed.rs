@@ -71,9 +71,10 @@ impl InstalledDefinitions {
                 version: cluster.version(network::KIND).clone(),
                 field_names: candidates.find(has_names).unwrap_or(preferred),
             },
-            layout: match has(network::KIND, "spec.membership.swim.seeds") {
-                true => ResourceLayout::Membership,
-                false => ResourceLayout::Flat,
+            layout: if has(network::KIND, "spec.membership.swim.seeds") {
+                ResourceLayout::Membership
+            } else {
+                ResourceLayout::Flat
             },
             schemas,
         })
@@ -115,9 +116,10 @@ impl InstalledDefinitions {
             }
             true
         });
-        match essential.is_empty() {
-            true => Ok(omitted),
-            false => Err(UnsupportedFields(essential.into_iter().collect())),
+        if essential.is_empty() {
+            Ok(omitted)
+        } else {
+            Err(UnsupportedFields(essential.into_iter().collect()))
         }
     }
 }

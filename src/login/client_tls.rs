@@ -73,9 +73,12 @@ impl Client<'_> {
     }
 
     fn has_unknown_parameter(&self, protocol: Protocol, url: &Url<'_>) -> bool {
-        let is_known = |name: &str| match self.mode_parameters(protocol).contains(&name) {
-            true => self.named_mode(protocol, url).is_some(),
-            false => CA_PARAMETERS.contains(&name) && url.parameter(&[name]).is_some(),
+        let is_known = |name: &str| {
+            if self.mode_parameters(protocol).contains(&name) {
+                self.named_mode(protocol, url).is_some()
+            } else {
+                CA_PARAMETERS.contains(&name) && url.parameter(&[name]).is_some()
+            }
         };
         let mut names = self.options.parameters.iter();
         names.any(|name| mentions(name, TLS_WORDS) && !is_known(name))

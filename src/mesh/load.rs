@@ -281,8 +281,10 @@ fn load_all(
     misplaced_keys::add_hints(items.mesh, machine_tables, &items.services, &mut problems);
     let is_tolerated =
         |problem: &mut Problem| problem.is_missing_source && need == SourceNeed::Optional;
-    let missing_sources =
-        Vec::from_iter(problems.extract_if(.., is_tolerated).map(|it| it.message));
+    let missing_sources: Vec<_> = problems
+        .extract_if(.., is_tolerated)
+        .map(|problem| problem.message)
+        .collect();
     let name = match settings.name {
         Some(name) if problems.iter().all(|problem| problem.is_recoverable) => name,
         _ => return Err(sources.diagnostics(problems).into()),
@@ -496,9 +498,10 @@ fn read_secrets(
                     let table = input.table("a secret").ok();
                     let file = table.and_then(|table| table.get("file"));
                     // The value may be the secret itself, so show it only if it looks like an age file name.
-                    let error = match path.0.ends_with(".age") {
-                        true => error,
-                        false => "file not found or unreadable".to_owned(),
+                    let error = if path.0.ends_with(".age") {
+                        error
+                    } else {
+                        "file not found or unreadable".to_owned()
                     };
                     let problem = Problem::new(
                         file.map_or(input.key, |file| file.span()),

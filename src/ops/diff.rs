@@ -106,9 +106,10 @@ impl Side<'_> {
             None if file.mode & 0o004 == 0 && file.size > 0 => Err(Withheld::Secret),
             None => Ok(file.sha256),
         }?;
-        match covers_private_sources(masks) || file.size == 0 {
-            true => Ok(shown),
-            false => Err(Withheld::NotRecorded),
+        if covers_private_sources(masks) || file.size == 0 {
+            Ok(shown)
+        } else {
+            Err(Withheld::NotRecorded)
         }
     }
 

@@ -126,12 +126,13 @@ fn daemon_warning(node: &NodeName, sent: &Sent) -> Option<Finding> {
     let root = quote(sent.at.root.as_ref().map_or("ROOT", |root| root.as_str()));
     let delete = format!("rm -r {root}/releases/*/services/site");
     // Only a managed daemon has `stop`.
-    let remedy = match service
+    let remedy = if service
         .command_names(SITE_SERVICE)
         .any(|name| name == "stop")
     {
-        true => format!("run `sh {root}/current/commands/site/stop && {delete}`"),
-        false => format!("disable the daemon in its supervisor, and run `{delete}`"),
+        format!("run `sh {root}/current/commands/site/stop && {delete}`")
+    } else {
+        format!("disable the daemon in its supervisor, and run `{delete}`")
     };
     let message = format!(
         "the site daemon of {node} remains on {}, with its ports and keys",

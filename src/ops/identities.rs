@@ -91,7 +91,7 @@ pub(crate) fn rotate_authority(
         sites: Vec::new(),
         authority: newest_authority(state),
         changes: vec![authorities_change(state)],
-        warnings: Vec::from_iter(old_authority_warning(mesh, state)),
+        warnings: old_authority_warning(mesh, state).into_iter().collect(),
     })
 }
 
@@ -112,20 +112,22 @@ pub(super) fn valid_certificate_warning(
         return None;
     }
     let generations = state.identities.of(site)?.generations();
-    let old = generations.filter(|it| is_old(it.number)).last()?;
+    let old = generations
+        .filter(|generation| is_old(generation.number))
+        .last()?;
     let until = state.identities.authorities().end_of(old);
-    let condition = match mesh.nodes.contains_key(site) {
-        true => "",
-        false => " whenever a site of that name is declared",
+    let condition = if mesh.nodes.contains_key(site) {
+        ""
+    } else {
+        " whenever a site of that name is declared"
     };
     let warning = FindingKind::Site.warning(format!(
         "with `trust = \"spiffe\"`, the old certificate of {site} stays valid until {until}, and peers accept it{condition}"
     ));
-    let remedy = match Some(old.authority) == newest_authority(state) {
-        true => "if its key has leaked, run `grid rotate --ca`, after which peers reject it",
-        false => {
-            "peers reject it once the rotation of the CA has ended, which `grid status` describes"
-        }
+    let remedy = if Some(old.authority) == newest_authority(state) {
+        "if its key has leaked, run `grid rotate --ca`, after which peers reject it"
+    } else {
+        "peers reject it once the rotation of the CA has ended, which `grid status` describes"
     };
     Some(warning.with_remedy(remedy.to_owned()))
 }
@@ -140,16 +142,25 @@ fn sites_on_old_authority<'a>(mesh: &'a Mesh, state: &State) -> Vec<&'a NodeName
         .nodes
         .values()
         .filter(|node| !node.is_observed() && !node.has_own_identity());
-    Vec::from_iter(unobserved.map(|node| &node.name).filter(|site| {
-        let identity = state.identities.of(site);
-        identity.is_some_and(|it| is_old(it.before_newest().unwrap_or(it.newest())))
-    }))
+    unobserved
+        .map(|node| &node.name)
+        .filter(|site| {
+            let identity = state.identities.of(site);
+            identity.is_some_and(|identity| {
+                is_old(identity.before_newest().unwrap_or(identity.newest()))
+            })
+        })
+        .collect()
 }
 
 /// Names the step that ends a CA rotation for `manifests` sites.
 pub(crate) fn old_authority_warning(mesh: &Mesh, state: &State) -> Option<Finding> {
     let sites = sites_on_old_authority(mesh, state);
-    let arguments = Vec::from_iter(sites.iter().map(|site| format!("--site {site}"))).join(" ");
+    let arguments = sites
+        .iter()
+        .map(|site| format!("--site {site}"))
+        .collect::<Vec<_>>()
+        .join(" ");
     (!sites.is_empty()).then(|| {
         let message = format!(
             "peers accept every certificate of the old CA, because grid cannot observe the switch of {}",
@@ -176,11 +187,12 @@ fn check_renewable(state: &State, site: &NodeName) -> Result<(), RotateError> {
     let identity = state.identities.of(site);
     let identity = identity.ok_or_else(|| RotateError::NoIdentity(site.clone()))?;
     let used = state.fleet.get(site).map(in_use).unwrap_or_default();
-    match used
+    if used
         .iter()
         .all(|number| *number == identity.newest().number)
     {
-        true => Ok(()),
-        false => Err(RotateError::SiteInProgress(site.clone())),
+        Ok(())
+    } else {
+        Err(RotateError::SiteInProgress(site.clone()))
     }
 }

@@ -63,9 +63,10 @@ pub(crate) fn run(
     sources: &Arc<dyn Sources>,
 ) -> Vec<String> {
     let mesh = &loaded.mesh;
-    let mut notes = match loaded.mesh.manages_sites {
-        true => Vec::new(),
-        false => signals::systemd_unit_warnings(mesh),
+    let mut notes = if loaded.mesh.manages_sites {
+        Vec::new()
+    } else {
+        signals::systemd_unit_warnings(mesh)
     };
     notes.extend(ssh_keys::run(directory, mesh));
     notes.extend(
@@ -99,11 +100,10 @@ pub(crate) fn run(
     notes.extend(clients::run(mesh));
     notes.extend(clear_text::unencrypted(loaded));
     notes.extend(queues::unprotected(loaded));
-    let unseen = Vec::from_iter(
-        shared_keys::run(directory, loaded, true)
-            .into_iter()
-            .filter(|note| !notes.contains(note)),
-    );
+    let unseen: Vec<_> = shared_keys::run(directory, loaded, true)
+        .into_iter()
+        .filter(|note| !notes.contains(note))
+        .collect();
     notes.extend(unseen);
     notes.extend(assignments::unassigned(
         mesh,
@@ -192,12 +192,13 @@ fn lint_service(loaded: &Loaded, service: &Service) -> [Vec<String>; 6] {
         all.iter().filter_map(shell_expansion::run).collect(),
         engines::run(&all),
         // A build creates files that the declaration does not list.
-        match service.application.build.is_some()
+        if service.application.build.is_some()
             || service.application.dependencies.is_some()
             || service.application.image.is_some()
         {
-            true => Vec::new(),
-            false => missing_file::run(service),
+            Vec::new()
+        } else {
+            missing_file::run(service)
         },
         match &service.application.user {
             Some(user) => user_files::run(service, user),

@@ -25,9 +25,11 @@ pub(crate) fn data_left_behind(loaded: &Loaded, fleet: &Fleet) -> Vec<Finding> {
 /// A warning about the data of `holder`, on a machine that it leaves or else on its first one.
 fn warning(mesh: &Mesh, fleet: &Fleet, holder: &ServiceName, text: String) -> Finding {
     let declared = mesh.services.get(holder);
-    let machines = fleet.iter().filter(|(_, it)| it.holds(holder).is_some());
-    let machine =
-        machines.min_by_key(|(node, _)| declared.is_some_and(|it| it.nodes.contains(*node)));
+    let machines = fleet
+        .iter()
+        .filter(|(_, machine)| machine.holds(holder).is_some());
+    let machine = machines
+        .min_by_key(|(node, _)| declared.is_some_and(|service| service.nodes.contains(*node)));
     Finding {
         node: machine.map(|(node, _)| node.clone()),
         ..FindingKind::Data.warning(text).of(holder)
@@ -60,7 +62,7 @@ fn databases_left(mesh: &Mesh, fleet: &Fleet) -> BTreeSet<Finding> {
                 warning(mesh, fleet, provider, format!("database {old} of {provider} stays behind, and backups will omit it; if {name} was renamed, keep its data with `renamed_from = \"{name}\"`, or with `database = \"{old}\"` in `consumes.{provider}`"))
             });
         };
-        let mut declared = service.consumes.iter().filter_map(|(provider, it)| Some((provider, it.wants.sql()?.database_of(name))));
+        let mut declared = service.consumes.iter().filter_map(|(provider, consumption)| Some((provider, consumption.wants.sql()?.database_of(name))));
         let new = declared.clone().next()?;
         declared.all(|other| other != (provider, old)).then(|| warning(mesh, fleet, provider, format!("{name} switches to database {} of {}; its data stays behind in {old} of {provider}", new.1, new.0)))
     });
@@ -78,7 +80,7 @@ pub(crate) fn keys_left(loaded: &Loaded, fleet: &Fleet) -> Vec<Finding> {
             }
         }
     }
-    Vec::from_iter(warnings)
+    warnings.into_iter().collect()
 }
 
 fn keys_left_by(
@@ -140,7 +142,11 @@ pub(crate) fn data_left_by(loaded: &Loaded, fleet: &Fleet, name: &ServiceName) -
                 && machine.elsewhere(mesh.nodes.get(node)).is_none()
         })
     };
-    let arriving = Vec::from_iter(service.nodes.iter().filter(|node| !has_data(node)));
+    let arriving: Vec<_> = service
+        .nodes
+        .iter()
+        .filter(|node| !has_data(node))
+        .collect();
     let left = fleet.iter().filter_map(|(node, machine)| {
         let held = machine.holds(name)?;
         // Another machine takes over a server that the provider only administers, or that several of its machines share.
@@ -171,17 +177,19 @@ pub(crate) fn data_left_by(loaded: &Loaded, fleet: &Fleet, name: &ServiceName) -
             None => (!service.nodes.contains(node)).then(|| node.to_string()),
         }
     });
-    let left = Vec::from_iter(left);
+    let left: Vec<_> = left.collect();
     if left.is_empty() {
         return None;
     }
-    let arrival = match arriving.is_empty() {
-        true => String::new(),
-        false if super::data::has_data(service) => format!(
+    let arrival = if arriving.is_empty() {
+        String::new()
+    } else if super::data::has_data(service) {
+        format!(
             "; `grid move {name}` carries the data to {}",
             short_list(arriving)
-        ),
-        false => format!("; grid does not copy it to {}", short_list(arriving)),
+        )
+    } else {
+        format!("; grid does not copy it to {}", short_list(arriving))
     };
     Some(format!("{subject} behind on {}{arrival}", short_list(left)))
 }

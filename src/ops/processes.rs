@@ -144,17 +144,24 @@ pub(crate) fn probe(
     script
         .set("prefix", &prefix)
         .include(include_str!("processes.sh"));
-    let targets = Vec::from_iter(machines.iter().map(|(target, _)| Target::clone(target)));
+    let targets: Vec<_> = machines
+        .iter()
+        .map(|(target, _)| Target::clone(target))
+        .collect();
     let mut answers = Invocation::run_all(couriers, &targets, &Secrets::default(), |_| {
         Some(Invocation::of(&script, TIMEOUT))
     });
     let statuses = |(target, units): (&Target, Vec<Unit>)| {
         // After any failure the states are unknown.
         let answer = answers.remove(&target.node.name).and_then(Result::ok);
-        let lines = Vec::from_iter(answer.unwrap_or_default().lines().map(str::to_owned));
+        let lines: Vec<_> = answer
+            .unwrap_or_default()
+            .lines()
+            .map(str::to_owned)
+            .collect();
         let shown = properties(&lines);
         let statuses = units.into_iter().filter_map(|unit| unit.status(&shown));
-        (target.node.name.clone(), Vec::from_iter(statuses))
+        (target.node.name.clone(), statuses.collect::<Vec<_>>())
     };
     machines.into_iter().map(statuses).collect()
 }

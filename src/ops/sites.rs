@@ -108,7 +108,7 @@ pub(crate) fn restarts(
 ) -> Result<BTreeMap<NodeName, Vec<String>>, DiffError> {
     let mut restarts = BTreeMap::new();
     let sends = rounds.iter().flat_map(|round| &round.sends);
-    let nodes = &BTreeSet::from_iter(sends.map(|send| send.node.clone()));
+    let nodes = &sends.map(|send| send.node.clone()).collect::<BTreeSet<_>>();
     for mut site in diff(reading, Some(store), nodes, today)? {
         if !site.first.iter().all(|peer| nodes.contains(peer)) {
             site.why
@@ -334,9 +334,10 @@ fn note_pending_renewal(
     }
     let is_due = renewals.get(&view.node) == Some(&Need::Renewal);
     view.effect = SiteEffect::Restarts;
-    view.why.push(match is_due {
-        true => RENEWAL_DUE.to_owned(),
-        false => RENEWAL_STARTED.to_owned(),
+    view.why.push(if is_due {
+        RENEWAL_DUE.to_owned()
+    } else {
+        RENEWAL_STARTED.to_owned()
     });
     view.first = blocking.into_iter().collect();
 }
@@ -346,9 +347,10 @@ fn note_pending_renewal(
 fn describe(live: &LiveChange, own: &NodeName, trust: PeerTrust) -> String {
     let others = |what: &str, own_entry: &str, names: &BTreeSet<NodeName>| {
         let names: Vec<&NodeName> = names.iter().filter(|name| *name != own).collect();
-        match names.is_empty() {
-            true => format!("{own_entry} in the peer list"),
-            false => format!("{what} {}", short_list(names)),
+        if names.is_empty() {
+            format!("{own_entry} in the peer list")
+        } else {
+            format!("{what} {}", short_list(names))
         }
     };
     match live {

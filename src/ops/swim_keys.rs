@@ -53,11 +53,10 @@ pub(crate) fn note(mesh: &Mesh, state: &State) -> Option<String> {
     }
     let usage = KeyUsage::of(world);
     let blocking = usage.blocking();
-    let action = match unobserved_sites(world).any(|node| blocking.contains(&node.name)) {
-        true => {
-            ": apply the pushed manifests, then run `grid rotate --swim --applied` and push again"
-        }
-        false => "",
+    let action = if unobserved_sites(world).any(|node| blocking.contains(&node.name)) {
+        ": apply the pushed manifests, then run `grid rotate --swim --applied` and push again"
+    } else {
+        ""
     };
     (!blocking.is_empty()).then(|| {
         format!(

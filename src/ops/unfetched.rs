@@ -79,9 +79,10 @@ impl<'a> Unfetched<'a> {
     /// One warning for each command that fetches something.
     pub fn warnings(&self) -> Vec<String> {
         let submodules = self.loaded.empty_submodules.values().flatten();
-        let mut submodules = BTreeSet::from_iter(submodules.map(|it| it.path.clone()));
+        let mut submodules: BTreeSet<_> =
+            submodules.map(|submodule| submodule.path.clone()).collect();
         let pointers = self.pointers.values().flat_map(BTreeMap::values);
-        let mut pointers = BTreeSet::from_iter(pointers.map(|it| it.path.to_owned()));
+        let mut pointers: BTreeSet<_> = pointers.map(|pointer| pointer.path.to_owned()).collect();
         for service in self.loaded.mesh.services.values() {
             if let Some(ImageSource::Build(context)) = &service.image_source {
                 submodules.extend(context.empty_submodules.iter().cloned());
@@ -120,24 +121,28 @@ impl<'a> Unfetched<'a> {
         rolled_back: &BTreeSet<ServiceName>,
     ) -> Result<Option<FileLoss>, StoreError> {
         let submodules = self.loaded.empty_submodules.keys().map(ServiceName::as_str);
-        let names = BTreeSet::from_iter(submodules.chain(self.pointers.keys().copied()));
+        let names: BTreeSet<_> = submodules.chain(self.pointers.keys().copied()).collect();
         for name in names {
             let is_rollback = rolled_back.contains(name);
             if !self.is_delivered(name, state, is_rollback) {
                 continue;
             }
             let files = self.loaded.mesh.services.get(name).into_iter();
-            let declared = HashSet::from_iter(
-                files.flat_map(|service| service.files.iter().map(|file| file.path.text())),
-            );
+            let declared: HashSet<_> = files
+                .flat_map(|service| service.files.iter().map(|file| file.path.text()))
+                .collect();
             for (node, destination, file) in self.deployed_files(name, state, today) {
                 if let Some(submodule) = self.submodule_at(name, destination, &declared) {
-                    return Ok(Some(match is_rollback {
-                        true => unstable_rollback(name, &submodule.path, &submodule.fetch_command),
-                        false => deletion(name, node, destination, submodule),
+                    return Ok(Some(if is_rollback {
+                        unstable_rollback(name, &submodule.path, &submodule.fetch_command)
+                    } else {
+                        deletion(name, node, destination, submodule)
                     }));
                 }
-                let pointer = self.pointers.get(name).and_then(|it| it.get(destination));
+                let pointer = self
+                    .pointers
+                    .get(name)
+                    .and_then(|pointers| pointers.get(destination));
                 if let Some(pointer) = pointer
                     && !is_pointer(store, file, pointer)?
                 {
@@ -146,9 +151,10 @@ impl<'a> Unfetched<'a> {
                         "cannot push: {} is a Git LFS pointer, and would replace {destination} of {name} on {node}",
                         shown(pointer.path)
                     );
-                    return Ok(Some(match is_rollback {
-                        true => unstable_rollback(name, pointer.path, command),
-                        false => FileLoss::new(message, command),
+                    return Ok(Some(if is_rollback {
+                        unstable_rollback(name, pointer.path, command)
+                    } else {
+                        FileLoss::new(message, command)
                     }));
                 }
             }
@@ -169,9 +175,11 @@ impl<'a> Unfetched<'a> {
             .get(name)
             .into_iter()
             .flat_map(BTreeMap::values);
-        let pointers = BTreeMap::from_iter(pointers.map(|it| (it.path, it.digest)));
+        let pointers: BTreeMap<_, _> = pointers
+            .map(|pointer| (pointer.path, pointer.digest))
+            .collect();
         withdrawn.sources().find_map(|(path, digest, _)| {
-            let contains = |it: &&EmptySubmodule| shown(path).starts_with(shown(&it.path));
+            let contains = |submodule: &&EmptySubmodule| shown(path).starts_with(shown(&submodule.path));
             let command = if let Some(submodule) = submodules.clone().find(contains) {
                 submodule.fetch_command.as_str()
             } else {
@@ -194,11 +202,12 @@ impl<'a> Unfetched<'a> {
             return true; // the site daemon
         };
         let (deployment, world) = (state.deployments.services.get(name), state.world(mesh));
-        let stays_rolled_back = deployment.is_some_and(|it| it.rollback.is_some()) && {
-            let composer = Composer::new(mesh, self.sources.clone());
-            let goal = composer.goals(&world).get(name);
-            goal.is_some_and(|goal| goal.target.id != goal.declared.id)
-        };
+        let stays_rolled_back = deployment.is_some_and(|deployment| deployment.rollback.is_some())
+            && {
+                let composer = Composer::new(mesh, self.sources.clone());
+                let goal = composer.goals(&world).get(name);
+                goal.is_some_and(|goal| goal.target.id != goal.declared.id)
+            };
         let is_removed = !is_rollback && has_revoked_account(&world, service);
         !service.nodes.is_empty() && !is_removed && !stays_rolled_back
     }
@@ -211,14 +220,14 @@ impl<'a> Unfetched<'a> {
         today: Date,
     ) -> Vec<(&'s NodeName, &'s str, &'s FileEntry)> {
         let declared = self.loaded.mesh.services.get(name);
-        let former_names = declared.map_or(&[][..], |it| &it.renamed_from);
+        let former_names = declared.map_or(&[][..], |service| &service.renamed_from);
         let mut files = Vec::new();
         for (node, machine) in &state.fleet {
             let declared = self.loaded.mesh.nodes.get(node);
-            if declared.is_some_and(|it| it.hold_in_force(today).is_some()) {
+            if declared.is_some_and(|declared| declared.hold_in_force(today).is_some()) {
                 continue;
             }
-            let attempt = machine.attempt.iter().filter(|it| !it.is_refused);
+            let attempt = machine.attempt.iter().filter(|attempt| !attempt.is_refused);
             let attempted = attempt.flat_map(|attempt| &attempt.manifest.services);
             for (service, held) in machine.services().chain(attempted) {
                 if service.as_str() == name || former_names.contains(service) {
@@ -240,7 +249,7 @@ impl<'a> Unfetched<'a> {
         declared: &HashSet<&str>,
     ) -> Option<&EmptySubmodule> {
         let mut submodules = self.loaded.empty_submodules.get(name)?.iter();
-        let found = submodules.find(|it| it.provides(Utf8Path::new(destination)));
+        let found = submodules.find(|submodule| submodule.provides(Utf8Path::new(destination)));
         found.filter(|_| !declared.contains(destination))
     }
 }
@@ -280,7 +289,7 @@ fn destination<'a>(service: &ServiceName, file: &'a FileEntry) -> Option<&'a str
     let path = file.path.as_str().strip_prefix("services/")?;
     let path = path.strip_prefix(service.as_str())?.strip_prefix('/')?;
     let mounted = path.strip_prefix(MOUNTS_DIRECTORY);
-    Some(mounted.filter(|it| it.starts_with('/')).unwrap_or(path))
+    Some(mounted.filter(|path| path.starts_with('/')).unwrap_or(path))
 }
 
 /// Whether the deployed file is a pointer already, so that nothing is lost.

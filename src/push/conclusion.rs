@@ -176,7 +176,10 @@ fn report_pauses(inputs: &Inputs<'_>, progress: &Progress) -> BTreeSet<ServiceNa
     let mut failed = BTreeSet::new();
     for pause in progress.data.pauses() {
         let is_cut_off = |node| progress.failed.contains_key(node) || inputs.gate.is_shut();
-        let down = Vec::from_iter(pause.stopped().filter(|(node, _)| is_cut_off(node)));
+        let down: Vec<_> = pause
+            .stopped()
+            .filter(|(node, _)| is_cut_off(node))
+            .collect();
         if let Some(show) = inputs.hooks.progress.filter(|_| down.is_empty()) {
             show(pause.end_event());
         }

@@ -117,7 +117,7 @@ impl<'a> Inputs<'a> {
     /// Logs in to those of `nodes` that are not on hold, and returns each failure with its cause.
     pub fn unreachable(&self, nodes: &BTreeSet<NodeName>) -> Vec<(NodeName, String)> {
         let active = nodes.iter().filter(|node| !self.is_on_hold(node));
-        let targets = Vec::from_iter(active.filter_map(|node| self.target(node)));
+        let targets: Vec<_> = active.filter_map(|node| self.target(node)).collect();
         let machines = &self.remote.machines;
         let answers = machines.run(Operation::Reach, &targets, &Secrets::default());
         answers

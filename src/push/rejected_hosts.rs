@@ -24,6 +24,8 @@ impl RejectedHosts {
 
     pub(super) fn failures(&self) -> Failures {
         let failures = self.0.clone().into_iter();
-        Vec::from_iter(failures.map(|(node, failure)| (node, Problem::NotReached(failure))))
+        failures
+            .map(|(node, failure)| (node, Problem::NotReached(failure)))
+            .collect()
     }
 }

@@ -73,11 +73,12 @@ impl DataMachines for Offline {
         _: Option<InputQueue>,
         _: &mut dyn Write,
     ) -> Result<ScriptExit, DataError> {
-        match self.is_dry_run {
-            true => Ok(ScriptExit::default()),
-            false => Err(DataError::Refused(
+        if self.is_dry_run {
+            Ok(ScriptExit::default())
+        } else {
+            Err(DataError::Refused(
                 "this dispatcher does not implement `Dispatch::couriers`".to_owned(),
-            )),
+            ))
         }
     }
 

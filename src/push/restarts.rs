@@ -59,7 +59,7 @@ pub(super) fn survey_restarts(
         .iter()
         .flat_map(|service| reachable(world, service, today))
         .collect();
-    let machines = map_nodes(&Vec::from_iter(nodes), |node| {
+    let machines = map_nodes(&nodes.into_iter().collect::<Vec<_>>(), |node| {
         restarts_on(composer, world, node).unwrap_or_default()
     });
     let pending = |service: &Service| {
@@ -67,14 +67,14 @@ pub(super) fn survey_restarts(
         let is_pending = |node: &&NodeName| {
             machines
                 .get(*node)
-                .is_some_and(|it| it.pending.contains(name))
+                .is_some_and(|machine| machine.pending.contains(name))
         };
-        let nodes = BTreeSet::from_iter(service.nodes.iter().filter(is_pending).cloned());
+        let nodes: BTreeSet<_> = service.nodes.iter().filter(is_pending).cloned().collect();
         let is_halted = halt_of(world, name).is_some_and(|failed| {
             let node = &failed.halt.node;
             let is_corrected = machines
                 .get(node)
-                .is_some_and(|it| it.corrected.contains(name));
+                .is_some_and(|machine| machine.corrected.contains(name));
             !nodes.is_empty() && service.nodes.contains(node) && !is_corrected
         });
         (name.clone(), PendingRestarts { nodes, is_halted })
@@ -83,7 +83,7 @@ pub(super) fn survey_restarts(
         services: services.into_iter().map(pending).collect(),
         summaries: machines
             .into_iter()
-            .filter_map(|(node, it)| Some((node, it.summary?)))
+            .filter_map(|(node, machine)| Some((node, machine.summary?)))
             .collect(),
     }
 }
@@ -92,9 +92,10 @@ pub(super) fn survey_restarts(
 fn restarts_on(composer: &Composer, world: &World<'_>, node: &NodeName) -> Option<MachineRestarts> {
     let sent = world.machine(node).sent.as_ref()?;
     let (release, outline) = composer.release(world, node).ok()?;
-    let restarted = match sent.is_foreign || release.digest() == sent.manifest.digest() {
-        true => BTreeSet::new(),
-        false => restarted_services(&sent.manifest, &release),
+    let restarted = if sent.is_foreign || release.digest() == sent.manifest.digest() {
+        BTreeSet::new()
+    } else {
+        restarted_services(&sent.manifest, &release)
     };
     let mut found = MachineRestarts::default();
     for (name, service) in release

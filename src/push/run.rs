@@ -138,12 +138,13 @@ impl Run<'_> {
         SendRequest {
             secrets: self.inputs.secrets(&self.state, [&**send.bundle.manifest]),
             token: self.draw_token(),
-            replaces: Vec::from_iter(
-                self.state
-                    .fleet
-                    .get(&node)
-                    .and_then(|machine| machine.token),
-            ),
+            replaces: self
+                .state
+                .fleet
+                .get(&node)
+                .and_then(|machine| machine.token)
+                .into_iter()
+                .collect(),
             take_over: self.inputs.options.takes_over(&node),
             sender: self.inputs.options.sender.clone(),
             awaited: true,

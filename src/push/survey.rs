@@ -98,7 +98,7 @@ pub fn survey(composer: &Composer, world: &World<'_>) -> Survey {
 /// Evaluates the declared machines that `known` lacks.
 pub(super) fn complete_survey(composer: &Composer, world: &World<'_>, mut known: Survey) -> Survey {
     let nodes = world.mesh.nodes.keys();
-    let nodes = Vec::from_iter(nodes.filter(|node| !known.contains_key(*node)));
+    let nodes: Vec<_> = nodes.filter(|node| !known.contains_key(*node)).collect();
     known.append(&mut map_nodes(&nodes, |node| {
         summarize(composer, world, node)
     }));
@@ -213,9 +213,10 @@ fn behind_reasons(
             let is_current = digest == sent.manifest.digest()
                 && sent.lists.is_empty()
                 && machine.forgotten.is_empty();
-            let mut found = match is_current {
-                true => Vec::new(),
-                false => differ(machine, sent, release),
+            let mut found = if is_current {
+                Vec::new()
+            } else {
+                differ(machine, sent, release)
             };
             // Adopting a waiting service rewrites its bindings in the manifest, but not on the machine.
             found.retain(|one| match one {

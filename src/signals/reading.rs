@@ -111,9 +111,10 @@ pub fn read(
         let Some(scale) = accepted.scale(sample.name) else {
             continue;
         };
-        let age = match scale.holds(sample.value) {
-            true => age(&sample, date),
-            false => Err(RejectReason::Value),
+        let age = if scale.holds(sample.value) {
+            age(&sample, date)
+        } else {
+            Err(RejectReason::Value)
         };
         match age.and_then(|age| row(site, &sample, now.before(age))) {
             Ok(row) => rows.push(row),

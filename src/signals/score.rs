@@ -104,7 +104,7 @@ mod tests {
 
     use super::*;
     use crate::signals::measure::Load;
-    use crate::types::Capacity;
+    use crate::types::{Capacity, Strategy};
 
     const NOW: EpochMs = EpochMs::new(1_700_000_000_000);
 

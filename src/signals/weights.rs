@@ -117,9 +117,10 @@ impl LoadHistory {
             .fold(MAX_CONGESTION, |lowest, (_, level)| lowest.min(*level));
         for (ranked, level) in ranking.iter_mut().zip(levels) {
             let share = ((1.0 + lowest) / (1.0 + level)).powi(2) * ranked.ready.unwrap_or(1.0);
-            ranked.agent_weight = match takes_work(ranked) {
-                true => percent(share, MIN_WEIGHT),
-                false => 0,
+            ranked.agent_weight = if takes_work(ranked) {
+                percent(share, MIN_WEIGHT)
+            } else {
+                0
             };
         }
     }

@@ -99,11 +99,10 @@ fn gossip_peers(
             peers.reached += 1;
             continue;
         }
-        let cause = match shared.cache.has_departed(name) {
-            true => "the daemon there was stopped".to_owned(),
-            false => {
-                format!("no response on UDP port {port}, which must be open between the sites")
-            }
+        let cause = if shared.cache.has_departed(name) {
+            "the daemon there was stopped".to_owned()
+        } else {
+            format!("no response on UDP port {port}, which must be open between the sites")
         };
         peers.add_fault(name, cause, health.unreached.contains(name));
     }

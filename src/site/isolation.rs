@@ -34,16 +34,17 @@ impl Isolation {
         };
         let has_no_transport = gossips && swim_error.is_some();
         let peers = loaded.peers.peers.iter().map(|peer| {
-            let is_unreachable = match gossips {
-                true => has_no_transport || health.unreached.contains(&peer.name),
-                false => polls.last(&peer.name).is_some_and(|last| last.failures > 0),
+            let is_unreachable = if gossips {
+                has_no_transport || health.unreached.contains(&peer.name)
+            } else {
+                polls.last(&peer.name).is_some_and(|last| last.failures > 0)
             };
             (peer.name.clone(), is_unreachable)
         });
         let unreachable: BTreeMap<NodeName, bool> = peers.collect();
         let is_alone = !unreachable.is_empty() && unreachable.values().all(|failed| *failed);
 
-        let mut problems = Vec::from_iter(swim_error);
+        let mut problems: Vec<_> = swim_error.into_iter().collect();
         if let Some((config, names)) = loaded.swim.as_ref().zip(name_list(health.unreached.iter()))
         {
             let port = config.file.settings.port;

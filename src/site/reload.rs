@@ -67,9 +67,10 @@ impl Reloader {
     pub async fn run(&mut self) -> Restart {
         let every = self.running.settings.reread_ms.duration();
         loop {
-            let pause = match self.diagnostics.awaits_scrape {
-                true => every.min(AWAITING_INTERVAL),
-                false => every,
+            let pause = if self.diagnostics.awaits_scrape {
+                every.min(AWAITING_INTERVAL)
+            } else {
+                every
             };
             tokio::time::sleep(pause).await;
             let (source, seen) = (self.source.clone(), Arc::clone(&self.loaded.borrow()));

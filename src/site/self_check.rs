@@ -104,16 +104,17 @@ fn issuer_problem(
 ) -> Option<CertProblem> {
     let (_, certificate) = X509Certificate::from_der(der).ok()?;
     let usages = certificate.extended_key_usage().ok()?;
-    let has_both = usages.is_none_or(|it| it.value.client_auth && it.value.server_auth);
+    let has_both = usages.is_none_or(|usage| usage.value.client_auth && usage.value.server_auth);
     let name = certificate.issuer().to_string();
     let name = name.replace(char::is_control, " ");
     let leaf = webpki::EndEntityCert::try_from(der).ok()?;
     let is_listed = authorities
         .iter()
-        .any(|it| it.subject.as_ref() == leaf.issuer());
-    has_both.then_some(match is_listed {
-        true => CertProblem::Unverified(name),
-        false => CertProblem::UnknownIssuer(name),
+        .any(|authority| authority.subject.as_ref() == leaf.issuer());
+    has_both.then_some(if is_listed {
+        CertProblem::Unverified(name)
+    } else {
+        CertProblem::UnknownIssuer(name)
     })
 }
 

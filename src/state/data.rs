@@ -305,7 +305,7 @@ impl ServiceData {
             .copies
             .iter()
             .filter(|copy| is_own(copy.database.as_deref()));
-        let mut later = Vec::from_iter(live.map(|copy| &copy.place));
+        let mut later: Vec<_> = live.map(|copy| &copy.place).collect();
         if later.iter().any(|place| place.node == *node) {
             return false;
         }

@@ -102,7 +102,7 @@ impl From<Vec<FileEntry>> for FileList {
 
 impl FromIterator<FileEntry> for FileList {
     fn from_iter<I: IntoIterator<Item = FileEntry>>(files: I) -> Self {
-        Vec::from_iter(files).into()
+        files.into_iter().collect::<Vec<_>>().into()
     }
 }
 

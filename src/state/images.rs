@@ -40,9 +40,9 @@ impl ImageRecord {
     /// Fails for a volume that is not declared. The engine would mount a temporary one there, even inside a `persist` directory.
     pub fn require_declared_volumes(&self, service: &Service) -> Result<(), String> {
         let persistent = service.persist.iter().map(|entry| entry.path.as_str());
-        let declared = Vec::from_iter(
-            persistent.chain(service.caches.iter().map(|cache| cache.glob.as_str())),
-        );
+        let declared: Vec<_> = persistent
+            .chain(service.caches.iter().map(|cache| cache.glob.as_str()))
+            .collect();
         let is_mounted = |path: &str| service.application.mounts().any(|mount| mount.is_at(path));
         let mut volumes = self.volumes.iter().map(|path| path.trim_matches('/'));
         volumes.find(|path| !declared.contains(path) && !is_mounted(path)).map_or(Ok(()), |path| {

@@ -202,10 +202,14 @@ impl Manifest {
         let mut left: Vec<(&ServiceName, &ServiceManifest)> = self.services.iter().collect();
         // A port is closed before its server starts, and a route exists before its client does.
         left.sort_by_key(|(name, _)| !is_network_service(name));
-        let leaders = Vec::from_iter(self.services.iter().flat_map(|(name, service)| {
-            let files = service.command_names(name.as_str());
-            files.filter_map(move |file| Some((name, file.strip_prefix(LEADER_MARKER)?)))
-        }));
+        let leaders: Vec<_> = self
+            .services
+            .iter()
+            .flat_map(|(name, service)| {
+                let files = service.command_names(name.as_str());
+                files.filter_map(move |file| Some((name, file.strip_prefix(LEADER_MARKER)?)))
+            })
+            .collect();
         let mut order = Vec::with_capacity(left.len());
         while !left.is_empty() {
             let awaits = |service: &ServiceManifest, unwaited_too: bool| {

@@ -41,7 +41,7 @@ pub(crate) fn paths(text: &str) -> Vec<&str> {
 
 /// Like [`paths`], with a trailing slash for each directory.
 pub(crate) fn as_declared(text: &str) -> Vec<String> {
-    let path = |line: &str| match Vec::from_iter(line.split('\t'))[..] {
+    let path = |line: &str| match line.split('\t').collect::<Vec<_>>()[..] {
         ["directory", _, path] => Some(format!("{path}/")),
         ["file", _, path] => Some(path.to_owned()),
         _ => None,

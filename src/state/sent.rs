@@ -560,9 +560,12 @@ impl Machine {
             .and_then(|sent| sent.grants(provider));
         let is_foreign = self.sent.as_ref().is_some_and(|sent| sent.is_foreign);
         let Some(attempt) = &self.attempt else {
-            return held.map(|list| match is_foreign {
-                true => AcknowledgedGrants::Nothing,
-                false => AcknowledgedGrants::List(list),
+            return held.map(|list| {
+                if is_foreign {
+                    AcknowledgedGrants::Nothing
+                } else {
+                    AcknowledgedGrants::List(list)
+                }
             });
         };
         // A foreign release with the attempt's digest has identical grant lists, secrets included.

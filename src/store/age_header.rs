@@ -7,11 +7,12 @@ const MAX_RECIPIENTS: usize = 40_000;
 const MAX_HEADER_BYTES: usize = 4 << 20;
 
 pub(crate) fn check_recipient_count(count: usize) -> io::Result<()> {
-    match count <= MAX_RECIPIENTS {
-        true => Ok(()),
-        false => Err(io::Error::other(format!(
+    if count <= MAX_RECIPIENTS {
+        Ok(())
+    } else {
+        Err(io::Error::other(format!(
             "it has more than {MAX_RECIPIENTS} recipients"
-        ))),
+        )))
     }
 }
 

@@ -110,9 +110,10 @@ fn read_field(input: &mut impl Read, max: u32) -> io::Result<Vec<u8>> {
     let length = u32::from_be_bytes(length);
     let mut bytes = Vec::new();
     input.take(length.min(max).into()).read_to_end(&mut bytes)?;
-    match u32::try_from(bytes.len()) == Ok(length) {
-        true => Ok(bytes),
-        false => Err(io::ErrorKind::InvalidData.into()),
+    if u32::try_from(bytes.len()) == Ok(length) {
+        Ok(bytes)
+    } else {
+        Err(io::ErrorKind::InvalidData.into())
     }
 }
 

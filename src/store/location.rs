@@ -83,11 +83,12 @@ impl StoreLocation {
     }
 
     pub(crate) fn require_store(&self) -> Result<(), StoreError> {
-        match self.exists()? {
-            true => Ok(()),
-            false => Err(StoreError::Missing {
+        if self.exists()? {
+            Ok(())
+        } else {
+            Err(StoreError::Missing {
                 path: self.path().to_owned(),
-            }),
+            })
         }
     }
 

@@ -62,7 +62,8 @@ impl MeshStore {
             key: Vec::new(),
             seal: Vec::new(),
         };
-        let rows = std::collections::BTreeMap::from_iter(vault::new_rows(meta, &data_key)?);
+        let rows: std::collections::BTreeMap<_, _> =
+            vault::new_rows(meta, &data_key)?.into_iter().collect();
         self.backend.create(
             &rows,
             &Counters {

@@ -88,11 +88,12 @@ impl Backend for S3Backend {
     }
 
     fn create(&self, rows: &dyn Rows, counters: &Counters) -> Result<(), StoreError> {
-        match self.lease()?.version().has_store(self.path())? {
-            true => Err(StoreError::Exists {
+        if self.lease()?.version().has_store(self.path())? {
+            Err(StoreError::Exists {
                 path: self.path().to_owned(),
-            }),
-            false => self.replace(rows, counters),
+            })
+        } else {
+            self.replace(rows, counters)
         }
     }
 

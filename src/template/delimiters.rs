@@ -46,9 +46,10 @@ pub(super) fn check(source: &str, syntax: &SyntaxConfig) -> Result<(), Misplaced
     let is_at_end = detail.is_some_and(|detail| detail.starts_with("unexpected end of"));
     let Some(tag) = tag else {
         shell_length(source, end, syntax)?;
-        return match is_at_end {
-            true => Err(unclosed_text(source, rest, syntax)),
-            false => Ok(()),
+        return if is_at_end {
+            Err(unclosed_text(source, rest, syntax))
+        } else {
+            Ok(())
         };
     };
     let first = rest.chars().next();
@@ -61,9 +62,10 @@ pub(super) fn check(source: &str, syntax: &SyntaxConfig) -> Result<(), Misplaced
     // The parser reports half of a closing delimiter in its place.
     if !has_brace && text.trim_end().contains('\n') && (is_at_end || failure.is_none()) {
         let opener = source.get(tag.clone()).unwrap_or("");
-        let cause = match is_at_end {
-            true => format!("`{opener}`, or a string after it, is never closed"),
-            false => format!("`{opener}` is never closed"),
+        let cause = if is_at_end {
+            format!("`{opener}`, or a string after it, is never closed")
+        } else {
+            format!("`{opener}` is never closed")
         };
         return Err(Misplaced { range: tag, cause });
     }
@@ -73,16 +75,20 @@ pub(super) fn check(source: &str, syntax: &SyntaxConfig) -> Result<(), Misplaced
 /// The comment or raw block that `rest`, the end of `source`, leaves open.
 fn unclosed_text(source: &str, mut rest: &str, syntax: &SyntaxConfig) -> Misplaced {
     let (open, close) = syntax.comment_delimiters();
-    while let Some((_, after)) = rest.strip_prefix(open).and_then(|it| it.split_once(close)) {
+    while let Some((_, after)) = rest
+        .strip_prefix(open)
+        .and_then(|rest| rest.split_once(close))
+    {
         rest = after.trim_start();
     }
     let start = source.len() - rest.len();
-    let (length, cause) = match rest.starts_with(open) {
-        true => (
+    let (length, cause) = if rest.starts_with(open) {
+        (
             open.len(),
             format!("`{open}` starts a comment that has no `{close}`"),
-        ),
-        false => (2, "`{% raw %}` is missing its `{% endraw %}`".to_owned()),
+        )
+    } else {
+        (2, "`{% raw %}` is missing its `{% endraw %}`".to_owned())
     };
     let range = start..start + length;
     Misplaced { range, cause }

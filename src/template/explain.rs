@@ -64,9 +64,10 @@ fn check_widths(format: &str) -> Result<(), Error> {
         .fold(0, |total: usize, number| {
             total.saturating_add(number.parse().unwrap_or(usize::MAX))
         });
-    match total > MAX_BYTES {
-        true => Err(Limit::StringSize.into()),
-        false => Ok(()),
+    if total > MAX_BYTES {
+        Err(Limit::StringSize.into())
+    } else {
+        Ok(())
     }
 }
 

@@ -131,9 +131,10 @@ fn by_name(parameters: &[&str], arguments: Vec<ValueOrKwargs>) -> Result<Kwargs,
 }
 
 fn defined(value: &Value) -> Result<&Value, Error> {
-    match value.is_undefined() {
-        true => Err(ErrorKind::UndefinedError.into()),
-        false => Ok(value),
+    if value.is_undefined() {
+        Err(ErrorKind::UndefinedError.into())
+    } else {
+        Ok(value)
     }
 }
 
@@ -205,9 +206,10 @@ fn to_bool(_: &mut State<'_, '_>, value: &Value, _: &Kwargs) -> Result<Value, Er
 fn quote(_: &mut State<'_, '_>, value: &Value, _: &Kwargs) -> Result<Value, Error> {
     let text = text(value)?;
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "_@%+=:,./-".contains(c);
-    Ok(match !text.is_empty() && text.chars().all(is_plain) {
-        true => text.into(),
-        false => shell::quote(&text).into(),
+    Ok(if !text.is_empty() && text.chars().all(is_plain) {
+        text.into()
+    } else {
+        shell::quote(&text).into()
     })
 }
 
@@ -356,9 +358,10 @@ fn to_yaml(state: &mut State<'_, '_>, value: &Value, arguments: &Kwargs) -> Resu
     let json = state.apply_filter("tojson", &[value])?.to_string();
     let data = serde_json::from_str(&json)
         .map_err(|_| safe_error("`to_yaml`: the value cannot be serialized"))?;
-    Ok(match flow.unwrap_or_else(|| yaml::is_flat(&data)) {
-        true => (yaml::flow(&data) + "\n").into(),
-        false => yaml::document(&data).into(),
+    Ok(if flow.unwrap_or_else(|| yaml::is_flat(&data)) {
+        (yaml::flow(&data) + "\n").into()
+    } else {
+        yaml::document(&data).into()
     })
 }
 

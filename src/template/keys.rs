@@ -8,7 +8,7 @@ use super::header::translate;
 /// The keys that `source` reads of the global `object`. `None` if it computes a key, or uses the object as a whole.
 pub(crate) fn keys_of(object: &str, source: &str) -> Option<Vec<String>> {
     let source = translate(source).ok()?;
-    let tokens = Vec::from_iter(tokens(&source).map(|(token, _)| token));
+    let tokens: Vec<_> = tokens(&source).map(|(token, _)| token).collect();
     let (mut keys, mut rest) = (Vec::new(), tokens.as_slice());
     loop {
         rest = match rest {

@@ -90,9 +90,10 @@ impl UndefinedName {
             .or_else(|| nearest(requested, names()))
             .or_else(|| {
                 let similar = |name: &&str| {
-                    let (short, long) = match requested.len() < name.len() {
-                        true => (requested, *name),
-                        false => (*name, requested),
+                    let (short, long) = if requested.len() < name.len() {
+                        (requested, *name)
+                    } else {
+                        (*name, requested)
                     };
                     short.len() >= MIN_AFFIX && (long.starts_with(short) || long.ends_with(short))
                 };
@@ -146,9 +147,10 @@ fn is_identifier(name: &str) -> bool {
 
 /// The template syntax for a member: `a.b` or `a["b-c"]`.
 fn member(of: &str, name: &str) -> String {
-    match is_identifier(name) {
-        true => format!("{of}.{name}"),
-        false => format!("{of}[\"{name}\"]"),
+    if is_identifier(name) {
+        format!("{of}.{name}")
+    } else {
+        format!("{of}[\"{name}\"]")
     }
 }
 
@@ -268,9 +270,10 @@ fn redacted_path(path: &[Step], source: &str) -> String {
     for step in path {
         match step {
             Step::Key(key) if has_word(source, key) => {
-                text = match text.is_empty() {
-                    true => key.clone(),
-                    false => member(&text, key),
+                text = if text.is_empty() {
+                    key.clone()
+                } else {
+                    member(&text, key)
                 }
             }
             _ => text.push_str("[…]"),

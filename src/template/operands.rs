@@ -40,45 +40,49 @@ struct Finder<'t, 'a> {
 
 impl<'t, 'a> Finder<'t, 'a> {
     fn statements(&mut self, statements: &'t [Stmt<'a>]) {
-        statements.iter().for_each(|it| self.statement(it));
+        statements
+            .iter()
+            .for_each(|statement| self.statement(statement));
     }
 
     fn expressions(&mut self, expressions: impl IntoIterator<Item = &'t Expr<'a>>) {
-        expressions.into_iter().for_each(|it| self.expression(it));
+        expressions
+            .into_iter()
+            .for_each(|expression| self.expression(expression));
     }
 
     fn statement(&mut self, statement: &'t Stmt<'a>) {
         match statement {
-            Stmt::Template(it) => self.statements(&it.children),
-            Stmt::EmitExpr(it) => self.expression(&it.expr),
-            Stmt::ForLoop(it) => {
-                self.expressions([&it.iter].into_iter().chain(&it.filter_expr));
-                self.statements(&it.body);
-                self.statements(&it.else_body);
+            Stmt::Template(node) => self.statements(&node.children),
+            Stmt::EmitExpr(node) => self.expression(&node.expr),
+            Stmt::ForLoop(node) => {
+                self.expressions([&node.iter].into_iter().chain(&node.filter_expr));
+                self.statements(&node.body);
+                self.statements(&node.else_body);
             }
-            Stmt::IfCond(it) => {
-                self.expression(&it.expr);
-                self.statements(&it.true_body);
-                self.statements(&it.false_body);
+            Stmt::IfCond(node) => {
+                self.expression(&node.expr);
+                self.statements(&node.true_body);
+                self.statements(&node.false_body);
             }
-            Stmt::WithBlock(it) => {
-                self.expressions(it.assignments.iter().map(|(_, value)| value));
-                self.statements(&it.body);
+            Stmt::WithBlock(node) => {
+                self.expressions(node.assignments.iter().map(|(_, value)| value));
+                self.statements(&node.body);
             }
-            Stmt::Set(it) => self.expression(&it.expr),
-            Stmt::SetBlock(it) => self.statements(&it.body),
-            Stmt::AutoEscape(it) => self.statements(&it.body),
-            Stmt::FilterBlock(it) => self.statements(&it.body),
-            Stmt::Block(it) => self.statements(&it.body),
-            Stmt::Macro(it) => {
-                self.macros.insert(it.name, it);
-                self.statements(&it.body);
+            Stmt::Set(node) => self.expression(&node.expr),
+            Stmt::SetBlock(node) => self.statements(&node.body),
+            Stmt::AutoEscape(node) => self.statements(&node.body),
+            Stmt::FilterBlock(node) => self.statements(&node.body),
+            Stmt::Block(node) => self.statements(&node.body),
+            Stmt::Macro(node) => {
+                self.macros.insert(node.name, node);
+                self.statements(&node.body);
             }
-            Stmt::CallBlock(it) => {
-                self.call(&it.call);
-                self.statements(&it.macro_decl.body);
+            Stmt::CallBlock(node) => {
+                self.call(&node.call);
+                self.statements(&node.macro_decl.body);
             }
-            Stmt::Do(it) => self.call(&it.call),
+            Stmt::Do(node) => self.call(&node.call),
             _ => {}
         }
     }
@@ -86,17 +90,17 @@ impl<'t, 'a> Finder<'t, 'a> {
     fn expression(&mut self, expression: &'t Expr<'a>) {
         match expression {
             Expr::Var(_) | Expr::Const(_) => {}
-            Expr::Slice(it) => {
-                self.expression(&it.expr);
-                for bound in [&it.start, &it.stop, &it.step].into_iter().flatten() {
+            Expr::Slice(node) => {
+                self.expression(&node.expr);
+                for bound in [&node.start, &node.stop, &node.step].into_iter().flatten() {
                     self.operand(bound, Check::Defined);
                 }
             }
-            Expr::UnaryOp(it) => self.expression(&it.expr),
-            Expr::BinOp(it) => match it.op {
+            Expr::UnaryOp(node) => self.expression(&node.expr),
+            Expr::BinOp(node) => match node.op {
                 BinOpKind::In => {
-                    self.operand(&it.left, Check::Complete);
-                    self.operand(&it.right, Check::Searched);
+                    self.operand(&node.left, Check::Complete);
+                    self.operand(&node.right, Check::Searched);
                 }
                 BinOpKind::Concat
                 | BinOpKind::Eq
@@ -105,14 +109,14 @@ impl<'t, 'a> Finder<'t, 'a> {
                 | BinOpKind::Lte
                 | BinOpKind::Gt
                 | BinOpKind::Gte => {
-                    self.operand(&it.left, Check::Complete);
-                    self.operand(&it.right, Check::Complete);
+                    self.operand(&node.left, Check::Complete);
+                    self.operand(&node.right, Check::Complete);
                 }
-                _ => self.expressions([&it.left, &it.right]),
+                _ => self.expressions([&node.left, &node.right]),
             },
-            Expr::Compare(it) => {
-                self.operand(&it.expr, Check::Complete);
-                for right in &it.ops {
+            Expr::Compare(node) => {
+                self.operand(&node.expr, Check::Complete);
+                for right in &node.ops {
                     let check = match right.op {
                         CompareOpKind::In | CompareOpKind::NotIn => Check::Searched,
                         _ => Check::Complete,
@@ -120,31 +124,31 @@ impl<'t, 'a> Finder<'t, 'a> {
                     self.operand(&right.expr, check);
                 }
             }
-            Expr::IfExpr(it) => {
-                self.expressions([&it.test_expr, &it.true_expr]);
-                self.expressions(&it.false_expr);
+            Expr::IfExpr(node) => {
+                self.expressions([&node.test_expr, &node.true_expr]);
+                self.expressions(&node.false_expr);
             }
-            Expr::Filter(it) => {
-                self.builds_containers |= it.name == "map";
-                self.expressions(it.expr.iter().chain(it.args.iter().map(value_of)));
+            Expr::Filter(node) => {
+                self.builds_containers |= node.name == "map";
+                self.expressions(node.expr.iter().chain(node.args.iter().map(value_of)));
             }
-            Expr::Test(it) => {
-                self.expression(&it.expr);
-                self.expressions(it.args.iter().map(value_of));
+            Expr::Test(node) => {
+                self.expression(&node.expr);
+                self.expressions(node.args.iter().map(value_of));
             }
-            Expr::GetAttr(it) => self.expression(&it.expr),
-            Expr::GetItem(it) => {
-                self.expression(&it.expr);
-                self.operand(&it.subscript_expr, Check::Defined);
+            Expr::GetAttr(node) => self.expression(&node.expr),
+            Expr::GetItem(node) => {
+                self.expression(&node.expr);
+                self.operand(&node.subscript_expr, Check::Defined);
             }
-            Expr::Call(it) => self.call(it),
-            Expr::List(it) => self.container(&it.items),
-            Expr::Tuple(it) => self.container(&it.items),
-            Expr::Map(it) => {
-                for key in &it.keys {
+            Expr::Call(node) => self.call(node),
+            Expr::List(node) => self.container(&node.items),
+            Expr::Tuple(node) => self.container(&node.items),
+            Expr::Map(node) => {
+                for key in &node.keys {
                     self.operand(key, Check::Defined);
                 }
-                self.container(&it.values);
+                self.container(&node.values);
             }
         }
     }
@@ -165,12 +169,15 @@ impl<'t, 'a> Finder<'t, 'a> {
         for (at, argument) in call.args.iter().enumerate() {
             let at = match argument {
                 CallArg::Pos(_) => Some(at),
-                CallArg::Kwarg(key, _) => parameters.iter().position(|it| name_of(it) == Some(key)),
+                CallArg::Kwarg(key, _) => parameters
+                    .iter()
+                    .position(|parameter| name_of(parameter) == Some(key)),
                 _ => None,
             };
-            match at.is_some_and(|at| (required..parameters.len()).contains(&at)) {
-                true => self.operand(value_of(argument), Check::Defined),
-                false => self.expression(value_of(argument)),
+            if at.is_some_and(|at| (required..parameters.len()).contains(&at)) {
+                self.operand(value_of(argument), Check::Defined)
+            } else {
+                self.expression(value_of(argument))
             }
         }
     }
@@ -183,22 +190,27 @@ impl<'t, 'a> Finder<'t, 'a> {
     /// A filter binds more tightly than an operator, so a compound operand is checked in its parts.
     fn mark(&mut self, operand: &Expr<'_>, check: Check) {
         match operand {
-            Expr::BinOp(it) if matches!(it.op, BinOpKind::Add) && check != Check::Defined => {
-                self.mark(&it.left, check);
-                self.mark(&it.right, check);
+            Expr::BinOp(node) if matches!(node.op, BinOpKind::Add) && check != Check::Defined => {
+                self.mark(&node.left, check);
+                self.mark(&node.right, check);
             }
-            Expr::BinOp(it) if matches!(it.op, BinOpKind::ScOr | BinOpKind::ScAnd) => {
-                self.mark(&it.right, check);
+            Expr::BinOp(node) if matches!(node.op, BinOpKind::ScOr | BinOpKind::ScAnd) => {
+                self.mark(&node.right, check);
             }
-            Expr::IfExpr(it) => {
-                self.mark(&it.true_expr, check);
-                it.false_expr.iter().for_each(|it| self.mark(it, check));
+            Expr::IfExpr(node) => {
+                self.mark(&node.true_expr, check);
+                node.false_expr
+                    .iter()
+                    .for_each(|otherwise| self.mark(otherwise, check));
             }
             // A filter is charged for the length of a string, which would triple the cost of `ns.text ~ more`.
             Expr::GetAttr(_) if check == Check::Complete => {}
             // Without parentheses, a filter would apply to the last item.
-            Expr::Tuple(it) => it.items.iter().for_each(|it| self.mark(it, Check::Defined)),
-            Expr::List(it) if it.as_const().is_some() => {}
+            Expr::Tuple(node) => node
+                .items
+                .iter()
+                .for_each(|item| self.mark(item, Check::Defined)),
+            Expr::List(node) if node.as_const().is_some() => {}
             Expr::Const(_)
             | Expr::BinOp(_)
             | Expr::Compare(_)

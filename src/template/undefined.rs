@@ -66,10 +66,11 @@ impl Undefined {
 
 /// Refuses an undefined value. The result of `a if false` is accepted, as everywhere in Jinja2.
 pub(super) fn defined(state: &State<'_, '_>, value: &Value) -> Result<(), Error> {
-    match value.is_undefined() {
+    if value.is_undefined() {
         // The engine's own check tells the two apart, and records the expression that was undefined.
-        true => minijinja::filters::bool(state, value).map(drop),
-        false => Ok(()),
+        minijinja::filters::bool(state, value).map(drop)
+    } else {
+        Ok(())
     }
 }
 

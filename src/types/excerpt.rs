@@ -40,7 +40,9 @@ static HARMLESS: LazyLock<Option<Regex>> = LazyLock::new(|| {
 });
 
 fn matches(pattern: &Option<Regex>, line: &str) -> bool {
-    pattern.as_ref().is_some_and(|it| it.is_match(line))
+    pattern
+        .as_ref()
+        .is_some_and(|pattern| pattern.is_match(line))
 }
 
 /// Whether the line has the form of an error message.
@@ -76,7 +78,11 @@ pub(crate) fn excerpt(lines: &[String], limit: usize) -> Vec<String> {
 
 /// The number of lines and gaps, if the last line is kept.
 fn length(kept: &BTreeSet<usize>) -> usize {
-    let follows_gap = |index: &&usize| index.checked_sub(1).is_some_and(|it| !kept.contains(&it));
+    let follows_gap = |index: &&usize| {
+        index
+            .checked_sub(1)
+            .is_some_and(|previous| !kept.contains(&previous))
+    };
     kept.len() + kept.iter().filter(follows_gap).count()
 }
 
@@ -102,7 +108,7 @@ fn by_importance(lines: &[String]) -> Vec<usize> {
     let headings = distinct(lines, |line| line.starts_with('[') && line.ends_with(":]"));
     let from_end = || (0..lines.len()).rev();
 
-    let mut order = Vec::from_iter(from_end().take(1));
+    let mut order: Vec<_> = from_end().take(1).collect();
     // The line before a heading ends another output.
     order.extend((headings.iter().take(4)).flat_map(|at| [*at, at.saturating_sub(1)]));
     order.extend(from_both_ends(&errors).take(2));

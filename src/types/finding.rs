@@ -151,7 +151,9 @@ impl Finding {
     /// Starts the message with the service and the machine, for output outside that machine's row.
     pub fn with_subject(mut self) -> Self {
         let service = self.service.iter().map(ServiceName::as_str);
-        let names = Vec::from_iter(service.chain(self.node.iter().map(NodeName::as_str)));
+        let names: Vec<_> = service
+            .chain(self.node.iter().map(NodeName::as_str))
+            .collect();
         self.message = format!("{}: {}", names.join(" on "), self.message);
         self
     }
@@ -160,6 +162,8 @@ impl Finding {
 impl Display for Finding {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.message)?;
-        self.remedy.iter().try_for_each(|it| write!(f, "; {it}"))
+        self.remedy
+            .iter()
+            .try_for_each(|remedy| write!(f, "; {remedy}"))
     }
 }

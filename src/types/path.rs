@@ -58,9 +58,10 @@ fn is_plain(path: &[u8]) -> bool {
 }
 
 fn check(relative: &str) -> Result<(), PathError> {
-    match is_plain(relative.as_bytes()) {
-        true => Ok(()),
-        false => check_components(relative),
+    if is_plain(relative.as_bytes()) {
+        Ok(())
+    } else {
+        check_components(relative)
     }
 }
 

@@ -172,9 +172,10 @@ impl Settings {
     /// none, all inconsistencies. A manually configured daemon tolerates inconsistencies.
     pub fn undeclarable(&self) -> Vec<SettingsError> {
         let fatal_errors = self.fatal_errors();
-        match fatal_errors.is_empty() {
-            true => self.inconsistencies(),
-            false => fatal_errors,
+        if fatal_errors.is_empty() {
+            self.inconsistencies()
+        } else {
+            fatal_errors
         }
     }
 

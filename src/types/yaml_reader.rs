@@ -213,9 +213,10 @@ pub(crate) fn read_as(text: &str, dialect: Dialect) -> Result<Data, SyntaxError>
                     depth: done.before.depth + 1,
                 };
                 total.values += 1;
-                let value = match done.is_map {
-                    true => merged(done.items).map_err(error)?,
-                    false => Data::List(done.items),
+                let value = if done.is_map {
+                    merged(done.items).map_err(error)?
+                } else {
+                    Data::List(done.items)
                 };
                 (tagged(done.tag, value), done.anchor, size)
             }

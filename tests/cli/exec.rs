@@ -197,8 +197,10 @@ const AWKWARD_SECRET: &str = "Qx7+Zk9/Wm2 Jv4'Hb8\"Tn3\\Rd6$Lp5`Cg1<Fy0&Ks2é~~~
 fn printed_forms(secret: &str, value: &str, expressions: &[&str]) -> Vec<String> {
     let templates = expressions
         .iter()
-        .map(|it| format!("{{{{ ({it}) | trim }}}}"));
-    let templates = Vec::from_iter(templates.map(|it| it.replace("SECRET", "secrets.mail")));
+        .map(|expression| format!("{{{{ ({expression}) | trim }}}}"));
+    let templates: Vec<_> = templates
+        .map(|template| template.replace("SECRET", "secrets.mail"))
+        .collect();
     let mut lines = "files = [{ path = 'forms', template = 'forms.j2' }]\n".to_owned();
     for (number, template) in templates.iter().enumerate() {
         lines += &format!("env.V{number} = {}\n", serde_json::json!(template));
@@ -219,7 +221,7 @@ fn printed_forms(secret: &str, value: &str, expressions: &[&str]) -> Vec<String>
     ];
     let output = bench.grid(&cat).exits(0);
     let output = String::from_utf8_lossy(output.raw());
-    Vec::from_iter(output.lines().map(str::to_owned))
+    output.lines().map(str::to_owned).collect()
 }
 
 #[test]
@@ -286,7 +288,7 @@ fn a_secret_with_a_tab_is_redacted_in_a_push() {
 #[test]
 fn overlapping_secrets_are_redacted_together() {
     let secrets =
-        ["abcd-efgh", "efgh-ijkl"].map(|it| grid::testing::types::Secret::new(it.to_owned()));
+        ["abcd-efgh", "efgh-ijkl"].map(|text| grid::testing::types::Secret::new(text.to_owned()));
     let secrets = grid::testing::delivery::Secrets::new(secrets);
     assert_eq!(
         secrets.redact("é abcd-efgh-ijkl é".to_owned()),

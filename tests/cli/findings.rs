@@ -23,7 +23,10 @@ fn json(bench: &Bench, arguments: &[&str]) -> Value {
 pub fn assert_probe_finds(bench: &Bench, severity: &str, kind: &str, text: &str) -> Value {
     let probe = |format| bench.grid(&["status", "--probe", "--format", format]).all();
     for format in ["plain", "overview"] {
-        let output = Vec::from_iter(probe(format).split_whitespace()).join(" ");
+        let output = probe(format)
+            .split_whitespace()
+            .collect::<Vec<_>>()
+            .join(" ");
         assert!(output.contains(text), "{output}");
     }
     let (metrics, labels) = (
@@ -80,7 +83,7 @@ fn the_warnings_of_a_push_reach_its_json_and_its_summary() {
     );
 
     let output = second.grid(&["push", "box"]).exits(0).stdout();
-    let summary = Vec::from_iter(output.lines().rev().take(3));
+    let summary: Vec<_> = output.lines().rev().take(3).collect();
     assert!(
         summary[1].starts_with("warning: ") && summary[1].contains("uploads"),
         "{output}"

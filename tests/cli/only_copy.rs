@@ -5,11 +5,10 @@ use crate::support::{Bench, one_service};
 #[test]
 fn raw_output_is_unchanged_and_altered_output_is_reported() {
     let bench = one_service("");
-    let bytes = Vec::from_iter(
-        (0..300_000_u32)
-            .map(|n| (n * 7 % 251) as u8)
-            .chain([b'x'; 70_000]),
-    );
+    let bytes: Vec<_> = (0..300_000_u32)
+        .map(|n| (n * 7 % 251) as u8)
+        .chain([b'x'; 70_000])
+        .collect();
     std::fs::write(bench.path("dump"), &bytes).unwrap();
     let script = format!(
         "cat {}; echo warning >&2; exit $0",

@@ -100,7 +100,7 @@ fn a_failed_restore_or_backup_prints_one_json_document() {
         ("restore other damaged.age", 2, "other"),
         ("backup app app.age", 1, "failed to back up app"),
     ] {
-        let arguments = Vec::from_iter(command.split(' ').chain(["--json", "--yes"]));
+        let arguments: Vec<_> = command.split(' ').chain(["--json", "--yes"]).collect();
         let seen = bench.grid(&arguments).exits(exit).prints("error:");
         let document: serde_json::Value = serde_json::from_slice(seen.raw()).unwrap();
         assert!(

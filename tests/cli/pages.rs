@@ -36,7 +36,11 @@ fn assert_pages(variables: &[(&str, &str)], cases: &[(&str, &str)]) {
     std::thread::spawn(move || {
         for mut client in listener.incoming().flatten() {
             let lines = BufReader::new(&client).lines().map_while(Result::ok);
-            let response = respond(&Vec::from_iter(lines.take_while(|line| !line.is_empty())));
+            let response = respond(
+                &lines
+                    .take_while(|line| !line.is_empty())
+                    .collect::<Vec<_>>(),
+            );
             if !response.is_empty() {
                 drop(write!(client, "HTTP/1.1 {response}\r\n\r\nbody"));
             }

@@ -27,7 +27,7 @@ fn delivered(bench: &Bench) -> Vec<String> {
             .unwrap()
             .to_owned()
     });
-    BTreeSet::from_iter(paths).into_iter().collect()
+    paths.collect::<BTreeSet<_>>().into_iter().collect()
 }
 
 #[test]
@@ -245,15 +245,14 @@ fn the_patterns_for_ignored_committed_files_send_or_skip_exactly_those() {
     git("mv git .git");
     let (warning, declaration) = (push(), bench.read("mesh.toml"));
     assert_eq!(delivered(&bench), ["index.html"]);
-    let advice = Vec::from_iter(
-        warning
-            .split("with `")
-            .skip(1)
-            .filter_map(|rest| rest.split('`').next()),
-    );
-    let with_committed = BTreeSet::from_iter(committed.into_iter().chain(["index.html"]));
+    let advice: Vec<_> = warning
+        .split("with `")
+        .skip(1)
+        .filter_map(|rest| rest.split('`').next())
+        .collect();
+    let with_committed: BTreeSet<_> = committed.into_iter().chain(["index.html"]).collect();
     for (patterns, files) in [
-        (advice[0], Vec::from_iter(with_committed)),
+        (advice[0], with_committed.into_iter().collect::<Vec<_>>()),
         (advice[1], vec!["index.html"]),
     ] {
         bench.file(

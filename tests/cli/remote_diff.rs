@@ -311,9 +311,12 @@ fn installed_files_are_read_only_through_links_of_root() {
 fn the_content_of_many_edited_files_is_limited() {
     slow!();
     let paths: Vec<String> = (0..102).map(|n| format!("f{n}")).collect();
-    let bench = with_tree(&Vec::from_iter(
-        paths.iter().map(|path| (path.as_str(), "a\n")),
-    ));
+    let bench = with_tree(
+        &paths
+            .iter()
+            .map(|path| (path.as_str(), "a\n"))
+            .collect::<Vec<_>>(),
+    );
     paths.iter().for_each(|path| edit(&bench, path, "b\n"));
     let text = bench.grid(&["diff", "--remote"]).exits(0).stdout();
     assert_eq!(

@@ -28,9 +28,10 @@ fn is_run_under_a_shorter_name() -> bool {
     }
     let test = std::thread::current().name().unwrap().to_owned();
     let renamed = "echo runner-1 >/proc/sys/kernel/hostname && exec \"$0\" \"$@\"";
-    let anybody: &[&str] = match rustix::process::geteuid().is_root() {
-        true => &[],
-        false => &["--user", "--map-root-user"],
+    let anybody: &[&str] = if rustix::process::geteuid().is_root() {
+        &[]
+    } else {
+        &["--user", "--map-root-user"]
     };
     let status = std::process::Command::new("unshare")
         .args(anybody)

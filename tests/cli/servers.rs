@@ -47,7 +47,9 @@ fn more_than_five_balancers_get_a_warning_only_with_lets_encrypt() {
 #[test]
 fn more_than_fifty_orders_within_a_domain_get_a_warning() {
     let check = |count: usize, parent: &str| {
-        let domains = Vec::from_iter((0..count).map(|number| format!("site{number}.{parent}")));
+        let domains: Vec<_> = (0..count)
+            .map(|number| format!("site{number}.{parent}"))
+            .collect();
         check_sites(5, &domains, "email = 'ops@shop.example'")
     };
     assert!(check(11, "shop.example").contains("55 certificates within shop.example"));

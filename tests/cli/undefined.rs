@@ -79,7 +79,7 @@ fn every_filter_and_test_refuses_an_undefined_value() {
     // The result is not printed, since that would hide a filter that passes the value on.
     let templates: Vec<String> = filters
         .chain(tests)
-        .map(|it| format!("{{% set unused = {it} %}}"))
+        .map(|call| format!("{{% set unused = {call} %}}"))
         .collect();
     assert_typo_is_named(&templates);
 }
@@ -126,7 +126,9 @@ fn containers_attributes_methods_and_operators_refuse_an_undefined_value() {
         "vars.ports[node.typo] | default(80)",
         "'abc'[typo:]",
     ];
-    let mut templates = expressions.map(|it| format!("{{{{ {it} }}}}")).to_vec();
+    let mut templates = expressions
+        .map(|expression| format!("{{{{ {expression} }}}}"))
+        .to_vec();
     templates.extend(
         [
             "{% set own = {'a': 1} %}{{ own.typo | tojson }}",
@@ -207,8 +209,8 @@ fn an_inserted_check_does_not_move_the_reported_column() {
     for (header, place) in [("", "0.j2:1:"), ("#jinja2: trim_blocks: True\n", "0.j2:2:")] {
         let bench = mesh(&[format!("{header}{line}")]);
         let output = bench.grid(&["check"]).exits(3).prints(place).stderr();
-        let carets = output.lines().find(|it| it.contains('^')).unwrap();
-        let quoted = output.lines().find(|it| it.contains(line)).unwrap();
+        let carets = output.lines().find(|output| output.contains('^')).unwrap();
+        let quoted = output.lines().find(|output| output.contains(line)).unwrap();
         assert_eq!(carets.rfind('^'), quoted.rfind('o'), "{output}");
     }
 }

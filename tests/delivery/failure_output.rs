@@ -17,7 +17,7 @@ fn stored(lines: &[String]) -> Vec<String> {
 /// The names of the samples whose excerpt lacks the cause.
 fn misses(half: &str) -> Vec<String> {
     let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/failures");
-    let files = Vec::from_iter(fs::read_dir(directory.join(half)).unwrap());
+    let files: Vec<_> = fs::read_dir(directory.join(half)).unwrap().collect();
     assert_eq!(files.len(), 20);
     let mut misses = Vec::new();
     for file in files {
@@ -25,11 +25,11 @@ fn misses(half: &str) -> Vec<String> {
         let text = fs::read_to_string(file.path()).unwrap().replace('\t', " ");
         let (cause, output) = text.split_once('\n').unwrap();
         let lines = output.lines().filter(|line| !line.is_empty());
-        let lines = Vec::from_iter(lines.map(str::to_owned));
+        let lines: Vec<_> = lines.map(str::to_owned).collect();
         let shown = stored(&lines);
         assert!(shown.len() <= MAX_OUTPUT_LINES, "{shown:#?}");
         assert_eq!(shown.last(), lines.last());
-        assert_eq!(shown.iter().any(|it| it == GAP), shown != lines);
+        assert_eq!(shown.iter().any(|shown| shown == GAP), shown != lines);
         if !shown.iter().any(|line| line.contains(cause)) {
             misses.push(file.file_name().into_string().unwrap());
         }
@@ -58,15 +58,16 @@ fn an_error_between_long_progress_and_a_long_trace_is_shown_and_stored() {
     let failure = bed.refused(&[service("app").command("test", script)]);
     let shown = &failure.output;
     assert!(shown.len() <= MAX_OUTPUT_LINES, "{shown:#?}");
-    let error = shown.iter().position(|it| it.starts_with("ERROR: column"));
+    let error = shown
+        .iter()
+        .position(|shown| shown.starts_with("ERROR: column"));
     let (before, after) = shown.split_at(error.unwrap());
     assert_eq!(before, [GAP, "applied migration 3000"]);
     assert_eq!(after[1], "    at frame (file:1)");
     assert!(after.iter().any(|line| line == GAP), "{shown:#?}");
     assert_eq!(after.last().unwrap(), "    at frame (file:200)");
     assert_eq!(&stored(shown), shown);
-    let is_frame =
-        |it: &&Progress| matches!(it, Progress::Output { line, .. } if line.contains("frame"));
+    let is_frame = |progress: &&Progress| matches!(progress, Progress::Output { line, .. } if line.contains("frame"));
     assert_eq!(bed.progress.iter().filter(is_frame).count(), 200);
 }
 
@@ -92,17 +93,24 @@ fn noisy_commands_that_succeed_cost_no_note() {
     let mut bed = Bed::new(Shell::Dash);
     let (noise, note) = ("seq -f %0400g 300", "echo 'grid-note: warning: look'");
     let names = ["a", "b", "c", "d", "e", "f", "g", "h", "i", "j", "k", "l"];
-    let mut all = Vec::from_iter(names.map(|name| service(name).command("apply", noise)));
+    let mut all: Vec<_> = names
+        .map(|name| service(name).command("apply", noise))
+        .into_iter()
+        .collect();
     all[9] = service("j").command("apply", format!("{note}; {noise}"));
     // The budget of the send has ended by then.
     all.push(service("z").command("apply", format!("{note}; echo done")));
     bed.applied(&all);
-    let lines = Vec::from_iter(bed.progress.iter().filter_map(|it| match it {
-        Progress::Output { service, line } if !line.starts_with(['0', '[']) => {
-            Some(format!("{service} {line}"))
-        }
-        _ => None,
-    }));
+    let lines: Vec<_> = bed
+        .progress
+        .iter()
+        .filter_map(|progress| match progress {
+            Progress::Output { service, line } if !line.starts_with(['0', '[']) => {
+                Some(format!("{service} {line}"))
+            }
+            _ => None,
+        })
+        .collect();
     let notes = ["j", "z"].map(|name| format!("{name} grid-note: warning: look"));
     assert_eq!(lines, notes);
 }

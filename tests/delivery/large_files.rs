@@ -76,7 +76,7 @@ impl ModelServer {
         let changed = || {
             self.source()
                 .metadata()
-                .map(|it| (it.ctime(), it.ctime_nsec()))
+                .map(|metadata| (metadata.ctime(), metadata.ctime_nsec()))
                 .unwrap()
         };
         let before = changed();

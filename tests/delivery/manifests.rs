@@ -159,7 +159,9 @@ fn certificate_end(bench: &Bench) -> String {
     let status = bench.grid(&["status", "--json"]).exits(0);
     let status = String::from_utf8_lossy(status.raw());
     let dates = regex::Regex::new(r#""expires": ?"([\d-]+)""#).unwrap();
-    let dates = dates.captures_iter(&status).map(|it| it[1].to_owned());
+    let dates = dates
+        .captures_iter(&status)
+        .map(|captures| captures[1].to_owned());
     dates.min().unwrap()
 }
 

@@ -88,9 +88,10 @@ fn tampered(
     how: &str,
     is_reverted: bool,
 ) -> bool {
-    let (before, after) = match bench.read("mesh.toml").contains("\"older\"") {
-        true => ("older", "newer"),
-        false => ("newer", "older"),
+    let (before, after) = if bench.read("mesh.toml").contains("\"older\"") {
+        ("older", "newer")
+    } else {
+        ("newer", "older")
     };
     let quoted = |name: &str| format!("{name:?}");
     bench.edit(&quoted(before), &quoted(after));

@@ -113,7 +113,10 @@ fn a_probe_names_an_unknown_host_key_before_the_waiting_accounts() {
     let (_, text) = details("--format=plain");
     let hint = text.lines().find(|line| line.starts_with("next: "));
     let command = hint.and_then(|hint| hint.split_once("`grid trust ")?.1.split_once('`'));
-    let arguments = Vec::from_iter(["trust"].into_iter().chain(command.unwrap().0.split(' ')));
+    let arguments: Vec<_> = ["trust"]
+        .into_iter()
+        .chain(command.unwrap().0.split(' '))
+        .collect();
     bench.grid(&arguments).exits(0);
     assert!(!details("--format=plain").0);
 }
@@ -152,7 +155,9 @@ fn end_of_input_declines_a_key_and_ends_the_line() {
     require!("root", "sshd", "python3");
     let mesh = Mesh::new();
     let text = mesh.run(&["push", "--all"], &["\x04"; 2], 4);
-    let questions = text.lines().filter(|it| it.trim_end().ends_with("[y/N]"));
+    let questions = text
+        .lines()
+        .filter(|line| line.trim_end().ends_with("[y/N]"));
     assert_eq!(questions.count(), 2, "{text}");
     assert_eq!(mesh.sshd.logins(), 0);
 }

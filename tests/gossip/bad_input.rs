@@ -46,7 +46,7 @@ fn every_truncated_or_altered_datagram_is_counted_and_gets_no_reply() {
     }
     network.inject(1, 0, &[0; MAX_DATAGRAM_BYTES + 1]);
     assert_eq!(
-        Vec::from_iter(network.nodes[0].take_dropped().iter()),
+        network.nodes[0].take_dropped().iter().collect::<Vec<_>>(),
         [
             (DropReason::Truncated, 37),
             (DropReason::TooLarge, 1),
@@ -96,7 +96,7 @@ fn a_join_flood_is_counted_and_adds_no_state() {
     }
     let node = &mut network.nodes[0];
     assert_eq!(
-        Vec::from_iter(node.take_dropped().iter()),
+        node.take_dropped().iter().collect::<Vec<_>>(),
         [
             (DropReason::UnknownSite, 1000),
             (DropReason::RateLimited, 999)

@@ -173,9 +173,10 @@ impl Machines {
                 if peer == site || other.release.is_none() {
                     continue;
                 }
-                let is_admitted = match self.by_spiffe {
-                    true => other.trusts(&machine.issuer()),
-                    false => other.admits(site).contains(&pin),
+                let is_admitted = if self.by_spiffe {
+                    other.trusts(&machine.issuer())
+                } else {
+                    other.admits(site).contains(&pin)
                 };
                 if !is_admitted {
                     let wrong = format!("{peer} refuses identity {number} of {site}");

@@ -32,7 +32,7 @@ fn pushed(sites: &[&str], more: &str) -> Bench {
 
 fn run(bench: &Bench, command: &str, exit: i32) -> String {
     bench
-        .grid(&Vec::from_iter(command.split(' ')))
+        .grid(&command.split(' ').collect::<Vec<_>>())
         .exits(exit)
         .all()
 }
@@ -55,7 +55,7 @@ fn assert_no_gap(bench: &Bench) {
     let mut sites = BTreeMap::new();
     for line in log.lines() {
         let (site, keys) = line.split_once(' ').unwrap();
-        sites.insert(site, Vec::from_iter(keys.split(' ')));
+        sites.insert(site, keys.split(' ').collect::<Vec<_>>());
         for sender in sites.values() {
             assert!(
                 sites.values().all(|keys| keys.contains(&sender[0])),
@@ -128,7 +128,7 @@ fn a_rotation_waits_for_confirmation_that_manifests_were_applied() {
             serde_yaml_ng::from_str(text.rsplit("\n---\n").next().unwrap()).unwrap();
         assert_eq!(
             secret["data"],
-            serde_json::json!(BTreeMap::from_iter(entries.iter().copied()))
+            serde_json::json!(entries.iter().copied().collect::<BTreeMap<_, _>>())
         );
         assert!(
             bench

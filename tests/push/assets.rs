@@ -138,7 +138,10 @@ fn a_version_gets_no_sprockets_manifest_of_another() {
     bench.file("version", "v2");
     push(&bench).exits(0);
     let manifests = bench.path("machines/web1/current/services/app/static/.sprockets-*");
-    let found = Vec::from_iter(glob::glob(manifests.to_str().unwrap()).unwrap().flatten());
+    let found: Vec<_> = glob::glob(manifests.to_str().unwrap())
+        .unwrap()
+        .flatten()
+        .collect();
     assert_eq!(
         found,
         [manifests.with_file_name(".sprockets-manifest-v2web1.json")]

@@ -26,19 +26,26 @@ fn path_to_push(path: &str) -> String {
 
 fn without_comments_and_tests(source: &str) -> String {
     let code = source.split("#[cfg(test)]\nmod tests").next().unwrap();
-    let lines = code.lines().filter(|it| !it.trim_start().starts_with("//"));
-    Vec::from_iter(lines).join("\n")
+    let lines = code
+        .lines()
+        .filter(|line| !line.trim_start().starts_with("//"));
+    lines.collect::<Vec<_>>().join("\n")
 }
 
 /// The first group of each match.
 fn find<'a>(pattern: &Regex, text: &'a str) -> Vec<&'a str> {
     let matches = pattern.captures_iter(text);
-    matches.map(|it| it.get(1).unwrap().as_str()).collect()
+    matches
+        .map(|captures| captures.get(1).unwrap().as_str())
+        .collect()
 }
 
 /// The concerns behind each name that can follow `crate::push::`.
 fn exports(files: &Files) -> BTreeMap<&str, &str> {
-    let mut exports = BTreeMap::from_iter(files.keys().map(|it| (concern_of(it), concern_of(it))));
+    let mut exports: BTreeMap<_, _> = files
+        .keys()
+        .map(|file| (concern_of(file), concern_of(file)))
+        .collect();
     let import = Regex::new(r"use (\w+)(::[^;]*;)").unwrap();
     let item = Regex::new(r"(\w+)\s*[,};]").unwrap();
     for found in import.captures_iter(&files["mod.rs"]) {
@@ -57,10 +64,13 @@ fn extension_methods(files: &Files) -> BTreeMap<&str, BTreeSet<&str>> {
     let method = Regex::new(r"(?m)^    pub(?:\(in crate::push\)|\(crate\))? fn (\w+)").unwrap();
     let in_parent = Regex::new(r"(?m)^    pub\(super\) fn (\w+)").unwrap();
     let definition = Regex::new(r"struct (\w+)").unwrap();
-    let types = BTreeSet::from_iter(files.iter().flat_map(|(path, code)| {
-        let names = find(&definition, code).into_iter();
-        names.map(|name| (concern_of(path), name))
-    }));
+    let types: BTreeSet<_> = files
+        .iter()
+        .flat_map(|(path, code)| {
+            let names = find(&definition, code).into_iter();
+            names.map(|name| (concern_of(path), name))
+        })
+        .collect();
     let mut methods = BTreeMap::<_, BTreeSet<_>>::new();
     for (path, code) in files {
         for found in block.captures_iter(code) {
@@ -110,7 +120,7 @@ fn mutual_pairs(files: &Files) -> BTreeMap<(&str, &str), BTreeSet<String>> {
                 code.contains(&format!(".{name}(")) || code.contains(&format!("Self::{name}"));
             let owners = methods
                 .get(name)
-                .filter(|it| is_called && !it.contains(own));
+                .filter(|owners| is_called && !owners.contains(own));
             for &other in owners.into_iter().flatten() {
                 add(other, format!("calls {name}"));
             }
@@ -138,7 +148,7 @@ fn no_new_pair_of_concerns_depends_on_each_other() {
     let mut files = Files::new();
     for entry in walkdir::WalkDir::new(&root) {
         let path = entry.unwrap().into_path();
-        if path.extension().is_some_and(|it| it == "rs") {
+        if path.extension().is_some_and(|extension| extension == "rs") {
             let name = path.strip_prefix(&root).unwrap().to_str().unwrap();
             let code = without_comments_and_tests(&fs::read_to_string(&path).unwrap());
             files.insert(name.to_owned(), code);

@@ -70,7 +70,7 @@ fn deployed() -> Bench {
 pub fn log(bench: &Bench) -> String {
     let text = bench.read("log");
     bench.file("log", "");
-    Vec::from_iter(text.lines()).join(", ")
+    text.lines().collect::<Vec<_>>().join(", ")
 }
 
 pub fn wait_until(condition: impl Fn() -> bool) {
@@ -189,7 +189,7 @@ fn a_failing_balancer_halts_the_rollout_but_not_a_cut_or_a_revocation() {
         .prints("rollout of app halted");
     assert_eq!(log(&bench), "enable web1");
     let sorted_log = || {
-        let mut lines = Vec::from_iter(log(&bench).split(", ").map(str::to_owned));
+        let mut lines: Vec<_> = log(&bench).split(", ").map(str::to_owned).collect();
         lines.sort();
         lines
     };
@@ -349,7 +349,9 @@ fn the_plan_shows_that_drained_machines_go_one_after_the_other() {
         .prints("web2 (after the others, so that app keeps serving)");
     let plan = document(&bench, &["plan"]);
     let sends = plan["rounds"][0]["sends"].as_array().unwrap().iter();
-    let batches = Vec::from_iter(sends.map(|send| (send["node"].clone(), send["batch"].clone())));
+    let batches: Vec<_> = sends
+        .map(|send| (send["node"].clone(), send["batch"].clone()))
+        .collect();
     assert_eq!(json!(batches), json!([["web1", 0], ["web2", 1]]));
     push(&bench).exits(0);
     assert_eq!(

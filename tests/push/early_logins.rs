@@ -4,11 +4,10 @@ use crate::support::{Bench, one_service};
 
 /// The service's `steps` succeed only while the provider has loaded their account, and the code is not broken.
 fn with_local_provider(steps: &[&str]) -> Bench {
-    let keys = String::from_iter(
-        steps
-            .iter()
-            .map(|step| format!("{step} = ['sh', 'login']\n")),
-    );
+    let keys: String = steps
+        .iter()
+        .map(|step| format!("{step} = ['sh', 'login']\n"))
+        .collect();
     let bench = one_service(&format!(
         "consumes.db = {{ role = 'reader' }}\nfiles = [{{ path = 'login', source = 'login' }}]\n{keys}\
          [services.db]\nnode = 'm'\n\

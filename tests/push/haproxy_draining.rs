@@ -86,7 +86,7 @@ fn serve(bench: &Bench, name: &'static str) {
             let directory = directory.clone();
             std::thread::spawn(move || {
                 let lines = BufReader::new(&stream).lines().map_while(Result::ok);
-                let head = String::from_iter(lines.take_while(|line| !line.is_empty()));
+                let head: String = lines.take_while(|line| !line.is_empty()).collect();
                 if head.contains("/slow") {
                     std::fs::write(directory.join("slow"), "").unwrap();
                     wait_until(|| !directory.join("slow").exists());
@@ -142,7 +142,10 @@ impl Site {
     fn flags(&self) -> String {
         let state = self.admin("show servers state web");
         let flags = state.lines().skip(2);
-        Vec::from_iter(flags.filter_map(|line| line.split(' ').nth(6))).join(" ")
+        flags
+            .filter_map(|line| line.split(' ').nth(6))
+            .collect::<Vec<_>>()
+            .join(" ")
     }
 
     fn reloads(&self, cause: impl FnOnce()) {
@@ -307,7 +310,7 @@ fn every_machine_of_a_large_wave_is_drained_and_returned() {
     slow!();
     require!("haproxy", "perl");
     let more = (4..=7).map(|n| format!("web{n} = {{ root = 'machines/web{n}' }}\n"));
-    let nodes = format!("[nodes]\n{}", String::from_iter(more));
+    let nodes = format!("[nodes]\n{}", more.collect::<String>());
     let site = Site::new(str::to_owned);
     site.bench.edit("[nodes]\n", &nodes);
     site.bench.edit(
@@ -402,7 +405,7 @@ fn a_reload_gives_a_saved_server_its_new_port() {
     site.reloads(|| drop(push(&site.bench).exits(0)));
     let state = site.admin("show servers state web");
     let servers = state.lines().skip(2);
-    let ports = Vec::from_iter(servers.filter_map(|line| line.split(' ').nth(18)));
+    let ports: Vec<_> = servers.filter_map(|line| line.split(' ').nth(18)).collect();
     assert_eq!(ports, [new.as_str(); 3]);
     assert_eq!(site.flags(), "1 0 0");
 }
@@ -486,7 +489,9 @@ fn listen(
                     write!(
                         server,
                         "{}\r\n\r\n",
-                        String::from_iter(lines.take_while(|line| !line.is_empty()))
+                        lines
+                            .take_while(|line| !line.is_empty())
+                            .collect::<String>()
                     )?;
                     std::io::copy(&mut server, &mut stream).map(drop)
                 }
@@ -601,7 +606,10 @@ fn a_push_and_the_probe_fail_while_the_balancers_own_health_check_does() {
     // The status is unknown while the next check runs.
     let causes = ["L7STS 200", "L7STS"]
         .map(|check| format!("web/web1 is down: its health check fails ({check})"));
-    assert!(causes.iter().any(|it| output.contains(it)), "{output}");
+    assert!(
+        causes.iter().any(|cause| output.contains(cause)),
+        "{output}"
+    );
     bench
         .grid(&["status", "--probe", "--exit-code"])
         .exits(6)

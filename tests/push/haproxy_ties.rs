@@ -201,7 +201,7 @@ impl Balancer {
         for _ in 0..30 {
             assert_eq!(self.status("/broken"), "500");
         }
-        let open = Vec::from_iter((0..21).map(|_| self.send("/slow")));
+        let open: Vec<_> = (0..21).map(|_| self.send("/slow")).collect();
         wait_until(|| self.status("/busy") == "204");
         open
     }
@@ -311,14 +311,16 @@ fn a_single_failure_does_not_queue_a_burst_at_the_other_server() {
         // `hold` returns once a server has the request.
         let burst = || [(); 8].map(|()| balancer.hold());
         let (first, second): (Vec<_>, Vec<_>) =
-            (burst().into_iter()).partition(|it| it.server.ends_with("first"));
+            (burst().into_iter()).partition(|request| request.server.ends_with("first"));
         for (requests, failures) in [(first, shared_failures + 1), (second, shared_failures)] {
             for (index, request) in requests.into_iter().enumerate() {
                 request.answer(if index < failures { 500 } else { 404 });
             }
         }
         let open = burst();
-        let on_first = open.iter().filter(|it| it.server.ends_with("first"));
+        let on_first = open
+            .iter()
+            .filter(|request| request.server.ends_with("first"));
         assert_eq!(on_first.count(), 4);
     }
 }

@@ -89,7 +89,7 @@ impl Host {
     }
 
     fn grid(&self, command: &str) -> Seen {
-        self.0.grid(&Vec::from_iter(command.split(' ')))
+        self.0.grid(&command.split(' ').collect::<Vec<_>>())
     }
 
     fn push(&self) -> Seen {
@@ -118,7 +118,7 @@ impl Host {
     }
 
     fn is_open(&self, account: &str) -> bool {
-        self.0.read("accounts").lines().any(|it| it == account)
+        self.0.read("accounts").lines().any(|line| line == account)
     }
 }
 
@@ -130,69 +130,74 @@ const FAULTS: [Fault; 11] = [
     (
         "bad version",
         "",
-        |it| {
-            it.add("worker", "consumes = ['queue']");
-            it.push().exits(0);
-            it.release("worker", "bad");
+        |host| {
+            host.add("worker", "consumes = ['queue']");
+            host.push().exits(0);
+            host.release("worker", "bad");
         },
         4,
     ),
     (
         "dead, then edited",
         "",
-        |it| {
-            it.0.file("audit.dead", "");
-            it.release("audit", "2");
+        |host| {
+            host.0.file("audit.dead", "");
+            host.release("audit", "2");
         },
         4,
     ),
-    ("missing secret", "", |it| it.0.variables.clear(), 4),
+    ("missing secret", "", |host| host.0.variables.clear(), 4),
     (
         "bad version that starts first",
         "",
-        |it| it.release("billing", "bad"),
+        |host| host.release("billing", "bad"),
         4,
     ),
     (
         "bad version of the provider",
         "",
-        |it| it.release("queue", "bad"),
+        |host| host.release("queue", "bad"),
         4,
     ),
     (
         "new and failing",
         "",
-        |it| {
-            it.add("added", "consumes = ['queue']");
-            it.release("added", "bad");
+        |host| {
+            host.add("added", "consumes = ['queue']");
+            host.release("added", "bad");
         },
         4,
     ),
     (
         "failed build",
         "build = ['grep', '-v', 'bad', 'version']",
-        |it| it.release("billing", "bad"),
+        |host| host.release("billing", "bad"),
         4,
     ),
     (
         "failed migration",
         "migrate = ['grep', '-v', 'bad', 'version']",
-        |it| it.release("billing", "bad"),
+        |host| host.release("billing", "bad"),
         4,
     ),
     (
         "halted rollout",
         "rollout = { waves = [1] }",
-        |it| it.release("billing", "bad"),
+        |host| host.release("billing", "bad"),
         4,
     ),
-    ("dead, untouched", "", |it| it.0.file("billing.dead", ""), 0),
+    (
+        "dead, untouched",
+        "",
+        |host| host.0.file("billing.dead", ""),
+        0,
+    ),
     (
         "dead, then rotated",
         "",
-        |it| {
-            it.0.file("billing.dead", "");
-            it.grid("rotate queue/billing").exits(0);
+        |host| {
+            host.0.file("billing.dead", "");
+            host.grid("rotate queue/billing").exits(0);
         },
         4,
     ),
@@ -209,40 +214,40 @@ fn push_after(host: &Host, command: &str) -> Seen {
 const ACTIONS: [Action; 6] = [
     (
         "deploy",
-        |it| {
-            it.release("shop", "2");
-            it.push()
+        |host| {
+            host.release("shop", "2");
+            host.push()
         },
-        |it| it.running("shop") == "2 prod.shop.1",
+        |host| host.running("shop") == "2 prod.shop.1",
     ),
     (
         "rotate",
-        |it| push_after(it, "rotate queue/shop"),
-        |it| it.running("shop") == "2 prod.shop.2" && !it.is_open("prod.shop.1"),
+        |host| push_after(host, "rotate queue/shop"),
+        |host| host.running("shop") == "2 prod.shop.2" && !host.is_open("prod.shop.1"),
     ),
     (
         "rollback",
-        |it| it.grid("rollback shop"),
-        |it| it.running("shop") == "1 prod.shop.2",
+        |host| host.grid("rollback shop"),
+        |host| host.running("shop") == "1 prod.shop.2",
     ),
     (
         "cut",
-        |it| push_after(it, "rotate queue/shop --cut"),
-        |it| it.running("shop") == "1 prod.shop.3" && !it.is_open("prod.shop.2"),
+        |host| push_after(host, "rotate queue/shop --cut"),
+        |host| host.running("shop") == "1 prod.shop.3" && !host.is_open("prod.shop.2"),
     ),
     (
         "new consumer elsewhere",
-        |it| {
-            it.append(&service("remote", "consumes = ['queue']").replace("'m'", "'n'"));
-            it.release("remote", "1");
-            it.push()
+        |host| {
+            host.append(&service("remote", "consumes = ['queue']").replace("'m'", "'n'"));
+            host.release("remote", "1");
+            host.push()
         },
-        |it| it.running("remote") == "1 prod.remote.1",
+        |host| host.running("remote") == "1 prod.remote.1",
     ),
     (
         "revoke",
-        |it| push_after(it, "revoke queue/shop"),
-        |it| !it.is_open("prod.shop.3") && !it.0.path("m/current/services/shop").exists(),
+        |host| push_after(host, "revoke queue/shop"),
+        |host| !host.is_open("prod.shop.3") && !host.0.path("m/current/services/shop").exists(),
     ),
 ];
 
@@ -299,7 +304,7 @@ fn versions_that_first_failed_together_stay_together_and_get_new_accounts() {
     host.release("audit", "2");
     push_after(&host, "rotate --all --cut").exits(4);
     assert_eq!(
-        ["audit", "billing", "shop"].map(|it| host.running(it)),
+        ["audit", "billing", "shop"].map(|name| host.running(name)),
         ["2", "1 prod.billing.2", "1 prod.shop.2"]
     );
     host.grid("status").prints("failed at apply of billing");

@@ -58,7 +58,7 @@ fn expect(sites: &[Site], order: &str) {
                     };
                     format!("{}{unknown}{closed}", candidate["site"].as_str().unwrap())
                 });
-                (Vec::from_iter(words).join(" ") == order).then_some(())
+                (words.collect::<Vec<_>>().join(" ") == order).then_some(())
             },
         );
     }

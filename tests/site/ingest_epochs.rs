@@ -153,9 +153,10 @@ impl Process {
     /// An operator clears this process's evidence while the daemon runs.
     fn is_cleared(&mut self) {
         let epoch = self.said.last().unwrap().epoch;
-        let expected = match self.model.clear(epoch, 0).unwrap() {
-            true => ClearOutcome::Cleared,
-            false => ClearOutcome::NothingInForce,
+        let expected = if self.model.clear(epoch, 0).unwrap() {
+            ClearOutcome::Cleared
+        } else {
+            ClearOutcome::NothingInForce
         };
         let epoch = Epoch::from_bytes(epoch.to_be_bytes());
         let mut writer = Writer::new(FileStatusStore::new(&self.evidence));

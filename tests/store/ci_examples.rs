@@ -139,7 +139,9 @@ fn the_nightly_backup_never_deploys() {
     let gitlab = parse(&text.replace("# - if:", "- if:"));
     let conditions = |job: &str| {
         let rules = gitlab[job]["rules"].as_sequence().unwrap().iter();
-        Vec::from_iter(rules.map(|rule| rule["if"].as_str().unwrap()))
+        rules
+            .map(|rule| rule["if"].as_str().unwrap())
+            .collect::<Vec<_>>()
     };
     assert!(conditions("backup")[0].ends_with(r#"$GRID_TASK == "backup""#));
     for condition in conditions("push") {

@@ -168,7 +168,9 @@ fn collection_deletes_exactly_the_unused_contents(f: &Fixture) {
         assert!(store.contents(&all).unwrap().keys().eq(&kept), "{added}");
     };
     let mut store = f.writer();
-    store.commit(&Vec::from_iter((0..350).map(add))).unwrap();
+    store
+        .commit(&(0..350).map(add).collect::<Vec<_>>())
+        .unwrap();
     collect(&mut store, 390, 10..350);
     drop(store);
     let mut store = f.writer();

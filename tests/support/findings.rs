@@ -5,8 +5,10 @@ use serde_json::Value;
 #[track_caller]
 pub fn finding<'a>(document: &'a Value, kind: &str, text: &str) -> &'a Value {
     let mut all = document["findings"].as_array().into_iter().flatten();
-    all.find(|it| it["kind"] == kind && it["message"].as_str().unwrap().contains(text))
-        .unwrap_or_else(|| panic!("no {kind} with {text} in {document:#}"))
+    all.find(|finding| {
+        finding["kind"] == kind && finding["message"].as_str().unwrap().contains(text)
+    })
+    .unwrap_or_else(|| panic!("no {kind} with {text} in {document:#}"))
 }
 
 #[track_caller]

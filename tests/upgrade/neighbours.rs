@@ -62,5 +62,5 @@ fn recorded_digests_hide_no_change_and_left_files_stay() {
     let contents = left
         .lines()
         .map(|path| read(&format!("set-aside/model/{path}")));
-    assert_eq!(Vec::from_iter(contents), ["earlier"; 9]);
+    assert_eq!(contents.collect::<Vec<_>>(), ["earlier"; 9]);
 }

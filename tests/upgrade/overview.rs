@@ -5,7 +5,11 @@ use super::Fixture;
 fn overview(release: &str, directory: &str) -> String {
     let fixture = Fixture::unpack_at(release, &format!("/tmp/grid-upgrade-{directory}"));
     let shown = fixture.grid(&["status", "--format", "overview"]).stdout();
-    Vec::from_iter(shown.split(' ').filter(|word| !word.is_empty())).join(" ")
+    shown
+        .split(' ')
+        .filter(|word| !word.is_empty())
+        .collect::<Vec<_>>()
+        .join(" ")
 }
 
 #[test]

@@ -6,11 +6,10 @@ use super::Fixture;
 fn planned_restarts(fixture: &Fixture) -> Vec<String> {
     let plan = fixture.run(&["plan"]).stdout();
     let pattern = regex::Regex::new(r"restart ([-\w]+)").unwrap();
-    let mut names = Vec::from_iter(
-        pattern
-            .captures_iter(&plan)
-            .map(|found| found[1].to_owned()),
-    );
+    let mut names: Vec<_> = pattern
+        .captures_iter(&plan)
+        .map(|found| found[1].to_owned())
+        .collect();
     names.sort();
     names
 }

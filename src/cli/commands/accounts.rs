@@ -45,7 +45,8 @@ pub struct IssueArguments {
 fn access_parser() -> impl TypedValueParser<Value = Access> {
     PossibleValuesParser::new(Access::ALL.map(Access::name)).try_map(|name| {
         let mut all = Access::ALL.into_iter();
-        all.find(|it| it.name() == name).ok_or("unknown access")
+        all.find(|access| access.name() == name)
+            .ok_or("unknown access")
     })
 }
 
@@ -269,9 +270,10 @@ pub(super) fn usage_error(mesh: &Mesh, error: AccountError) -> CommandError {
         }
         AccountError::UnknownProvider(..) => return usage,
         AccountError::Provision(ProvisionError::Absent(id)) => {
-            match mesh.declares(&id.provider, &id.consumer) {
-                true => format!("`grid issue {id}` or the next push creates the account"),
-                false => format!("`{}` creates the account", issue_command(mesh, &id)),
+            if mesh.declares(&id.provider, &id.consumer) {
+                format!("`grid issue {id}` or the next push creates the account")
+            } else {
+                format!("`{}` creates the account", issue_command(mesh, &id))
             }
         }
         AccountError::Provision(ProvisionError::Revoked(id)) => {

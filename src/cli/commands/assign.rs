@@ -70,13 +70,14 @@ pub(super) fn assign(context: &mut Context, arguments: &AssignArguments) -> crat
     let nodes = nodes_of(mesh, &service);
     let is_unchanged = writing.loaded.digest == digest_before;
     let minted = accounts::mint_for(mesh, &mut writing.state, &service, &nodes);
-    let mut changed = vec![match is_unchanged {
-        true => Changed::AlreadyAssigned { service, nodes },
-        false => Changed::Assigned {
+    let mut changed = vec![if is_unchanged {
+        Changed::AlreadyAssigned { service, nodes }
+    } else {
+        Changed::Assigned {
             service,
             taken_from: before.difference(&nodes).cloned().collect(),
             nodes,
-        },
+        }
     }];
     let changes = accounts::changes(&writing.state, minted.iter());
     let accounts = minted
@@ -130,24 +131,26 @@ fn extra_arguments_error(
     let nodes = nodes_of(&loaded.mesh, service);
     if nodes.is_disjoint(&named) {
         let error = CommandError::usage(format!("{service} is not on {}", list(&named)));
-        return Ok(error.hint(match nodes.is_empty() {
-            true => format!("{service} is not assigned to any machine"),
-            false => format!(
+        return Ok(error.hint(if nodes.is_empty() {
+            format!("{service} is not assigned to any machine")
+        } else {
+            format!(
                 "{service} is on {}: `grid unassign {service}` removes it",
                 list(&nodes)
-            ),
+            )
         }));
     }
     let remaining: Vec<&str> = nodes.difference(&named).map(NodeName::as_str).collect();
     let error = CommandError::usage(
         "`grid unassign` takes no machine names: it removes a service from all machines",
     );
-    Ok(error.hint(match remaining.is_empty() {
-        true => format!("run `grid unassign {service}`"),
-        false => format!(
+    Ok(error.hint(if remaining.is_empty() {
+        format!("run `grid unassign {service}`")
+    } else {
+        format!(
             "`grid assign {service} {}` keeps it only on those machines",
             remaining.join(" ")
-        ),
+        )
     }))
 }
 
@@ -159,12 +162,13 @@ fn check_declared(mesh: &Mesh, service: &ServiceName) -> Result<(), CommandError
         service.as_str(),
         mesh.services.keys().map(ServiceName::as_str),
     );
-    let hint = nearest.is_none().then(|| match mesh.services.is_empty() {
-        true => format!("`[services.{service}]` in mesh.toml declares it"),
-        false => format!(
+    let hint = nearest.is_none().then(|| if mesh.services.is_empty() {
+        format!("`[services.{service}]` in mesh.toml declares it")
+    } else {
+        format!(
             "the services of this mesh: {}; `[services.{service}]` in mesh.toml declares another",
             short_list(mesh.services.keys())
-        ),
+        )
     });
     let name = service.clone();
     let error = EditError::UnknownService { name, nearest }.into();

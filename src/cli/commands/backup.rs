@@ -169,11 +169,10 @@ fn save_mesh(
     let (storage, parent) = backup_path::directory(&context.ui, parent)?;
     let (loaded, state) = (&reading.loaded, &reading.state);
     let names = services_with_data(loaded, state);
-    let services = Vec::from_iter(
-        names
-            .into_iter()
-            .filter_map(|name| loaded.mesh.services.get(name)),
-    );
+    let services: Vec<_> = names
+        .into_iter()
+        .filter_map(|name| loaded.mesh.services.get(name))
+        .collect();
     let (directory, mut view) = with_backup(context, reading, arguments, &services, |backup| {
         let saved = backup.save_mesh(&storage, &parent, arguments.accept_empty);
         saved.map_err(failure)

@@ -90,13 +90,15 @@ pub(super) fn report(
     hints.extend(moved_provider_hints(&world, &changed));
     let closed =
         issued(&changed).filter_map(|id| closed_account_note(mesh, &state.provisions, &id));
-    let closed = Vec::from_iter(closed);
+    let closed: Vec<_> = closed.collect();
     let opens_nothing = !closed.is_empty() && closed.len() == changed.len();
     hints.extend(closed);
-    let shared = Vec::from_iter(issued(&changed).filter_map(|id| {
-        let shared = shared_database(mesh, &state.provisions, &id.provider, &id.consumer)?;
-        Some(Line::note(format!("{id} gets {shared}")))
-    }));
+    let shared: Vec<_> = issued(&changed)
+        .filter_map(|id| {
+            let shared = shared_database(mesh, &state.provisions, &id.provider, &id.consumer)?;
+            Some(Line::note(format!("{id} gets {shared}")))
+        })
+        .collect();
     let comes = deferred(&survey, &changed, &behind);
     let uncertain = survey.iter().filter(|(node, summary)| {
         behind.contains(*node) && summary.reasons.contains(&Reason::Uncertain)
@@ -249,12 +251,12 @@ fn conclude(context: &mut Context, view: &ChangeView, missing: Option<&str>) -> 
     }
     show(context, view, missing)?;
     if !view.behind.is_empty() {
-        context.ui.hint(match view.is_no_change() {
-            _ if missing.is_some() => {
-                "run `grid push --behind` from a checkout that has all sources"
-            }
-            true => "`grid push --behind` sends to every machine that is behind",
-            false => "deploy the change with `grid push --behind`",
+        context.ui.hint(if missing.is_some() {
+            "run `grid push --behind` from a checkout that has all sources"
+        } else if view.is_no_change() {
+            "`grid push --behind` sends to every machine that is behind"
+        } else {
+            "deploy the change with `grid push --behind`"
         });
     }
     Ok(Exit::Done)
@@ -273,9 +275,10 @@ fn show(
     if let Some(cause) = missing {
         lines.push(Line::of(unknown_behind(cause)));
     } else if !view.behind.is_empty() {
-        let since = match view.is_no_change() {
-            true => "nothing was changed; behind as before",
-            false => "behind now",
+        let since = if view.is_no_change() {
+            "nothing was changed; behind as before"
+        } else {
+            "behind now"
         };
         let mut text = format!("{since}: {}", list(&view.behind));
         for (node, services) in &view.comes {

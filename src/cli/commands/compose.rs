@@ -118,9 +118,10 @@ fn compose(
             show(context, &bundle)?;
             continue;
         };
-        let out = match arguments.node.starts_with('@') {
-            true => out.join(node.as_str()),
-            false => out.clone(),
+        let out = if arguments.node.starts_with('@') {
+            out.join(node.as_str())
+        } else {
+            out.clone()
         };
         let store = store.as_mut().map(|store| &mut **store as &mut dyn Store);
         let written = write(&out, &bundle, secrets.as_ref(), store)?;

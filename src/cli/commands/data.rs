@@ -28,11 +28,12 @@ pub(super) fn choose<'a>(
     nodes: &[String],
 ) -> Result<(&'a Service, BTreeSet<NodeName>), CommandError> {
     let (service, nodes) = context.choose_service(directory, &loaded.mesh, name, nodes)?;
-    match data::has_data(service) {
-        true => Ok((service, nodes)),
-        false => Err(CommandError::usage(format!(
+    if data::has_data(service) {
+        Ok((service, nodes))
+    } else {
+        Err(CommandError::usage(format!(
             "grid cannot copy the data of {name}: it has no `persist`, and provides neither PostgreSQL nor MySQL, nor Redis with `data = true`"
-        ))),
+        )))
     }
 }
 
@@ -128,9 +129,10 @@ pub(super) fn report_problems(context: &mut Context, problems: &[DataFailure]) -
     for problem in problems {
         context.ui.error(&CommandError::failed(&problem.message));
     }
-    match problems.is_empty() {
-        true => Exit::Done,
-        false => Exit::Incomplete,
+    if problems.is_empty() {
+        Exit::Done
+    } else {
+        Exit::Incomplete
     }
 }
 
@@ -155,9 +157,10 @@ pub(super) fn with_json_failure<V: serde::Serialize>(
 /// The data is intact, so neither a restore nor `--accept-data` is called for.
 pub(super) fn stopped_move_hint(unmoved: &[DataProblem]) -> Option<String> {
     let first = &unmoved.first()?.service;
-    let command = match unmoved.iter().all(|problem| problem.service == *first) {
-        true => format!("grid move {first}"),
-        false => "grid move".to_owned(),
+    let command = if unmoved.iter().all(|problem| problem.service == *first) {
+        format!("grid move {first}")
+    } else {
+        "grid move".to_owned()
     };
     Some(format!(
         "the data has not moved: run `{command}` to move it, or declare its old place again"
@@ -168,7 +171,11 @@ pub(super) fn hints(problems: &[DataProblem]) -> BTreeSet<String> {
     let misplaced = problems
         .iter()
         .filter(|problem| problem.state == DataState::Elsewhere);
-    let moves_several = BTreeSet::from_iter(misplaced.map(|problem| &problem.service)).len() > 1;
+    let moves_several = misplaced
+        .map(|problem| &problem.service)
+        .collect::<BTreeSet<_>>()
+        .len()
+        > 1;
     let hint = |problem: &DataProblem| {
         let service = &problem.service;
         let accept =

@@ -42,14 +42,17 @@ pub struct Arguments {
 pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::Result {
     let reading = context.reading()?;
     let mesh = &reading.loaded.mesh;
-    let nodes = match arguments.nodes.is_empty() {
-        _ if arguments.remote => context.machines_to_query(&reading, &arguments.nodes)?,
-        true => mesh.nodes.keys().cloned().collect(),
-        false => context.choose(&reading.folder, mesh, &arguments.nodes)?,
+    let nodes = if arguments.remote {
+        context.machines_to_query(&reading, &arguments.nodes)?
+    } else if arguments.nodes.is_empty() {
+        mesh.nodes.keys().cloned().collect()
+    } else {
+        context.choose(&reading.folder, mesh, &arguments.nodes)?
     };
-    let mut view = match arguments.remote {
-        true => remote::compare(context, &reading, &nodes)?,
-        false => compare(context, &reading, nodes)?,
+    let mut view = if arguments.remote {
+        remote::compare(context, &reading, &nodes)?
+    } else {
+        compare(context, &reading, nodes)?
     };
     let mut differs = !view.machines.is_empty();
     if !arguments.remote {
@@ -81,10 +84,12 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
             is_complete = false;
         }
     }
-    Ok(match arguments.exit_code && differs {
-        _ if !is_complete => Exit::Incomplete,
-        true => Exit::Behind,
-        false => Exit::Done,
+    Ok(if !is_complete {
+        Exit::Incomplete
+    } else if arguments.exit_code && differs {
+        Exit::Behind
+    } else {
+        Exit::Done
     })
 }
 

@@ -121,9 +121,10 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
             .ok_or_else(|| CommandError::usage(format!("unknown service `{name}`")))
     });
     let service = service.transpose()?;
-    let nodes = match arguments.nodes.is_empty() {
-        true => default_nodes(mesh, service)?,
-        false => context.choose(directory, mesh, &arguments.nodes)?,
+    let nodes = if arguments.nodes.is_empty() {
+        default_nodes(mesh, service)?
+    } else {
+        context.choose(directory, mesh, &arguments.nodes)?
     };
     if let Some(option) = arguments.passthrough_option() {
         check_single_machine(context, option, &nodes)?;
@@ -237,9 +238,10 @@ fn run_raw(
     has_input: bool,
     printer: &mut EventPrinter<'_>,
 ) -> Result<(), CommandError> {
-    let input: Box<dyn Input> = match has_input {
-        true => Box::new(stdin::Stream::default()),
-        false => Box::new(stdin::Recording::default()),
+    let input: Box<dyn Input> = if has_input {
+        Box::new(stdin::Stream::default())
+    } else {
+        Box::new(stdin::Recording::default())
     };
     let mut output = binary_output().map_err(CommandError::failed)?;
     let result = couriers.exec_raw(target, request, input, &mut output);

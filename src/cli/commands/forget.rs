@@ -64,9 +64,10 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
     };
     check_single_machine(node, &arguments.more)?;
     // Confirm before locking, so that an open prompt does not block pushes.
-    let confirmed = match context.yes {
-        true => None,
-        false => Some(confirm(context, node, &scope)?),
+    let confirmed = if context.yes {
+        None
+    } else {
+        Some(confirm(context, node, &scope)?)
     };
     let mut writing = context.writing("forget", Duration::ZERO)?;
     let mesh = &writing.loaded.mesh;
@@ -143,12 +144,13 @@ fn check_handovers(loaded: &Loaded, state: &State, node: &NodeName) -> Result<()
 
 /// The names under which the machines are declared now, which differ after a rename.
 fn declared_names(mesh: &Mesh, known: &[(NodeName, Machine)]) -> Vec<NodeName> {
-    let names = known
-        .iter()
-        .filter_map(|(node, machine)| match mesh.nodes.contains_key(node) {
-            true => Some(node),
-            false => machine.declared_there(mesh),
-        });
+    let names = known.iter().filter_map(|(node, machine)| {
+        if mesh.nodes.contains_key(node) {
+            Some(node)
+        } else {
+            machine.declared_there(mesh)
+        }
+    });
     names.cloned().collect()
 }
 
@@ -201,11 +203,12 @@ fn check_single_machine(node: &str, more: &[String]) -> Result<(), CommandError>
     };
     let error = CommandError::usage("`grid forget` takes one machine, or one @TAG");
     let is_named = NodeName::new(node).is_ok() && ServiceName::new(service).is_ok();
-    Err(match is_named {
-        true => error.hint(format!(
+    Err(if is_named {
+        error.hint(format!(
             "use `grid forget {node} --service {service}` for a service, or one command per machine"
-        )),
-        false => error,
+        ))
+    } else {
+        error
     })
 }
 
@@ -245,14 +248,13 @@ fn find(
     }
     if let Some(service) = mesh.services.get(text) {
         let error = CommandError::usage(format!("{text} is a service, not a machine"));
-        return Err(error.hint(match service.nodes.is_empty() {
-            true => {
-                format!("{text} is unassigned: the next push removes it from all machines")
-            }
-            false => format!(
+        return Err(error.hint(if service.nodes.is_empty() {
+            format!("{text} is unassigned: the next push removes it from all machines")
+        } else {
+            format!(
                 "{text} is on {}: run `grid unassign {text}` and push to remove it",
                 list(&service.nodes)
-            ),
+            )
         }));
     }
     let names = fleet.keys().map(|node| node.as_str());
@@ -294,9 +296,10 @@ fn in_scope(
     let near = nearest(service.as_str(), held.iter().map(|name| name.as_str()));
     Err(match near {
         Some(name) => CommandError::usage(format!("{error}; did you mean {name}?")),
-        None => CommandError::usage(error).hint(match held.is_empty() {
-            true => format!("no services are recorded on {names}"),
-            false => format!("services on {names}: {}", short_list(held)),
+        None => CommandError::usage(error).hint(if held.is_empty() {
+            format!("no services are recorded on {names}")
+        } else {
+            format!("services on {names}: {}", short_list(held))
         }),
     })
 }

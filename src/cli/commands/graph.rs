@@ -39,11 +39,12 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
     )
     .nodes;
     let graph = GraphView::new(mesh, statuses);
-    match context.ui.json {
-        true => context.ui.json(&graph, false)?,
-        false => context
+    if context.ui.json {
+        context.ui.json(&graph, false)?
+    } else {
+        context
             .ui
-            .own_bytes(draw(&graph, arguments.format).as_bytes())?,
+            .own_bytes(draw(&graph, arguments.format).as_bytes())?
     }
     Ok(Exit::Done)
 }

@@ -125,7 +125,10 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
         return broken.map_or(Ok(Exit::Done), |broken| Err(altered(&broken)));
     }
     let recipients = RecipientNames::of(context, &directory, &entries);
-    let mut rows = Vec::from_iter(entries.iter().map(|entry| row(entry, &added, &recipients)));
+    let mut rows: Vec<_> = entries
+        .iter()
+        .map(|entry| row(entry, &added, &recipients))
+        .collect();
     let mut headers = vec!["started", "result", "push", "user", "command"];
     if let Some(node) = &arguments.node {
         const AFTER_PUSH: usize = 3;
@@ -135,7 +138,7 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
         }
     }
     let mut table = context.ui.table(&headers, rows).into_iter();
-    let mut lines = Vec::from_iter(table.next());
+    let mut lines: Vec<_> = table.next().into_iter().collect();
     for (row, entry) in table.zip(&entries) {
         lines.push(row);
         let removed = entry.entry.taken_out.iter();
@@ -308,13 +311,13 @@ fn row(listed: &HistoryEntry, added: &[AddedRecipient], recipients: &RecipientNa
         Line::new().look(style, outcome),
         Line::new().look(TextStyle::Strong, push.unwrap_or_default()),
         Line::of(name.map_or_else(|| login.clone(), |name| format!("{name} as {login}"))),
-        Line::of(match entry.taken_out.is_empty() {
+        Line::of(if !entry.taken_out.is_empty() {
+            format!("store re-encrypted before `grid {}`", entry.command)
+        } else if is_addition(added, listed.number) {
             // After a change of access, the command's result has its own entry.
-            true if is_addition(added, listed.number) => {
-                format!("access granted before `grid {}`", entry.command)
-            }
-            true => format!("grid {}", entry.command),
-            false => format!("store re-encrypted before `grid {}`", entry.command),
+            format!("access granted before `grid {}`", entry.command)
+        } else {
+            format!("grid {}", entry.command)
         }),
     ]
 }

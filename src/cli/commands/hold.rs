@@ -81,12 +81,11 @@ pub(super) fn hold(context: &mut Context, arguments: HoldArguments) -> crate::cl
         })
         .collect();
     let composer = composer(context, &writing.folder, &writing.loaded);
-    let failures = match arguments.drain {
-        true => set_drained(context, &mut writing, &nodes, true)?,
-        false => {
-            warn_if_undrained(context, &writing, &composer, &nodes);
-            Vec::new()
-        }
+    let failures = if arguments.drain {
+        set_drained(context, &mut writing, &nodes, true)?
+    } else {
+        warn_if_undrained(context, &writing, &composer, &nodes);
+        Vec::new()
     };
     finish(context, writing, &composer, changed, &failures)
 }

@@ -83,9 +83,10 @@ impl Push {
     /// the report lists them.
     pub fn run(self, mut on_event: impl FnMut(&Event)) -> Result<Report, CommandError> {
         let names: Vec<String> = self.machines.iter().map(|name| quoted(name)).collect();
-        let typed = match names.is_empty() {
-            true => "push --behind".to_owned(),
-            false => format!("push {}", names.join(" ")),
+        let typed = if names.is_empty() {
+            "push --behind".to_owned()
+        } else {
+            format!("push {}", names.join(" "))
         };
         let mut context = Context::for_library(self.directory, self.identity, self.stop, typed);
         context.select_environment(self.environment);

@@ -260,9 +260,10 @@ fn steps(send: &PlannedSend, mesh: &Mesh, max_files: usize) -> Vec<String> {
     }
     for (name, drain) in &send.drains {
         let balancers = phrases::short_list(&drain.balancers);
-        steps.push(match drain.last {
-            true => format!("do not drain {name}: no other machine serves it"),
-            false => format!("drain {name} from {} on {balancers}", drain.via),
+        steps.push(if drain.last {
+            format!("do not drain {name}: no other machine serves it")
+        } else {
+            format!("drain {name} from {} on {balancers}", drain.via)
         });
     }
     for work in &send.conditional {

@@ -247,9 +247,10 @@ pub(super) fn dry_run(
     recipients::note_pending(context, &access);
     let result = dry_run.run(&mut Terminal::new(context), prepare)?;
     if !context.ui.json {
-        let mode = match request.options.take_over {
-            true => summary::Mode::InspectingDryRun,
-            false => summary::Mode::DryRun,
+        let mode = if request.options.take_over {
+            summary::Mode::InspectingDryRun
+        } else {
+            summary::Mode::DryRun
         };
         let loaded = &dry_run.reading.loaded;
         summary::print(&mut context.ui, loaded, &result, &causes(&result), mode)?;

@@ -247,13 +247,14 @@ fn report(
 }
 
 fn print_restored(context: &mut Context, archive: &RestoredArchive) -> Result<(), CommandError> {
-    match context.ui.json {
-        true => Ok(()),
-        false => context.ui.result(&Line::of(format!(
+    if context.ui.json {
+        Ok(())
+    } else {
+        context.ui.result(&Line::of(format!(
             "restored {} from {}",
             targets(archive),
             origin(archive)
-        ))),
+        )))
     }
 }
 

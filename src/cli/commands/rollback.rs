@@ -59,7 +59,10 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
             keeps_image_names: true,
             ..DeployOptions::default()
         },
-        rolled_back: affected.iter().map(|it| it.name.clone()).collect(),
+        rolled_back: affected
+            .iter()
+            .map(|service| service.name.clone())
+            .collect(),
         ..PushRequest::new(targets, context.today)
     };
     let has_small_store = context.location(&directory)?.has_small_quota();

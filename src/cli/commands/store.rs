@@ -124,9 +124,10 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
 }
 
 fn require_path(file: &Path) -> Result<&Path, CommandError> {
-    match file == Path::new("-") {
-        true => Err(CommandError::usage("`-` is not supported: name a file")),
-        false => Ok(file),
+    if file == Path::new("-") {
+        Err(CommandError::usage("`-` is not supported: name a file"))
+    } else {
+        Ok(file)
     }
 }
 
@@ -289,9 +290,10 @@ fn print(
 }
 
 fn finish(context: &mut Context, view: &StoreView, text: String) -> crate::cli::Result {
-    match context.ui.json {
-        true => context.ui.json(view, false)?,
-        false => context.ui.result(&Line::of(text))?,
+    if context.ui.json {
+        context.ui.json(view, false)?
+    } else {
+        context.ui.result(&Line::of(text))?
     }
     Ok(Exit::Done)
 }

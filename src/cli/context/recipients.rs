@@ -102,9 +102,10 @@ fn other_stores_note(writing: &Writing, removed: &[Recipient]) -> Option<String>
             let declared = &loaded.mesh.recipients;
             removed.iter().any(|one| has_key(declared, &one.key))
         });
-        match is_listed {
-            true => format!("{name} (whose `recipients` still has the key)"),
-            false => name,
+        if is_listed {
+            format!("{name} (whose `recipients` still has the key)")
+        } else {
+            name
         }
     });
     (!others.is_empty()).then(|| {

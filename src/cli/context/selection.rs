@@ -129,9 +129,10 @@ impl Context {
                     format!("{name} is an unassigned service: assign it, for example with `grid assign {name} {node}`")
                 }));
             }
-            let max = match self.command_is(name, &MULTI_NODE_COMMANDS) {
-                true => usize::MAX,
-                false => 1,
+            let max = if self.command_is(name, &MULTI_NODE_COMMANDS) {
+                usize::MAX
+            } else {
+                1
             };
             let nodes = service.nodes.iter().take(max).map(ToString::to_string);
             let nodes = nodes.collect::<Vec<String>>().join(" ");
@@ -181,23 +182,27 @@ impl Context {
             .map(str::trim)
             .filter(|one| !one.is_empty());
         // `@eu,us` means two tags, unless there is such a machine.
-        let names = names.map(|one| match argument.starts_with('@') {
-            true if !one.starts_with('@') && !mesh.nodes.contains_key(one) => format!("@{one}"),
-            _ => one.to_owned(),
+        let names = names.map(|one| {
+            if argument.starts_with('@') && !one.starts_with('@') && !mesh.nodes.contains_key(one) {
+                format!("@{one}")
+            } else {
+                one.to_owned()
+            }
         });
         let names: Vec<String> = names.collect();
         if names.is_empty() {
             return format!("declared machines: {}", short_list(mesh.nodes.keys()));
         }
-        match self.command_is(argument, &MULTI_NODE_COMMANDS) {
-            true => format!(
+        if self.command_is(argument, &MULTI_NODE_COMMANDS) {
+            format!(
                 "separate names with spaces, not commas: {}",
                 self.corrected_command(argument, &names.join(" "))
-            ),
-            false => format!(
+            )
+        } else {
+            format!(
                 "this command takes one name at a time: {}; @TAG selects all machines with a tag",
                 names.join(", then ")
-            ),
+            )
         }
     }
 

@@ -51,7 +51,7 @@ fn with_consumers<'a>(
         let is_taken = |provider| {
             mesh.services
                 .get(provider)
-                .is_some_and(|it| it.nodes.iter().any(|node| taken.contains(node)))
+                .is_some_and(|declared| declared.nodes.iter().any(|node| taken.contains(node)))
         };
         let consumers = mesh
             .services

@@ -54,7 +54,7 @@ pub(super) fn for_unknown_command(
     let mut rest = words.iter().skip_while(|word| **word != unknown);
     let term = rest.find_map(|word| TERMS.iter().find(|(term, _)| term == word));
     let term = term.map(|(_, hint)| (*hint).to_owned());
-    let hints = Vec::from_iter(term.into_iter().chain(nested));
+    let hints: Vec<_> = term.into_iter().chain(nested).collect();
     (!hints.is_empty()).then(|| hints.join("; "))
 }
 

@@ -19,9 +19,10 @@ pub(crate) fn reissue(id: &ProvisionId) -> String {
 
 /// The command that issues an account, with `--outside` if the consumer is not declared.
 pub(crate) fn issue_command(mesh: &Mesh, id: &ProvisionId) -> String {
-    match mesh.services.contains_key(&id.consumer) {
-        true => format!("grid issue {id}"),
-        false => format!("grid issue {id} --outside"),
+    if mesh.services.contains_key(&id.consumer) {
+        format!("grid issue {id}")
+    } else {
+        format!("grid issue {id} --outside")
     }
 }
 

@@ -295,9 +295,12 @@ fn unverified_providers<'a>(
     let failure = report.failed.get(node).and_then(phrases::failure_of);
     let failure = failure.filter(|failure| failure.step.kind == StepKind::Check);
     let service = failure.and_then(|failure| mesh.services.get(failure.service.as_ref()?));
-    let providers = service.into_iter().flat_map(|it| it.consumes.keys());
+    let providers = service
+        .into_iter()
+        .flat_map(|service| service.consumes.keys());
     let providers = providers.filter_map(|name| mesh.services.get(name));
-    let instances = providers.flat_map(|it| it.nodes.iter().map(move |on| (&it.name, on)));
+    let instances =
+        providers.flat_map(|provider| provider.nodes.iter().map(move |on| (&provider.name, on)));
     let is_unverified = |on: &NodeName| {
         !report.contacted.contains(on)
             && !report.failed.contains_key(on)
@@ -317,14 +320,15 @@ fn unverified_provider_hints(mesh: &Mesh, report: &Report) -> Vec<String> {
         let Some(service) = service.filter(|_| !providers.is_empty()) else {
             continue;
         };
-        let subject = match providers.iter().any(|(name, _)| mesh.is_callee(name)) {
-            true => "providers",
-            false => "accounts",
+        let subject = if providers.iter().any(|(name, _)| mesh.is_callee(name)) {
+            "providers"
+        } else {
+            "accounts"
         };
-        let machines = BTreeSet::from_iter(providers.iter().map(|(_, on)| on.as_str()));
+        let machines: BTreeSet<_> = providers.iter().map(|(_, on)| on.as_str()).collect();
         let hint = format!(
             "this push did not verify the {subject} of {service}: `grid push {}` verifies and repairs them",
-            Vec::from_iter(machines).join(" ")
+            machines.into_iter().collect::<Vec<_>>().join(" ")
         );
         if !hints.contains(&hint) {
             hints.push(hint);
@@ -371,7 +375,9 @@ pub(crate) fn describe_fix(loaded: &Loaded, report: &Report, nodes: BTreeSet<&No
         let failure = problem.and_then(phrases::failure_of);
         if let Some(Problem::Uncomposable(error)) = problem {
             sources.insert(error.remedy());
-        } else if let Some(balancer) = failure.and_then(|it| unreached_balancer(&it.cause)) {
+        } else if let Some(balancer) =
+            failure.and_then(|failure| unreached_balancer(&failure.cause))
+        {
             balancers.insert(balancer);
         } else if let Some(command) = problem.and_then(|problem| failed_command(loaded, problem)) {
             commands.entry(command).or_default().insert(node);

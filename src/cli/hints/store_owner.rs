@@ -21,17 +21,16 @@ pub(super) fn chown_hint(denied: &Path) -> Option<String> {
         return None;
     }
     let entries = walkdir::WalkDir::new(store).sort_by_file_name().into_iter();
-    let files = Vec::from_iter(
-        entries
-            .take(MAX_VISITED_FILES)
-            .flatten()
-            .filter_map(|entry| {
-                let relative = entry.path().strip_prefix(store.parent()?).ok()?;
-                owner(entry.path())?
-                    .is_root()
-                    .then(|| relative.display().to_string())
-            }),
-    );
+    let files: Vec<_> = entries
+        .take(MAX_VISITED_FILES)
+        .flatten()
+        .filter_map(|entry| {
+            let relative = entry.path().strip_prefix(store.parent()?).ok()?;
+            owner(entry.path())?
+                .is_root()
+                .then(|| relative.display().to_string())
+        })
+        .collect();
     let name = User::from_uid(user).ok().flatten();
     (!files.is_empty()).then(|| {
         format!(

@@ -26,7 +26,7 @@ impl Cell {
     }
 
     pub fn list(items: impl IntoIterator<Item = impl ToString>) -> Self {
-        let mut items = Vec::from_iter(items.into_iter().map(|item| item.to_string()));
+        let mut items: Vec<_> = items.into_iter().map(|item| item.to_string()).collect();
         for item in items.iter_mut().rev().skip(1) {
             item.push(',');
         }
@@ -93,14 +93,17 @@ impl FittedTable<'_> {
             room -= added;
         }
         let header = |text: &&str| Cell::styled(TextStyle::Faint, text.to_uppercase());
-        let mut lines = aligned(&columns, &Vec::from_iter(self.headers.iter().map(header)));
+        let mut lines = aligned(
+            &columns,
+            &self.headers.iter().map(header).collect::<Vec<_>>(),
+        );
         for row in &self.rows {
             lines.extend(aligned(&columns, &row.cells));
             let moved = below.iter().rev().filter_map(|column| {
                 let items = &row.cells.get(column.index)?.items;
                 (!items.is_empty()).then(|| format!("{}: {}", column.header, items.join(" ")))
             });
-            let moved = Some(Vec::from_iter(moved).join("; ")).filter(|text| !text.is_empty());
+            let moved = Some(moved.collect::<Vec<_>>().join("; ")).filter(|text| !text.is_empty());
             let indented = |text| Line::new().column(TextStyle::Plain, "", INDENT).plain(text);
             lines.extend(moved.iter().chain(&row.details).map(indented));
         }
@@ -136,10 +139,13 @@ fn total_width(columns: &[Column<'_>]) -> usize {
 
 /// The lines of one row.
 fn aligned(columns: &[Column<'_>], cells: &[Cell]) -> Vec<Line> {
-    let wrapped = Vec::from_iter(columns.iter().filter_map(|column| {
-        let cell = cells.get(column.index)?;
-        Some((column, cell, cell.wrapped(column.width)))
-    }));
+    let wrapped: Vec<_> = columns
+        .iter()
+        .filter_map(|column| {
+            let cell = cells.get(column.index)?;
+            Some((column, cell, cell.wrapped(column.width)))
+        })
+        .collect();
     let height = wrapped.iter().map(|(.., texts)| texts.len()).max();
     let line = |number: usize| {
         wrapped

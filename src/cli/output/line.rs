@@ -228,7 +228,10 @@ pub(super) fn table(headers: &[&str], mut rows: Vec<Vec<Line>>) -> Vec<Line> {
     let header = |text: &&str| Line::new().look(TextStyle::Faint, text.to_uppercase());
     rows.insert(0, headers.iter().map(header).collect());
     let text = |cell: &Line| -> String { cell.spans.iter().map(|(_, s)| s.as_str()).collect() };
-    let drawn = tabled::builder::Builder::from_iter(rows.iter().map(|row| row.iter().map(text)))
+    let drawn = rows
+        .iter()
+        .map(|row| row.iter().map(text))
+        .collect::<tabled::builder::Builder>()
         .build()
         .with(tabled::settings::Style::empty().vertical(SEPARATOR))
         .with(tabled::settings::Padding::new(0, GAP, 0, 0))

@@ -151,9 +151,10 @@ impl<'a> Narrator<'a> {
                 ..
             } => {
                 let again = self.emptied.contains(node) && reasons.contains(&Reason::NeverSent);
-                let mut why = vec![match again {
-                    true => "emptied: full resend".to_owned(),
-                    false => phrases::reasons(reasons),
+                let mut why = vec![if again {
+                    "emptied: full resend".to_owned()
+                } else {
+                    phrases::reasons(reasons)
                 }];
                 why.extend(
                     waits
@@ -241,9 +242,10 @@ impl<'a> Narrator<'a> {
     }
 
     fn minted(&mut self, what: &str) {
-        let label = match self.heading.dry_run {
-            true => "to mint",
-            false => "minted",
+        let label = if self.heading.dry_run {
+            "to mint"
+        } else {
+            "minted"
         };
         let line = Columns::margin(label).plain(what);
         self.print_unless_quiet(&line);
@@ -362,9 +364,10 @@ impl<'a> Narrator<'a> {
                 let is_retried = active.is_some_and(|active| active.is_retried);
                 let is_hidden = !self.ui.quiet && !std::io::stderr().is_terminal();
                 let is_new = !self.is_repeat(node, Some(line));
-                match self.ui.verbose {
-                    true => is_new || !is_retried,
-                    false => is_new && is_slow && is_hidden,
+                if self.ui.verbose {
+                    is_new || !is_retried
+                } else {
+                    is_new && is_slow && is_hidden
                 }
             }
         };

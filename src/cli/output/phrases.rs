@@ -237,9 +237,10 @@ pub(crate) fn not_running(services: &BTreeSet<ServiceName>) -> String {
 
 /// Describes the files and services that remain at a machine's previous locations.
 pub(crate) fn left_behind(locations: &[String], running: &BTreeSet<ServiceName>) -> String {
-    let running = match running.is_empty() {
-        true => String::new(),
-        false => format!("; {} may still run there", short_list(running)),
+    let running = if running.is_empty() {
+        String::new()
+    } else {
+        format!("; {} may still run there", short_list(running))
     };
     format!(
         "old files, including any secrets, remain at {}{running}",

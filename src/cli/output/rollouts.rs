@@ -29,9 +29,10 @@ pub(crate) fn lines(rollouts: &BTreeMap<ServiceName, RolloutStatus>) -> Vec<Line
             None => suffix("not updated", &(&status.remaining - &status.updated)),
         } + &suffix("not soaked", &status.unsoaked);
         if let Some(halt) = status.version_halt() {
-            let not_updated = match status.reverted && status.updated.is_empty() {
-                true => "; its machines have the last completed version".to_owned(),
-                false => not_updated,
+            let not_updated = if status.reverted && status.updated.is_empty() {
+                "; its machines have the last completed version".to_owned()
+            } else {
+                not_updated
             };
             line(
                 TextStyle::Bad,
@@ -84,11 +85,10 @@ pub(crate) fn ending_rollbacks(
 
 fn rollback_ends(service: &ServiceName, status: &RolloutStatus) -> Option<String> {
     let to = status.ends_rollback_to?;
-    let cause = match status.declares_rollback_target {
-        true => "that version is declared again",
-        false => {
-            "the declaration changed, so its declared version is due again, with any rolled-back changes that it still has"
-        }
+    let cause = if status.declares_rollback_target {
+        "that version is declared again"
+    } else {
+        "the declaration changed, so its declared version is due again, with any rolled-back changes that it still has"
     };
     Some(format!(
         "the rollback of {service} to push {to} ends: {cause}"
@@ -142,9 +142,10 @@ fn failure(halt: &Halt) -> String {
 }
 
 fn suffix(label: &str, nodes: &BTreeSet<NodeName>) -> String {
-    match nodes.is_empty() {
-        true => String::new(),
-        false => format!("; {label}: {}", short_list(nodes)),
+    if nodes.is_empty() {
+        String::new()
+    } else {
+        format!("; {label}: {}", short_list(nodes))
     }
 }
 
@@ -165,15 +166,16 @@ pub(crate) fn hints(
                 None => match halt
                     .cause
                     .split_once(": ")
-                    .and_then(|(_, it)| unreached_balancer(it))
+                    .and_then(|(_, cause)| unreached_balancer(cause))
                 {
                     Some(balancer) => format!("restore or hold {balancer}, then"),
                     None => format!("fix {service} or the error on {node}, then"),
                 },
             };
-            let undo = match status.can_roll_back {
-                true => format!("; or run `grid rollback {service}`"),
-                false => String::new(),
+            let undo = if status.can_roll_back {
+                format!("; or run `grid rollback {service}`")
+            } else {
+                String::new()
             };
             hints.push(format!("{step} run `grid push --resume`{undo}"));
         }

@@ -17,14 +17,17 @@ pub(crate) fn amount(files: u64, size: u64) -> String {
 pub(crate) fn summary(machine: &MachineSetAside) -> String {
     let directories = machine.directories.iter();
     let files = directories.flat_map(|one| one.files.iter().map(move |file| (&one.service, file)));
-    let mut files = Vec::from_iter(files);
+    let mut files: Vec<_> = files.collect();
     files.sort_by_key(|(_, file)| std::cmp::Reverse(file.bytes));
     let named = files.iter().take(MAX_NAMED_FILES);
     let named = named.map(|(service, file)| format!("{service}/{}", file.path));
     let named = first_of(named, usize::try_from(machine.count).unwrap_or(usize::MAX));
     let listed = format!("{} ({named})", amount(machine.count, machine.bytes));
     let listed = (!machine.directories.is_empty()).then_some(listed);
-    let parts = Vec::from_iter(listed.into_iter().chain(machine.incomplete.clone()));
+    let parts: Vec<_> = listed
+        .into_iter()
+        .chain(machine.incomplete.clone())
+        .collect();
     format!("set aside: {}", parts.join(", but "))
 }
 

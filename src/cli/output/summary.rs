@@ -45,10 +45,19 @@ pub(crate) fn print(
     let mut lines = vec![headline(mesh, result, dry_run)];
     // The output of a build may have scrolled them away.
     let mut warnings = ui.printed_findings();
-    let mut seen = BTreeSet::from_iter(ui.findings_in_view());
-    warnings.retain(|it| it.severity != Severity::Note && !dry_run && seen.insert(it.clone()));
+    let mut seen: BTreeSet<_> = ui.findings_in_view().into_iter().collect();
+    warnings.retain(|finding| {
+        finding.severity != Severity::Note && !dry_run && seen.insert(finding.clone())
+    });
     // A subject's warnings keep their order, since a later count replaces an earlier one.
-    warnings.sort_by_key(|it| (it.severity, it.kind, it.node.clone(), it.service.clone()));
+    warnings.sort_by_key(|finding| {
+        (
+            finding.severity,
+            finding.kind,
+            finding.node.clone(),
+            finding.service.clone(),
+        )
+    });
     lines.splice(..0, warnings.iter().map(Line::finding));
     lines.extend(node_lines(
         mesh,
@@ -145,7 +154,7 @@ fn lint_notes(loaded: &Loaded, report: &Report) -> Vec<String> {
     let services: BTreeSet<&ServiceName> = failures.filter_map(|f| f.service.as_ref()).collect();
     let services = services
         .into_iter()
-        .filter_map(|it| loaded.mesh.services.get(it));
+        .filter_map(|service| loaded.mesh.services.get(service));
     lint::summarize(loaded, services)
 }
 
@@ -250,7 +259,7 @@ fn is_current(report: &Report, node: &NodeName) -> bool {
 fn skipped_by_halts(report: &Report) -> usize {
     let rollouts = report.rollouts.values();
     let halted = rollouts.filter(|rollout| rollout.halted.is_some());
-    let remaining = BTreeSet::from_iter(halted.flat_map(|rollout| &rollout.remaining));
+    let remaining: BTreeSet<_> = halted.flat_map(|rollout| &rollout.remaining).collect();
     let is_untouched = |node| !report.sent.contains(node) && !report.mended.contains(node);
     let skipped = remaining
         .into_iter()
@@ -309,12 +318,13 @@ fn node_lines(mesh: &Mesh, report: &Report, printed: &[(NodeName, String)]) -> V
         }
     }
     for (node, services) in &report.revoked {
-        let text = match report.on_hold.contains_key(node) {
-            true => format!(
+        let text = if report.on_hold.contains_key(node) {
+            format!(
                 "{} revoked, but not stopped while the machine is on hold",
                 phrases::list(services)
-            ),
-            false => format!("{} revoked, so not started", phrases::list(services)),
+            )
+        } else {
+            format!("{} revoked, so not started", phrases::list(services))
         };
         line("revoked", TextStyle::Warn, node, text);
     }

@@ -83,9 +83,10 @@ fn to_json(value: &impl Serialize, one_line: bool) -> serde_json::Result<String>
 fn escape_unsafe(json: &str) -> String {
     let mut text = String::with_capacity(json.len());
     for c in json.chars() {
-        match matches!(c, '\n' | ' '..='~') || clean(c.encode_utf8(&mut [0; 4])).starts_with(c) {
-            true => text.push(c),
-            false => text.push_str(&format!("\\u{:04x}", u32::from(c))),
+        if matches!(c, '\n' | ' '..='~') || clean(c.encode_utf8(&mut [0; 4])).starts_with(c) {
+            text.push(c)
+        } else {
+            text.push_str(&format!("\\u{:04x}", u32::from(c)))
         }
     }
     text
@@ -359,7 +360,7 @@ impl Ui {
     /// Keeps a finding that no longer holds out of the summary and the JSON.
     pub(in crate::cli) fn withdraw(&mut self, finding: &Finding) {
         let mut findings = self.findings.locked();
-        if let Some(index) = findings.iter().position(|it| it == finding) {
+        if let Some(index) = findings.iter().position(|shown| shown == finding) {
             findings.remove(index);
             self.earlier_findings -= usize::from(index < self.earlier_findings);
         }

@@ -66,7 +66,7 @@ impl Context<'_> {
         if self.is_consumer {
             commands.push("export SERVICE_BINDING_ROOT=\"$GRID_RELEASE/bindings\"".to_owned());
         }
-        let reserved = Vec::from_iter(self.shell_variables()).join("|");
+        let reserved = self.shell_variables().collect::<Vec<_>>().join("|");
         let renaming = (!reserved.is_empty()).then(|| format!("s/^({reserved})=/GRID_&/"));
         let load_edited =
             |edits: &str| format!("eval \"$(sed -E '{edits}' {file} || echo exit 1)\"");
@@ -90,7 +90,7 @@ impl Context<'_> {
             ));
         }
         let variables = commands.iter().flat_map(|command| [command, "; "]);
-        String::from_iter(variables) + &self.runtime_exports()
+        variables.collect::<String>() + &self.runtime_exports()
     }
 
     /// The part of [`Self::exports`] that sets the path.
@@ -114,11 +114,11 @@ impl Context<'_> {
                 super::container::LAUNCHER
             );
         }
-        match String::from_iter(
-            self.shell_variables()
-                .map(|name| format!("\"{name}=$GRID_{name}\" ")),
-        )
-        .as_str()
+        match self
+            .shell_variables()
+            .map(|name| format!("\"{name}=$GRID_{name}\" "))
+            .collect::<String>()
+            .as_str()
         {
             "" => format!("exec {words}"),
             assignments => format!("exec env {assignments}{words}"),

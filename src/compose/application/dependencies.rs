@@ -36,7 +36,7 @@ pub(in crate::compose) fn script(
     body.include(include_str!("dependencies.sh"))
         .line(format!(
             "copy_inputs {}",
-            Vec::from_iter(inputs().map(word)).join(" ")
+            inputs().map(word).collect::<Vec<_>>().join(" ")
         ))
         .line("variables=$(cat) && exec </dev/null || exit")
         .line(format!(
@@ -90,7 +90,7 @@ pub(in crate::compose) fn key(
     let inputs = files
         .filter(|(path, _)| is_input(path))
         .map(|(path, file)| (path, (file.sha256, file.mode)));
-    let mut inputs = std::collections::BTreeMap::from_iter(inputs);
+    let mut inputs: std::collections::BTreeMap<_, _> = inputs.collect();
     let is_private = inputs.values().any(|(_, mode)| mode & 0o004 == 0);
     // Checkouts differ in the other bits.
     inputs.values_mut().for_each(|(_, mode)| *mode &= 0o170_100);

@@ -30,17 +30,19 @@ impl HttpRequest<'_> {
             Some(_) => ("1.0", "-c 1048576"),
             None => ("1.1", "-n 1"),
         };
-        let request = match url.is_https() {
-            true => String::new(),
-            false => format!(
+        let request = if url.is_https() {
+            String::new()
+        } else {
+            format!(
                 "GET {path} HTTP/{version}\r\n{}\r\nConnection: close\r\n\r\n",
                 headers.join("\r\n")
-            ),
+            )
         };
         let statuses: Vec<String> = self.check.statuses.iter().map(u16::to_string).collect();
-        let accepted = match statuses.is_empty() {
-            true => "2..".to_owned(),
-            false => statuses.join("|"),
+        let accepted = if statuses.is_empty() {
+            "2..".to_owned()
+        } else {
+            statuses.join("|")
         };
         let options = headers
             .iter()
@@ -49,11 +51,10 @@ impl HttpRequest<'_> {
             "" => String::new(),
             _ => format!("for unit in {units}; do show_journal \"$unit\"; done; "),
         };
-        let rate_limit = match has_balancer {
-            true => {
-                r#" || { [ "$status" = 429 ] && echo "grid-note: $problem, which counts as alive"; }"#
-            }
-            false => "",
+        let rate_limit = if has_balancer {
+            r#" || { [ "$status" = 429 ] && echo "grid-note: $problem, which counts as alive"; }"#
+        } else {
+            ""
         };
         script
             .set("url", &url.to_string())
@@ -68,7 +69,7 @@ impl HttpRequest<'_> {
             .include(include_str!("http.sh"))
             .line(format!(
                 "check_http{0}{rate_limit} || {{ {journal}show_body{0}; fail \"$problem\"; }}",
-                String::from_iter(options)
+                options.collect::<String>()
             ));
     }
 }

@@ -39,7 +39,7 @@ fn idle_apply(machine: &Machine, service: &Service, files: &[FileEntry]) -> Opti
     let own = files
         .iter()
         .filter(|file| !file.path.as_str().starts_with(&commands));
-    let is_idle = FilesByPath::from_iter(own.map(|file| (&file.path, file)))
+    let is_idle = own.map(|file| (&file.path, file)).collect::<FilesByPath>()
         == Parts::of(name, held, false).own
         && held.provides.as_ref() == service.provides.as_ref().map(|provides| &provides.provider)
         && machine.again.get(name).is_none_or(|due| *due <= held.again);
@@ -211,7 +211,7 @@ fn client_lines(world: &World<'_>, provider: &Service, server: &Node, client: &N
         || machine
             .possible()
             .any(|(_, consumer)| consumer.bindings.contains_key(name));
-    let mut addresses = BTreeSet::from_iter(is_client.then_some(client.host()));
+    let mut addresses: BTreeSet<_> = is_client.then_some(client.host()).into_iter().collect();
     addresses.extend(machine.earlier_addresses().filter(|_| is_client));
     if client.name != server.name {
         addresses

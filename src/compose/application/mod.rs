@@ -102,7 +102,7 @@ impl Commands<'_> {
             || self.context.application.daemons().next().is_some();
         let server = self.server.filter(|_| may_restart);
         server
-            .and_then(|server| server.apply_without_admin(|it| self.apply_with(Some(it))))
+            .and_then(|server| server.apply_without_admin(|server| self.apply_with(Some(server))))
             .or_else(|| self.apply_with(self.server))
     }
 
@@ -167,7 +167,7 @@ impl Commands<'_> {
             self.packaged.map(|_| "$units"),
             self.units.map(|_| "$daemons"),
         ];
-        let units = Vec::from_iter(lists.into_iter().flatten()).join(" ");
+        let units = lists.into_iter().flatten().collect::<Vec<_>>().join(" ");
         if let Some(request) = self.request {
             request.check(&units, self.web.is_some(), &mut script);
         }

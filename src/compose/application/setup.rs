@@ -25,7 +25,10 @@ pub(in crate::compose) fn script(
         if service.traits().uses_system_locales {
             script.line(DEFAULT_LOCALE);
         }
-        if setup.loopback_server.is_some_and(|it| it.has_socket_unit) {
+        if setup
+            .loopback_server
+            .is_some_and(|server| server.has_socket_unit)
+        {
             // The package stays even if a later command fails.
             script
                 .include(include_str!("mariadb_socket.sh"))
@@ -87,7 +90,10 @@ pub(in crate::compose) fn requirements_script(setup: &Setup, user: Option<&str>)
     if let Some(user) = user {
         script.line(format!("require_user {user}"));
     }
-    if setup.loopback_server.is_some_and(|it| it.has_socket_unit) {
+    if setup
+        .loopback_server
+        .is_some_and(|server| server.has_socket_unit)
+    {
         script
             .include(include_str!("mariadb_socket.sh"))
             .line("require_closed_server");

@@ -71,7 +71,9 @@ impl Units<'_> {
         let application = self.context.application;
         let is_stopped = |name: &ProcessName| self.stopped.contains(name);
         if application.daemons().any(|(name, _)| is_stopped(name)) {
-            return self.processes().all(|(_, it)| it.schedule.is_some());
+            return self
+                .processes()
+                .all(|(_, process)| process.schedule.is_some());
         }
         application.run.keys().all(is_stopped)
     }
@@ -235,9 +237,10 @@ impl Units<'_> {
         }
         text += &directives(process, UnitSection::Unit);
         text += "\n[Service]\n";
-        text += match is_daemon {
-            true => "Type=exec\nRestart=always\nRestartSec=2\n",
-            false => "Type=oneshot\n",
+        text += if is_daemon {
+            "Type=exec\nRestart=always\nRestartSec=2\n"
+        } else {
+            "Type=oneshot\n"
         };
         if let Some(user) = &self.context.application.user {
             let _ = writeln!(text, "User={user}");
@@ -367,7 +370,10 @@ impl Units<'_> {
         let processes = self
             .processes()
             .filter(|(name, process)| matches(name, process));
-        Vec::from_iter(processes.map(|(name, _)| self.unit(name, kind))).join(" ")
+        processes
+            .map(|(name, _)| self.unit(name, kind))
+            .collect::<Vec<_>>()
+            .join(" ")
     }
 
     fn include(&self, script: &mut ShellScript) {
@@ -396,7 +402,10 @@ impl Units<'_> {
     }
 
     pub(super) fn test(&self, script: &mut ShellScript) {
-        if self.processes().any(|(_, it)| !it.directives.is_empty()) {
+        if self
+            .processes()
+            .any(|(_, process)| !process.directives.is_empty())
+        {
             script.include(include_str!("settings.sh"));
         }
         for (name, process) in self.processes() {
@@ -423,18 +432,19 @@ impl Units<'_> {
         let is_checked = |(name, process): &(&ProcessName, &Process)| {
             self.web_port(name).is_some() || (has_check && process.socket.is_some())
         };
-        let unchecked = Vec::from_iter(
-            self.processes()
-                .filter(|entry| !is_checked(entry))
-                .map(|(name, _)| self.unit(name, "service")),
-        )
-        .join(" ");
+        let unchecked = self
+            .processes()
+            .filter(|entry| !is_checked(entry))
+            .map(|(name, _)| self.unit(name, "service"))
+            .collect::<Vec<_>>()
+            .join(" ");
         script.set("unchecked", &unchecked).line("restart_all");
-        match self.watches_overlap() {
-            true => script
+        if self.watches_overlap() {
+            script
                 .include(include_str!("overlap_watch.sh"))
-                .line("watch_overlap"),
-            false => script.line("watch_start"),
+                .line("watch_overlap")
+        } else {
+            script.line("watch_start")
         };
     }
 

@@ -97,7 +97,11 @@ impl Rules<'_> {
             (Step::Remove.name(), call("remove")),
         ];
         if !self.settings.is_confirmed {
-            let accounts = Vec::from_iter(self.manual_accounts()).join(" ");
+            let accounts = self
+                .manual_accounts()
+                .into_iter()
+                .collect::<Vec<_>>()
+                .join(" ");
             scripts.push((Step::Test.name(), call(&format!("test {accounts}"))));
         }
         scripts

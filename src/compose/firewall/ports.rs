@@ -90,7 +90,7 @@ pub(crate) fn callee_port_of(marker: &str) -> Option<(u16, ServiceName)> {
 fn has_callee(world: &World<'_>, node: &Node, name: &ServiceName) -> bool {
     let mut held = world.machine(&node.name).possible();
     let declared = world.mesh.services.get(name);
-    declared.is_some_and(|it| it.traits().is_callee && it.nodes.contains(&node.name))
+    declared.is_some_and(|service| service.traits().is_callee && service.nodes.contains(&node.name))
         || held.any(|(other, held)| other == name && held.is_callee())
 }
 
@@ -100,18 +100,20 @@ fn is_declared(world: &World<'_>, node: &Node, port: &Port) -> bool {
     let is_local = |host: &str| host == node.host() || crate::types::is_loopback(host);
     let mut site_ports = world.mesh.signals.iter().flat_map(Signals::network_ports);
     let has_service = world.services_on(&node.name).any(|service| {
-        let published = service.application.network().and_then(|it| it.publish);
+        let published = service
+            .application
+            .network()
+            .and_then(|network| network.publish);
         let mut processes = service.application.run.values();
-        let has_socket = processes.any(|it| it.network_port() == Some(number));
+        let has_socket = processes.any(|process| process.network_port() == Some(number));
         service.web_ports().contains(&number)
             || (has_socket && service.name != port.service)
-            || service
-                .provides
-                .as_ref()
-                .is_some_and(|it| it.port == number && it.host.as_deref().is_none_or(is_local))
-            || published.is_some_and(|it| it.port() == number)
+            || service.provides.as_ref().is_some_and(|provides| {
+                provides.port == number && provides.host.as_deref().is_none_or(is_local)
+            })
+            || published.is_some_and(|address| address.port() == number)
     });
-    has_service || site_ports.any(|it| it == number)
+    has_service || site_ports.any(|port| port == number)
 }
 
 /// Whether a recorded port may still have a listener that the declaration does not show.
@@ -157,7 +159,11 @@ pub(crate) fn open_brokers(mesh: &Mesh, fleet: &Fleet) -> Vec<String> {
     let mut warnings = Vec::new();
     for (name, service) in &mesh.services {
         let ports = service.broker_ports();
-        let ports = Vec::from_iter(ports.iter().map(u16::to_string)).join(", ");
+        let ports = ports
+            .iter()
+            .map(u16::to_string)
+            .collect::<Vec<_>>()
+            .join(", ");
         for node in service.nodes.iter().filter(|_| !ports.is_empty()) {
             let firewall = mesh.nodes.get(node).and_then(Node::enabled_firewall);
             if firewall.is_some_and(|firewall| firewall.closes_brokers.is_none())
@@ -207,13 +213,15 @@ pub(super) fn select(world: &World<'_>, node: &Node) -> BTreeSet<Port> {
         let firewall = node.enabled_firewall();
         let closes_brokers = firewall.and_then(|firewall| firewall.closes_brokers);
         for number in service.broker_ports() {
-            let port = match BROKER_CLUSTER_PORTS.contains(&number) {
-                true => Port::new(number, PortKind::Cluster, name),
-                false => Port::new(number, PortKind::Database, name),
+            let port = if BROKER_CLUSTER_PORTS.contains(&number) {
+                Port::new(number, PortKind::Cluster, name)
+            } else {
+                Port::new(number, PortKind::Database, name)
             };
-            match closes_brokers.unwrap_or_else(|| !has_open_broker(machine, name)) {
-                true => ports.insert(port),
-                false => ports.remove(&port),
+            if closes_brokers.unwrap_or_else(|| !has_open_broker(machine, name)) {
+                ports.insert(port)
+            } else {
+                ports.remove(&port)
             };
         }
         let provided = service.provides.as_ref().map(|provides| provides.port);

@@ -81,7 +81,7 @@ impl Composer {
             prefix,
             units: &application.units,
         })
-        .filter(|it| !it.units.is_empty());
+        .filter(|packaged| !packaged.units.is_empty());
         if let Some(route) = &service.route {
             renderer.route(
                 &super::domains::add_domains(world, &node.name, route, files)?,
@@ -142,7 +142,9 @@ impl Composer {
             (READY_FILE, commands.ready()),
             (
                 BIND_ADDRESS_FILE,
-                server.as_ref().and_then(|it| it.admin_query.clone()),
+                server
+                    .as_ref()
+                    .and_then(|server| server.admin_query.clone()),
             ),
             (INDEPENDENT_FILE, service.is_independent().then(String::new)),
             (STOP.name, commands.stop()),
@@ -151,7 +153,9 @@ impl Composer {
             (RELEASE.name, packaged.as_ref().map(PackagedUnits::release)),
             (
                 UNITS_FILE,
-                packaged.as_ref().map(|it| it.units.join(" ") + "\n"),
+                packaged
+                    .as_ref()
+                    .map(|packaged| packaged.units.join(" ") + "\n"),
             ),
         ];
         let others = others

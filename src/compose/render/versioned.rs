@@ -216,9 +216,10 @@ fn add_policy_files(
     if context.is_active() || context.redirects_bindings {
         return files.command(Version::MIGRATE, &context.command(command));
     }
-    let environment = match version.definition.consumes.is_empty() {
-        true => String::new(),
-        false => format!("set -a\n[ ! -f {0}.env ] || . ./{0}.env\n", files.service),
+    let environment = if version.definition.consumes.is_empty() {
+        String::new()
+    } else {
+        format!("set -a\n[ ! -f {0}.env ] || . ./{0}.env\n", files.service)
     };
     files.command(
         Version::MIGRATE,

@@ -62,11 +62,11 @@ pub(crate) fn route_files<'a>(
 ) -> Option<Vec<&'a str>> {
     backend_of(name)?;
     held.command(name, BALANCER_FILE)?;
-    let names = Vec::from_iter(
-        held.files
-            .iter()
-            .filter_map(|file| file.path.as_str().rsplit('/').next()),
-    );
+    let names: Vec<_> = held
+        .files
+        .iter()
+        .filter_map(|file| file.path.as_str().rsplit('/').next())
+        .collect();
 
     // The hop of `overlap` has the balancer's script too.
     held.web_port(name).is_none().then_some(names)
@@ -127,13 +127,16 @@ impl<'a> Layout<'a> {
     fn domain_markers(&self, route: &ServiceName, files: &[&str]) -> Vec<String> {
         let prefix = format!("{WEB_MARKER}domain.");
         let markers = files.iter().filter(|file| file.starts_with(&prefix));
-        let markers = Vec::from_iter(markers.map(ToString::to_string));
+        let markers: Vec<_> = markers.map(ToString::to_string).collect();
         if !markers.is_empty() {
             return markers;
         }
-        let may_have_domains = |name: &ServiceName| match self.mesh.services.contains_key(route) {
-            true => name == route,
-            false => self.is_arriving(name),
+        let may_have_domains = |name: &ServiceName| {
+            if self.mesh.services.contains_key(route) {
+                name == route
+            } else {
+                self.is_arriving(name)
+            }
         };
         let routes = self.mesh.services.iter().filter_map(|(name, service)| {
             service.route.as_ref().filter(|_| may_have_domains(name))

@@ -137,7 +137,9 @@ impl Layout<'_> {
             .consumes
             .values()
             .filter_map(|consumption| consumption.wants.sql());
-        let named = BTreeSet::from_iter(wanted.map(|wants| wants.database_of(&successor.name)));
+        let named: BTreeSet<_> = wanted
+            .map(|wants| wants.database_of(&successor.name))
+            .collect();
         written
             .filter(|database| !named.contains(database.name.as_str()))
             .collect()

@@ -38,7 +38,7 @@ pub(crate) fn for_layout(
             objects: resources(world, settings, at)?,
             notes: [
                 unrendered(world.mesh, layout),
-                Vec::from_iter(flat_omissions(world.mesh)),
+                flat_omissions(world.mesh).into_iter().collect::<Vec<_>>(),
             ]
             .concat(),
         }),

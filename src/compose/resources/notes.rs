@@ -56,7 +56,7 @@ pub(crate) fn missing_gateways(mesh: &Mesh) -> Option<String> {
                 .clone()
                 .any(|service| service.nodes.contains(&node.name))
     });
-    let sites = Vec::from_iter(sites.map(|node| node.name.clone()));
+    let sites: Vec<_> = sites.map(|node| node.name.clone()).collect();
     (!sites.is_empty()).then(|| {
         format!(
             "{OPERATOR} does not route to a site without `gateway`: {}",

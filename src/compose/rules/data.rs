@@ -79,9 +79,10 @@ fn machine_for_files<'a>(
         };
         return (copy.place.former_name.is_none() || !is_outranked()).then_some(node);
     }
-    let holders = BTreeSet::from_iter(files.clone().map(|copy| &copy.place.node));
-    let mut leaving =
-        Vec::from_iter(files.filter(|copy| !service.nodes.contains(&copy.place.node)));
+    let holders: BTreeSet<_> = files.clone().map(|copy| &copy.place.node).collect();
+    let mut leaving: Vec<_> = files
+        .filter(|copy| !service.nodes.contains(&copy.place.node))
+        .collect();
     leaving.sort_by_key(|copy| (!copy.is_unique, &copy.place.node));
     let position = leaving.iter().position(|other| other.place == copy.place)?;
     service
@@ -334,7 +335,9 @@ pub(super) fn grants_on(world: &World<'_>, provider: &ServiceName, node: &NodeNa
         }
     };
     let withheld = data.copies.iter().filter(is_withheld);
-    let mut withheld = BTreeSet::from_iter(withheld.filter_map(|copy| copy.database.as_deref()));
+    let mut withheld: BTreeSet<_> = withheld
+        .filter_map(|copy| copy.database.as_deref())
+        .collect();
     let closed = world
         .schedule
         .into_iter()

@@ -38,7 +38,12 @@ pub(crate) fn goals(
     declared: &dyn Fn(&Service) -> Option<Arc<Version>>,
 ) -> Goals {
     let stored = &world.deployments.services;
-    let mut names = Vec::from_iter(BTreeSet::from_iter(policies.keys().chain(stored.keys())));
+    let mut names: Vec<_> = policies
+        .keys()
+        .chain(stored.keys())
+        .collect::<BTreeSet<_>>()
+        .into_iter()
+        .collect();
     names.sort_by_key(|name| world.mesh.leaders(name).count());
     let mut goals = Goals::new();
     for name in names {
@@ -101,11 +106,10 @@ fn held_by_leader(
     let is_stable = stored.is_some_and(|stored| stored.stable == Some(goal.target.id));
     let is_rolling_back = goal.is_started && stored.is_some_and(follows_rollback);
     world.mesh.leaders(name).find_map(|leader| {
-        let state = match is_stable {
-            true => {
-                (is_rolling_back && goals.get(leader)?.is_halted).then_some(LeaderState::Halted)
-            }
-            false => leader_state(world, goals, leader),
+        let state = if is_stable {
+            (is_rolling_back && goals.get(leader)?.is_halted).then_some(LeaderState::Halted)
+        } else {
+            leader_state(world, goals, leader)
         };
         Some(Held {
             leader: leader.clone(),
@@ -163,12 +167,11 @@ fn hold_shared_changes(
             .map(|goal| Arc::clone(&goal.target));
         target.or_else(|| declared(service))
     };
-    let versions = Vec::from_iter(world.mesh.services.values().map(target));
-    let mut members = Vec::from_iter(
-        (world.mesh.services.keys().zip(&versions))
-            .map(|(name, version)| Member::new(name, version.as_ref())),
-    );
-    let positions = BTreeMap::from_iter(world.mesh.services.keys().zip(0..));
+    let versions: Vec<_> = world.mesh.services.values().map(target).collect();
+    let mut members: Vec<_> = (world.mesh.services.keys().zip(&versions))
+        .map(|(name, version)| Member::new(name, version.as_ref()))
+        .collect();
+    let positions: BTreeMap<_, _> = world.mesh.services.keys().zip(0..).collect();
     let mut order = Order::new(world, &positions);
     // Many leaders may have the same change.
     let mut sharers = BTreeMap::new();
@@ -300,7 +303,9 @@ impl Order {
         let direct = services.values().map(|service| {
             let providers = service.consumes.keys().filter(is_starting);
             let awaited = providers.chain(&service.follows);
-            Vec::from_iter(awaited.filter_map(|other| positions.get(other).copied()))
+            awaited
+                .filter_map(|other| positions.get(other).copied())
+                .collect::<Vec<_>>()
         });
         Self {
             direct: direct.collect(),

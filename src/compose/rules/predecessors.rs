@@ -105,9 +105,10 @@ fn awaits(world: &World<'_>, old: &ServiceName, node: &NodeName, new: &Service) 
         // An instance without its database must leave the balancers as soon as any other works.
         pending => pending == new.nodes.len() || !data::uses_closed_database(world, old, node),
     };
-    match *old == new.name {
-        true => is_pending && new.moves == Move::StartFirst,
-        false => is_pending || has_route(world, old),
+    if *old == new.name {
+        is_pending && new.moves == Move::StartFirst
+    } else {
+        is_pending || has_route(world, old)
     }
 }
 

@@ -150,8 +150,8 @@ pub(crate) fn select<'a>(
         .stable
         .filter(|_| stored.is_reverted && goal.is_halted)
         .and_then(|id| stored.versions.get(&id));
-    match current.version.id == goal.target.id {
-        true => Some(
+    if current.version.id == goal.target.id {
+        Some(
             match stable.filter(|stable| missing_provider(stable, service).is_none()) {
                 Some(version) => Selected {
                     version,
@@ -159,10 +159,11 @@ pub(crate) fn select<'a>(
                 },
                 None => target,
             },
-        ),
-        false => missing_provider(current.version, service)
+        )
+    } else {
+        missing_provider(current.version, service)
             .is_none()
-            .then_some(current),
+            .then_some(current)
     }
 }
 

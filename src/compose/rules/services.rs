@@ -42,9 +42,10 @@ fn stays(world: &World<'_>, name: &ServiceName, node: &NodeName) -> bool {
 
 /// Whether a service must stay on `node` regardless of the declaration: it is in use there, or starts elsewhere first.
 pub fn is_kept_there(world: &World<'_>, name: &ServiceName, node: &NodeName) -> bool {
-    match world.is_assigned(name, node) {
-        true => world.uses.is_machine_in_use(name, node),
-        false => stays(world, name, node),
+    if world.is_assigned(name, node) {
+        world.uses.is_machine_in_use(name, node)
+    } else {
+        stays(world, name, node)
     }
 }
 
@@ -172,9 +173,10 @@ pub fn outline(world: &World<'_>, goals: &Goals, node: &NodeName) -> Outline {
         }
         // Rule 8. A revocation waits for no proxy.
         let service = world.mesh.services.get(name);
-        let mut users = match service.is_some_and(|service| has_revoked_account(world, service)) {
-            true => BTreeSet::new(),
-            false => listed_by(world, name, node),
+        let mut users = if service.is_some_and(|service| has_revoked_account(world, service)) {
+            BTreeSet::new()
+        } else {
+            listed_by(world, name, node)
         };
         if (stays(world, name, node) || !users.is_empty() || world.is_frozen(name, node))
             && let Some(placed) = kept(world, name, node)
@@ -248,7 +250,9 @@ fn try_place(
     let name = &service.name;
     if world.is_frozen(name, node) {
         let placed = unchanged(world, service, node);
-        outline.services.extend(placed.map(|it| (name.clone(), it)));
+        outline
+            .services
+            .extend(placed.map(|placed| (name.clone(), placed)));
         return true;
     }
     if has_revoked_account(world, service) {
@@ -262,7 +266,10 @@ fn try_place(
     }
     // The load of a frozen provider may fail, so its consumers need the acknowledgement too.
     let is_early = bindings::logs_in_early(world, goals, service, node)
-        || service.consumes.keys().any(|it| world.is_frozen(it, node));
+        || service
+            .consumes
+            .keys()
+            .any(|provider| world.is_frozen(provider, node));
     match start(world, service, node, &outline.services, is_early) {
         Ok(placed) => {
             outline.waits.remove(name);

@@ -48,7 +48,11 @@ pub(crate) fn lists(world: &World<'_>) -> ServingLists {
             has_acknowledged(world, name, node)
                 && (service.nodes.contains(*node) || is_kept_there(world, name, node))
         };
-        let nodes = BTreeSet::from_iter(service.nodes.iter().chain(world.uses.holders(name)));
+        let nodes: BTreeSet<_> = service
+            .nodes
+            .iter()
+            .chain(world.uses.holders(name))
+            .collect();
         let serving = nodes.into_iter().filter(serves).cloned().collect();
         lists.insert(name.clone(), serving);
     }

@@ -24,7 +24,10 @@ fn singletons<'a>(
     service: &'a Service,
     application: &'a Application,
 ) -> impl Iterator<Item = Singleton<'a>> {
-    let single = application.run.iter().filter(|(_, it)| it.is_single);
+    let single = application
+        .run
+        .iter()
+        .filter(|(_, process)| process.is_single);
     single.map(move |(process, _)| Singleton {
         world,
         service,
@@ -64,7 +67,7 @@ impl Singleton<'_> {
                 .mesh
                 .nodes
                 .get(*node)
-                .is_none_or(|it| it.hold.is_some());
+                .is_none_or(|declared| declared.hold.is_some());
             (is_held, world.machine(node).holds(&service.name).is_none())
         };
         candidates.find(|node| self.may_run_on(node)).or_else(|| {
@@ -81,8 +84,9 @@ pub(in crate::compose) fn elsewhere(
     application: &Application,
     node: &NodeName,
 ) -> BTreeSet<ProcessName> {
-    let others = singletons(world, service, application).filter(|it| it.machine() != Some(node));
-    others.map(|it| it.process.clone()).collect()
+    let others = singletons(world, service, application)
+        .filter(|singleton| singleton.machine() != Some(node));
+    others.map(|singleton| singleton.process.clone()).collect()
 }
 
 /// A warning for each daemon of a deployed service that no declared machine runs, or whose machine is on hold.
@@ -91,17 +95,17 @@ pub(crate) fn stranded(world: &World<'_>, today: Date) -> Vec<Finding> {
         .mesh
         .services
         .values()
-        .filter(|it| !it.nodes.is_empty());
-    let all = services.flat_map(|it| singletons(world, it, &it.application));
-    let warning = |it: Singleton<'_>| {
-        let (name, process) = (&it.service.name, it.process);
+        .filter(|service| !service.nodes.is_empty());
+    let all = services.flat_map(|service| singletons(world, service, &service.application));
+    let warning = |singleton: Singleton<'_>| {
+        let (name, process) = (&singleton.service.name, singleton.process);
         let is_on_hold = |node: &NodeName| {
             let declared = world.mesh.nodes.get(node);
             declared.is_some_and(|node| node.hold_in_force(today).is_some())
         };
-        let (node, flag) = match it.machine() {
-            Some(node) if is_on_hold(node) && it.may_run_on(node) => {
-                let other = reachable(world, it.service, today).next();
+        let (node, flag) = match singleton.machine() {
+            Some(node) if is_on_hold(node) && singleton.may_run_on(node) => {
+                let other = reachable(world, singleton.service, today).next();
                 let text = format!("{name}.{process} runs only on {node}, which is on hold");
                 let remedy = other.map(|_| {
                     format!("if it has stopped there for good, run `grid forget {node} --service {name}` and push")
@@ -114,12 +118,13 @@ pub(crate) fn stranded(world: &World<'_>, today: Date) -> Vec<Finding> {
                 );
             }
             Some(node) if world.mesh.nodes.contains_key(node) => {
-                let is_missing = !it.may_run_on(node) && world.machine(node).holds(name).is_some();
+                let is_missing =
+                    !singleton.may_run_on(node) && world.machine(node).holds(name).is_some();
                 let text = format!("{name}.{process} runs on no machine until {node} is current");
                 return is_missing.then(|| FindingKind::Process.warning(text).of(name));
             }
             Some(node) => (node, ""),
-            None => (it.former_holder()?, " --left-behind"),
+            None => (singleton.former_holder()?, " --left-behind"),
         };
         let text = format!(
             "{name}.{process} runs on no declared machine, because the old host of {node} may still run it"
@@ -132,7 +137,7 @@ pub(crate) fn stranded(world: &World<'_>, today: Date) -> Vec<Finding> {
                 .with_remedy(remedy),
         )
     };
-    all.filter(|it| !it.service.stopped.contains(it.process))
+    all.filter(|singleton| !singleton.service.stopped.contains(singleton.process))
         .filter_map(warning)
         .collect()
 }

@@ -108,9 +108,10 @@ impl<'a> KeyUsage<'a> {
 
     /// The sites that the next step of a rotation waits for.
     pub(crate) fn blocking(&self) -> &BTreeSet<&'a NodeName> {
-        match self.rejecting.is_empty() {
-            true => &self.outdated,
-            false => &self.rejecting,
+        if self.rejecting.is_empty() {
+            &self.outdated
+        } else {
+            &self.rejecting
         }
     }
 

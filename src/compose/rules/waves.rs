@@ -47,9 +47,10 @@ pub(crate) fn next_waves(
     let (mut waves, mut done) = (Vec::new(), updated(world, service, goal.target.id).len());
     while waves.len() < count {
         let migrates = migrates && waves.is_empty();
-        let size = match migrates {
-            true => 1,
-            false => policy.left_in_wave(done, service.nodes.len()),
+        let size = if migrates {
+            1
+        } else {
+            policy.left_in_wave(done, service.nodes.len())
         };
         let wave = Wave {
             nodes: ready.by_ref().take(size).cloned().collect(),

@@ -67,7 +67,10 @@ fn unit_text(config: &str, signals: &Signals) -> String {
             .iter()
             .any(|start| line.starts_with(start))
     };
-    let mut text = String::from_iter(PACKAGED_UNIT.split_inclusive('\n').filter(is_kept));
+    let mut text: String = PACKAGED_UNIT
+        .split_inclusive('\n')
+        .filter(is_kept)
+        .collect();
     let paths = [config, signals.state.as_str()];
     let [config, state] = paths.map(quote_in_unit);
     let argument = config.replace('$', "$$");

@@ -162,7 +162,7 @@ impl Ends {
     fn unknown_servers(&self, world: &World<'_>) -> Vec<(NodeName, Ipv4Addr)> {
         let mut found = Vec::new();
         for end in self.by_address.values() {
-            let peers = end.possible.iter().flat_map(|it| it.peers.keys());
+            let peers = end.possible.iter().flat_map(|tunnel| tunnel.peers.keys());
             for peer in peers.filter(|peer| !self.by_address.contains_key(*peer)) {
                 let host = Digest::of(peer.to_string().as_bytes());
                 let mut services = world.machine(&end.node).possible();

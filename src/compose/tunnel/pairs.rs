@@ -78,7 +78,11 @@ impl<'a> Tunnels<'a> {
     /// Whether `address` certainly has its key and the declared port.
     pub fn is_installed(&self, address: Ipv4Addr) -> bool {
         self.end(address).is_some_and(|end| {
-            end.is_acknowledged && end.possible.iter().all(|it| Some(it.port) == self.port)
+            end.is_acknowledged
+                && end
+                    .possible
+                    .iter()
+                    .all(|tunnel| Some(tunnel.port) == self.port)
         })
     }
 
@@ -158,7 +162,9 @@ impl<'a> Tunnels<'a> {
     /// The ports on which a pair may be routed.
     pub(super) fn ports_in_use(&self) -> impl Iterator<Item = u16> {
         let possible = self.ends.by_address.values().flat_map(|end| &end.possible);
-        possible.filter(|it| it.has_routes()).map(|it| it.port)
+        possible
+            .filter(|tunnel| tunnel.has_routes())
+            .map(|tunnel| tunnel.port)
     }
 
     /// The tunnel that `node` should have.

@@ -118,7 +118,7 @@ impl Tunnels<'_> {
             .set("ssh_port", &node.port.unwrap_or(SSH_PORT).to_string())
             .set("uses_ssh", flag(node.courier != CourierKind::Local))
             .set("is_leaving", flag(self.port.is_none()))
-            .set("peers", &Vec::from_iter(peers).join("\n"))
+            .set("peers", &peers.collect::<Vec<_>>().join("\n"))
             .include(include_str!("settings.sh"))
             .include(shell_library::TEXT_FILES)
             .include(include_str!("addresses.sh"));

@@ -78,7 +78,7 @@ fn gains_backend(world: &World<'_>, balancer: &Service, node: &NodeName, peer: &
     let Some(held) = machine.holds_composed(name) else {
         return false;
     };
-    let markers = BTreeSet::from_iter(held.command_names(name.as_str()));
+    let markers: BTreeSet<_> = held.command_names(name.as_str()).collect();
     let route = world.mesh.route(name);
     backends.any(|backend| {
         let prefix = format!("{MARKER_PREFIX}{backend}.");

@@ -74,7 +74,10 @@ impl Restored {
 fn with_singletons(mut stored: Application, declared: &Application) -> Application {
     let web = stored.web.as_ref().and_then(|web| web.process.as_ref());
     for (name, process) in &mut stored.run {
-        let is_declared_single = declared.run.get(name).is_some_and(|it| it.is_single);
+        let is_declared_single = declared
+            .run
+            .get(name)
+            .is_some_and(|declared| declared.is_single);
         process.is_single |= is_declared_single && process.schedule.is_none() && web != Some(name);
     }
     stored
@@ -83,7 +86,11 @@ fn with_singletons(mut stored: Application, declared: &Application) -> Applicati
 fn without_replaced_mounts(mut stored: Application, declared: &Service) -> Application {
     if let Some(image) = &mut stored.image {
         let options = &mut image.declared_options;
-        options.retain(|option| !option.mount().is_some_and(|it| it.is_replaced_by(declared)));
+        options.retain(|option| {
+            !option
+                .mount()
+                .is_some_and(|mount| mount.is_replaced_by(declared))
+        });
     }
     stored
 }

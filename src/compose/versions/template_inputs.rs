@@ -23,7 +23,9 @@ pub(in crate::compose) fn templates(
     sources: &Arc<dyn Sources>,
 ) -> Result<Texts, SourceError> {
     let inline = service.application.templates(&service.name);
-    let mut pending = Vec::from_iter(inline.map(|(name, text)| (name.into(), text.to_owned())));
+    let mut pending: Vec<_> = inline
+        .map(|(name, text)| (name.into(), text.to_owned()))
+        .collect();
     for file in &service.files {
         if let FileContent::Template(path) = &file.content {
             pending.push((path.clone(), sources.template(path)?));

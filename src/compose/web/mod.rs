@@ -82,11 +82,10 @@ impl WebService<'_> {
     }
 
     pub fn test(&self, has_units: bool, script: &mut ShellScript) {
-        let hint = match has_units {
-            true => {
-                "set `web.process = false` if that daemon serves the site, or else change `web.port`"
-            }
-            false => "set `web.port`",
+        let hint = if has_units {
+            "set `web.process = false` if that daemon serves the site, or else change `web.port`"
+        } else {
+            "set `web.port`"
         };
         let owner = format!("/grid[-a-z]*[.]{}[.]", self.mesh.name);
         let ports = self
@@ -119,7 +118,12 @@ impl WebService<'_> {
         let Some(pages) = &self.web.pages else {
             return;
         };
-        let paths = Vec::from_iter(pages.paths.iter().map(|path| quote(path))).join(" ");
+        let paths = pages
+            .paths
+            .iter()
+            .map(|path| quote(path))
+            .collect::<Vec<_>>()
+            .join(" ");
         self.set_prefixes(script);
         script
             .set("port", &port.to_string())
@@ -145,7 +149,7 @@ impl WebService<'_> {
         let strips = place.is_some_and(|under| under.strips);
         script
             .set("own_prefixes", &own.unwrap_or_default())
-            .set("other_prefixes", &Vec::from_iter(others).join(" "))
+            .set("other_prefixes", &others.collect::<Vec<_>>().join(" "))
             .set("strips", if strips { "1" } else { "" });
     }
 

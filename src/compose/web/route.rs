@@ -198,7 +198,7 @@ fn strip_rules(route: &Route, condition: &str) -> String {
     }
     let paths = route.paths.iter().filter_map(|path| path.split_once('/'));
     let mut rules = String::new();
-    for prefix in BTreeSet::from_iter(paths.map(|(_, prefix)| prefix)) {
+    for prefix in paths.map(|(_, prefix)| prefix).collect::<BTreeSet<_>>() {
         let condition = format!("if {{ var(txn.prefix) -m str /{prefix} }} {condition}");
         rules += &format!("http-request set-header x-forwarded-prefix /{prefix} {condition}\n");
         rules += &format!("http-request replace-path ^/{prefix}/?(.*) /\\1 {condition}\n");
@@ -227,9 +227,15 @@ fn health_check(check: &HttpCheck) -> Option<String> {
     for (name, value) in check.headers.iter().filter(|(name, _)| *name != "host") {
         send += &format!(" hdr {name} {}", quote_value(value));
     }
-    let statuses = match check.statuses.is_empty() {
-        true => "200-299".to_owned(),
-        false => Vec::from_iter(check.statuses.iter().map(u16::to_string)).join(","),
+    let statuses = if check.statuses.is_empty() {
+        "200-299".to_owned()
+    } else {
+        check
+            .statuses
+            .iter()
+            .map(u16::to_string)
+            .collect::<Vec<_>>()
+            .join(",")
     };
     let has_templates = check
         .headers

@@ -174,9 +174,10 @@ fn check_entries(
             member = members.next().ok_or_else(missing)??;
         }
     }
-    match member.path_bytes() == END.as_bytes() && member.size() == 0 && members.next().is_none() {
-        true => Ok(offsets),
-        false => Err(io::Error::other("it has an unknown part")),
+    if member.path_bytes() == END.as_bytes() && member.size() == 0 && members.next().is_none() {
+        Ok(offsets)
+    } else {
+        Err(io::Error::other("it has an unknown part"))
     }
 }
 

@@ -70,12 +70,13 @@ impl Mapping<'_> {
             }
         }
         self.check_machines(&plan)?;
-        match plan.replacements.is_empty() {
-            true => Err(DataError::Refused(format!(
+        if plan.replacements.is_empty() {
+            Err(DataError::Refused(format!(
                 "nothing in the archive belongs to {}",
                 self.control.service.name
-            ))),
-            false => Ok(plan),
+            )))
+        } else {
+            Ok(plan)
         }
     }
 
@@ -135,8 +136,8 @@ impl Mapping<'_> {
     }
 
     fn list(&self, field: fn(&Entry) -> &str) -> String {
-        let distinct = BTreeSet::from_iter(self.header.entries.iter().map(field));
-        Vec::from_iter(distinct).join(", ")
+        let distinct: BTreeSet<_> = self.header.entries.iter().map(field).collect();
+        distinct.into_iter().collect::<Vec<_>>().join(", ")
     }
 
     fn selected_entries(&self) -> impl Iterator<Item = (usize, &Entry)> {
@@ -160,8 +161,12 @@ impl Mapping<'_> {
         if !self.has_files() {
             return Ok(None);
         }
-        let machines =
-            BTreeSet::from_iter(self.header.entries.iter().map(|entry| entry.node.as_str()));
+        let machines: BTreeSet<_> = self
+            .header
+            .entries
+            .iter()
+            .map(|entry| entry.node.as_str())
+            .collect();
         let only = machines.first().copied().filter(|_| machines.len() == 1);
         let source = self
             .selection
@@ -217,18 +222,25 @@ impl Mapping<'_> {
         let grants = fleet
             .get(&place.node)
             .and_then(|machine| machine.sent.as_ref()?.grants(name));
-        match grants.is_some_and(|grants| !grants.is_empty()) {
-            true => consumers::bound_to(fleet, name, place, item.database()),
-            false => Vec::new(),
+        if grants.is_some_and(|grants| !grants.is_empty()) {
+            consumers::bound_to(fleet, name, place, item.database())
+        } else {
+            Vec::new()
         }
     }
 
     fn no_target(&self, entry: &Entry) -> DataError {
         let name = &self.control.service.name;
-        let consumers = Vec::from_iter(entry.consumers.iter().map(ServiceName::as_str)).join(", ");
-        let cause = match self.has_files() {
-            true => format!("{name} does not persist that path"),
-            false => format!("{name} has no database for {consumers}"),
+        let consumers = entry
+            .consumers
+            .iter()
+            .map(ServiceName::as_str)
+            .collect::<Vec<_>>()
+            .join(", ");
+        let cause = if self.has_files() {
+            format!("{name} does not persist that path")
+        } else {
+            format!("{name} has no database for {consumers}")
         };
         DataError::Refused(format!(
             "the archive has {}, but {cause}; choose the other parts with --only",
@@ -241,7 +253,7 @@ impl Mapping<'_> {
         if !self.has_files() || self.selection.nodes.is_some() || self.selection.from.is_some() {
             return Ok(());
         }
-        let planned = BTreeSet::from_iter(plan.replacements.iter().map(|one| one.index));
+        let planned: BTreeSet<_> = plan.replacements.iter().map(|one| one.index).collect();
         match self
             .selected_entries()
             .find(|(index, _)| !planned.contains(index))

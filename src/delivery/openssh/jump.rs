@@ -23,7 +23,9 @@ impl<'a> JumpHost<'a> {
             Some((user, address)) => (Some(user.to_owned()), address),
             None => (None, text),
         };
-        let bracketed = address.strip_prefix('[').and_then(|it| it.split_once(']'));
+        let bracketed = address
+            .strip_prefix('[')
+            .and_then(|rest| rest.split_once(']'));
         let (host, port) = bracketed
             .or_else(|| address.split_once(':'))
             .unwrap_or((address, ""));

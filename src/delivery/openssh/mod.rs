@@ -183,9 +183,10 @@ impl OpenSshLink {
 
     /// A proxy reports on standard error, not in the log. Once the remote command runs, that stream is the machine's.
     fn proxy_messages(&self) -> String {
-        match self.has_output {
-            true => String::new(),
-            false => String::from_utf8_lossy(self.pipe.stderr()).into_owned(),
+        if self.has_output {
+            String::new()
+        } else {
+            String::from_utf8_lossy(self.pipe.stderr()).into_owned()
         }
     }
 }

@@ -166,7 +166,7 @@ impl Batches {
             }
         }
         // The order of the plan's lines under `LC_ALL=C sort`.
-        let mut groups = Vec::from_iter(groups);
+        let mut groups: Vec<_> = groups.into_iter().collect();
         groups.sort_by_cached_key(|(key, _)| fields(key));
         let (mut text, mut sizes) = (String::new(), String::new());
         for (key, mut paths) in groups {
@@ -201,7 +201,10 @@ pub(super) struct LargeFiles {
 
 impl LargeFiles {
     pub fn of(manifest: &Manifest) -> Self {
-        let mut files = Vec::from_iter(manifest.files().filter(|it| it.size >= LARGE_FILE_BYTES));
+        let mut files: Vec<_> = manifest
+            .files()
+            .filter(|file| file.size >= LARGE_FILE_BYTES)
+            .collect();
         files.sort_by_key(|file| std::cmp::Reverse(file.size));
         let mut lines = Self::default();
         for file in files.into_iter().take(MAX_LARGE_FILES) {

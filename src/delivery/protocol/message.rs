@@ -238,9 +238,10 @@ pub(super) fn message(line: &str) -> Option<Message> {
                 .unwrap_or("");
             Message::Out {
                 service: service(name)?,
-                line: match line.starts_with("grid-note: ") {
-                    true => sanitize_finding(line),
-                    false => sanitize(line),
+                line: if line.starts_with("grid-note: ") {
+                    sanitize_finding(line)
+                } else {
+                    sanitize(line)
                 },
             }
         }
@@ -313,7 +314,7 @@ pub(crate) fn printable(c: char) -> char {
 
 /// Like [`sanitize`], but keeps the separator of a remedy.
 pub(crate) fn sanitize_finding(line: &str) -> String {
-    let line = String::from_iter(line.chars().take(MAX_TEXT_CHARS));
+    let line: String = line.chars().take(MAX_TEXT_CHARS).collect();
     match line.rsplit_once(";\t") {
         Some((message, remedy)) => [sanitize(message), sanitize(remedy)].join(";\t"),
         None => sanitize(&line),

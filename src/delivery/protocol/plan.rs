@@ -149,7 +149,7 @@ pub fn skipped_services(
         let Some(before) = before(name) else {
             continue; // a new service runs every step
         };
-        let [before, now] = [before, service].map(|it| ServiceInputs::of(name, it));
+        let [before, now] = [before, service].map(|manifest| ServiceInputs::of(name, manifest));
         let reaches_provider = now.has('l') && is_loaded(name)
             || (&before.loads, &before.applies) != (&now.loads, &now.applies);
         let is_untouched = !reaches_provider && before.others == now.others;
@@ -171,7 +171,7 @@ pub(crate) fn applied_services(base: &Manifest, manifest: &Manifest) -> Vec<Serv
         let Some((before, now)) = pair.filter(|(before, now)| before != now) else {
             return false;
         };
-        let [before, now] = [before, now].map(|it| ServiceInputs::of(name, it));
+        let [before, now] = [before, now].map(|manifest| ServiceInputs::of(name, manifest));
         now.has('a') && before.applies != now.applies
     };
     manifest

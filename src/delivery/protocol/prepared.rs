@@ -156,9 +156,10 @@ impl<'a> PreparedSend<'a> {
             _ => "",
         };
         let skips_unchanged = exchange.skips_unchanged && !request.take_over;
-        let skipped = match skips_unchanged {
-            true => skippable(manifest, changes),
-            false => Vec::new(),
+        let skipped = if skips_unchanged {
+            skippable(manifest, changes)
+        } else {
+            Vec::new()
         };
         let sizes = manifest
             .files()

@@ -238,7 +238,7 @@ impl<'a> MessageReader<'a> {
             step.kind == StepKind::Load
                 && wanted.is_some_and(|w| !w.services.contains_key(*service))
         });
-        let codes = Vec::from_iter(std::mem::take(&mut self.codes));
+        let codes: Vec<_> = std::mem::take(&mut self.codes).into_iter().collect();
         let provider = service
             .as_ref()
             .and_then(|service| self.wanted?.services.get(service)?.provides.as_ref());

@@ -140,7 +140,7 @@ pub(in crate::delivery) fn send(
             Message::Prepared(services) => {
                 let assets = std::mem::take(&mut received.assets);
                 let veto = pauses
-                    .on_prepared(&BTreeSet::from_iter(services), assets)
+                    .on_prepared(&services.into_iter().collect::<BTreeSet<_>>(), assets)
                     .err();
                 let word = veto.as_ref().map_or("activate\n", |_| "abort\n");
                 vetoes.extend(veto.map(|cause| (None, cause)));

@@ -93,7 +93,15 @@ impl PartialEq for StepInputs<'_> {
     fn eq(&self, other: &Self) -> bool {
         let [ours, theirs] = [self, other].map(|inputs| {
             let files = inputs.files.iter();
-            files.map(|it| (&it.path, it.mode, &it.owner, it.sha256, &it.install))
+            files.map(|file| {
+                (
+                    &file.path,
+                    file.mode,
+                    &file.owner,
+                    file.sha256,
+                    &file.install,
+                )
+            })
         });
         self.repetitions == other.repetitions && ours.eq(theirs)
     }

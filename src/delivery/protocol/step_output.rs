@@ -68,9 +68,9 @@ impl Run {
     /// Appends the lines and the ending in which a `later` run differs, so that a crash loop shows each cause once.
     fn add_differences(&mut self, later: &Self) {
         self.update_errors(later);
-        let known = BTreeSet::from_iter(self.lines.iter().map(|line| wording(line)));
+        let known: BTreeSet<_> = self.lines.iter().map(|line| wording(line)).collect();
         let is_new = |line: &&String| !known.contains(&wording(line));
-        let new = Vec::from_iter(later.lines.iter().filter(is_new).cloned());
+        let new: Vec<_> = later.lines.iter().filter(is_new).cloned().collect();
         let ending = later.ending.as_deref().unwrap_or_default();
         if !new.is_empty() {
             let source = format!("new lines of a later run, which {ending}");
@@ -83,7 +83,7 @@ impl Run {
 
     /// An error that differs only in a number, such as a port, may have another cause. The later one is the lasting one.
     fn update_errors(&mut self, later: &Self) {
-        let errors = Vec::from_iter(later.lines.iter().filter(|line| is_error(line)));
+        let errors: Vec<_> = later.lines.iter().filter(|line| is_error(line)).collect();
         for line in self
             .lines
             .iter_mut()
@@ -113,7 +113,9 @@ impl Run {
 /// The words of a line, without those that have a digit, such as times and IDs.
 fn wording(line: &str) -> Vec<&str> {
     let words = line.split(|c: char| !c.is_alphanumeric() && c != '-');
-    Vec::from_iter(words.filter(|word| !word.is_empty() && !word.contains(char::is_numeric)))
+    words
+        .filter(|word| !word.is_empty() && !word.contains(char::is_numeric))
+        .collect()
 }
 
 /// The destination of the next line.
@@ -186,10 +188,10 @@ impl StepOutput {
             self.journal.contains(line) || self.runs.iter().any(|run| run.lines.contains(line))
         };
         let own = self.lines.iter();
-        let mut own = Vec::from_iter(
-            own.filter(|it| is_verdict(it) || !is_of_journal(it))
-                .cloned(),
-        );
+        let mut own: Vec<_> = own
+            .filter(|line| is_verdict(line) || !is_of_journal(line))
+            .cloned()
+            .collect();
         // A user's check may print a line that only resembles a verdict.
         if !own.last().is_some_and(is_verdict) {
             return own;
@@ -200,7 +202,7 @@ impl StepOutput {
 
     /// A time before the start of the processes, unless a command of the user's `apply` has failed.
     pub fn since(&self, step: &str) -> Option<u64> {
-        let has_verdict = self.lines.iter().any(|it| Verdict::parse(it).is_some());
+        let has_verdict = self.lines.iter().any(|line| Verdict::parse(line).is_some());
         let run = self.runs.first()?;
         (has_verdict || step != "apply").then_some(run.since)
     }
@@ -223,9 +225,10 @@ impl StepOutput {
     /// `None` if the step failed for another reason, or only systemd's lines have the cause.
     fn suspects(&self, step: &str, last_try: &[String]) -> Option<Vec<Run>> {
         let all = self.joined_runs();
-        let was_restarted = |run: &Run| all.iter().filter(|it| it.unit == run.unit).count() > 1;
+        let was_restarted =
+            |run: &Run| all.iter().filter(|other| other.unit == run.unit).count() > 1;
         let is_telling = |run: &&Run| run.has_status || !run.lines.is_empty() || was_restarted(run);
-        let mut runs = Vec::from_iter(all.iter().filter(is_telling).cloned());
+        let mut runs: Vec<_> = all.iter().filter(is_telling).cloned().collect();
         match last_try.last().and_then(|line| Verdict::parse(line)) {
             Some(Verdict::Unit(unit)) => {
                 runs.retain(|run| {
@@ -238,7 +241,7 @@ impl StepOutput {
         }
         runs.sort_by_key(|run| {
             let has_recovered = run.has_ended() && was_restarted(run);
-            let has_error = run.lines.iter().any(|it| is_error(it));
+            let has_error = run.lines.iter().any(|line| is_error(line));
             (has_recovered, !run.has_ended(), !has_error)
         });
         runs.truncate(MAX_SHOWN_RUNS);
@@ -252,12 +255,13 @@ impl StepOutput {
             return (excerpt(&self.lines, MAX_LINES), None);
         };
         let needed: usize = runs.iter().map(|run| run.lines.len() + 1).sum();
-        let reserved = match runs.iter().any(Run::has_ended) {
-            true => MAX_LINES - MAX_STEP_LINES,
-            false => MIN_RUN_LINES,
+        let reserved = if runs.iter().any(Run::has_ended) {
+            MAX_LINES - MAX_STEP_LINES
+        } else {
+            MIN_RUN_LINES
         };
         // A check repeats its lines with each try.
-        let wanted = MAX_STEP_LINES.max(2 * BTreeSet::from_iter(&last_try).len());
+        let wanted = MAX_STEP_LINES.max(2 * last_try.iter().collect::<BTreeSet<_>>().len());
         let mut shown = excerpt(&last_try, wanted.min(MAX_LINES - needed.min(reserved)));
         let room = MAX_LINES.saturating_sub(shown.len());
         if needed > room {
@@ -305,8 +309,8 @@ mod tests {
 
     #[test]
     fn the_repeated_line_of_a_check_leaves_room_for_the_process() {
-        let lines = Vec::from_iter((1..=12).map(|number| format!("line {number}")));
-        let lines = Vec::from_iter(lines.iter().map(String::as_str));
+        let lines: Vec<_> = (1..=12).map(|number| format!("line {number}")).collect();
+        let lines: Vec<_> = lines.iter().map(String::as_str).collect();
         let text = shown(&["no answer"; 40], &[("running", &lines)]);
         assert!(text.ends_with(&lines.join("\n")), "{text}");
     }

@@ -76,7 +76,7 @@ fn all(secret: &str, escaped: &str) -> Vec<Secret> {
 
 /// The base64 and hexadecimal forms that are too long to match by chance.
 pub(super) fn encoded(secret: &str) -> impl Iterator<Item = Secret> {
-    let mut forms = Vec::from_iter(in_base64(secret));
+    let mut forms: Vec<_> = in_base64(secret).collect();
     forms.dedup();
     forms.push(in_hexadecimal(secret));
     forms

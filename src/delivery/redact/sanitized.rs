@@ -27,7 +27,7 @@ pub(super) fn search(
     if line.chars().all(|c| printable(c) == c) {
         return find(line);
     }
-    let sanitized = Zeroizing::new(String::from_iter(line.chars().map(printable)));
+    let sanitized = Zeroizing::new(line.chars().map(printable).collect::<String>());
     let (mut chars, mut in_line, mut in_sanitized) = (line.chars(), 0, 0);
     let mut convert = |offset: usize| {
         while in_sanitized < offset
@@ -39,5 +39,7 @@ pub(super) fn search(
         in_line
     };
     let found = find(&sanitized).into_iter();
-    found.map(|it| convert(it.start)..convert(it.end)).collect()
+    found
+        .map(|range| convert(range.start)..convert(range.end))
+        .collect()
 }

@@ -128,7 +128,7 @@ impl Read for Lane {
 
 impl Write for Lane {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        let format = String::from_iter(bytes.iter().map(|byte| format!("\\{byte:03o}")));
+        let format: String = bytes.iter().map(|byte| format!("\\{byte:03o}")).collect();
         self.send(&format!("data {format}"));
         Ok(bytes.len())
     }

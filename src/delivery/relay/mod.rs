@@ -102,9 +102,10 @@ fn run_logins(lanes: Vec<Lane>, logins: &[Login]) -> BTreeMap<usize, LoginResult
         while let Some((index, login)) = next()
             && let Some(result) = attempt(login, &mut lane)
         {
-            match is_busy(&result) {
-                true => is_crowded.store(true, Ordering::Relaxed),
-                false => drop(results.locked().insert(index, result)),
+            if is_busy(&result) {
+                is_crowded.store(true, Ordering::Relaxed)
+            } else {
+                drop(results.locked().insert(index, result))
             }
         }
         lane
@@ -172,7 +173,7 @@ impl Write for AnswerRouter {
         self.remaining = remaining.ok_or_else(|| io::Error::other("the answers are too large"))?;
         self.pending.extend(bytes);
         while let Some(end) = memchr::memchr(b'\n', &self.pending) {
-            let line = Vec::from_iter(self.pending.drain(..=end));
+            let line: Vec<_> = self.pending.drain(..=end).collect();
             if let Some((name, answer)) = String::from_utf8_lossy(&line).split_once(' ')
                 && let Some(lane) = self.lanes.get(name)
             {

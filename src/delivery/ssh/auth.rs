@@ -82,9 +82,10 @@ pub(super) fn authenticate(
         });
     }
     let refused = tried.refused(route);
-    let feature = match tried.has_agent_certificate {
-        true => Some("the certificate in the SSH agent".to_owned()),
-        false => other_method(&connection, route, deadline),
+    let feature = if tried.has_agent_certificate {
+        Some("the certificate in the SSH agent".to_owned())
+    } else {
+        other_method(&connection, route, deadline)
     };
     Err(with_credential(refused, feature))
 }

@@ -145,9 +145,9 @@ impl Connection {
             .session
             .banner()
             .filter(|line| !line.starts_with("SSH-"))?;
-        Some(sanitize(&String::from_iter(
-            line.chars().take(MAX_REPLY_CHARS),
-        )))
+        Some(sanitize(
+            &line.chars().take(MAX_REPLY_CHARS).collect::<String>(),
+        ))
     }
 
     /// Whether the last operation stopped in the middle of an outgoing packet.

@@ -22,10 +22,10 @@ impl HostIdentity {
             .ok();
         let host = route
             .as_ref()
-            .map_or(target.node.host(), |it| it.host.as_str());
+            .map_or(target.node.host(), |route| route.host.as_str());
         Self {
             address: host.parse().ok(),
-            keys: route.and_then(|it| KnownHosts::read(&it).ok()),
+            keys: route.and_then(|route| KnownHosts::read(&route).ok()),
         }
     }
 

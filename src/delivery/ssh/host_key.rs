@@ -94,9 +94,11 @@ impl KnownHostsFile {
 
     fn entries_of(&self, name: &str) -> impl Iterator<Item = &Entry> {
         let matching = self.others.iter().filter(|(hosts, _)| hosts.contains(name));
-        let mut positions = BTreeSet::from_iter(matching.map(|(_, position)| *position));
+        let mut positions: BTreeSet<_> = matching.map(|(_, position)| *position).collect();
         positions.extend(self.literal.get(name).into_iter().flatten());
-        positions.into_iter().filter_map(|it| self.entries.get(it))
+        positions
+            .into_iter()
+            .filter_map(|position| self.entries.get(position))
     }
 }
 
@@ -147,8 +149,10 @@ impl KnownHosts {
         let mut comparisons = self
             .plain_keys()
             .flat_map(|own| {
-                let comparable = other.plain_keys().filter(move |it| it.kind == own.kind);
-                comparable.map(move |it| it.key == own.key)
+                let comparable = other
+                    .plain_keys()
+                    .filter(move |entry| entry.kind == own.kind);
+                comparable.map(move |entry| entry.key == own.key)
             })
             .peekable();
         comparisons.peek()?;
@@ -156,7 +160,9 @@ impl KnownHosts {
     }
 
     fn plain_keys(&self) -> impl Iterator<Item = &Entry> {
-        self.entries.iter().filter(|it| it.marker == Marker::None)
+        self.entries
+            .iter()
+            .filter(|entry| entry.marker == Marker::None)
     }
 
     /// The host key algorithms that have a known key, to request from the server; `None` if there are none.

@@ -126,9 +126,10 @@ fn scan_with_libssh2(
         // The handshake fails if the server has no key of this type.
         if let Err(error) = handshake(&mut connection, &route, deadline) {
             refused = Some(error);
-            match Instant::now() < deadline {
-                true => continue,
-                false => break,
+            if Instant::now() < deadline {
+                continue;
+            } else {
+                break;
             }
         }
         let Some((key, _)) = connection.session.host_key() else {

@@ -65,9 +65,10 @@ pub(super) enum Support {
 /// `keyword` is in lower case.
 pub(super) fn classify(keyword: &str, value: &str) -> Support {
     if let Some(keyword) = READ.into_iter().find(|read| *read == keyword) {
-        return match needs_expansion(keyword, value) {
-            true => Support::Unsupported,
-            false => Support::Read(keyword),
+        return if needs_expansion(keyword, value) {
+            Support::Unsupported
+        } else {
+            Support::Read(keyword)
         };
     }
     let mut irrelevant = IRRELEVANT.iter().flat_map(|group| group.split(' '));

@@ -105,9 +105,10 @@ impl SudoPasswords {
             hint: error.remedy,
             ..unusable(&error.why)
         })?;
-        match password.expose().contains(['\n', '\r', '\0']) {
-            true => Err(unusable("it contains a line break or a NUL character")),
-            false => Ok(password),
+        if password.expose().contains(['\n', '\r', '\0']) {
+            Err(unusable("it contains a line break or a NUL character"))
+        } else {
+            Ok(password)
         }
     }
 
@@ -135,9 +136,10 @@ impl SudoPasswords {
         } else {
             "Wrong. "
         };
-        let entered = match state.is_cancelled {
-            true => None,
-            false => prompt(&format!("{again}sudo password for {node}: ")),
+        let entered = if state.is_cancelled {
+            None
+        } else {
+            prompt(&format!("{again}sudo password for {node}: "))
         };
         state.is_cancelled = entered.is_none();
         let cause = "sudo requires a password, and none was entered";

@@ -69,7 +69,7 @@ impl AssetScript {
         let (mut services, mut cases) = (Vec::new(), Vec::new());
         for directories in all {
             let arguments = directories.arguments(AssetAction::Prepare);
-            let quoted = Vec::from_iter(arguments.iter().map(|word| shell::quote(word)));
+            let quoted: Vec<_> = arguments.iter().map(|word| shell::quote(word)).collect();
             cases.push(format!(
                 "({}) set -- {} ;;",
                 directories.service,
@@ -114,7 +114,7 @@ impl AssetDirectories<'_> {
 
     pub(super) fn invocation(self, action: AssetAction<'_>) -> Invocation {
         let arguments = self.arguments(action);
-        let arguments = Vec::from_iter(arguments.iter().map(String::as_str));
+        let arguments: Vec<_> = arguments.iter().map(String::as_str).collect();
         let mut invocation = Invocation::new(&script(), &arguments, TIMEOUT);
         match action {
             AssetAction::Pack => invocation.max_output_bytes = MAX_ARCHIVE_BYTES,

@@ -107,18 +107,17 @@ pub(super) fn haproxy(
     };
     let mut arguments = vec![action.word(), via, backend, node, address, &limit];
     arguments.extend(endpoint.iter().map(String::as_str));
-    let source = match is_managed {
-        true => {
-            let streams = ShellScript::default()
-                .include(crate::shell_library::STREAMS)
-                .finish();
-            // A transient unit runs these functions too.
-            let copy = ShellScript::default()
-                .set("streams_source", &streams)
-                .finish();
-            [HAPROXY, &streams, &copy, MANAGED, "main"].concat()
-        }
-        false => [HAPROXY, "main"].concat(),
+    let source = if *is_managed {
+        let streams = ShellScript::default()
+            .include(crate::shell_library::STREAMS)
+            .finish();
+        // A transient unit runs these functions too.
+        let copy = ShellScript::default()
+            .set("streams_source", &streams)
+            .finish();
+        [HAPROXY, &streams, &copy, MANAGED, "main"].concat()
+    } else {
+        [HAPROXY, "main"].concat()
     };
     Some(Invocation::new(&source, &arguments, time_limit(drain)))
 }

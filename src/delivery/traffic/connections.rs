@@ -29,12 +29,11 @@ pub(crate) enum ConnectError {
 
 pub(super) fn invocation(destinations: &Destinations, target: &Target) -> Option<Invocation> {
     let endpoints = destinations.get(&target.node.name)?;
-    let words = Vec::from_iter(
-        endpoints
-            .iter()
-            .flat_map(|(host, port)| [host.clone(), port.to_string()]),
-    );
-    let arguments = Vec::from_iter(words.iter().map(String::as_str));
+    let words: Vec<_> = endpoints
+        .iter()
+        .flat_map(|(host, port)| [host.clone(), port.to_string()])
+        .collect();
+    let arguments: Vec<_> = words.iter().map(String::as_str).collect();
     let connecting = Duration::from_secs(endpoints.iter().map(|_| CONNECT_SECONDS).sum());
     Some(Invocation::new(
         &[shell_library::ADDRESSES, include_str!("connect.sh")].concat(),

@@ -50,7 +50,7 @@ impl TrafficControl {
         let (nodes, ports): (BTreeSet<_>, BTreeSet<_>) = blocked
             .map(|(node, port)| (node.as_str(), port.to_string()))
             .unzip();
-        let nodes = Vec::from_iter(nodes).join(", ");
+        let nodes = nodes.into_iter().collect::<Vec<_>>().join(", ");
         let mut arguments = vec!["undo", nodes.as_str()];
         arguments.extend(ports.iter().map(String::as_str));
         let output = script(&arguments)?;

@@ -79,11 +79,10 @@ impl HealthTest {
 
     pub(super) fn invocation(&self, target: &Target) -> Option<Invocation> {
         let (_, services) = self.machines.get(&target.node.name)?;
-        let words = Vec::from_iter(
-            services
-                .iter()
-                .map(|(name, seconds)| format!("{name}:{seconds}")),
-        );
+        let words: Vec<_> = services
+            .iter()
+            .map(|(name, seconds)| format!("{name}:{seconds}"))
+            .collect();
         let mut seconds = services
             .values()
             .map(|seconds| (seconds + 5) * RUNS_PER_SERVICE)
@@ -94,7 +93,10 @@ impl HealthTest {
         } else {
             ""
         };
-        let arguments = Vec::from_iter([order].into_iter().chain(words.iter().map(String::as_str)));
+        let arguments: Vec<_> = [order]
+            .into_iter()
+            .chain(words.iter().map(String::as_str))
+            .collect();
         let mut with_image = Vec::new();
         for name in services.keys() {
             if self
@@ -109,7 +111,7 @@ impl HealthTest {
             .kept_lists
             .iter()
             .filter(|(node, _)| *node == target.node.name);
-        let kept = Vec::from_iter(kept.map(|(_, name)| name.as_str()));
+        let kept: Vec<_> = kept.map(|(_, name)| name.as_str()).collect();
         let mut script = ShellScript::default();
         script.set("kept_lists", &kept.join(" "));
         script.include(shell_library::VOLUME_RECORD);
@@ -137,7 +139,7 @@ impl BackendTest {
         haproxy(
             &self.drain,
             BalancerAction::Health,
-            &Vec::from_iter(members).join(" "),
+            &members.collect::<Vec<_>>().join(" "),
             "",
         )
     }
@@ -150,7 +152,11 @@ impl TrafficControl {
 
     pub fn health_report(&self, test: &HealthTest) -> HealthReport {
         let (mut report, mut findings) = (HealthReport::default(), HealthFailures::new());
-        let targets = Vec::from_iter(test.machines.values().map(|(target, _)| target.clone()));
+        let targets: Vec<_> = test
+            .machines
+            .values()
+            .map(|(target, _)| target.clone())
+            .collect();
         let answers = self
             .machines
             .run(Operation::MachineHealth(test), &targets, &self.secrets);
@@ -206,7 +212,7 @@ impl TrafficControl {
             }
             let redact = |line: &str| self.secrets.redact(line.to_owned());
             let warnings = lines("warning").map(|line| sanitize_finding(&redact(line)));
-            let mut warnings = Vec::from_iter(warnings);
+            let mut warnings: Vec<_> = warnings.collect();
             if has_address {
                 let ports = PublicPorts::parse(lines("ports"));
                 warnings.extend(ports.warnings(host, |port| self.machines.connect(host, port)));
@@ -230,7 +236,7 @@ impl TrafficControl {
     fn unhealthy(&self, output: &str, service: &ServiceName) -> Option<Failure> {
         let lines =
             fields(output, "unhealthy").filter_map(|line| fields(line, service.as_str()).next());
-        let mut lines = Vec::from_iter(lines.map(|line| self.printable(line)));
+        let mut lines: Vec<_> = lines.map(|line| self.printable(line)).collect();
         let last = lines.pop()?;
         let cause = match last.strip_prefix("exit ") {
             Some("124" | "137") => "its check timed out".to_owned(),

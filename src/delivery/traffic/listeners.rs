@@ -83,7 +83,9 @@ impl Listener {
     }
 
     pub fn unit(&self) -> Option<&str> {
-        self.owner.rsplit('/').find(|it| it.ends_with(".service"))
+        self.owner
+            .rsplit('/')
+            .find(|part| part.ends_with(".service"))
     }
 
     /// Whether the owner is a unit of `service`, or an instance such as `postgresql@17-main.service`.

@@ -251,7 +251,7 @@ impl Machines for Couriers {
         };
         let most_logins = sessions.iter().map(|(_, logins)| logins.len()).max();
         let limit = relay::max_sessions(most_logins.unwrap_or(1)).min(self.worker().parallel());
-        BTreeMap::from_iter(parallel::map(sessions, limit, run))
+        parallel::map(sessions, limit, run).into_iter().collect()
     }
 
     fn connect(&self, host: &str, port: u16) -> std::io::Result<()> {

@@ -21,7 +21,7 @@ pub(super) fn invocation(target: &Target) -> Invocation {
 }
 
 fn parse(line: &str) -> Option<ScheduledRun> {
-    let words = Vec::from_iter(line.split(['.', ' ']));
+    let words: Vec<_> = line.split(['.', ' ']).collect();
     let ["grid", _, service, process, "service", id, age] = *words else {
         return None;
     };

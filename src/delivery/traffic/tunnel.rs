@@ -35,7 +35,11 @@ pub(crate) enum TunnelAction<'a> {
 
 /// The script is no part of a release, because an earlier grid may have installed the tunnel.
 fn trial(target: &Target, function: &str, arguments: &BTreeSet<impl ToString>) -> Invocation {
-    let arguments = Vec::from_iter(arguments.iter().map(ToString::to_string)).join(" ");
+    let arguments = arguments
+        .iter()
+        .map(ToString::to_string)
+        .collect::<Vec<_>>()
+        .join(" ");
     let functions = ShellScript::default()
         .include(shell_library::ADDRESSES)
         .with_prelude();
@@ -62,7 +66,7 @@ impl TunnelAction<'_> {
             }
             Self::Repair => format!("{call} repair"),
             Self::Handshakes(peers) => {
-                let peers = Vec::from_iter(peers.get(node)?.iter().map(Ipv4Addr::to_string));
+                let peers: Vec<_> = peers.get(node)?.iter().map(Ipv4Addr::to_string).collect();
                 format!("{call} handshakes {}", peers.join(" "))
             }
         };

@@ -58,7 +58,7 @@ impl Visit {
 
     pub(super) fn journal(&self) -> Invocation {
         let options = self.units.iter().flat_map(|unit| ["--unit", unit.as_str()]);
-        Invocation::new(JOURNAL, &Vec::from_iter(options), JOURNAL_TIMEOUT)
+        Invocation::new(JOURNAL, &options.collect::<Vec<_>>(), JOURNAL_TIMEOUT)
     }
 }
 

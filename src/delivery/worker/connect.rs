@@ -68,9 +68,10 @@ impl Worker {
                 if let Some(certificate) = self.ssh.certificate(target) {
                     self.fallback.activate(&node.name, certificate);
                 }
-                match self.fallback.is_active(&node.name) {
-                    true => Ok(&*self.openssh),
-                    false => Ok(&*self.ssh),
+                if self.fallback.is_active(&node.name) {
+                    Ok(&*self.openssh)
+                } else {
+                    Ok(&*self.ssh)
                 }
             }
             CourierKind::Openssh => Ok(&*self.openssh),
@@ -153,7 +154,7 @@ impl Worker {
         let mut gets_trusted = || {
             prompt
                 .take()
-                .is_some_and(|it| it.trusts(target, &self.settings))
+                .is_some_and(|prompt| prompt.trusts(target, &self.settings))
         };
         let mut attempt = 1;
         loop {

@@ -30,9 +30,10 @@ pub(super) struct EpochConflicts {
 
 impl EpochConflicts {
     fn recent(&self, round: u64) -> u32 {
-        match round - self.last_round < CONFLICT_ROUNDS {
-            true => self.count,
-            false => 0,
+        if round - self.last_round < CONFLICT_ROUNDS {
+            self.count
+        } else {
+            0
         }
     }
 

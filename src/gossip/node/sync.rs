@@ -132,7 +132,10 @@ impl GossipNode {
         });
         batches.shuffle(&mut self.random);
         let replies = batches.into_iter().take(MAX_REPLY_DATAGRAMS).map(|batch| {
-            Vec::from_iter(batch.into_iter().map(|(record, age)| (record.clone(), age)))
+            batch
+                .into_iter()
+                .map(|(record, age)| (record.clone(), age))
+                .collect::<Vec<_>>()
         });
         for reply in replies.collect::<Vec<_>>() {
             self.send_records(from, reply);

@@ -49,7 +49,7 @@ impl Settings {
         candidates.sort_by_key(|path| path.contains("test"));
         let path = candidates.first()?;
         let package = package_of(path);
-        let rivals = BTreeSet::from_iter(candidates.iter().filter(|other| *other != path));
+        let rivals: BTreeSet<_> = candidates.iter().filter(|other| *other != path).collect();
         let mut settings = Self {
             module: path.replace('/', "."),
             is_named,

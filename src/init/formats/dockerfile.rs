@@ -126,7 +126,10 @@ impl Dockerfile {
 
     /// Whether an `ARG`, or a reference like `${NAME:-VALUE}`, gives the argument `name` a default.
     pub fn has_default(&self, name: &str) -> bool {
-        let stages = self.sections.iter().flat_map(|it| &it.instructions);
+        let stages = self
+            .sections
+            .iter()
+            .flat_map(|section| &section.instructions);
         self.preamble.iter().chain(stages).any(|instruction| {
             let has = |pattern| instruction.arguments.captures(pattern).contains(&name);
             has(r"\$\{(\w+):?-") || (instruction.keyword == "ARG" && has(r#"(\w+)=["']?[^\s"']"#))
@@ -187,7 +190,7 @@ impl Dockerfile {
 
     /// Any other name may be a further build context, which can have the project's code.
     fn is_stage_or_image(&self, name: &str) -> bool {
-        let mut stages = self.sections.iter().filter_map(|it| it.name.as_ref());
+        let mut stages = self.sections.iter().filter_map(|stage| stage.name.as_ref());
         name.has_match(r"^\d+$|[:/@]") || stages.any(|stage| stage.eq_ignore_ascii_case(name))
     }
 
@@ -234,7 +237,7 @@ fn instructions(text: &str) -> Vec<Instruction> {
         .lines()
         .map(str::trim)
         .filter(|line| !line.is_empty() && !line.starts_with('#'));
-    let joined = Vec::from_iter(lines).join("\n").replace("\\\n", " ");
+    let joined = lines.collect::<Vec<_>>().join("\n").replace("\\\n", " ");
     let (mut lines, mut instructions) = (joined.lines(), Vec::new());
     while let Some(line) = lines.next() {
         let Some((keyword, arguments)) = line.split_once(char::is_whitespace) else {

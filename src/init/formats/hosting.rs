@@ -73,10 +73,13 @@ impl Hosting {
                     .map(|line| (role.name.clone(), line)),
             );
         }
-        let servers = kamal.accessories.iter().filter(|it| it.kind().is_some());
+        let servers = kamal
+            .accessories
+            .iter()
+            .filter(|accessory| accessory.kind().is_some());
         hosting
             .servers
-            .extend(servers.map(|it| file_name(&it.image()).to_owned()));
+            .extend(servers.map(|accessory| file_name(&accessory.image()).to_owned()));
         let volumes = kamal.document.texts("/volumes");
         let mounts = volumes.iter().map(|volume| Mount::of_volume(volume));
         hosting.volumes.extend(
@@ -186,7 +189,7 @@ impl Hosting {
                 section.capture(r"^command *= *((?:python3? manage\.py|celery|rq) [^%\n]*)$");
             if let Some(((name, _), command)) = section
                 .split_once(']')
-                .zip(command.filter(|it| !it.contains("runserver")))
+                .zip(command.filter(|command| !command.contains("runserver")))
             {
                 self.add_process(name, command.to_owned());
             }

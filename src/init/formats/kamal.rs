@@ -109,14 +109,13 @@ impl Kamal {
             Some(index) => other_roles.remove(index),
             None => Container::new(
                 &primary,
-                &Value::from_iter(
-                    document
-                        .get("servers")
-                        .and_then(Value::as_array)
-                        .into_iter()
-                        .flatten()
-                        .cloned(),
-                ),
+                &document
+                    .get("servers")
+                    .and_then(Value::as_array)
+                    .into_iter()
+                    .flatten()
+                    .cloned()
+                    .collect::<Value>(),
             ),
         };
         let has_placeholder_host = web.hosts == [PLACEHOLDER_HOST];
@@ -250,7 +249,9 @@ impl Kamal {
     }
 
     pub fn has_accessory(&self, kind: AccessoryKind) -> bool {
-        self.accessories.iter().any(|it| it.kind() == Some(kind))
+        self.accessories
+            .iter()
+            .any(|accessory| accessory.kind() == Some(kind))
     }
 }
 
@@ -281,12 +282,13 @@ impl Container {
             .text("/cmd")
             .filter(|line| !line.contains(erb::EXPRESSION))?;
         let words = shlex::split(&line).filter(|words| !words.is_empty())?;
-        match words
+        if words
             .iter()
             .any(|word| word.has_match(r"\A(?:&&|\|\|?|\S*;|\S*\$\S+)\z"))
         {
-            true => Some(vec!["sh".to_owned(), "-c".to_owned(), line]),
-            false => Some(words),
+            Some(vec!["sh".to_owned(), "-c".to_owned(), line])
+        } else {
+            Some(words)
         }
     }
 

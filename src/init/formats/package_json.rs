@@ -24,7 +24,11 @@ pub(crate) struct Package {
 impl Package {
     pub fn read(project: &Project) -> Self {
         let json = project.document("package.json");
-        let table = |pointer| BTreeMap::from_iter(json.text_entries(pointer));
+        let table = |pointer| {
+            json.text_entries(pointer)
+                .into_iter()
+                .collect::<BTreeMap<_, _>>()
+        };
         let locks =
             project.delivered("package-lock.json npm-shrinkwrap.json pnpm-lock.yaml yarn.lock");
         let manager = json.text("/packageManager").unwrap_or_default();
@@ -98,11 +102,12 @@ impl Package {
             .strip_prefix(name)
             .and_then(|rest| rest.capture(r"^@([\d.]+)"));
         if name == "yarn" {
-            return match declared.map_or(project.has(".yarnrc.yml"), |version| {
+            return if declared.map_or(project.has(".yarnrc.yml"), |version| {
                 !version.starts_with("1.")
             }) {
-                true => format!("@yarnpkg/cli-dist@{}", declared.unwrap_or("4")),
-                false => "yarn@1".to_owned(),
+                format!("@yarnpkg/cli-dist@{}", declared.unwrap_or("4"))
+            } else {
+                "yarn@1".to_owned()
             };
         }
         let usual = match project
@@ -127,7 +132,7 @@ impl Package {
             || versions.any(|version| {
                 ["file:", "link:", "."]
                     .iter()
-                    .any(|it| version.starts_with(it))
+                    .any(|prefix| version.starts_with(prefix))
             })
     }
 
@@ -137,10 +142,10 @@ impl Package {
             None | Some("yarn.lock") => BTreeSet::new(),
             Some(lock @ "pnpm-lock.yaml") => {
                 let text = project.read(lock);
-                let engines = BTreeSet::from_iter(
-                    text.lines()
-                        .filter_map(|line| line.strip_prefix("    engines:")),
-                );
+                let engines: BTreeSet<_> = text
+                    .lines()
+                    .filter_map(|line| line.strip_prefix("    engines:"))
+                    .collect();
                 engines
                     .iter()
                     .filter_map(|line| line.capture("node: '?([^',}]+)"))

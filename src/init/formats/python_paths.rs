@@ -89,9 +89,10 @@ impl Evaluator<'_> {
     fn join(&self, parts: &[&str], module: &SourceFile) -> Option<String> {
         parts.iter().try_fold(String::new(), |path, part| {
             let part = self.expression(part, module)?;
-            Some(match path.is_empty() || part.starts_with('/') {
-                true => part,
-                false => format!("{path}/{part}"),
+            Some(if path.is_empty() || part.starts_with('/') {
+                part
+            } else {
+                format!("{path}/{part}")
             })
         })
     }

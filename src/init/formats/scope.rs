@@ -67,10 +67,14 @@ impl<'a> Scope<'a> {
     /// Whether the code after `before` runs in production whenever its file is loaded.
     pub fn runs_on_load(&self, before: &str) -> bool {
         let is_elixir = self.file.is_elixir();
-        let is_conditional = |line: &str| match is_elixir {
-            true if line.has_match(ELIXIR_PRODUCTION) => false,
-            true => opens_block(line) || line.has_match(r"\b(?:if|unless|case|cond|with)\b"),
-            false => opens_block(line),
+        let is_conditional = |line: &str| {
+            if !is_elixir {
+                opens_block(line)
+            } else if line.has_match(ELIXIR_PRODUCTION) {
+                false
+            } else {
+                opens_block(line) || line.has_match(r"\b(?:if|unless|case|cond|with)\b")
+            }
         };
         let is_alternative = is_elixir && last_line(before).has_match(r"\b(?:if|unless)\b|&&|\|\|");
         !is_alternative
@@ -88,8 +92,14 @@ impl<'a> Scope<'a> {
     /// Whether `name` is a parameter of an enclosing function.
     pub fn is_parameter(&self, before: &str, name: &str) -> bool {
         let signatures = self.signatures(before);
-        let mut lists = signatures.iter().filter_map(|it| it.split_once('('));
-        lists.any(|(_, list)| until(list, &[]).split(',').any(|it| it.trim() == name))
+        let mut lists = signatures
+            .iter()
+            .filter_map(|signature| signature.split_once('('));
+        lists.any(|(_, list)| {
+            until(list, &[])
+                .split(',')
+                .any(|parameter| parameter.trim() == name)
+        })
     }
 
     /// The text before the body of each function that is open at the end of `before`.
@@ -142,7 +152,7 @@ fn open_functions<'a>(file: &SourceFile, line: &'a str, is_parent: bool) -> Vec<
         let open = splits.filter(|(head, body)| {
             until(body, ends).len() == body.len() && is_function(head, body)
         });
-        Vec::from_iter(open.map(|(head, _)| head))
+        open.map(|(head, _)| head).collect::<Vec<_>>()
     };
     let braces = || {
         open("{", &[], |head, _| {

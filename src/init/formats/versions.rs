@@ -81,22 +81,26 @@ impl Range {
         let newest = newest(series);
         self.0
             .iter()
-            .any(|all| all.iter().all(|it| it.matches(&newest)))
+            .any(|all| all.iter().all(|comparator| comparator.matches(&newest)))
     }
 
     /// Whether the newest release of a series like `3.13` fits, or a release of it that the range names.
     pub fn admits(&self, series: &str) -> bool {
         let newest = newest(series);
         self.0.iter().any(|all| {
-            let named = all
-                .first()
-                .map(|it| Version::new(it.major, it.minor.unwrap_or(0), it.patch.unwrap_or(0)));
+            let named = all.first().map(|comparator| {
+                Version::new(
+                    comparator.major,
+                    comparator.minor.unwrap_or(0),
+                    comparator.patch.unwrap_or(0),
+                )
+            });
             let named =
                 named.filter(|version| version.to_string().starts_with(&format!("{series}.")));
             named
                 .iter()
                 .chain([&newest])
-                .any(|version| all.iter().all(|it| it.matches(version)))
+                .any(|version| all.iter().all(|comparator| comparator.matches(version)))
         })
     }
 }

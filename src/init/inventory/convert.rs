@@ -96,7 +96,10 @@ pub(super) fn convert(inventory: &Inventory, mesh: &MeshName) -> Result<Converte
         if !tags.is_empty() {
             table.insert(
                 "tags",
-                Array::from_iter(tags.iter().map(|(_, tag)| tag.as_str())).into(),
+                tags.iter()
+                    .map(|(_, tag)| tag.as_str())
+                    .collect::<Array>()
+                    .into(),
             );
         }
         // Tags have no order, so the machine sets every variable on which they disagree.

@@ -29,9 +29,10 @@ pub(super) fn read(path: &Utf8Path) -> Result<String, String> {
 
 /// Invalid bytes become U+FFFD, which only comments may contain.
 fn read_text(path: &Utf8Path) -> Result<String, String> {
-    let bytes = match path == "-" {
-        true => read_up_to(std::io::stdin(), MAX_BYTES + 1),
-        false => std::fs::File::open(path).and_then(|file| read_up_to(file, MAX_BYTES + 1)),
+    let bytes = if path == "-" {
+        read_up_to(std::io::stdin(), MAX_BYTES + 1)
+    } else {
+        std::fs::File::open(path).and_then(|file| read_up_to(file, MAX_BYTES + 1))
     };
     let bytes = bytes.map_err(|error| format!("cannot be read: {error}"))?;
     if bytes.len() > MAX_BYTES {

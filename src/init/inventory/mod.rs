@@ -82,9 +82,10 @@ impl Inventory {
             host.groups.insert(group.to_owned());
             host.variables.extend(variables.clone());
         }
-        match self.hosts.len() > MAX_HOSTS {
-            true => Err(format!("too many hosts (maximum {MAX_HOSTS})")),
-            false => Ok(()),
+        if self.hosts.len() > MAX_HOSTS {
+            Err(format!("too many hosts (maximum {MAX_HOSTS})"))
+        } else {
+            Ok(())
         }
     }
 

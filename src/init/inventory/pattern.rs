@@ -33,9 +33,10 @@ pub(super) fn expand(pattern: &str) -> Result<(Vec<String>, Option<u16>), String
             && !name.contains(|c: char| c.is_whitespace() || c.is_control() || c == '=')
             && (!name.contains(':') || name.parse::<Ipv6Addr>().is_ok())
     };
-    match names.iter().all(is_valid) {
-        true => Ok((names, port)),
-        false => Err("expected a host name or an IP address, with an optional port".to_owned()),
+    if names.iter().all(is_valid) {
+        Ok((names, port))
+    } else {
+        Err("expected a host name or an IP address, with an optional port".to_owned())
     }
 }
 

@@ -74,9 +74,10 @@ impl Reader<'_> {
         let (mut items, mut entries, mut has_comma) = (Vec::new(), Vec::new(), false);
         while !self.takes(close) {
             let item = self.literal(depth)?;
-            match close == '}' && self.takes(':') {
-                true => entries.push((item.to_text()?, self.literal(depth)?)),
-                false => items.push(item),
+            if close == '}' && self.takes(':') {
+                entries.push((item.to_text()?, self.literal(depth)?))
+            } else {
+                items.push(item)
             }
             if !self.takes(',') {
                 self.takes(close).then_some(())?;

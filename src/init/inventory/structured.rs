@@ -90,7 +90,11 @@ fn read_hosts(group: &str, hosts: Data, inventory: &mut Inventory) -> Result<(),
     for (pattern, variables) in members(hosts, &subject)? {
         let variables = entries(variables, &format!("host {pattern}"))?;
         inventory
-            .add_hosts(group, &pattern, &Variables::from_iter(variables))
+            .add_hosts(
+                group,
+                &pattern,
+                &variables.into_iter().collect::<Variables>(),
+            )
             .map_err(|cause| format!("{subject}: {cause}"))?;
     }
     Ok(())

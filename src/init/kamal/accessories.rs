@@ -43,8 +43,9 @@ fn describe(accessory: &Container) -> String {
         .into_iter()
         .flat_map(|key| table.items(key));
     let entries = entries.filter_map(|entry| entry.text("").or(entry.text("/remote")));
-    let mut mounts =
-        Vec::from_iter(entries.map(|entry| Mount::of_volume(&entry).target.to_owned()));
+    let mut mounts: Vec<_> = entries
+        .map(|entry| Mount::of_volume(&entry).target.to_owned())
+        .collect();
     mounts.extend(accessory.options().into_iter().filter_map(|(name, value)| {
         let option = EngineOption::new(name, value.as_deref(), false).ok()?;
         Some(option.mount()?.target.to_owned())

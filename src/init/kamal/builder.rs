@@ -12,7 +12,11 @@ use crate::mesh::corrections::string;
 
 pub(super) fn declare(kamal: &Kamal, draft: &mut Draft) {
     let has_image = !draft.image.is_empty();
-    let names = std::collections::BTreeSet::from_iter(kamal.document.texts("/builder/secrets"));
+    let names: std::collections::BTreeSet<_> = kamal
+        .document
+        .texts("/builder/secrets")
+        .into_iter()
+        .collect();
     let (names, others): (Vec<_>, Vec<_>) = names
         .iter()
         .partition(|name| has_image && is_variable_name(name));
@@ -21,12 +25,15 @@ pub(super) fn declare(kamal: &Kamal, draft: &mut Draft) {
         "these build secrets of Kamal are not declared",
         others,
     );
-    let secrets = Vec::from_iter(names.into_iter().map(|name| {
-        (
-            name.as_str(),
-            draft.add_secret(name, Secret::Variable(name.clone())),
-        )
-    }));
+    let secrets: Vec<_> = names
+        .into_iter()
+        .map(|name| {
+            (
+                name.as_str(),
+                draft.add_secret(name, Secret::Variable(name.clone())),
+            )
+        })
+        .collect();
     if !secrets.is_empty() {
         draft.image.push(("secrets", string_table(&secrets)));
     }

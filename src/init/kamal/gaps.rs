@@ -74,9 +74,9 @@ pub(super) fn report_hosts(kamal: &Kamal, placement: &Placement, draft: &mut Dra
         .iter()
         .any(|host| kamal.web.hosts.contains(host))
     {
-        let declared = BTreeSet::from_iter(&placement.hosts);
+        let declared: BTreeSet<_> = placement.hosts.iter().collect();
         for role in kamal.other_roles.iter().chain([&kamal.web]) {
-            if BTreeSet::from_iter(&role.hosts) != declared {
+            if role.hosts.iter().collect::<BTreeSet<_>>() != declared {
                 let text = format!(
                     "each machine of app runs all its processes, but Kamal's role {} has the hosts",
                     role.name
@@ -102,7 +102,7 @@ pub(super) fn report(kamal: &Kamal, root: &Project, placement: &Placement, draft
         "Kamal's hooks are not run, so move their work to `setup`, `migrate` or your CI",
         hooks,
     );
-    let mut unread = Vec::from_iter(root.shared("fly.toml *compose*prod*.y*ml"));
+    let mut unread: Vec<_> = root.shared("fly.toml *compose*prod*.y*ml").collect();
     if kamal.files.len() == 1 {
         unread.extend(
             root.shared("config/deploy.*.yml")
@@ -128,12 +128,12 @@ pub(crate) fn report_outranked(kamal: &Kamal, draft: &mut Draft) {
     let accessories = kamal
         .accessories
         .iter()
-        .map(|it| format!("accessories.{}", it.name));
+        .map(|accessory| format!("accessories.{}", accessory.name));
     let variables = kamal
         .variables()
         .into_keys()
         .filter(|name| !draft.is_set(name));
-    let mut settings = Vec::from_iter(roles.chain(accessories).chain(variables));
+    let mut settings: Vec<_> = roles.chain(accessories).chain(variables).collect();
     settings.extend(kamal.document.texts("/volumes"));
     report_all(draft, &text, settings);
 }

@@ -34,10 +34,14 @@ pub(super) fn declare(
 
 /// Adds a task that ends in all the `names`, unless there is none.
 fn report_all(draft: &mut Draft, text: &str, names: impl IntoIterator<Item = impl AsRef<str>>) {
-    let names = std::collections::BTreeSet::from_iter(
-        names.into_iter().map(|name| name.as_ref().to_owned()),
-    );
+    let names: std::collections::BTreeSet<_> = names
+        .into_iter()
+        .map(|name| name.as_ref().to_owned())
+        .collect();
     if !names.is_empty() {
-        draft.task(format!("{text}: {}", Vec::from_iter(names).join(", ")));
+        draft.task(format!(
+            "{text}: {}",
+            names.into_iter().collect::<Vec<_>>().join(", ")
+        ));
     }
 }

@@ -22,7 +22,8 @@ pub(super) fn declare(kamal: &Kamal, volumes: Vec<String>, draft: &mut Draft) {
     }
     for role in &kamal.other_roles {
         let own = declare_limits(kamal, role, &label(&role.name), draft);
-        let differences = &BTreeSet::from_iter(&own) ^ &BTreeSet::from_iter(&shared);
+        let differences =
+            &own.iter().collect::<BTreeSet<_>>() ^ &shared.iter().collect::<BTreeSet<_>>();
         let text = format!(
             "all processes share `image.options`, but Kamal's roles {} and {} differ in",
             kamal.web.name, role.name
@@ -150,11 +151,12 @@ fn engine_option((name, value): &Entry<'_>, draft: &Draft) -> Result<EngineOptio
         return Err("its value is computed, so write the result in `image.options`");
     }
     let option = EngineOption::new(name, value.as_deref(), true).map_err(|error| error.hint)?;
-    match option
+    if option
         .mount()
         .is_some_and(|mount| draft.persist.iter().any(|path| mount.is_at(path)))
     {
-        true => Err("`persist` has its target, so copy the files there"),
-        false => Ok(option),
+        Err("`persist` has its target, so copy the files there")
+    } else {
+        Ok(option)
     }
 }

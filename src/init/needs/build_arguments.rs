@@ -48,7 +48,7 @@ pub(crate) fn values(root: &Project, survey: &Survey, build: &Build) -> Argument
     });
     let composed = services.flat_map(|service| service.build_arguments.clone());
     let needed = composed.filter(|(name, _)| !dockerfile.has_default(name));
-    let mut arguments = Arguments::from_iter(needed.chain(of_platform(root, survey).1));
+    let mut arguments: Arguments = needed.chain(of_platform(root, survey).1).collect();
     // A build often gets a dummy database.
     arguments.retain(|name, value| is_plain(name, value) && !name.ends_with("DATABASE_URL"));
     arguments
@@ -56,7 +56,11 @@ pub(crate) fn values(root: &Project, survey: &Survey, build: &Build) -> Argument
 
 /// Follows Kamal's variables, and precedes the recipe.
 pub(crate) fn protect_variables(root: &Project, survey: &Survey, domain: &str, draft: &mut Draft) {
-    let Some((image, build)) = survey.image.as_ref().and_then(|it| Some((it, it.build()?))) else {
+    let Some((image, build)) = survey
+        .image
+        .as_ref()
+        .and_then(|image| Some((image, image.build()?)))
+    else {
         return;
     };
     let (_, arguments) = of_platform(root, survey);
@@ -74,11 +78,12 @@ pub(crate) fn protect_variables(root: &Project, survey: &Survey, domain: &str, d
         if !is_guessed || variable.production.is_some() {
             continue;
         }
-        let value = match derived.contains(name) {
-            true => variable.image.as_ref(),
-            false => arguments
+        let value = if derived.contains(name) {
+            variable.image.as_ref()
+        } else {
+            arguments
                 .get(name)
-                .filter(|value| is_address && is_plain(name, value)),
+                .filter(|value| is_address && is_plain(name, value))
         };
         match (value, &replaced) {
             (Some(value), Some(old)) if value.contains(old.as_str()) => {
@@ -96,11 +101,13 @@ fn may_be_former_address(name: &str, value: &str, survey: &Survey, domain: &str)
     let replaced = survey
         .kamal
         .as_ref()
-        .and_then(|it| it.domain_replaced_by(domain));
+        .and_then(|kamal| kamal.domain_replaced_by(domain));
     let hosts = value.captures(r"[\w-]+(?:\.[\w-]+)+");
     hosts.iter().any(|host| {
-        let is_former =
-            host.ends_with(".fly.dev") || replaced.as_ref().is_some_and(|it| host.ends_with(it));
+        let is_former = host.ends_with(".fly.dev")
+            || replaced
+                .as_ref()
+                .is_some_and(|domain| host.ends_with(domain));
         (is_former || is_site_address(name)) && !host.ends_with(domain)
     })
 }
@@ -121,7 +128,7 @@ pub(crate) fn declare(root: &Project, survey: &Survey, domain: &str, draft: &mut
     let addresses = copied
         .iter()
         .filter(|(name, value)| may_be_former_address(name, value, survey, domain));
-    let addresses = Vec::from_iter(addresses.map(|(name, _)| *name));
+    let addresses: Vec<_> = addresses.map(|(name, _)| *name).collect();
     if !addresses.is_empty() {
         draft.task(format!(
             "these build arguments of {platform} may have the former address, so confirm them in `image.args`: {}",
@@ -131,7 +138,7 @@ pub(crate) fn declare(root: &Project, survey: &Survey, domain: &str, draft: &mut
     if !others.is_empty() && (is_built || survey.kamal.is_some()) {
         draft.task(format!(
             "these build arguments of {platform} are not copied, so set any that the build needs in `image.args`: {}",
-            Vec::from_iter(others.iter().map(|(name, _)| *name)).join(", ")
+            others.iter().map(|(name, _)| *name).collect::<Vec<_>>().join(", ")
         ));
     }
 }

@@ -26,7 +26,10 @@ pub(crate) fn report(root: &Project, survey: &Survey, draft: &mut Draft) {
     let commands = survey
         .package
         .expand(&commands.replace("npm ci", "npm install"));
-    let builds = Vec::from_iter(commands.lines().filter(|line| line.has_match(BUILD)));
+    let builds: Vec<_> = commands
+        .lines()
+        .filter(|line| line.has_match(BUILD))
+        .collect();
     let is_named = |name: &str| match survey.image {
         // A Dockerfile selects the directory in an instruction of its own.
         Some(_) => !builds.is_empty() && mentions(&commands, name),

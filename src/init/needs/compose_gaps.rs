@@ -82,12 +82,11 @@ fn report_keys(root: &Project, service: &Service, draft: &mut Draft) {
         draft.task(format!("Compose cuts the command of {name} at a shell operator, leaving `{}`: use `sh -c` to run all of it", service.command_line()));
     }
     // The variables of `environment` are reported with the project's others.
-    let in_environment = BTreeSet::from_iter(
-        service
-            .environment
-            .values()
-            .flat_map(|value| service.unresolved_in(value)),
-    );
+    let in_environment: BTreeSet<_> = service
+        .environment
+        .values()
+        .flat_map(|value| service.unresolved_in(value))
+        .collect();
     let in_command = service.unresolved_in(&service.command_line());
     let unresolved = service
         .unresolved

@@ -117,9 +117,12 @@ pub(crate) fn choose(survey: &Survey, draft: &mut Draft) -> Option<Engine> {
     let examples = engines(with_role(URL).flat_map(Variable::values));
     let neighbours = engines(survey.hosting.servers.iter().map(String::as_str));
     // Projects often develop on SQLite, and get a server's address in production.
-    let servers = |all: &BTreeSet<Engine>| match has_address(survey) {
-        true => all - &BTreeSet::from([Engine::Sqlite]),
-        false => BTreeSet::new(),
+    let servers = |all: &BTreeSet<Engine>| {
+        if has_address(survey) {
+            all - &BTreeSet::from([Engine::Sqlite])
+        } else {
+            BTreeSet::new()
+        }
     };
     let evidence = [
         deployed(Role::DatabaseEngine),
@@ -133,9 +136,10 @@ pub(crate) fn choose(survey: &Survey, draft: &mut Draft) -> Option<Engine> {
         servers(
             &(&engines(with_role(Role::DatabaseEngine).flat_map(Variable::values)) & &neighbours),
         ),
-        BTreeSet::from_iter(
-            (neighbours.is_empty() && composes_only_a_file(survey)).then_some(Engine::Sqlite),
-        ),
+        (neighbours.is_empty() && composes_only_a_file(survey))
+            .then_some(Engine::Sqlite)
+            .into_iter()
+            .collect::<BTreeSet<_>>(),
         engines(with_role(Role::DatabaseEngine).filter_map(|variable| variable.values().next())),
         servers(&(&drivers & &(&examples | &neighbours))),
         servers(&drivers),
@@ -180,7 +184,7 @@ pub(crate) fn declare_server(engine: Engine, survey: &Survey, draft: &mut Draft)
         "production uses a new {} database, without your local data",
         engine.name()
     ));
-    let urls = Vec::from_iter(survey.with_role(URL).map(|(name, _)| name));
+    let urls: Vec<_> = survey.with_role(URL).map(|(name, _)| name).collect();
     if urls.len() > 1 {
         draft.assume_with_risk(format!("{} name the same database", listed(urls)));
     }
@@ -236,7 +240,7 @@ fn declare_sqlite(survey: &Survey, draft: &mut Draft) {
     let urls = survey
         .with_role(URL)
         .filter(|(_, variable)| !has_file || variable.deployed().is_some());
-    let variables = Vec::from_iter(survey.with_role(Role::DatabaseFile).chain(urls));
+    let variables: Vec<_> = survey.with_role(Role::DatabaseFile).chain(urls).collect();
     for (name, variable) in &variables {
         place_sqlite(name, variable, survey, draft);
     }
@@ -286,7 +290,7 @@ fn place_sqlite(name: &str, variable: &Variable, survey: &Survey, draft: &mut Dr
     let options = value.capture(r"\?.*");
     // Such options would keep the database out of its file.
     let options = options
-        .filter(|it| !it.has_match("memory|memdb"))
+        .filter(|options| !options.has_match("memory|memdb"))
         .unwrap_or_default();
     draft.set(name, &format!("{scheme}{base}{directory}/{file}{options}"));
 }
@@ -315,10 +319,13 @@ fn split_sqlite_url(url: &str) -> (&str, &str) {
 }
 
 fn sqlite_literals(survey: &Survey) -> BTreeSet<&str> {
-    BTreeSet::from_iter(survey.search(
-        "sqlite",
-        r#"(?:[(:=]|"sqlite3?",) *['"]([\w:+./-]*\w\.(?:db|sqlite3?))['"?]"#,
-    ))
+    survey
+        .search(
+            "sqlite",
+            r#"(?:[(:=]|"sqlite3?",) *['"]([\w:+./-]*\w\.(?:db|sqlite3?))['"?]"#,
+        )
+        .into_iter()
+        .collect()
 }
 
 /// Keeps a database whose path is in the code.

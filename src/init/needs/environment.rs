@@ -162,9 +162,12 @@ fn may_be_needed(name: &str, variable: &Variable) -> bool {
         return variable.fallback.is_none() && variable.image.is_none();
     }
     let is_local = variable.is_set_locally && (variable.is_read || is_confidential(name));
-    let is_expected = |example: &String| match variable.is_read {
-        true => !example.is_empty(),
-        false => is_confidential(name),
+    let is_expected = |example: &String| {
+        if variable.is_read {
+            !example.is_empty()
+        } else {
+            is_confidential(name)
+        }
     };
     variable.role == Role::Other
         && variable.fallback.is_none()
@@ -180,7 +183,7 @@ fn report_constant_keys(survey: &Survey, draft: &mut Draft) {
         .sources
         .iter()
         .filter(|file| survey.django.is_none() && file.code.lines().any(is_constant));
-    let paths = Vec::from_iter(files.map(|file| &file.path));
+    let paths: Vec<_> = files.map(|file| &file.path).collect();
     if !paths.is_empty() {
         draft.task(format!(
             "a signing key seems to be written in {}: read it from a variable with a generated secret",
@@ -288,14 +291,15 @@ fn mode_source(name: &str, variable: &Variable, survey: &Survey) -> Source {
 /// A key that is in the code or the image is public, so it must be replaced.
 fn confidential_source(variable: &Variable) -> Source {
     let is_key = |value: &str| !value.has_match("(?i)^(?:true|false|none|0|1)$");
-    match variable.is_required
+    if variable.is_required
         || variable
             .built_in()
             .or(variable.deployed())
             .is_some_and(is_key)
     {
-        true => Source::Owner,
-        false => Source::Unset,
+        Source::Owner
+    } else {
+        Source::Unset
     }
 }
 

@@ -16,7 +16,11 @@ const MAX_LISTED: usize = 12;
 /// Names for a message.
 pub(super) fn listed(names: impl IntoIterator<Item = impl AsRef<str>>) -> String {
     let mut names = names.into_iter().map(|name| name.as_ref().to_owned());
-    let first = Vec::from_iter(names.by_ref().take(MAX_LISTED)).join(", ");
+    let first = names
+        .by_ref()
+        .take(MAX_LISTED)
+        .collect::<Vec<_>>()
+        .join(", ");
     match names.count() {
         0 => first,
         more => format!("{first} and {more} more"),

@@ -73,7 +73,10 @@ pub(crate) fn python(survey: &Survey, draft: &mut Draft) {
     {
         draft.task(".python-version asks for another interpreter than CPython, which `runtime` lacks: use a Dockerfile, or confirm CPython");
     }
-    let libraries = Vec::from_iter((django >= Some(6)).then(|| Range::parse(">=3.12")));
+    let libraries: Vec<_> = (django >= Some(6))
+        .then(|| Range::parse(">=3.12"))
+        .into_iter()
+        .collect();
     let demands = Demands {
         range: survey
             .requirements
@@ -89,12 +92,11 @@ pub(crate) fn python(survey: &Survey, draft: &mut Draft) {
 
 pub(crate) fn node(survey: &Survey, draft: &mut Draft) {
     let package = &survey.package;
-    let mut libraries = Vec::from_iter(
-        package
-            .locked_node_ranges(&survey.project)
-            .iter()
-            .map(|range| Range::parse(range)),
-    );
+    let mut libraries: Vec<_> = package
+        .locked_node_ranges(&survey.project)
+        .iter()
+        .map(|range| Range::parse(range))
+        .collect();
     let is_newer = |(name, major): &(&str, u64)| {
         package.version(name).is_some() && package.major(name).is_none_or(|own| own >= *major)
     };
@@ -146,10 +148,10 @@ impl Interpreter {
         let (range, installer) = (Range::parse(text), Range::parse(demands.installer));
         let fits = |version: &str| range.admits(version) && installer.admits(version);
         let pins = versions::pins(&survey.project, name);
-        let pinned = Vec::from_iter(
-            pins.iter()
-                .filter_map(|pin| Some((&pin.file, pin.version.as_ref()?.capture(self.series)?))),
-        );
+        let pinned: Vec<_> = pins
+            .iter()
+            .filter_map(|pin| Some((&pin.file, pin.version.as_ref()?.capture(self.series)?)))
+            .collect();
         let objections = |version: &str| {
             libraries
                 .iter()

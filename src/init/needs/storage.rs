@@ -21,7 +21,11 @@ const UPLOAD_CONSTANT: &str =
 
 pub(crate) fn declare(survey: &Survey, draft: &mut Draft) {
     if let Some(stage) = survey.stage() {
-        let volumes = Vec::from_iter(stage.volumes.iter().chain(&survey.hosting.volumes));
+        let volumes: Vec<_> = stage
+            .volumes
+            .iter()
+            .chain(&survey.hosting.volumes)
+            .collect();
         // A volume may hold a database. But Kamal overlaps its containers too.
         draft.is_exclusive |= !volumes.is_empty() && survey.kamal.is_none();
         volumes
@@ -168,7 +172,7 @@ fn persistent_path(directory: &str, survey: &Survey) -> Result<String, &'static 
 
 /// Drops the paths that lie inside others, and reports the rest.
 fn summarize(survey: &Survey, draft: &mut Draft) {
-    let mut paths = Vec::from_iter(std::mem::take(&mut draft.persist));
+    let mut paths: Vec<_> = std::mem::take(&mut draft.persist).into_iter().collect();
     paths.dedup_by(|inner, outer| outer.ends_with('/') && inner.starts_with(outer.as_str()));
     if paths.len() > MAX_PATHS {
         draft.task(format!(
@@ -182,15 +186,17 @@ fn summarize(survey: &Survey, draft: &mut Draft) {
         .chain(&stack.foreign)
         .chain(stack.skipped.iter().map(|(service, _)| service));
     let has_mounts = services.any(|service| !service.mounts.is_empty());
-    match paths.is_empty() {
-        true if has_mounts => draft.assume_with_risk(
-            "Compose's mounts have no data of the application, so no directory is kept",
-        ),
-        true => draft.assume_with_risk("the application stores no files, so no directory is kept"),
-        false => draft.assume_with_risk(format!(
+    if !paths.is_empty() {
+        draft.assume_with_risk(format!(
             "the application stores files only in {}",
             listed(&paths)
-        )),
+        ))
+    } else if has_mounts {
+        draft.assume_with_risk(
+            "Compose's mounts have no data of the application, so no directory is kept",
+        )
+    } else {
+        draft.assume_with_risk("the application stores no files, so no directory is kept")
     }
     draft.persist.extend(paths);
 }

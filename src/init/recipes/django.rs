@@ -283,7 +283,9 @@ fn serve(settings: &Settings, survey: &Survey, draft: &mut Draft) {
         draft.task(format!("`run.web` replaces the project's `{line}`: add any steps and options that mesh.toml lacks"));
     }
     let mapped = survey.hosting.served_directories.iter();
-    let mapped = BTreeSet::from_iter(mapped.filter(|path| !path.has_match("static|media")));
+    let mapped: BTreeSet<_> = mapped
+        .filter(|path| !path.has_match("static|media"))
+        .collect();
     if !mapped.is_empty() {
         draft.task(format!(
             "uwsgi.ini also serves {}, and gunicorn does not: add views for those files",

@@ -152,9 +152,12 @@ impl Generator {
 
 /// The generators that the project uses, the likeliest first.
 pub(super) fn find(survey: &Survey) -> Vec<&'static Generator> {
-    let used = GENERATORS.iter().filter(|it| it.builds(survey)).enumerate();
-    used.filter(|(index, it)| *index == 0 || it.name != "vite")
-        .map(|(_, it)| it)
+    let used = GENERATORS
+        .iter()
+        .filter(|generator| generator.builds(survey))
+        .enumerate();
+    used.filter(|(index, generator)| *index == 0 || generator.name != "vite")
+        .map(|(_, generator)| generator)
         .collect()
 }
 
@@ -162,5 +165,5 @@ pub(super) fn find(survey: &Survey) -> Vec<&'static Generator> {
 pub(super) fn is_prerendered(survey: &Survey) -> bool {
     GENERATORS
         .iter()
-        .any(|it| it.prerenders_if.is_some() && it.builds(survey))
+        .any(|generator| generator.prerenders_if.is_some() && generator.builds(survey))
 }

@@ -74,7 +74,11 @@ pub(crate) fn declare(survey: &Survey, draft: &mut Draft) {
     }
     let files = match server {
         Some(program) => program.files.clone(),
-        None => Vec::from_iter(survey.sources.iter().filter(|file| file.is_go())),
+        None => survey
+            .sources
+            .iter()
+            .filter(|file| file.is_go())
+            .collect::<Vec<_>>(),
     };
     let line = match stated {
         Some((line, _)) => line,
@@ -121,13 +125,20 @@ fn called<'a, 'p>(
         Some(start) => {
             let path = join("", start.trim_start_matches("go run "))?;
             let directory = path.strip_suffix(".go").map_or(path.as_str(), parent);
-            (start, programs.iter().find(|it| it.directory == directory)?)
+            (
+                start,
+                programs
+                    .iter()
+                    .find(|program| program.directory == directory)?,
+            )
         }
         None => {
             let start = line.capture(r"\A[\w./-]+")?;
             (
                 start,
-                programs.iter().find(|it| it.name == file_name(start))?,
+                programs
+                    .iter()
+                    .find(|program| program.name == file_name(start))?,
             )
         }
     };
@@ -161,17 +172,17 @@ fn choose<'a, 'p>(programs: &'a [Program<'p>], draft: &mut Draft) -> Option<&'a 
             .iter()
             .any(|file| file.code.has_match(LISTENER))
     };
-    let servers = Vec::from_iter(programs.iter().filter(listens));
-    let candidates = match servers.is_empty() {
-        true => Vec::from_iter(programs),
-        false => servers.clone(),
+    let servers: Vec<_> = programs.iter().filter(listens).collect();
+    let candidates = if servers.is_empty() {
+        programs.iter().collect::<Vec<_>>()
+    } else {
+        servers.clone()
     };
-    let usual = Vec::from_iter(
-        candidates
-            .iter()
-            .copied()
-            .filter(|it| it.directory.is_empty() || it.name.has_match(SERVER_NAME)),
-    );
+    let usual: Vec<_> = candidates
+        .iter()
+        .copied()
+        .filter(|program| program.directory.is_empty() || program.name.has_match(SERVER_NAME))
+        .collect();
     let names = listed(candidates.iter().map(|program| package(program)));
     match (servers.as_slice(), candidates.as_slice(), usual.as_slice()) {
         ([only], ..) => return Some(only),
@@ -201,10 +212,12 @@ fn choose<'a, 'p>(programs: &'a [Program<'p>], draft: &mut Draft) -> Option<&'a 
 /// The argument that starts the server, in a program with subcommands.
 fn subcommand(server: Option<&Program<'_>>, draft: &mut Draft) -> String {
     let files = server.iter().flat_map(|program| &program.files);
-    let parsers = Vec::from_iter(files.filter(|file| {
-        file.code
-            .has_match(r"\.AddCommand\(|&cobra\.Command\{|cli\.Command\{|pocketbase\.New")
-    }));
+    let parsers: Vec<_> = files
+        .filter(|file| {
+            file.code
+                .has_match(r"\.AddCommand\(|&cobra\.Command\{|cli\.Command\{|pocketbase\.New")
+        })
+        .collect();
     let name = parsers
         .iter()
         .find_map(|file| file.code.capture(SERVER_SUBCOMMAND));

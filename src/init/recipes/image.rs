@@ -27,9 +27,10 @@ pub(crate) fn declare(root: &Project, survey: &Survey, candidates: &[Build], dra
     };
     match &image.source {
         ImageSource::Build(build) => {
-            draft.found(match build.file.contains('/') {
-                true => format!("a Dockerfile, {}", build.file),
-                false => format!("a {}", build.file),
+            draft.found(if build.file.contains('/') {
+                format!("a Dockerfile, {}", build.file)
+            } else {
+                format!("a {}", build.file)
             });
             source::declare(root, build, draft);
             let is_clone = survey.kamal.as_ref().is_some_and(Kamal::builds_from_clone);

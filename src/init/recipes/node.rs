@@ -210,13 +210,14 @@ fn declare_migration(survey: &Survey, draft: &mut Draft) {
 
 fn migration(survey: &Survey) -> Option<String> {
     let line = if survey.prisma.is_some() {
-        match survey
+        if survey
             .project
             .files_in("")
             .any(|file| file.ends_with("/migration.sql"))
         {
-            true => "npx prisma migrate deploy",
-            false => PRISMA_PUSH,
+            "npx prisma migrate deploy"
+        } else {
+            PRISMA_PUSH
         }
     } else if let Some(script) = survey.package.first_script(&MIGRATION_SCRIPTS) {
         return Some(format!("npm run {script}"));
@@ -294,9 +295,15 @@ fn install_managers(survey: &Survey, draft: &mut Draft) {
     let hosting = &survey.hosting;
     let others = hosting.workers.values().chain(&hosting.release).cloned();
     let lines = others.chain(server(survey)).chain(migration(survey));
-    let code = Vec::from_iter(lines.map(|line| survey.package.expand(&with_npm(&line, survey))))
+    let code = lines
+        .map(|line| survey.package.expand(&with_npm(&line, survey)))
+        .collect::<Vec<_>>()
         .join("\n");
-    for name in BTreeSet::from_iter(code.captures(MANAGER_CALL)) {
+    for name in code
+        .captures(MANAGER_CALL)
+        .into_iter()
+        .collect::<BTreeSet<_>>()
+    {
         let package = survey.package.manager_package(name, &survey.project);
         draft.build.push(Command::line(&format!(
             "npm install --global --prefix .tools {package}"

@@ -77,11 +77,10 @@ pub(crate) fn declare(survey: &Survey, draft: &mut Draft) {
         ));
     }
     declare_database(survey, draft);
-    let mut additions = Vec::from_iter(
-        ["gunicorn", "uvicorn"]
-            .into_iter()
-            .filter(|name| line.contains(name) && !survey.uses(name)),
-    );
+    let mut additions: Vec<_> = ["gunicorn", "uvicorn"]
+        .into_iter()
+        .filter(|name| line.contains(name) && !survey.uses(name))
+        .collect();
     if !DRIVERS
         .iter()
         .any(|(name, engine, _)| survey.uses(name) && draft.database == Some(*engine))
@@ -108,7 +107,10 @@ fn missing_driver(survey: &Survey, draft: &mut Draft) -> Option<&'static str> {
     let files = survey
         .project
         .delivered("*requirements*.txt requirements/*.txt pyproject.toml Pipfile");
-    let text = Vec::from_iter(files.iter().map(|file| survey.project.code(file)))
+    let text = files
+        .iter()
+        .map(|file| survey.project.code(file))
+        .collect::<Vec<_>>()
         .join("\n")
         .to_lowercase();
     let drivers = || {

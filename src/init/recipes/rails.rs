@@ -80,9 +80,10 @@ fn install(survey: &Survey, draft: &mut Draft) {
         .project
         .delivered("Gemfile Gemfile.lock .ruby-version vendor/cache");
     inputs.extend(survey.gemfile.paths.clone());
-    let line = match survey.project.delivered("vendor/cache/*.gem").is_empty() {
-        true => "bundle install",
-        false => "bundle install --local",
+    let line = if survey.project.delivered("vendor/cache/*.gem").is_empty() {
+        "bundle install"
+    } else {
+        "bundle install --local"
     };
     draft.dependencies = Some(Dependencies {
         inputs,
@@ -163,7 +164,12 @@ fn declare_database(survey: &Survey, draft: &mut Draft) {
     let adapter = [production, &configuration]
         .into_iter()
         .find_map(|text| text.capture(r#"adapter:\s*['"]?(\w+)"#));
-    let drivers = Vec::from_iter(survey.gemfile.gems.iter().filter_map(|gem| Engine::of(gem)));
+    let drivers: Vec<_> = survey
+        .gemfile
+        .gems
+        .iter()
+        .filter_map(|gem| Engine::of(gem))
+        .collect();
     // DATABASE_URL overrides an adapter whose gem is only for development.
     let named = adapter
         .and_then(Engine::of)
@@ -237,7 +243,10 @@ fn declare_database(survey: &Survey, draft: &mut Draft) {
 
 /// The file stays where the deployment or its `section` of database.yml has it, if that directory can be kept.
 fn place_sqlite(variable: &str, section: &str, stem: &str, survey: &Survey, draft: &mut Draft) {
-    let url = survey.variables.get(variable).and_then(|it| it.deployed());
+    let url = survey
+        .variables
+        .get(variable)
+        .and_then(|variable| variable.deployed());
     let deployed = url.and_then(|url| url.capture(r"\Asqlite3:(?://)?([\w./-]+)"));
     let configured = section.capture(r#"database: *['"]?([\w./-]+)['"]? *$"#);
     let is_usable = |path: &&str| {
@@ -259,8 +268,9 @@ fn place_sqlite(variable: &str, section: &str, stem: &str, survey: &Survey, draf
 }
 
 pub(crate) fn command(line: &str) -> Command {
-    match line.has_match(r"^(?:rails|rake|sidekiq|good_job|clockwork)\b") {
-        true => Command::line(&format!("bundle exec {line}")),
-        false => Command::line(line),
+    if line.has_match(r"^(?:rails|rake|sidekiq|good_job|clockwork)\b") {
+        Command::line(&format!("bundle exec {line}"))
+    } else {
+        Command::line(line)
     }
 }

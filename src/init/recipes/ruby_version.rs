@@ -80,12 +80,11 @@ fn comparisons(requirement: &str) -> Vec<String> {
     match requirement.trim_end_matches(version).trim() {
         "" => vec![format!("= {version}")],
         "~>" => {
-            let numbers = Vec::from_iter(
-                version
-                    .split('.')
-                    .filter_map(|number| number.parse::<u16>().ok())
-                    .map(u32::from),
-            );
+            let numbers: Vec<_> = version
+                .split('.')
+                .filter_map(|number| number.parse::<u16>().ok())
+                .map(u32::from)
+                .collect();
             let limit = match numbers.as_slice() {
                 [major, minor, _, ..] => format!("{major}.{}", minor + 1),
                 [major, ..] => format!("{}", major + 1),

@@ -252,8 +252,10 @@ fn build(generator: &Generator, survey: &Survey, domain: &str, draft: &mut Draft
 }
 
 fn report_variables(survey: &Survey, draft: &mut Draft) {
-    let mut names =
-        BTreeSet::from_iter(survey.search("import.meta.env", r"import\.meta\.env\.(\w+)"));
+    let mut names: BTreeSet<_> = survey
+        .search("import.meta.env", r"import\.meta\.env\.(\w+)")
+        .into_iter()
+        .collect();
     names.extend(survey.variables.keys().map(String::as_str));
     names.retain(|name| {
         !name.has_match(

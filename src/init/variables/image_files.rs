@@ -40,7 +40,7 @@ pub(super) fn absent<'a>(root: &Project, survey: &'a Survey) -> Option<BTreeSet<
     };
     let (absent, present): (Vec<_>, Vec<_>) = survey.sources.iter().partition(is_absent);
     // A program may have been compiled or packaged elsewhere, unless the build gets other files of its language.
-    let mut known = BTreeSet::from_iter(present.into_iter().map(extension));
+    let mut known: BTreeSet<_> = present.into_iter().map(extension).collect();
     let mut files = root.files_in(&build.context);
     if !known.is_empty() || files.any(|file| file.ends_with(".html") && copied.skips(file, false)) {
         known.extend(INTERPRETED);

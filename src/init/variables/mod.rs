@@ -92,8 +92,8 @@ pub(super) fn collect(root: &Project, survey: &Survey) -> BTreeMap<String, Varia
         .compose
         .services
         .iter()
-        .filter(|it| it.build.is_some())
-        .flat_map(|it| &it.environment)
+        .filter(|service| service.build.is_some())
+        .flat_map(|service| &service.environment)
     {
         if let Some(variable) = all.named.get_mut(name) {
             variable.example.get_or_insert(value.clone());
@@ -156,9 +156,10 @@ impl Variables {
             let variable = self.entry(&name);
             variable.is_read = true;
             variable.is_required |= read.is_required && !is_script;
-            variable.may_be_required |= match is_script {
-                true => read.is_required,
-                false => read.may_be_required,
+            variable.may_be_required |= if is_script {
+                read.is_required
+            } else {
+                read.may_be_required
             };
             variable.is_read_in_function |= read.is_in_function && !is_script;
             variable.has_computed_fallback |= matches!(read.fallback, Some(Fallback::Expression));
@@ -193,8 +194,9 @@ impl Variables {
         if survey.uses("rq") {
             names.push("RQ_REDIS_URL");
         }
-        if survey.django.as_ref().is_some_and(|it| {
-            it.code
+        if survey.django.as_ref().is_some_and(|django| {
+            django
+                .code
                 .has_match(r"dj_database_url\.config\(|env\.db(?:_url)?\((?:\)|\s*default)")
         }) {
             names.push("DATABASE_URL");

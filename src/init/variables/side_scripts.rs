@@ -22,7 +22,7 @@ pub(super) fn find(survey: &Survey) -> BTreeSet<&str> {
         .iter()
         .partition(|file| looks_like_script(file));
     let commands = commands(survey);
-    let mut named = BTreeSet::from_iter(words(&commands));
+    let mut named: BTreeSet<_> = words(&commands).collect();
     while !scripts.is_empty() {
         let imports = loaded
             .into_iter()
@@ -69,7 +69,7 @@ fn commands(survey: &Survey) -> String {
         .iter()
         .chain(&hosting.release)
         .chain(hosting.workers.values());
-    let mut lines = Vec::from_iter(stated.cloned());
+    let mut lines: Vec<_> = stated.cloned().collect();
     lines.push("npm run start start:prod start:production build".to_owned());
     lines.extend(project.document("package.json").text("/main"));
     lines.extend(survey.django.iter().map(|settings| settings.module.clone()));

@@ -67,11 +67,11 @@ pub(crate) fn postgresql(
         }
     };
     let form = UrlForm::new("postgresql");
-    Ok(match to.tls {
-        true => form
-            .with("sslmode", "verify-full")
-            .with("sslrootcert", root_certificate.unwrap_or_default()),
-        false => form,
+    Ok(if to.tls {
+        form.with("sslmode", "verify-full")
+            .with("sslrootcert", root_certificate.unwrap_or_default())
+    } else {
+        form
     })
 }
 

@@ -201,7 +201,12 @@ impl SqlWants {
 
     /// The extensions, separated by commas.
     pub(crate) fn extensions(&self) -> Option<String> {
-        let names = Vec::from_iter(self.0.extensions.iter().map(ExtensionName::as_str));
+        let names: Vec<_> = self
+            .0
+            .extensions
+            .iter()
+            .map(ExtensionName::as_str)
+            .collect();
         (!names.is_empty()).then(|| names.join(","))
     }
 

@@ -137,7 +137,7 @@ impl Profile {
             "*" => "all channels".to_owned(),
             _ => format!("the channels `{pattern}`"),
         });
-        let parts = Vec::from_iter(keys.into_iter().chain(channels));
+        let parts: Vec<_> = keys.into_iter().chain(channels).collect();
         (!parts.is_empty()).then(|| parts.join(" and "))
     }
 }

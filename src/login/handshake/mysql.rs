@@ -64,9 +64,10 @@ pub(super) fn log_in(login: &Login, channel: Channel<'_>, tls: Option<tls::Clien
     session.authenticate(password, greeting.nonce)?;
     let is_read_only = login.tests_writes && session.is_read_only()?;
     session.command(COM_QUIT, "")?;
-    match is_read_only {
-        true => Err(LoginErrorKind::ReadOnly.with("read_only is on")),
-        false => Ok(()),
+    if is_read_only {
+        Err(LoginErrorKind::ReadOnly.with("read_only is on"))
+    } else {
+        Ok(())
     }
 }
 
@@ -200,7 +201,7 @@ fn scramble(plugin: &[u8], password: &[u8], nonce: &[u8]) -> LoginResult<Vec<u8>
 
 fn encrypt(pem: &[u8], message: &[u8]) -> Result<Vec<u8>, ErrorStack> {
     let key = Rsa::public_key_from_pem(pem)?;
-    let mut encrypted = Vec::from_iter((0..key.size()).map(|_| 0));
+    let mut encrypted: Vec<_> = (0..key.size()).map(|_| 0).collect();
     key.public_encrypt(message, &mut encrypted, Padding::PKCS1_OAEP)?;
     Ok(encrypted)
 }

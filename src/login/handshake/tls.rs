@@ -90,11 +90,10 @@ impl Client {
 
     /// `None` if the login goes on without TLS.
     pub fn if_offered(self, is_offered: bool) -> LoginResult<Option<Self>> {
-        match is_offered {
-            false if self.is_required => {
-                Err(LoginErrorKind::Tls.with("the server does not offer TLS"))
-            }
-            _ => Ok(is_offered.then_some(self)),
+        if !is_offered && self.is_required {
+            Err(LoginErrorKind::Tls.with("the server does not offer TLS"))
+        } else {
+            Ok(is_offered.then_some(self))
         }
     }
 

@@ -226,9 +226,10 @@ impl PendingEdit {
                 .and_then(|real| Ok((std::fs::read_to_string(&real)?, real)));
             let (old, path) = read.map_err(|cause| EditError::File { path, cause })?;
             let current = self.texts.get(file).unwrap_or(&old);
-            let changed = match environment.is_some() && new.is_some() {
-                true => set(&declare(current, target), target, new.clone()),
-                false => set(current, target, new.clone()),
+            let changed = if environment.is_some() && new.is_some() {
+                set(&declare(current, target), target, new.clone())
+            } else {
+                set(current, target, new.clone())
             };
             if let Some(new) = changed.filter(|new| new != current) {
                 self.texts.insert(file.clone(), new.clone());

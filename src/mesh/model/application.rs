@@ -70,7 +70,9 @@ pub(crate) struct Process {
 
 /// Whether `command` starts a known scheduler, each instance of which would enqueue every periodic task.
 pub(crate) fn is_scheduler(command: &str) -> bool {
-    let words = Vec::from_iter(command.split(|c: char| !c.is_alphanumeric() && !"-_.".contains(c)));
+    let words: Vec<_> = command
+        .split(|c: char| !c.is_alphanumeric() && !"-_.".contains(c))
+        .collect();
     let has = |any: &[&str]| words.iter().any(|word| any.contains(word));
     // RedBeat takes a lock.
     (has(&["celery"]) && has(&["beat", "--beat", "-B"]) && !command.contains("redbeat"))
@@ -149,9 +151,10 @@ impl HttpCheck {
     }
 
     pub fn parse_header(text: &str) -> Result<String, &'static str> {
-        match text.is_empty() || text.contains(char::is_control) {
-            true => Err("expected one line of text"),
-            false => Ok(text.to_owned()),
+        if text.is_empty() || text.contains(char::is_control) {
+            Err("expected one line of text")
+        } else {
+            Ok(text.to_owned())
         }
     }
 }

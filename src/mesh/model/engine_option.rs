@@ -113,7 +113,9 @@ impl<'a> MountField<'a> {
             c == ',' && !is_quoted
         });
         fields.map(|text| {
-            let quoted = text.strip_prefix('"').and_then(|it| it.strip_suffix('"'));
+            let quoted = text
+                .strip_prefix('"')
+                .and_then(|rest| rest.strip_suffix('"'));
             let field = quoted.unwrap_or(text);
             let (name, value) = field.split_once('=').unwrap_or((field, "true"));
             Self { text, name, value }

@@ -147,7 +147,9 @@ impl Service {
     /// Those of a custom provider, if the service provides nothing.
     pub(crate) fn traits(&self) -> Traits {
         let provides = self.provides.as_ref();
-        provides.map(|it| it.provider.traits()).unwrap_or_default()
+        provides
+            .map(|provides| provides.provider.traits())
+            .unwrap_or_default()
     }
 
     /// The endpoint for consumers, if this is a provider with an explicit `host`.
@@ -170,7 +172,7 @@ impl Service {
         (setup.map(|command| ("setup", command)))
             .chain(
                 dependencies
-                    .flat_map(|it| &it.build.commands)
+                    .flat_map(|dependencies| &dependencies.build.commands)
                     .map(|command| ("dependencies", command)),
             )
             .chain(build.map(|command| ("build", command)))

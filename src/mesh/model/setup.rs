@@ -34,10 +34,14 @@ impl Setup {
     }
 
     pub fn machine_login(&self, service: &Service) -> String {
-        service.provides.as_ref().map_or_else(String::new, |it| {
-            it.provider
-                .machine_login(it.port, &it.runs, self.installs_server)
-        })
+        service
+            .provides
+            .as_ref()
+            .map_or_else(String::new, |provides| {
+                provides
+                    .provider
+                    .machine_login(provides.port, &provides.runs, self.installs_server)
+            })
     }
 
     /// Wraps a script of the provider's kind, so that it reaches the server as its administrator.
@@ -54,13 +58,15 @@ impl Setup {
             self.sets_admin_password(),
         );
         match &service.provides {
-            Some(it) if is_owner || self.secures_server => it.provider.with_password_change(
-                load,
-                service.name.as_str(),
-                it.port,
-                it.tls,
-                is_owner,
-            ),
+            Some(provides) if is_owner || self.secures_server => {
+                provides.provider.with_password_change(
+                    load,
+                    service.name.as_str(),
+                    provides.port,
+                    provides.tls,
+                    is_owner,
+                )
+            }
             _ => load,
         }
     }

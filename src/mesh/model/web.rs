@@ -85,7 +85,7 @@ impl Route {
         self.directives.iter().any(|line| {
             let quote = line.chars().find(|c| ['"', '\''].contains(c));
             let unquoted = line.split(quote.unwrap_or('"')).step_by(2);
-            let words = Vec::from_iter(unquoted.flat_map(str::split_whitespace));
+            let words: Vec<_> = unquoted.flat_map(str::split_whitespace).collect();
             let after = |key| words.iter().skip_while(move |word| **word != key).nth(1);
             matches!(words.as_slice(), ["http-request", "return" | "deny", ..])
                 && (after("status").or(after("deny_status"))).is_some_and(|code| *code == status)
@@ -107,7 +107,7 @@ impl Route {
 
     /// The hosts for grid's own requests: the exact names, and then an invented one for each wildcard.
     pub fn hosts(&self) -> Vec<String> {
-        let mut domains = Vec::from_iter(&self.origin().domains);
+        let mut domains: Vec<_> = self.origin().domains.iter().collect();
         domains.sort_by_key(|domain| is_wildcard(domain));
         domains
             .iter()
@@ -128,9 +128,10 @@ impl Route {
     /// The scheme by which visitors arrive. Another proxy is taken to serve HTTPS.
     pub fn scheme(&self) -> &'static str {
         let origin = self.origin();
-        match origin.tls == Tls::None && origin.proxies.is_empty() {
-            true => "http",
-            false => "https",
+        if origin.tls == Tls::None && origin.proxies.is_empty() {
+            "http"
+        } else {
+            "https"
         }
     }
 }

@@ -46,8 +46,8 @@ pub(super) fn read(raw: &raw::Service, problems: &mut Vec<Problem>) -> Applicati
     Application {
         user: raw.user.as_ref().map(|user| user.0.as_str().to_owned()),
         env: variables(&raw.env, problems),
-        dependencies: (raw.dependencies.as_ref()).and_then(|it| {
-            super::dependencies::read(it, timeout.map(|limit| limit.0.as_secs()), problems)
+        dependencies: (raw.dependencies.as_ref()).and_then(|table| {
+            super::dependencies::read(table, timeout.map(|limit| limit.0.as_secs()), problems)
         }),
         docker_env: raw.docker_env,
         web: None,
@@ -107,7 +107,11 @@ pub(crate) fn migrate(raw: &raw::Service, problems: &mut Vec<Problem>) -> Option
 
 /// One command that runs `commands`, and stops at the first failure.
 fn chain(commands: &[Command]) -> Option<Command> {
-    let line = Vec::from_iter(commands.iter().map(Command::to_shell)).join(" && ");
+    let line = commands
+        .iter()
+        .map(Command::to_shell)
+        .collect::<Vec<_>>()
+        .join(" && ");
     Command::new(vec!["sh".to_owned(), "-c".to_owned(), line]).ok()
 }
 
@@ -315,9 +319,10 @@ fn invalid_calendar(calendar: &At<String>) -> Option<Problem> {
     };
     // Later fields may name a time zone.
     let first = fields.first().copied().unwrap_or_default();
-    let unknown = match is_known(&first) {
-        true => None,
-        false => first.split([',', '.', '-']).find(|word| !is_known(word)),
+    let unknown = if is_known(&first) {
+        None
+    } else {
+        first.split([',', '.', '-']).find(|word| !is_known(word))
     };
     let is_cron = fields.len() >= 5 || text.starts_with('@');
     let hint = if is_cron {

@@ -12,7 +12,10 @@ const WEEKDAYS: [&str; 8] = ["Sun", "Mon", "Tue", "Wed", "Thu", "Fri", "Sat", "S
 
 pub(crate) fn translate(schedule: &str) -> Option<String> {
     let text = schedule.to_ascii_lowercase();
-    let words = Vec::from_iter(text.split_whitespace().filter(|word| *word != "at"));
+    let words: Vec<_> = text
+        .split_whitespace()
+        .filter(|word| *word != "at")
+        .collect();
     match words.as_slice() {
         [minute, hour, day, month, weekday] => cron([minute, hour, day, month, weekday]),
         ["@midnight" | "midnight" | "nightly"] | ["every", "day"] => Some("daily".to_owned()),

@@ -36,7 +36,7 @@ pub(super) fn network(
     table: &raw::application::Image,
 ) -> Result<Option<PrivateNetwork>, &'static str> {
     let port = table.port.map(|port| port.0);
-    let host_ports = Vec::from_iter(table.host_ports.iter().map(|port| port.0));
+    let host_ports: Vec<_> = table.host_ports.iter().map(|port| port.0).collect();
     let is_private = table
         .network
         .map_or(port.is_some(), |mode| mode == NetworkMode::Private);
@@ -228,16 +228,15 @@ pub(super) fn validate(draft: &Draft<'_>, problems: &mut Vec<Problem>) {
             "set `host = \"127.0.0.1\"`, or give the server a password and declare it in `admin`",
         );
     }
-    let mounts = Vec::from_iter(
-        draft
-            .service
-            .files
-            .iter()
-            .filter_map(|file| match &file.path {
-                FilePath::Absolute(path) => Some(path.as_str()),
-                FilePath::Release(_) => None,
-            }),
-    );
+    let mounts: Vec<_> = draft
+        .service
+        .files
+        .iter()
+        .filter_map(|file| match &file.path {
+            FilePath::Absolute(path) => Some(path.as_str()),
+            FilePath::Release(_) => None,
+        })
+        .collect();
     if mounts.len() > MAX_MOUNTS || mounts.iter().any(|path| path.contains(':')) {
         let message = format!(
             "a container takes at most {MAX_MOUNTS} files at absolute paths, and none with a colon"

@@ -48,7 +48,7 @@ pub(crate) fn string(text: &str) -> String {
 
 pub(crate) fn list(items: impl IntoIterator<Item = impl AsRef<str>>) -> String {
     let items = items.into_iter().map(|item| string(item.as_ref()));
-    format!("[{}]", Vec::from_iter(items).join(", "))
+    format!("[{}]", items.collect::<Vec<_>>().join(", "))
 }
 
 /// The command that runs a shell's command line.
@@ -74,7 +74,7 @@ pub(crate) fn command_lines(key: &str, lines: &[String]) -> Option<String> {
     match lines {
         [line] => Some(command(line)),
         _ if takes_several && lines.iter().all(|line| line.contains(' ')) => {
-            let commands = Vec::from_iter(lines.iter().map(|line| command(line)));
+            let commands: Vec<_> = lines.iter().map(|line| command(line)).collect();
             Some(format!("[{}]", commands.join(", ")))
         }
         _ => None,

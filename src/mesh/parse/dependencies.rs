@@ -91,8 +91,8 @@ pub(super) fn validate(draft: &Draft<'_>, problems: &mut Vec<Problem>) {
             input.starts_with(&submodule.destination) || submodule.destination.starts_with(input)
         });
         problems.push(match submodule {
-            Some(it) => {
-                let hint = empty_submodule_hint(&it.path, &it.fetch_command);
+            Some(submodule) => {
+                let hint = empty_submodule_hint(&submodule.path, &submodule.fetch_command);
                 Problem::new(span, message, hint).missing_source()
             }
             None => Problem::bare(span, message).recoverable(),

@@ -11,13 +11,14 @@ pub(super) fn engine_options(image: &Image, problems: &mut Vec<Problem>) -> Vec<
     for At { value, span } in
         super::service_settings::limited("image.devices", &image.devices, problems)
     {
-        match is_device(value) {
-            true => options.push(format!("--device={value}")),
-            false => problems.push(Problem::new(
+        if is_device(value) {
+            options.push(format!("--device={value}"))
+        } else {
+            problems.push(Problem::new(
                 *span,
                 format!("invalid device {}", quoted(value)),
                 "write a path like \"/dev/dri\", or a CDI name like \"nvidia.com/gpu=all\"",
-            )),
+            ))
         }
     }
     if let Some(At { value, span }) = &image.shm_size {

@@ -56,7 +56,12 @@ impl<'a> DirectorySource<'a> {
     pub fn with_gitignore(&self) -> Option<GitignoreSource> {
         self.raw.gitignore.as_ref()?.value.then(|| GitignoreSource {
             path: self.source.to_owned(),
-            exclude: self.raw.exclude.iter().map(|it| it.value.clone()).collect(),
+            exclude: self
+                .raw
+                .exclude
+                .iter()
+                .map(|pattern| pattern.value.clone())
+                .collect(),
         })
     }
 
@@ -70,10 +75,9 @@ impl<'a> DirectorySource<'a> {
     ) -> Option<Vec<FileDeclaration>> {
         let listing = self.list(directory, private, problems)?;
         let submodules = listing.empty_submodules.iter();
-        let submodules =
-            Vec::from_iter(submodules.map(|path| {
-                EmptySubmodule::new(directory, self.source, &self.destination(), path)
-            }));
+        let submodules: Vec<_> = submodules
+            .map(|path| EmptySubmodule::new(directory, self.source, &self.destination(), path))
+            .collect();
         // Usually a build that has not run. Deploying it would delete the application.
         if listing.files.is_empty() {
             problems.push(self.missing(directory, submodules.first()));
@@ -82,7 +86,12 @@ impl<'a> DirectorySource<'a> {
         draft.source_directories.push(SourceDirectory {
             path: self.source.to_owned(),
             destination: self.destination(),
-            exclude: self.raw.exclude.iter().map(|it| it.value.clone()).collect(),
+            exclude: self
+                .raw
+                .exclude
+                .iter()
+                .map(|pattern| pattern.value.clone())
+                .collect(),
             repositories: listing.repositories,
         });
         draft.empty_submodules.extend(submodules);
@@ -103,11 +112,13 @@ impl<'a> DirectorySource<'a> {
     /// The error for a source without files.
     fn missing(&self, directory: &Utf8Path, submodule: Option<&EmptySubmodule>) -> Problem {
         let source = self.source;
-        let message = match directory.join(source).exists() {
-            true => format!("directory {source:?} has no files to deliver"),
-            false => format!("directory {source:?} not found"),
+        let message = if directory.join(source).exists() {
+            format!("directory {source:?} has no files to deliver")
+        } else {
+            format!("directory {source:?} not found")
         };
-        let hint = submodule.map(|it| tree::empty_submodule_hint(&it.path, &it.fetch_command));
+        let hint = submodule
+            .map(|submodule| tree::empty_submodule_hint(&submodule.path, &submodule.fetch_command));
         Problem {
             help: hint.or_else(|| tree::fetch_hint(directory, source)),
             ..Problem::bare(self.spans.content, message).missing_source()

@@ -86,7 +86,8 @@ pub(crate) fn files(
             ));
         }
         let source = raw.source.as_ref();
-        let is_missing = source.is_some_and(|it| tree::is_missing(&directory.join(&it.value)));
+        let is_missing =
+            source.is_some_and(|source| tree::is_missing(&directory.join(&source.value)));
         if let Some((file, spans)) = file(raw, item.key, before, problems) {
             draft
                 .missing_destinations
@@ -202,9 +203,10 @@ pub(super) fn parse_destination(path: &str) -> Result<FilePath, String> {
     if path.ends_with('/') {
         return Err("must end with a file name, like \"/etc/x.conf\"".to_owned());
     }
-    let read = match path.starts_with('/') {
-        true => AbsolutePath::new(path).map(FilePath::Absolute),
-        false => ReleasePath::new(path).map(FilePath::Release),
+    let read = if path.starts_with('/') {
+        AbsolutePath::new(path).map(FilePath::Absolute)
+    } else {
+        ReleasePath::new(path).map(FilePath::Release)
     };
     read.map_err(|error| match error {
         PathError::Part if path.split('/').any(|part| part == "..") => {

@@ -49,15 +49,16 @@ pub(super) fn validate(drafts: &Drafts<'_>, problems: &mut Vec<Problem>) {
             continue; // reported as a dependency cycle
         };
         let names: Vec<&str> = names.iter().map(|name| name.as_str()).collect();
-        let (keys, hint) = match followers.len() == cycle.len() {
-            true => (
+        let (keys, hint) = if followers.len() == cycle.len() {
+            (
                 "`follows` forms",
                 "remove `follows` from the service that migrates",
-            ),
-            false => (
+            )
+        } else {
+            (
                 "`follows` and `consumes` form",
                 "remove `follows`, or consume the follower with `wait = false`",
-            ),
+            )
         };
         let message = format!("{keys} a cycle: {}", names.join(" -> "));
         problems.push(Problem::new(span_of(first, "follows"), message, hint));

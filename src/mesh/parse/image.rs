@@ -144,9 +144,10 @@ fn check_name(kind: &str, name: &str) -> Result<(), String> {
     let is_plain = name
         .chars()
         .all(|c| c.is_ascii_alphanumeric() || "_.-".contains(c));
-    match is_plain && (1..=128).contains(&name.len()) {
-        true => Ok(()),
-        false => Err(format!("invalid name of a {kind}: {}", quoted(name))),
+    if is_plain && (1..=128).contains(&name.len()) {
+        Ok(())
+    } else {
+        Err(format!("invalid name of a {kind}: {}", quoted(name)))
     }
 }
 

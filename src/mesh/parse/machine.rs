@@ -341,9 +341,10 @@ fn root(
             }),
             ..Problem::bare(
                 span,
-                match is_fs_root {
-                    true => "`root` cannot be `/`".to_owned(),
-                    false => format!("`root`: {error}"),
+                if is_fs_root {
+                    "`root` cannot be `/`".to_owned()
+                } else {
+                    format!("`root`: {error}")
                 },
             )
         });

@@ -63,9 +63,10 @@ pub(crate) fn names_in(directory: &Utf8Path, environment: Option<&EnvironmentNam
             let Ok(name) = NodeName::new(name) else {
                 continue;
             };
-            let tags = match node.contains_key("tags") {
-                true => tags(node),
-                false => by_default.clone(),
+            let tags = if node.contains_key("tags") {
+                tags(node)
+            } else {
+                by_default.clone()
             };
             names.nodes.insert(name, tags);
         }

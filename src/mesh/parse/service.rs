@@ -89,7 +89,10 @@ impl<'a> Draft<'a> {
         let mut submodules = self.empty_submodules.clone();
         for submodule in &mut submodules {
             // A source for the submodule's whole directory says nothing about a file's origin.
-            let destinations = self.source_directories.iter().map(|it| &it.destination);
+            let destinations = self
+                .source_directories
+                .iter()
+                .map(|directory| &directory.destination);
             let inside = destinations.filter(|other| {
                 other.starts_with(&submodule.destination) && **other != submodule.destination
             });
@@ -289,45 +292,43 @@ fn provides(
         }
         return;
     };
-    let rest = table.without(match kinds::is_built_in(&kind.value) {
-        true => raw::PROVIDES_WITH_TLS,
-        false => raw::PROVIDES,
+    let rest = table.without(if kinds::is_built_in(&kind.value) {
+        raw::PROVIDES_WITH_TLS
+    } else {
+        raw::PROVIDES
     });
-    let provider = match kinds::NAMES.contains(&kind.value.as_str()) {
-        true => {
-            let read = problems.len();
-            let is_callee = !kinds::is_built_in(&kind.value)
-                && Custom::ACCOUNT_KEYS
-                    .iter()
-                    .all(|key| table.get(key).is_none());
-            let provider = read_table_with(rest, problems, |reader| {
-                if is_callee {
-                    return Custom::read_callee(reader).map(Provider::Custom);
-                }
-                Provider::read(&kind.value, reader)
-                    .unwrap_or_else(|| Err(serde::de::Error::custom("unknown provider kind")))
-            });
-            let found = problems.iter_mut().skip(read);
-            add_kind_hints(rest, &kind.value, found);
-            if provider.is_none() && !is_callee {
-                // serde stops at the first missing key; report them all.
-                let keys = required_keys(&kind.value);
-                let missing = keys.iter().filter(|key| table.get(key).is_none());
-                problems.extend(missing.map(|key| missing_key(table.key, key)));
+    let provider = if kinds::NAMES.contains(&kind.value.as_str()) {
+        let read = problems.len();
+        let is_callee = !kinds::is_built_in(&kind.value)
+            && Custom::ACCOUNT_KEYS
+                .iter()
+                .all(|key| table.get(key).is_none());
+        let provider = read_table_with(rest, problems, |reader| {
+            if is_callee {
+                return Custom::read_callee(reader).map(Provider::Custom);
             }
-            provider
+            Provider::read(&kind.value, reader)
+                .unwrap_or_else(|| Err(serde::de::Error::custom("unknown provider kind")))
+        });
+        let found = problems.iter_mut().skip(read);
+        add_kind_hints(rest, &kind.value, found);
+        if provider.is_none() && !is_callee {
+            // serde stops at the first missing key; report them all.
+            let keys = required_keys(&kind.value);
+            let missing = keys.iter().filter(|key| table.get(key).is_none());
+            problems.extend(missing.map(|key| missing_key(table.key, key)));
         }
-        false => {
-            problems.push(Problem::new(
-                kind.span,
-                format!("unknown provider kind {}", quoted(&kind.value)),
-                match nearest(&kind.value, kinds::NAMES.iter().copied()) {
-                    Some(near) => format!("did you mean \"{near}\"?"),
-                    None => format!("expected {}", kind_choices()),
-                },
-            ));
-            None
-        }
+        provider
+    } else {
+        problems.push(Problem::new(
+            kind.span,
+            format!("unknown provider kind {}", quoted(&kind.value)),
+            match nearest(&kind.value, kinds::NAMES.iter().copied()) {
+                Some(near) => format!("did you mean \"{near}\"?"),
+                None => format!("expected {}", kind_choices()),
+            },
+        ));
+        None
     };
     let Some(provider) = provider else { return };
     let (tls, ca) = provider_tls::read_tls(&provider, table, directory, problems);

@@ -13,7 +13,10 @@ pub(super) fn validate(draft: &Draft<'_>, problems: &mut Vec<Problem>) {
     let (span, processes) = (span_of(draft, "stopped"), &service.application.run);
     for name in &service.stopped {
         if !processes.contains_key(name) {
-            let hint = match nearest(name.as_str(), processes.keys().map(|it| it.as_str())) {
+            let hint = match nearest(
+                name.as_str(),
+                processes.keys().map(|process| process.as_str()),
+            ) {
                 Some(near) => format!("did you mean \"{near}\"?"),
                 None if processes.is_empty() => {
                     "only the entries of `run` can be stopped".to_owned()

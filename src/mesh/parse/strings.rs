@@ -169,9 +169,10 @@ pub(crate) enum MetricsSource {
 }
 
 fn metrics(text: &str) -> Result<MetricsSource, impl std::fmt::Display> {
-    match text.starts_with('/') {
-        true => Ok(MetricsSource::Path(text.to_owned())),
-        false => ScrapeUrl::new(text).map(MetricsSource::Url),
+    if text.starts_with('/') {
+        Ok(MetricsSource::Path(text.to_owned()))
+    } else {
+        ScrapeUrl::new(text).map(MetricsSource::Url)
     }
 }
 

@@ -90,7 +90,11 @@ fn value(input: Input<'_>, problems: &mut Vec<Problem>) -> Value {
         }
         DeValue::Table(_) => {
             let table = input.table("").ok();
-            table.map(|table| Value::from_iter(values(table.entries(), problems)))
+            table.map(|table| {
+                values(table.entries(), problems)
+                    .into_iter()
+                    .collect::<Value>()
+            })
         }
     };
     converted.unwrap_or_else(|| {

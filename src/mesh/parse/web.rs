@@ -120,7 +120,7 @@ pub(crate) fn find_local_hops(drafts: &mut Drafts<'_>) {
             draft.service.nodes.clone(),
         ))
     });
-    for (name, balancers) in Vec::from_iter(routes) {
+    for (name, balancers) in routes.collect::<Vec<_>>() {
         if let Some(draft) = drafts.get_mut(&name) {
             draft.service.has_local_balancer =
                 balancers.len() == 1 && balancers == draft.service.nodes;

@@ -36,7 +36,8 @@ impl DockerIgnore {
                     Some(rest) => format!("**/*{rest}"),
                     None => part.replace("**", "*"),
                 });
-                let pattern = Pattern::new(&Vec::from_iter(parts).join("/").replace("[^", "[!"));
+                let pattern =
+                    Pattern::new(&parts.collect::<Vec<_>>().join("/").replace("[^", "[!"));
                 Ok((
                     pattern.map_err(|error| {
                         format!("invalid pattern {line:?} in .dockerignore: {}", error.msg)

@@ -26,11 +26,13 @@ impl Exclusions {
         if relative.is_empty() {
             return Err("the pattern is empty".to_owned());
         }
-        let prefix = match relative.len() < pattern.len() {
-            true => "/",
+        let prefix = if relative.len() < pattern.len() {
+            "/"
+        } else if pattern.starts_with('#') {
             // A list has no comments.
-            false if pattern.starts_with('#') => "\\",
-            false => "",
+            "\\"
+        } else {
+            ""
         };
         let line = format!("{negation}{prefix}{}", escape_braces(relative));
         match self.0.add_line(None, &line) {

@@ -34,7 +34,9 @@ pub(crate) enum Gap {
 impl SourceDirectory {
     /// `root` is the source's canonical path.
     pub fn gaps(&self, root: &Utf8Path) -> Vec<Gap> {
-        let outer = root.ancestors().find(|it| it.join(".git").exists());
+        let outer = root
+            .ancestors()
+            .find(|directory| directory.join(".git").exists());
         let inner = self.repositories.iter().filter(|path| !path.is_empty());
         let mut gaps = Vec::new();
         for top in inner
@@ -59,10 +61,14 @@ impl SourceDirectory {
     pub fn excludes(&self) -> impl FnMut(&Utf8Path) -> bool + use<> {
         let mut exclusions = Exclusions::new();
         // Loading has reported any invalid pattern.
-        self.exclude.iter().for_each(|it| _ = exclusions.add(it));
+        self.exclude
+            .iter()
+            .for_each(|pattern| _ = exclusions.add(pattern));
         let root = Utf8Path::new("");
         let mut matcher = Matcher::new(&exclusions, root.as_std_path(), None).ok();
-        move |path| (matcher.as_mut()).is_some_and(|it| highest_skipped(it, root, path).is_some())
+        move |path| {
+            (matcher.as_mut()).is_some_and(|matcher| highest_skipped(matcher, root, path).is_some())
+        }
     }
 }
 

@@ -48,7 +48,7 @@ impl IgnoredFile<'_> {
             let above = file.path.ancestors().skip(1);
             parents.extend(above.take_while(|parent| parent.starts_with(file.skipped)));
         }
-        let paths = BTreeSet::from_iter(files.iter().map(Self::pattern));
+        let paths: BTreeSet<_> = files.iter().map(Self::pattern).collect();
         // A file is sent only if its parents are, whose other entries must stay skipped.
         let parents = parents.into_iter().map(pattern);
         parents

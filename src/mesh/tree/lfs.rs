@@ -21,7 +21,7 @@ pub(crate) fn is_pointer(bytes: &[u8]) -> bool {
 
 fn has_pointer_lines(text: &str) -> bool {
     let lines = text.trim_end().lines();
-    let lines = Vec::from_iter(lines.filter(|line| !line.starts_with("ext-")));
+    let lines: Vec<_> = lines.filter(|line| !line.starts_with("ext-")).collect();
     let [version, oid, size] = lines.as_slice() else {
         return false;
     };
@@ -44,8 +44,9 @@ pub(crate) fn fetch_command(directory: &Utf8Path, path: &Utf8Path) -> &'static s
     let is_submodule = |parent: &Utf8Path| {
         parent.file_name().is_some() && directory.join(parent).join(".git").exists()
     };
-    match path.ancestors().skip(1).any(is_submodule) {
-        true => "git submodule foreach --recursive 'git lfs install --local && git lfs pull'",
-        false => "git lfs install --local && git lfs pull",
+    if path.ancestors().skip(1).any(is_submodule) {
+        "git submodule foreach --recursive 'git lfs install --local && git lfs pull'"
+    } else {
+        "git lfs install --local && git lfs pull"
     }
 }

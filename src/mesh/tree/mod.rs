@@ -109,7 +109,7 @@ pub(super) fn list(
         let cause = format!("has too many files and directories (maximum {MAX_ENTRIES})");
         return Err(vec![error("", &cause)]);
     }
-    let mut childless = Vec::from_iter(childless_directories(&entries).map(below));
+    let mut childless: Vec<_> = childless_directories(&entries).map(below).collect();
     childless.extend(entries.is_empty().then(String::new));
     let files = entries.into_par_iter().with_min_len(256);
     let files = files.filter_map(|entry| match entry {
@@ -126,7 +126,7 @@ pub(super) fn list(
     });
     let (files, mut errors): (Vec<_>, Vec<_>) =
         files.partition_map(|file| file.map_or_else(Either::Right, Either::Left));
-    let tree = Tree::from_iter(files);
+    let tree: Tree = files.into_iter().collect();
     let mut submodules = Submodules::default();
     let mut empty_submodules = directories_without_files(&childless, &tree);
     empty_submodules.retain(|path| {
@@ -134,7 +134,7 @@ pub(super) fn list(
         !matcher.skips_contents(path)
             && !filter
                 .build_context
-                .is_some_and(|it| it.skips_contents(path))
+                .is_some_and(|context| context.skips_contents(path))
             && (submodules.is_empty(&full) || submodules.is_uninitialized(&full))
     });
     errors.extend(unread);
@@ -181,7 +181,7 @@ fn directories_without_files(childless: &[String], tree: &Tree) -> Vec<String> {
         let parents = Utf8Path::new(path).ancestors();
         parents.map(Utf8Path::as_str).take_while(has_no_file)
     });
-    let directories = BTreeSet::from_iter(directories);
+    let directories: BTreeSet<_> = directories.collect();
     directories.into_iter().map(str::to_owned).collect()
 }
 

@@ -161,7 +161,11 @@ fn has_private_content(path: &Path) -> bool {
 }
 
 fn is_inventory_with_password(path: &Path) -> bool {
-    let is_candidate = |end: &std::ffi::OsStr| INVENTORY_EXTENSIONS.iter().any(|it| end == *it);
+    let is_candidate = |end: &std::ffi::OsStr| {
+        INVENTORY_EXTENSIONS
+            .iter()
+            .any(|extension| end == *extension)
+    };
     if !path.extension().is_none_or(is_candidate) {
         return false;
     }

@@ -65,7 +65,7 @@ impl Submodules {
         !is_checkout(directory)
             && self
                 .superproject(directory)
-                .is_some_and(|it| is_checkout(&it))
+                .is_some_and(|superproject| is_checkout(&superproject))
     }
 
     /// The directory whose `.gitmodules` lists `directory`.

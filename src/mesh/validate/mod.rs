@@ -411,9 +411,10 @@ fn conflicting_metric_scales(drafts: &Drafts<'_>, problems: &mut Vec<Problem>) {
                 span.map_or(draft.span, |input| input.key),
                 format!(
                     "{metric} is mapped to a queue depth (unbounded) and also to a fraction (0 to 1){}",
-                    match first == name {
-                        true => String::new(),
-                        false => format!(", by {first} and {name}"),
+                    if first == name {
+                        String::new()
+                    } else {
+                        format!(", by {first} and {name}")
                     }
                 ),
                 "remove one of the mappings",

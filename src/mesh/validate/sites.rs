@@ -18,13 +18,14 @@ pub(crate) fn pins(machines: &Machines, sources: &Sources, problems: &mut Vec<Pr
                 continue;
             };
             let at = sources.reference(at);
-            problems.push(match first == name {
-                true => Problem::new(
+            problems.push(if first == name {
+                Problem::new(
                     *span,
                     "duplicate pin",
                     "remove the duplicate; a second pin is only needed while renewing the certificate",
-                ),
-                false => Problem::new(
+                )
+            } else {
+                Problem::new(
                     *span,
                     format!(
                         "{name} and {first} have the same pin, but sites cannot share a certificate"
@@ -32,7 +33,7 @@ pub(crate) fn pins(machines: &Machines, sources: &Sources, problems: &mut Vec<Pr
                     format!(
                         "use the SHA-256 of {name}'s own certificate; {first} declares this pin at {at}"
                     ),
-                ),
+                )
             });
         }
     }

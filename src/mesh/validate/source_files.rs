@@ -23,9 +23,10 @@ pub(crate) fn exist(drafts: &Drafts<'_>, directory: &Utf8Path, problems: &mut Ve
             .or_insert_with(|| Some((file_error(directory, path)?, hint(directory, path))));
         if let Some((error, help)) = error {
             let problem = Problem::new(span, error.clone(), help.clone());
-            problems.push(match tree::is_missing(&directory.join(path)) {
-                true => problem.missing_source(),
-                false => problem.recoverable(),
+            problems.push(if tree::is_missing(&directory.join(path)) {
+                problem.missing_source()
+            } else {
+                problem.recoverable()
             });
         }
     };

@@ -24,7 +24,7 @@ impl IssueOptions<'_> {
         id: &ProvisionId,
     ) -> Result<Option<DatabaseAccess>, AccountError> {
         let provision = provisions.get(&id.provider, &id.consumer);
-        let stored = provision.and_then(|it| it.shared_database.as_ref());
+        let stored = provision.and_then(|provision| provision.shared_database.as_ref());
         let Some(access) = self.access else {
             return Ok(stored.cloned());
         };
@@ -33,7 +33,7 @@ impl IssueOptions<'_> {
         }
         let service = mesh.services.get(&id.provider);
         let provides = service.and_then(|service| service.provides.as_ref());
-        if provides.is_none_or(|it| it.provider.default_wants().sql().is_none()) {
+        if provides.is_none_or(|provides| provides.provider.default_wants().sql().is_none()) {
             return Err(AccountError::NotSql(id.provider.clone()));
         }
         let name = self.database.or(stored.map(DatabaseAccess::database));
@@ -42,7 +42,7 @@ impl IssueOptions<'_> {
         let names_own = self.database == Some(id.consumer.as_str()) && access == Access::Write;
         match DatabaseAccess::new(name, access) {
             Some(shared) if used.contains(name) => Ok(Some(shared)),
-            _ if names_own && provision.is_some_and(|it| it.by_hand) => Ok(None),
+            _ if names_own && provision.is_some_and(|provision| provision.by_hand) => Ok(None),
             _ => Err(AccountError::UnusedDatabase(
                 id.provider.clone(),
                 name.to_owned(),
@@ -61,7 +61,7 @@ fn used_databases(
     let databases = mesh.services.keys().filter_map(|consumer| {
         let wants = mesh.consumption(provider, consumer)?.wants.sql()?;
         let provision = provisions.get(provider, consumer);
-        let is_open = provision.is_none_or(|it| !it.is_revoked());
+        let is_open = provision.is_none_or(|provision| !provision.is_revoked());
         is_open.then(|| wants.database_of(consumer).to_owned())
     });
     databases.collect()

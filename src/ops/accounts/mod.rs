@@ -24,7 +24,7 @@ type Outcomes<T> = Result<Vec<(ProvisionId, T)>, AccountError>;
 pub(crate) fn existing(mesh: &Mesh, provisions: &Provisions) -> BTreeSet<ProvisionId> {
     let accounts = provisions
         .iter()
-        .filter(|(id, it)| !mesh.is_callee(&id.provider) || it.is_revoked());
+        .filter(|(id, provision)| !mesh.is_callee(&id.provider) || provision.is_revoked());
     accounts.map(|(id, _)| id).collect()
 }
 

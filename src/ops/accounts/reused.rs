@@ -75,7 +75,9 @@ fn has_consumed(
     let catalog = Catalog::load(store, state)?;
     let kept = Catalog::versions(store, catalog.entries(&id.consumer).last())?;
     let deployment = state.deployments.services.get(&id.consumer);
-    let deployed = deployment.into_iter().flat_map(|it| it.versions.values());
+    let deployed = deployment
+        .into_iter()
+        .flat_map(|deployment| deployment.versions.values());
     let mut versions = kept.values().chain(deployed.map(|version| &**version));
     Ok(versions.any(|version| version.definition.consumes.contains(&id.provider)))
 }
@@ -108,7 +110,7 @@ fn is_widened(
 fn lacks_grants(state: &State, id: &ProvisionId, databases: [&str; 2]) -> bool {
     let machines = state.fleet.values();
     let grants = machines.flat_map(|machine| machine.possible_lists(&id.provider).flatten());
-    let grants = Vec::from_iter(grants);
+    let grants: Vec<_> = grants.collect();
     let is_granted = |name| grants.iter().any(|grant| database_of(grant) == Some(name));
     let data = state.deployments.data.services.get(&id.provider);
     let copies = data.into_iter().flat_map(|data| &data.copies);

@@ -155,12 +155,13 @@ impl BackupDirectory {
         }
         let name = self.path.file_name().unwrap_or_default().to_string_lossy();
         let is_listed = self.storage.exists(parent, &name);
-        match is_listed.map_err(DataError::file("read", parent))? {
-            true => Ok(()),
-            false => Err(DataError::Refused(format!(
+        if is_listed.map_err(DataError::file("read", parent))? {
+            Ok(())
+        } else {
+            Err(DataError::Refused(format!(
                 "the server hides the objects below {}, as MinIO does if an object has that name; use another path",
                 parent.display()
-            ))),
+            )))
         }
     }
 
@@ -171,12 +172,13 @@ impl BackupDirectory {
         }
         let stored = read_index(&self.storage, &self.path)
             .map_err(DataError::file("read", &self.path.join(INDEX)))?;
-        match stored.time == self.index.time {
-            true => Ok(()),
-            false => Err(DataError::Refused(format!(
+        if stored.time == self.index.time {
+            Ok(())
+        } else {
+            Err(DataError::Refused(format!(
                 "another backup is writing to {}",
                 self.path.display()
-            ))),
+            )))
         }
     }
 
@@ -282,7 +284,7 @@ impl BackupDirectory {
                 || opened.as_ref().is_ok_and(Self::is_unfinished_upload);
             let cause = match opened {
                 Ok(directory) if directory.is_complete() => {
-                    let earlier = Vec::from_iter(all.filter_map(|(_, opened)| opened.ok()));
+                    let earlier: Vec<_> = all.filter_map(|(_, opened)| opened.ok()).collect();
                     directory.require_known_order(&earlier)?;
                     return Ok(Choice {
                         directory,
@@ -367,7 +369,7 @@ impl BackupDirectory {
             found.extend(time.map(|time| (time, path, opened)));
         }
         let readable = found.iter().filter_map(|(.., opened)| opened.as_ref().ok());
-        let known = Vec::from_iter(readable.map(|one| one.index.position()));
+        let known: Vec<_> = readable.map(|one| one.index.position()).collect();
         // A backup without an index follows those that are dated before it.
         let estimate = |time: Timestamp| {
             let earlier = known.iter().filter(|(_, other)| *other <= time);
@@ -379,9 +381,10 @@ impl BackupDirectory {
                 Err(_) => estimate(*time),
             })
         });
-        Ok(Vec::from_iter(
-            found.into_iter().map(|(_, path, opened)| (path, opened)),
-        ))
+        Ok(found
+            .into_iter()
+            .map(|(_, path, opened)| (path, opened))
+            .collect::<Vec<_>>())
     }
 
     /// The readable backups beside this one that precede it, newest first.

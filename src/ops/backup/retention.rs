@@ -124,7 +124,7 @@ impl BackupDirectory {
                 && (later.node == part.node
                     || data.is_some_and(|data| data.has_moved_from(&part.node, &part.name)))
         };
-        let (mut settled, mut omitted) = (Vec::from_iter(self.settled_parts()), Vec::new());
+        let (mut settled, mut omitted) = (self.settled_parts().collect::<Vec<_>>(), Vec::new());
         let successors = [self].into_iter().chain(earlier);
         for (backup, _) in earlier
             .iter()
@@ -136,7 +136,7 @@ impl BackupDirectory {
                     .iter()
                     .any(|one| one.last_content == backup.path && one.is_for(own))
             });
-            let later = Vec::from_iter(settled.iter().copied().chain(reported));
+            let later: Vec<_> = settled.iter().copied().chain(reported).collect();
             for part in backup.settled_parts() {
                 if part.content == Content::Present && !later.iter().any(|one| covers(one, part)) {
                     omitted.push(EmptiedPart {

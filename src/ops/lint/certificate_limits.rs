@@ -28,7 +28,11 @@ pub(super) fn run(loaded: &Loaded) -> Vec<String> {
                 route.service
             ));
         }
-        for domain in BTreeSet::from_iter(route.domains.iter().map(|name| registered_domain(name)))
+        for domain in route
+            .domains
+            .iter()
+            .map(|name| registered_domain(name))
+            .collect::<BTreeSet<_>>()
         {
             *orders.entry(domain).or_default() += balancers;
         }

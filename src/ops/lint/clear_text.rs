@@ -21,7 +21,7 @@ pub(super) fn unencrypted(loaded: &Loaded) -> Option<String> {
         return None;
     }
     let hosts = loaded.mesh.nodes.values().map(Node::host);
-    let public = BTreeSet::from_iter(hosts.filter(|host| is_public(host)));
+    let public: BTreeSet<_> = hosts.filter(|host| is_public(host)).collect();
     let found = describe(loaded, |link, host| !link.has_tls && public.contains(host))?;
     Some(format!(
         "traffic crosses public addresses in clear: {found}; set `encrypt = true` in [mesh] to encrypt it, or `false` to accept that"
@@ -34,7 +34,7 @@ pub(super) fn outside_tunnels(loaded: &Loaded) -> Option<String> {
     }
     let nodes = loaded.mesh.nodes.values();
     let members = nodes.filter(|node| tunnel_address(node).is_some());
-    let covered = BTreeSet::from_iter(members.map(Node::host));
+    let covered: BTreeSet<_> = members.map(Node::host).collect();
     let found = describe(loaded, |_, host| !covered.contains(host))?;
     Some(format!(
         "`encrypt` covers only the machines' declared addresses, and so not {found}"
@@ -73,14 +73,14 @@ fn links(loaded: &Loaded) -> Vec<Link<'_>> {
             let provides = mesh
                 .services
                 .get(server)
-                .and_then(|it| it.provides.as_ref());
+                .and_then(|service| service.provides.as_ref());
             links.push(Link {
                 client: name,
                 server,
                 hosts: mesh
                     .endpoint(server)
                     .into_iter()
-                    .map(|it| it.host)
+                    .map(|endpoint| endpoint.host)
                     .collect(),
                 has_tls: provides.is_some_and(|provides| provides.tls),
             });

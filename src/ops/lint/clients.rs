@@ -7,7 +7,9 @@ use crate::types::ServiceName;
 pub(super) fn run(mesh: &Mesh) -> Vec<String> {
     let notes = mesh.services.values().flat_map(|service| {
         let consumes = service.consumes.iter();
-        consumes.filter_map(|(provider, it)| note(mesh, &service.name, provider, &it.wants))
+        consumes.filter_map(|(provider, consumption)| {
+            note(mesh, &service.name, provider, &consumption.wants)
+        })
     });
     notes.collect()
 }

@@ -18,11 +18,10 @@ pub(super) enum Scan {
 pub(super) fn read(directory: &Utf8Path, loaded: &Loaded, service: &Service, scan: Scan) -> String {
     let commands = all_commands(loaded, service);
     let words = commands.iter().flat_map(|(.., command)| command.words());
-    let names = Vec::from_iter(
-        words
-            .flat_map(|word| word.split([' ', '/']))
-            .map(|name| format!("/{name}")),
-    );
+    let names: Vec<_> = words
+        .flat_map(|word| word.split([' ', '/']))
+        .map(|name| format!("/{name}"))
+        .collect();
     let whole_tree = || join_texts(directory, service.files.iter());
     if scan == Scan::All
         || declares_haproxy(&loaded.mesh, service)
@@ -46,12 +45,20 @@ pub(super) fn read(directory: &Utf8Path, loaded: &Loaded, service: &Service, sca
         }
         _ => true,
     };
-    let files = Vec::from_iter(service.files.iter().filter(|it| matches(it, &is_likely)));
+    let files: Vec<_> = service
+        .files
+        .iter()
+        .filter(|file| matches(file, &is_likely))
+        .collect();
     // A script or unit file may start HAProxy with any file of the tree.
-    let named = files.iter().copied().filter(|it| matches(it, &is_named));
-    match join_texts(directory, named).contains("haproxy") {
-        true => whole_tree(),
-        false => join_texts(directory, files.into_iter()),
+    let named = files
+        .iter()
+        .copied()
+        .filter(|file| matches(file, &is_named));
+    if join_texts(directory, named).contains("haproxy") {
+        whole_tree()
+    } else {
+        join_texts(directory, files.into_iter())
     }
 }
 
@@ -61,7 +68,10 @@ fn declares_haproxy(mesh: &Mesh, service: &Service) -> bool {
     let has_own_proxy = application.web.is_some() || application.network().is_some();
     let packages = service.setup.packages.iter().filter(|_| !has_own_proxy);
     let mut names = packages.chain(&application.units);
-    let mut drains = mesh.services.values().filter_map(|it| it.drain.as_ref());
+    let mut drains = mesh
+        .services
+        .values()
+        .filter_map(|service| service.drain.as_ref());
     names.any(|name| name.contains("haproxy")) || drains.any(|drain| drain.via == service.name)
 }
 
@@ -75,5 +85,5 @@ pub(super) fn join_texts<'a>(
             small_text(&directory.join(path))
         }
     });
-    Vec::from_iter(texts).join("\n")
+    texts.collect::<Vec<_>>().join("\n")
 }

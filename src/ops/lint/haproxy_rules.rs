@@ -55,7 +55,7 @@ fn reads_usual_header(fetch: &str) -> bool {
     name.contains("hdr")
         && USUAL_HEADERS
             .iter()
-            .any(|it| it.eq_ignore_ascii_case(header))
+            .any(|usual| usual.eq_ignore_ascii_case(header))
 }
 
 pub(super) fn rules(route: &Route) -> impl Iterator<Item = Rule<'_>> {
@@ -70,10 +70,13 @@ fn words(line: &str) -> impl Iterator<Item = &str> {
 fn named_tests<'a>(route: &'a Route, name: &'a str) -> Vec<Vec<&'a str>> {
     let lines = route.directives.iter();
     let definitions = lines.filter(|line| words(line).take(2).eq(["acl", name]));
-    let tests = Vec::from_iter(definitions.map(|line| Vec::from_iter(words(line).skip(2))));
-    match tests.is_empty() {
-        true => vec![vec![name]],
-        false => tests,
+    let tests: Vec<_> = definitions
+        .map(|line| words(line).skip(2).collect::<Vec<_>>())
+        .collect();
+    if tests.is_empty() {
+        vec![vec![name]]
+    } else {
+        tests
     }
 }
 
@@ -96,7 +99,7 @@ fn parse_terms<'a>(route: &'a Route, words: &[&'a str]) -> Vec<Term<'a>> {
 
 impl<'a> Rule<'a> {
     fn parse(route: &'a Route, line: &'a str) -> Self {
-        let words = Vec::from_iter(words(line));
+        let words: Vec<_> = words(line).collect();
         let keyword = words
             .iter()
             .rposition(|word| matches!(*word, "if" | "unless"));

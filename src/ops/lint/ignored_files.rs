@@ -43,11 +43,14 @@ pub(super) fn run(directory: &Utf8Path, loaded: &Loaded) -> Vec<String> {
 
 fn remedy(files: &[IgnoredFile<'_>]) -> String {
     let is_exact = files.len() <= MAX_EXACT_FILES;
-    let entries = Vec::from_iter(files.iter().map(|file| IgnoredFile {
-        path: if is_exact { file.path } else { file.skipped },
-        skipped: file.skipped,
-    }));
-    let paths = BTreeSet::from_iter(entries.iter().map(IgnoredFile::pattern));
+    let entries: Vec<_> = files
+        .iter()
+        .map(|file| IgnoredFile {
+            path: if is_exact { file.path } else { file.skipped },
+            skipped: file.skipped,
+        })
+        .collect();
+    let paths: BTreeSet<_> = entries.iter().map(IgnoredFile::pattern).collect();
     let sending = IgnoredFile::exemptions(&entries).into_iter();
     let sent = if is_exact {
         "them"

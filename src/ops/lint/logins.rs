@@ -70,7 +70,7 @@ pub(super) fn beyond_loopback(mesh: &Mesh) -> Vec<String> {
             let own = host(node).filter(|own| !is_loopback(own));
             own.is_some() && provider.nodes.iter().all(|other| host(other) != own)
         };
-        let nodes = Vec::from_iter(consumer.nodes.iter().filter(is_elsewhere));
+        let nodes: Vec<_> = consumer.nodes.iter().filter(is_elsewhere).collect();
         (is_one_server && is_loopback(&endpoint.host) && !nodes.is_empty()).then(|| {
             format!(
                 "{} on {} cannot reach {name} on another machine at {}: remove `host` from `provides` of {name}",

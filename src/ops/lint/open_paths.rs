@@ -21,10 +21,13 @@ pub(super) fn run(loaded: &Loaded) -> Vec<String> {
 }
 
 fn is_left_open(route: &Route, parent: &Route) -> bool {
-    let own = Vec::from_iter(rules(route));
-    let decides_access = |rule: &Rule<'_>| match rule.allows() {
-        true => rule.is_unconditional(),
-        false => rule.refuses() && rule.applies_to_strangers(),
+    let own: Vec<_> = rules(route).collect();
+    let decides_access = |rule: &Rule<'_>| {
+        if rule.allows() {
+            rule.is_unconditional()
+        } else {
+            rule.refuses() && rule.applies_to_strangers()
+        }
     };
     let mut expected = rules(parent).filter(|rule| rule.allows() || rule.refuses());
     !own.iter().any(decides_access) && expected.any(|rule| !own.contains(&rule))

@@ -21,7 +21,7 @@ pub(super) fn unclosable(loaded: &Loaded) -> Vec<String> {
                 && host == node.host()
                 && !is_loopback(host)
         });
-        let open = Vec::from_iter(open.map(|node| &node.name));
+        let open: Vec<_> = open.map(|node| &node.name).collect();
         (!open.is_empty()).then(|| {
             format!(
                 "port {port} of {name} is open to every network on {}, because `firewall` never closes SSH, 80 or 443; \
@@ -30,7 +30,10 @@ pub(super) fn unclosable(loaded: &Loaded) -> Vec<String> {
             )
         })
     };
-    let callees = mesh.services.values().filter(|it| it.traits().is_callee);
+    let callees = mesh
+        .services
+        .values()
+        .filter(|service| service.traits().is_callee);
     callees.filter_map(warning).collect()
 }
 

@@ -46,7 +46,7 @@ pub(super) fn run(
         );
     }
     (!private.is_empty()).then(|| {
-        let private = private.iter().map(|it| format!("{} (mode {:04o})", it.path, it.mode));
+        let private = private.iter().map(|file| format!("{} (mode {:04o})", file.path, file.mode));
         format!(
             "private source files become readable by every user on machines: set `mode` or `exclude` for {}",
             short_list(private)

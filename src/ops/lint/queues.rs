@@ -94,13 +94,13 @@ fn is_same_application(one: &Service, other: &Service) -> bool {
     if image(one).is_some() || image(other).is_some() {
         return image(one) == image(other);
     }
-    let [own, others] = [one, other].map(|service| BTreeSet::from_iter(sources(service)));
-    match own.is_empty() || others.is_empty() {
-        true => one
-            .files
+    let [own, others] = [one, other].map(|service| sources(service).collect::<BTreeSet<_>>());
+    if own.is_empty() || others.is_empty() {
+        one.files
             .iter()
             .map(|file| &file.content)
-            .eq(other.files.iter().map(|file| &file.content)),
-        false => own.is_subset(&others) || others.is_subset(&own),
+            .eq(other.files.iter().map(|file| &file.content))
+    } else {
+        own.is_subset(&others) || others.is_subset(&own)
     }
 }

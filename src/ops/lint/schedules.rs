@@ -17,12 +17,12 @@ pub(super) fn run(loaded: &Loaded) -> Vec<String> {
                 process
                     .schedule
                     .iter()
-                    .map(|it| (service, name, it.calendar.as_str())),
+                    .map(|schedule| (service, name, schedule.calendar.as_str())),
             );
         }
     }
     // One call clears a valid declaration. A program that rejects "daily" is broken.
-    let all = Vec::from_iter(schedules.iter().map(|(_, _, event)| *event));
+    let all: Vec<_> = schedules.iter().map(|(_, _, event)| *event).collect();
     let asks_systemd = !all.is_empty() && systemd_rejects(&all) && !systemd_rejects(&["daily"]);
     let warnings = schedules.into_iter().filter_map(|(service, name, event)| {
         let hint = match calendar::translate(event) {

@@ -23,7 +23,7 @@ pub(super) fn run(directory: &Utf8Path, loaded: &Loaded, is_thorough: bool) -> V
         service
             .consumes
             .iter()
-            .map(move |(provider, it)| (&service.name, provider, &it.wants))
+            .map(move |(provider, consumption)| (&service.name, provider, &consumption.wants))
     });
     let notes = uses.filter_map(|(consumer, provider, wants)| {
         let Wants::Redis(wants) = wants else { return None };
@@ -34,13 +34,14 @@ pub(super) fn run(directory: &Utf8Path, loaded: &Loaded, is_thorough: bool) -> V
             base.endpoint(provider) == loaded.mesh.endpoint(provider) && (prefix.is_empty() || others.any(|other| overlaps(&other.wants)))
         });
         // A server that the mesh installs for one machine is its own, as far as the declaration can tell.
-        let host = loaded.mesh.services.get(provider).and_then(|it| it.provides.as_ref()?.host.as_deref());
+        let host = loaded.mesh.services.get(provider).and_then(|service| service.provides.as_ref()?.host.as_deref());
         let is_own = host.is_some_and(crate::types::is_loopback) && !loaded.mesh.setup(provider).packages.is_empty();
         match sharer {
             Some(base) => {
-                let reason = match is_own {
-                    true => shared_machine(directory, [base, &loaded.mesh], provider)?,
-                    false => SAME_SERVER.to_owned(),
+                let reason = if is_own {
+                    shared_machine(directory, [base, &loaded.mesh], provider)?
+                } else {
+                    SAME_SERVER.to_owned()
                 };
                 Some(format!("{consumer} can reach the keys of {} on {provider}, {reason}: give it a `prefix` of its own", base.name))
             }
@@ -63,7 +64,7 @@ fn shared_machine(
         return Some(SAME_SERVER.to_owned());
     }
     own.iter().find_map(|(address, host)| {
-        let (other, _) = base.iter().find(|(_, it)| !it.differs_from(host))?;
+        let (other, _) = base.iter().find(|(_, other)| !other.differs_from(host))?;
         Some(format!("if {other} and {address} are the same machine"))
     })
 }

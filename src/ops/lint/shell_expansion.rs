@@ -9,9 +9,10 @@ const RELEASE: &str = "$GRID_RELEASE";
 
 pub(super) fn run((key, owner, command): &DeclaredCommand<'_>) -> Option<String> {
     let expansion = first_expansion(command.words())?;
-    let hint = match expansion.replace(['{', '}'], "") == RELEASE {
-        true => "use `{release}` for the service's directory",
-        false => "use [\"sh\", \"-c\", \"…\"]",
+    let hint = if expansion.replace(['{', '}'], "") == RELEASE {
+        "use `{release}` for the service's directory"
+    } else {
+        "use [\"sh\", \"-c\", \"…\"]"
     };
     Some(format!(
         "`{key}` of {owner} contains {expansion}, which is not expanded because commands run without a shell: {hint}"
@@ -33,7 +34,7 @@ pub(super) fn literal_arguments(words: &[String]) -> impl Iterator<Item = &Strin
     let is_script = |argument: &str| {
         let letters = argument
             .strip_prefix('-')
-            .and_then(|it| it.strip_suffix('c'));
+            .and_then(|rest| rest.strip_suffix('c'));
         letters.is_some_and(|letters| letters.chars().all(|c| c.is_ascii_lowercase()))
     };
     words

@@ -20,7 +20,10 @@ pub(crate) fn missing_from_manifests(mesh: &Mesh) -> Vec<String> {
 }
 
 pub(super) fn unread_metrics(mesh: &Mesh) -> Option<String> {
-    let services = mesh.services.values().filter(|it| it.metrics.is_some());
+    let services = mesh
+        .services
+        .values()
+        .filter(|service| service.metrics.is_some());
     let names = short_list(services.map(|service| &service.name));
     (mesh.signals.is_none() && !names.is_empty()).then(|| {
         format!("`metrics` of {names} has no effect without [signals], whose daemon reads it")

@@ -26,7 +26,7 @@ Some(format!("`image.args.{name}` of {service} keeps ${variable} as literal text
         let of_dependencies = application
             .dependencies
             .iter()
-            .map(|it| ("dependencies.env", &it.env));
+            .map(|dependencies| ("dependencies.env", &dependencies.env));
         for (key, env) in of_dependencies.chain([("env", &application.env)]) {
             for (name, value) in env {
                 let finding = finding(name, value, env);

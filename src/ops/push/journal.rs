@@ -30,7 +30,10 @@ impl PushLog {
         match event {
             Event::Began { push, .. } => self.push = Some(*push),
             Event::Sent { node, .. }
-                if self.machines.get(node).is_some_and(|it| it.why.is_some()) =>
+                if self
+                    .machines
+                    .get(node)
+                    .is_some_and(|machine| machine.why.is_some()) =>
             {
                 self.partly_sent.insert(node.clone());
             }
@@ -56,10 +59,10 @@ impl PushLog {
                 let (message, failure) = describe(problem);
                 let service = match problem {
                     Problem::Uncomposable(error) => error.service(),
-                    _ => failure.and_then(|it| it.service.as_ref()),
+                    _ => failure.and_then(|failure| failure.service.as_ref()),
                 };
                 if self.contacted(node) == Touch::Applied
-                    && service.is_some_and(|it| !is_network_service(it))
+                    && service.is_some_and(|name| !is_network_service(name))
                 {
                     self.partly_sent.insert(node.clone());
                 }

@@ -38,16 +38,21 @@ pub(super) fn store_large_change(
 /// The machines of the services with new contents, or none if the change is small.
 fn recipients(mesh: &Mesh, fleet: &Fleet, sources: &FsSources) -> Vec<Target> {
     let (mut nodes, mut total) = (BTreeSet::new(), 0_u64);
-    for service in mesh.services.values().filter(|it| !it.nodes.is_empty()) {
+    for service in mesh
+        .services
+        .values()
+        .filter(|service| !service.nodes.is_empty())
+    {
         let bytes = new_bytes(service, fleet, sources);
         if bytes > 0 {
             nodes.extend(service.nodes.iter().cloned());
             total = total.saturating_add(bytes);
         }
     }
-    match total > MAX_HELD_BYTES {
-        true => targets(mesh, &nodes),
-        false => Vec::new(),
+    if total > MAX_HELD_BYTES {
+        targets(mesh, &nodes)
+    } else {
+        Vec::new()
     }
 }
 

@@ -94,7 +94,7 @@ impl<'a> NewHosts<'a> {
 
 fn machines_of(plan: Plan) -> BTreeSet<NodeName> {
     let actions = plan.actions.into_iter();
-    let mut nodes = BTreeSet::from_iter(actions.filter_map(|planned| planned.action.node));
+    let mut nodes: BTreeSet<_> = actions.filter_map(|planned| planned.action.node).collect();
     for send in plan.rounds.into_iter().flat_map(|round| round.sends) {
         nodes.insert(send.node);
         nodes.extend(send.drains.into_values().flat_map(|drain| drain.balancers));

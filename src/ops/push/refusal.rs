@@ -48,7 +48,10 @@ pub(crate) fn previous_name<'a>(
     let holding = |node: &'a NodeName, machine: &'a Machine| {
         let sent = machine.sent.as_ref().map(|sent| &sent.manifest);
         // The fence has kept a refused attempt from opening any account.
-        let attempt = machine.attempt.as_ref().filter(|it| !it.is_refused);
+        let attempt = machine
+            .attempt
+            .as_ref()
+            .filter(|attempt| !attempt.is_refused);
         let attempted = attempt.map(|attempt| &attempt.manifest);
         let mut held = sent.into_iter().chain(attempted);
         let found = held.find(|held| held.mesh != mesh.name && !held.services.is_empty())?;

@@ -95,9 +95,10 @@ impl Restore<'_> {
             let (mut earlier, mut new) = (BTreeMap::new(), BTreeMap::new());
             for report in [&test, &balancers].map(|test| machines.health_report(test)) {
                 for (instance, failure) in &report.failures {
-                    let group = match self.is_earlier(instance, &report) {
-                        true => &mut earlier,
-                        false => &mut new,
+                    let group = if self.is_earlier(instance, &report) {
+                        &mut earlier
+                    } else {
+                        &mut new
                     };
                     group.entry(instance.clone()).or_insert(failure.clone());
                 }
@@ -113,10 +114,12 @@ impl Restore<'_> {
                 format!("{user} is unhealthy on {node}, as it was before the restore: {cause}");
             (self.control.note)(FindingKind::Health.warning(text).of(user).on(node));
         }
-        Vec::from_iter(new.iter().map(|((node, user), failure)| {
-            DataFailure::new(Some(user), &failure.cause)
-                .during(format!("{user} is unhealthy on {node}"))
-        }))
+        new.iter()
+            .map(|((node, user), failure)| {
+                DataFailure::new(Some(user), &failure.cause)
+                    .during(format!("{user} is unhealthy on {node}"))
+            })
+            .collect()
     }
 
     fn health_test(&self, today: Date) -> HealthTest {

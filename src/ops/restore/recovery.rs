@@ -70,7 +70,10 @@ impl Recovery {
     ) -> Result<Self> {
         let (mut archives, mut notes) = (BTreeMap::new(), Vec::new());
         for name in &directory.index.services {
-            let parts = Vec::from_iter(emptied.iter().filter(|part| part.service == *name));
+            let parts: Vec<_> = emptied
+                .iter()
+                .filter(|part| part.service == *name)
+                .collect();
             let file = choose_archive(directory, name, &parts);
             notes.extend(parts.iter().map(|part| describe_emptied(part, &file)));
             let archive = open_archive(&directory.storage, &file, identity.clone())?;
@@ -202,13 +205,12 @@ fn decide(
 
 /// Keeps a machine that the backup lacks from getting the files of another one.
 fn selection(service: &Service, archive: &Archive) -> Selection {
-    let saved = BTreeSet::from_iter(
-        archive
-            .header
-            .entries
-            .iter()
-            .map(|entry| entry.node.clone()),
-    );
+    let saved: BTreeSet<_> = archive
+        .header
+        .entries
+        .iter()
+        .map(|entry| entry.node.clone())
+        .collect();
     Selection {
         nodes: saved.is_subset(&service.nodes).then_some(saved),
         ..Selection::default()

@@ -37,8 +37,9 @@ pub(crate) struct DigestCache {
 impl DigestCache {
     /// The operator's cache. `None` if it would be inside `store`, or inside a source of the declaration in `directory`.
     pub fn locate(directory: &Utf8Path, loaded: &Loaded, store: &Path) -> Option<Self> {
-        let variable =
-            |name: &str| Some(PathBuf::from(std::env::var_os(name)?)).filter(|it| it.is_absolute());
+        let variable = |name: &str| {
+            Some(PathBuf::from(std::env::var_os(name)?)).filter(|path| path.is_absolute())
+        };
         let base = variable("XDG_CACHE_HOME").or_else(|| Some(variable("HOME")?.join(".cache")))?;
         let cache = resolve(&base.join("grid/digests"))?;
         let mut excluded = vec![store.to_owned()];

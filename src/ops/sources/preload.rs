@@ -43,7 +43,11 @@ impl FsSources {
         let (files, missing_bytes) = self.hash_all(loaded, fleet, MAX_HELD_BYTES);
         let mut missing = Vec::new();
         if missing_bytes > MAX_HELD_BYTES {
-            missing.extend(files.iter().filter_map(|it| Some((it.missing?, it.path))));
+            missing.extend(
+                files
+                    .iter()
+                    .filter_map(|entry| Some((entry.missing?, entry.path))),
+            );
         }
         self.add_to_cache(files);
         // In any other order than that of the store's keys, each commit would rewrite pages all over the database.
@@ -99,7 +103,7 @@ impl FsSources {
                 missing: None,
             });
             let mut files: Vec<_> = files.collect();
-            for HashedFile { source, .. } in files.iter_mut().flat_map(|it| &mut it.file) {
+            for HashedFile { source, .. } in files.iter_mut().flat_map(|entry| &mut entry.file) {
                 if let Some(bytes) = source.bytes.take() {
                     held += source.size;
                     changes.push(Change::Content(source.digest, bytes));
@@ -111,9 +115,10 @@ impl FsSources {
                 held = 0;
             }
         }
-        match changes.is_empty() {
-            true => Ok(()),
-            false => store.commit(&changes),
+        if changes.is_empty() {
+            Ok(())
+        } else {
+            store.commit(&changes)
         }
     }
 
@@ -122,7 +127,7 @@ impl FsSources {
         let files = files.into_iter();
         cache
             .files
-            .extend(files.map(|it| (it.path.to_string(), it.file)));
+            .extend(files.map(|entry| (entry.path.to_string(), entry.file)));
     }
 }
 

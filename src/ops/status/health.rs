@@ -86,7 +86,8 @@ pub(crate) fn probe(
     if let Some(tunnels) = Tunnels::of(&world)
         && let Some(mut test) = HandshakeTest::of(mesh, &tunnels, is_due)
     {
-        test.targets.retain(|it| nodes.contains(&it.node.name));
+        test.targets
+            .retain(|target| nodes.contains(&target.node.name));
         for (node, failure) in test.run(&control).failures {
             if let Some(service) = failure.service.clone() {
                 failures.entry((node, service)).or_insert(failure);
@@ -95,7 +96,7 @@ pub(crate) fn probe(
     }
     for (subject @ (node, service), failure) in &failures {
         let remedy = report.remedies.get(subject);
-        let cause = remedy.and_then(|it| failure.cause.strip_suffix(&format!("; {it}")));
+        let cause = remedy.and_then(|remedy| failure.cause.strip_suffix(&format!("; {remedy}")));
         let found = FindingKind::Health
             .parse(Severity::Fault, cause.unwrap_or(&failure.cause))
             .with_remedy(remedy.cloned().or_else(|| dns_remedy(failure)));

@@ -157,7 +157,10 @@ impl NodeStatus {
 
     pub fn is_unhealthy(&self) -> bool {
         self.health.faults().next().is_some()
-            || self.processes.iter().any(|it| !it.state.is_healthy())
+            || self
+                .processes
+                .iter()
+                .any(|process| !process.state.is_healthy())
     }
 
     pub fn needs_attention(&self) -> bool {
@@ -197,7 +200,10 @@ pub(crate) fn evaluate(
     let deployments = super::layout::tracked(mesh, state);
     let world = state.world(mesh).with_deployments(&deployments);
     let images = crate::push::pending_images(&world);
-    let mut findings = Vec::from_iter(images.iter().map(|text| FindingKind::General.note(text)));
+    let mut findings: Vec<_> = images
+        .iter()
+        .map(|text| FindingKind::General.note(text))
+        .collect();
     let balancers = crate::push::retained::notes(&world);
     findings.extend(balancers.iter().map(|text| FindingKind::Route.note(text)));
     findings.extend(crate::push::addresses::notes(&world));
@@ -249,9 +255,10 @@ fn node_statuses(world: World<'_>, survey: Survey, today: Date) -> BTreeMap<Node
     for (node, summary) in survey {
         let declared = mesh.nodes.get(&node);
         let on_hold = declared.is_some_and(|declared| declared.hold_in_force(today).is_some());
-        let owes = match on_hold {
-            true => owes(&world, &node, &summary),
-            false => BTreeSet::new(),
+        let owes = if on_hold {
+            owes(&world, &node, &summary)
+        } else {
+            BTreeSet::new()
         };
         // "Never sent" takes precedence over other reasons, including composition errors.
         let machine = world.machine(&node);
@@ -344,7 +351,9 @@ pub(crate) fn outdated_machines(
     let mut known = survey(composer, &state.world(mesh));
     let is_uncomposable = |reason: &Reason| matches!(reason, Reason::Uncomposable(_));
     let deployments = state.deployments.services.values();
-    let failed = BTreeSet::from_iter(deployments.filter_map(|it| Some(&it.halt.as_ref()?.node)));
+    let failed: BTreeSet<_> = deployments
+        .filter_map(|deployment| Some(&deployment.halt.as_ref()?.node))
+        .collect();
     known.retain(|node, summary| {
         failed.contains(node) || !summary.reasons.iter().any(is_uncomposable)
     });

@@ -59,7 +59,9 @@ impl ProbedMachine<'_> {
                 continue;
             };
             let network = service.application.network();
-            let published = network.and_then(|it| it.publish).map(|it| it.port());
+            let published = network
+                .and_then(|network| network.publish)
+                .map(|address| address.port());
             if is_closable(listener.port, self.node) && published != Some(listener.port) {
                 open.insert((listener.port, &service.name));
             }
@@ -90,9 +92,9 @@ impl ProbedMachine<'_> {
         }
         let listeners = || {
             self.listeners(Exposure::Closed)
-                .filter(move |it| it.port == port)
+                .filter(move |listener| listener.port == port)
         };
-        let (owner, remedy) = match listeners().find_map(|it| self.service_of(it)) {
+        let (owner, remedy) = match listeners().find_map(|listener| self.service_of(listener)) {
             Some(service) if service.name == *callee => return None,
             Some(service) => (
                 service.name.as_str(),
@@ -100,7 +102,7 @@ impl ProbedMachine<'_> {
             ),
             None => (
                 listeners()
-                    .map(|it| it.unit().unwrap_or("another program"))
+                    .map(|listener| listener.unit().unwrap_or("another program"))
                     .next()?,
                 "if other machines need that program, give it another port, or list them in `firewall.allow`",
             ),

@@ -62,23 +62,30 @@ fn crashing_services(mesh: &Mesh, status: &NodeStatus) -> BTreeSet<ServiceName> 
     let restarted = status
         .processes
         .iter()
-        .filter(|it| it.restarts > 0 && it.state != ProcessState::Stopped);
-    let restarted = Vec::from_iter(restarted);
-    let mut names = BTreeSet::from_iter(restarted.iter().map(|it| it.service.clone()));
+        .filter(|process| process.restarts > 0 && process.state != ProcessState::Stopped);
+    let restarted: Vec<_> = restarted.collect();
+    let mut names: BTreeSet<_> = restarted
+        .iter()
+        .map(|process| process.service.clone())
+        .collect();
     names.retain(|name| {
         let faults = status.health.faults();
-        let faults = Vec::from_iter(faults.filter(|it| it.service.as_ref() == Some(name)));
+        let faults: Vec<_> = faults
+            .filter(|fault| fault.service.as_ref() == Some(name))
+            .collect();
         let names_a_crash = |message: &str| {
-            let unit = |it: &ProcessStatus| {
+            let unit = |process: &ProcessStatus| {
                 format!(
                     "{}{}.service",
-                    unit_prefix(&mesh.name, &it.service),
-                    it.process
+                    unit_prefix(&mesh.name, &process.service),
+                    process.process
                 )
             };
-            restarted.iter().any(|it| message.contains(&unit(it)))
+            restarted
+                .iter()
+                .any(|process| message.contains(&unit(process)))
         };
-        !faults.is_empty() && faults.iter().all(|it| names_a_crash(&it.message))
+        !faults.is_empty() && faults.iter().all(|fault| names_a_crash(&fault.message))
     });
     names
 }
@@ -103,7 +110,9 @@ impl StatusReport {
                     (finding.message, finding.remedy) = (UNREDACTED.to_owned(), None);
                 }
             }
-            self.nodes.entry(node).and_modify(|it| it.health = found);
+            self.nodes
+                .entry(node)
+                .and_modify(|status| status.health = found);
         }
         let targets = exec::targets(mesh, &nodes);
         // An open port may be intended, so it does not count against its machine's health.
@@ -112,9 +121,11 @@ impl StatusReport {
             .extend(open.into_iter().map(Finding::with_subject));
         let held = targets
             .into_iter()
-            .filter_map(|it| release(state, &it.node.name).map(|sent| (it, &**sent)));
-        for (node, found) in processes::probe(couriers, &mesh.name, &Vec::from_iter(held)) {
-            self.nodes.entry(node).and_modify(|it| it.processes = found);
+            .filter_map(|target| release(state, &target.node.name).map(|sent| (target, &**sent)));
+        for (node, found) in processes::probe(couriers, &mesh.name, &held.collect::<Vec<_>>()) {
+            self.nodes
+                .entry(node)
+                .and_modify(|status| status.processes = found);
         }
         for status in self.nodes.values_mut() {
             for name in crashing_services(mesh, status) {
@@ -150,7 +161,8 @@ impl StatusReport {
         }
         inspect(couriers, mesh, probes, &mut |node, result, mut details| {
             let machine = state.fleet.get(node).cloned().unwrap_or_default();
-            let owner = |it: &_| fence_owner(state, state.push.saturating_add(1), node, Some(it));
+            let owner =
+                |remote: &_| fence_owner(state, state.push.saturating_add(1), node, Some(remote));
             let found = match result {
                 Ok(result) => classify(&machine, result, owner),
                 Err(mut failure) => {

@@ -101,7 +101,7 @@ impl StatusReport {
         let of_machines = self
             .nodes
             .values()
-            .flat_map(|it| it.health.findings.clone());
+            .flat_map(|status| status.health.findings.clone());
         of_machines
             .map(Finding::with_subject)
             .chain(self.findings.clone())

@@ -124,12 +124,12 @@ impl Import {
         };
         let mut export = self.export;
         let owner = StoreOwner {
-            mesh: match self.adopt {
-                true => self.owner.mesh,
-                false => self
-                    .owner
+            mesh: if self.adopt {
+                self.owner.mesh
+            } else {
+                self.owner
                     .mesh
-                    .or(self.profile.owner.and_then(|old| old.mesh)),
+                    .or(self.profile.owner.and_then(|old| old.mesh))
             },
             environment: self.owner.environment,
         };

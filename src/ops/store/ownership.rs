@@ -58,9 +58,10 @@ pub(super) fn check_declared(
     let found = owner_of(recorded, fleet, &expected);
     let nodes = &loaded.mesh.nodes;
     let may_be_renamed = fleet.is_empty() || fleet.keys().any(|node| nodes.contains_key(node));
-    match may_be_renamed && found.environment == expected.environment {
-        true => Ok(()),
-        false => require_same(path, &found, &expected),
+    if may_be_renamed && found.environment == expected.environment {
+        Ok(())
+    } else {
+        require_same(path, &found, &expected)
     }
 }
 
@@ -165,9 +166,10 @@ fn machines_in_place(mesh: &Mesh, fleet: &Fleet) -> usize {
 }
 
 fn require_same(path: &Path, found: &StoreOwner, expected: &StoreOwner) -> Result<(), StoreError> {
-    match found.differs_from(expected) {
-        true => Err(BackendError::ForeignStore(mismatch(found, expected)).at(path)),
-        false => Ok(()),
+    if found.differs_from(expected) {
+        Err(BackendError::ForeignStore(mismatch(found, expected)).at(path))
+    } else {
+        Ok(())
     }
 }
 

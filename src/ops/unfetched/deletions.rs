@@ -90,7 +90,7 @@ impl Unfetched<'_> {
         let is_filled = |file| {
             inner
                 .clone()
-                .any(|it| below(file, &it.destination).is_some())
+                .any(|directory| below(file, &directory.destination).is_some())
         };
         let lost = deletions
             .iter()
@@ -124,8 +124,9 @@ fn sparse_warning(
     let skipped = git::skipped_files(directory).into_iter();
     let skipped: HashSet<_> = skipped.map(|path| directory.join(path)).collect();
     // One entry stands for all files of a submodule.
-    let lost = inside.filter(|(path, _)| path.ancestors().any(|it| skipped.contains(it)));
-    let files = Vec::from_iter(lost.map(|(_, file)| *file));
+    let lost =
+        inside.filter(|(path, _)| path.ancestors().any(|ancestor| skipped.contains(ancestor)));
+    let files: Vec<_> = lost.map(|(_, file)| *file).collect();
     (!files.is_empty()).then(|| {
         format!(
             "the push deletes files of {name} that git tracks outside the sparse checkout: {}; to restore them, run \
@@ -139,8 +140,11 @@ fn sparse_warning(
 fn has_only_ignored_files(submodule: &Utf8Path) -> bool {
     let entries = WalkDir::new(submodule).into_iter().flatten();
     let files = entries.filter(|entry| !entry.file_type().is_dir());
-    let files = Vec::from_iter(files.take(MAX_SAMPLE));
-    let paths = Vec::from_iter(files.iter().filter_map(|entry| entry.path().to_str()));
+    let files: Vec<_> = files.take(MAX_SAMPLE).collect();
+    let paths: Vec<_> = files
+        .iter()
+        .filter_map(|entry| entry.path().to_str())
+        .collect();
     are_ignored(submodule, &paths)
 }
 
@@ -152,7 +156,7 @@ fn are_ignored(directory: &Utf8Path, paths: &[&str]) -> bool {
 fn below<'a>(file: &'a Utf8Path, directory: &Utf8Path) -> Option<&'a Utf8Path> {
     file.strip_prefix(directory)
         .ok()
-        .filter(|it| it.is_relative())
+        .filter(|rest| rest.is_relative())
 }
 
 /// Whether grid writes this file into a service's directory. A push that deletes nothing must not ask git about it.

@@ -93,12 +93,11 @@ impl Run<'_> {
     }
 
     fn scheduled_runs(&self, jobs: &[JobBinding]) -> Results<Vec<ScheduledRun>> {
-        let nodes = BTreeSet::from_iter(jobs.iter().map(|job| &job.id.node));
-        let targets = Vec::from_iter(
-            nodes
-                .into_iter()
-                .filter_map(|node| self.inputs.target(node)),
-        );
+        let nodes: BTreeSet<_> = jobs.iter().map(|job| &job.id.node).collect();
+        let targets: Vec<_> = nodes
+            .into_iter()
+            .filter_map(|node| self.inputs.target(node))
+            .collect();
         self.inputs
             .traffic_control(&self.state)
             .scheduled_runs(&targets)
@@ -127,7 +126,14 @@ impl Planner<'_> {
 
     /// Precedes the sends, after which such a run may have died already.
     pub fn warn_of_runs_losing_accounts(&self) -> Option<WarnOfLostAccounts> {
-        let mut jobs = Vec::from_iter(self.state.deployments.health.job_bindings.clone());
+        let mut jobs: Vec<_> = self
+            .state
+            .deployments
+            .health
+            .job_bindings
+            .clone()
+            .into_iter()
+            .collect();
         for (node, machine) in &self.state.fleet {
             jobs.extend(
                 machine
@@ -145,7 +151,7 @@ pub(in crate::push) struct AwaitRuns(Vec<JobBinding>);
 
 impl Step for AwaitRuns {
     fn key(&self) -> StepKey {
-        StepKey::repeatable(Vec::from_iter(self.0.iter().map(|job| &job.id)))
+        StepKey::repeatable(self.0.iter().map(|job| &job.id).collect::<Vec<_>>())
     }
 
     fn describe(&self) -> Description<'_> {
@@ -198,11 +204,16 @@ impl Step for AwaitRuns {
 
 /// `None` once the runs with the binding have ended.
 fn with_runs(job: JobBinding, found: &[ScheduledRun]) -> Option<JobBinding> {
-    let own = found.iter().filter(|run| match job.runs.is_empty() {
-        true => run.is_old && run.service == job.id.consumer.as_str(),
-        false => job.runs.contains_key(&run.id),
+    let own = found.iter().filter(|run| {
+        if job.runs.is_empty() {
+            run.is_old && run.service == job.id.consumer.as_str()
+        } else {
+            job.runs.contains_key(&run.id)
+        }
     });
-    let runs = BTreeMap::from_iter(own.map(|run| (run.id.clone(), run.process.clone())));
+    let runs: BTreeMap<_, _> = own
+        .map(|run| (run.id.clone(), run.process.clone()))
+        .collect();
     (!runs.is_empty()).then_some(JobBinding { runs, ..job })
 }
 
@@ -228,7 +239,8 @@ impl Step for WarnOfLostAccounts {
         {
             // The send reports a machine that does not answer.
             let found = answers.get(node).into_iter().flatten().flatten();
-            for ScheduledRun { process, .. } in found.filter(|it| it.service == consumer.as_str()) {
+            for ScheduledRun { process, .. } in found.filter(|run| run.service == consumer.as_str())
+            {
                 let text = format!(
                     "the run of {consumer}.{process} on {node} loses its account on {provider}"
                 );

@@ -89,9 +89,10 @@ impl LoadReports {
     }
 
     fn classify(&self, note: &str) -> Finding {
-        let default_kind = match self.is_stopping {
-            true => FindingKind::Process,
-            false => FindingKind::Data,
+        let default_kind = if self.is_stopping {
+            FindingKind::Process
+        } else {
+            FindingKind::Data
         };
         released_scripts::finding(default_kind, note)
     }
@@ -102,9 +103,10 @@ impl LoadReports {
             (LoadReport::Note(text), _) => {
                 let found = self.classify(text).of(service);
                 let is_warning = found.severity != Severity::Note;
-                let line = match is_warning {
-                    true => format!("{service}: warning: {found}"),
-                    false => format!("{service}: {found}"),
+                let line = if is_warning {
+                    format!("{service}: warning: {found}")
+                } else {
+                    format!("{service}: {found}")
                 };
                 let note = Note { line, is_warning };
                 if self.notes.len() < MAX_REPORTS && !self.notes.contains(&note) {
@@ -158,7 +160,7 @@ impl LoadReports {
                 let new = errors
                     .chain(notes.map(|note| note.line.clone()))
                     .filter(|line| !failure.output.contains(line));
-                let new = Vec::from_iter(new.take(room.max(MAX_OUTPUT_LINES / 4)));
+                let new: Vec<_> = new.take(room.max(MAX_OUTPUT_LINES / 4)).collect();
                 failure.output.extend(new);
                 failure.output = excerpt(&failure.output, MAX_OUTPUT_LINES);
             }
@@ -178,8 +180,10 @@ impl Run<'_> {
         record: fn(&mut Self, &NodeName, &SendRequest, Outcome),
     ) {
         let reports = self.progress.accounts.load_reports.get(node);
-        let loaded =
-            BTreeSet::from_iter(reports.into_iter().flat_map(|it| it.loads.keys().cloned()));
+        let loaded: BTreeSet<_> = reports
+            .into_iter()
+            .flat_map(|report| report.loads.keys().cloned())
+            .collect();
         self.outdate_inspections(request, &outcome, &loaded);
         let reports = self
             .progress
@@ -205,7 +209,11 @@ impl Run<'_> {
             .keys()
             .map(|provider| acknowledged(&self.state, node, provider))
             .collect();
-        let earlier = self.state.fleet.get(node).and_then(|it| it.sent.clone());
+        let earlier = self
+            .state
+            .fleet
+            .get(node)
+            .and_then(|machine| machine.sent.clone());
         record(self, node, request, outcome);
         for warning in warnings {
             self.inputs.note(warning.on(node).with_subject());
@@ -244,9 +252,12 @@ fn partial_failure(
     let share = (MAX_OUTPUT_LINES / partial.len()).max(2);
     let output = partial.iter().flat_map(|(provider, load)| {
         let lines = excerpt(&load.output, share).into_iter();
-        lines.map(move |line| match provider == first {
-            true => line,
-            false => format!("{provider}: {line}"),
+        lines.map(move |line| {
+            if provider == first {
+                line
+            } else {
+                format!("{provider}: {line}")
+            }
         })
     });
     Some(Failure {

@@ -27,7 +27,10 @@ impl ReadBackWarnings {
             }
             Progress::Output { service, line } => {
                 if let Some(text) = line.strip_prefix(PREFIX)
-                    && let Some(warnings) = self.0.get_mut(node).and_then(|it| it.get_mut(service))
+                    && let Some(warnings) = self
+                        .0
+                        .get_mut(node)
+                        .and_then(|services| services.get_mut(service))
                     && warnings.len() < MAX_WARNINGS
                 {
                     warnings.push(text.to_owned());

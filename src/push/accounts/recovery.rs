@@ -251,9 +251,10 @@ impl Recovery<'_> {
             if self.is_ahead(&id, highest) {
                 self.mint_above(&id, highest.number);
                 // A revocation that this copy has not delivered may be more recent than the machine's list.
-                match self.is_copy && before.is_none() {
-                    true => self.result.notes.push(RecoveryNote::Reissued(id)),
-                    false => self.close(&id, provision::State::Revoked, |_| true),
+                if self.is_copy && before.is_none() {
+                    self.result.notes.push(RecoveryNote::Reissued(id))
+                } else {
+                    self.close(&id, provision::State::Revoked, |_| true)
                 }
             }
             return;

@@ -48,20 +48,20 @@ impl DataSteps<'_, '_> {
             return Ok(Vec::new());
         };
         let list = self.state.store.content(&digest)?.unwrap_or_default();
-        let declared = Vec::from_iter(
-            declared
-                .iter()
-                .map(|item| item.name().trim_end_matches('/')),
-        );
+        let declared: Vec<_> = declared
+            .iter()
+            .map(|item| item.name().trim_end_matches('/'))
+            .collect();
         let mut dropped = Vec::new();
         for path in persist::as_declared(&String::from_utf8_lossy(&list)) {
             let old = path.trim_end_matches('/');
             if declared.iter().any(|new| is_within(old, new)) {
                 continue;
             }
-            match declared.iter().any(|new| is_within(new, old)) {
-                true => self.inputs.note_once(FindingKind::Data.warning(format!("only a part of {path} of {name} is still in `persist`: the rest stays on {place}")).of(name).on(&place.node)),
-                false => dropped.push(Item::Path(path)),
+            if declared.iter().any(|new| is_within(new, old)) {
+                self.inputs.note_once(FindingKind::Data.warning(format!("only a part of {path} of {name} is still in `persist`: the rest stays on {place}")).of(name).on(&place.node))
+            } else {
+                dropped.push(Item::Path(path))
             }
         }
         Ok(dropped)

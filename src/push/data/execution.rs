@@ -134,7 +134,7 @@ impl DataSteps<'_, '_> {
         }
         let (world, mut services) = (
             self.state.world(self.inputs.mesh),
-            BTreeSet::from_iter(moves.keys().cloned()),
+            moves.keys().cloned().collect::<BTreeSet<_>>(),
         );
         let mut stopped = BTreeSet::new();
         for user in users(world.mesh, &services) {
@@ -149,7 +149,11 @@ impl DataSteps<'_, '_> {
         let begin = || begin_pause(inputs, &traffic, step);
         let moved = self.act(|control, ledger| control.move_copies(ledger, moves, begin))?;
         let start = moved.unwrap_or_else(|error| {
-            let source = moves.values().flatten().map(|it| &it.from).next();
+            let source = moves
+                .values()
+                .flatten()
+                .map(|relocation| &relocation.from)
+                .next();
             self.report_failure(&error, source);
             self.progress.data.is_declined |= matches!(error, DataError::Declined(_));
             for name in moves.keys() {
@@ -170,7 +174,7 @@ impl DataSteps<'_, '_> {
     /// The warning is about the machine that failed, or else about that of `place`.
     fn report_failure(&self, error: &DataError, place: Option<&Place>) {
         self.inputs.note(Finding {
-            node: error.node().or(place.map(|it| &it.node)).cloned(),
+            node: error.node().or(place.map(|place| &place.node)).cloned(),
             ..FindingKind::Data.warning(error).of(self.name)
         });
     }

@@ -125,15 +125,14 @@ impl Step for EndSessions {
             name: self.database.clone(),
             account: self.account.clone(),
         };
-        let ended = match run.inputs.is_on_hold(&place.node) {
-            _ if !self.sessions.is_automatic => Err(
-                "the server continues it without its client, and may commit it later".to_owned(),
-            ),
-            true => Err(format!("{} is on hold", place.node)),
-            false => run
-                .data(provider)
+        let ended = if !self.sessions.is_automatic {
+            Err("the server continues it without its client, and may commit it later".to_owned())
+        } else if run.inputs.is_on_hold(&place.node) {
+            Err(format!("{} is on hold", place.node))
+        } else {
+            run.data(provider)
                 .act(|control, _| control.end_sessions(place, &item, self.start))?
-                .map_err(|error| error.to_string()),
+                .map_err(|error| error.to_string())
         };
         let finding = match ended {
             Ok(ended) if ended.count == 0 => return Ok(()),
@@ -143,7 +142,7 @@ impl Step for EndSessions {
             Ok(ended) => FindingKind::Data
                 .warning(format!(
                     "ended the statements of the migration of {service} on {provider}, which waited for a table that {} was using",
-                    Vec::from_iter(ended.blockers).join(", ")
+                    ended.blockers.into_iter().collect::<Vec<_>>().join(", ")
                 ))
                 .with_remedy("retry once that transaction has ended".to_owned()),
             Err(cause) => FindingKind::Data

@@ -110,7 +110,7 @@ impl DataSteps<'_, '_> {
                 machine.holds(old)?.command(old, persist::FILE)?.sha256,
             ))
         });
-        let lists = Vec::from_iter(lists);
+        let lists: Vec<_> = lists.collect();
         for (node, digest) in &lists {
             let place = inputs
                 .mesh
@@ -126,11 +126,10 @@ impl DataSteps<'_, '_> {
                 server: None,
                 ..place
             };
-            let items = Vec::from_iter(
-                persist::as_declared(&String::from_utf8_lossy(&list))
-                    .into_iter()
-                    .map(Item::Path),
-            );
+            let items: Vec<_> = persist::as_declared(&String::from_utf8_lossy(&list))
+                .into_iter()
+                .map(Item::Path)
+                .collect();
             let found = self.act(|control, _| control.inspect(&place, &items))?;
             if !found.is_ok_and(|found| found.values().all(|found| !found.has_content)) {
                 return Ok(true);

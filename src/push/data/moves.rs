@@ -68,7 +68,7 @@ impl Planner<'_> {
                 || self.is_only_renamed(name, data)
                 || self.is_reverted(name, data)
         });
-        let wanted = BTreeSet::from_iter(wanted.map(|(name, _)| name.clone()));
+        let wanted: BTreeSet<_> = wanted.map(|(name, _)| name.clone()).collect();
         if wanted.is_empty() || self.gate.is_interrupted() {
             return Vec::new();
         }
@@ -76,11 +76,14 @@ impl Planner<'_> {
         // A merge into a live copy makes no service wait, so it needs no other data.
         let is_awaited = |name: &ServiceName| !missing(world, name, |_| true).is_empty();
         let relocated = relocated(world).into_iter().filter(is_awaited).collect();
-        let group = |name: &ServiceName| match is_awaited(name) {
-            true => group_of(self.mesh, &relocated, name),
-            false => BTreeSet::from([name.clone()]),
+        let group = |name: &ServiceName| {
+            if is_awaited(name) {
+                group_of(self.mesh, &relocated, name)
+            } else {
+                BTreeSet::from([name.clone()])
+            }
         };
-        let groups = BTreeSet::from_iter(wanted.iter().map(group));
+        let groups: BTreeSet<_> = wanted.iter().map(group).collect();
         let complete = groups.iter().filter(|group| group.is_subset(&wanted));
         complete
             .filter_map(|group| self.moves_of(world, group))

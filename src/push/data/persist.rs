@@ -32,7 +32,7 @@ pub(crate) fn undelivered(old: &Manifest, new: &Manifest, mesh: &Mesh) -> Vec<St
             let is_data = paths.iter().any(|persistent| is_within(path, persistent.path.as_str()));
             (is_data && now.is_none_or(|now| now.sha256 != file.sha256)).then_some(path)
         });
-        let mut changed = Vec::from_iter(changed.take(MAX_NAMED + 1));
+        let mut changed: Vec<_> = changed.take(MAX_NAMED + 1).collect();
         if let Some(last) = changed.get_mut(MAX_NAMED) {
             *last = "and others";
         }
@@ -59,7 +59,7 @@ pub(in crate::push) fn review(
             .base
             .iter()
             .flat_map(|base| undelivered(base, &send.bundle.manifest, inputs.mesh));
-        Vec::from_iter(notes).into_iter().for_each(|note| {
+        notes.collect::<Vec<_>>().into_iter().for_each(|note| {
             inputs.note_once(FindingKind::Declaration.warning(note).on(send.node()))
         });
     }
@@ -91,7 +91,7 @@ fn review_paths(
         let text = String::from_utf8_lossy(&text);
         let held = persist::paths(&text);
         let declared = inputs.mesh.persist(name).iter();
-        let declared = Vec::from_iter(declared.map(|one| one.path.as_str()));
+        let declared: Vec<_> = declared.map(|one| one.path.as_str()).collect();
 
         let added = outside(&declared, &held);
         if !added.is_empty() && marked(name, old).is_some() {
@@ -133,7 +133,7 @@ fn outside(paths: &[&str], others: &[&str]) -> Vec<String> {
 }
 
 fn container_copy(name: &ServiceName, paths: Vec<String>) -> ConditionalWork {
-    let paths = Vec::from_iter(paths.iter().map(|path| format!("/{path}")));
+    let paths: Vec<_> = paths.iter().map(|path| format!("/{path}")).collect();
     ConditionalWork {
         work: "copy-from-container",
         service: name.clone(),

@@ -24,7 +24,7 @@ impl Planner<'_> {
         let unfinished = records.filter(|(name, data)| {
             data.transfer.is_some() && self.mesh.services.contains_key(*name)
         });
-        let mut unfinished = Vec::from_iter(unfinished);
+        let mut unfinished: Vec<_> = unfinished.collect();
         unfinished.sort_by_key(|(name, _)| Reverse(self.mesh.services.get(*name).map(pause_order)));
         unfinished
             .into_iter()

@@ -197,9 +197,10 @@ impl Step for CountLeftBehind {
 
     fn execute(self: Box<Self>, run: &mut Run<'_>, _: &mut dyn Dispatch) -> StepResult {
         let mut steps = run.data(&self.left.service);
-        match self.is_first {
-            true => Ok(steps.count_first(&self.left)?),
-            false => Ok(steps.count_again(&self.left)?),
+        if self.is_first {
+            Ok(steps.count_first(&self.left)?)
+        } else {
+            Ok(steps.count_again(&self.left)?)
         }
     }
 }
@@ -223,7 +224,7 @@ impl Step for MoveData {
         let sources = self
             .relocations()
             .map(|(name, one)| (name, one.from.to_string()));
-        StepKey::once(BTreeSet::from_iter(sources))
+        StepKey::once(sources.collect::<BTreeSet<_>>())
     }
 
     fn describe(&self) -> Description<'_> {

@@ -9,7 +9,6 @@ use std::collections::BTreeSet;
 pub use self::difference::Difference;
 pub use self::grants::Account;
 pub(in crate::push) use self::grants::accounts;
-pub use self::site::SiteChange;
 use self::site::site_changes;
 use crate::compose::parts::{FilesByPath, Parts};
 use crate::compose::rules::serving::MARKER_PREFIX;
@@ -91,9 +90,10 @@ fn compare(
     if !is_rebound {
         changed.extend(bound); // another grid version may render the environment file differently
     }
-    let (changes, reported) = match name.as_str() == SITE_SERVICE {
-        true => site_changes((held, wanted), &changed),
-        false => (Vec::new(), 0),
+    let (changes, reported) = if name.as_str() == SITE_SERVICE {
+        site_changes((held, wanted), &changed)
+    } else {
+        (Vec::new(), 0)
     };
     if !changes.is_empty() {
         found.push(Difference::Site {

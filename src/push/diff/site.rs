@@ -59,9 +59,10 @@ pub(super) fn site_changes(
     }
     if is(PEERS) {
         report(
-            match after.knows > before.knows {
-                true => SiteChange::Peers,
-                false => SiteChange::List,
+            if after.knows > before.knows {
+                SiteChange::Peers
+            } else {
+                SiteChange::List
             },
             1,
         );

@@ -14,7 +14,10 @@ fn names_of(
     inputs: &Inputs<'_>,
     nodes: &BTreeSet<NodeName>,
 ) -> BTreeMap<NodeName, BTreeSet<NodeName>> {
-    let targets = Vec::from_iter(nodes.iter().filter_map(|node| inputs.target(node)));
+    let targets: Vec<_> = nodes
+        .iter()
+        .filter_map(|node| inputs.target(node))
+        .collect();
     let run = |operation| {
         inputs
             .remote

@@ -30,9 +30,10 @@ impl Run<'_> {
     /// Queries uncertain machines and takeover targets, except those on hold. A failed query fails the machine.
     pub fn settle(&mut self, couriers: &mut dyn Dispatch) -> Result<(), PushError> {
         let taken_over = self.take_over_targets();
-        let recorded = match self.inputs.options.take_over {
-            true => RecordedLists::of(&self.state.fleet),
-            false => RecordedLists::default(),
+        let recorded = if self.inputs.options.take_over {
+            RecordedLists::of(&self.state.fleet)
+        } else {
+            RecordedLists::default()
         };
         let mut notes = BTreeSet::new();
         let known = self.state.fleet.keys();
@@ -214,9 +215,10 @@ impl Run<'_> {
             // The query was skipped, or the answer belongs to a probe.
             Answer::KeptBack | Answer::Seen(_) => return,
             Answer::Unknown(failure) => {
-                let problem = match is_uncertain {
-                    true => Problem::Unsettled(failure),
-                    false => Problem::NotReached(failure),
+                let problem = if is_uncertain {
+                    Problem::Unsettled(failure)
+                } else {
+                    Problem::NotReached(failure)
                 };
                 return self.fail(node, problem);
             }

@@ -26,7 +26,10 @@ impl HealthTests<'_, '_> {
         let clients = {
             let world = self.state.world(self.inputs.mesh);
             let rules = Rules::of(&world, node);
-            BTreeSet::from_iter(rules.iter().flat_map(|rules| rules.probes().into_keys()))
+            rules
+                .iter()
+                .flat_map(|rules| rules.probes().into_keys())
+                .collect::<BTreeSet<_>>()
         };
         if !clients.is_empty() {
             self.state.edit_health(|records| {
@@ -76,7 +79,7 @@ impl HealthTests<'_, '_> {
     /// Returns a failure if grid's own rules have shut a client out.
     fn record_connections(&mut self, test: &FirewallTest, found: Connections) -> Option<Failure> {
         let node = &test.server.node.name;
-        let mut passed = BTreeSet::from_iter(test.endpoints.keys());
+        let mut passed: BTreeSet<_> = test.endpoints.keys().collect();
         for (client, cause) in &found.untested {
             passed.remove(client);
             self.inputs.note(

@@ -109,19 +109,19 @@ impl Planner<'_> {
         let world = self.world();
         let rules = Rules::of(world, node)?;
         rules_digest(&world.machine(node).sent.as_ref()?.manifest)?;
-        let is_due = match self.has_failed_firewall(node) {
+        let is_due = if self.has_failed_firewall(node) {
             // Even a failed send may have applied the rules that were undone.
-            true => self.progress.contacted.contains(node),
+            self.progress.contacted.contains(node)
+        } else {
             // Rules from before this push may rightly lack a client.
-            false => self.progress.sent.contains(node) || has_acknowledged(world, node, &rules),
+            self.progress.sent.contains(node) || has_acknowledged(world, node, &rules)
         };
         let mut endpoints = rules.probes();
         endpoints.retain(|client, _| self.is_untested(node, client) && self.is_reachable(client));
-        let clients = Vec::from_iter(
-            endpoints
-                .keys()
-                .filter_map(|client| self.inputs.target(client)),
-        );
+        let clients: Vec<_> = endpoints
+            .keys()
+            .filter_map(|client| self.inputs.target(client))
+            .collect();
         let server = self.inputs.target(node)?;
         (is_due && !clients.is_empty()).then_some(FirewallTest {
             server,

@@ -36,11 +36,19 @@ impl DnsChange<'_> {
     fn note(&self, world: &World<'_>) -> Finding {
         let (node, old, web_service) = (&self.node.name, self.old, &self.web_service.name);
         let domains = self.domains.join(", ");
-        let address = |node: &&Node| match world.machine(&node.name).has_earlier_address() {
-            true => format!("the public address of {}", node.name),
-            false => node.host().to_owned(),
+        let address = |node: &&Node| {
+            if world.machine(&node.name).has_earlier_address() {
+                format!("the public address of {}", node.name)
+            } else {
+                node.host().to_owned()
+            }
         };
-        let new = Vec::from_iter(self.balancers.iter().map(address)).join(" and ");
+        let new = self
+            .balancers
+            .iter()
+            .map(address)
+            .collect::<Vec<_>>()
+            .join(" and ");
         if self.is_due(world) {
             return FindingKind::Route.warning(format!(
                 "point the DNS record of {domains} to {new}: the balancer at {old} gets no updates, and cannot \
@@ -79,7 +87,7 @@ fn dns_changes<'a>(world: &World<'a>) -> Vec<DnsChange<'a>> {
             }
             changes.extend(mesh.services.values().filter_map(|route| {
                 let settings = route.route.as_ref()?;
-                let mut domains = Vec::from_iter(settings.domains.iter().map(String::as_str));
+                let mut domains: Vec<_> = settings.domains.iter().map(String::as_str).collect();
                 domains.retain(|domain| {
                     route.name == *held_name || files.contains(&marker(domain).as_str())
                 });
@@ -147,9 +155,13 @@ pub(in crate::push) fn advance_notes(world: &World<'_>) -> Vec<Finding> {
 /// The next steps, until `grid forget --left-behind`.
 pub(crate) fn notes(world: &World<'_>) -> BTreeSet<Finding> {
     let changes = dns_changes(world);
-    let mut notes = BTreeSet::from_iter(changes.iter().map(|change| change.note(world)));
+    let mut notes: BTreeSet<_> = changes.iter().map(|change| change.note(world)).collect();
     for (name, node) in &world.mesh.nodes {
-        let earlier = Vec::from_iter(world.machine(name).earlier_addresses()).join(" and ");
+        let earlier = world
+            .machine(name)
+            .earlier_addresses()
+            .collect::<Vec<_>>()
+            .join(" and ");
         if !earlier.is_empty() && is_admitted_by_address(world, node) {
             notes.insert(FindingKind::Access.note(format!(
                 "{name} is still admitted from {earlier}; once it connects only from {}, run \

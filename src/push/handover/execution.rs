@@ -27,13 +27,13 @@ impl Run<'_> {
             let prepared = self.progress.handover.prepared.edit(&mut self.state);
             prepared.extend(names.map(|name| (send.node().clone(), name.clone())));
             if send.target.node.is_observed() && self.inputs.remote.machines.can_stand_by() {
-                let names = Vec::from_iter(
-                    send.bundle
-                        .manifest
-                        .services
-                        .keys()
-                        .map(ServiceName::as_str),
-                );
+                let names: Vec<_> = send
+                    .bundle
+                    .manifest
+                    .services
+                    .keys()
+                    .map(ServiceName::as_str)
+                    .collect();
                 self.inputs
                     .remark(format!("preparing {} on {}", names.join(", "), send.node()));
                 requests.push(self.standby_request(send));
@@ -82,11 +82,12 @@ impl Run<'_> {
         let is_readdressed = missing(&world, provider, |_| true)
             .iter()
             .any(|(copy, place)| copy.place.node == place.node);
-        let remedy = match is_readdressed {
-            true => "put that command in `migrate`".to_owned(),
-            false => format!(
+        let remedy = if is_readdressed {
+            "put that command in `migrate`".to_owned()
+        } else {
+            format!(
                 "move the database first: undo the changes to {name}, run `grid move {provider}`, and then make them again"
-            ),
+            )
         };
         Some(format!(
             "the build had no account on {provider}, whose data has yet to move; if the build logs in, {remedy}"

@@ -109,7 +109,12 @@ impl<'a> Planner<'a> {
             let is_held = self.is_on_hold(node) && !lost.contains(*node);
             self.is_assigned(route, node) || (is_held && handovers.has_extra_route(route, node))
         };
-        Vec::from_iter(self.mesh.nodes.keys().filter(is_required).cloned())
+        self.mesh
+            .nodes
+            .keys()
+            .filter(is_required)
+            .cloned()
+            .collect()
     }
 
     /// The services that `moves` stops, with the machines on which they wait to go on.
@@ -124,7 +129,7 @@ impl<'a> Planner<'a> {
                 .nodes
                 .iter()
                 .filter(|node| !awaited(world, service, node).is_empty());
-            let nodes = Vec::from_iter(waiting.cloned());
+            let nodes: Vec<_> = waiting.cloned().collect();
             if is_running && !nodes.is_empty() && !has_revoked_account(world, service) {
                 arrivals.push((service, nodes));
             }

@@ -15,7 +15,10 @@ use crate::types::{NodeName, ServiceName};
 impl<'a> Planner<'a> {
     pub fn reach_retained_balancers(&self) -> Option<ReachBalancers> {
         let retained = self.state.deployments.data.handovers.retained.keys();
-        let nodes = BTreeSet::from_iter(retained.filter(|node| !self.is_on_hold(node)).cloned());
+        let nodes: BTreeSet<_> = retained
+            .filter(|node| !self.is_on_hold(node))
+            .cloned()
+            .collect();
         (!nodes.is_empty()).then_some(ReachBalancers(nodes))
     }
 
@@ -27,9 +30,9 @@ impl<'a> Planner<'a> {
                 .map(|(name, _)| name)
                 .filter(move |name| !self.is_assigned(name, node))
         });
-        let names = BTreeSet::from_iter(
-            leaving.chain(self.state.deployments.data.handovers.successions.keys()),
-        );
+        let names: BTreeSet<_> = leaving
+            .chain(self.state.deployments.data.handovers.successions.keys())
+            .collect();
         let world = std::cell::LazyCell::new(|| self.state.world(self.mesh));
         let arrival = |name| {
             let service = self.mesh.services.get(name)?;
@@ -38,7 +41,10 @@ impl<'a> Planner<'a> {
                     .iter()
                     .any(|old| self.mesh.nodes.contains_key(old))
             };
-            let nodes = Vec::from_iter(pending_nodes(&world, service).filter(waits).cloned());
+            let nodes: Vec<_> = pending_nodes(&world, service)
+                .filter(waits)
+                .cloned()
+                .collect();
             (!nodes.is_empty()).then_some((service, nodes))
         };
         names.into_iter().filter_map(arrival).collect()

@@ -12,7 +12,7 @@ pub(crate) fn proven_balancers<'a>(world: &World<'a>, domain: &String) -> Option
         let route = service.route.as_ref();
         route.is_some_and(|route| route.origin().domains.contains(domain))
     });
-    let names = Vec::from_iter(routes.map(|(name, _)| name));
+    let names: Vec<_> = routes.map(|(name, _)| name).collect();
     let untested = &world.deployments.health.untested_routes;
     let proven = |node: &NodeName| {
         let machine = world.machine(node);
@@ -31,11 +31,11 @@ pub(crate) fn proven_balancers<'a>(world: &World<'a>, domain: &String) -> Option
 pub(crate) fn notes(world: &World<'_>) -> Vec<String> {
     let note = |node: &NodeName, domain: &String| match proven_balancers(world, domain) {
         Some(new) => {
-            let new = Vec::from_iter(
-                new.iter()
-                    .map(|new| format!("{} ({})", new.name, new.host())),
-            )
-            .join(" and ");
+            let new = new
+                .iter()
+                .map(|new| format!("{} ({})", new.name, new.host()))
+                .collect::<Vec<_>>()
+                .join(" and ");
             format!(
                 "{node} still serves {domain}: point the domain's DNS record to {new}, wait for its TTL, then run `grid push --retire-balancer {node}`"
             )

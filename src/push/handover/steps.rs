@@ -69,7 +69,7 @@ pub(in crate::push) struct RequireBalancers(pub BTreeMap<NodeName, ServiceName>)
 
 impl Step for RequireBalancers {
     fn key(&self) -> StepKey {
-        StepKey::repeatable(Vec::from_iter(self.0.keys()))
+        StepKey::repeatable(self.0.keys().collect::<Vec<_>>())
     }
 
     fn describe(&self) -> Description<'_> {
@@ -78,7 +78,7 @@ impl Step for RequireBalancers {
     }
 
     fn execute(self: Box<Self>, run: &mut Run<'_>, _: &mut dyn Dispatch) -> StepResult {
-        let nodes = BTreeSet::from_iter(self.0.into_keys());
+        let nodes: BTreeSet<_> = self.0.into_keys().collect();
         run.state.before_contact()?;
         for (node, cause) in run.inputs.unreachable(&nodes) {
             let cause = format!("the move cannot update this balancer: {cause}");

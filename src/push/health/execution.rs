@@ -53,7 +53,12 @@ impl HealthTests<'_, '_> {
             watch.soak.unwrap_or_default(),
         );
         if !soak.is_zero() && !self.inputs.remote.machines.is_dry_run() {
-            let nodes = Vec::from_iter(watch.nodes.iter().map(NodeName::as_str)).join(", ");
+            let nodes = watch
+                .nodes
+                .iter()
+                .map(NodeName::as_str)
+                .collect::<Vec<_>>()
+                .join(", ");
             self.inputs.remark(format!(
                 "soaking {} on {nodes} for {} s",
                 watch.service,
@@ -80,9 +85,10 @@ impl HealthTests<'_, '_> {
                 slept += INTERRUPT_INTERVAL;
             }
         };
-        match findings.is_empty() {
-            true => self.record_pass(watch),
-            false => self.halt_unhealthy(watch, &findings),
+        if findings.is_empty() {
+            self.record_pass(watch)
+        } else {
+            self.halt_unhealthy(watch, &findings)
         }
         self.record_findings(findings)?;
         self.state.commit(Vec::new())
@@ -125,14 +131,14 @@ impl HealthTests<'_, '_> {
         self.progress
             .rollout
             .record_failed_test(self.state, name, watch.on_trial.is_empty());
-        self.state
-            .edit_deployment(name, |deployment| match watch.on_trial.is_empty() {
-                true => deployment.restart_halt = inputs.map(|inputs| RestartHalt { halt, inputs }),
-                false => {
-                    deployment.halt = Some(halt);
-                    deployment.is_reverted = failure.step.kind == StepKind::Check;
-                }
-            });
+        self.state.edit_deployment(name, |deployment| {
+            if watch.on_trial.is_empty() {
+                deployment.restart_halt = inputs.map(|inputs| RestartHalt { halt, inputs })
+            } else {
+                deployment.halt = Some(halt);
+                deployment.is_reverted = failure.step.kind == StepKind::Check;
+            }
+        });
     }
 
     /// Notes the web services that `sends` change. Routes are stored, so that the next push tests them if this one ends early.
@@ -251,7 +257,7 @@ impl HealthTests<'_, '_> {
     /// The machines that this push found unhealthy, and those in its scope whose earlier failure it has not cleared.
     pub fn failures(&mut self) -> Result<Failures, StoreError> {
         let found = std::mem::take(&mut self.progress.health.unhealthy).into_iter();
-        let mut failures = Vec::from_iter(found.map(|((node, _), failure)| (node, failure)));
+        let mut failures: Vec<_> = found.map(|((node, _), failure)| (node, failure)).collect();
         if self.inputs.remote.machines.tests_health() && !self.inputs.gate.is_shut() {
             failures.extend(self.earlier_failures());
         }

@@ -14,11 +14,10 @@ const UNRESOLVED: [&str; 4] = [
 /// The remedy for the domains of a route's `failure` that the authority could not resolve.
 pub(crate) fn dns_remedy(failure: &Failure) -> Option<String> {
     let lines = failure.output.iter().map(String::as_str);
-    let domains = Vec::from_iter(
-        lines
-            .chain([failure.cause.as_str()])
-            .filter_map(unresolved_domain),
-    );
+    let domains: Vec<_> = lines
+        .chain([failure.cause.as_str()])
+        .filter_map(unresolved_domain)
+        .collect();
     (!domains.is_empty()).then(|| {
         format!(
             "the certificate authority finds no address for {}: add a DNS record that points to a balancer, or remove \

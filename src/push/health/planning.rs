@@ -81,12 +81,17 @@ impl Planner<'_> {
     /// The services whose next wave is open, but must wait for the test of the earlier ones.
     pub fn gates(&self) -> Vec<Watch> {
         let schedule = self.state.schedule();
-        let names = BTreeSet::from_iter(schedule.waves.keys().chain(schedule.restarts.keys()));
+        let names: BTreeSet<_> = schedule
+            .waves
+            .keys()
+            .chain(schedule.restarts.keys())
+            .collect();
         let gate = |name: &ServiceName| {
             let on_trial = self.on_trial(name);
-            let done = match schedule.waves.contains_key(name) {
-                true => on_trial.len(),
-                false => self.progress.rollout.waved(name).len(),
+            let done = if schedule.waves.contains_key(name) {
+                on_trial.len()
+            } else {
+                self.progress.rollout.waved(name).len()
             };
             let starts_wave = self.wave_size(name, done.checked_sub(1)?) == 1;
             starts_wave.then(|| self.watch(name, on_trial))?
@@ -194,7 +199,10 @@ impl Planner<'_> {
             .changed_web_services
             .iter()
             .filter(|(node, _)| progress.sent.contains(node));
-        let mut names = BTreeSet::from_iter(sent.map(|(_, name)| name).chain(&progress.changed));
+        let mut names: BTreeSet<_> = sent
+            .map(|(_, name)| name)
+            .chain(&progress.changed)
+            .collect();
         names.retain(|name| self.mesh.application(name).web.is_some());
         let mut subjects = Subjects::new();
         for service in names

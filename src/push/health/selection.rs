@@ -112,8 +112,11 @@ pub(crate) fn health_test(
         else {
             continue;
         };
-        let holders = Vec::from_iter(world.uses.holders(&drain.via));
-        let balancers = Vec::from_iter(holders.iter().filter_map(|node| target(node, &drain.via)));
+        let holders: Vec<_> = world.uses.holders(&drain.via).collect();
+        let balancers: Vec<_> = holders
+            .iter()
+            .filter_map(|node| target(node, &drain.via))
+            .collect();
         if !balancers.is_empty() {
             let is_declared = |node: &&NodeName| !is_retained(world.mesh, node, &drain.via);
             let requires_listing =

@@ -85,7 +85,8 @@ impl Step for VisitWebServices {
             let (name, result) = (&visit.route.service, control.visit(visit));
             // The application has no part in a maintenance page.
             let statuses = result.error_pages.iter().map(|page| page.status);
-            let declared = statuses.filter(|it| *it >= 500 && visit.route.answers_with(*it));
+            let declared =
+                statuses.filter(|status| *status >= 500 && visit.route.answers_with(*status));
             let needs_journal = result.problems.len() > declared.count();
             let error_pages = &mut run.progress.health.error_pages;
             error_pages.insert(name.clone(), result.error_pages);

@@ -60,12 +60,11 @@ fn limits(name: &ServiceName, application: &Application, is_upgrade: bool) -> Ve
 
 fn mounts(name: &ServiceName, service: &ServiceManifest, is_upgrade: bool) -> Option<Finding> {
     let prefix = format!("services/{name}/{MOUNTS_DIRECTORY}");
-    let mounts = Vec::from_iter(
-        service
-            .files
-            .iter()
-            .filter_map(|file| file.path.as_str().strip_prefix(&prefix)),
-    );
+    let mounts: Vec<_> = service
+        .files
+        .iter()
+        .filter_map(|file| file.path.as_str().strip_prefix(&prefix))
+        .collect();
     if !mounts.is_empty() {
         return is_upgrade.then(|| {
             Declaration

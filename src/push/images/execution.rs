@@ -169,16 +169,19 @@ fn end_rollback(inputs: &Inputs<'_>, state: &mut StoredState<'_>, name: &Service
 /// Whether this computer and every holder have answered that they lack the image.
 fn is_lost(inputs: &Inputs<'_>, state: &StoredState<'_>, name: &ServiceName, id: Digest) -> bool {
     let targets = possible_holders(inputs, state, name);
-    let queries = Vec::from_iter(targets.iter().map(|target| Delivery {
-        target,
-        service: name,
-        id,
-        source: inputs.mesh.image_source(name),
-        holders: &[],
-        store: state.id,
-        takes_over: false,
-        gate: &inputs.gate,
-    }));
+    let queries: Vec<_> = targets
+        .iter()
+        .map(|target| Delivery {
+            target,
+            service: name,
+            id,
+            source: inputs.mesh.image_source(name),
+            holders: &[],
+            store: state.id,
+            takes_over: false,
+            gate: &inputs.gate,
+        })
+        .collect();
     let images = &*inputs.remote.images;
     let lacks_image = |query: &Delivery<'_>| {
         let node = &query.target.node.name;
@@ -249,7 +252,7 @@ pub(in crate::push) fn deliver_images(
     state: &mut StoredState<'_>,
     sends: &mut Vec<Send>,
 ) -> Result<Failures, StoreError> {
-    let names = BTreeSet::from_iter(sends.iter().flat_map(|send| send.images.keys()));
+    let names: BTreeSet<_> = sends.iter().flat_map(|send| send.images.keys()).collect();
     if names.is_empty() {
         return Ok(Failures::new());
     }
@@ -259,11 +262,14 @@ pub(in crate::push) fn deliver_images(
             .into_iter()
             .for_each(|note| inputs.note_once(note));
     }
-    let holders = BTreeMap::from_iter(names.into_iter().map(|name| {
-        let mut targets = possible_holders(inputs, state, name);
-        targets.retain(|target| !inputs.is_on_hold(&target.node.name));
-        (name, targets)
-    }));
+    let holders: BTreeMap<_, _> = names
+        .into_iter()
+        .map(|name| {
+            let mut targets = possible_holders(inputs, state, name);
+            targets.retain(|target| !inputs.is_on_hold(&target.node.name));
+            (name, targets)
+        })
+        .collect();
     let jobs = sends.iter().map(|send| {
         let deliveries = send.images.iter().filter_map(|(service, id)| {
             Some(Delivery {
@@ -277,14 +283,14 @@ pub(in crate::push) fn deliver_images(
                 gate: &inputs.gate,
             })
         });
-        (send.node().clone(), Vec::from_iter(deliveries))
+        (send.node().clone(), deliveries.collect::<Vec<_>>())
     });
     let images = &*inputs.remote.images;
     let results = parallel::map(jobs.collect(), PARALLEL_TRANSFERS, |(node, deliveries)| {
         (node, deliver_in_turn(images, &deliveries))
     });
     let mut failures = Failures::new();
-    for (node, result) in BTreeMap::from_iter(results) {
+    for (node, result) in results.into_iter().collect::<BTreeMap<_, _>>() {
         match result {
             Ok(notes) => notes
                 .iter()

@@ -40,10 +40,12 @@ impl Planner<'_> {
         if self.inputs.deploy.keeps_image_names {
             return None;
         }
-        let image = match self.is_rolled_back(name) {
-            true => self.rollback_image(name)?,
-            false if matches!(source, ImageSource::Path(_)) => return None,
-            false => self.declared_image(name)?,
+        let image = if self.is_rolled_back(name) {
+            self.rollback_image(name)?
+        } else if matches!(source, ImageSource::Path(_)) {
+            return None;
+        } else {
+            self.declared_image(name)?
         };
         let id = image.to_string();
         let may_lack = |node: &NodeName| {

@@ -24,11 +24,10 @@ impl Planner<'_> {
         };
         let accepted = &self.inputs.deploy.data.accepted;
         let names = release.services.keys();
-        let names = Vec::from_iter(
-            names
-                .filter(|name| accepted.contains(*name) || is_urgent(name))
-                .cloned(),
-        );
+        let names: Vec<_> = names
+            .filter(|name| accepted.contains(*name) || is_urgent(name))
+            .cloned()
+            .collect();
         if !names.is_empty() {
             let release = Arc::make_mut(release);
             release.set_aside = names;

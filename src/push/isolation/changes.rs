@@ -57,19 +57,26 @@ impl ServiceChange {
             || self
                 .running
                 .as_ref()
-                .is_none_or(|it| Some(it.id) != self.version())
+                .is_none_or(|running| Some(running.id) != self.version())
     }
 
     /// Whether the machine is known to run another version than the target.
     pub fn has_new_version(&self) -> bool {
         let running = self.running.as_ref();
-        running.is_some_and(|it| Some(it.id) != self.version())
+        running.is_some_and(|running| Some(running.id) != self.version())
     }
 
     /// Whether the target needs another route than the running version.
     pub fn changes_web(&self) -> bool {
-        let [target, running] = [&self.target, &self.running]
-            .map(|it| it.as_ref()?.definition.application.as_ref()?.web.as_ref());
+        let [target, running] = [&self.target, &self.running].map(|version| {
+            version
+                .as_ref()?
+                .definition
+                .application
+                .as_ref()?
+                .web
+                .as_ref()
+        });
         target != running
     }
 
@@ -81,8 +88,8 @@ impl ServiceChange {
     }
 
     pub fn changed_sources(&self) -> Inputs<'_> {
-        let [target, running] =
-            [&self.target, &self.running].map(|it| it.as_deref().map(inputs).unwrap_or_default());
+        let [target, running] = [&self.target, &self.running]
+            .map(|version| version.as_deref().map(inputs).unwrap_or_default());
         &target - &running
     }
 }
@@ -98,8 +105,9 @@ impl Comparison<'_> {
     pub fn changes(&self, kept: &KeptVersions) -> BTreeMap<ServiceName, ServiceChange> {
         let world = self.world;
         let held = world.machine(self.node).declarable();
-        let mut changes =
-            BTreeMap::from_iter(held.map(|name| (name.clone(), ServiceChange::default())));
+        let mut changes: BTreeMap<_, _> = held
+            .map(|name| (name.clone(), ServiceChange::default()))
+            .collect();
         for service in world.services_on(self.node) {
             let kept = kept.get(&service.name).map_or(&[][..], Vec::as_slice);
             changes.insert(service.name.clone(), self.change(service, kept));
@@ -114,7 +122,9 @@ impl Comparison<'_> {
     /// The version that `name` should reach, unless the service leaves the machine.
     pub fn target(&self, name: &ServiceName) -> Option<Arc<Version>> {
         let world = self.world;
-        let service = world.services_on(self.node).find(|it| it.name == *name)?;
+        let service = world
+            .services_on(self.node)
+            .find(|service| service.name == *name)?;
         if let Some(goal) = self.composer.goals(world).get(name) {
             return Some(Arc::clone(&goal.target));
         }
@@ -127,7 +137,7 @@ impl Comparison<'_> {
         let stored = self.world.deployments.services.get(name);
         let mut change = ServiceChange {
             target: self.target(name),
-            is_rollback: stored.is_some_and(|it| it.rollback.is_some()),
+            is_rollback: stored.is_some_and(|stored| stored.rollback.is_some()),
             ..ServiceChange::default()
         };
         let Some(held) = self.world.machine(self.node).holds_composed(name) else {
@@ -135,7 +145,7 @@ impl Comparison<'_> {
         };
         change.running = match (held.command(name, Version::MARKER), stored, &change.target) {
             (Some(_), Some(stored), _) => {
-                identify(stored, name, held).map(|it| Arc::clone(it.version))
+                identify(stored, name, held).map(|identified| Arc::clone(identified.version))
             }
             (_, _, Some(target)) => self.closest_version(service, held, target, kept),
             _ => None,
@@ -144,9 +154,9 @@ impl Comparison<'_> {
             let wanted = change
                 .target
                 .as_ref()
-                .and_then(|it| self.render(service, it));
+                .and_then(|target| self.render(service, target));
             change.has_new_backend =
-                wanted.is_some_and(|it| it.command(name, BACKEND_FILE) != Some(backend));
+                wanted.is_some_and(|wanted| wanted.command(name, BACKEND_FILE) != Some(backend));
         }
         let Some(running) = &change.running else {
             return change;
@@ -158,7 +168,7 @@ impl Comparison<'_> {
         change.is_compared = true;
         // A restart before a repeated migration would meet a database without its tables.
         change.can_render_running = missing_provider(running, service).is_none()
-            && stored.is_none_or(|it| it.migrates_on.is_none());
+            && stored.is_none_or(|stored| stored.migrates_on.is_none());
         change.has_new_settings = has_new_settings(service, held, &rendered);
         change.has_new_steps = STEPS.iter().any(|step| {
             step.name != Version::MIGRATE
@@ -177,12 +187,13 @@ impl Comparison<'_> {
     /// The id of the declared version changes when the service gains or loses a machine.
     fn kept_id(&self, service: &Service, version: &Version, kept: &[Arc<Version>]) -> Digest {
         let mesh = self.world.mesh;
-        let same = kept.iter().find(|it| it.id == version.id);
+        let same = kept.iter().find(|other| other.id == version.id);
         let equivalent = || {
             kept.iter()
-                .find(|it| is_equivalent(mesh, service, it, version))
+                .find(|other| is_equivalent(mesh, service, other, version))
         };
-        same.or_else(equivalent).map_or(version.id, |it| it.id)
+        same.or_else(equivalent)
+            .map_or(version.id, |found| found.id)
     }
 
     fn render(&self, service: &Service, version: &Arc<Version>) -> Option<ServiceManifest> {
@@ -210,10 +221,17 @@ impl Comparison<'_> {
         if to_target == 0 {
             return Some(Arc::clone(target));
         }
-        let candidates = kept.iter().filter(|it| has_files_of(held, it));
-        let mut ranked = Vec::from_iter(candidates.map(|it| (distance(it), it)));
+        let candidates = kept
+            .iter()
+            .filter(|candidate| has_files_of(held, candidate));
+        let mut ranked: Vec<_> = candidates
+            .map(|candidate| (distance(candidate), candidate))
+            .collect();
         // The target may have been delivered by a push that ended before it wrote the catalog.
-        let least = ranked.iter().map(|(it, _)| *it).fold(to_target, usize::min);
+        let least = ranked
+            .iter()
+            .map(|(distance, _)| *distance)
+            .fold(to_target, usize::min);
         ranked.retain(|(distance, _)| *distance == least);
         let [(_, closest)] = ranked[..] else {
             return None;
@@ -232,7 +250,7 @@ pub(super) fn differs(
     let Some((old, new)) = old.zip(new).filter(|(old, new)| old != new) else {
         return old.is_some() != new.is_some();
     };
-    let list = [old, new].map(|it| it.grant_file(name).map(|file| &file.path));
+    let list = [old, new].map(|manifest| manifest.grant_file(name).map(|file| &file.path));
     let is_own = |file: &&FileEntry| !list.contains(&Some(&file.path));
     old.again != new.again
         || !old
@@ -247,7 +265,7 @@ fn new_files<'a>(
     old: &'a ServiceManifest,
     new: &'a ServiceManifest,
 ) -> impl Iterator<Item = &'a FileEntry> {
-    let old = BTreeMap::from_iter(old.files.iter().map(|file| (&file.path, file)));
+    let old: BTreeMap<_, _> = old.files.iter().map(|file| (&file.path, file)).collect();
     new.files
         .iter()
         .filter(move |file| old.get(&file.path) != Some(file))
@@ -258,7 +276,7 @@ fn has_new_settings(service: &Service, held: &ServiceManifest, rendered: &Servic
         |file: &str| held.command(&service.name, file) != rendered.command(&service.name, file);
     let wants_other_account = held.bindings.iter().any(|(provider, bound)| {
         let declared = service.consumes.get(provider);
-        declared.is_some_and(|it| it.wants != bound.wants)
+        declared.is_some_and(|consumption| consumption.wants != bound.wants)
     });
     wants_other_account
         || differs(persist::FILE)

@@ -52,7 +52,7 @@ impl<'a> Neighbours<'a> {
         let name = &failure.service;
         self.failed_changes.retain(|name, failed| {
             let change = self.changes.get(name);
-            change.is_some_and(|it| it.is_edit() && it.version() == failed.version)
+            change.is_some_and(|change| change.is_edit() && change.version() == failed.version)
         });
         let is_first = !self.restrictions.contains_key(name);
         if let Some(failed) = self.failed_change(name).filter(|_| is_first) {
@@ -69,9 +69,9 @@ impl<'a> Neighbours<'a> {
         pending.push((name.clone(), restriction, Cause::Failed));
         while let Some((name, restriction, cause)) = pending.pop() {
             let earlier = self.restrictions.get(&name);
-            if earlier
-                .is_none_or(|(it, _)| restriction == Restriction::Frozen && *it != restriction)
-            {
+            if earlier.is_none_or(|(present, _)| {
+                restriction == Restriction::Frozen && *present != restriction
+            }) {
                 pending.extend(self.dependents(&name));
                 self.restrictions.insert(name, (restriction, cause));
             }
@@ -80,13 +80,13 @@ impl<'a> Neighbours<'a> {
 
     /// The record for a first failure of the edit of `name`.
     fn failed_change(&self, name: &ServiceName) -> Option<FailedChange> {
-        let own = self.changes.get(name).filter(|it| it.is_edit())?;
+        let own = self.changes.get(name).filter(|change| change.is_edit())?;
         let companions = self.changes.iter().filter(|(other, change)| {
             let earlier = self.failed_changes.get(*other);
             *other != name
                 && change.is_edit()
                 && self.backend(other).is_none()
-                && earlier.is_none_or(|it| it.companions.contains(name))
+                && earlier.is_none_or(|failed| failed.companions.contains(name))
         });
         Some(FailedChange {
             version: own.version(),
@@ -120,7 +120,7 @@ impl<'a> Neighbours<'a> {
                 Cause::DependsOn
             } else if !sources.is_disjoint(&change.changed_sources()) {
                 Cause::SharesSource
-            } else if failed.is_some_and(|it| it.companions.contains(other)) {
+            } else if failed.is_some_and(|failed| failed.companions.contains(other)) {
                 Cause::ChangedWith
             } else {
                 return None;
@@ -134,11 +134,19 @@ impl<'a> Neighbours<'a> {
     /// The routes that change with the site daemon, and the versions that their old form could not reach.
     fn dependents_of_daemon(&self, daemon: &ServiceName) -> Vec<(ServiceName, Restriction, Cause)> {
         let mut found = Vec::new();
-        for (route, _) in self.changes.iter().filter(|(_, it)| it.has_new_backend) {
+        for (route, _) in self
+            .changes
+            .iter()
+            .filter(|(_, change)| change.has_new_backend)
+        {
             let Some(backend) = self.backend(route) else {
                 continue;
             };
-            if let Some(change) = self.changes.get(&backend).filter(|it| it.changes_web()) {
+            if let Some(change) = self
+                .changes
+                .get(&backend)
+                .filter(|change| change.changes_web())
+            {
                 found.push((
                     backend,
                     change.restriction(),
@@ -173,8 +181,11 @@ impl<'a> Neighbours<'a> {
 
     /// The store has no earlier values, so these are all that the templates may read, if their output changes.
     fn possibly_changed_secrets(&self, name: &ServiceName) -> BTreeSet<&SecretName> {
-        let change = self.changes.get(name).filter(|it| it.has_new_inputs);
-        let running = change.into_iter().flat_map(|it| &it.running);
+        let change = self
+            .changes
+            .get(name)
+            .filter(|change| change.has_new_inputs);
+        let running = change.into_iter().flat_map(|change| &change.running);
         running
             .flat_map(|version| secrets_read_by(self.world.mesh, version))
             .collect()
@@ -196,5 +207,5 @@ impl<'a> Neighbours<'a> {
 
 pub(super) fn is_halted(world: &World<'_>, name: &ServiceName) -> bool {
     let stored = world.deployments.services.get(name);
-    stored.is_some_and(|it| it.halt.is_some())
+    stored.is_some_and(|stored| stored.halt.is_some())
 }

@@ -94,7 +94,7 @@ impl Run<'_> {
         }
         drop(world);
         self.progress.round.send_again(nodes);
-        self.state.edit_health(|it| *it = records);
+        self.state.edit_health(|health| *health = records);
 
         Ok(())
     }
@@ -120,7 +120,7 @@ impl Run<'_> {
                 let mut held = nodes
                     .iter()
                     .filter_map(|node| self.state.fleet.get(node)?.holds(name));
-                if held.any(|held| !versions.values().any(|it| has_files_of(held, it))) {
+                if held.any(|held| !versions.values().any(|version| has_files_of(held, version))) {
                     versions = Catalog::versions(self.state.store, catalog.entries(name))?;
                 }
                 kept.insert(name.clone(), versions.into_values().map(Arc::new).collect());
@@ -157,7 +157,7 @@ impl Run<'_> {
                 .state
                 .fleet
                 .get(node)
-                .is_some_and(|it| it.unwell.services.contains_key(name))
+                .is_some_and(|machine| machine.unwell.services.contains_key(name))
             {
                 let text = format!("{name} on {node} is down: the rollback failed to restore it");
                 self.inputs.note(
@@ -171,7 +171,7 @@ impl Run<'_> {
         let report = self.service_report()?;
         let machines = &self.progress.isolation.machines;
         if !machines.is_empty() {
-            let mut finished = Vec::from_iter(machines.keys().cloned());
+            let mut finished: Vec<_> = machines.keys().cloned().collect();
             finished.retain(|node| !self.planner().has_unsent_change(node));
             self.progress
                 .isolation
@@ -219,8 +219,9 @@ impl Run<'_> {
         }
         let survey = self.state.survey(self.inputs.mesh, &self.inputs.composer);
         records.retain(|node, failed| {
-            !failed.is_empty() && survey.get(node).is_some_and(|it| it.is_behind())
+            !failed.is_empty() && survey.get(node).is_some_and(|summary| summary.is_behind())
         });
-        self.state.edit_health(|it| it.failed_changes = records);
+        self.state
+            .edit_health(|health| health.failed_changes = records);
     }
 }

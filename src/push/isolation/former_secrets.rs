@@ -56,7 +56,7 @@ impl Run<'_> {
             .unwrap_or_default();
         let mesh = self.inputs.mesh;
         let mut versions = kept.values().flatten();
-        if mesh.secrets.is_empty() && !versions.any(|it| reads_removed_secret(mesh, it)) {
+        if mesh.secrets.is_empty() && !versions.any(|version| reads_removed_secret(mesh, version)) {
             return ServicesByNode::new();
         }
         let world = self.state.scheduled_world(mesh);
@@ -69,8 +69,9 @@ impl Run<'_> {
             names.retain(|name| {
                 let kept = kept.get(name).map_or(&[][..], Vec::as_slice);
                 let service = mesh.services.get(name);
-                service
-                    .is_some_and(|it| may_change_secret(mesh, &comparison.change(it, kept), kept))
+                service.is_some_and(|service| {
+                    may_change_secret(mesh, &comparison.change(service, kept), kept)
+                })
             });
         }
         suspects
@@ -78,16 +79,18 @@ impl Run<'_> {
 }
 
 fn may_change_secret(mesh: &Mesh, change: &ServiceChange, kept: &[Arc<Version>]) -> bool {
-    let reads_secret =
-        |version: Option<&Version>| version.is_some_and(|it| !secrets_read_by(mesh, it).is_empty());
+    let reads_secret = |version: Option<&Version>| {
+        version.is_some_and(|version| !secrets_read_by(mesh, version).is_empty())
+    };
     let (running, target) = (change.running.as_deref(), change.target.as_deref());
     // Such a version cannot be rendered, so another one may have been taken for the running one.
     let mut earlier = kept.iter().chain(&change.running);
     let has_removed_secret = earlier.any(|version| reads_removed_secret(mesh, version));
-    match change.is_compared {
-        true => change.has_new_inputs && (reads_secret(running) || has_removed_secret),
+    if change.is_compared {
+        change.has_new_inputs && (reads_secret(running) || has_removed_secret)
+    } else {
         // The running version is unknown, or it reads a secret that has been renamed or removed.
-        false => reads_secret(running) || reads_secret(target) || has_removed_secret,
+        reads_secret(running) || reads_secret(target) || has_removed_secret
     }
 }
 
@@ -103,7 +106,7 @@ fn with_replaced_files(
         let Some(wanted) = new.services.get(name).filter(|wanted| *wanted != held) else {
             continue;
         };
-        let [held, wanted] = [held, wanted].map(|it| Parts::of(name, it, false).own);
+        let [held, wanted] = [held, wanted].map(|manifest| Parts::of(name, manifest, false).own);
         let is_replaced = |file: &&FileEntry| {
             wanted.get(&file.path).is_none_or(|new| {
                 new.sha256 != file.sha256 && !(is_source(new) && new.mode == file.mode)

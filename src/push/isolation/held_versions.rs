@@ -20,7 +20,10 @@ pub(super) fn record_running_versions(
     let Some(release) = machine.sent.as_ref().map(|sent| &sent.manifest) else {
         return;
     };
-    for (name, change) in changes.iter().filter(|(_, it)| it.running_id.is_some()) {
+    for (name, change) in changes
+        .iter()
+        .filter(|(_, change)| change.running_id.is_some())
+    {
         let releases = records
             .held_versions
             .entry(release.node.clone())
@@ -46,7 +49,7 @@ impl Run<'_> {
                 .state
                 .fleet
                 .get(send.node())
-                .and_then(|it| records.held_on(it));
+                .and_then(|machine| records.held_on(machine));
             let version = |name: &ServiceName| *earlier?.get(name)?;
             let held = restricted
                 .keys()
@@ -58,7 +61,7 @@ impl Run<'_> {
                 .or_default();
             releases.insert(send.bundle.manifest.digest(), held);
         }
-        self.state.edit_health(|it| *it = records);
+        self.state.edit_health(|health| *health = records);
     }
 
     /// Drops the records of the releases that no machine has any longer.
@@ -67,10 +70,15 @@ impl Run<'_> {
         records.retain(|node, releases| {
             let machine = self.state.fleet.get(node);
             releases.retain(|digest, _| {
-                machine.is_some_and(|it| it.releases().any(|release| release.digest() == *digest))
+                machine.is_some_and(|machine| {
+                    machine
+                        .releases()
+                        .any(|release| release.digest() == *digest)
+                })
             });
             !releases.is_empty()
         });
-        self.state.edit_health(|it| it.held_versions = records);
+        self.state
+            .edit_health(|health| health.held_versions = records);
     }
 }

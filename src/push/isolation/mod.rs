@@ -121,7 +121,7 @@ impl IsolationProgress {
         let (old, new) = (request.base.as_ref(), &request.bundle.manifest);
         let attempts = self.attempts.entry(new.node.clone()).or_default();
         let earlier = old.into_iter().flat_map(|old| old.services.keys());
-        for name in BTreeSet::from_iter(earlier.chain(new.services.keys())) {
+        for name in earlier.chain(new.services.keys()).collect::<BTreeSet<_>>() {
             let before = old.and_then(|old| old.services.get(name));
             if changes::differs(name, before, new.services.get(name)) {
                 let attempts = attempts.entry(name.clone()).or_default();
@@ -143,7 +143,9 @@ impl IsolationProgress {
     /// Whether a further send to `node` may change `service`.
     pub fn may_change(&self, node: &NodeName, service: &ServiceName) -> bool {
         let isolation = self.machines.get(node);
-        isolation.is_some_and(|it| it.continues && !it.services.contains_key(service))
+        isolation.is_some_and(|isolation| {
+            isolation.continues && !isolation.services.contains_key(service)
+        })
     }
 
     pub fn restrictions(&self) -> BTreeMap<NodeName, BTreeMap<ServiceName, Restriction>> {

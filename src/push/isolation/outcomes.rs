@@ -80,17 +80,20 @@ impl Run<'_> {
                 .state
                 .fleet
                 .get(*node)
-                .is_none_or(|it| it.attempt.is_none());
+                .is_none_or(|machine| machine.attempt.is_none());
             let has_failed_service = service_failure(problem).is_some()
                 || self.progress.isolation.machines.contains_key(*node);
             is_settled && has_failed_service && !self.inputs.remote.machines.is_dry_run()
         });
-        let nodes = BTreeSet::from_iter(failed.map(|(node, _)| node.clone()));
+        let nodes: BTreeSet<_> = failed.map(|(node, _)| node.clone()).collect();
         for (node, isolation) in self.progress.isolation.machines.iter() {
             let warnings = self.planner().warnings(node, isolation);
-            match nodes.contains(node) {
-                true => report.findings.extend(warnings),
-                false => warnings.into_iter().for_each(|it| self.inputs.note(it)),
+            if nodes.contains(node) {
+                report.findings.extend(warnings)
+            } else {
+                warnings
+                    .into_iter()
+                    .for_each(|warning| self.inputs.note(warning))
             }
         }
         if nodes.is_empty() {
@@ -126,13 +129,18 @@ impl Run<'_> {
         drop(planner);
         let push = self.state.push;
         for name in &outside_version {
-            self.state.edit_deployment(name, |it| {
-                if it.halt.as_ref().is_some_and(|halt| halt.push == push) {
-                    it.halted_outside_version = Some(push);
+            self.state.edit_deployment(name, |deployment| {
+                if deployment
+                    .halt
+                    .as_ref()
+                    .is_some_and(|halt| halt.push == push)
+                {
+                    deployment.halted_outside_version = Some(push);
                 }
             });
         }
-        self.state.edit_health(|it| it.failed_changes = records);
+        self.state
+            .edit_health(|health| health.failed_changes = records);
         let world = self.state.scheduled_world(self.inputs.mesh);
         report
             .hints
@@ -193,8 +201,11 @@ impl FailedMachine<'_, '_> {
     fn outcomes(&self) -> Vec<ServiceOutcome> {
         let attempts = self.planner.progress.isolation.attempts.get(self.node);
         let mut due = attempts.cloned().unwrap_or_default();
-        let restricted = self.isolation.into_iter().flat_map(|it| it.services.keys());
-        for name in restricted.chain(self.changes.keys().filter(|it| self.lacks_target(it))) {
+        let restricted = self
+            .isolation
+            .into_iter()
+            .flat_map(|isolation| isolation.services.keys());
+        for name in restricted.chain(self.changes.keys().filter(|name| self.lacks_target(name))) {
             due.entry(name.clone()).or_default();
         }
         due.iter()
@@ -210,8 +221,10 @@ impl FailedMachine<'_, '_> {
             .failed
             .get(self.node)
             .and_then(service_failure);
-        let has_failed = is_pending && failure.is_some_and(|it| it.service == *name);
-        let restricted = self.isolation.and_then(|it| it.services.get(name));
+        let has_failed = is_pending && failure.is_some_and(|failure| failure.service == *name);
+        let restricted = self
+            .isolation
+            .and_then(|isolation| isolation.services.get(name));
         let cause = restricted
             .map(|(_, cause)| cause)
             .or(has_failed.then_some(&Cause::Failed));
@@ -234,7 +247,7 @@ impl FailedMachine<'_, '_> {
                 (Some(_), false) => Arrival::None,
             },
             cause,
-            route_of: route.map(|it| it.service.clone()),
+            route_of: route.map(|route| route.service.clone()),
         })
     }
 
@@ -242,7 +255,8 @@ impl FailedMachine<'_, '_> {
     fn lacks_target(&self, name: &ServiceName) -> bool {
         let is_present = self.world.machine(self.node).holds(name).is_some();
         let change = self.changes.get(name);
-        change.is_some_and(|it| it.has_new_version() || it.target.is_some() != is_present)
+        change
+            .is_some_and(|change| change.has_new_version() || change.target.is_some() != is_present)
     }
 
     pub fn running_push(&self, name: &ServiceName) -> Option<u64> {
@@ -278,13 +292,15 @@ impl FailedMachine<'_, '_> {
         );
         if is_halted(self.world, name) {
             "its rollout is halted".to_owned()
-        } else if let Some(held) = goal.and_then(|it| it.held.as_ref()) {
+        } else if let Some(held) = goal.and_then(|goal| goal.held.as_ref()) {
             Cause::DependsOn(held.leader.clone()).to_string()
-        } else if let Some(provider) = summary.and_then(|it| it.outdated.get(name)?.first()) {
-            format!("{provider} has yet to load its new account")
-        } else if summary
-            .is_some_and(|it| it.waits.contains_key(name) || it.keeps.contains_key(name))
+        } else if let Some(provider) =
+            summary.and_then(|summary| summary.outdated.get(name)?.first())
         {
+            format!("{provider} has yet to load its new account")
+        } else if summary.is_some_and(|summary| {
+            summary.waits.contains_key(name) || summary.keeps.contains_key(name)
+        }) {
             "it waits for another service".to_owned()
         } else {
             "a failure ended the sends to this machine".to_owned()

@@ -37,7 +37,7 @@ impl Planner<'_> {
     pub fn takes_send(&self, node: &NodeName) -> bool {
         let isolation = self.progress.isolation.machines.get(node);
         !self.has_failed(node)
-            || (isolation.is_some_and(|it| it.continues)
+            || (isolation.is_some_and(|isolation| isolation.continues)
                 && !is_uncertain(self.mesh, &self.state.fleet, node)
                 && self.has_unsent_change(node))
     }
@@ -48,12 +48,15 @@ impl Planner<'_> {
         let is_deliverable = |difference: &Difference| match difference {
             Difference::Stayed { .. } => false,
             Difference::Grants { provider, .. } => {
-                isolation.is_none_or(|it| !it.dead_providers.contains(provider))
+                isolation.is_none_or(|isolation| !isolation.dead_providers.contains(provider))
             }
             _ => true,
         };
         let survey = self.state.survey(self.mesh, self.composer);
-        let mut reasons = survey.get(node).into_iter().flat_map(|it| &it.reasons);
+        let mut reasons = survey
+            .get(node)
+            .into_iter()
+            .flat_map(|summary| &summary.reasons);
         reasons.any(|reason| match reason {
             Reason::Differs(all) => all.iter().any(is_deliverable),
             _ => true,
@@ -63,16 +66,20 @@ impl Planner<'_> {
     /// Whether a further send to `node` may replace a closed account.
     pub fn has_locked_out_neighbour(&self, node: &NodeName) -> bool {
         let machine = self.state.fleet.get(node).into_iter();
-        machine.flat_map(|it| it.services()).any(|(name, held)| {
-            self.progress.isolation.may_change(node, name)
-                && has_closed_account(self.world(), name, held)
-        })
+        machine
+            .flat_map(|machine| machine.services())
+            .any(|(name, held)| {
+                self.progress.isolation.may_change(node, name)
+                    && has_closed_account(self.world(), name, held)
+            })
     }
 
     /// Whether a send after the failure of `node` had the service without a restriction.
     pub fn is_delivered_neighbour(&self, node: &NodeName, service: &ServiceName) -> bool {
         let isolation = self.progress.isolation.machines.get(node);
-        isolation.is_some_and(|it| it.has_sent && !it.services.contains_key(service))
+        isolation.is_some_and(|isolation| {
+            isolation.has_sent && !isolation.services.contains_key(service)
+        })
     }
 
     /// New consumers wait for the files that admit them, also if a frozen provider cannot get those.
@@ -82,7 +89,7 @@ impl Planner<'_> {
             services.retain(|name, restriction| {
                 let declared = self.mesh.services.get(name);
                 *restriction != Restriction::Frozen
-                    || declared.is_none_or(|it| it.provides.is_none())
+                    || declared.is_none_or(|service| service.provides.is_none())
             });
         }
         thawed

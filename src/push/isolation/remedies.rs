@@ -16,7 +16,10 @@ impl FailedMachine<'_, '_> {
     /// The failed services whose previous version could not take the current secrets and settings either, and those
     /// that failed before their version ran.
     pub fn failed_outside_version(&self) -> BTreeSet<ServiceName> {
-        let failures = self.isolation.into_iter().flat_map(|it| &it.failures);
+        let failures = self
+            .isolation
+            .into_iter()
+            .flat_map(|isolation| &isolation.failures);
         let outside = failures.filter(|(name, failure)| {
             failure.is_of_setup
                 || failure.step == StepKind::Source
@@ -27,15 +30,18 @@ impl FailedMachine<'_, '_> {
     }
 
     fn is_frozen(&self, name: &ServiceName) -> bool {
-        let restricted = self.isolation.and_then(|it| it.services.get(name));
+        let restricted = self
+            .isolation
+            .and_then(|isolation| isolation.services.get(name));
         matches!(restricted, Some((Restriction::Frozen, _)))
     }
 
     /// New settings such as `persist` freeze a service at once, so no send has tried its previous version with them.
     fn has_untried_rollback(&self, name: &ServiceName) -> bool {
         let change = self.changes.get(name);
-        change.is_some_and(|it| it.has_new_version() && it.restriction() == Restriction::Frozen)
-            && self.state(name) != ServiceState::Down
+        change.is_some_and(|change| {
+            change.has_new_version() && change.restriction() == Restriction::Frozen
+        }) && self.state(name) != ServiceState::Down
     }
 
     /// The push to which a rollback withdraws only the failed version of `name`. A halt has its own hint.
@@ -60,9 +66,15 @@ impl FailedMachine<'_, '_> {
         .ok()?;
         // Followers return to the same push, so it must not precede their versions.
         let services = planner.mesh.services.keys();
-        let followers = services.filter(|other| planner.mesh.leaders(other).any(|it| it == name));
+        let followers =
+            services.filter(|other| planner.mesh.leaders(other).any(|leader| leader == name));
         let push = followers
-            .filter_map(|other| self.catalog.entries(other).iter().rfind(|it| !it.is_undone))
+            .filter_map(|other| {
+                self.catalog
+                    .entries(other)
+                    .iter()
+                    .rfind(|entry| !entry.is_undone)
+            })
             .fold(self.running_push(name)?, |push, entry| {
                 push.max(entry.since)
             });
@@ -72,7 +84,10 @@ impl FailedMachine<'_, '_> {
 
     /// A halted version is not tried again, so it holds its companions for this push only.
     pub fn companion_hints(&self) -> Vec<String> {
-        let restricted = self.isolation.into_iter().flat_map(|it| &it.services);
+        let restricted = self
+            .isolation
+            .into_iter()
+            .flat_map(|isolation| &isolation.services);
         let hints = restricted.filter_map(|(name, (_, cause))| match cause {
             Cause::ChangedWith(other) if is_halted(self.world, other) => Some(format!(
                 "the next push delivers {name}, even while {other} stays halted: if {name} needs the change of {other}, give it `follows = \"{other}\"` first"
@@ -96,9 +111,9 @@ pub(crate) fn rollback_hints(composer: &Composer, world: &World<'_>) -> Vec<Stri
                 node,
             }
             .target(name)
-            .map(|it| it.id);
-            let running = held.and_then(|it| it.get(name));
-            if target == failed.version && running.is_some_and(|it| *it != target) {
+            .map(|version| version.id);
+            let running = held.and_then(|held| held.get(name));
+            if target == failed.version && running.is_some_and(|running| *running != target) {
                 targets.entry(name).or_default().insert(failed.rollback_to);
             }
         }

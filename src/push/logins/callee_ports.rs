@@ -25,32 +25,40 @@ pub(super) fn explain(
     outcomes: &Outcomes,
     may_contact: impl Fn(&NodeName) -> bool,
 ) -> Explanations {
-    let mut explanations = Explanations::from_iter(
-        outcomes
-            .iter()
-            .filter_map(|(id, outcome)| Some((id.clone(), Explanation::of(mesh, id, outcome)?))),
-    );
-    let calls = Vec::from_iter(explanations.iter_mut().filter_map(|(id, found)| {
-        let callee = mesh.services.get(&id.provider)?;
-        let endpoint = outcomes.get(id)?.endpoint.as_ref()?;
-        let is_cut_off = matches!(
-            found.kind,
-            LoginErrorKind::NoListener | LoginErrorKind::Blocked
-        );
-        // Any other `host` may forward the calls to another port.
-        let mut machines = callee.nodes.iter().filter_map(|node| mesh.nodes.get(node));
-        let is_direct =
-            is_loopback(&endpoint.host) || machines.any(|node| node.host() == endpoint.host);
-        (is_cut_off && is_direct && callee.traits().is_callee).then_some((callee, endpoint, found))
-    }));
-    let nodes = BTreeSet::from_iter(calls.iter().flat_map(|(callee, ..)| &callee.nodes));
-    let nodes = nodes.into_iter().filter(|node| may_contact(node));
-    let targets = Vec::from_iter(nodes.filter_map(|node| {
-        Some(Target {
-            mesh: mesh.name.clone(),
-            node: Arc::new(mesh.nodes.get(node)?.clone()),
+    let mut explanations: Explanations = outcomes
+        .iter()
+        .filter_map(|(id, outcome)| Some((id.clone(), Explanation::of(mesh, id, outcome)?)))
+        .collect();
+    let calls: Vec<_> = explanations
+        .iter_mut()
+        .filter_map(|(id, found)| {
+            let callee = mesh.services.get(&id.provider)?;
+            let endpoint = outcomes.get(id)?.endpoint.as_ref()?;
+            let is_cut_off = matches!(
+                found.kind,
+                LoginErrorKind::NoListener | LoginErrorKind::Blocked
+            );
+            // Any other `host` may forward the calls to another port.
+            let mut machines = callee.nodes.iter().filter_map(|node| mesh.nodes.get(node));
+            let is_direct =
+                is_loopback(&endpoint.host) || machines.any(|node| node.host() == endpoint.host);
+            (is_cut_off && is_direct && callee.traits().is_callee)
+                .then_some((callee, endpoint, found))
         })
-    }));
+        .collect();
+    let nodes: BTreeSet<_> = calls
+        .iter()
+        .flat_map(|(callee, ..)| &callee.nodes)
+        .collect();
+    let nodes = nodes.into_iter().filter(|node| may_contact(node));
+    let targets: Vec<_> = nodes
+        .filter_map(|node| {
+            Some(Target {
+                mesh: mesh.name.clone(),
+                node: Arc::new(mesh.nodes.get(node)?.clone()),
+            })
+        })
+        .collect();
     if targets.is_empty() {
         return explanations;
     }
@@ -58,7 +66,9 @@ pub(super) fn explain(
     for (callee, endpoint, found) in calls {
         let answers = callee.nodes.iter().filter_map(|node| ports.get(node));
         let listeners = answers.flatten().flat_map(|ports| &ports.listeners);
-        let own = Vec::from_iter(listeners.filter(|it| it.belongs_to(mesh, callee)));
+        let own: Vec<_> = listeners
+            .filter(|listener| listener.belongs_to(mesh, callee))
+            .collect();
         if let Some(remedy) = remedy(callee, endpoint, &own) {
             found.finding.remedy = Some(remedy);
         }
@@ -68,21 +78,25 @@ pub(super) fn explain(
 
 /// `None` if the callee has no listener or the right one, since the cause is then elsewhere.
 fn remedy(callee: &Service, endpoint: &Endpoint, listeners: &[&Listener]) -> Option<String> {
-    let is_right = |it: &&Listener| {
-        it.port == endpoint.port
-            && (it.exposure != Exposure::Loopback || is_loopback(&endpoint.host))
+    let is_right = |listener: &&Listener| {
+        listener.port == endpoint.port
+            && (listener.exposure != Exposure::Loopback || is_loopback(&endpoint.host))
     };
     if listeners.is_empty() || listeners.iter().any(is_right) {
         return None;
     }
     let ports = listeners
         .iter()
-        .map(|it| (it.port, it.exposure == Exposure::Loopback));
-    let ports = BTreeSet::from_iter(ports)
+        .map(|listener| (listener.port, listener.exposure == Exposure::Loopback));
+    let ports = ports
+        .collect::<BTreeSet<_>>()
         .into_iter()
-        .map(|(port, is_local)| match is_local {
-            true => format!("port {port} of the loopback address"),
-            false => format!("port {port}"),
+        .map(|(port, is_local)| {
+            if is_local {
+                format!("port {port} of the loopback address")
+            } else {
+                format!("port {port}")
+            }
         });
     Some(format!(
         "{} listens on {}, so correct its `provides`, or make it listen on {}",

@@ -32,10 +32,12 @@ pub(super) fn connect(machines: &dyn Machines, mesh: &Mesh, calls: Calls) -> Out
         endpoints.insert((endpoint.host.clone(), endpoint.port));
     }
     let nodes = destinations.keys().filter_map(|node| mesh.nodes.get(node));
-    let clients = Vec::from_iter(nodes.map(|node| Target {
-        mesh: mesh.name.clone(),
-        node: Arc::new(node.clone()),
-    }));
+    let clients: Vec<_> = nodes
+        .map(|node| Target {
+            mesh: mesh.name.clone(),
+            node: Arc::new(node.clone()),
+        })
+        .collect();
     let results = connections::connect(machines, &Secrets::default(), &clients, &destinations);
     let outcome = |(id, endpoint): (BindingId, Endpoint)| {
         let result = match results.get(&id.node) {
@@ -113,11 +115,11 @@ impl Run<'_> {
                     && waited < callee.limits.check;
                 Some((id.clone(), outcome.endpoint.clone()?)).filter(|_| is_due)
             });
-            let retries = Calls::from_iter(retries);
+            let retries: Calls = retries.collect();
             if retries.is_empty() {
                 return;
             }
-            let callees = BTreeSet::from_iter(retries.keys().map(|id| id.provider.clone()));
+            let callees: BTreeSet<_> = retries.keys().map(|id| id.provider.clone()).collect();
             machines.sleep(RETRY_PAUSE);
             let start = Instant::now();
             for (id, outcome) in connect(machines, mesh, retries) {

@@ -46,7 +46,7 @@ impl Planner<'_> {
         let due = self.progress.logins.custom.iter();
         let due = due.filter(|id| self.is_reachable(&id.node));
         let with_endpoint = |id: &BindingId| Some((id.clone(), self.mesh.endpoint(&id.provider)?));
-        let bindings = Calls::from_iter(due.filter_map(with_endpoint));
+        let bindings: Calls = due.filter_map(with_endpoint).collect();
         (!bindings.is_empty() && !self.gate.is_shut()).then_some(TestAddresses(bindings))
     }
 }

@@ -91,7 +91,13 @@ impl Route<'_> {
         let is_opened = self.provider.setup.listener.is_some();
         let provides = self.provider.provides.as_ref();
         let has_tls = provides.is_some_and(|provides| provides.tls);
-        let servers = Vec::from_iter(self.provider.nodes.iter().map(NodeName::as_str)).join(" ");
+        let servers = self
+            .provider
+            .nodes
+            .iter()
+            .map(NodeName::as_str)
+            .collect::<Vec<_>>()
+            .join(" ");
         Some(match kind {
             LoginErrorKind::Unresolved => {
                 format!("set `host` in `provides` of {name} to an address that {node} knows")

@@ -56,9 +56,10 @@ impl Planner<'_> {
         step.undeployed_callees
             .extend(due.iter().filter_map(|id| undeployed_warning(world, id)));
         for subject in due.iter().filter_map(|id| Subject::held(world, id)) {
-            match self.has_passed_trial(&subject) {
-                true => _ = step.passed.insert(subject.id),
-                false => step.held.push(subject),
+            if self.has_passed_trial(&subject) {
+                _ = step.passed.insert(subject.id)
+            } else {
+                step.held.push(subject)
             }
         }
         let undelivered = self.progress.logins.sent.values().filter(|sent| {
@@ -89,7 +90,7 @@ impl Planner<'_> {
     /// Also adds the machines whose send has failed. `--all` takes one machine for each account.
     fn add_named(&self, world: &World<'_>, due: &mut BTreeSet<BindingId>) {
         let account = |id: &BindingId| (id.provider.clone(), id.consumer.clone());
-        let mut accounts = BTreeSet::from_iter(due.iter().map(account));
+        let mut accounts: BTreeSet<_> = due.iter().map(account).collect();
         for node in self
             .mesh
             .nodes
@@ -139,7 +140,7 @@ impl Step for TestLogins {
         }
         explain_failed_sends(run, &self.undelivered)?;
         let (mut settled, mut refused) = (self.obsolete, BTreeMap::new());
-        let required = BTreeSet::from_iter(self.held.iter().map(|held| held.id.clone()));
+        let required: BTreeSet<_> = self.held.iter().map(|held| held.id.clone()).collect();
         self.held.append(&mut self.retests.selected);
         let mut outcomes = run.log_in(&self.held)?;
         let uncovered = self.retests.uncovered(&outcomes);
@@ -222,9 +223,10 @@ fn announce(run: &Run<'_>, passed: &BTreeSet<BindingId>, retests: &Retests) {
             [node] => node.to_string(),
             _ => format!("{} machines", nodes.len()),
         };
-        let text = match run.inputs.mesh.is_callee(provider) {
-            true => format!("connected to {provider} for {consumer} from {place}"),
-            false => format!("logged in to {provider} as {consumer} from {place}"),
+        let text = if run.inputs.mesh.is_callee(provider) {
+            format!("connected to {provider} for {consumer} from {place}")
+        } else {
+            format!("logged in to {provider} as {consumer} from {place}")
         };
         run.inputs.note(FindingKind::Login.note(text).of(consumer));
     }
@@ -243,7 +245,7 @@ fn settle(run: &mut Run<'_>, settled: &BTreeSet<BindingId>) {
             && !(run.progress.failed.contains_key(&id.node) && is_unhealthy(run, id))
     });
     let instance = |id: &BindingId| (id.node.clone(), id.consumer.clone());
-    let mut faulty = BTreeSet::from_iter(left.iter().map(instance));
+    let mut faulty: BTreeSet<_> = left.iter().map(instance).collect();
     faulty.extend(run.progress.health.unhealthy().cloned());
     for id in ended {
         if is_unhealthy(run, &id) && !faulty.contains(&instance(&id)) {
@@ -264,7 +266,7 @@ fn record_refusals(
 ) -> Result<(), StoreError> {
     let mut findings = HealthFailures::new();
     // A machine's report has only one failure.
-    let mut reported = BTreeSet::from_iter(run.progress.failed.keys().cloned());
+    let mut reported: BTreeSet<_> = run.progress.failed.keys().cloned().collect();
     reported.extend(
         run.progress
             .health

@@ -228,7 +228,7 @@ pub(in crate::push) struct TryBindings {
 impl Step for TryBindings {
     fn key(&self) -> StepKey {
         let subjects = self.new.iter().chain(&self.postponed);
-        StepKey::repeatable(Vec::from_iter(subjects.map(|subject| &subject.id)))
+        StepKey::repeatable(subjects.map(|subject| &subject.id).collect::<Vec<_>>())
     }
 
     fn describe(&self) -> Description<'_> {

@@ -70,25 +70,32 @@ impl Run<'_> {
         let updates = sends
             .iter()
             .flat_map(|send| ProviderUpdate::all(mesh, send));
-        let mut updates = Vec::from_iter(updates);
-        let wanted = BTreeSet::from_iter(updates.iter().flat_map(|it| it.replaced_contents()));
-        let stored = match wanted.is_empty() {
-            true => Contents::new(),
+        let mut updates: Vec<_> = updates.collect();
+        let wanted: BTreeSet<_> = updates
+            .iter()
+            .flat_map(|update| update.replaced_contents())
+            .collect();
+        let stored = if wanted.is_empty() {
+            Contents::new()
+        } else {
             // An unreadable script counts as changed, which only costs a test.
-            false => self.state.contents(&wanted).unwrap_or_default(),
+            self.state.contents(&wanted).unwrap_or_default()
         };
         updates.retain(|update| update.is_declared_change(&stored));
         if updates.is_empty() {
             return;
         }
         let world = self.state.world(mesh);
-        for warning in updates.iter().flat_map(|it| it.exclusions(&world, &stored)) {
+        for warning in updates
+            .iter()
+            .flat_map(|update| update.exclusions(&world, &stored))
+        {
             inputs.note_once(warning);
         }
-        let names = BTreeSet::from_iter(updates.iter().map(|update| &update.service.name));
+        let names: BTreeSet<_> = updates.iter().map(|update| &update.service.name).collect();
         let held = mesh.nodes.keys().flat_map(|node| held_on(&world, node));
         let due = held.filter(|id| names.contains(&id.provider) && is_testable(mesh, id));
-        let changed = BTreeSet::from_iter(due.map(|id| id.provider));
+        let changed: BTreeSet<_> = due.map(|id| id.provider).collect();
         drop(world);
         self.state
             .edit_health(|records| records.changed_providers.extend(changed));

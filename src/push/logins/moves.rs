@@ -60,7 +60,7 @@ impl Planner<'_> {
         due.retain(|id| {
             !tested.contains_key(id) && self.is_available(&id.node) && is_testable(self.mesh, id)
         });
-        let subjects = Vec::from_iter(due.iter().filter_map(|id| after_move(world, id)));
+        let subjects: Vec<_> = due.iter().filter_map(|id| after_move(world, id)).collect();
         (self.tests_health && !subjects.is_empty()).then_some(TestConnections(subjects))
     }
 
@@ -74,7 +74,7 @@ impl Planner<'_> {
 
 impl Step for TestConnections {
     fn key(&self) -> StepKey {
-        StepKey::once(Vec::from_iter(self.0.iter().map(|subject| &subject.id)))
+        StepKey::once(self.0.iter().map(|subject| &subject.id).collect::<Vec<_>>())
     }
 
     fn describe(&self) -> Description<'_> {

@@ -19,8 +19,11 @@ pub(crate) fn probe_logins(
     read: impl FnOnce(&BTreeSet<Digest>) -> Contents,
 ) -> Vec<Finding> {
     let held = nodes.iter().flat_map(|node| held_on(world, node));
-    let testable = Vec::from_iter(held.filter(|id| is_testable(world.mesh, id)));
-    let mut subjects = Vec::from_iter(testable.iter().filter_map(|id| Subject::held(world, id)));
+    let testable: Vec<_> = held.filter(|id| is_testable(world.mesh, id)).collect();
+    let mut subjects: Vec<_> = testable
+        .iter()
+        .filter_map(|id| Subject::held(world, id))
+        .collect();
     for subject in &mut subjects {
         subject.tests_writes = subject
             .bound

@@ -28,7 +28,10 @@ impl<'a> ProviderUpdate<'a> {
     pub fn all(mesh: &'a Mesh, send: &'a Send) -> Vec<Self> {
         let services = send.bundle.manifest.services.iter();
         let updates = services.filter_map(|(name, new)| {
-            let service = mesh.services.get(name).filter(|it| it.provides.is_some())?;
+            let service = mesh
+                .services
+                .get(name)
+                .filter(|service| service.provides.is_some())?;
             let old = send.base.as_ref()?.services.get(name)?;
             (old != new).then(|| Self { service, old, new })
         });
@@ -40,7 +43,9 @@ impl<'a> ProviderUpdate<'a> {
         let checks = self.checks().map(|(path, _)| path);
         let paths = checks.chain([self.setup_path(), self.clients_path()]);
         let replaced = paths.filter(|path| self.differs(path));
-        replaced.filter_map(|it| digest(self.old, &it)).collect()
+        replaced
+            .filter_map(|path| digest(self.old, &path))
+            .collect()
     }
 
     /// Whether the provider's files, commands, packages or `listen` change. Upgrades of grid and new consumers rewrite
@@ -70,7 +75,7 @@ impl<'a> ProviderUpdate<'a> {
             let address: IpAddr = node.host().parse().ok()?;
             let services = world.services_on(&node.name);
             let consumers = services.filter(|service| service.consumes.contains_key(name));
-            let consumers = BTreeSet::from_iter(consumers.map(|it| it.name.as_str()));
+            let consumers: BTreeSet<_> = consumers.map(|consumer| consumer.name.as_str()).collect();
             let is_excluded = old.lines().any(|line| admits(line, address))
                 && !networks.iter().any(|network| admits(network, address));
             (is_excluded && !consumers.is_empty()).then(|| {
@@ -95,7 +100,7 @@ impl<'a> ProviderUpdate<'a> {
         });
         let clients = self.clients_path();
         let files = parts.own.into_values().chain(commands);
-        files.filter(|it| it.path.as_str() != clients).collect()
+        files.filter(|file| file.path.as_str() != clients).collect()
     }
 
     /// The declared `test` and `check`, each with the path of its script.
@@ -111,7 +116,7 @@ impl<'a> ProviderUpdate<'a> {
             .setup
             .listener
             .as_ref()
-            .map_or(&[], |it| &it.networks)
+            .map_or(&[], |listener| &listener.networks)
     }
 
     fn setup_path(&self) -> String {
@@ -143,7 +148,7 @@ fn digest(service: &ServiceManifest, path: &str) -> Option<Digest> {
 fn is_script_of(setup: &Setup, script: &str) -> bool {
     let mut lines = script.lines();
     let packages = lines.find_map(|line| line.strip_prefix("install_packages "));
-    let calls = Vec::from_iter(script.split("\n(exec ").skip(1));
+    let calls: Vec<_> = script.split("\n(exec ").skip(1).collect();
     let mut pairs = calls.iter().zip(&setup.commands);
     packages.unwrap_or_default() == setup.packages.join(" ")
         && calls.len() == setup.commands.len()

@@ -57,7 +57,9 @@ impl Planner<'_> {
                     && (self.is_retry() || self.has_failed(node) || scope.covers(node, Some(*name)))
             };
             let provider = self.mesh.services.get(*name);
-            provider.is_none_or(|it| it.nodes.is_empty() || it.nodes.iter().any(is_due_on))
+            provider.is_none_or(|provider| {
+                provider.nodes.is_empty() || provider.nodes.iter().any(is_due_on)
+            })
         });
         due.cloned().collect()
     }
@@ -103,16 +105,17 @@ impl Retests {
         });
         records
             .changed_providers
-            .retain(|it| !self.providers.contains(it));
+            .retain(|provider| !self.providers.contains(provider));
         let skipped = &mut records.skipped_retests;
-        skipped.retain(|it| !self.providers.contains(&it.0) && !self.resumed.contains(it));
+        skipped
+            .retain(|retest| !self.providers.contains(&retest.0) && !self.resumed.contains(retest));
         skipped.extend(self.skipped.keys().cloned());
         skipped.extend(untested.map(|(id, _)| machine(id)));
     }
 
     fn select(&mut self, tested: &BTreeSet<&BindingId>) {
-        let mut machines = BTreeSet::from_iter(tested.iter().map(|id| machine(id)));
-        let mut accounts = BTreeSet::from_iter(tested.iter().map(|id| account(id)));
+        let mut machines: BTreeSet<_> = tested.iter().map(|id| machine(id)).collect();
+        let mut accounts: BTreeSet<_> = tested.iter().map(|id| account(id)).collect();
         // The logins that cover both a new machine and a new account go first.
         for wanted in [2, 1] {
             let useful = self.covered.extract_if(.., |subject| {

@@ -50,13 +50,19 @@ impl StrangerLogins {
 
     /// A warning for each server that has admitted its login.
     pub fn run(&self, machines: &dyn Machines, mesh: &Mesh) -> Vec<Finding> {
-        let logins = self.0.iter().map(|it| (&it.id, Ok(it.login.clone())));
+        let logins = self
+            .0
+            .iter()
+            .map(|server| (&server.id, Ok(server.login.clone())));
         let mut admitted = attempt(machines, mesh, logins.collect());
         admitted.retain(|_, outcome| match &outcome.result {
             Ok(()) => true,
             Err(error) => error.kind == LoginErrorKind::ReadOnly,
         });
-        let open = self.0.iter().filter(|it| admitted.contains_key(&it.id));
+        let open = self
+            .0
+            .iter()
+            .filter(|server| admitted.contains_key(&server.id));
         open.map(|Server { id, login, remedy }| {
             let text = format!("admits every local user as `{}`", login.username);
             let found = FindingKind::Access.warning(text).on(&id.node);

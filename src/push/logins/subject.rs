@@ -79,10 +79,11 @@ pub(super) fn is_testable(mesh: &Mesh, id: &BindingId) -> bool {
     let provides = mesh
         .services
         .get(&id.provider)
-        .and_then(|it| it.provides.as_ref());
+        .and_then(|service| service.provides.as_ref());
     let way = mesh.nodes.get(&id.node).zip(mesh.endpoint(&id.provider));
-    provides.is_some_and(|it| {
-        Protocol::of_kind(it.provider.name()).is_some() || it.provider.traits().is_callee
+    provides.is_some_and(|provides| {
+        Protocol::of_kind(provides.provider.name()).is_some()
+            || provides.provider.traits().is_callee
     }) && way.is_some_and(|(node, endpoint)| can_connect(node, &endpoint.host))
         && !mesh.skips_login_test(&id.consumer, &id.provider)
 }
@@ -170,7 +171,7 @@ impl Subject {
             world
                 .machine(node)
                 .holds(provider)
-                .is_some_and(|it| it.is_callee())
+                .is_some_and(|held| held.is_callee())
         })
     }
 
@@ -316,7 +317,7 @@ pub(super) fn attempt(
     let results = machines
         .log_in(sessions.into_values().collect())
         .into_iter();
-    let mut results = BTreeMap::from_iter(results.map(|(node, all)| (node, all.into_iter())));
+    let mut results: BTreeMap<_, _> = results.map(|(node, all)| (node, all.into_iter())).collect();
     let outcome = |(id, login): (&BindingId, LoginResult<Login>)| {
         let endpoint = login.as_ref().ok().map(|login| Endpoint {
             host: login.host.clone(),
@@ -348,9 +349,10 @@ impl Run<'_> {
             return Ok(Outcomes::new());
         }
         let wanted = stored_values(subjects);
-        let stored = match wanted.is_empty() {
-            true => Contents::new(),
-            false => self.state.contents(&wanted)?,
+        let stored = if wanted.is_empty() {
+            Contents::new()
+        } else {
+            self.state.contents(&wanted)?
         };
         self.state.before_contact()?;
         let mut outcomes = log_in(

@@ -40,13 +40,13 @@ pub fn pending_lockouts(
 pub(crate) fn lockout_faults(world: &World<'_>, today: Date) -> Vec<Finding> {
     let mut faults = Vec::new();
     let services = world.mesh.services.values();
-    for service in services.filter(|it| !has_revoked_account(world, it)) {
+    for service in services.filter(|service| !has_revoked_account(world, service)) {
         let name = &service.name;
-        for node in reachable(world, service, today).filter(|it| !world.is_uncertain(it)) {
+        for node in reachable(world, service, today).filter(|node| !world.is_uncertain(node)) {
             let held = world.machine(node).holds_composed(name);
             for (provider, bound) in held.into_iter().flat_map(|held| &held.bindings) {
                 let provision = world.provisions.get(provider, name);
-                if provision.is_none_or(|it| it.is_live(bound.generation)) {
+                if provision.is_none_or(|provision| provision.is_live(bound.generation)) {
                     continue;
                 }
                 let id = ProvisionId {

@@ -17,9 +17,10 @@ fn wait_of(world: &World<'_>, job: &JobBinding) -> Option<Finding> {
         .runs
         .values()
         .map(|process| format!("{consumer}.{process}"));
-    let user = match job.runs.is_empty() {
-        true => format!("a scheduled run of {consumer} on {node} may still use it"),
-        false => format!("the run of {} on {node} still uses it", list(names)),
+    let user = if job.runs.is_empty() {
+        format!("a scheduled run of {consumer} on {node} may still use it")
+    } else {
+        format!("the run of {} on {node} still uses it", list(names))
     };
     let found =
         FindingKind::Process.warning(format!("the old account on {provider} stays open: {user}"));

@@ -249,7 +249,7 @@ fn add_machines(report: &Report, problems: &mut Vec<OpenProblem>) {
         }
     }
     let behind = report.behind.keys().chain(&report.out_of_rounds);
-    for node in std::collections::BTreeSet::from_iter(behind) {
+    for node in behind.collect::<std::collections::BTreeSet<_>>() {
         add(ProblemKind::Behind, node, "is behind");
     }
 }
@@ -271,9 +271,10 @@ fn add_rollouts(report: &Report, problems: &mut Vec<OpenProblem>) {
         } else if !rollout.unsoaked.is_empty() {
             add(ProblemKind::Unfinished, "has yet to pass its soak");
         } else {
-            let predicate = match rollout.has_waves {
-                true => "awaits its wave",
-                false => "does not have its declared version yet",
+            let predicate = if rollout.has_waves {
+                "awaits its wave"
+            } else {
+                "does not have its declared version yet"
             };
             let awaits =
                 |node| OpenProblem::of_service(ProblemKind::Unfinished, node, name, predicate);

@@ -125,8 +125,8 @@ impl RolloutStatus {
     }
 
     fn end_rollback(&mut self, ended: Option<EndedRollback>) {
-        self.ends_rollback_to = ended.map(|it| it.to);
-        self.declares_rollback_target = ended.is_some_and(|it| it.is_target_declared);
+        self.ends_rollback_to = ended.map(|ended| ended.to);
+        self.declares_rollback_target = ended.is_some_and(|ended| ended.is_target_declared);
     }
 
     fn is_notable(&self) -> bool {
@@ -173,10 +173,13 @@ pub(crate) fn number_rollbacks<E>(
     statuses: &mut BTreeMap<ServiceName, RolloutStatus>,
     catalog: impl FnOnce() -> Result<Catalog, E>,
 ) -> Result<(), E> {
-    let pushes = Vec::from_iter(statuses.iter_mut().filter_map(|(name, status)| {
-        let push = status.rolled_back_to.as_mut();
-        Some((name, push.or(status.ends_rollback_to.as_mut())?))
-    }));
+    let pushes: Vec<_> = statuses
+        .iter_mut()
+        .filter_map(|(name, status)| {
+            let push = status.rolled_back_to.as_mut();
+            Some((name, push.or(status.ends_rollback_to.as_mut())?))
+        })
+        .collect();
     if !pushes.is_empty() {
         let catalog = catalog()?;
         for (name, push) in pushes {

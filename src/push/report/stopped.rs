@@ -25,7 +25,9 @@ impl<'a> StoppedProcess<'a> {
                 let mut found = Self::of(world, service, process);
                 let definition = declared.application.run.get(process);
                 // Only one machine has the unit of such a daemon.
-                if definition.is_some_and(|it| it.is_single) && found.is_known_somewhere() {
+                if definition.is_some_and(|definition| definition.is_single)
+                    && found.is_known_somewhere()
+                {
                     found.unknown_on.clear();
                 }
                 all.push(found);

@@ -124,10 +124,11 @@ impl Rollouts<'_, '_> {
         let previous = match self.state.deployments.services.get(name) {
             Some(stored) => Some(stored.clone()),
             None => {
-                let entry = match has_policy {
+                let entry = if has_policy {
                     // The service just got its policy, so its machines run the catalog's current version.
-                    true => catalog.current(name).filter(|entry| entry.is_everywhere),
-                    false => catalog.last_running(name, goal.declared.id),
+                    catalog.current(name).filter(|entry| entry.is_everywhere)
+                } else {
+                    catalog.last_running(name, goal.declared.id)
                 };
                 Catalog::versions(self.state.store, entry)?
                     .pop_first()

@@ -20,7 +20,7 @@ pub(in crate::push) fn start_migrations(
     let due = stored.filter(|(name, stored)| {
         stored.migrates_on.is_some() || inputs.deploy.data.migrated.contains(*name)
     });
-    for name in Vec::from_iter(due.map(|(name, _)| name.clone())) {
+    for name in due.map(|(name, _)| name.clone()).collect::<Vec<_>>() {
         if inputs.deploy.data.migrated.contains(&name) {
             state.edit_deployment(&name, |deployment| deployment.halt = None);
         }
@@ -133,12 +133,13 @@ pub(in crate::push) fn note_skipped_migrations(inputs: &Inputs<'_>, state: &Stat
 /// Names each migration that has run for a version which no machine runs. A send with an unknown result may have started it.
 pub(crate) fn migrations_ahead(world: &World<'_>, severity: Severity) -> Vec<Finding> {
     let deployments = world.deployments.services.iter();
-    let migrated = deployments.filter(|(_, it)| it.is_migrated && it.is_on_trial());
+    let migrated =
+        deployments.filter(|(_, deployment)| deployment.is_migrated && deployment.is_on_trial());
     let findings = migrated.filter_map(|(name, stored)| {
         let (service, target) = (world.mesh.services.get(name)?, stored.versions.get(&stored.target)?);
         let machines = service.nodes.iter().map(|node| world.machine(node));
         let may_run = machines.flat_map(Machine::possible_composed).any(|(other, held)| {
-            other == name && identify(stored, name, held).is_some_and(|it| it.version.id == target.id)
+            other == name && identify(stored, name, held).is_some_and(|identified| identified.version.id == target.id)
         });
         if target.definition.migrate.is_none() || may_run {
             return None;

@@ -71,28 +71,34 @@ impl RolloutProgress {
     /// The machines whose restart in a wave has succeeded.
     pub fn waved(&self, name: &ServiceName) -> &BTreeSet<NodeName> {
         static NONE: BTreeSet<NodeName> = BTreeSet::new();
-        self.services.get(name).map_or(&NONE, |it| &it.waved)
+        self.services
+            .get(name)
+            .map_or(&NONE, |progress| &progress.waved)
     }
 
     /// Whether `node` has passed a health test since its last restart.
     pub fn is_tested(&self, name: &ServiceName, node: &NodeName) -> bool {
         self.services
             .get(name)
-            .is_some_and(|it| it.tested.contains(node))
+            .is_some_and(|progress| progress.tested.contains(node))
     }
 
     pub fn has_failed_restart(&self, name: &ServiceName) -> bool {
-        self.restarts.get(name).is_some_and(|it| it.has_failed)
+        self.restarts
+            .get(name)
+            .is_some_and(|restarts| restarts.has_failed)
     }
 
     pub fn verified_count(&self, name: &ServiceName) -> usize {
-        self.services.get(name).map_or(0, |it| it.verified)
+        self.services
+            .get(name)
+            .map_or(0, |progress| progress.verified)
     }
 
     pub fn has_failed_repair(&self, name: &ServiceName) -> bool {
         self.services
             .get(name)
-            .is_some_and(|it| it.has_failed_repair)
+            .is_some_and(|progress| progress.has_failed_repair)
     }
 
     /// The rollbacks that this push ended.

@@ -213,24 +213,29 @@ impl RollbackBatch<'_> {
                 .and_then(|machine| machine.holds(name));
             held.is_some() || service.nodes.contains(&node.name)
         });
-        let targets = Vec::from_iter(holders.map(|node| Target {
-            mesh: self.mesh.name.clone(),
-            node: Arc::new(node.clone()),
-        }));
+        let targets: Vec<_> = holders
+            .map(|node| Target {
+                mesh: self.mesh.name.clone(),
+                node: Arc::new(node.clone()),
+            })
+            .collect();
         if targets.iter().any(|target| target.node.hold.is_some()) {
             return None;
         }
         let gate = Gate::default();
-        let queries = Vec::from_iter(targets.iter().map(|target| Delivery {
-            target,
-            service: name,
-            id,
-            source: self.mesh.image_source(name),
-            holders: &[],
-            store: state.id,
-            takes_over: false,
-            gate: &gate,
-        }));
+        let queries: Vec<_> = targets
+            .iter()
+            .map(|target| Delivery {
+                target,
+                service: name,
+                id,
+                source: self.mesh.image_source(name),
+                holders: &[],
+                store: state.id,
+                takes_over: false,
+                gate: &gate,
+            })
+            .collect();
         self.store.idle();
         self.engines.as_ref()?.is_lost(&queries).then_some(id)
     }
@@ -288,13 +293,16 @@ impl RollbackBatch<'_> {
         });
         let mut versions = [id, declared.id]
             .into_iter()
-            .filter_map(|it| next.versions.get(&it));
+            .filter_map(|id| next.versions.get(&id));
         if versions.any(|version| !secrets_read_by(self.mesh, version).is_empty()) {
             self.notes.push(self.secrets_note(name, entry));
         }
         let target = next.versions.get(&id);
-        let application = target.and_then(|it| it.definition.application.as_ref());
-        for mount in application.iter().flat_map(|it| it.mounts()) {
+        let application = target.and_then(|version| version.definition.application.as_ref());
+        for mount in application
+            .iter()
+            .flat_map(|application| application.mounts())
+        {
             if mount.is_replaced_by(service) {
                 self.notes.push(format!(
                     "the rollback of {name} omits its mount of {} at {}, because `persist` covers that path",
@@ -313,8 +321,8 @@ impl RollbackBatch<'_> {
     fn secrets_note(&self, name: &ServiceName, target: &CatalogEntry) -> String {
         let stored = self.state.deployments.services.get(name);
         let last = stored
-            .map(|it| it.target)
-            .or(self.catalog.current(name).map(|it| it.id));
+            .map(|stored| stored.target)
+            .or(self.catalog.current(name).map(|entry| entry.id));
         let withdrawn = match last.and_then(|id| self.catalog.number(name, id, stored)) {
             _ if last == Some(target.id) => "no delivered version".to_owned(),
             Some(push) => format!("the version of push {push}"),

@@ -76,13 +76,14 @@ impl Planner<'_> {
             }
             let restarts = self.progress.rollout.restarts.get(&name);
             let has_failed = self.progress.rollout.has_failed_restart(&name);
-            let restarted = restarts.into_iter().flat_map(|it| &it.nodes);
+            let restarted = restarts.into_iter().flat_map(|restarts| &restarts.nodes);
             let done = restarted
                 .filter(|node| !pending.nodes.contains(*node))
                 .count();
-            let size = match is_halted || has_failed || version_wave.is_some() {
-                true => 0,
-                false => self.wave_size(&name, done),
+            let size = if is_halted || has_failed || version_wave.is_some() {
+                0
+            } else {
+                self.wave_size(&name, done)
             };
             // An unsettled machine may be restarting, so it takes up a place in the wave.
             nodes.sort_by_key(|node| {

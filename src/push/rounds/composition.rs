@@ -26,16 +26,17 @@ impl Planner<'_> {
         let nodes = pending
             .iter()
             .filter(|node| !batch.deferred.contains_key(*node) && self.takes_send(node));
-        for node in Vec::from_iter(nodes) {
+        for node in nodes.collect::<Vec<_>>() {
             self.add_send(world, node, &mut batch);
         }
         for mut send in std::mem::take(&mut batch.sends) {
             // `--max-failures` must not leave the neighbours of a failed service on closed accounts.
             send.is_awaited = self.provides_any(send.node(), &batch.awaited)
                 || (self.has_failed(send.node()) && send.closes_account());
-            match self.gate.admits(send.is_awaited) {
-                true => batch.sends.push(send),
-                false => batch.omitted.push((send.node().clone(), Omission::Skipped)),
+            if self.gate.admits(send.is_awaited) {
+                batch.sends.push(send)
+            } else {
+                batch.omitted.push((send.node().clone(), Omission::Skipped))
             }
         }
         let mut gates = self.gates();
@@ -77,11 +78,10 @@ impl Planner<'_> {
     /// cannot wait, so it goes without the wave's change.
     fn defer_wave(&self, name: &ServiceName, batch: &mut Batch) -> bool {
         let schedule = self.state.schedule();
-        let wave = Vec::from_iter(
-            batch
-                .sends
-                .extract_if(.., |send| schedule.has_wave(name, send.node())),
-        );
+        let wave: Vec<_> = batch
+            .sends
+            .extract_if(.., |send| schedule.has_wave(name, send.node()))
+            .collect();
         for send in &wave {
             batch
                 .deferred

@@ -72,7 +72,7 @@ impl Planner<'_> {
         });
         let mut batches = Vec::new();
         for (index, wave) in middle.iter().enumerate() {
-            let sends = Vec::from_iter(sends.by_ref().take(wave.len()));
+            let sends: Vec<_> = sends.by_ref().take(wave.len()).collect();
             let first_unbuilt = if index == 0 { 1 } else { index + WAVES_AHEAD };
             let ahead = waves
                 .iter()
@@ -111,9 +111,12 @@ impl Planner<'_> {
 
     /// Whether the sends need no account and no inspection, and another machine serves during all of their drains.
     fn needs_no_other_step(&self, batch: &Batch) -> bool {
-        let nodes = BTreeSet::from_iter(batch.sends.iter().map(|send| send.node().clone()));
-        let drained =
-            BTreeSet::from_iter(batch.sends.iter().flat_map(|send| send.tasks.drains.keys()));
+        let nodes: BTreeSet<_> = batch.sends.iter().map(|send| send.node().clone()).collect();
+        let drained: BTreeSet<_> = batch
+            .sends
+            .iter()
+            .flat_map(|send| send.tasks.drains.keys())
+            .collect();
         provision::wanted_by(self.mesh, &self.state.provisions, &nodes).is_empty()
             && self.data_steps_before(batch).is_empty()
             && drained
@@ -124,7 +127,7 @@ impl Planner<'_> {
     /// Whether the acknowledgements of `sends` leave their machines current, and all others as they are.
     fn affects_no_other_machine(&self, name: &ServiceName, sends: &[Send]) -> bool {
         let state = self.state_after(sends);
-        let nodes = BTreeSet::from_iter(sends.iter().map(Send::node));
+        let nodes: BTreeSet<_> = sends.iter().map(Send::node).collect();
         let mut schedule = self.state.schedule().clone();
         schedule.open_wave(name, nodes.iter().copied().cloned());
         let before = self.state.survey(self.mesh, self.composer);
@@ -133,14 +136,15 @@ impl Planner<'_> {
             &state.world(self.mesh).with_schedule(&schedule),
         );
         tracking::track(self.mesh, &state) == state.deployments.data
-            && after
-                .iter()
-                .all(|(node, summary)| match nodes.contains(node) {
-                    true => !summary.is_behind(),
-                    false => before
+            && after.iter().all(|(node, summary)| {
+                if nodes.contains(node) {
+                    !summary.is_behind()
+                } else {
+                    before
                         .get(node)
-                        .is_some_and(|old| old.reasons == summary.reasons),
-                })
+                        .is_some_and(|old| old.reasons == summary.reasons)
+                }
+            })
     }
 }
 

@@ -31,7 +31,7 @@ impl Run<'_> {
             && let Some(service) = failure
                 .service
                 .as_ref()
-                .and_then(|it| self.inputs.mesh.services.get(it))
+                .and_then(|name| self.inputs.mesh.services.get(name))
             && service.apply.is_none()
         {
             failure.omit_advice_on_apply();
@@ -153,7 +153,7 @@ impl Run<'_> {
     /// Notes the services that a send or a repair has applied, which a health test must cover.
     pub fn record_applied(&mut self, request: &SendRequest, applied: &Applied) {
         let (node, new) = (&request.target.node.name, &request.bundle.manifest);
-        let mut names = BTreeSet::from_iter(applied.applied.iter().cloned());
+        let mut names: BTreeSet<_> = applied.applied.iter().cloned().collect();
         // A dry run reports none.
         names.extend(
             request
@@ -169,7 +169,8 @@ impl Run<'_> {
                 .restarts
                 .get(&name)
                 .is_some_and(|wave| wave.nodes.contains(node));
-            let is_waved = is_in_wave && deployment.is_some_and(|it| !it.is_reverted);
+            let is_waved =
+                is_in_wave && deployment.is_some_and(|deployment| !deployment.is_reverted);
             self.progress.rollout.record_applied(&name, node, is_waved);
             self.progress.health.record_check(node, &name);
             self.progress.isolation.record_start(node, &name);

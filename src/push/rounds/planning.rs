@@ -30,9 +30,10 @@ impl Planner<'_> {
             return Steps::new();
         };
         let wanted = provision::wanted_by(self.mesh, &self.state.provisions, &round.pending);
-        match wanted.is_empty() {
-            true => self.next_batch(&round.pending),
-            false => boxed([Mint(wanted)]),
+        if wanted.is_empty() {
+            self.next_batch(&round.pending)
+        } else {
+            boxed([Mint(wanted)])
         }
     }
 
@@ -104,9 +105,10 @@ impl Planner<'_> {
     }
 
     fn tunnel_rounds(&self) -> usize {
-        match self.state.provisions.secrets.contains_key(TUNNEL_SECRET) {
-            true => TUNNEL_ROUNDS,
-            false => 0,
+        if self.state.provisions.secrets.contains_key(TUNNEL_SECRET) {
+            TUNNEL_ROUNDS
+        } else {
+            0
         }
     }
 

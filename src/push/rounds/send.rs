@@ -153,9 +153,10 @@ impl Run<'_> {
     }
 
     fn send_reason(&self, node: &NodeName) -> SendReason {
-        match self.inputs.options.names(node) {
-            true => SendReason::Named,
-            false => SendReason::Flushed,
+        if self.inputs.options.names(node) {
+            SendReason::Named
+        } else {
+            SendReason::Flushed
         }
     }
 
@@ -173,9 +174,10 @@ impl Run<'_> {
             .iter()
             .map(|request| (&request.target.node.name, request))
             .collect();
-        let record = match self.progress.round.is_verifying() {
-            true => Self::record_verification,
-            false => Self::record_outcome,
+        let record = if self.progress.round.is_verifying() {
+            Self::record_verification
+        } else {
+            Self::record_outcome
         };
         let (machines, pause) = (
             Arc::clone(&self.inputs.remote.machines),
@@ -212,7 +214,9 @@ impl Run<'_> {
                 if store_error.is_none() {
                     self.record_with_loads(node, request, outcome, record);
                 }
-                warnings.into_iter().for_each(|it| inputs.note_once(it));
+                warnings
+                    .into_iter()
+                    .for_each(|warning| inputs.note_once(warning));
             }
             DeliveryEvent::Lull => {
                 if store_error.is_none() {
@@ -227,7 +231,7 @@ impl Run<'_> {
             DeliveryEvent::Answered(_) => {}
         };
         let mut upcoming = Some(upcoming);
-        let dispatched = Vec::from_iter(requests.iter().map(SendRequest::for_dispatch));
+        let dispatched: Vec<_> = requests.iter().map(SendRequest::for_dispatch).collect();
         machines.send(couriers, dispatched, pause, &mut |node, event| {
             if let Some(due) = early.take_if(|early| early.is_due(node, &event)) {
                 due.start(inputs);

@@ -35,7 +35,7 @@ impl Step for OpenRound {
 
 impl Step for Batch {
     fn key(&self) -> StepKey {
-        let nodes = BTreeSet::from_iter(self.sends.iter().map(Send::node));
+        let nodes: BTreeSet<_> = self.sends.iter().map(Send::node).collect();
         StepKey::repeatable((self.is_verification, nodes))
     }
 

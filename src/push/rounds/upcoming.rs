@@ -42,7 +42,7 @@ impl Planner<'_> {
 
     /// The SSH machines that have had no send, and are behind or wait for another machine.
     fn unfinished_machines(&self, batch: &Batch) -> BTreeSet<NodeName> {
-        let sending = BTreeSet::from_iter(batch.sends.iter().map(Send::node));
+        let sending: BTreeSet<_> = batch.sends.iter().map(Send::node).collect();
         let is_unfinished = |node: &&NodeName| {
             let survey = self.state.survey(self.mesh, self.composer);
             survey.get(*node).is_some_and(|summary| {

@@ -175,12 +175,11 @@ pub(crate) fn diagnose(
     let Some(signals) = &mesh.signals else {
         return BTreeMap::new();
     };
-    let targets = Vec::from_iter(
-        targets
-            .iter()
-            .filter(|target| has_daemon(state, &target.node))
-            .cloned(),
-    );
+    let targets: Vec<_> = targets
+        .iter()
+        .filter(|target| has_daemon(state, &target.node))
+        .cloned()
+        .collect();
     let operation = Operation::SiteDaemon(DaemonAction::Read, &signals.state);
     let mut answers = BTreeMap::new();
     for (node, output) in machines.run(operation, &targets, &Secrets::default()) {
@@ -232,12 +231,11 @@ fn judge(answer: &Answer, mesh: &Mesh, should_answer: &dyn Fn(&str) -> bool) -> 
         && !status.crosses
         && peers.any(|peer| should_answer(peer.as_str()))
     {
-        let causes = Vec::from_iter(
-            status
-                .waits_for
-                .iter()
-                .map(|need| format!("; the daemon needs {need}")),
-        );
+        let causes: Vec<_> = status
+            .waits_for
+            .iter()
+            .map(|need| format!("; the daemon needs {need}"))
+            .collect();
         health.add(
             Severity::Fault,
             &format!("cannot reach any peer{}", causes.concat()),

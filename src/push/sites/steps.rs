@@ -63,7 +63,9 @@ impl Planner<'_> {
         let nodes = self.mesh.nodes.values().filter(|node| {
             is_wanted(&node.name) && self.is_available(&node.name) && has_daemon(self.state, node)
         });
-        let targets = Vec::from_iter(nodes.filter_map(|node| self.inputs.target(&node.name)));
+        let targets: Vec<_> = nodes
+            .filter_map(|node| self.inputs.target(&node.name))
+            .collect();
         (!targets.is_empty()).then(|| Daemons {
             service,
             state_directory: signals.state.clone(),

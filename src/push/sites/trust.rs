@@ -48,7 +48,7 @@ impl Run<'_> {
             return Ok(true);
         }
         // Declared `pins` have no serial.
-        let written = file(new, RESOURCES).and_then(|it| send.bundle.contents.get(&it.sha256));
+        let written = file(new, RESOURCES).and_then(|file| send.bundle.contents.get(&file.sha256));
         let (Some(previous), Some(Content::Bytes(written))) = (file(old, RESOURCES), written)
         else {
             return Ok(false);
@@ -58,9 +58,10 @@ impl Run<'_> {
     }
 
     pub(in crate::push) fn report_trust_changes(&self, changes: Vec<TrustChange>) {
-        let when = match self.inputs.remote.machines.is_dry_run() {
-            true => "right after the push",
-            false => "now",
+        let when = if self.inputs.remote.machines.is_dry_run() {
+            "right after the push"
+        } else {
+            "now"
         };
         for TrustChange {
             node,
@@ -69,8 +70,8 @@ impl Run<'_> {
         } in changes
         {
             let machine = self.state.fleet.get(&node);
-            let may_be_written =
-                machine.is_some_and(|it| it.releases().any(|held| held.digest() == release));
+            let may_be_written = machine
+                .is_some_and(|machine| machine.releases().any(|held| held.digest() == release));
             if may_be_written {
                 let message = format!(
                     "this push changes the certificates that {node} must accept, \

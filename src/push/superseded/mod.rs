@@ -240,10 +240,12 @@ mod tests {
             if let Some(committed) = ours.strip_prefix('u') {
                 return Some(CommitRelation::Unpulled(second(committed.parse().unwrap())));
             }
-            Some(match ours[..1] == theirs[..1] {
-                false => CommitRelation::Apart,
-                true if *ours < *theirs => CommitRelation::Older,
-                true => CommitRelation::Newer,
+            Some(if ours[..1] != theirs[..1] {
+                CommitRelation::Apart
+            } else if *ours < *theirs {
+                CommitRelation::Older
+            } else {
+                CommitRelation::Newer
             })
         };
         let found = superseded(&journal(pushes), ours, relation);

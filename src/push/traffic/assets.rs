@@ -136,7 +136,8 @@ impl Transfer<'_> {
             Some((running.get(&holder.node.name)?.clone()?, holder))
         };
         let sources: BTreeMap<SetId, &Target> = shared.holders.iter().filter_map(source).collect();
-        let is_mixed = BTreeSet::from_iter(running.values()).len() > 1 || shared.has_new_machines;
+        let is_mixed =
+            running.values().collect::<BTreeSet<_>>().len() > 1 || shared.has_new_machines;
         for (set, holder) in sources.into_iter().filter(|_| is_mixed) {
             match control.fetch_assets(self.running, holder) {
                 Ok(archive) => drop(inventory.archives.insert(set, archive)),

@@ -100,11 +100,10 @@ fn keep_serving(sends: &[Send], mut serving: Serving) -> BTreeMap<NodeName, Defe
     let mut deferred = BTreeMap::new();
     for send in sends {
         let (node, drains) = (send.node(), &send.tasks.drains);
-        let mut drained = Vec::from_iter(
-            serving
-                .iter_mut()
-                .filter(|(name, _)| drains.contains_key(*name)),
-        );
+        let mut drained: Vec<_> = serving
+            .iter_mut()
+            .filter(|(name, _)| drains.contains_key(*name))
+            .collect();
         match drained
             .iter()
             .find(|(_, nodes)| nodes.len() == 1 && nodes.contains(node))

@@ -148,7 +148,14 @@ impl Drains<'_, '_> {
     /// Returns each machine that is still drained and passes its check. The result has the causes for the others.
     pub fn end_all(&mut self) -> Result<Vec<(NodeName, String)>, StoreError> {
         let mut causes = Vec::new();
-        for node in Vec::from_iter(self.state.deployments.drains.keys().cloned()) {
+        for node in self
+            .state
+            .deployments
+            .drains
+            .keys()
+            .cloned()
+            .collect::<Vec<_>>()
+        {
             causes.extend(
                 self.end_drains_of(&node)?
                     .into_iter()
@@ -164,13 +171,14 @@ impl Drains<'_, '_> {
         for (node, cause) in self.end_all()? {
             let has_failed = self.progress.failed.contains_key(&node)
                 || failures.iter().any(|(other, _)| *other == node);
-            match has_failed {
-                true => self.inputs.note(
+            if has_failed {
+                self.inputs.note(
                     FindingKind::Route
                         .warning(format!("{node}: {cause}"))
                         .on(&node),
-                ),
-                false => failures.push((node, Problem::Unwell(failure(StepKind::Switch, cause)))),
+                )
+            } else {
+                failures.push((node, Problem::Unwell(failure(StepKind::Switch, cause))))
             }
         }
         Ok(failures)

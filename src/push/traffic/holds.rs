@@ -115,9 +115,9 @@ impl RequestHold {
         let cuts = waits
             .flatten()
             .flatten()
-            .filter(|it| it.severity != Severity::Note);
-        let cuts = cuts.map(|it| {
-            it.of(&self.service)
+            .filter(|finding| finding.severity != Severity::Note);
+        let cuts = cuts.map(|cut| {
+            cut.of(&self.service)
                 .on(&self.machine.node.name)
                 .with_subject()
         });
@@ -146,7 +146,10 @@ impl Drains<'_, '_> {
     /// Returns the instances that go on without a send. The end of the push reports those that fail their check.
     pub fn end_holds(&mut self, holds: &[RequestHold], has_moved: bool) -> Result<(), StoreError> {
         let resumed = holds.iter().filter(|hold| !has_moved || !hold.awaits_send);
-        for node in BTreeSet::from_iter(resumed.map(|hold| &hold.machine.node.name)) {
+        for node in resumed
+            .map(|hold| &hold.machine.node.name)
+            .collect::<BTreeSet<_>>()
+        {
             self.end_drains_of(node)?;
         }
         Ok(())

@@ -21,7 +21,7 @@ const UNREACHABLE: &str = ", which is unreachable: ";
 /// The balancer that a drain failed to reach. The journal and a halt keep only the text of a failure's cause.
 pub(crate) fn unreached_balancer(cause: &str) -> Option<NodeName> {
     let (drain, _) = cause.strip_prefix(DRAIN_FAILED)?.split_once(UNREACHABLE)?;
-    match Vec::from_iter(drain.split(' ')).as_slice() {
+    match drain.split(' ').collect::<Vec<_>>().as_slice() {
         [_, "from", _, "on", balancer] => NodeName::new(balancer).ok(),
         _ => None,
     }
@@ -367,9 +367,10 @@ impl SendHook for BatchHook {
             );
             for (balancer, answer) in answers {
                 let Ok(mut notes) = answer else { continue };
-                let warnings = notes.extract_if(.., |it| it.severity != Severity::Note);
+                let warnings = notes.extract_if(.., |note| note.severity != Severity::Note);
                 self.log(node, |log| {
-                    log.warnings.extend(warnings.map(|it| it.of(service)))
+                    log.warnings
+                        .extend(warnings.map(|warning| warning.of(service)))
                 });
                 if notes.is_empty() {
                     disabled.remove(&balancer);

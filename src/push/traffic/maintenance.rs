@@ -50,9 +50,10 @@ pub(crate) fn set_drained(
     };
     let mut failures = Vec::new();
     for node in nodes {
-        let found = match is_drained {
-            true => drains.withdraw(node)?,
-            false => drains.end_drains_of(node)?,
+        let found = if is_drained {
+            drains.withdraw(node)?
+        } else {
+            drains.end_drains_of(node)?
         };
         failures.extend(found.into_iter().map(|cause| format!("{node}: {cause}")));
     }
@@ -64,11 +65,13 @@ pub(crate) fn advise_hold(failure: &mut Failure, mesh: &Mesh, fleet: &Fleet, nod
     let hint = |node: &NodeName| {
         let machine = fleet.get(node);
         let is_own_balancer = drains_of(mesh, fleet, node)
-            .any(|(_, drain)| machine.is_some_and(|it| it.holds(&drain.via).is_some()));
-        let advice = match can_drain_remotely(mesh, fleet, node) {
-            true if is_own_balancer => HoldAdvice::DrainElsewhere,
-            true => HoldAdvice::Drain,
-            false => HoldAdvice::Plain,
+            .any(|(_, drain)| machine.is_some_and(|machine| machine.holds(&drain.via).is_some()));
+        let advice = if !can_drain_remotely(mesh, fleet, node) {
+            HoldAdvice::Plain
+        } else if is_own_balancer {
+            HoldAdvice::DrainElsewhere
+        } else {
+            HoldAdvice::Drain
         };
         advice.hint()
     };
@@ -85,20 +88,25 @@ fn drains_of<'a>(
     fleet: &'a Fleet,
     node: &NodeName,
 ) -> impl Iterator<Item = (&'a ServiceName, &'a Drain)> + use<'a> {
-    let held = fleet.get(node).into_iter().flat_map(|it| it.services());
+    let held = fleet
+        .get(node)
+        .into_iter()
+        .flat_map(|machine| machine.services());
     held.filter_map(move |(name, _)| Some((name, mesh.drain(name)?)))
 }
 
 /// Whether `node` can be drained without being reached: other machines balance its services, and serve them.
 pub(crate) fn can_drain_remotely(mesh: &Mesh, fleet: &Fleet, node: &NodeName) -> bool {
     let holds = |node: &NodeName, name: &ServiceName| {
-        fleet.get(node).is_some_and(|it| it.holds(name).is_some())
+        fleet
+            .get(node)
+            .is_some_and(|machine| machine.holds(name).is_some())
     };
     let runs_elsewhere = |name: &ServiceName| {
         let mut others = mesh.nodes.values().filter(|other| other.name != *node);
         others.any(|other| other.hold.is_none() && holds(&other.name, name))
     };
-    let drains = Vec::from_iter(drains_of(mesh, fleet, node));
+    let drains: Vec<_> = drains_of(mesh, fleet, node).collect();
     !drains.is_empty()
         && drains.iter().all(|(name, drain)| {
             matches!(drain.method, DrainMethod::Haproxy { .. })
@@ -119,10 +127,10 @@ impl Drains<'_, '_> {
             Vec::new(),
         );
         let held = self.state.fleet.get(node).cloned().unwrap_or_default();
-        let drains = Vec::from_iter(
-            held.services()
-                .filter_map(|(name, _)| Some((name, mesh.drain(name)?))),
-        );
+        let drains: Vec<_> = held
+            .services()
+            .filter_map(|(name, _)| Some((name, mesh.drain(name)?)))
+            .collect();
         failures.extend(
             drains
                 .is_empty()

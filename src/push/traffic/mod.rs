@@ -54,7 +54,7 @@ pub(super) fn batch_hook(
         .map(|send| (send.node().clone(), std::mem::take(&mut send.tasks)));
     let hook = BatchHook::new(
         inputs.traffic_control(state),
-        BTreeMap::from_iter(tasks),
+        tasks.collect::<BTreeMap<_, _>>(),
         assets.clone(),
     );
     Some(Arc::new(hook))

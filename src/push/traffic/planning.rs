@@ -90,7 +90,12 @@ impl Planner<'_> {
             .map(|node| (node, Digest::of(marker(service, node).as_bytes())))
             .collect();
         let lists = self.state.fleet.iter().filter_map(|(balancer, machine)| {
-            let digests = BTreeSet::from_iter(machine.holds(&drain.via)?.files.digests());
+            let digests: BTreeSet<_> = machine
+                .holds(&drain.via)?
+                .files
+                .digests()
+                .into_iter()
+                .collect();
             let listed = markers
                 .iter()
                 .filter(|(_, marker)| digests.contains(marker));
@@ -108,7 +113,10 @@ impl Planner<'_> {
 
     fn asset_task(&self, name: &ServiceName) -> AssetTask {
         let holders = self.holders(name);
-        let nodes = BTreeSet::from_iter(holders.iter().map(|holder| holder.node.name.clone()));
+        let nodes: BTreeSet<_> = holders
+            .iter()
+            .map(|holder| holder.node.name.clone())
+            .collect();
         let declared = self.mesh.services.get(name);
         AssetTask {
             paths: declared
@@ -175,8 +183,8 @@ impl Planner<'_> {
             let obstacle =
                 unreturned.find(|((service, other), _)| service == name && other != send.node());
             let balancers = self.holders(&drain.via);
-            let mut retained =
-                BTreeSet::from_iter(balancers.iter().map(|one| one.node.name.clone()));
+            let mut retained: BTreeSet<_> =
+                balancers.iter().map(|one| one.node.name.clone()).collect();
             retained.retain(|node| is_retained(self.mesh, node, &drain.via));
             let task = DrainTask {
                 obstacle: obstacle.map(|((_, other), cause)| {

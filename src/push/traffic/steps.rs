@@ -13,7 +13,7 @@ pub(in crate::push) struct ListServers(pub BTreeMap<ServiceName, (Drain, Vec<Tar
 
 impl Step for ListServers {
     fn key(&self) -> StepKey {
-        StepKey::repeatable(Vec::from_iter(self.0.keys()))
+        StepKey::repeatable(self.0.keys().collect::<Vec<_>>())
     }
 
     fn describe(&self) -> Description<'_> {

@@ -24,11 +24,10 @@ type Ports = BTreeMap<(Ipv4Addr, Ipv4Addr), BTreeSet<u16>>;
 
 fn declared_ports(mesh: &Mesh) -> Ports {
     let addresses = |nodes: &BTreeSet<NodeName>| {
-        Vec::from_iter(
-            nodes
-                .iter()
-                .filter_map(|node| tunnel_address(mesh.nodes.get(node)?)),
-        )
+        nodes
+            .iter()
+            .filter_map(|node| tunnel_address(mesh.nodes.get(node)?))
+            .collect::<Vec<_>>()
     };
     let mut ports = Ports::new();
     let mut add = |clients: &[Ipv4Addr], servers: &[Ipv4Addr], numbers: &[u16]| {
@@ -43,7 +42,7 @@ fn declared_ports(mesh: &Mesh) -> Ports {
         for provider in service
             .consumes
             .keys()
-            .filter_map(|it| mesh.services.get(it))
+            .filter_map(|name| mesh.services.get(name))
         {
             let port = provider.provides.as_ref().map(|provides| provides.port);
             add(&own, &addresses(&provider.nodes), port.as_slice());
@@ -51,7 +50,7 @@ fn declared_ports(mesh: &Mesh) -> Ports {
         if let Some(balancer) = service
             .drain
             .as_ref()
-            .and_then(|it| mesh.services.get(&it.via))
+            .and_then(|drain| mesh.services.get(&drain.via))
         {
             // With `overlap`, the balancers connect only to the last one.
             add(
@@ -64,9 +63,9 @@ fn declared_ports(mesh: &Mesh) -> Ports {
     if let Some(signals) = mesh
         .signals
         .as_ref()
-        .filter(|it| it.mode == Some(SignalMode::Poll))
+        .filter(|signals| signals.mode == Some(SignalMode::Poll))
     {
-        let sites = Vec::from_iter(mesh.nodes.values().filter_map(tunnel_address));
+        let sites: Vec<_> = mesh.nodes.values().filter_map(tunnel_address).collect();
         add(&sites, &sites, &[signals.port]);
     }
     ports
@@ -98,15 +97,14 @@ impl<'a> ConnectionTest<'a> {
         targets: &'a [Target],
         pairs: BTreeSet<Pair>,
     ) -> PairResults {
-        let ends = BTreeSet::from_iter(
-            pairs
-                .iter()
-                .flat_map(|pair| pair.directions())
-                .map(|(own, _)| own),
-        );
+        let ends: BTreeSet<_> = pairs
+            .iter()
+            .flat_map(|pair| pair.directions())
+            .map(|(own, _)| own)
+            .collect();
         let machines = targets
             .iter()
-            .filter_map(|it| Some((tunnel_address(&it.node)?, it)));
+            .filter_map(|target| Some((tunnel_address(&target.node)?, target)));
         let mut test = Self {
             control,
             machines: machines.filter(|(own, _)| ends.contains(own)).collect(),
@@ -143,7 +141,7 @@ impl<'a> ConnectionTest<'a> {
                 }
                 Some(Err(error)) => {
                     let cause = format!("failed to test TCP through the tunnel: {}", error.cause);
-                    for peer in Vec::from_iter(self.peers(own)) {
+                    for peer in self.peers(own).collect::<Vec<_>>() {
                         self.fail(Pair::new(own, peer), &target.node, cause.clone(), None);
                     }
                 }
@@ -168,9 +166,9 @@ impl<'a> ConnectionTest<'a> {
         let peers = self
             .machines
             .iter()
-            .map(|(own, it)| (it.node.name.clone(), self.peers(*own).collect()));
+            .map(|(own, target)| (target.node.name.clone(), self.peers(*own).collect()));
         for (server, node, line) in
-            self.ask(TunnelAction::OpenTrial(&PeersByNode::from_iter(peers)))
+            self.ask(TunnelAction::OpenTrial(&peers.collect::<PeersByNode>()))
         {
             if let Some((client, port, _)) =
                 parse(&line).filter(|(_, port, _)| !is_ssh(node, *port))
@@ -195,7 +193,7 @@ impl<'a> ConnectionTest<'a> {
         let endpoints = self
             .machines
             .iter()
-            .map(|(own, it)| (it.node.name.clone(), self.endpoints(*own)));
+            .map(|(own, target)| (target.node.name.clone(), self.endpoints(*own)));
         for (own, node, line) in self.ask(TunnelAction::RunTrial(&endpoints.collect())) {
             if let Some((peer, port, answers)) = parse(&line)
                 && let Some(server) = self.machines.get(&peer)

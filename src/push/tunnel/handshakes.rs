@@ -81,7 +81,7 @@ impl HandshakeTest {
     fn ask(&self, control: &TrafficControl) -> Results<Vec<String>> {
         let action = TunnelAction::Handshakes(&self.peers);
         let mut answers = control.operate_tunnels(action, &self.targets);
-        let silent = BTreeSet::from_iter(answers.values().flatten().flatten().cloned());
+        let silent: BTreeSet<_> = answers.values().flatten().flatten().cloned().collect();
         let mut missed = self.bystanders.clone();
         missed.retain(|target| silent.contains(target.node.host()));
         if !missed.is_empty() {
@@ -98,7 +98,11 @@ impl HandshakeTest {
                 |answer| matches!(answer, Ok(silent) if !silent.contains(&peer.to_string())),
             )
         };
-        let is_bystander = |node: &NodeName| self.bystanders.iter().any(|it| it.node.name == *node);
+        let is_bystander = |node: &NodeName| {
+            self.bystanders
+                .iter()
+                .any(|target| target.node.name == *node)
+        };
         let mut results = PairResults::default();
         let pairs = self.pairs.iter();
         results
@@ -112,7 +116,7 @@ impl HandshakeTest {
                         .filter_map(|peer| self.members.get(&peer.parse().ok()?));
                     // A peer whose own test has failed is the cause, and the port is not.
                     let peers = peers.filter(|peer| !matches!(answers.get(*peer), Some(Err(_))));
-                    self.missing_handshakes(&Vec::from_iter(peers))
+                    self.missing_handshakes(&peers.collect::<Vec<_>>())
                 }
                 Err(error) if !error.has_started && is_bystander(node) => None,
                 Err(error) => {

@@ -67,7 +67,7 @@ impl Planner<'_> {
             let due = tunnels.members().filter(|(address, node)| {
                 tunnels.is_installed(*address) && targets.contains(*node)
             });
-            let nodes = BTreeSet::from_iter(due.map(|(_, node)| node.clone()));
+            let nodes: BTreeSet<_> = due.map(|(_, node)| node.clone()).collect();
             (!nodes.is_empty()).then_some(RepairTunnels(nodes))
         })
     }

@@ -43,7 +43,7 @@ fn findings<'a>(
     nodes: impl Iterator<Item = &'a NodeName>,
 ) -> Result<BTreeMap<NodeName, String>, StoreError> {
     run.state.before_contact()?;
-    let targets = Vec::from_iter(nodes.filter_map(|node| run.inputs.target(node)));
+    let targets: Vec<_> = nodes.filter_map(|node| run.inputs.target(node)).collect();
     let control = run.inputs.traffic_control(&run.state);
     let answers = control.operate_tunnels(action, &targets).into_iter();
     let found = answers.filter_map(|(node, answer)| Some((node, answer.ok()?.into_iter().next()?)));
@@ -59,7 +59,7 @@ pub(in crate::push) struct Preflight {
 
 impl Step for Preflight {
     fn key(&self) -> StepKey {
-        StepKey::once(Vec::from_iter(self.scripts.keys()))
+        StepKey::once(self.scripts.keys().collect::<Vec<_>>())
     }
 
     fn describe(&self) -> Description<'_> {
@@ -133,9 +133,10 @@ impl Step for HandshakeTest {
     }
 
     fn describe(&self) -> Description<'_> {
-        match self.unrouted.is_empty() {
-            true => describe(&[TEST_HANDSHAKES]),
-            false => describe(&[TEST_HANDSHAKES, TEST_CONNECTIONS]),
+        if self.unrouted.is_empty() {
+            describe(&[TEST_HANDSHAKES])
+        } else {
+            describe(&[TEST_HANDSHAKES, TEST_CONNECTIONS])
         }
     }
 

@@ -16,9 +16,10 @@ use crate::types::{NodeName, ServiceName};
 
 impl Planner<'_> {
     pub fn continue_verification(&self) -> Steps {
-        match self.progress.round.is_verifying() {
-            true => self.verify_machines(),
-            false => Steps::new(),
+        if self.progress.round.is_verifying() {
+            self.verify_machines()
+        } else {
+            Steps::new()
         }
     }
 
@@ -56,11 +57,11 @@ impl Planner<'_> {
         };
         let (world, mut places) = (self.world(), BTreeMap::<&ServiceName, usize>::new());
         for (&node, held) in &due {
-            let services = Vec::from_iter(
-                held.services
-                    .keys()
-                    .filter(|name| self.composer.has_rollout(name)),
-            );
+            let services: Vec<_> = held
+                .services
+                .keys()
+                .filter(|name| self.composer.has_rollout(name))
+                .collect();
             let has_failed_repair = services
                 .iter()
                 .any(|name| progress.rollout.has_failed_repair(name));
@@ -85,9 +86,10 @@ impl Planner<'_> {
                 self.add_send(world, node, &mut batch);
             }
         }
-        match due.is_empty() {
-            true => Steps::new(),
-            false => self.batch_steps(batch),
+        if due.is_empty() {
+            Steps::new()
+        } else {
+            self.batch_steps(batch)
         }
     }
 }
@@ -122,11 +124,10 @@ mod tests {
         while !due.is_empty() {
             let later = after_providers(&due);
             waves.push(
-                Vec::from_iter(
-                    due.extract_if(.., |node, _| !later.contains(node))
-                        .map(|(node, _)| node.as_str()),
-                )
-                .join(" "),
+                due.extract_if(.., |node, _| !later.contains(node))
+                    .map(|(node, _)| node.as_str())
+                    .collect::<Vec<_>>()
+                    .join(" "),
             );
         }
         waves.join(", ")

@@ -80,17 +80,24 @@ impl Catalog {
         id: Digest,
         stored: Option<&Deployment>,
     ) -> Option<u64> {
-        let deployment = stored.filter(|it| it.target == id);
+        let deployment = stored.filter(|deployment| deployment.target == id);
         // A version that is declared again keeps its number, since some machines may never have left it.
         let first = self.entries(service).iter().find(|entry| entry.id == id);
         first
             .map(|entry| entry.since)
-            .or(deployment.map(|it| it.rollback.map_or(it.since, |rollback| rollback.to)))
+            .or(deployment.map(|deployment| {
+                deployment
+                    .rollback
+                    .map_or(deployment.since, |rollback| rollback.to)
+            }))
     }
 
     /// The number of the version whose period starts with the push `since`.
     pub fn first_delivery(&self, service: &ServiceName, since: u64) -> u64 {
-        let entry = self.entries(service).iter().find(|it| it.since == since);
+        let entry = self
+            .entries(service)
+            .iter()
+            .find(|entry| entry.since == since);
         let first = entry.and_then(|entry| self.number(service, entry.id, None));
         first.unwrap_or(since)
     }
@@ -233,8 +240,10 @@ pub fn retained_contents(
         .filter(|entry| entry.has_contents)
         .map(|entry| &entry.document)
         .collect();
-    read_documents(store, &Vec::from_iter(documents), |version: Version| {
-        kept.extend(version.contents())
-    })?;
+    read_documents(
+        store,
+        &documents.into_iter().collect::<Vec<_>>(),
+        |version: Version| kept.extend(version.contents()),
+    )?;
     Ok(kept)
 }

@@ -21,9 +21,10 @@ impl SizeLimit {
     pub fn of(version: &Version, has_policy: bool, has_small_store: bool) -> Self {
         let application = version.definition.application.as_ref();
         let has_processes = application.is_some_and(|application| !application.run.is_empty());
-        match has_policy || (has_processes && !has_small_store) {
-            true => Self::LARGE,
-            false => Self::SMALL,
+        if has_policy || (has_processes && !has_small_store) {
+            Self::LARGE
+        } else {
+            Self::SMALL
         }
     }
 
@@ -32,7 +33,9 @@ impl SizeLimit {
         let large = version
             .sources()
             .filter(|(.., size)| *size > MAX_STORED_BYTES);
-        let by_size = BTreeMap::from_iter(large.map(|(path, digest, size)| ((size, digest), path)));
+        let by_size: BTreeMap<_, _> = large
+            .map(|(path, digest, size)| ((size, digest), path))
+            .collect();
         let fitting = by_size
             .into_iter()
             .scan(self.0, |left, ((size, digest), path)| {
@@ -53,16 +56,17 @@ impl SizeLimit {
             *size > MAX_STORED_BYTES && !stored.large_files.contains_key(digest)
         });
         let (path, digest, _) = missing.max_by_key(|(.., size)| *size)?;
-        let cause = match self
+        let cause = if self
             .select(stored)
             .iter()
             .any(|(_, other, _)| *other == digest)
         {
-            true => "changed during the push".to_owned(),
-            false => format!(
+            "changed during the push".to_owned()
+        } else {
+            format!(
                 "is beyond the limit of {} MiB for one version",
                 self.0 / MIB
-            ),
+            )
         };
         Some(format!(
             "cannot keep this version of {service}: {path} {cause}, so a rollback to it needs the same file in the checkout"

@@ -118,7 +118,11 @@ fn current_neighbours(
     world: &World<'_>,
 ) -> BTreeMap<NodeName, BTreeSet<ServiceName>> {
     let mut found = BTreeMap::new();
-    for (node, restricted) in world.schedule.iter().flat_map(|it| &it.restrictions) {
+    for (node, restricted) in world
+        .schedule
+        .iter()
+        .flat_map(|schedule| &schedule.restrictions)
+    {
         let current: &mut BTreeSet<_> = found.entry(node.clone()).or_default();
         let Ok((release, outline)) = composer.release(world, node) else {
             continue;

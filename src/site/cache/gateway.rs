@@ -128,9 +128,10 @@ impl GatewayFilter {
             let count = counts.entry(placement(first)).or_default();
             for row in series.iter().filter(is_recent) {
                 *count += 1;
-                match *count <= MAX_ROWS {
-                    true => selection.rows.push(row),
-                    false => selection.excess.push(row),
+                if *count <= MAX_ROWS {
+                    selection.rows.push(row)
+                } else {
+                    selection.excess.push(row)
                 }
             }
         }

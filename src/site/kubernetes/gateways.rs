@@ -49,9 +49,10 @@ fn claim_scope(
     let (name, namespace) = (parse(&reference.name)?, parse(&reference.namespace)?);
     let gateway = routing.gateway.get_or_insert(name.clone());
     let scope = routing.namespace.get_or_insert(namespace.clone());
-    match *gateway == name && *scope == namespace {
-        true => Ok(()),
-        false => Err(format!("the routing overlay is for {scope}/{gateway}")),
+    if *gateway == name && *scope == namespace {
+        Ok(())
+    } else {
+        Err(format!("the routing overlay is for {scope}/{gateway}"))
     }
 }
 

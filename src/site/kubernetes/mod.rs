@@ -260,9 +260,10 @@ impl Refresher {
     }
 
     fn interval(&self, snapshot: &Snapshot) -> Duration {
-        match snapshot.is_partial {
-            true => self.resync.min(MAX_RETRY_DELAY),
-            false => self.resync,
+        if snapshot.is_partial {
+            self.resync.min(MAX_RETRY_DELAY)
+        } else {
+            self.resync
         }
     }
 

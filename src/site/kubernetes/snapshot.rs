@@ -212,12 +212,13 @@ impl Snapshot {
             if owner.and_then(Value::as_str) != Some(network.as_str()) {
                 continue;
             }
-            let parsed = match is_truncated(&object.data) {
-                true => Err(KubernetesError::Invalid {
+            let parsed = if is_truncated(&object.data) {
+                Err(KubernetesError::Invalid {
                     subject: format!("{kind} {}", object.name_any()),
                     cause: format!("a value is nested too deeply (limit: {MAX_DEPTH} levels)"),
-                }),
-                false => parse(kind, object),
+                })
+            } else {
+                parse(kind, object)
             };
             match parsed {
                 Ok(member) => members.push(member),

@@ -54,9 +54,10 @@ async fn answer(mut stream: TcpStream, weights: watch::Receiver<Weights>, metric
 fn look_up(weights: &Weights, request: &Request, metrics: &Metrics) -> u8 {
     let (_, service) = &request.placement;
     let empty = WeightTable::new();
-    let table = match request.is_within_service {
-        true => weights.by_service.get(service).unwrap_or(&empty),
-        false => &weights.overall,
+    let table = if request.is_within_service {
+        weights.by_service.get(service).unwrap_or(&empty)
+    } else {
+        &weights.overall
     };
     let weight = table.get(&request.placement).copied();
     metrics.count(

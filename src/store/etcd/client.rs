@@ -188,9 +188,10 @@ impl Client {
         let (address, channel) = (member.address.clone(), member.channel.clone());
         let uses_tls = self.settings.tls.is_some();
         let fetch = async move {
-            match uses_tls {
-                true => metrics::fetch_over_tls(channel).await,
-                false => metrics::fetch_plain(&address).await,
+            if uses_tls {
+                metrics::fetch_over_tls(channel).await
+            } else {
+                metrics::fetch_plain(&address).await
             }
         };
         let fetched = self.wait(async move { Ok(timeout(METRICS_TIMEOUT, fetch).await.ok()) });

@@ -123,9 +123,10 @@ impl<'a> Commit<'a> {
             // A retry fails its comparison if the first attempt was applied and only the response was lost.
             is_applied = is_applied || Snapshot::take(client)?.stored_root == self.expected_root;
         }
-        match is_applied {
-            true => Ok(()),
-            false => Err(BackendError::LockLost.at(&client.path)),
+        if is_applied {
+            Ok(())
+        } else {
+            Err(BackendError::LockLost.at(&client.path))
         }
     }
 }

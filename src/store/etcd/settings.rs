@@ -91,8 +91,9 @@ fn pem(name: &str) -> Result<Option<Zeroizing<String>>, String> {
     File::open(value.as_str())
         .and_then(|file| file.take(MAX_PEM_BYTES).read_to_string(&mut text))
         .map_err(|error| format!("failed to read the file named by ${name}: {error}"))?;
-    match text.contains(PEM_MARKER) {
-        true => Ok(Some(text)),
-        false => Err(format!("the file named by ${name} is not in PEM format")),
+    if text.contains(PEM_MARKER) {
+        Ok(Some(text))
+    } else {
+        Err(format!("the file named by ${name} is not in PEM format"))
     }
 }

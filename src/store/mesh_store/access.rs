@@ -28,9 +28,10 @@ impl AccessChanges {
         }
         let mut new = to_recipients(&changes.recipients);
         new.retain(|one| !has_key(&known, &one.key));
-        let former = match new.is_empty() {
-            true => Vec::new(),
-            false => former_recipients(vault)?,
+        let former = if new.is_empty() {
+            Vec::new()
+        } else {
+            former_recipients(vault)?
         };
         let (blocked, added) = new.into_iter().partition(|one| has_key(&former, &one.key));
         Ok(Self {

@@ -43,12 +43,13 @@ fn verify(vault: &Vault<'_>) -> Result<StoreSummary, StoreError> {
     vault.rows.scan("", &mut |name, row| {
         records += 1;
         bytes += row.len() as u64;
-        match name == name::META || vault.data_key.decrypt(name, row).is_ok() {
-            true => Ok(()),
-            false => Err(damaged(
+        if name == name::META || vault.data_key.decrypt(name, row).is_ok() {
+            Ok(())
+        } else {
+            Err(damaged(
                 vault.path,
                 format!("the record {} failed to decrypt", name.escape_debug()),
-            )),
+            ))
         }
     })?;
     vault.load()?;

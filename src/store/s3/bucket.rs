@@ -132,9 +132,10 @@ impl Bucket {
     }
 
     fn if_match(&self, etag: &str) -> PutMode {
-        let etag = match self.quotes_etags.load(Ordering::Relaxed) {
-            true => etag,
-            false => unquoted(etag),
+        let etag = if self.quotes_etags.load(Ordering::Relaxed) {
+            etag
+        } else {
+            unquoted(etag)
         };
         PutMode::Update(UpdateVersion {
             e_tag: Some(etag.to_owned()),

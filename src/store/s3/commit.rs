@@ -101,9 +101,10 @@ impl Commit {
     pub fn compact(&mut self) -> Result<bool, StoreError> {
         let live = self.live_bytes();
         let sparse = self.sparse_packs(&live, 90);
-        match sparse.is_empty() {
-            true => self.flush_tail(1).map(|()| false),
-            false => self.repack(&sparse).map(|()| true),
+        if sparse.is_empty() {
+            self.flush_tail(1).map(|()| false)
+        } else {
+            self.repack(&sparse).map(|()| true)
         }
     }
 
@@ -115,9 +116,10 @@ impl Commit {
         for (name, entry) in changes {
             let is_needed = entry != Entry::Deleted || self.next.entry_in_layers(&name).is_some();
             let tail = Arc::make_mut(&mut self.next.root.tail);
-            match is_needed {
-                true => tail.insert(name, entry),
-                false => tail.remove(&name),
+            if is_needed {
+                tail.insert(name, entry)
+            } else {
+                tail.remove(&name)
             };
         }
     }

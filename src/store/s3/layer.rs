@@ -124,5 +124,5 @@ pub(super) fn decode(mut bytes: Bytes) -> Option<Layer> {
         };
         entries.push((name, entry));
     }
-    Some(Layer::from_iter(entries))
+    Some(entries.into_iter().collect::<Layer>())
 }

@@ -161,9 +161,10 @@ impl RootLock {
 impl Drop for RootLock {
     fn drop(&mut self) {
         let has_failed = self.0.state.locked().failure.is_some();
-        match has_failed {
-            true => self.0.release_within(LAST_TRY),
-            false => self.0.collect_and_release(),
+        if has_failed {
+            self.0.release_within(LAST_TRY)
+        } else {
+            self.0.collect_and_release()
         }
     }
 }
@@ -311,9 +312,10 @@ impl Lease {
 
     /// Renews the lease unless it was confirmed within `max_age`.
     fn confirm(&self, state: &mut State, max_age: Duration) -> Result<(), StoreError> {
-        match state.is_confirmed_within(max_age) || state.version.damage.is_some() {
-            true => Ok(()),
-            false => self.write(state, Root::clone),
+        if state.is_confirmed_within(max_age) || state.version.damage.is_some() {
+            Ok(())
+        } else {
+            self.write(state, Root::clone)
         }
     }
 

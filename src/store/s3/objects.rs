@@ -83,7 +83,7 @@ impl Objects {
         let prefix = self.prefix(directory)?;
         let names = self.0.list(&prefix)?.into_iter().map(|object| object.name);
         let others = names.filter(|name| name != last);
-        let keys = Vec::from_iter(others.map(|name| format!("{prefix}{name}")));
+        let keys: Vec<_> = others.map(|name| format!("{prefix}{name}")).collect();
         self.0.delete(&keys)?;
         Ok(self.0.delete(&[format!("{prefix}{last}")])?)
     }

@@ -175,12 +175,13 @@ impl Snapshot {
 /// The current root, which must no longer refer to a pack that was found missing.
 fn root_without(client: &Client, missing: PackId) -> Result<RootVersion, StoreError> {
     let current = client.read_root()?;
-    match current.root.referenced().contains(&missing) {
-        true => Err(damaged(
+    if current.root.referenced().contains(&missing) {
+        Err(damaged(
             client.path(),
             format!("the object {missing} is missing or truncated"),
-        )),
-        false => Ok(current),
+        ))
+    } else {
+        Ok(current)
     }
 }
 

@@ -169,9 +169,10 @@ fn time(headers: &HeaderMap, name: HeaderName) -> Option<i64> {
 
 fn connection_failure(server: &str, error: &(dyn std::error::Error + 'static)) -> Failure {
     let text = format!("{server}: {}", root_cause(error));
-    match causes(error).any(is_tls_error) {
-        true => Failure::Tls(text),
-        false => Failure::Network(text),
+    if causes(error).any(is_tls_error) {
+        Failure::Tls(text)
+    } else {
+        Failure::Network(text)
     }
 }
 

@@ -62,7 +62,7 @@ mod tests {
         let index = encode(&kept, 7).unwrap();
         let (mut log, added) = (ContentLog::default(), Digest::of(b""));
         log.record(&[Change::Content(added, Arc::default())]);
-        let all = Vec::from_iter(kept.into_iter().chain([added]));
+        let all: Vec<_> = kept.into_iter().chain([added]).collect();
         assert_eq!(log.complete(Some(&index), 8), Some(all));
         assert_eq!(log.complete(Some(&index), 9), None);
         assert_eq!(log.complete(None, 1), Some(vec![added]));

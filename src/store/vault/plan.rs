@@ -216,9 +216,10 @@ impl<'v, 'r> Plan<'v, 'r> {
                 Some(deployment) => {
                     let record = record::encode(&record::DeploymentRecord { format, deployment });
                     // Only compressed records have a size limit.
-                    match record.len() <= crate::state::manifest::Manifest::MAX_BYTES {
-                        true => self.put(name, &compression::pack(&record)),
-                        false => self.put(name, &record),
+                    if record.len() <= crate::state::manifest::Manifest::MAX_BYTES {
+                        self.put(name, &compression::pack(&record))
+                    } else {
+                        self.put(name, &record)
                     }
                 }
                 None => {

@@ -58,9 +58,10 @@ pub(super) fn items(state: &State<'_, '_>, value: &Value) -> Result<Vec<Value>, 
     }
     let items: Vec<Value> = value.try_iter()?.take(MAX_ITEMS + 1).collect();
     state.consume_fuel(items.len() as u64)?;
-    match items.len() > MAX_ITEMS {
-        true => Err(Limit::Items.into()),
-        false => Ok(items),
+    if items.len() > MAX_ITEMS {
+        Err(Limit::Items.into())
+    } else {
+        Ok(items)
     }
 }
 
@@ -88,7 +89,10 @@ fn select(
         items(state, value)?,
         items(state, &arguments.get("other")?)?,
     );
-    let (in_own, in_other) = (BTreeSet::from_iter(&own), BTreeSet::from_iter(&other));
+    let (in_own, in_other) = (
+        own.iter().collect::<BTreeSet<_>>(),
+        other.iter().collect::<BTreeSet<_>>(),
+    );
     let mut seen = BTreeSet::new();
     let kept = own
         .iter()
@@ -151,7 +155,7 @@ fn merge(
 
 fn merge_lists(mut old: Vec<Value>, new: Vec<Value>, method: &str) -> Result<Vec<Value>, Error> {
     if method.ends_with("_rp") {
-        let repeated = BTreeSet::from_iter(&new);
+        let repeated: BTreeSet<_> = new.iter().collect();
         old.retain(|item| !repeated.contains(item));
     }
     match method {
@@ -217,7 +221,7 @@ fn items2dict(
 fn extract(state: &mut State<'_, '_>, value: &Value, arguments: &Kwargs) -> Result<Value, Error> {
     let more = match arguments.get::<Option<Value>>("morekeys")? {
         Some(keys) if is_list(&keys) => items(state, &keys)?,
-        key => Vec::from_iter(key),
+        key => key.into_iter().collect::<Vec<_>>(),
     };
     let mut keys = std::iter::once(value).chain(&more);
     keys.try_fold(arguments.get::<Value>("container")?, |container, key| {

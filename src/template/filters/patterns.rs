@@ -143,8 +143,9 @@ fn search(state: &mut State<'_, '_>, value: &Value, arguments: &Kwargs) -> Resul
         return Ok(Value::from(()));
     };
     let group = |index| Value::from(groups.get(index).map(|found| found.as_str()));
-    Ok(match wanted.is_empty() {
-        true => group(0),
-        false => wanted.into_iter().map(group).collect::<Vec<_>>().into(),
+    Ok(if wanted.is_empty() {
+        group(0)
+    } else {
+        wanted.into_iter().map(group).collect::<Vec<_>>().into()
     })
 }

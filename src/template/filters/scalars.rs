@@ -86,9 +86,10 @@ fn number(value: &Value) -> Result<f64, Error> {
 }
 
 fn finite(result: f64) -> Result<Value, Error> {
-    match result.is_finite() {
-        true => Ok(result.into()),
-        false => Err(safe_error("the result is not a finite number")),
+    if result.is_finite() {
+        Ok(result.into())
+    } else {
+        Err(safe_error("the result is not a finite number"))
     }
 }
 

@@ -79,9 +79,10 @@ impl LookupLog {
         let lookup = latest()
             .find(is_cause)
             .or_else(|| latest().find(is_quoted))?;
-        let at = match has_word(expression, &lookup.key) {
-            true => at,
-            false => last_before(source, at.start, &lookup.key).unwrap_or(at),
+        let at = if has_word(expression, &lookup.key) {
+            at
+        } else {
+            last_before(source, at.start, &lookup.key).unwrap_or(at)
         };
         Some((lookup.clone(), at))
     }

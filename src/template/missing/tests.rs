@@ -29,12 +29,11 @@ fn diagnostic(source: &str) -> String {
     let of = |_: &minijinja::Error| (String::new(), source.to_owned());
     let again = |engine: &Environment<'static>, values: Value| engine.render_str(source, values);
     let found = missing(&error, &engine, &context, |_| None, of, again);
-    let diagnostic = match found.is_empty() {
-        true => "nothing".to_owned(),
-        false => {
-            let diagnostic = found.iter().map(|found| found.missing.to_string());
-            diagnostic.collect::<Vec<_>>().join("\n    ")
-        }
+    let diagnostic = if found.is_empty() {
+        "nothing".to_owned()
+    } else {
+        let diagnostic = found.iter().map(|found| found.missing.to_string());
+        diagnostic.collect::<Vec<_>>().join("\n    ")
     };
     assert!(!diagnostic.contains("hunter2"), "{diagnostic}");
     format!("{source}\n    {diagnostic}\n")

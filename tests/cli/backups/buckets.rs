@@ -76,7 +76,7 @@ fn no_url_becomes_a_local_path() {
             "restore app",
             "store import",
         ] {
-            let arguments = Vec::from_iter(command.split(' ').chain([url]));
+            let arguments: Vec<_> = command.split(' ').chain([url]).collect();
             let seen = bench.grid(&arguments).exits(2).prints("URL");
             assert!(!seen.stderr().contains("hunter2"));
         }
@@ -212,9 +212,10 @@ fn foreign_objects_block_neither_a_backup_nor_a_recovery() {
     bench.put("s3://grid/safe/Icon%0D", b"text");
     bench.put("s3://grid/safe/shop-site/index.json", b"{}");
     intercept(&mut bench, |request| {
-        match request.line.contains("shop-site") {
-            true => proxy::error(403, "AccessDenied"),
-            false => request.forward(),
+        if request.line.contains("shop-site") {
+            proxy::error(403, "AccessDenied")
+        } else {
+            request.forward()
         }
     });
     bench.back_up(&["--keep", "1"]).exits(0);
@@ -253,9 +254,10 @@ fn a_backup_that_a_recovery_could_not_use_fails() {
     intercept(&mut bench, |request| {
         let result =
             "<CompleteMultipartUploadResult><ETag>x</ETag></CompleteMultipartUploadResult>";
-        match is_completion(request) && request.line.contains("app.age") {
-            true => proxy::response(200, result),
-            false => request.forward(),
+        if is_completion(request) && request.line.contains("app.age") {
+            proxy::response(200, result)
+        } else {
+            request.forward()
         }
     });
     bench
@@ -321,17 +323,21 @@ fn a_backup_that_is_killed_during_its_upload_is_passed_over() {
 fn an_archive_of_several_parts_survives_the_loss_of_each_response() {
     require!(minio(), "curl");
     let mut bench = in_bucket();
-    let large = String::from_iter((0..11 * 1024).map(|line| format!("{line:01023}\n")));
+    let large: String = (0..11 * 1024)
+        .map(|line| format!("{line:01023}\n"))
+        .collect();
     bench.file(LARGE, &large);
     let seen = Mutex::new(std::collections::BTreeSet::new());
     let proxy = intercept(&mut bench, move |request| {
         let response = request.forward();
         let identity = format!("{} {:?}", request.line, request.header("range"));
-        match seen.lock().unwrap().insert(identity) {
-            true => Vec::new(),
+        if seen.lock().unwrap().insert(identity) {
+            Vec::new()
+        } else if is_completion(request) {
             // Other servers repeat their first answer.
-            false if is_completion(request) => proxy::error(404, "NoSuchUpload"),
-            false => response,
+            proxy::error(404, "NoSuchUpload")
+        } else {
+            response
         }
     });
     bench.back_up(&[]).exits(0);
@@ -352,18 +358,22 @@ fn a_completion_counts_only_if_the_object_is_the_new_one() {
     bench.grid(&backup).exits(0);
     let first = bench.get(OBJECT);
     for (status, code) in [(404, "NoSuchUpload"), (200, "InvalidPart")] {
-        intercept(&mut bench, move |request| match is_completion(request) {
-            true => proxy::error(status, code),
-            false => request.forward(),
+        intercept(&mut bench, move |request| {
+            if is_completion(request) {
+                proxy::error(status, code)
+            } else {
+                request.forward()
+            }
         });
         bench.grid(&backup).exits(1).prints(code);
         assert_eq!(bench.get(OBJECT), first);
     }
     let has_failed = AtomicBool::new(false);
     intercept(&mut bench, move |request| {
-        match is_completion(request) && !has_failed.swap(true, Ordering::SeqCst) {
-            true => proxy::error(200, "InternalError"),
-            false => request.forward(),
+        if is_completion(request) && !has_failed.swap(true, Ordering::SeqCst) {
+            proxy::error(200, "InternalError")
+        } else {
+            request.forward()
         }
     });
     bench.grid(&backup).exits(0);
@@ -376,9 +386,12 @@ fn a_failed_part_ends_the_backup_and_aborts_its_upload() {
     let mut bench = in_bucket();
     // The failure arrives during the dump, once a fourth part is full.
     bench.file(LARGE, &"x".repeat(42 << 20));
-    let proxy = intercept(&mut bench, |request| match is_part(request) {
-        true => proxy::error(403, "QuotaExceeded"),
-        false => request.forward(),
+    let proxy = intercept(&mut bench, |request| {
+        if is_part(request) {
+            proxy::error(403, "QuotaExceeded")
+        } else {
+            request.forward()
+        }
     });
     let seen = bench.back_up(&["--stop", "--yes"]).exits(1);
     let output = seen
@@ -436,9 +449,10 @@ fn a_key_that_may_not_delete_fails_only_keep() {
         r#"["s3:GetObject","s3:ListBucket","s3:PutObject"]"#,
     );
     intercept(&mut bench, |request| {
-        match request.has_header("if-match") || request.has_header("if-none-match") {
-            true => proxy::error(501, "NotImplemented"),
-            false => request.forward(),
+        if request.has_header("if-match") || request.has_header("if-none-match") {
+            proxy::error(501, "NotImplemented")
+        } else {
+            request.forward()
         }
     });
     let old = bench.save(0);
@@ -470,9 +484,10 @@ fn a_failed_read_is_not_reported_as_damage() {
             .header("range")
             .is_some_and(|range| !range.starts_with("bytes=0-"));
         let name = *name.lock().unwrap();
-        match request.line.ends_with(name) && (name == "index.json" || is_later_range) {
-            true => proxy::error(403, "AccessDenied"),
-            false => request.forward(),
+        if request.line.ends_with(name) && (name == "index.json" || is_later_range) {
+            proxy::error(403, "AccessDenied")
+        } else {
+            request.forward()
         }
     });
     for name in ["index.json", "app.age"] {

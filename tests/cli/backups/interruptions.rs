@@ -212,7 +212,10 @@ fn progress_is_json_events_or_plain_lines_that_quiet_hides() {
         .partition(|event| event["event"] == "transfer" || event["event"] == "resumed");
     schema::hold("transfer", &transfers);
     schema::hold("push", &others);
-    let phases = Vec::from_iter(transfers.iter().filter_map(|event| event["phase"].as_str()));
+    let phases: Vec<_> = transfers
+        .iter()
+        .filter_map(|event| event["phase"].as_str())
+        .collect();
     assert_eq!(
         phases,
         [

@@ -96,8 +96,9 @@ impl Backups {
 
     pub fn names_in(&self, directory: &str) -> Vec<String> {
         let entries = self.on_disk(directory).read_dir().into_iter().flatten();
-        let mut names =
-            Vec::from_iter(entries.map(|entry| entry.unwrap().file_name().into_string().unwrap()));
+        let mut names: Vec<_> = entries
+            .map(|entry| entry.unwrap().file_name().into_string().unwrap())
+            .collect();
         names.sort();
         names
     }

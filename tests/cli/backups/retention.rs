@@ -39,9 +39,9 @@ fn the_last_backup_with_content_stays_until_the_loss_is_accepted(location: Locat
         assert_eq!(saved["emptied"][0]["name"], "media/");
         assert_data_warning(&saved, "m", "media/ of app on m is empty");
         let findings = saved["findings"].as_array().unwrap().iter();
-        let warnings = findings.filter(|it| it["severity"] == "warning");
+        let warnings = findings.filter(|finding| finding["severity"] == "warning");
         assert_eq!(
-            Vec::from_iter(warnings.map(|it| &it["kind"])),
+            warnings.map(|warning| &warning["kind"]).collect::<Vec<_>>(),
             ["data", "backup"]
         );
         assert_eq!(saved["emptied"][0]["last_content"], full.as_str());

@@ -94,8 +94,13 @@ fn every_command_gives_its_usual_result_or_the_error_of_the_missing_source() {
     let lines = listing.split("Options:").next().unwrap().lines();
     let listed = lines.filter_map(|line| line.strip_prefix("  ")?.split(' ').next());
     assert_eq!(
-        BTreeSet::from_iter(listed.filter(|name| !name.is_empty())),
-        BTreeSet::from_iter(commands.map(|(line, ..)| words(line)[0]))
+        listed
+            .filter(|name| !name.is_empty())
+            .collect::<BTreeSet<_>>(),
+        commands
+            .map(|(line, ..)| words(line)[0])
+            .into_iter()
+            .collect::<BTreeSet<_>>()
     );
 }
 
@@ -108,7 +113,7 @@ fn a_backup_without_the_sources_equals_one_from_a_complete_checkout() {
             .exits(0);
         let saved: Value = serde_json::from_slice(seen.raw()).unwrap();
         let files = fs::read_dir(bench.path(saved["directory"].as_str().unwrap())).unwrap();
-        let files = BTreeSet::from_iter(files.map(|file| file.unwrap().file_name()));
+        let files: BTreeSet<_> = files.map(|file| file.unwrap().file_name()).collect();
         let archive = &saved["archives"][0];
         assert_eq!(archive["complete"], true);
         let contents = (

@@ -181,7 +181,7 @@ fn with_database() -> Bench {
 }
 
 fn run(bench: &Bench, line: &str) -> crate::support::Seen {
-    bench.grid(&Vec::from_iter(line.split(' ')))
+    bench.grid(&line.split(' ').collect::<Vec<_>>())
 }
 
 #[test]

@@ -258,7 +258,7 @@ fn a_term_or_nested_command_names_the_intended_command() {
         ("export file", "`grid store export`"),
         ("app deploy", "`grid push --all`"),
     ] {
-        let seen = bench.grid(&Vec::from_iter(typed.split(' ')));
+        let seen = bench.grid(&typed.split(' ').collect::<Vec<_>>());
         assert_eq!(seen.exits(2).prints(intended).stdout(), "");
     }
 }
@@ -276,7 +276,7 @@ fn an_option_without_dashes_is_corrected_unless_it_names_a_machine() {
         ("compose behind", "declared machines: atlas"),
     ] {
         bench
-            .grid(&Vec::from_iter(typed.split(' ')))
+            .grid(&typed.split(' ').collect::<Vec<_>>())
             .exits(2)
             .prints(hint);
     }

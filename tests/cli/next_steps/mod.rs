@@ -115,7 +115,11 @@ fn shape(command: &str) -> String {
         "site ",
         "store ",
     ];
-    let names = 1 + usize::from(has_subcommand.iter().any(|it| command.starts_with(it)));
+    let names = 1 + usize::from(
+        has_subcommand
+            .iter()
+            .any(|parent| command.starts_with(parent)),
+    );
     let words = command.split_whitespace().enumerate();
     // `--file` stands where a hint's source has a variable.
     let is_flag = |word: &str| word.starts_with("--") && (names == 1 || word != "--file");
@@ -231,7 +235,9 @@ fn suggested_shapes(path: &Path) -> BTreeSet<String> {
         _ => part.split_once(")]").unwrap().1,
     });
     // A command that starts with a variable repeats the one that was typed.
-    let commands = parts.flat_map(commands).filter(|it| !it.starts_with('{'));
+    let commands = parts
+        .flat_map(commands)
+        .filter(|command| !command.starts_with('{'));
     commands.map(shape).collect()
 }
 
@@ -271,12 +277,12 @@ fn every_suggested_command_is_accepted_and_makes_progress() {
         .iter()
         .flat_map(|path| suggested_shapes(&root.join(path)));
     let untried: BTreeSet<String> = suggested
-        .filter(|it| {
-            !followed.contains(it)
+        .filter(|shape| {
+            !followed.contains(shape)
                 && !NEED_A_SERVER
                     .iter()
                     .chain(&NOT_SUGGESTED)
-                    .any(|other| other == it)
+                    .any(|other| other == shape)
         })
         .collect();
     let failures = failures.concat().join("\n");

@@ -15,7 +15,7 @@ fn assert_followed(bench: &Bench, reported_by: &'static [&'static str], command:
     };
     let (shapes, failures) = follow_on(bench, &case);
     assert!(failures.is_empty(), "{}", failures.join("\n"));
-    assert!(shapes.iter().any(|it| it == command), "{shapes:?}");
+    assert!(shapes.iter().any(|shape| shape == command), "{shapes:?}");
 }
 
 #[test]
@@ -84,7 +84,7 @@ fn a_missing_shared_store_suggests_commands_that_are_accepted() {
         bench.edit("[mesh]\n", &format!("[mesh]\nstore = '{}'\n", etcd.url()));
         let report = run(&bench, "push --all").exits(8).stderr();
         let mut suggested = super::commands(&report);
-        let found = suggested.find(|it| super::shape(it) == command);
+        let found = suggested.find(|suggestion| super::shape(suggestion) == command);
         run(&bench, &format!("--yes {}", found.expect(&report))).exits(0);
         run(&bench, "push --all").exits(0);
         bench.file("mesh.toml", &local);

@@ -203,8 +203,9 @@ fn declarations_agree_with_docker_compose_config() {
                 .unwrap()["target"]
         );
         let writable = items("volumes").filter(|mount| mount["read_only"] != true);
-        let paths =
-            Vec::from_iter(writable.map(|mount| format!("{}/", mount["target"].as_str().unwrap())));
+        let paths: Vec<_> = writable
+            .map(|mount| format!("{}/", mount["target"].as_str().unwrap()))
+            .collect();
         assert_eq!(ours["persist"], json!(paths));
     }
 }

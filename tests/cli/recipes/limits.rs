@@ -29,7 +29,7 @@ fn the_expansion_of_variables_is_limited() {
 #[test]
 fn many_stages_and_volumes_are_read() {
     let stages = (0..20_000).map(|n| format!("FROM s{n} AS s{}\nVOLUME /v{n}\n", n + 1));
-    let text = format!("FROM a AS s0\nEXPOSE 81\n{}", String::from_iter(stages));
+    let text = format!("FROM a AS s0\nEXPOSE 81\n{}", stages.collect::<String>());
     init(
         &[("Dockerfile", &text)],
         &["port = 81", "only 64 of 20000 volumes"],

@@ -217,7 +217,7 @@ fn a_doubtful_default_is_a_task_and_is_not_overridden() {
 
 #[test]
 fn required_variables_are_listed_in_full_and_side_scripts_require_none() {
-    let names = Vec::from_iter((10..30).map(|number| format!("ZONE_{number}")));
+    let names: Vec<_> = (10..30).map(|number| format!("ZONE_{number}")).collect();
     let reads = names
         .iter()
         .map(|name| format!("os.environ['{name}'], os.environ['{name}_TOKEN']\n"));
@@ -226,7 +226,7 @@ fn required_variables_are_listed_in_full_and_side_scripts_require_none() {
             FLASK,
             ("app.py", "import views\napp = Flask(__name__)"),
             ("views.py", "from tools.zones import all"),
-            ("tools/zones.py", &String::from_iter(reads)),
+            ("tools/zones.py", &reads.collect::<String>()),
             ("Procfile", "worker: python jobs.py"),
             ("jobs.py", "os.environ['JOBS_KEY']"),
             ("backfill.py", "import app, legacy\nos.environ['OLD_KEY']"),

@@ -116,7 +116,7 @@ fn archive(name: &str, program: &str, script: &str) -> Vec<u8> {
 
 fn respond(mut stream: &TcpStream, state: &mut State) -> std::io::Result<()> {
     let lines = BufReader::new(stream).lines().map_while(Result::ok);
-    let head = String::from_iter(lines.take_while(|line| !line.is_empty()));
+    let head: String = lines.take_while(|line| !line.is_empty()).collect();
     let path = head.split(' ').nth(1).unwrap_or_default();
     state.requests += 1;
     let fault = state.fault.filter(|_| path.ends_with(".tar.gz"));

@@ -35,7 +35,7 @@ fn assert_runs(bench: &Bench, program: &str, release: &str) {
 fn installed(bench: &Bench) -> Vec<String> {
     let entries = std::fs::read_dir(bench.path("m/runtimes")).unwrap();
     let names = entries.map(|entry| entry.unwrap().file_name().into_string().unwrap());
-    let mut names = Vec::from_iter(names.filter(|name| name != "pins"));
+    let mut names: Vec<_> = names.filter(|name| name != "pins").collect();
     names.sort();
     names
 }
@@ -73,7 +73,7 @@ fn every_command_has_the_runtime_first_on_its_path() {
         .prints("app: python 3.90.1");
     bench.edit("node = \"m\"", "");
     push(&bench);
-    let mut lines = Vec::from_iter(bench.read("log").lines().map(str::to_owned));
+    let mut lines: Vec<_> = bench.read("log").lines().map(str::to_owned).collect();
     lines.dedup();
     assert_eq!(lines, steps.map(|step| format!("{step} 3.90.1 90.1.0")));
     assert!(installed(&bench).is_empty());

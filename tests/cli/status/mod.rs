@@ -24,7 +24,7 @@ files = [{{ path = 'build', source = 'build' }}, {{ path = 'node', template = 'n
 apply = ['sh', '-c', '! grep -qw "bad for.*$(cat node)" build']
 {keys}
 "#,
-        String::from_iter(nodes)
+        nodes.collect::<String>()
     ));
     bench.file("node.j2", "{{ node.name }}");
     push_build(&bench, "1", 0);
@@ -52,7 +52,7 @@ fn squeezed(text: &str) -> String {
     let text = age.replace_all(text, "AGE");
     let lines = text
         .lines()
-        .map(|line| Vec::from_iter(line.split_whitespace()).join(" ") + "\n");
+        .map(|line| line.split_whitespace().collect::<Vec<_>>().join(" ") + "\n");
     lines.collect()
 }
 

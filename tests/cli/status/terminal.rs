@@ -168,7 +168,7 @@ fn long_names_and_urls_fit_a_terminal_and_watch() {
     });
     let bench = one_service(&format!(
         "apply = ['true']\n{}",
-        String::from_iter(services)
+        services.collect::<String>()
     ));
     bench
         .grid_with(("USER", "continuous-delivery-runner"), &["push", "--all"])

@@ -216,9 +216,10 @@ fn late_removal_of_an_old_name_restarts_the_renamed_service(shell: Shell) {
                 .limit(1)
                 .command("apply", format!(": >'{path}'"));
             let unit = unit.command("remove", format!("rm '{path}'"));
-            match has_check {
-                true => unit.command("check", format!("[ -e '{path}' ]")),
-                false => unit,
+            if has_check {
+                unit.command("check", format!("[ -e '{path}' ]"))
+            } else {
+                unit
             }
         };
         bed.applied(&[unit("web"), unit("api")]);

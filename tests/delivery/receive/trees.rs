@@ -111,7 +111,7 @@ fn every_kind_of_change_by_a_build_is_recorded(shell: Shell) {
             let app = app.file("a/file", "a").file("b/file", "b");
             bed.applied(&[app.command("build", build)]);
             let record = bed.read(".service.app.rewritten").unwrap();
-            let mut rewritten = Vec::from_iter(record.lines());
+            let mut rewritten: Vec<_> = record.lines().collect();
             rewritten.sort_unstable();
             assert_eq!(
                 rewritten,

@@ -178,7 +178,7 @@ fn new_entry_keeps_private_modes_and_names_the_files_that_it_leaves() {
     );
     release(&bench, "2");
     let returning = ["notes/travel-journal", "notes/travel", "notes/a/b/sea-wal"];
-    let taken = Vec::from_iter((0..9).map(|number| format!("notes/{number}")));
+    let taken: Vec<_> = (0..9).map(|number| format!("notes/{number}")).collect();
     for path in taken
         .iter()
         .map(String::as_str)
@@ -209,13 +209,15 @@ fn new_entry_keeps_private_modes_and_names_the_files_that_it_leaves() {
     let contents = left
         .lines()
         .map(|path| bench.read(&format!("m/set-aside/app/{path}")));
-    assert_eq!(Vec::from_iter(contents), ["earlier"; 9]);
+    assert_eq!(contents.collect::<Vec<_>>(), ["earlier"; 9]);
 }
 
 #[test]
 fn more_files_than_one_command_takes_are_set_aside_and_return() {
     let bench = deployed();
-    let paths = Vec::from_iter((0..450).map(|number| format!("files/{}/{number}", number % 230)));
+    let paths: Vec<_> = (0..450)
+        .map(|number| format!("files/{}/{number}", number % 230))
+        .collect();
     let page = "x".repeat(512);
     write(&bench, "files/first", "");
     for path in &paths {

@@ -170,9 +170,10 @@ impl Interleaving {
                 ..
             } => {
                 let greatest = Said {
-                    sequence: match sequence {
-                        true => u64::MAX,
-                        false => last.sequence.saturating_add(1),
+                    sequence: if *sequence {
+                        u64::MAX
+                    } else {
+                        last.sequence.saturating_add(1)
                     },
                     counter: if *counter { u64::MAX } else { last.counter },
                     clean: *clean,
@@ -344,9 +345,10 @@ impl Interleaving {
             .map(|epoch| Epoch::from_bytes(epoch.to_be_bytes()))
             .collect();
         prop_assert_eq!(cleared, expected_epochs);
-        self.saw(match expected.is_empty() {
-            true => "clear stale: none",
-            false => "clear stale: some",
+        self.saw(if expected.is_empty() {
+            "clear stale: none"
+        } else {
+            "clear stale: some"
         });
         if self
             .model

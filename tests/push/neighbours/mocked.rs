@@ -48,7 +48,7 @@ impl Dispatch for Refusing {
             request
                 .base
                 .as_ref()
-                .is_some_and(|it| it.services.get(self.0) != new)
+                .is_some_and(|base| base.services.get(self.0) != new)
         };
         let Some(request) = requests.iter().find(is_refused) else {
             return DryRunDispatch.send(requests, hear);
@@ -108,7 +108,10 @@ fn delivered(failing: &'static str, edits: &[(&str, &str)]) -> String {
     );
     let services = store.state.fleet["m"].services();
     let changed = services.filter(|(name, now)| before.holds(name) != Some(*now));
-    Vec::from_iter(changed.map(|(name, _)| name.as_str())).join(" ")
+    changed
+        .map(|(name, _)| name.as_str())
+        .collect::<Vec<_>>()
+        .join(" ")
 }
 
 #[test]

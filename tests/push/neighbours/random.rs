@@ -25,7 +25,7 @@ impl History {
     fn new(seed: u64) -> Self {
         let host = Host::declared("follows = 'audit'");
         let setup = "setup = ['true']".to_owned();
-        let steps = STEPS.map(|it| format!("{it} = ['grep', '-v', '{it}', 'version']\n"));
+        let steps = STEPS.map(|step| format!("{step} = ['grep', '-v', '{step}', 'version']\n"));
         let keys = format!(
             "[services.audit]\nlimits.check = '1s'\n{}{setup}",
             steps.concat()
@@ -109,7 +109,7 @@ impl History {
         for (index, push) in self.host.versions(SERVICES).into_iter().enumerate() {
             let named = (push as usize)
                 .checked_sub(1)
-                .map(|it| &self.declared[it][index]);
+                .map(|earlier| &self.declared[earlier][index]);
             let name = SERVICES[index];
             assert_eq!(
                 named,
@@ -130,7 +130,11 @@ impl History {
 
 #[test]
 fn status_names_the_running_versions_and_no_follower_passes_a_failed_leader() {
-    let number = |name| std::env::var(name).ok().and_then(|it| it.parse().ok());
+    let number = |name| {
+        std::env::var(name)
+            .ok()
+            .and_then(|value| value.parse().ok())
+    };
     let first = number("GRID_SIM_FIRST").unwrap_or(FIRST_SEED);
     let count = number("GRID_SIM_HISTORIES").unwrap_or(by_tier(1, 1, 20));
     for seed in first..first + count {

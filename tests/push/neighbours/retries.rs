@@ -22,7 +22,7 @@ fn a_neighbour_that_needs_the_failed_version_arrives_with_it() {
         assert!(event["event"] != "failed" && event["event"] != "kept-back");
     }
     assert_eq!(
-        ["audit", "billing"].map(|it| host.running(it)),
+        ["audit", "billing"].map(|name| host.running(name)),
         ["2", "2 prod.billing.1"]
     );
     host.grid("status --exit-code").exits(0);
@@ -160,8 +160,13 @@ fn a_plan_lists_each_machine_once_in_a_round() {
     let plan: serde_json::Value =
         serde_json::from_slice(host.grid("plan --json").exits(0).raw()).unwrap();
     let rounds = plan["rounds"].as_array().unwrap();
-    let sends = rounds.iter().flat_map(|it| it["sends"].as_array().unwrap());
-    assert_eq!(Vec::from_iter(sends.map(|it| &it["node"])), ["m", "n"]);
+    let sends = rounds
+        .iter()
+        .flat_map(|round| round["sends"].as_array().unwrap());
+    assert_eq!(
+        sends.map(|send| &send["node"]).collect::<Vec<_>>(),
+        ["m", "n"]
+    );
 }
 
 #[test]

@@ -65,7 +65,7 @@ fn effective_files(service: &ServiceManifest) -> impl Iterator<Item = &FileEntry
     service
         .files
         .iter()
-        .filter(|it| !it.path.as_str().contains("/follows."))
+        .filter(|file| !file.path.as_str().contains("/follows."))
 }
 
 pub fn failure(step: FailedStep, cause: &str) -> Failure {
@@ -450,7 +450,7 @@ impl Courier<'_> {
         steps
             .into_iter()
             .enumerate()
-            .find_map(|(step, it)| match it {
+            .find_map(|(step, planned)| match planned {
                 Step::Run(name, new) if self.floor.fails_to_start(node, &name, &new) => {
                     let kind = FaultKind::RolledBack;
                     Some((Fault { at: 0, kind, step }, name))
@@ -498,7 +498,8 @@ impl Courier<'_> {
         // A send that has closed an account ends as rolled back, although it fails before its activation.
         let fails_migration = !manifest.migrations().is_empty()
             && culprit.is_none()
-            && fault.is_some_and(|it| it.kind == FaultKind::RolledBack && it.step % 3 != 0);
+            && fault
+                .is_some_and(|fault| fault.kind == FaultKind::RolledBack && fault.step % 3 != 0);
         let stop = if fails_migration { Some(0) } else { stop };
         for step in steps.iter().take(stop.unwrap_or(steps.len())) {
             self.floor.say(|| format!("      {node} {}", short(step)));
@@ -543,9 +544,10 @@ impl Courier<'_> {
                         .coverage
                         .saw("send rolled back, newer list stays");
                 }
-                let step = match fails_migration {
-                    true => FailedStep::Migrate,
-                    false => FailedStep::Check,
+                let step = if fails_migration {
+                    FailedStep::Migrate
+                } else {
+                    FailedStep::Check
                 };
                 Outcome::RolledBack {
                     failure: Failure {

@@ -194,9 +194,10 @@ impl Declared {
 
     fn root(&self, index: usize) -> AbsolutePath {
         let nth = self.roots.get(&index).unwrap_or(&0);
-        let root = match self.misrooted.contains(&index) {
-            true => REFUSING.to_owned(),
-            false => format!("/var/lib/grid/sim-{nth}"),
+        let root = if self.misrooted.contains(&index) {
+            REFUSING.to_owned()
+        } else {
+            format!("/var/lib/grid/sim-{nth}")
         };
         AbsolutePath::new(&root).unwrap()
     }

@@ -91,15 +91,16 @@ impl Floor {
     pub fn record_service_failure(&mut self, sent: &Manifest, name: &ServiceName) {
         let node = &sent.node;
         let running = &self.machines[node].running;
-        let pending = running
-            .iter()
-            .filter(|(name, it)| declared_version(self, name) != Some(version_of(name, it)));
-        let mut blocked = BTreeSet::from_iter(pending.map(|(name, _)| name.clone()));
+        let pending = running.iter().filter(|(name, running)| {
+            declared_version(self, name) != Some(version_of(name, running))
+        });
+        let mut blocked: BTreeSet<_> = pending.map(|(name, _)| name.clone()).collect();
         // A version that has failed by itself is no companion of a later one.
         blocked.retain(|other| {
             let version = declared_version(self, other);
-            let earlier = version.and_then(|it| self.lasting.companions.get(&(node.clone(), it)));
-            earlier.is_none_or(|it| it.contains(name))
+            let earlier =
+                version.and_then(|version| self.lasting.companions.get(&(node.clone(), version)));
+            earlier.is_none_or(|companions| companions.contains(name))
         });
         if blocked.contains(name) {
             let key = (node.clone(), version_of(name, &sent.services[name]));
@@ -115,13 +116,13 @@ impl Floor {
         // A companion that has failed before has companions of its own.
         for _ in running {
             for other in blocked.clone() {
-                let version = declared_version(self, &other).filter(|it| {
+                let version = declared_version(self, &other).filter(|declared| {
                     running
                         .get(&other)
-                        .is_some_and(|now| version_of(&other, now) != *it)
+                        .is_some_and(|now| version_of(&other, now) != *declared)
                 });
-                let earlier =
-                    version.and_then(|it| self.lasting.companions.get(&(node.clone(), it)));
+                let earlier = version
+                    .and_then(|version| self.lasting.companions.get(&(node.clone(), version)));
                 blocked.extend(earlier.into_iter().flatten().cloned());
             }
         }
@@ -173,7 +174,7 @@ pub fn after_push(history: &mut History, plan: &PushPlan, report: Option<&Report
     {
         if !unwell
             .get(&node)
-            .is_some_and(|it| it.contains_key(&Some(name.clone())))
+            .is_some_and(|services| services.contains_key(&Some(name.clone())))
         {
             floor.violate(format!("{name} on {node} is down, and counts as healthy"));
         }
@@ -204,7 +205,7 @@ fn check_closed_accounts(floor: &mut Floor, node: &NodeName) {
     if state.fleet[node]
         .sent
         .as_ref()
-        .is_none_or(|it| it.is_foreign || it.is_hearsay)
+        .is_none_or(|sent| sent.is_foreign || sent.is_hearsay)
     {
         return;
     }
@@ -212,7 +213,7 @@ fn check_closed_accounts(floor: &mut Floor, node: &NodeName) {
         let is_forgotten = floor.given_up.contains(&(node.clone(), provider.clone()));
         for grant in list.iter().filter(|_| !is_forgotten) {
             let account = state.provisions.get(&provider, &grant.consumer);
-            if account.is_some_and(|it| !it.is_live(grant.generation)) {
+            if account.is_some_and(|account| !account.is_live(grant.generation)) {
                 floor.violate(format!(
                     "{provider} on {node} still has a closed account of {}",
                     grant.consumer
@@ -233,7 +234,7 @@ fn check_neighbours(
         let waits = report
             .waiting
             .get(node)
-            .is_some_and(|it| it.contains_key(&name));
+            .is_some_and(|waits| waits.contains_key(&name));
         if waits || floor.lasting.dead.contains(&name) || floor.is_taken_away(&name) {
             continue;
         }

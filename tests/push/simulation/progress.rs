@@ -749,12 +749,14 @@ fn all_moves(links: usize, start_first: bool, made_anew: bool) -> (usize, Verdic
 fn moving_whole_chain_takes_rounds_proportional_to_length() {
     slow!();
     let rounds = |start_first| {
-        Vec::from_iter((1..=9).map(|links| {
-            // An unrelated machine is named, so the first round sends nothing.
-            let (rounds, verdict) = all_moves(links, start_first, false);
-            assert_eq!(verdict, Verdict::Done, "a chain of {links}");
-            rounds
-        }))
+        (1..=9)
+            .map(|links| {
+                // An unrelated machine is named, so the first round sends nothing.
+                let (rounds, verdict) = all_moves(links, start_first, false);
+                assert_eq!(verdict, Verdict::Done, "a chain of {links}");
+                rounds
+            })
+            .collect::<Vec<_>>()
     };
     assert_eq!(rounds(true), [2, 4, 6, 8, 10, 12, 14, 16, 18]);
     // The last consumer stops only once its successor can be prepared, which needs every new provider.

@@ -486,7 +486,7 @@ impl Dispatch for Observer<'_, '_> {
                         _ => None,
                     };
                     let failed = waves.iter().filter(|(name, wave)| {
-                        wave.contains(node) && culprit.is_none_or(|it| it == *name)
+                        wave.contains(node) && culprit.is_none_or(|culprit| culprit == *name)
                     });
                     self.model
                         .failed

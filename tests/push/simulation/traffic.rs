@@ -182,7 +182,10 @@ impl World {
                     .as_str()
                     .ends_with(&format!("commands/{name}/version"))
             });
-            Some((Vec::from_iter(own.map(|file| file.sha256)), service.again))
+            Some((
+                own.map(|file| file.sha256).collect::<Vec<_>>(),
+                service.again,
+            ))
         };
         let held = old.into_iter().flat_map(|old| {
             old.services
@@ -300,7 +303,7 @@ impl Machines for SimulatedMachines {
             .map(|on| (on, APPS.map(|service| world.listed(on, service))));
         trace(format_args!(
             "  send {batch:?}, listed: {:?}",
-            Vec::from_iter(lists)
+            lists.collect::<Vec<_>>()
         ));
         for (node, disturbed, ..) in &batch {
             APPS.iter()
@@ -474,7 +477,7 @@ impl Declaration {
             writeln!(text, "m{index} = {{ {hold} }}").unwrap();
         }
         for (name, nodes) in &self.nodes {
-            let nodes = Vec::from_iter(nodes.iter().map(|index| format!("m{index}")));
+            let nodes: Vec<_> = nodes.iter().map(|index| format!("m{index}")).collect();
             let version = format!(
                 "{{ path = 'version', content = '{}' }}",
                 self.versions[name]
@@ -622,14 +625,15 @@ impl History {
     fn push(&mut self) {
         std::fs::write(self.directory.join("mesh.toml"), self.declaration.text()).unwrap();
         let loaded = crate::mesh::load(&self.directory).unwrap();
-        let named = match self.random.bool() {
-            true => Named::Behind,
-            false => Named::Nodes(
+        let named = if self.random.bool() {
+            Named::Behind
+        } else {
+            Named::Nodes(
                 self.some_machines(4)
                     .iter()
                     .map(|index| format!("m{index}").parse().unwrap())
                     .collect(),
-            ),
+            )
         };
         let plan = RefCell::default();
         let predicted = self.run(
@@ -723,7 +727,7 @@ impl History {
                 assert_eq!(sends.len(), batch.len(), "{sends:?} is not {batch:?}");
                 for ((node, disturbed, drained, started), planned) in sends.into_iter().zip(batch) {
                     let names = |names: &mut dyn Iterator<Item = &ServiceName>| {
-                        Names::from_iter(names.map(ToString::to_string))
+                        names.map(ToString::to_string).collect::<Names>()
                     };
                     assert_eq!(node, planned.node.as_str());
                     assert_eq!(
@@ -760,22 +764,21 @@ impl History {
 
 fn assert_planned_early_builds(plan: &Plan, executed: &BTreeSet<(NodeName, usize)>) {
     let rounds = plan.rounds.iter().enumerate();
-    let round_of_batch = Vec::from_iter(
-        rounds.flat_map(|(index, round)| vec![index; round.sends.last().unwrap().batch + 1]),
-    );
+    let round_of_batch: Vec<_> = rounds
+        .flat_map(|(index, round)| vec![index; round.sends.last().unwrap().batch + 1])
+        .collect();
     let planned = plan
         .actions
         .iter()
         .filter(|one| one.action.name == "build-early");
     assert_eq!(
-        BTreeSet::from_iter(
-            planned.map(|one| (one.action.node.clone().unwrap(), one.after_rounds - 1))
-        ),
-        BTreeSet::from_iter(
-            executed
-                .iter()
-                .map(|(node, batches)| (node.clone(), round_of_batch[batches - 1]))
-        )
+        planned
+            .map(|one| (one.action.node.clone().unwrap(), one.after_rounds - 1))
+            .collect::<BTreeSet<_>>(),
+        executed
+            .iter()
+            .map(|(node, batches)| (node.clone(), round_of_batch[batches - 1]))
+            .collect::<BTreeSet<_>>()
     );
 }
 

@@ -123,9 +123,10 @@ fn a_read_only_web_identity_can_plan_but_not_push() {
     let f = Fixture::on_s3(&server, "mesh");
     let credentials = server.assume_role(r#"["s3:GetObject","s3:ListBucket"]"#);
     let sts = Proxy::new(&server, move |request| {
-        match request.line.contains("WebIdentityToken=valid-jwt") {
-            true => proxy::response(200, &credentials),
-            false => proxy::error(400, "InvalidIdentityToken"),
+        if request.line.contains("WebIdentityToken=valid-jwt") {
+            proxy::response(200, &credentials)
+        } else {
+            proxy::error(400, "InvalidIdentityToken")
         }
     });
     let with_token = |file: &str, line: &str| {

@@ -26,9 +26,10 @@ fn a_server_without_conditional_writes_is_refused() {
     };
     let rejecting = |status: u16, code: &'static str| {
         Proxy::new(&server, move |request| {
-            match request.has_header("if-match") {
-                true => proxy::error(status, code),
-                false => request.forward(),
+            if request.has_header("if-match") {
+                proxy::error(status, code)
+            } else {
+                request.forward()
             }
         })
     };
@@ -104,9 +105,10 @@ fn a_setting_that_the_bucket_needs_is_not_blamed_on_conditional_writes() {
     let demanding = |header: &'static str, message: &'static str| {
         Proxy::new(&server, move |request| {
             let body = format!("<Code>InvalidRequest</Code><Message>{message}</Message>");
-            match request.line.starts_with("PUT") && !request.has_header(header) {
-                true => proxy::response(400, &body),
-                false => request.forward(),
+            if request.line.starts_with("PUT") && !request.has_header(header) {
+                proxy::response(400, &body)
+            } else {
+                request.forward()
             }
         })
     };
@@ -205,9 +207,10 @@ fn a_failed_read_does_not_skip_the_check_of_a_stores_owner() {
         let reads = AtomicUsize::new(0);
         let proxy = Proxy::new(&server, move |request| {
             let is_pack = request.line.starts_with("GET") && request.line.contains("packs/");
-            match is_pack && reads.fetch_add(1, Ordering::Relaxed) < failures {
-                true => proxy::error(403, "AccessDenied"),
-                false => request.forward(),
+            if is_pack && reads.fetch_add(1, Ordering::Relaxed) < failures {
+                proxy::error(403, "AccessDenied")
+            } else {
+                request.forward()
             }
         });
         let staging = ("GRID_STORE", "s3://grid/mesh/environments/staging");
@@ -242,9 +245,12 @@ fn an_outage_during_a_push_loses_no_minted_secret() {
     for (number, (fault, text)) in faults.into_iter().enumerate() {
         let f = Fixture::on_s3(&server, &format!("mesh{number}"));
         let outage = f.bench.path("go");
-        let proxy = Proxy::new(&server, move |request| match outage.exists() {
-            true => fault(request),
-            false => request.forward(),
+        let proxy = Proxy::new(&server, move |request| {
+            if outage.exists() {
+                fault(request)
+            } else {
+                request.forward()
+            }
         });
         let variables = [
             proxy.variable(),

@@ -293,9 +293,12 @@ fn a_failure_to_delete_a_removed_recipients_packs_is_reported() {
     let declared = declare_recipient(&f);
     f.grid("issue accounts/billing").exits(0);
     f.bench.edit(&declared, "[mesh]\n");
-    let proxy = Proxy::new(&server, |request| match request.line.ends_with("delete") {
-        true => super::proxy::error(403, "AccessDenied"),
-        false => request.forward(),
+    let proxy = Proxy::new(&server, |request| {
+        if request.line.ends_with("delete") {
+            super::proxy::error(403, "AccessDenied")
+        } else {
+            request.forward()
+        }
     });
     says(
         f.with(&[proxy.variable()], "push --behind"),

@@ -82,9 +82,10 @@ impl Proxy {
                 std::thread::spawn(move || {
                     let request = read(&client, port)?;
                     lines.lock().unwrap().push(request.line.clone());
-                    match request.line.starts_with("CONNECT") {
-                        true => tunnel(client, port),
-                        false => client.write_all(&respond(&request)).ok(),
+                    if request.line.starts_with("CONNECT") {
+                        tunnel(client, port)
+                    } else {
+                        client.write_all(&respond(&request)).ok()
                     }
                 });
             }

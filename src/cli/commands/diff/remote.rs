@@ -99,12 +99,13 @@ fn notes(
     }
     let total = usize::try_from(result.differing).unwrap_or(usize::MAX);
     let is_unlisted = |path: &&String| files.iter().all(|file| file.path != **path);
-    let unlisted = Vec::from_iter(result.differs.iter().filter(is_unlisted).take(3));
+    let unlisted: Vec<_> = result.differs.iter().filter(is_unlisted).take(3).collect();
     let mut notes = Vec::new();
     if let rest @ 1.. = total.saturating_sub(files.len()) {
-        let names = match unlisted.is_empty() {
-            true => String::new(),
-            false => format!(": {}", first_of(unlisted, rest)),
+        let names = if unlisted.is_empty() {
+            String::new()
+        } else {
+            format!(": {}", first_of(unlisted, rest))
         };
         notes.push(format!(
             "not shown: {}{names}",

@@ -56,17 +56,18 @@ pub(super) fn run(
             .filter_map(|(_, result)| result.as_ref().err())
     };
     let has_failed = errors().any(|error| error.exit == Exit::Incomplete);
-    let hints = BTreeSet::from_iter(errors().flat_map(|error| error.hints.clone()));
-    let sites = Vec::from_iter(results.into_iter().map(|(site, result)| {
-        SiteEvidenceView {
+    let hints: BTreeSet<_> = errors().flat_map(|error| error.hints.clone()).collect();
+    let sites: Vec<_> = results
+        .into_iter()
+        .map(|(site, result)| SiteEvidenceView {
             clean: result
                 .as_ref()
                 .is_ok_and(|view| view.condition.status() == Status::True),
             error: result.as_ref().err().map(|error| cause(&site, error)),
             evidence: result.ok(),
             site,
-        }
-    }));
+        })
+        .collect();
     let view = SitesEvidenceView {
         clean: sites.iter().all(|site| site.clean),
         sites,
@@ -113,14 +114,17 @@ fn row(site: &SiteEvidenceView) -> Vec<Line> {
     let (condition, processes) = (&evidence.condition, evidence.processes.iter());
     let age = processes.clone().map(|process| process.age_seconds).min();
     let rejecting = processes.filter(|process| process.standing == EvidenceStateView::Rejected);
-    let replicas = BTreeSet::from_iter(rejecting.map(|process| process.replica.to_string()));
+    let replicas: BTreeSet<_> = rejecting
+        .map(|process| process.replica.to_string())
+        .collect();
     vec![
         name,
         Line::new().look(style(condition.status()), condition.reason().label()),
         Line::of(age.map_or("-".to_owned(), |age| format!("{} ago", ago(age)))),
-        match replicas.is_empty() {
-            true => Line::new(),
-            false => Line::of(format!("rejections from {}", short_list(replicas))),
+        if replicas.is_empty() {
+            Line::new()
+        } else {
+            Line::of(format!("rejections from {}", short_list(replicas)))
         },
     ]
 }

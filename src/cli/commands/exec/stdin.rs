@@ -106,11 +106,12 @@ impl Input for Recording {
     fn next(&mut self) -> io::Result<Option<InputEvent>> {
         let (mut chunks, index) = (self.bytes.chunks(CHUNK_BYTES), self.next_chunk);
         self.next_chunk += 1;
-        Ok(match index == chunks.len() {
-            true => Some(InputEvent::End),
-            false => chunks
+        Ok(if index == chunks.len() {
+            Some(InputEvent::End)
+        } else {
+            chunks
                 .nth(index)
-                .map(|chunk| InputEvent::Data(chunk.to_vec())),
+                .map(|chunk| InputEvent::Data(chunk.to_vec()))
         })
     }
 }
@@ -160,9 +161,10 @@ impl Input for Keyboard {
             return Err(io::Error::other("interrupted by a signal"));
         }
         let size = window_size();
-        match std::mem::replace(&mut self.size, size) == size {
-            true => self.stream.next(),
-            false => Ok(Some(InputEvent::Resize(size))),
+        if std::mem::replace(&mut self.size, size) == size {
+            self.stream.next()
+        } else {
+            Ok(Some(InputEvent::Resize(size)))
         }
     }
 }

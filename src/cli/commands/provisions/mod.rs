@@ -61,9 +61,10 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
     if !arguments.accounts.is_empty() {
         let selected = select(&arguments.accounts, &known, |id| {
             check_plausible(&mesh, &known, id)?;
-            match known.contains(id) {
-                true => Ok(()),
-                false => Err(AccountError::NotFound(id.clone())),
+            if known.contains(id) {
+                Ok(())
+            } else {
+                Err(AccountError::NotFound(id.clone()))
             }
         })
         .map_err(|error| usage_error(&mesh, error))?;

@@ -13,7 +13,7 @@ pub(super) fn table(ui: &Ui, view: &ProvisionsView) -> Vec<Line> {
     }
     let headers = ["account", "generation", "state", "granted on", "used on"];
     let mut table = ui.table(&headers, rows).into_iter();
-    let mut lines = Vec::from_iter(table.next());
+    let mut lines: Vec<_> = table.next().into_iter().collect();
     for (row, generation) in table.zip(view.provisions.iter().flat_map(|one| &one.generations)) {
         lines.push(row);
         for (name, value) in binding_entries(generation) {
@@ -37,9 +37,10 @@ fn row(provision: &ProvisionView, generation: &GenerationView, is_first: bool) -
         (true, false) => format!("possibly {}", list(possible)),
         (false, false) => format!("{}, possibly {}", list(certain), list(possible)),
     };
-    let mut used = match generation.used_on.is_empty() {
-        true => Line::of("-"),
-        false => Line::of(list(&generation.used_on)),
+    let mut used = if generation.used_on.is_empty() {
+        Line::of("-")
+    } else {
+        Line::of(list(&generation.used_on))
     };
     if !generation.kept_for.is_empty() {
         let held = list(&generation.kept_for);

@@ -45,13 +45,15 @@ pub(super) fn diff(context: &mut Context, arguments: &DiffArguments) -> crate::c
     let reading = context.reading()?;
     let mesh = &reading.loaded.mesh;
     let has_sites = mesh.signals.is_some();
-    let nodes = match arguments.nodes.is_empty() {
-        true => mesh.nodes.keys().cloned().collect(),
-        false => context.choose(&reading.folder, mesh, &arguments.nodes)?,
+    let nodes = if arguments.nodes.is_empty() {
+        mesh.nodes.keys().cloned().collect()
+    } else {
+        context.choose(&reading.folder, mesh, &arguments.nodes)?
     };
-    let mut store = match reading.has_store {
-        true => Some(context.open_reading(&reading.folder, "signals diff")?),
-        false => None,
+    let mut store = if reading.has_store {
+        Some(context.open_reading(&reading.folder, "signals diff")?)
+    } else {
+        None
     };
     let store = store.as_mut().map(|store| store as &mut dyn Store);
     let mut sites = sites::diff(&reading, store, &nodes, context.today)?;
@@ -66,16 +68,18 @@ pub(super) fn diff(context: &mut Context, arguments: &DiffArguments) -> crate::c
     if context.ui.json {
         context.ui.json(&view, false)?;
     } else if view.sites.is_empty() {
-        context.ui.chat(&Line::of(match has_sites {
-            true => "a push would not change these sites",
-            false => "no sites: the declaration has no `[signals]` table, and no earlier push deployed a site",
+        context.ui.chat(&Line::of(if has_sites {
+            "a push would not change these sites"
+        } else {
+            "no sites: the declaration has no `[signals]` table, and no earlier push deployed a site"
         }));
     } else {
         context.ui.results(&table(&context.ui, &view))?;
     }
-    Ok(match arguments.exit_code && !view.sites.is_empty() {
-        true => Exit::Behind,
-        false => Exit::Done,
+    Ok(if arguments.exit_code && !view.sites.is_empty() {
+        Exit::Behind
+    } else {
+        Exit::Done
     })
 }
 

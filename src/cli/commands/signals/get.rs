@@ -367,9 +367,10 @@ fn table(ui: &Ui, view: &SignalsView) -> Vec<Line> {
             .iter()
             .map(|(name, value)| format!("{name}={value:?}"))
             .collect();
-        match labels.is_empty() {
-            true => signal.metric.clone(),
-            false => format!("{}{{{}}}", signal.metric, labels.join(",")),
+        if labels.is_empty() {
+            signal.metric.clone()
+        } else {
+            format!("{}{{{}}}", signal.metric, labels.join(","))
         }
     };
     let rows = view.signals.iter().map(|signal| {

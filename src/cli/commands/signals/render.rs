@@ -214,9 +214,10 @@ fn print(
             context.ui.note(&Line::of(note));
         }
     }
-    let notation = match context.ui.json {
-        true => Notation::Json,
-        false => Notation::Yaml,
+    let notation = if context.ui.json {
+        Notation::Json
+    } else {
+        Notation::Yaml
     };
     let secrets = match at.filter(|_| arguments.secrets) {
         Some(node) => {

@@ -208,5 +208,8 @@ fn remarks(ranked: &RankedProvider) -> String {
     let remarks = reason
         .into_iter()
         .chain(ranked.draining.then_some("draining"));
-    Vec::from_iter(remarks.map(|remark| format!(" ({remark})"))).concat()
+    remarks
+        .map(|remark| format!(" ({remark})"))
+        .collect::<Vec<_>>()
+        .concat()
 }

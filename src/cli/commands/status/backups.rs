@@ -18,7 +18,7 @@ pub(super) fn print(
     replaced: &BTreeSet<ReplacedCopy>,
 ) -> Result<(), CommandError> {
     let now = context.started.as_second();
-    let mut oldest_first = Vec::from_iter(backups);
+    let mut oldest_first: Vec<_> = backups.iter().collect();
     oldest_first.sort_by_key(|(_, time)| **time);
     let ages = oldest_first.into_iter().map(|(name, time)| match time {
         Some(time) => format!(

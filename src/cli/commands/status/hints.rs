@@ -253,7 +253,10 @@ fn hints(
     }
     hints.extend(log_hints(&reading.loaded, rows));
     hints.extend(repair_hint(rows));
-    let crashing = BTreeSet::from_iter(rows.values().flat_map(|row| &row.crashing_versions));
+    let crashing: BTreeSet<_> = rows
+        .values()
+        .flat_map(|row| &row.crashing_versions)
+        .collect();
     hints.extend(crashing.into_iter().map(|name| {
         format!("a process of {name} has crashed: if its version is the cause, run `grid rollback {name}`")
     }));
@@ -288,12 +291,12 @@ fn hints(
 fn log_hints(loaded: &Loaded, rows: &BTreeMap<NodeName, NodeStatus>) -> Vec<String> {
     let mut failed = BTreeMap::<_, Vec<&str>>::new();
     for (node, row) in rows {
-        let has_failed = |it: &&ProcessStatus| match it.state {
+        let has_failed = |process: &&ProcessStatus| match process.state {
             ProcessState::Failed | ProcessState::Restarting => true,
             // A process in a crash loop runs between its failures.
-            ProcessState::Running if it.restarts > 0 => {
+            ProcessState::Running if process.restarts > 0 => {
                 let mut faults = row.health.faults();
-                faults.any(|fault| fault.service.as_ref() == Some(&it.service))
+                faults.any(|fault| fault.service.as_ref() == Some(&process.service))
             }
             _ => false,
         };
@@ -329,7 +332,10 @@ fn repair_hint(rows: &BTreeMap<NodeName, NodeStatus>) -> Option<String> {
             && causes.any(|fault| fault.remedy.is_none() && fault.kind != FindingKind::Site)
     };
     let nodes = rows.iter().filter(|(_, row)| needs_repair(row));
-    let arguments = Vec::from_iter(nodes.map(|(node, _)| node.as_str())).join(" ");
+    let arguments = nodes
+        .map(|(node, _)| node.as_str())
+        .collect::<Vec<_>>()
+        .join(" ");
     (!arguments.is_empty()).then(|| {
         format!("`grid push {arguments}` tries to repair the unhealthy services: it sets them up, builds and restarts them as needed")
     })

@@ -23,7 +23,8 @@ where
     for<'a> &'a T: IntoIterator,
 {
     let all = report.nodes.iter().map(|(n, row)| (n.clone(), value(row)));
-    all.filter(|(_, it)| it.into_iter().count() > 0).collect()
+    all.filter(|(_, value)| value.into_iter().count() > 0)
+        .collect()
 }
 
 pub(super) fn print(
@@ -33,10 +34,10 @@ pub(super) fn print(
 ) -> Result<(), CommandError> {
     let (mut set_aside, mut sites) = (BTreeMap::new(), BTreeMap::new());
     for (node, row) in &mut report.nodes {
-        set_aside.extend(row.set_aside.take().map(|it| (node.clone(), it)));
-        sites.extend(row.health.site.take().map(|it| (node.clone(), it)));
+        set_aside.extend(row.set_aside.take().map(|files| (node.clone(), files)));
+        sites.extend(row.health.site.take().map(|site| (node.clone(), site)));
     }
-    let is_of_route = |it: &&Finding| match (it.kind, &it.service) {
+    let is_of_route = |finding: &&Finding| match (finding.kind, &finding.service) {
         // The files of containers were released under this key.
         (FindingKind::Data, Some(name)) => reading.loaded.mesh.application(name).image.is_some(),
         (kind, _) => matches!(kind, FindingKind::Health | FindingKind::Route),
@@ -69,7 +70,10 @@ pub(super) fn print(
             by_service(row.health.warnings().filter(is_of_route))
         }),
         machine_warnings: by_machine(&report, |row| {
-            let others = row.health.warnings().filter(|it| !is_of_route(it));
+            let others = row
+                .health
+                .warnings()
+                .filter(|finding| !is_of_route(finding));
             others.map(with_service).collect()
         }),
         findings: report.all_findings().collect(),
@@ -112,9 +116,10 @@ fn machine_view(reading: &Reading, node: NodeName, row: NodeStatus) -> MachineVi
     let declared = reading.loaded.mesh.nodes.get(&node);
     let waits = row.waits.iter();
     let waits = waits.map(|(name, (wait, by))| (name.clone(), WaitingView::new(wait, by)));
-    let failed = match row.has_failed_checks() {
-        true => row.failed_checks,
-        false => FailedChecks::no(),
+    let failed = if row.has_failed_checks() {
+        row.failed_checks
+    } else {
+        FailedChecks::no()
     };
     MachineView {
         state: row.state,

@@ -51,9 +51,12 @@ pub(super) fn lines(
     ];
     if let Some(found) = &overview.accounts {
         let users = |account: &MachineAccount| Cell::list(&account.used_on);
-        let grantors = |account: &MachineAccount| match account.granted_on.is_empty() {
-            true => Cell::styled(TextStyle::Warn, "no machine"),
-            false => Cell::list(&account.granted_on),
+        let grantors = |account: &MachineAccount| {
+            if account.granted_on.is_empty() {
+                Cell::styled(TextStyle::Warn, "no machine")
+            } else {
+                Cell::list(&account.granted_on)
+            }
         };
         let tables = [
             accounts(&["grants", "generation", "used on"], &found.grants, users),
@@ -79,7 +82,10 @@ fn label(text: &str) -> Line {
 }
 
 fn last_send(overview: &Overview, push: Option<u64>, now: Timestamp) -> Vec<Line> {
-    let mut lines = Vec::from_iter(push.map(|push| label("push").plain(push)));
+    let mut lines: Vec<_> = push
+        .map(|push| label("push").plain(push))
+        .into_iter()
+        .collect();
     let Some(origin) = origin(overview, push) else {
         lines.push(label("sent").plain(EARLIER));
         return lines;
@@ -104,7 +110,7 @@ fn services(overview: &Overview, node: &NodeName, now: Timestamp) -> FittedTable
         })
     };
     for (name, service) in &overview.services {
-        let deployed = service.versions.first().map(|it| it.version);
+        let deployed = service.versions.first().map(|deployed| deployed.version);
         if deployed.is_none() && service.assigned.is_empty() {
             continue;
         }
@@ -122,7 +128,7 @@ fn services(overview: &Overview, node: &NodeName, now: Timestamp) -> FittedTable
         .releases
         .get(node)
         .into_iter()
-        .flat_map(|it| it.services.keys());
+        .flat_map(|release| release.services.keys());
     for name in all.filter(|name| !overview.services.contains_key(*name)) {
         add(vec![Cell::styled(TextStyle::Strong, name)]);
     }

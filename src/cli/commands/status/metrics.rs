@@ -99,11 +99,10 @@ pub(super) fn text(reading: &Reading, report: &StatusReport, now: Timestamp) -> 
 impl Page {
     /// Label values are validated names, and need no escaping.
     fn add(&mut self, gauge: Gauge, labels: &[(&str, &str)], value: impl Into<i64>) {
-        let labels = String::from_iter(
-            labels
-                .iter()
-                .map(|(name, value)| format!(",{name}=\"{value}\"")),
-        );
+        let labels: String = labels
+            .iter()
+            .map(|(name, value)| format!(",{name}=\"{value}\""))
+            .collect();
         let sample = format!(
             "grid_status_{}{{{}{labels}}} {}\n",
             gauge.0,
@@ -115,10 +114,17 @@ impl Page {
 
     /// The labels have the values of the JSON keys.
     fn add_findings(&mut self, findings: impl Iterator<Item = Finding>) {
-        let findings = Vec::from_iter(findings.filter_map(|it| serde_json::to_value(it).ok()));
+        let findings: Vec<_> = findings
+            .filter_map(|finding| serde_json::to_value(finding).ok())
+            .collect();
         let mut counts = BTreeMap::<_, i64>::new();
         for finding in &findings {
-            let value = |key| finding.get(key).and_then(|it| it.as_str()).unwrap_or("");
+            let value = |key| {
+                finding
+                    .get(key)
+                    .and_then(|value| value.as_str())
+                    .unwrap_or("")
+            };
             let labels = ["severity", "kind", "node", "service"].map(|key| (key, value(key)));
             *counts.entry(labels).or_default() += 1;
         }
@@ -134,7 +140,7 @@ impl Page {
             .mesh
             .nodes
             .get(node)
-            .is_some_and(|it| it.is_observed());
+            .is_some_and(|declared| declared.is_observed());
         let Some(probe) = row.probe.as_ref().filter(|_| is_observed) else {
             return;
         };
@@ -157,7 +163,7 @@ impl Page {
             let is_healthy = row
                 .health
                 .faults()
-                .all(|it| it.service.as_ref() != Some(name))
+                .all(|fault| fault.service.as_ref() != Some(name))
                 && processes.all(|process| process.state.is_healthy());
             self.add(
                 SERVICE_HEALTHY,

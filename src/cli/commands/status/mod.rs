@@ -91,9 +91,10 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
         }
         Format::Plain | Format::Prometheus => (context.reading()?, None),
     };
-    let selected = match arguments.nodes.is_empty() {
-        true => None,
-        false => Some(select(context, &reading, &arguments.nodes)?),
+    let selected = if arguments.nodes.is_empty() {
+        None
+    } else {
+        Some(select(context, &reading, &arguments.nodes)?)
     };
     let (directory, loaded, state) = (&*reading.folder, &reading.loaded, &reading.state);
     let sources = context.sources_of(directory, loaded, &reading.sealed_for);

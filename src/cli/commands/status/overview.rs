@@ -48,19 +48,19 @@ pub(super) fn lines(context: &Context, reading: &Reading, report: &StatusReport)
     let groups = groups(context, reading, rows, report, overview);
     let machines = |has_hosts| FittedTable {
         headers: &["node", "state", "services", "push", "sent", "commit", "by"],
-        rows: Vec::from_iter(
-            groups
-                .iter()
-                .map(|group| machine_row(group, overview, context.started, has_hosts)),
-        ),
+        rows: groups
+            .iter()
+            .map(|group| machine_row(group, overview, context.started, has_hosts))
+            .collect(),
     };
     let mut variants = [true, false].into_iter().map(machines);
     let machines = variants
         .find(|table| table.fits(width))
         .unwrap_or_else(|| machines(true));
-    let services = match context.ui.quiet {
-        true => Vec::new(),
-        false => services(overview).lines(width),
+    let services = if context.ui.quiet {
+        Vec::new()
+    } else {
+        services(overview).lines(width)
     };
     paragraphs([
         heading,
@@ -126,7 +126,7 @@ fn groups<'a>(
         group.nodes.push(node);
         group.pushes.extend(push);
     }
-    let mut groups = Vec::from_iter(groups.into_values());
+    let mut groups: Vec<_> = groups.into_values().collect();
     groups.sort_by_key(|group| (group.urgency, group.nodes.first().copied()));
     groups
 }
@@ -187,7 +187,7 @@ fn services(overview: &Overview) -> FittedTable<'static> {
         [only] => only.nodes == service.assigned,
         _ => false,
     };
-    let mut services = Vec::from_iter(&overview.services);
+    let mut services: Vec<_> = overview.services.iter().collect();
     services.sort_by_key(|(_, service)| is_uniform(service));
     let rows = services
         .into_iter()
@@ -226,21 +226,26 @@ fn service_rows(
         TableRow {
             cells: vec![
                 Cell::styled(TextStyle::Strong, name),
-                match deployed.is_none() && assigned == 0 {
-                    true => Cell::default(),
-                    false => version(deployed),
+                if deployed.is_none() && assigned == 0 {
+                    Cell::default()
+                } else {
+                    version(deployed)
                 },
                 Cell::list(origin.and_then(commit)),
                 machines,
             ],
-            details: Vec::from_iter(
-                (!leaving.is_empty()).then(|| format!("still on {}", short_list(leaving))),
-            ),
+            details: (!leaving.is_empty())
+                .then(|| format!("still on {}", short_list(leaving)))
+                .into_iter()
+                .collect(),
         }
     };
     let mut rows = match service.versions.as_slice() {
         [] => vec![row(None, &BTreeSet::new())],
-        versions => Vec::from_iter(versions.iter().map(|it| row(Some(it.version), &it.nodes))),
+        versions => versions
+            .iter()
+            .map(|deployed| row(Some(deployed.version), &deployed.nodes))
+            .collect::<Vec<_>>(),
     };
     if let Some(first) = rows.first_mut() {
         first.cells.extend([

@@ -16,7 +16,9 @@ pub(super) fn by_service<'a>(
     findings: impl Iterator<Item = &'a Finding>,
 ) -> BTreeMap<ServiceName, String> {
     let mut texts = BTreeMap::<_, String>::new();
-    for (service, finding) in findings.filter_map(|it| Some((it.service.clone()?, it))) {
+    for (service, finding) in
+        findings.filter_map(|finding| Some((finding.service.clone()?, finding)))
+    {
         let text = texts.entry(service).and_modify(|text| text.push_str("; "));
         text.or_default().push_str(&finding.to_string());
     }
@@ -46,7 +48,7 @@ pub(super) fn describe_processes(statuses: &[ProcessStatus]) -> Option<String> {
             _ => text,
         }
     };
-    (!statuses.is_empty()).then(|| Vec::from_iter(statuses.iter().map(describe)).join(", "))
+    (!statuses.is_empty()).then(|| statuses.iter().map(describe).collect::<Vec<_>>().join(", "))
 }
 
 /// For an unobserved node, the probe inspects its local output directory.

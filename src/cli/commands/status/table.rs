@@ -34,7 +34,10 @@ pub(super) fn details(
     let mut probe = row.probe.as_ref().filter(|probe| !is_duplicate(probe));
     // Nothing else can change until the machine is reached.
     let unreached = probe.take_if(|probe| matches!(probe, ProbeView::Unreached(_)));
-    let mut details = Vec::from_iter(unreached.map(|probe| describe_probe(probe, is_observed)));
+    let mut details: Vec<_> = unreached
+        .map(|probe| describe_probe(probe, is_observed))
+        .into_iter()
+        .collect();
     if row.state == MachineState::OnHold
         && let Some(hold) = declared.and_then(|declared| declared.hold.as_ref())
     {
@@ -139,9 +142,10 @@ pub(super) fn details(
 
 fn describe_last_push(last: &LastPush) -> String {
     // Editing the declaration does not make a machine reachable.
-    let since = match last.declaration_changed && last.how != Touch::NotReached {
-        true => " (the declaration has changed since)",
-        false => "",
+    let since = if last.declaration_changed && last.how != Touch::NotReached {
+        " (the declaration has changed since)"
+    } else {
+        ""
     };
     let held_back = if last.is_blocked { "held back: " } else { "" };
     format!(
@@ -163,9 +167,10 @@ fn describe_fence(Fenced { push, owner, fence }: &Fenced) -> String {
 fn describe_failed_checks(failed: &FailedChecks) -> String {
     let parts = failed.pushes().into_iter().rev().map(|push| {
         let services = failed.services.iter().filter(|(_, by)| **by == push);
-        let subject = match failed.machine == Some(push) {
-            true => "the machine".to_owned(),
-            false => phrases::list(services.map(|(name, _)| name)),
+        let subject = if failed.machine == Some(push) {
+            "the machine".to_owned()
+        } else {
+            phrases::list(services.map(|(name, _)| name))
         };
         format!("{subject} failed verification in push {push}")
     });
@@ -237,9 +242,10 @@ pub(super) fn heading(reading: &Reading, report: &StatusReport) -> Vec<Line> {
     };
     let mut lines = vec![heading.plain(format!("  {last}"))];
     if let Some(holder) = &report.running {
-        let activity = match holder.is_a_push() {
-            true => "a push is running".to_owned(),
-            false => format!("`grid {}` is running", holder.what),
+        let activity = if holder.is_a_push() {
+            "a push is running".to_owned()
+        } else {
+            format!("`grid {}` is running", holder.what)
         };
         let line = Line::new()
             .look(TextStyle::Warn, format!("{activity}: "))

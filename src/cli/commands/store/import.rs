@@ -52,11 +52,10 @@ pub(super) fn run(
     if let Ok((_, loaded)) = context.load() {
         recipients::note_pending(context, &store.access_changes(&loaded.mesh.recipients)?);
     }
-    let preview = match has_secrets {
-        true => {
-            "; that replaces any newer generated secret on the machines, so add `--dry-run` first"
-        }
-        false => "",
+    let preview = if has_secrets {
+        "; that replaces any newer generated secret on the machines, so add `--dry-run` first"
+    } else {
+        ""
     };
     context.ui.hint(&format!(
         "if there were pushes after push {push}, run `grid push --all --take-over`{preview}"

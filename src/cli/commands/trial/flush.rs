@@ -88,9 +88,10 @@ pub(super) fn run(
         context,
         "The store knows the services of each machine, and the push that sent them:",
     )?;
-    match context.ui.result_is_on_a_terminal() {
-        true => run_command(context, "status")?,
-        false => run_command(context, "status --format overview")?,
+    if context.ui.result_is_on_a_terminal() {
+        run_command(context, "status")?
+    } else {
+        run_command(context, "status --format overview")?
     }
     print_next_steps(context, directory, identity)
 }

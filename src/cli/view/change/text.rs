@@ -102,23 +102,26 @@ fn assigned(
     taken_from: &BTreeSet<NodeName>,
 ) -> String {
     let assigned = format!("assigned {service} to {}", list(nodes));
-    match taken_from.is_empty() {
-        true => assigned,
-        false => format!("{assigned}; unassigned from {}", list(taken_from)),
+    if taken_from.is_empty() {
+        assigned
+    } else {
+        format!("{assigned}; unassigned from {}", list(taken_from))
     }
 }
 
 fn unassigned(service: &ServiceName, nodes: &BTreeSet<NodeName>) -> String {
-    match nodes.is_empty() {
-        true => format!("{service} is already unassigned"),
-        false => format!("unassigned {service} from {}", list(nodes)),
+    if nodes.is_empty() {
+        format!("{service} is already unassigned")
+    } else {
+        format!("unassigned {service} from {}", list(nodes))
     }
 }
 
 fn rotated_swim_key(number: u32, is_applied: bool) -> String {
-    match is_applied {
-        true => format!("the rotation to SWIM key {number} can continue"),
-        false => format!("minted SWIM key {number}; sites switch to it once all of them accept it"),
+    if is_applied {
+        format!("the rotation to SWIM key {number} can continue")
+    } else {
+        format!("minted SWIM key {number}; sites switch to it once all of them accept it")
     }
 }
 
@@ -151,12 +154,13 @@ impl fmt::Display for Account<'_> {
 impl Account<'_> {
     fn minted(&self, generation: u32, needs_handover: bool) -> String {
         let minted = format!("minted {self}, generation {generation}");
-        match needs_handover {
-            true => format!(
+        if needs_handover {
+            format!(
                 "{minted}; the next push grants access, and `grid provisions {self} --show-secrets` prints the \
                  credentials"
-            ),
-            false => minted,
+            )
+        } else {
+            minted
         }
     }
 

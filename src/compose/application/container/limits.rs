@@ -52,7 +52,10 @@ impl<'a> Limits<'a> {
 
     fn parse(lines: Vec<&'a str>) -> Self {
         // The last value of a directive counts.
-        let values = BTreeMap::from_iter(lines.iter().filter_map(|line| line.split_once('=')));
+        let values: BTreeMap<_, _> = lines
+            .iter()
+            .filter_map(|line| line.split_once('='))
+            .collect();
         let memory = values.get("MemoryMax").and_then(|value| size(value));
         let options: BTreeMap<&str, String> = values
             .into_iter()
@@ -129,14 +132,17 @@ fn share(text: &str) -> Option<String> {
     match text.strip_suffix('%') {
         Some(digits) => Some(format!(
             "{}%",
-            number(digits).filter(|it| *it <= 100.0)?.ceil()
+            number(digits).filter(|percent| *percent <= 100.0)?.ceil()
         )),
         None => Some(size(text)?.to_string()),
     }
 }
 
 fn cpu_list(text: &str) -> Option<String> {
-    let ranges = Vec::from_iter(text.split([' ', ',']).filter(|range| !range.is_empty()));
+    let ranges: Vec<_> = text
+        .split([' ', ','])
+        .filter(|range| !range.is_empty())
+        .collect();
     let is_range = |range: &&str| range.splitn(2, '-').all(|end| end.parse::<u16>().is_ok());
     (!ranges.is_empty() && ranges.iter().all(is_range)).then(|| ranges.join(","))
 }

@@ -70,7 +70,7 @@ impl Container<'_> {
     fn library(&self) -> ShellScript {
         let name = &self.service.name;
         let volumes = self.service.persist.iter();
-        let volumes = Vec::from_iter(volumes.map(|volume| volume.path.as_str()));
+        let volumes: Vec<_> = volumes.map(|volume| volume.path.as_str()).collect();
         let port = self.image.port().map(|port| port.to_string());
         let mut script = ShellScript::default();
         script
@@ -96,19 +96,27 @@ impl Container<'_> {
     }
 
     fn include_options(&self, script: &mut ShellScript) {
-        let options = self.image.declared_options.iter().map(|it| it.as_str());
+        let options = self
+            .image
+            .declared_options
+            .iter()
+            .map(|option| option.as_str());
         // Listing a quoted source would restart deployed containers. The engine refuses a missing source of `--mount`.
         let unquoted = self.image.declared_options.iter().filter(|option| {
             let (name, value) = option.parts();
             name != "mount"
-                || !MountField::all(value).any(|it| it.is_source() && it.text.starts_with('"'))
+                || !MountField::all(value)
+                    .any(|field| field.is_source() && field.text.starts_with('"'))
         });
         let sources = unquoted.filter_map(|option| Some(option.mount()?.source));
-        let paths = Vec::from_iter(sources.filter(|source| source.starts_with('/')));
+        let paths: Vec<_> = sources.filter(|source| source.starts_with('/')).collect();
         script
-            .set("declared_options", &Vec::from_iter(options).join("\n"))
+            .set("declared_options", &options.collect::<Vec<_>>().join("\n"))
             .set("declared_user", self.image.user().unwrap_or_default())
-            .set("devices", &Vec::from_iter(self.image.devices()).join("\n"))
+            .set(
+                "devices",
+                &self.image.devices().collect::<Vec<_>>().join("\n"),
+            )
             .set("machine_paths", &paths.join("\n"))
             .include(shell_library::CONTAINER_USER)
             .include(include_str!("options.sh"));
@@ -263,7 +271,10 @@ impl Container<'_> {
     }
 
     pub(super) fn check(&self, units: &super::Units<'_>, script: &mut ShellScript) {
-        for daemon in units.processes().filter(|(_, it)| it.schedule.is_none()) {
+        for daemon in units
+            .processes()
+            .filter(|(_, process)| process.schedule.is_none())
+        {
             for action in self.checks(&self.name(daemon.0), daemon) {
                 script.line(call(&action));
             }
@@ -312,7 +323,12 @@ impl Container<'_> {
         let text = |address: &SocketAddr| format!("{}:{}", address.ip(), address.port());
         match overlap_port {
             Some(port) => format!("127.0.0.1:{port}"),
-            None => Vec::from_iter(self.listeners.iter().map(text)).join(" "),
+            None => self
+                .listeners
+                .iter()
+                .map(text)
+                .collect::<Vec<_>>()
+                .join(" "),
         }
     }
 

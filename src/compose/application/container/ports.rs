@@ -21,14 +21,18 @@ pub(in crate::compose) fn listeners(
     application: &Application,
     has_local_balancer: bool,
 ) -> Vec<SocketAddr> {
-    let Some(network) = application.network().filter(|it| it.port.is_some()) else {
+    let Some(network) = application
+        .network()
+        .filter(|network| network.port.is_some())
+    else {
         return Vec::new();
     };
-    let everywhere: IpAddr = match node.host().contains(':') {
-        true => Ipv6Addr::UNSPECIFIED.into(),
-        false => Ipv4Addr::UNSPECIFIED.into(),
+    let everywhere: IpAddr = if node.host().contains(':') {
+        Ipv6Addr::UNSPECIFIED.into()
+    } else {
+        Ipv4Addr::UNSPECIFIED.into()
     };
-    let mut listeners = Vec::from_iter(network.publish);
+    let mut listeners: Vec<_> = network.publish.into_iter().collect();
     if let Some(web) = &application.web {
         let address = if has_local_balancer {
             LOOPBACK
@@ -39,9 +43,10 @@ pub(in crate::compose) fn listeners(
     }
     if let Some(provides) = &service.provides {
         let host = provides.host.as_deref().unwrap_or(node.host());
-        let address = match is_loopback(host) {
-            true => host.parse().unwrap_or(LOOPBACK),
-            false => everywhere,
+        let address = if is_loopback(host) {
+            host.parse().unwrap_or(LOOPBACK)
+        } else {
+            everywhere
         };
         listeners.push(SocketAddr::new(address, provides.port));
     }
@@ -59,7 +64,7 @@ pub(in crate::compose) fn endpoints(
     let Some(network) = &image.network else {
         return Vec::new();
     };
-    let mut endpoints = BTreeSet::from_iter(bindings.values().filter_map(endpoint));
+    let mut endpoints: BTreeSet<_> = bindings.values().filter_map(endpoint).collect();
     endpoints.extend(
         network
             .host_ports

@@ -25,7 +25,7 @@ impl Container<'_> {
     fn trial(&self) -> String {
         let volume = format!("grid-trial.{}.{}", self.mesh, self.service.name);
         let options = self.image.declared_options.iter();
-        let options = Vec::from_iter(options.map(|option| with_volume(option, &volume)));
+        let options: Vec<_> = options.map(|option| with_volume(option, &volume)).collect();
         let mut script = self.launcher_functions(&[], &[]);
         script
             .set("trial_volume", &volume)
@@ -62,7 +62,7 @@ fn with_volume(option: &EngineOption, volume: &str) -> String {
                 "volume-opt" | "volume-driver" | "volume-subpath" | "subpath" => None,
                 _ => Some(field.text.to_owned()),
             });
-            format!("--{name}={}", Vec::from_iter(fields).join(","))
+            format!("--{name}={}", fields.collect::<Vec<_>>().join(","))
         }
     }
 }

@@ -81,12 +81,11 @@ impl Renderer<'_> {
             );
         }
         // `overlap` adds these, and must not upgrade libraries.
-        let packages = Vec::from_iter(
-            setup
-                .packages
-                .iter()
-                .filter(|package| !OVERLAP_PACKAGES.contains(&package.as_str())),
-        );
+        let packages: Vec<_> = setup
+            .packages
+            .iter()
+            .filter(|package| !OVERLAP_PACKAGES.contains(&package.as_str()))
+            .collect();
         let system = (
             packages,
             &setup.commands,

@@ -81,16 +81,17 @@ impl Renderer<'_> {
                 for (name, template) in &application.env {
                     let path = InlineKey::Variable(name).template_name(&service.name);
                     let templates = &self.composer.templates;
-                    let value = match is_template(template) {
-                        true => templates.render_masked(
+                    let value = if is_template(template) {
+                        templates.render_masked(
                             &path,
                             mesh,
                             self.node,
                             service,
                             &self.serving,
                             self.bindings,
-                        )?,
-                        false => template.clone(),
+                        )?
+                    } else {
+                        template.clone()
                     };
                     environment::append(&mut masked, name, &value);
                 }

@@ -37,9 +37,10 @@ impl Renderer<'_> {
         parse: fn(&str) -> Result<T, &'static str>,
     ) -> Result<T, ComposeError> {
         let rendered = self.render(key, text)?;
-        match rendered.holds_secret {
-            true => Err("this value is not private on the machine, so it cannot contain a secret"),
-            false => parse(&rendered.text),
+        if rendered.holds_secret {
+            Err("this value is not private on the machine, so it cannot contain a secret")
+        } else {
+            parse(&rendered.text)
         }
         .map_err(|cause| self.invalid(key, cause))
     }

@@ -44,5 +44,5 @@ pub(crate) fn is_sharing(
     grant: &Grant,
 ) -> bool {
     shared_database(mesh, provisions, provider, &grant.consumer).is_some()
-        && grant.wants.sql().is_some_and(|it| it.names_database())
+        && grant.wants.sql().is_some_and(|sql| sql.names_database())
 }

@@ -165,7 +165,12 @@ pub(super) fn process_hint(
             let Some(run) = output.runs.iter().find(listens_elsewhere) else {
                 return hint;
             };
-            let ports = Vec::from_iter(run.ports.iter().map(u16::to_string)).join(" ");
+            let ports = run
+                .ports
+                .iter()
+                .map(u16::to_string)
+                .collect::<Vec<_>>()
+                .join(" ");
             Some(format!(
                 "{} listens on {ports}, not on {port}: make it use port {port}, or correct the port in the declaration",
                 run.process()

@@ -158,9 +158,10 @@ fn missing_file(service: &ServiceName, line: &str) -> Option<MissingFile> {
     let path = below.unwrap_or_else(|| named.trim_start_matches("./"));
     let is_of_accounts =
         below_bindings(path).is_some() || path.starts_with(&format!("{service}.env"));
-    match is_of_accounts {
-        true => Some(MissingFile::Accounts),
-        false => (is_script || below.is_some()).then_some(MissingFile::Service),
+    if is_of_accounts {
+        Some(MissingFile::Accounts)
+    } else {
+        (is_script || below.is_some()).then_some(MissingFile::Service)
     }
 }
 

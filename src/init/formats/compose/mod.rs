@@ -90,14 +90,19 @@ impl Compose {
         let dependencies = tables
             .iter()
             .flat_map(|(_, table)| table.entries("/depends_on"));
-        let needed = BTreeSet::from_iter(tables.iter().flat_map(|(_, table)| {
-            let keys = table.entries("/depends_on").into_iter();
-            keys.map(|(name, _)| name.clone())
-                .chain(table.texts("/depends_on"))
-        }));
-        let awaited = BTreeSet::from_iter(dependencies.filter_map(|(name, options)| {
-            (options.text("/condition")? == "service_completed_successfully").then_some(name)
-        }));
+        let needed: BTreeSet<_> = tables
+            .iter()
+            .flat_map(|(_, table)| {
+                let keys = table.entries("/depends_on").into_iter();
+                keys.map(|(name, _)| name.clone())
+                    .chain(table.texts("/depends_on"))
+            })
+            .collect();
+        let awaited: BTreeSet<_> = dependencies
+            .filter_map(|(name, options)| {
+                (options.text("/condition")? == "service_completed_successfully").then_some(name)
+            })
+            .collect();
         let services = tables.iter().take(MAX_SERVICES).map(|&(name, table)| {
             let mut service = Service::read(name, table);
             service.is_job |= awaited.contains(name);
@@ -106,9 +111,10 @@ impl Compose {
                 production.pointer(&format!("/services/{name}")).is_some();
             service
         });
-        let files = Vec::from_iter(files.into_iter().flatten());
-        let mut unread_files =
-            Vec::from_iter(project.shared("compose[.-]*y*ml docker-compose[.-]*y*ml"));
+        let files: Vec<_> = files.into_iter().flatten().collect();
+        let mut unread_files: Vec<_> = project
+            .shared("compose[.-]*y*ml docker-compose[.-]*y*ml")
+            .collect();
         unread_files.retain(|file| !files.contains(file));
         Self {
             services: services.collect(),
@@ -161,7 +167,7 @@ impl Service {
         let ports = table.items("/ports").iter().chain(table.items("/expose"));
         // The last mount at a target replaces the others.
         let mounts = table.items("/volumes").iter().filter_map(mount);
-        let mounts = BTreeMap::from_iter(mounts.map(|mount| (mount.target.clone(), mount)));
+        let mounts: BTreeMap<_, _> = mounts.map(|mount| (mount.target.clone(), mount)).collect();
         let mut has_truncated_command = false;
         let [entrypoint, command] = ["entrypoint", "command"].map(|key| match table.get(key)? {
             Value::String(line) => {
@@ -220,7 +226,10 @@ impl Service {
     /// The entrypoint and the command, for messages and searches.
     pub fn command_line(&self) -> String {
         let words = self.entrypoint.iter().chain(&self.command).flatten();
-        Vec::from_iter(words.flat_map(|word| word.split_whitespace())).join(" ")
+        words
+            .flat_map(|word| word.split_whitespace())
+            .collect::<Vec<_>>()
+            .join(" ")
     }
 }
 
@@ -265,9 +274,12 @@ fn port(value: &Value) -> Option<u16> {
 }
 
 fn mount(value: &Value) -> Option<Mount> {
-    let normal = |path: &str| match path.starts_with('/') {
-        true => resolve("", path),
-        false => path.to_owned(),
+    let normal = |path: &str| {
+        if path.starts_with('/') {
+            resolve("", path)
+        } else {
+            path.to_owned()
+        }
     };
     let Some(text) = value.as_str() else {
         return Some(Mount {

@@ -45,14 +45,15 @@ pub(crate) fn find(file: &SourceFile) -> Vec<(String, Read)> {
             .iter()
             .any(|word| file.code.contains(word));
     let mut reads = settings_fields(&file.code);
-    visit_occurrences(file, |it| {
-        let read = match it.before.ends_with(['"', '\'']) {
-            true => it.argument(file),
-            false => it
+    visit_occurrences(file, |occurrence| {
+        let read = if occurrence.before.ends_with(['"', '\'']) {
+            occurrence.argument(file)
+        } else {
+            occurrence
                 .property()
-                .or_else(|| has_schema.then(|| it.schema_entry())?),
+                .or_else(|| has_schema.then(|| occurrence.schema_entry())?)
         };
-        reads.extend(read.map(|read| (it.name.to_owned(), read)));
+        reads.extend(read.map(|read| (occurrence.name.to_owned(), read)));
     });
     reads
 }
@@ -151,7 +152,7 @@ impl Occurrence<'_, '_> {
         let Some(object) = self
             .before
             .strip_suffix('.')
-            .and_then(|it| it.trim_end().strip_suffix("env"))
+            .and_then(|text| text.trim_end().strip_suffix("env"))
         else {
             let (inside, source) = self.after.split_once('}')?;
             let is_environment = (source.starts_with(" = process.env")
@@ -206,10 +207,11 @@ fn settings_fields(code: &str) -> Vec<(String, Read)> {
             let default = field
                 .split_once(" = ")
                 .map(|(_, value)| value)
-                .filter(|it| !it.starts_with("Field(..."));
-            let fallback = default.map(|it| {
+                .filter(|value| !value.starts_with("Field(..."));
+            let fallback = default.map(|default| {
                 literal(
-                    it.trim_start_matches("Field(")
+                    default
+                        .trim_start_matches("Field(")
                         .trim_start_matches("default="),
                 )
             });

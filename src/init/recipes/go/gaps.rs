@@ -23,8 +23,12 @@ pub(super) fn report(
     survey: &Survey,
     draft: &mut Draft,
 ) {
-    let search =
-        |pattern| BTreeSet::from_iter(files.iter().flat_map(|it| it.code.captures(pattern)));
+    let search = |pattern| {
+        files
+            .iter()
+            .flat_map(|file| file.code.captures(pattern))
+            .collect::<BTreeSet<_>>()
+    };
     let libraries = listed(search(DERIVING_LIBRARY));
     if !libraries.is_empty() {
         draft.task(format!(
@@ -57,7 +61,11 @@ pub(super) fn report(
             .has_match("worker|consumer|scheduler|cron|jobs")
             && !program.directory.is_empty()
     });
-    let workers = listed(workers.filter(|it| !is_built(it)).map(|it| it.directory));
+    let workers = listed(
+        workers
+            .filter(|program| !is_built(program))
+            .map(|program| program.directory),
+    );
     if !workers.is_empty() {
         draft.task(format!(
             "no process runs {workers}: add each program that production needs to `build` and `run`"
@@ -89,19 +97,22 @@ fn report_generated_files(files: &[&SourceFile], survey: &Survey, draft: &mut Dr
     for file in files.iter().filter(|file| file.code.contains("\"embed\"")) {
         let text = project.read(&file.path);
         let patterns = text.captures("^\t*//go:embed (.*)").into_iter();
-        let paths = patterns.flat_map(str::split_whitespace).filter_map(|it| {
-            join(
-                parent(&file.path),
-                it.trim_matches('"').trim_start_matches("all:"),
-            )
-        });
+        let paths = patterns
+            .flat_map(str::split_whitespace)
+            .filter_map(|pattern| {
+                join(
+                    parent(&file.path),
+                    pattern.trim_matches('"').trim_start_matches("all:"),
+                )
+            });
         missing.extend(paths.filter(|path| project.first(path).is_none()));
     }
     let templates = project
         .files_in("")
-        .filter_map(|it| it.strip_suffix(".templ"));
-    missing
-        .extend((templates.map(|stem| format!("{stem}_templ.go"))).filter(|it| !project.has(it)));
+        .filter_map(|file| file.strip_suffix(".templ"));
+    missing.extend(
+        (templates.map(|stem| format!("{stem}_templ.go"))).filter(|path| !project.has(path)),
+    );
     if !missing.is_empty() {
         draft.task(format!(
             "a push does not deliver {}, which the build may need: add the commands that generate them to `build`",

@@ -53,9 +53,10 @@ pub(super) fn command(
         // The command sets it, so an example's value must not.
         draft.leave_unset(name);
         if (name.as_str(), *value) != ("PORT", "$PORT") {
-            line = match line.contains(['&', ';']) {
-                true => format!("export {name}={value}; {line}"),
-                false => format!("env {name}={value} {line}"),
+            line = if line.contains(['&', ';']) {
+                format!("export {name}={value}; {line}")
+            } else {
+                format!("env {name}={value} {line}")
             };
         }
     } else if let Some((name, value)) = flags.first() {
@@ -96,14 +97,18 @@ fn variables(files: &[&SourceFile], survey: &Survey) -> Vec<(String, &'static st
         "" => go::module_prefix(&survey.project, &reads).unwrap_or_default(),
         stated => stated.to_owned(),
     };
-    let mut found = Vec::from_iter(reads.all.iter().filter_map(|(name, read)| {
-        let default = match &read.fallback {
-            Some(Fallback::Literal(text)) if !text.is_empty() => Some(text.as_str()),
-            _ => survey.variables.get(name)?.values().next(),
-        };
-        let short = name.strip_prefix(&prefix).unwrap_or(name);
-        Some((name.clone(), value(short, default)?))
-    }));
+    let mut found: Vec<_> = reads
+        .all
+        .iter()
+        .filter_map(|(name, read)| {
+            let default = match &read.fallback {
+                Some(Fallback::Literal(text)) if !text.is_empty() => Some(text.as_str()),
+                _ => survey.variables.get(name)?.values().next(),
+            };
+            let short = name.strip_prefix(&prefix).unwrap_or(name);
+            Some((name.clone(), value(short, default)?))
+        })
+        .collect();
     found.retain(|(name, _)| dotenv::is_variable_name(name));
     found.sort_by_key(|(name, value)| (name != "PORT", *value != "$PORT", name.clone()));
     found.dedup_by(|a, b| a.0 == b.0);

@@ -15,34 +15,36 @@ const WEB_SERVER: &str = "nginx(?::|$)|httpd|apache|caddy";
 
 pub(super) fn declare(stage: &Stage, startup: &str, survey: &Survey, draft: &mut Draft) {
     let number = |text: &str| text.parse().ok().filter(|port| *port != 0);
-    let name = ["APP_PORT", "HTTP_PORT"]
-        .into_iter()
-        .find(|name| survey.variables.get(*name).is_some_and(|it| it.is_read));
+    let name = ["APP_PORT", "HTTP_PORT"].into_iter().find(|name| {
+        survey
+            .variables
+            .get(*name)
+            .is_some_and(|variable| variable.is_read)
+    });
     let name = name.unwrap_or("PORT");
     let variable = survey.variables.get(name);
-    let exposed = Vec::from_iter(
-        stage
-            .ports
-            .iter()
-            .copied()
-            .filter(|port| !OTHER_PROTOCOLS.contains(port)),
-    );
+    let exposed: Vec<_> = stage
+        .ports
+        .iter()
+        .copied()
+        .filter(|port| !OTHER_PROTOCOLS.contains(port))
+        .collect();
     let in_command = startup
         .capture(r"(?:--port[ =]|(?:-b|--bind)[ =]*[\w.]*:)(\d+)")
         .and_then(number);
     let named = in_command
         .into_iter()
-        .chain(variable.and_then(|it| number(it.deployed()?)));
-    let named = Vec::from_iter(
-        named.chain(
+        .chain(variable.and_then(|variable| number(variable.deployed()?)));
+    let named: Vec<_> = named
+        .chain(
             survey
                 .hosting
                 .ports
                 .iter()
                 .copied()
                 .filter(|port| !OTHER_PROTOCOLS.contains(port)),
-        ),
-    );
+        )
+        .collect();
     let confirmed = named
         .iter()
         .chain(&USUAL_PORTS)
@@ -66,30 +68,32 @@ pub(super) fn declare(stage: &Stage, startup: &str, survey: &Survey, draft: &mut
                 8080
             };
             variable
-                .and_then(|it| it.values().find_map(number))
+                .and_then(|variable| variable.values().find_map(number))
                 .unwrap_or(usual)
         });
     draft.image.push(("port", port.to_string()));
     let is_guess = variable.is_none()
         && !startup.has_match("PORT|uvicorn|fastapi|gunicorn")
         && !stage.base.has_match(WEB_SERVER);
-    match exposed.is_empty() && named.is_empty() {
-        true if is_guess => draft.task(format!(
+    let is_unknown = exposed.is_empty() && named.is_empty();
+    if is_unknown && is_guess {
+        draft.task(format!(
             "the container's port was not found: confirm {port} in `image.port`"
-        )),
-        true => draft.assume(format!(
+        ));
+    } else if is_unknown {
+        draft.assume(format!(
             "the container listens on port {port}, since no exposed port was found"
-        )),
-        false if exposed.iter().any(|other| *other != port) && !named.contains(&port) => {
-            draft.task(format!("the image exposes several ports: confirm that {port} in `image.port` is the one for visitors"));
-        }
-        false => draft.assume(format!("the container's port {port} serves HTTP")),
+        ));
+    } else if exposed.iter().any(|other| *other != port) && !named.contains(&port) {
+        draft.task(format!("the image exposes several ports: confirm that {port} in `image.port` is the one for visitors"));
+    } else {
+        draft.assume(format!("the container's port {port} serves HTTP"));
     }
     // Rails's proxy listens on the exposed port, and passes another one to its server.
     let reads_port = (variable.is_some() || startup.contains("PORT")) && !rails::recognises(survey);
     if (exposed.is_empty() || reads_port)
         && survey.kamal.is_none()
-        && variable.is_none_or(|it| it.image.is_none() || it.production.is_some())
+        && variable.is_none_or(|variable| variable.image.is_none() || variable.production.is_some())
     {
         draft.set(name, &port.to_string());
     }

@@ -32,13 +32,14 @@ pub(crate) fn candidates(root: &Project, survey: &Survey) -> Vec<Build> {
         file,
         target: None,
     };
-    let mut builds = Vec::from_iter(
-        root.document("fly.toml")
-            .text("/build/dockerfile")
-            .and_then(|file| join("", file.trim_start_matches('/')))
-            .map(at_root),
-    );
-    let mut services = Vec::from_iter(&survey.compose.services);
+    let mut builds: Vec<_> = root
+        .document("fly.toml")
+        .text("/build/dockerfile")
+        .and_then(|file| join("", file.trim_start_matches('/')))
+        .map(at_root)
+        .into_iter()
+        .collect();
+    let mut services: Vec<_> = survey.compose.services.iter().collect();
     services.retain(|service| !service.has_profile && !service.is_for_development(root));
     services.sort_by_key(|service| stack::rank(service));
     let composed = services.iter().filter_map(|service| service.build.clone());
@@ -92,11 +93,21 @@ pub(crate) fn report_other_files(
     draft: &mut Draft,
 ) {
     let has_image = survey.image.is_some();
-    let composed = survey.compose.services.iter().flat_map(|it| &it.build);
-    let known = Vec::from_iter(candidates.iter().chain(composed.filter(|_| has_image)));
+    let composed = survey
+        .compose
+        .services
+        .iter()
+        .flat_map(|service| &service.build);
+    let known: Vec<_> = candidates
+        .iter()
+        .chain(composed.filter(|_| has_image))
+        .collect();
     let others = listed(dockerfiles(root).filter(|file| {
-        let is_variant = has_image && known.iter().any(|it| parent(&it.file) == parent(file));
-        is_for_production(file) && !is_variant && known.iter().all(|it| it.file != *file)
+        let is_variant = has_image
+            && known
+                .iter()
+                .any(|build| parent(&build.file) == parent(file));
+        is_for_production(file) && !is_variant && known.iter().all(|build| build.file != *file)
     }));
     if !others.is_empty() {
         draft.task(format!(
@@ -177,12 +188,11 @@ pub(super) fn inspect_context(
     }
     let context = root.below(context);
     let is_sent = |path: &str| context.exists(path) && (!uses_gitignore || context.shares(path));
-    let copied = Vec::from_iter(
-        dockerfile
-            .context_paths()
-            .iter()
-            .filter_map(|path| join("", path.trim_start_matches('/'))),
-    );
+    let copied: Vec<_> = dockerfile
+        .context_paths()
+        .iter()
+        .filter_map(|path| join("", path.trim_start_matches('/')))
+        .collect();
     let mut private = context.on_disk(".env .env.local .env.production .env.*.local */.env");
     private.retain(|path| !ignored.skips(path, false) && is_sent(path));
     if !private.is_empty() {
@@ -191,11 +201,10 @@ pub(super) fn inspect_context(
             listed(private)
         ));
     }
-    let missing = Vec::from_iter(
-        copied
-            .iter()
-            .filter(|path| !path.is_empty() && (!is_sent(path) || ignored.skips(path, true))),
-    );
+    let missing: Vec<_> = copied
+        .iter()
+        .filter(|path| !path.is_empty() && (!is_sent(path) || ignored.skips(path, true)))
+        .collect();
     if !missing.is_empty() {
         draft.task(format!(
             "{file} copies {}, which the build context lacks: create it before each push",

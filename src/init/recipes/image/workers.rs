@@ -20,8 +20,8 @@ pub(super) fn put_server_first(root: &Project, compose: &Compose, builds: &mut V
                 .as_ref()
                 .is_some_and(|its| its.file == build.file && its.target == build.target)
         };
-        let mut users = Vec::from_iter(compose.services.iter().filter(is_user));
-        let tags = Vec::from_iter(users.iter().map(|&user| &user.image));
+        let mut users: Vec<_> = compose.services.iter().filter(is_user).collect();
+        let tags: Vec<_> = users.iter().map(|&user| &user.image).collect();
         let runs_tag =
             |service: &&Service| service.build.is_none() && tags.contains(&&service.image);
         users.extend(compose.services.iter().filter(runs_tag));
@@ -45,12 +45,17 @@ pub(super) fn put_server_first(root: &Project, compose: &Compose, builds: &mut V
     if !has_only_workers(&first) {
         return;
     }
-    let mut own = Vec::from_iter(servers.iter().filter_map(|service| service.build.as_ref()));
+    let mut own: Vec<_> = servers
+        .iter()
+        .filter_map(|service| service.build.as_ref())
+        .collect();
     // A server with the worker's code is the application, and any other a front end or a tool.
     if own.iter().any(|build| build.context == first.context) {
         own.retain(|build| build.context == first.context);
     } else if stage(&first).is_ok_and(|stage| !stage.ports.is_empty())
-        && !users(&first).iter().any(|it| starts_worker(it, &first))
+        && !users(&first)
+            .iter()
+            .any(|service| starts_worker(service, &first))
     {
         // The workers have commands of their own, so the image's own command is a server.
         return;
@@ -65,7 +70,10 @@ pub(super) fn put_server_first(root: &Project, compose: &Compose, builds: &mut V
             builds.insert(0, server);
         }
         None => builds.retain(|build| {
-            !has_only_workers(build) || !users(build).iter().any(|it| starts_worker(it, build))
+            !has_only_workers(build)
+                || !users(build)
+                    .iter()
+                    .any(|service| starts_worker(service, build))
         }),
     }
 }

@@ -43,7 +43,7 @@ fn declare_database(survey: &Survey, draft: &mut Draft) {
     let connection = Connection::find(name, survey);
     let driver = connection
         .setting("driver")
-        .and_then(|it| it.capture(r#"\A['"](\w+)"#));
+        .and_then(|value| value.capture(r#"\A['"](\w+)"#));
     let Some(engine) = Engine::of(driver.unwrap_or(name)) else {
         return draft.task(format!(
             "the project uses the connection {name}, for which no server is declared: provide one, its settings in `env`, and `migrate`"
@@ -63,13 +63,12 @@ fn declare_database(survey: &Survey, draft: &mut Draft) {
         .migrate
         .push(Command::line("php artisan migrate --force"));
     // Sail and Heroku's add-ons select their database outside the project's files.
-    let servers = Vec::from_iter(
-        survey
-            .hosting
-            .servers
-            .iter()
-            .filter_map(|image| Engine::of(image)),
-    );
+    let servers: Vec<_> = survey
+        .hosting
+        .servers
+        .iter()
+        .filter_map(|image| Engine::of(image))
+        .collect();
     if let Some(other) = servers.first().filter(|_| !servers.contains(&engine)) {
         draft.task(format!(
             "the project selects {name}, but also runs {} elsewhere: to use that, set DB_CONNECTION in .env.example, delete mesh.toml and repeat the command",

@@ -82,7 +82,7 @@ fn report_version(composer: &Composer, draft: &mut Draft) {
     let fitting = SYSTEMS
         .iter()
         .filter(|(_, series)| objection(series).is_none());
-    let fitting = Vec::from_iter(fitting.map(|(system, _)| *system));
+    let fitting: Vec<_> = fitting.map(|(system, _)| *system).collect();
     let Some(constraint) = SYSTEMS
         .iter()
         .rev()

@@ -93,7 +93,7 @@ fn report_mail(survey: &Survey, draft: &mut Draft) {
     if survey
         .variables
         .get("MAIL_HOST")
-        .is_some_and(|it| it.deployed().is_some())
+        .is_some_and(|variable| variable.deployed().is_some())
     {
         return;
     }
@@ -140,7 +140,7 @@ pub(super) fn leave_defaults(survey: &Survey, draft: &mut Draft) {
         if survey
             .variables
             .get(name)
-            .is_some_and(|it| it.role == Role::SigningKey)
+            .is_some_and(|variable| variable.role == Role::SigningKey)
         {
             draft.leave_unset(name);
         }

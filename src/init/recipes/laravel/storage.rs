@@ -54,7 +54,7 @@ pub(super) fn declare(survey: &Survey, composer: &Composer, draft: &mut Draft) {
 fn report_public_uploads(survey: &Survey, draft: &mut Draft) {
     let names = survey.search("->move(", r#"\bpublic_path\(\s*['"]/?([\w-]+)['"/]"#);
     let paths = names.into_iter().filter(|name| *name != "storage");
-    let paths = BTreeSet::from_iter(paths.map(|name| format!("public/{name}/")));
+    let paths: BTreeSet<_> = paths.map(|name| format!("public/{name}/")).collect();
     let paths = listed(paths.difference(&draft.persist));
     if !paths.is_empty() {
         draft.task(format!(

@@ -25,9 +25,10 @@ pub(super) fn declare(survey: &Survey, composer: &Composer, draft: &mut Draft) {
     }
     if !is_stated("schedule:(?:work|run)") {
         // Laravel discards the output of a scheduled command, so its log needs another way to the journal.
-        let line = match settings::has_channel("syslog", survey) {
-            true => "env LOG_CHANNEL=syslog php artisan schedule:work",
-            false => "php artisan schedule:work",
+        let line = if settings::has_channel("syslog", survey) {
+            "env LOG_CHANNEL=syslog php artisan schedule:work"
+        } else {
+            "php artisan schedule:work"
         };
         processes::add_worker("scheduler", Command::new(line.split(' ')), draft);
     }
@@ -57,10 +58,10 @@ fn declare_queue(survey: &Survey, composer: &Composer, draft: &mut Draft) {
 
 /// The queues that the code names, followed by the default one. A worker serves only those in its list.
 fn queues(survey: &Survey) -> Option<String> {
-    let mut names = BTreeSet::from_iter(survey.search(
+    let mut names: BTreeSet<_> = survey.search(
         "ueue",
         r#"(?:\bonQueue\(|public (?:\??string )?\$queue =|\$this->queue =)\s*['"]([\w.-]+)['"]"#,
-    ));
+    ).into_iter().collect();
     names.remove("default");
-    (!names.is_empty()).then(|| Vec::from_iter(names).join(",") + ",default")
+    (!names.is_empty()).then(|| names.into_iter().collect::<Vec<_>>().join(",") + ",default")
 }

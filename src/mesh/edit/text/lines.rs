@@ -44,9 +44,10 @@ pub(super) fn below(text: &str, header: Range<usize>, line: &str) -> Splice {
     let mut lines = text.get(header.end..).unwrap_or("").lines();
     let next = lines.nth(1).unwrap_or("");
     let is_key = !next.trim().is_empty() && !next.trim_start().starts_with(['[', '#']);
-    let neighbour = match is_key {
-        true => next,
-        false => text.get(start(text, header.start)..).unwrap_or(""),
+    let neighbour = if is_key {
+        next
+    } else {
+        text.get(start(text, header.start)..).unwrap_or("")
     };
     after(text, header.end, &format!("{}{line}", indent(neighbour)))
 }

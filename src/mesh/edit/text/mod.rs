@@ -257,9 +257,10 @@ fn replaced(text: &str, old: Entry<'_>, name: &str, new: Value) -> Option<Splice
         other => other,
     });
     let between = text.get(key.end..value.start)?;
-    let name = match old.key.get_ref() == name {
-        true => text.get(key.clone())?,
-        false => name,
+    let name = if old.key.get_ref() == name {
+        text.get(key.clone())?
+    } else {
+        name
     };
     let at = key.start..value.end;
     let new = format!("{name}{between}{new}");

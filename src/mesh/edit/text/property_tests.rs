@@ -55,9 +55,10 @@ fn on_lines() -> impl Strategy<Value = String> {
     form.prop_map(|((head, prefix), keys, is_headed)| {
         let line = |key: &&str| format!("# {0}\n  {prefix}{key}  # {0}\n", comment_for(key));
         let text: String = keys.iter().map(line).collect();
-        let hold = match is_headed && !text.contains("hold") {
-            true => "[nodes.atlas.hold] # of hold\n# of hold\nreason = \"old\" # of hold\n",
-            false => "",
+        let hold = if is_headed && !text.contains("hold") {
+            "[nodes.atlas.hold] # of hold\n# of hold\nreason = \"old\" # of hold\n"
+        } else {
+            ""
         };
         format!("{head}{text}\n{hold}# c\n[services.b] # c\nnode = \"atlas\"\n")
     })
@@ -73,9 +74,10 @@ fn in_braces() -> impl Strategy<Value = String> {
             } else {
                 ""
             };
-            text += &match has_lines {
-                true => format!("\n  # {0}\n  {prefix}{key}{comma} # {0}", comment_for(key)),
-                false => format!(" {prefix}{key}{comma}"),
+            text += &if has_lines {
+                format!("\n  # {0}\n  {prefix}{key}{comma} # {0}", comment_for(key))
+            } else {
+                format!(" {prefix}{key}{comma}")
             };
         }
         let space = if has_lines { "\n" } else { " " };

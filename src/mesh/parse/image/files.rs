@@ -45,9 +45,10 @@ impl FileError {
 
 fn read_text(path: &Utf8Path) -> io::Result<String> {
     let metadata = path.metadata()?;
-    match metadata.is_file() && metadata.len() <= MAX_TEXT_BYTES {
-        true => std::fs::read_to_string(path),
-        false => Err(io::Error::other("not a file of at most 1 MiB")),
+    if metadata.is_file() && metadata.len() <= MAX_TEXT_BYTES {
+        std::fs::read_to_string(path)
+    } else {
+        Err(io::Error::other("not a file of at most 1 MiB"))
     }
 }
 

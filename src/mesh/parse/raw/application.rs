@@ -129,9 +129,10 @@ impl de::Visitor<'_> for ScalarVisitor {
     }
 
     fn visit_str<E: de::Error>(self, value: &str) -> Result<Scalar, E> {
-        match value.contains('\0') {
-            true => Err(E::custom("a value cannot contain a NUL byte")),
-            false => Ok(Scalar(value.to_owned())),
+        if value.contains('\0') {
+            Err(E::custom("a value cannot contain a NUL byte"))
+        } else {
+            Ok(Scalar(value.to_owned()))
         }
     }
 }

@@ -87,11 +87,12 @@ impl de::Visitor<'_> for ProcessChoiceVisitor {
     }
 
     fn visit_bool<E: de::Error>(self, value: bool) -> Result<Self::Value, E> {
-        match value {
-            false => Ok(ProcessChoice(None)),
-            true => Err(E::custom(
+        if value {
+            Err(E::custom(
                 "`web.process` must be the name of a process, or false",
-            )),
+            ))
+        } else {
+            Ok(ProcessChoice(None))
         }
     }
 

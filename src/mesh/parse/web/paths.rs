@@ -124,16 +124,17 @@ fn read_prefixes<'a>(
     let mut prefixes = Vec::new();
     for At { value, span } in &web.paths {
         let prefix = value.strip_suffix('/').unwrap_or(value);
-        match is_prefix(prefix) {
-            true => prefixes.push((prefix, *span)),
-            false => problems.push(Problem::new(
+        if is_prefix(prefix) {
+            prefixes.push((prefix, *span))
+        } else {
+            problems.push(Problem::new(
                 *span,
                 format!("invalid prefix {}", quoted(value)),
                 format!(
                     "write a path like \"/api\", which covers all paths below it, \
                      with up to {MAX_PREFIX_BYTES} letters, digits and characters of \"/-._~\""
                 ),
-            )),
+            ))
         }
     }
     prefixes

@@ -41,12 +41,11 @@ pub(super) fn configure(
         );
     }
     let application = &mut service.application;
-    let daemons = Vec::from_iter(
-        application
-            .run
-            .iter()
-            .filter(|(_, process)| process.schedule.is_none()),
-    );
+    let daemons: Vec<_> = application
+        .run
+        .iter()
+        .filter(|(_, process)| process.schedule.is_none())
+        .collect();
     let is_selected = |name: &ProcessName| match &web.process {
         Some(ProcessChoice(wanted)) => wanted.as_ref() == Some(name),
         None => daemons.len() == 1 || name.as_str() == "web",

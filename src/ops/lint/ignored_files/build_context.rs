@@ -20,7 +20,7 @@ pub(super) fn exposed_secrets(
     context: &BuildContext,
 ) -> Option<String> {
     let paths = context.files.keys().filter(|path| suggests_secrets(path));
-    let paths = Vec::from_iter(paths.take(MAX_CANDIDATES).cloned());
+    let paths: Vec<_> = paths.take(MAX_CANDIDATES).cloned().collect();
     if paths.is_empty() {
         return None;
     }
@@ -66,7 +66,9 @@ pub(super) fn missed_files(name: &ServiceName, context: &BuildContext) -> Option
         return None;
     }
     let excluded = DockerIgnore::parse(&context.ignore_patterns).ok()?;
-    let mut paths = BTreeSet::from_iter(git::ignored_tracked_files(&context.directory));
+    let mut paths: BTreeSet<_> = git::ignored_tracked_files(&context.directory)
+        .into_iter()
+        .collect();
     paths.retain(|path| {
         !context.files.contains_key(path)
             && !excluded.skips(path, false)

@@ -114,7 +114,11 @@ impl Overview {
         };
         let mut overview = Self::default();
         for (node, status) in nodes {
-            let Some(machine) = state.fleet.get(node).filter(|it| it.sent.is_some()) else {
+            let Some(machine) = state
+                .fleet
+                .get(node)
+                .filter(|machine| machine.sent.is_some())
+            else {
                 continue;
             };
             let push = pushes.last_send(state, node, machine);
@@ -196,7 +200,9 @@ fn is_carried_over(status: &NodeStatus, name: &ServiceName) -> bool {
 
 impl ServiceOverview {
     fn add_instance(&mut self, node: &NodeName, version: DeployedVersion) {
-        let position = self.versions.partition_point(|it| it.version > version);
+        let position = self
+            .versions
+            .partition_point(|deployed| deployed.version > version);
         match self.versions.get_mut(position) {
             Some(known) if known.version == version => _ = known.nodes.insert(node.clone()),
             _ => {

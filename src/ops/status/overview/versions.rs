@@ -60,20 +60,22 @@ impl Versions<'_> {
         rendered_in: Option<u64>,
     ) -> DeployedVersion {
         let records = &self.state.deployments.health;
-        let held = records.held_on(machine).and_then(|it| it.get(name));
+        let held = records.held_on(machine).and_then(|held| held.get(name));
         if let Some(Some(id)) = held {
             return self.recorded(name, *id);
         }
         let rendered_in = rendered_in.filter(|_| held.is_none());
         let deployment = self.state.deployments.services.get(name);
-        if let Some(id) = deployment.and_then(|it| id_in(it, (name, manifest), rendered_in)) {
+        if let Some(id) =
+            deployment.and_then(|deployment| id_in(deployment, (name, manifest), rendered_in))
+        {
             return self.recorded(name, id);
         }
         let Some(latest) = rendered_in.or(last_accepted(self.state, machine)) else {
             return DeployedVersion::default();
         };
         // An undone version stays only on the machines that its rollback has yet to reach.
-        let is_rolling_back = deployment.is_some_and(|it| it.rollback.is_some());
+        let is_rolling_back = deployment.is_some_and(|deployment| deployment.rollback.is_some());
         let mut entries = self.catalog.entries(name).iter().filter(|entry| {
             !entry.is_undone || entry.until.is_some_and(|until| latest < until) || is_rolling_back
         });

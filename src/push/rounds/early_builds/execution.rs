@@ -55,10 +55,14 @@ impl Run<'_> {
                 names.insert(name.as_str());
             }
         }
-        let nodes = Vec::from_iter(sends.iter().map(|send| send.node().as_str())).join(", ");
+        let nodes = sends
+            .iter()
+            .map(|send| send.node().as_str())
+            .collect::<Vec<_>>()
+            .join(", ");
         let note = format!(
             "building {} early on {nodes}",
-            Vec::from_iter(names).join(", ")
+            names.into_iter().collect::<Vec<_>>().join(", ")
         );
         let requests = sends
             .into_iter()
@@ -82,7 +86,7 @@ impl Run<'_> {
         self.inputs
             .remote
             .machines
-            .finish_early_builds(&BTreeMap::from_iter(releases));
+            .finish_early_builds(&releases.collect::<BTreeMap<_, _>>());
         Ok(())
     }
 }

@@ -48,22 +48,22 @@ impl Planner<'_> {
             let open = waves
                 .iter()
                 .filter(|(_, wave)| wave.nodes.contains(send.node()));
-            let names = BTreeSet::from_iter(open.map(|(name, _)| name));
+            let names: BTreeSet<_> = open.map(|(name, _)| name).collect();
             (!names.is_empty() && !names.is_disjoint(&send.built_services()))
                 .then_some((send, names))
         })?;
         let mut schedule = self.state.schedule().without_waves();
         let mut nodes = Vec::new();
         for name in names {
-            let upcoming = Vec::from_iter(
-                self.upcoming_waves(name, 1 + WAVES_AHEAD)
-                    .into_iter()
-                    .flatten(),
-            );
+            let upcoming: Vec<_> = self
+                .upcoming_waves(name, 1 + WAVES_AHEAD)
+                .into_iter()
+                .flatten()
+                .collect();
             schedule.open_wave(name, upcoming.iter().cloned());
             nodes.extend(upcoming);
         }
-        let mut seen = BTreeSet::from_iter(batch.sends.iter().map(|send| send.node().clone()));
+        let mut seen: BTreeSet<_> = batch.sends.iter().map(|send| send.node().clone()).collect();
         nodes.retain(|node| seen.insert(node.clone()));
         self.early_builds_on(
             &self.state.world(self.mesh).with_schedule(&schedule),

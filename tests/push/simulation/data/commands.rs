@@ -82,9 +82,10 @@ fn load(declaration: &str) -> (Loaded, Arc<dyn Sources>) {
     trace(format_args!("{}", declaration.replace('\n', " ")));
     let directory = tempfile::tempdir().unwrap();
     let path = Utf8Path::from_path(directory.path()).unwrap();
-    let nodes = match declaration.contains("nodes.m0.address") {
-        true => "",
-        false => "[nodes.m0]\n[nodes.m1]\n[nodes.m2]\n",
+    let nodes = if declaration.contains("nodes.m0.address") {
+        ""
+    } else {
+        "[nodes.m0]\n[nodes.m1]\n[nodes.m2]\n"
     };
     let text = format!("mesh.name = 'sim'\n{nodes}{declaration}");
     std::fs::write(path.join("mesh.toml"), text).unwrap();

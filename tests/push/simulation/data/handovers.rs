@@ -166,7 +166,9 @@ fn a_move_waits_for_a_replaced_balancer_on_hold_and_names_it() {
     hold_m2(&mut operator);
     let options = operator.controller.move_options(None);
     let result = operator.controller.push(&[], options).unwrap();
-    let held = Vec::from_iter(blocking_holds(&result.problems).map(|node| node.to_string()));
+    let held: Vec<_> = blocking_holds(&result.problems)
+        .map(|node| node.to_string())
+        .collect();
     assert_eq!(held, ["m2"]);
     assert_eq!(holders(&operator, "app"), ["m0"]);
     operator.edit(|_| {});

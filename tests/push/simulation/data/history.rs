@@ -174,8 +174,12 @@ impl History {
 
     fn compare(&self, plan: &Plan, predicted: &PushResult, result: &PushResult) {
         let (mut world, seed) = (self.controller.network.world(), self.seed);
-        let names =
-            |names: &[ServiceName]| BTreeSet::from_iter(names.iter().map(ToString::to_string));
+        let names = |names: &[ServiceName]| {
+            names
+                .iter()
+                .map(ToString::to_string)
+                .collect::<BTreeSet<_>>()
+        };
         let sends = plan.rounds.iter().flat_map(|round| &round.sends);
         let sends = sends.map(|send| {
             (
@@ -185,7 +189,7 @@ impl History {
             )
         });
         assert_eq!(
-            Vec::from_iter(sends),
+            sends.collect::<Vec<_>>(),
             world.sends,
             "{seed}: the push differs from its plan"
         );

@@ -58,7 +58,7 @@ fn only_a_named_machine_tests_an_unchanged_binding() {
         assert_eq!(
             actions
                 .iter()
-                .filter(|it| it.action.name == "test-login")
+                .filter(|planned| planned.action.name == "test-login")
                 .count(),
             logins
         );
@@ -172,7 +172,9 @@ fn a_changed_provider_tests_each_machine_and_account_once() {
     ] {
         let mut controller = before_change(old, &new);
         let actions = controller.plan(&[]).0.actions;
-        let planned = actions.iter().filter(|it| it.action.name == "test-login");
+        let planned = actions
+            .iter()
+            .filter(|planned| planned.action.name == "test-login");
         assert_eq!(planned.count(), 2, "{new}");
         assert_eq!(push(&mut controller, &[]), Done);
         assert_eq!(controller.network.world().logins, ["m1", "m2"], "{new}");

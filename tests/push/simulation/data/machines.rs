@@ -171,12 +171,12 @@ fn receive(world: &mut World, request: &SendRequest) -> Outcome {
         .paused
         .retain(|name| release.services.contains_key(name.as_str()));
     machine.has_certificate &= machine.holds("app-web");
-    let before = BTreeSet::from_iter(
-        old.iter()
-            .flat_map(|old| old.services.keys())
-            .map(ToString::to_string),
-    );
-    let after = BTreeSet::from_iter(release.services.keys().map(ToString::to_string));
+    let before: BTreeSet<_> = old
+        .iter()
+        .flat_map(|old| old.services.keys())
+        .map(ToString::to_string)
+        .collect();
+    let after: BTreeSet<_> = release.services.keys().map(ToString::to_string).collect();
     trace(format_args!(
         "  {node} has {after:?} and {} grants, applied {:?}",
         machine.grants().count(),
@@ -260,9 +260,10 @@ impl Machines for Network {
                 let is_issued = test.orders_certificates && !world.refuses_certificates;
                 let machine = world.machine(host_at(node.host()));
                 machine.has_certificate |= is_issued;
-                match machine.has_certificate {
-                    true => "end".to_owned(),
-                    false => "unhealthy app-web no certificate\nend".to_owned(),
+                if machine.has_certificate {
+                    "end".to_owned()
+                } else {
+                    "unhealthy app-web no certificate\nend".to_owned()
                 }
             }
             Operation::Member(BalancerAction::Hold, _) => {
@@ -491,9 +492,10 @@ fn act(
         }
         Action::DumpSchema => return selected.map(|_| "[]".to_owned()).ok_or("no such data"),
         Action::Preflight => {
-            return match world.lacks_extension {
-                true => Err("the extension is not available"),
-                false => Ok("rehearsed".to_owned()),
+            return if world.lacks_extension {
+                Err("the extension is not available")
+            } else {
+                Ok("rehearsed".to_owned())
             };
         }
         Action::List => {

@@ -63,15 +63,21 @@ fn run_histories(
     let threads = std::thread::available_parallelism().map_or(1, usize::from);
     let run = |seed| std::panic::catch_unwind(|| simulate(seed)).map_err(|_| seed);
     let results = crate::types::parallel::map(seeds, threads, run);
-    let failed = BTreeSet::from_iter(results.iter().filter_map(|result| result.as_ref().err()));
+    let failed: BTreeSet<_> = results
+        .iter()
+        .filter_map(|result| result.as_ref().err())
+        .collect();
     assert!(
         failed.is_empty(),
         "the histories {failed:?} break an invariant: GRID_SIM_SEED=N replays one"
     );
     if results.len() > 1 {
-        let seen = BTreeSet::from_iter(results.into_iter().flatten().flatten());
+        let seen: BTreeSet<_> = results.into_iter().flatten().flatten().collect();
         assert_eq!(
-            Vec::from_iter(expected.iter().filter(|event| !seen.contains(*event))),
+            expected
+                .iter()
+                .filter(|event| !seen.contains(*event))
+                .collect::<Vec<_>>(),
             [&""; 0]
         );
     }

@@ -131,7 +131,8 @@ fn the_plan_shows_the_paths_that_enter_and_leave_a_container() {
     let (plan, _) = controller.plan(&["m0"]);
     let work = plan.rounds[0].sends[0].conditional.iter();
     assert_eq!(
-        Vec::from_iter(work.map(|one| (one.work, one.paths[0].as_str()))),
+        work.map(|one| (one.work, one.paths[0].as_str()))
+            .collect::<Vec<_>>(),
         [
             ("copy-from-container", "/srv/uploads"),
             ("drop-paths", "media")

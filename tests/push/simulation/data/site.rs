@@ -61,10 +61,11 @@ impl Site {
             else {
                 panic!("the store lacks the servers of {name}");
             };
-            let servers =
-                Vec::from_iter(str::from_utf8(text).unwrap().lines().map(|line| {
-                    host_at(line.split(' ').nth(1).unwrap()).replace("127.0.0.1", node)
-                }));
+            let servers: Vec<_> = str::from_utf8(text)
+                .unwrap()
+                .lines()
+                .map(|line| host_at(line.split(' ').nth(1).unwrap()).replace("127.0.0.1", node))
+                .collect();
             match routes.iter_mut().find(|(other, _)| other == service) {
                 Some(known) => known.1 = servers,
                 None => routes.push((service.to_owned(), servers)),
@@ -108,11 +109,11 @@ impl Site {
             "none of {:?} serves the domain",
             self.earlier
         );
-        let instances = BTreeSet::from_iter(
-            self.routes
-                .keys()
-                .flat_map(|balancer| self.instances(machines, balancer)),
-        );
+        let instances: BTreeSet<_> = self
+            .routes
+            .keys()
+            .flat_map(|balancer| self.instances(machines, balancer))
+            .collect();
         for (node, service) in instances.iter().filter(|_| self.takes_uploads) {
             self.visits += 1;
             let storage = machines.get_mut(node).unwrap().storage(&files_of(service));

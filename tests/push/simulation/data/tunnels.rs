@@ -35,7 +35,7 @@ pub fn address(host: &str) -> String {
 /// The start of a declaration with the first `count` machines.
 pub fn header(setting: &str, count: usize) -> String {
     let nodes = (0..count).map(|index| format!("nodes.m{index}.address = '10.0.0.1{index}'\n"));
-    format!("mesh.encrypt = {setting}\n{}", String::from_iter(nodes))
+    format!("mesh.encrypt = {setting}\n{}", nodes.collect::<String>())
 }
 
 fn has_file(release: Option<&Release>, service: &str, file: &str) -> bool {
@@ -52,7 +52,9 @@ fn accepts(release: Option<&Release>, peer: &str) -> bool {
 }
 
 fn connects(release: Option<&Release>, peer: &str) -> bool {
-    let services = release.into_iter().flat_map(|it| it.services.values());
+    let services = release
+        .into_iter()
+        .flat_map(|release| release.services.values());
     let mut bindings = services.flat_map(|service| service.bindings.values());
     bindings.any(|bound| bound.nodes.contains(peer))
         || has_file(release, "app-web", &format!("serving.app.{peer}"))
@@ -225,7 +227,7 @@ fn a_new_machine_gets_its_tunnel_first_and_restarts_no_application() {
     let world = controller.network.world();
     let sends = world.sends.iter().filter(|(node, ..)| node == "m2");
     let starts = sends.map(|(_, starts, _)| crate::types::text::list(starts));
-    assert_eq!(Vec::from_iter(starts), ["grid-tunnel", "", "app, job"]);
+    assert_eq!(starts.collect::<Vec<_>>(), ["grid-tunnel", "", "app, job"]);
 }
 
 #[test]

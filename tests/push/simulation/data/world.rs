@@ -102,10 +102,11 @@ impl Machine {
 
     /// Like the load script, creates each database that is missing.
     pub fn load_accounts(&mut self) {
-        for database in Vec::from_iter(
-            self.grants()
-                .map(|grant| database_of(grant).unwrap().to_owned()),
-        ) {
+        for database in self
+            .grants()
+            .map(|grant| database_of(grant).unwrap().to_owned())
+            .collect::<Vec<_>>()
+        {
             self.storage(&database).live.get_or_insert_default();
         }
     }
@@ -299,7 +300,10 @@ impl World {
 
     /// Returns the datasets that the machine had.
     pub fn reinstall(&mut self, node: &str) -> Vec<String> {
-        let datasets = Vec::from_iter(std::mem::take(self.machine(node)).disk.into_keys());
+        let datasets: Vec<_> = std::mem::take(self.machine(node))
+            .disk
+            .into_keys()
+            .collect();
         self.destroyed.extend(datasets.clone());
         self.tunnels.wiped.insert(node.to_owned());
         datasets

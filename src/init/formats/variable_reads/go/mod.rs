@@ -41,12 +41,11 @@ struct Context<'a> {
 }
 
 pub(crate) fn find(project: &Project, files: &[&SourceFile]) -> Reads {
-    let readers = Vec::from_iter(
-        files
-            .iter()
-            .copied()
-            .filter(|file| file.code.contains("env") || file.code.contains("Env")),
-    );
+    let readers: Vec<_> = files
+        .iter()
+        .copied()
+        .filter(|file| file.code.contains("env") || file.code.contains("Env"))
+        .collect();
     let computing = || {
         readers
             .iter()
@@ -75,7 +74,9 @@ pub(crate) fn find(project: &Project, files: &[&SourceFile]) -> Reads {
     let mut reads = viper::find(project, files);
     tags::add(files, &mut reads);
     for file in files {
-        visit_occurrences(file, |it| reads.all.extend(context.read(&it, file)));
+        visit_occurrences(file, |occurrence| {
+            reads.all.extend(context.read(&occurrence, file))
+        });
     }
     if let Some((prefix, _)) = context.helper.filter(|_| reads.prefix.is_empty()) {
         prefix.clone_into(&mut reads.prefix);
@@ -136,7 +137,7 @@ impl<'a> Context<'a> {
                 .extend(call.split_once(", ").map(|(field, name)| (name, field)));
         }
         let fields = file.code.captures(r#"^\t+(\w+: +(?:".*"|\w+)),$"#);
-        for (field, value) in fields.into_iter().filter_map(|it| it.split_once(':')) {
+        for (field, value) in fields.into_iter().filter_map(|line| line.split_once(':')) {
             self.initial_values.entry(field).or_default().push(value);
         }
     }
@@ -155,8 +156,11 @@ impl<'a> Context<'a> {
         )
     }
 
-    fn read(&self, it: &Occurrence<'_, '_>, file: &SourceFile) -> Option<(String, Read)> {
-        let (before, after) = (it.before.strip_suffix('"')?, it.after.strip_prefix('"')?);
+    fn read(&self, occurrence: &Occurrence<'_, '_>, file: &SourceFile) -> Option<(String, Read)> {
+        let (before, after) = (
+            occurrence.before.strip_suffix('"')?,
+            occurrence.after.strip_prefix('"')?,
+        );
         let line = before.rsplit('\n').next().unwrap_or_default();
         let package = parent(&file.path);
         let callee = before.capture(r"([\w.]+)\(\s*\z").unwrap_or_default();
@@ -164,14 +168,15 @@ impl<'a> Context<'a> {
         let prefix = self
             .helper
             .filter(|(prefix, own)| {
-                *own == package && is_own_helper && !it.name.starts_with(prefix)
+                *own == package && is_own_helper && !occurrence.name.starts_with(prefix)
             })
             .map_or("", |(prefix, _)| prefix);
         let assigned = line.capture(r"(\w+)(?: +string)? *= *\z");
-        let has_table = self.tables.contains(package) && it.name.has_match("_|^PORT$");
-        let fallback = if it.name.ends_with('_') || line.has_match(r"\w:\z|viper\.\w+\(\z") {
+        let has_table = self.tables.contains(package) && occurrence.name.has_match("_|^PORT$");
+        let fallback = if occurrence.name.ends_with('_') || line.has_match(r"\w:\z|viper\.\w+\(\z")
+        {
             return None;
-        } else if it.before.has_match(NAMED_OPTION) {
+        } else if occurrence.before.has_match(NAMED_OPTION) {
             option_default(before, after)
         } else if let Some(name) = assigned.filter(|name| {
             self.constants.contains(name) || (has_table && self.targets.contains_key(name))
@@ -179,7 +184,7 @@ impl<'a> Context<'a> {
             self.initial_value(name)
         } else if line.has_match(r"(?i)unset_?env\(\z|SetEnvPrefix\(\z") {
             return None;
-        } else if let Some(read) = it.argument(file) {
+        } else if let Some(read) = occurrence.argument(file) {
             read.fallback.or_else(|| later_default(line, after, file))
         } else if has_table
             && line.has_match(r"\A\s*(?:case .*)?\z")
@@ -192,17 +197,18 @@ impl<'a> Context<'a> {
         let is_demanded = line.has_match(r"(?i)(?:must|require)\w*\(\z") || exits_if_empty(after);
         let read = Read {
             may_be_required: is_demanded && fallback.is_none(),
-            ..it.read(false, fallback)
+            ..occurrence.read(false, fallback)
         };
-        Some((format!("{prefix}{}", it.name), read))
+        Some((format!("{prefix}{}", occurrence.name), read))
     }
 }
 
 /// The default in `cmp.Or(os.Getenv("A"), "b")`, or in the `if` that follows the read.
 fn later_default(line: &str, after: &str, file: &SourceFile) -> Option<Fallback> {
-    let value = match line.contains("cmp.Or(") {
-        true => after.capture(r"\A\), *(.*)"),
-        false => after.capture(r#"\A\)[;\s]*(?:if )?(?:[\w.]+ == ""|len\([\w.]+\) == 0|!\w+) \{\s*(?:log.*\s*)?[\w.]+ = (.*)"#),
+    let value = if line.contains("cmp.Or(") {
+        after.capture(r"\A\), *(.*)")
+    } else {
+        after.capture(r#"\A\)[;\s]*(?:if )?(?:[\w.]+ == ""|len\([\w.]+\) == 0|!\w+) \{\s*(?:log.*\s*)?[\w.]+ = (.*)"#)
     }?;
     let named = value.capture(r"\A(\w+)\)?\s*\}?\z");
     Some(match named.and_then(|name| constant(&file.code, name)) {
@@ -236,11 +242,13 @@ fn entry_default(line: &str, after: &str) -> Option<Fallback> {
         .strip_prefix(':')
         .filter(|_| !line.contains("case "))?;
     let value = until(value, &[',']).trim();
-    match value.starts_with('"') {
+    if !value.starts_with('"') {
+        value.capture(r#"(?i:default|value)\w*: *(".*)"#)
+    } else if value.has_match(r#"\A"[A-Za-z][^"=]* [^"=]*"\z"#) {
         // A sentence is a message or a description.
-        true if value.has_match(r#"\A"[A-Za-z][^"=]* [^"=]*"\z"#) => None,
-        true => Some(value),
-        false => value.capture(r#"(?i:default|value)\w*: *(".*)"#),
+        None
+    } else {
+        Some(value)
     }
     .map(literal)
 }

@@ -27,7 +27,7 @@ pub(super) fn add(files: &[&SourceFile], reads: &mut Reads) {
         .iter()
         .filter(|file| file.code.has_match(r#"\benv(?:config|Prefix|-prefix)?:""#));
     let fields = tagged.flat_map(|file| fields(&file.code));
-    let fields = Vec::from_iter(fields.take(MAX_FIELDS));
+    let fields: Vec<_> = fields.take(MAX_FIELDS).collect();
     let prefix = files
         .iter()
         .find_map(|file| file.code.capture(COMMON_PREFIX))
@@ -43,9 +43,10 @@ pub(super) fn add(files: &[&SourceFile], reads: &mut Reads) {
                 fallback: default.map(|text| Fallback::Literal(text.to_owned())),
                 ..Read::default()
             };
-            let name = match field.tag.contains("envconfig:") {
-                true => name.to_uppercase(),
-                false => format!("{prefix}{start}{name}"),
+            let name = if field.tag.contains("envconfig:") {
+                name.to_uppercase()
+            } else {
+                format!("{prefix}{start}{name}")
             };
             reads.all.push((name, read));
         }
@@ -89,9 +90,10 @@ fn fields(code: &str) -> Vec<Field<'_>> {
             });
             continue;
         }
-        let kind = match text.starts_with('}') {
-            true => open.pop(),
-            false => text.capture(r"(\w+)\s*\z").map(str::to_owned),
+        let kind = if text.starts_with('}') {
+            open.pop()
+        } else {
+            text.capture(r"(\w+)\s*\z").map(str::to_owned)
         };
         if let Some((owner, kind)) = open.last().cloned().zip(kind) {
             fields.push(Field { owner, kind, tag });

@@ -16,7 +16,7 @@ const NAMED_KEY: &str =
 
 pub(super) fn find(project: &Project, files: &[&SourceFile]) -> Reads {
     let users = files.iter().filter(|file| file.code.contains("viper"));
-    let code = String::from_iter(users.map(|file| file.code.as_str()));
+    let code: String = users.map(|file| file.code.as_str()).collect();
     let mut keys = Vec::new();
     // A loop may bind every key.
     if code.has_match(r#"\.AutomaticEnv\(|\.BindEnv\([^"]"#) {
@@ -99,9 +99,10 @@ fn file_keys(project: &Project, code: &str) -> Vec<(String, Option<Fallback>)> {
 
 fn flatten(prefix: &str, table: &Value, entries: &mut Vec<(String, String)>) {
     for (key, value) in table.entries("") {
-        match value.is_object() {
-            true => flatten(&format!("{prefix}{key}."), value, entries),
-            false => entries.push((format!("{prefix}{key}"), value.text("").unwrap_or_default())),
+        if value.is_object() {
+            flatten(&format!("{prefix}{key}."), value, entries)
+        } else {
+            entries.push((format!("{prefix}{key}"), value.text("").unwrap_or_default()))
         }
     }
 }
