@@ -65,7 +65,7 @@ CLAUSES = [
     ("3: not in use by a circle that leaves", USES, "let mut seen = BTreeSet::new();", "if MUT { return self.is_machine_in_use(provider, node); }\n        OLD"),
     ("3: leaves when it is not in use", SERVICES, "world.uses.is_kept(name, node, assigned)", ALWAYS),
 
-    ("3: only what the declaration took from the machine", SERVICES, "if world.is_assigned(name, node) {", "if !MUT && world.is_assigned(name, node) {"),
+    ("3: only what the declaration took from the machine", SERVICES, "if world.is_assigned(name, node) {\n            continue;", "if !MUT && world.is_assigned(name, node) {\n            continue;"),
 
     ("3: one that provides no more closes its accounts first", SERVICES, "|| stops_providing(world, service, node)", "|| (!MUT && stops_providing(world, service, node))"),
     ("4: the removal is awaited", SERVICES, "world.outlook().is_some()", ALWAYS),
@@ -193,7 +193,7 @@ CLAUSES = [
     ("6: a halted rollout has no wave", VERSIONS, "policy.is_some() && stored.is_some_and(|stored| stored.halt.is_some())", NEVER),
     ("6: a new machine gets the stable version", VERSIONS, "stored.stable?", without("stored.target")),
     ("6: a wave has its declared size", WAVES, ".take(size)", ".take(if MUT { usize::MAX } else { size })"),
-    ("6: one machine until the migration has run", WAVES, "true => 1,", "true => if MUT { 2 } else { 1 },"),
+    ("6: one machine until the migration has run", WAVES, "let size = if migrates {\n            1", "let size = if migrates {\n            if MUT { 2 } else { 1 }"),
     ("6: a wave passes over machines on hold", WAVES, "node.hold_in_force(today).is_none()", ALWAYS),
     ("6: a wave passes over machines that wait", WAVES, "!outline.waits.contains_key(name)", ALWAYS),
     ("7: an unfinished leader holds its followers", LEADERS, "has_work && !is_complete", NEVER),
@@ -202,13 +202,13 @@ CLAUSES = [
     ("7: a shared change holds a service too", LEADERS, "if changes.is_empty() {", "if MUT || changes.is_empty() {"),
     ("8: a listed machine has acknowledged the service", SERVING, "has_acknowledged(world, name, node)", ALWAYS),
     ("8: and is not due to lose it", SERVING, "(service.nodes.contains(*node) || is_kept_there(world, name, node))", ALWAYS),
-    ("8: a service stays while a list names it", SERVICES, "false => listed_by(world, name, node),", "false if MUT => BTreeSet::new(),\n            OLD"),
+    ("8: a service stays while a list names it", SERVICES, "listed_by(world, name, node)\n", "if MUT { BTreeSet::new() } else { OLD }"),
     ("drain: a batch leaves a machine serving", BATCHES, "nodes.len() == 1 && nodes.contains(node)", NEVER),
     ("drain: the last machine is not drained", BATCHES, "serving.get(name).is_none_or(is_alone)", NEVER),
     ("drain: unless a balancer has another server", BATCHES, "is_alone(&self.serving(name, Balancers::Any))", ALWAYS),
     ("drain: no balancer reloads meanwhile", BATCHES, "!send.tasks.reloads.is_empty()", NEVER),
     ("drain: a restart is drained", TRAFFIC, "is_gone || !base.services.contains_key(name)", ALWAYS),
-    ("assets: they are shared", TRAFFIC, "is_staying && !settings.assets.is_empty()", NEVER),
+    ("assets: they are shared", TRAFFIC, "is_staying && !service.assets.is_empty()", NEVER),
 
     ("9: a consumer waits for its database", DATA, "awaits_database(world, provider, service)", NEVER),
     ("9: a service waits for its files", DATA, "awaits_files(world, name, node)", NEVER),
