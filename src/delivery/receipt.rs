@@ -1,6 +1,7 @@
 //! The results of sends and queries. Data from a machine is size-limited, sanitized and validated.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::num::NonZeroU32;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -103,7 +104,7 @@ pub struct FailedStep {
     /// Whether a process of the service has exited.
     pub(crate) is_crash: bool,
     /// If the output has that of a process: a time before its start, in seconds since 1970.
-    pub(crate) process_start: Option<u64>,
+    pub(crate) process_start: Option<NonZeroU32>,
 }
 
 macro_rules! constants {

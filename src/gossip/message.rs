@@ -87,7 +87,6 @@ pub(super) enum Body<'a> {
 
 /// Why a datagram or a record was dropped.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub enum DropReason {
     /// Shorter than an empty datagram.
     Truncated,

@@ -158,7 +158,6 @@ impl Deployment {
 
 /// The failure that halted a rollout.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
-#[non_exhaustive]
 pub struct Halt {
     /// The push in which the machine failed.
     pub push: u64,

@@ -8,7 +8,7 @@ use crate::types::ServiceName;
 
 /// One hint for each service, or for each process that a health test has named.
 pub(crate) fn after_push(report: &Report) -> Vec<String> {
-    let mut found = BTreeMap::<(&ServiceName, Option<&str>), (Vec<&str>, Option<u64>)>::new();
+    let mut found = BTreeMap::<(&ServiceName, Option<&str>), (Vec<&str>, Option<_>)>::new();
     for (node, problem) in &report.failed {
         let Some(failure) = phrases::failure_of(problem) else {
             continue;

@@ -80,7 +80,6 @@ pub(crate) struct Held {
 /// The state of a version that holds other services.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum LeaderState {
     /// The version has yet to reach every machine that is not on hold.
     Unfinished,

@@ -20,7 +20,7 @@ use camino::{Utf8Path, Utf8PathBuf};
 use serde::{Deserialize, Serialize};
 
 use crate::delivery::protocol::message::sanitize;
-use crate::delivery::receipt::{Failure, StepKind, failure};
+use crate::delivery::receipt::{Failure, Outcome, StepKind, failure};
 use crate::state::manifest::{FileEntry, Manifest};
 use crate::types::file::read_up_to;
 use crate::types::{Digest, Token, atomic_file};
@@ -190,13 +190,13 @@ impl OutputDirectory {
         Ok(())
     }
 
-    /// Commits the send. The flag in an error is true if the send was committed nevertheless.
+    /// Commits the send. An error is uncertain if the send was committed nevertheless.
     pub fn begin(
         &mut self,
         token: Token,
         manifest: &Manifest,
         line: String,
-    ) -> Result<(), (Failure, bool)> {
+    ) -> Result<(), Box<Outcome>> {
         for (name, file) in named(manifest) {
             self.record.files.insert(name.to_owned(), file.sha256);
         }
@@ -211,11 +211,12 @@ impl OutputDirectory {
             // The rename may have succeeded before the sync failed.
             let is_pending = read_record(&self.path.join(RECORD))
                 .is_ok_and(|record| record.begun.is_some_and(|begun| begun.token == token));
-            if !is_pending {
-                let names: Vec<&str> = named(manifest).map(|(name, _)| name).collect();
-                self.remove_staged(&names);
+            if is_pending {
+                return Box::new(Outcome::Uncertain(failure));
             }
-            (failure, is_pending)
+            let names: Vec<&str> = named(manifest).map(|(name, _)| name).collect();
+            self.remove_staged(&names);
+            Box::new(Outcome::Refused(failure))
         })
     }
 

@@ -33,18 +33,13 @@ use directory::{OutputDirectory, failed, file_digest, mode, named};
 
 /// Writes a site's resources to its directory.
 pub(super) fn send(request: &SendRequest) -> Outcome {
-    match write(request) {
-        Ok(outcome) => outcome,
-        // The flag is set if the send was committed; the next send or query then completes it.
-        Err((failure, false)) => Outcome::Refused(failure),
-        Err((failure, true)) => Outcome::Uncertain(failure),
-    }
+    write(request).unwrap_or_else(|outcome| *outcome)
 }
 
-fn write(request: &SendRequest) -> Result<Outcome, (Failure, bool)> {
-    let refused = |failure: Failure| (failure, false);
+/// An error is uncertain if the send was committed. The next send or query then completes it.
+fn write(request: &SendRequest) -> Result<Outcome, Box<Outcome>> {
     let path = Utf8Path::new(request.target.node.root.as_str());
-    let mut directory = OutputDirectory::open_or_create(path).map_err(refused)?;
+    let mut directory = OutputDirectory::open_or_create(path).map_err(Outcome::Refused)?;
     let held = directory.held();
     let is_replaced = match held {
         None => request.replaces.is_empty(),
@@ -55,8 +50,8 @@ fn write(request: &SendRequest) -> Result<Outcome, (Failure, bool)> {
         return Ok(Outcome::Fenced { held, log });
     }
     let manifest: &Manifest = &request.bundle.manifest;
-    let contents = contents(request, &directory).map_err(refused)?;
-    reject_unmanaged(&directory, manifest).map_err(refused)?;
+    let contents = contents(request, &directory).map_err(Outcome::Refused)?;
+    reject_unmanaged(&directory, manifest).map_err(Outcome::Refused)?;
 
     let mut applied = Applied::default();
     let mut changed = BTreeMap::new();
@@ -75,10 +70,10 @@ fn write(request: &SendRequest) -> Result<Outcome, (Failure, bool)> {
             applied.mended.push(format!("{name} was written again"));
         }
     }
-    directory.stage(&changed).map_err(refused)?;
+    directory.stage(&changed).map_err(Outcome::Refused)?;
     let line = format!("{:.0} {}", Timestamp::now(), sanitize(&request.sender));
     directory.begin(request.token, manifest, line)?;
-    directory.finish().map_err(|failure| (failure, true))?;
+    directory.finish().map_err(Outcome::Uncertain)?;
     if applied.files > 0 {
         applied.applied = manifest.services.keys().cloned().collect();
     }

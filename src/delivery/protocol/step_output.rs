@@ -5,6 +5,7 @@
 //! After `step journal`, the lines are the end of a unit's journal, which is never shown.
 
 use std::collections::BTreeSet;
+use std::num::NonZeroU32;
 
 use crate::delivery::released_scripts::{Verdict, process_of};
 use crate::types::excerpt::{MAX_LINES, excerpt, heading, is_error};
@@ -23,7 +24,7 @@ const HINT_LINES: usize = 20;
 pub(super) struct Run {
     unit: String,
     /// A time before its start, in seconds since 1970 on the machine's clock.
-    since: u64,
+    since: NonZeroU32,
     /// How the run ended, as a predicate. `None` if it still runs.
     ending: Option<String>,
     /// Whether the process itself has ended. Otherwise only systemd's lines tell why the unit is down.
@@ -201,7 +202,7 @@ impl StepOutput {
     }
 
     /// A time before the start of the processes, unless a command of the user's `apply` has failed.
-    pub fn since(&self, step: &str) -> Option<u64> {
+    pub fn since(&self, step: &str) -> Option<NonZeroU32> {
         let has_verdict = self.lines.iter().any(|line| Verdict::parse(line).is_some());
         let run = self.runs.first()?;
         (has_verdict || step != "apply").then_some(run.since)

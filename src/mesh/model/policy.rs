@@ -11,7 +11,6 @@ pub type DeployPolicies = BTreeMap<ServiceName, DeployPolicy>;
 
 /// A service's `rollout` and `migrate` settings.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct DeployPolicy {
     /// The wave sizes. The last one repeats. Empty without `rollout`.
     pub waves: Vec<WaveSize>,
@@ -36,7 +35,6 @@ impl Default for DeployPolicy {
 
 /// The size of one wave.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum WaveSize {
     /// A number of machines.
     Machines(NonZeroUsize),

@@ -6,7 +6,6 @@ use crate::types::{LabelName, PeerHost, RouteName, SecretName};
 
 /// The optional settings in a service's `signals`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct ProviderOptions {
     /// PEM certificates that replace the system's CAs for an `https` URL.
     pub ca: Option<String>,
@@ -24,7 +23,6 @@ pub struct ProviderOptions {
 
 /// HTTP authentication for a metrics endpoint.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum ScrapeAuth {
     /// A bearer token.
     Bearer {

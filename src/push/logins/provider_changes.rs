@@ -33,7 +33,7 @@ impl<'a> ProviderUpdate<'a> {
                 .get(name)
                 .filter(|service| service.provides.is_some())?;
             let old = send.base.as_ref()?.services.get(name)?;
-            (old != new).then(|| Self { service, old, new })
+            (old != new).then_some(Self { service, old, new })
         });
         updates.collect()
     }
