@@ -15,12 +15,7 @@ const MAX_DOCKER_LINE_BYTES: usize = 64 * 1024;
 pub enum EnvironmentError {
     /// The value contains a control character, which systemd and shells parse differently.
     #[error("variable {name} of the binding to {provider} contains a control character")]
-    ControlCharacter {
-        /// The variable name.
-        name: String,
-        /// The provider.
-        provider: ServiceName,
-    },
+    ControlCharacter { name: String, provider: ServiceName },
     /// Two bindings define the same variable, even after prefixing.
     #[error(
         "the bindings to {} and to {} both define variable {name}: rename one with `env` in `consumes`, or in a custom provider's `provides.env`",
@@ -28,9 +23,7 @@ pub enum EnvironmentError {
         providers.1
     )]
     Ambiguous {
-        /// The variable name.
         name: String,
-        /// The providers of the two bindings.
         providers: Box<(ServiceName, ServiceName)>,
     },
 }

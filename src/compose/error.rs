@@ -11,34 +11,25 @@ use crate::types::{NodeName, PathError, ServiceName};
 /// Why a machine cannot be composed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ComposeError {
-    /// The declaration has no such machine.
     #[error("unknown machine {0}")]
     NoNode(NodeName),
     /// The manifest exceeds [`Manifest::MAX_BYTES`](crate::state::manifest::Manifest::MAX_BYTES).
     #[error("{0} has too many files or accounts: its manifest exceeds 64 MiB")]
     TooLong(NodeName),
-    /// A source cannot be read.
     #[error("{service}: {source}")]
     Source {
-        /// The service.
         service: ServiceName,
-        /// The cause.
         source: SourceError,
     },
-    /// A template failed to render.
     #[error("{service}: {source}")]
     Template {
-        /// The service.
         service: ServiceName,
-        /// The cause.
         source: Box<crate::template::error::TemplateError>,
     },
     /// A grant list or binding failed to render.
     #[error("{service}: {source}")]
     Kind {
-        /// The service.
         service: ServiceName,
-        /// The cause.
         source: kinds::KindError,
     },
     /// A provider's kind changed while it has accounts.
@@ -49,36 +40,23 @@ pub enum ComposeError {
         "failed to render the grant list of {service}, which is still deployed: {why}; restore its template \
          until {service} has been removed"
     )]
-    Leaving {
-        /// The service.
-        service: ServiceName,
-        /// The cause.
-        why: String,
-    },
-    /// The site's files cannot be written.
+    Leaving { service: ServiceName, why: String },
     #[error("failed to compose the site of {node}: {why}")]
     Site {
         /// The machine's name, or `every machine`.
         node: String,
-        /// The cause.
         why: String,
     },
     /// A path is not valid in a release.
     #[error("{service}: {path}: {source}")]
     Path {
-        /// The service.
         service: ServiceName,
-        /// The path.
         path: String,
-        /// The cause.
         source: PathError,
     },
-    /// An environment variable cannot be written.
     #[error("{service}: {source}")]
     Environment {
-        /// The service.
         service: ServiceName,
-        /// The cause.
         source: environment::EnvironmentError,
     },
 }
@@ -146,7 +124,6 @@ impl ComposeError {
 /// A provider that still has accounts of its previous kind.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct KindChange {
-    /// The provider.
     pub provider: ServiceName,
     /// The previous kind.
     pub was: &'static str,

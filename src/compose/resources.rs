@@ -37,18 +37,10 @@ pub enum ResourceError {
     NoIdentity(Vec<NodeName>),
     /// A site has more pins than peers accept.
     #[error("{site} has {count} pins, but peers accept at most {MAX_PINS}: push to it first")]
-    Pins {
-        /// The site.
-        site: NodeName,
-        /// The number of pins.
-        count: usize,
-    },
-    /// A private key cannot be encoded.
+    Pins { site: NodeName, count: usize },
     #[error("failed to encode the key of {site}: {why}")]
     Key {
-        /// The site.
         site: NodeName,
-        /// The cause.
         why: CertificateError,
     },
 }

@@ -33,7 +33,6 @@ pub struct SyntaxError {
     pub line: usize,
     /// The byte range of the error, if known.
     pub range: Option<Range<usize>>,
-    /// The cause.
     pub why: String,
 }
 
@@ -95,7 +94,6 @@ fn variables(text: &str) -> HashSet<String> {
 /// A rendered template.
 #[derive(Debug)]
 pub struct Rendered {
-    /// The text.
     pub text: zeroize::Zeroizing<String>,
     /// Whether rendering read a secret.
     pub holds_secret: bool,

@@ -41,11 +41,9 @@ struct ListWarnings {
 /// An error in a provider's binding template.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BindingError {
-    /// The provider.
     pub provider: ServiceName,
     /// The first affected consumer, by name.
     pub consumer: ServiceName,
-    /// The cause.
     pub why: KindError,
 }
 

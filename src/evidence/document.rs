@@ -30,18 +30,11 @@ pub struct Document {
 /// An error parsing a status document.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum DocumentError {
-    /// The JSON is malformed or inconsistent.
     #[error("corrupt data: {why}")]
-    Damaged {
-        /// The parse or validation error.
-        why: String,
-    },
+    Damaged { why: String },
     /// The document was written by a newer version of grid.
     #[error("unsupported format {format} (expected {FORMAT}); upgrade grid to read it")]
-    Newer {
-        /// The document's format version.
-        format: u64,
-    },
+    Newer { format: u64 },
     /// More than [`MAX_DOCUMENT_BYTES`] bytes.
     #[error("size exceeds the limit of {MAX_DOCUMENT_BYTES} bytes")]
     TooLarge,

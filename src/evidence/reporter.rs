@@ -63,24 +63,15 @@ pub struct Reporter {
 /// An invalid update to the reporter. The state is left unchanged.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum ReporterError {
-    /// The count decreased.
     #[error("the rejected count of a process cannot decrease from {known} to {said}")]
-    Decreased {
-        /// The previous count.
-        known: u64,
-        /// The new count.
-        said: u64,
-    },
-    /// The count would overflow.
+    Decreased { known: u64, said: u64 },
     #[error("the rejected count would exceed {}", u64::MAX)]
     TooGreat,
     /// A clean report cannot have a count of `u64::MAX`.
     #[error("a process with a rejected count of {} cannot report clean", u64::MAX)]
     Terminal,
-    /// No sequence numbers are left.
     #[error("this process has run out of sequence numbers")]
     Exhausted,
-    /// Too many earlier processes have unacknowledged rejections.
     #[error(
         "too many earlier processes have unacknowledged rejections (limit: {MAX_EARLIER_RUNS})"
     )]

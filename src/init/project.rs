@@ -146,7 +146,6 @@ impl Project {
         self.root.join(path).is_file()
     }
 
-    /// The name of the directory.
     pub fn name(&self) -> Option<&str> {
         self.root.file_name()
     }

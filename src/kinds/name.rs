@@ -13,7 +13,6 @@ macro_rules! text {
         pub struct $name(String);
 
         impl $name {
-            /// Parses the name.
             pub fn new(text: &str) -> Result<Self, NameError> {
                 let is_valid: fn(&str) -> bool = $is_valid;
                 if is_valid(text) {
@@ -23,7 +22,6 @@ macro_rules! text {
                 }
             }
 
-            /// The text.
             pub fn as_str(&self) -> &str {
                 &self.0
             }

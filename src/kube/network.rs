@@ -47,9 +47,7 @@ impl Default for Swim {
 /// A reference to a Secret.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SecretReference {
-    /// The Secret's name.
     pub name: ObjectName,
-    /// The Secret's namespace.
     pub namespace: ObjectName,
     /// The key within the Secret. Default: the standard key for the Secret's type.
     pub key: Option<DataKey>,
@@ -80,7 +78,6 @@ pub struct TlsReferences {
 /// The values from which a `GridNetwork` is rendered.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NetworkInput {
-    /// The mesh.
     pub name: MeshName,
     /// The signal mode, if declared.
     pub mode: Option<SignalMode>,
@@ -88,7 +85,6 @@ pub struct NetworkInput {
     pub trust: Option<PeerTrust>,
     /// SWIM seed addresses.
     pub seeds: Vec<Seed>,
-    /// The network's ID.
     pub grid_id: Option<GridId>,
     /// The site's region.
     pub region: Option<Region>,

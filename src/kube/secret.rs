@@ -36,7 +36,6 @@ impl SecretKind {
 pub enum SecretData {
     /// Text, such as PEM.
     Text(Secret),
-    /// Bytes.
     Bytes(Base64),
 }
 
@@ -67,7 +66,6 @@ impl DataKey {
         is_key.then(|| Self(text.into()))
     }
 
-    /// The key as text.
     pub fn as_str(&self) -> &str {
         &self.0
     }
@@ -76,13 +74,10 @@ impl DataKey {
 /// The values from which a Secret is rendered.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SecretInput {
-    /// The Secret's name.
     pub name: ObjectName,
-    /// The Secret's namespace.
     pub namespace: ObjectName,
     /// The Secret's type.
     pub kind: SecretKind,
-    /// The Secret's data.
     pub data: BTreeMap<DataKey, SecretData>,
 }
 

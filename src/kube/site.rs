@@ -43,13 +43,11 @@ fn endpoint_value(endpoint: &GatewayEndpoint, site: &NodeName) -> Value {
 /// The values from which a `GridSite` is rendered.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SiteInput {
-    /// The site.
     pub name: NodeName,
     /// The gateway endpoint, if the site has one.
     pub gateway: Option<GatewayEndpoint>,
     /// The site's pins. In `pin` mode, no peer trusts a site without pins.
     pub pins: Option<Pins>,
-    /// The site's region.
     pub region: Option<Region>,
     /// The site's zone within the region.
     pub zone: Option<Zone>,

@@ -23,11 +23,9 @@ pub(crate) use stale_checkout::{MAX_JOURNAL_ENTRIES, record_checkout, superseded
 /// A store opened for writing, with the declaration as read under the mesh lock.
 #[derive(Debug)]
 pub struct Writing {
-    /// The declaration.
     pub loaded: Loaded,
     /// The declaration's directory.
     pub folder: Utf8PathBuf,
-    /// The store.
     pub store: MeshStore,
     /// The state when the store was opened.
     pub state: State,
@@ -44,7 +42,6 @@ pub struct Writing {
 /// A declaration and a snapshot of the state, read without the mesh lock.
 #[derive(Debug)]
 pub struct Reading {
-    /// The declaration.
     pub loaded: Loaded,
     /// The declaration's directory.
     pub folder: Utf8PathBuf,

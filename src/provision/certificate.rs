@@ -45,7 +45,6 @@ impl std::fmt::Debug for Key {
 }
 
 impl Key {
-    /// Generates a random key.
     pub fn draw(rng: &mut dyn RandomSource) -> Self {
         loop {
             let mut bytes = Zeroizing::new([0; 32]);

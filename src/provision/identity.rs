@@ -207,12 +207,10 @@ impl Identities {
         &self.authorities
     }
 
-    /// The identity of a site.
     pub fn of(&self, site: &NodeName) -> Option<&SiteIdentity> {
         self.sites.get(site)
     }
 
-    /// The identities of all sites.
     pub fn iter(&self) -> impl Iterator<Item = (&NodeName, &SiteIdentity)> {
         self.sites.iter()
     }

@@ -26,7 +26,6 @@ pub enum OverlayError {
     /// The document exceeds [`MAX_BYTES`].
     #[error("routing overlay is too large: {0} bytes (limit {MAX_BYTES})")]
     TooLarge(usize),
-    /// Written by a newer grid.
     #[error(
         "unsupported routing overlay format {0} (this grid supports {FORMAT}): use the grid version that wrote it"
     )]
@@ -34,11 +33,9 @@ pub enum OverlayError {
     /// The document is malformed. Its content is untrusted, so the message does not quote it.
     #[error("failed to parse the routing overlay: {what} at line {line}, column {column}")]
     Damaged {
-        /// The kind of error.
         what: &'static str,
         /// The line, starting at 1.
         line: usize,
-        /// The column.
         column: usize,
     },
 }
@@ -188,7 +185,6 @@ impl Overlay {
         }
     }
 
-    /// Parses an overlay.
     pub fn read(document: &[u8]) -> Result<Self, OverlayError> {
         if document.len() > MAX_BYTES {
             return Err(OverlayError::TooLarge(document.len()));

@@ -18,13 +18,10 @@ pub const MAX_NAMES: usize = 128;
 /// Why a query is rejected with status 400.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum QueryError {
-    /// Too long.
     #[error("query is too long: {0} bytes (limit {MAX_BYTES})")]
     TooLong(usize),
-    /// Too many names.
     #[error("query selects more than {MAX_NAMES} metrics")]
     TooManyNames,
-    /// An invalid percent escape or invalid UTF-8.
     #[error("the query is not percent-encoded UTF-8")]
     Encoding,
 }

@@ -25,13 +25,10 @@ pub const MAX_LABELS: usize = Limits::CONTRACT.labels - 2;
 /// Why a label set is invalid.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum LabelsError {
-    /// Too many.
     #[error("too many labels (limit {MAX_LABELS})")]
     TooMany,
-    /// A label occurs twice.
     #[error("duplicate label")]
     Repeated,
-    /// A label has a reserved name.
     #[error("the labels {SITE}, {PROVIDER} and {NAME} are reserved")]
     Reserved,
 }
@@ -80,11 +77,9 @@ pub struct Row {
     pub site: NodeName,
     /// The provider that was scraped.
     pub provider: ProviderName,
-    /// The metric.
     pub name: MetricName,
     /// The remaining labels.
     pub labels: Labels,
-    /// The value.
     pub value: f64,
     /// The time of measurement, by the local clock.
     pub stamp: EpochMs,

@@ -36,7 +36,6 @@ impl Score {
         }
     }
 
-    /// The number.
     pub fn get(self) -> f64 {
         self.0
     }

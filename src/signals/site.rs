@@ -159,7 +159,6 @@ impl Default for Identity {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Scrape {
-    /// The provider's name.
     pub provider: ProviderName,
     /// The provider's metrics URL.
     pub url: ScrapeUrl,
@@ -169,7 +168,6 @@ pub struct Scrape {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct WatchConfig {
-    /// The provider's name.
     pub provider: ProviderName,
     /// The scoring strategy in gossip mode.
     #[serde(default, skip_serializing_if = "is_default")]
@@ -183,7 +181,6 @@ pub struct WatchConfig {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Map {
-    /// The signal.
     pub signal: Signal,
     /// The metric's exact name.
     pub metric: MetricName,
@@ -294,7 +291,6 @@ pub struct Peers {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Peer {
-    /// The peer's name.
     pub name: NodeName,
     /// The peer's host name or address.
     pub host: PeerHost,
@@ -349,10 +345,8 @@ impl Peers {
 /// Why a list of pins is invalid.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum PinsError {
-    /// Too many.
     #[error("a peer can have at most {MAX_PINS} pins, found {0}")]
     TooMany(usize),
-    /// Not a SHA-256.
     #[error(
         "invalid pin: expected a certificate's SHA-256 as 64 hexadecimal digits, with or without colons"
     )]
@@ -384,7 +378,6 @@ impl Pins {
         self.0.is_empty()
     }
 
-    /// The pins.
     pub fn iter(&self) -> impl Iterator<Item = &Digest> {
         self.0.iter()
     }
@@ -422,13 +415,11 @@ pub enum SiteError {
     /// The file exceeds [`MAX_BYTES`].
     #[error("file is too large: {0} bytes (limit {MAX_BYTES})")]
     TooLarge(usize),
-    /// Not UTF-8.
     #[error("file is not valid UTF-8")]
     NotText,
     /// Invalid TOML, an unknown key or an invalid value.
     #[error("{0}")]
     Syntax(String),
-    /// Written by a newer grid.
     #[error(
         "unsupported format {0} (this grid supports {FORMAT}): install the grid version that wrote the file"
     )]
@@ -439,57 +430,35 @@ pub enum SiteError {
         SignalMode::Gossip,
         PeerTrust::Pin
     )]
-    NoNetwork {
-        /// The configured mode.
-        mode: SignalMode,
-        /// The configured trust.
-        trust: PeerTrust,
-    },
-    /// More than one network.
+    NoNetwork { mode: SignalMode, trust: PeerTrust },
     #[error(
         "{0} networks are configured: one daemon serves one network, because the signal mode is process-wide"
     )]
     Networks(usize),
-    /// A list has too many entries.
     #[error("{count} {what} exceed the limit of {most}")]
     TooMany {
-        /// The kind of entry.
         what: &'static str,
-        /// The actual number.
         count: usize,
-        /// The limit.
         most: usize,
     },
-    /// A list has a duplicate entry.
     #[error("{what} {name} is listed twice")]
-    Twice {
-        /// The kind of entry.
-        what: &'static str,
-        /// The duplicated name.
-        name: String,
-    },
-    /// Two sites have the same pin.
+    Twice { what: &'static str, name: String },
     #[error(
         "{first} and {second} share the pin {pin}: remove it from `pins` of the site that does not own the certificate"
     )]
     SharedPin {
-        /// The shared pin.
         pin: Digest,
-        /// The first site.
         first: NodeName,
-        /// The second site.
         second: NodeName,
     },
     /// A metric is mapped to signals with different ranges.
     #[error("metric {0} is mapped to both a queue depth (unbounded) and a ratio (0 to 1)")]
     Scales(MetricName),
-    /// The listener's port is 0.
     #[error("port must not be 0: peers need a fixed port to connect to")]
     Port,
     /// The metrics address is not a loopback address.
     #[error("metrics = {0} must be a loopback address, because metrics are served unencrypted")]
     Metrics(std::net::SocketAddr),
-    /// A setting is invalid.
     #[error(transparent)]
     Settings(#[from] SettingsError),
 }

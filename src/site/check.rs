@@ -21,40 +21,27 @@ const MAX_READS: usize = 8;
 /// Why a site fails the check.
 #[derive(Debug, thiserror::Error)]
 pub enum CheckError {
-    /// The configuration cannot be loaded.
     #[error(transparent)]
     Config(#[from] ConfigError),
-    /// No daemon has written its status.
     #[error(
         "no site daemon has run here: {} not found; if the unit is installed, run `systemctl enable --now grid-site`",
         .0.display()
     )]
     NoStatus(PathBuf),
-    /// The status file is unreadable or invalid.
     #[error("failed to read the site daemon's status {}: {why}", path.display())]
-    Status {
-        /// The status file.
-        path: PathBuf,
-        /// The cause.
-        why: String,
-    },
-    /// The daemon has exited.
+    Status { path: PathBuf, why: String },
     #[error("the site daemon is not running: process {0} has exited; see its log")]
     NotRunning(u32),
-    /// The daemon is shutting down.
     #[error(
         "the site daemon is shutting down (process {0}): if its supervisor does not restart it, run \
          `systemctl start grid-site`"
     )]
     Stopping(u32),
-    /// The daemon runs in a different mode.
     #[error(
         "the site daemon runs in mode {runs}, but {declared} is declared: its supervisor has not restarted it yet"
     )]
     Mode {
-        /// The active mode.
         runs: SignalMode,
-        /// The declared mode.
         declared: SignalMode,
     },
     /// The daemon runs with a different trust mode.
@@ -62,26 +49,19 @@ pub enum CheckError {
         "the site daemon runs with trust {runs}, but {declared} is declared: its supervisor has not restarted it yet"
     )]
     Trust {
-        /// The active trust mode.
         runs: PeerTrust,
-        /// The declared trust mode.
         declared: PeerTrust,
     },
-    /// The daemon presents a different certificate.
     #[error(
         "the site daemon is not using the delivered certificate: it has not reloaded yet, or another site's daemon \
          uses this port on this host"
     )]
     Certificate,
-    /// Peers would reject the site's certificate.
     #[error("the site's peers reject its certificate: {0}; {remedy}", remedy = .0.remedy())]
     Unfit(Rejection),
     /// The daemon has not loaded the current files.
     #[error("the site daemon has not reloaded the delivered configuration yet{}", waiting_suffix(.waits_for))]
-    Files {
-        /// The `waits_for` entries of the daemon's status.
-        waits_for: Vec<String>,
-    },
+    Files { waits_for: Vec<String> },
 }
 
 fn waiting_suffix(waits_for: &[String]) -> String {

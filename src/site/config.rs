@@ -31,33 +31,18 @@ const START_ORDER: &str = "services start in the order of their names: the file'
 /// Why the configuration could not be loaded.
 #[derive(Debug, thiserror::Error)]
 pub enum ConfigError {
-    /// Not exactly one configuration was given.
     #[error(
         "{0} configurations were given: one daemon serves one network, so run a separate daemon for each"
     )]
     Networks(usize),
-    /// A file cannot be read.
     #[error("failed to read {}: {source}", path.display())]
-    Io {
-        /// The file.
-        path: PathBuf,
-        /// The cause.
-        source: io::Error,
-    },
-    /// A configuration file is invalid.
+    Io { path: PathBuf, source: io::Error },
     #[error("{}: {source}", path.display())]
-    File {
-        /// The file.
-        path: PathBuf,
-        /// The cause.
-        source: SiteError,
-    },
+    File { path: PathBuf, source: SiteError },
     /// The certificate, key or CA bundle is invalid.
     #[error("{}: {source}", path.display())]
     Identity {
-        /// The file.
         path: PathBuf,
-        /// The cause.
         source: IdentityError,
     },
 }

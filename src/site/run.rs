@@ -38,21 +38,12 @@ use crate::types::{MeshName, SignalMode};
 /// Why the daemon failed to start or stopped unexpectedly.
 #[derive(Debug, thiserror::Error)]
 pub enum RunError {
-    /// The configuration cannot be loaded.
     #[error(transparent)]
     Config(#[from] ConfigError),
-    /// A system call failed.
     #[error("{doing}: {source}")]
-    Io {
-        /// The operation that failed.
-        doing: String,
-        /// The cause.
-        source: io::Error,
-    },
-    /// TLS cannot be set up.
+    Io { doing: String, source: io::Error },
     #[error("failed to set up TLS: {0}")]
     Tls(#[from] rustls::Error),
-    /// A background task exited.
     #[error("the daemon's {0} task exited unexpectedly")]
     Part(&'static str),
 }

@@ -132,7 +132,6 @@ pub(crate) struct FormerCopy {
 /// A restore, a move or a backup that keeps writers out. It is stored before it changes a machine.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Transfer {
-    /// The name of the command.
     pub command: String,
     /// Names the copies that it keeps.
     pub tag: String,

@@ -62,11 +62,9 @@ impl NameKind {
 /// An undefined name that a template used.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct UndefinedName {
-    /// The kind of name.
     pub sort: NameKind,
     /// The parent value in template syntax; `None` for a top-level name.
     pub of: Option<String>,
-    /// The undefined name.
     pub name: String,
     /// The names available in its place.
     pub there: Vec<String>,
@@ -157,11 +155,9 @@ fn member(of: &str, name: &str) -> String {
 /// An undefined name and its location.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LocatedName {
-    /// The template's name.
     pub template: String,
     /// The line, counted from 1.
     pub line: Option<usize>,
-    /// The undefined name.
     pub missing: UndefinedName,
 }
 

@@ -17,7 +17,6 @@ pub(super) enum Undefined {
     Refused,
     /// Those inside a list or map, which is passed on without being read.
     Nested,
-    /// All.
     Allowed,
     /// None in the items, or in their `attribute` if one is given by name or at this position.
     ByAttribute(Option<usize>),

@@ -18,10 +18,8 @@ pub struct Command(Vec<String>);
 /// An invalid command.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum CommandError {
-    /// The program name is missing or empty.
     #[error("a command must start with a program name")]
     Empty,
-    /// An argument contains a NUL byte.
     #[error("a command cannot contain a NUL byte")]
     Nul,
 }

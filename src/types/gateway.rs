@@ -8,7 +8,6 @@ pub const GATEWAY_PORT: u16 = 443;
 /// The TLS mode of a gateway endpoint.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum EndpointTls {
-    /// Mutual TLS.
     Mutual {
         /// The DNS name expected in the server's certificate. Not an IP address.
         server_name: ObjectName,

@@ -23,14 +23,12 @@ pub struct HostError;
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub enum PeerHost {
-    /// An IP address.
     Address(IpAddr),
     /// A lowercase DNS name, resolved on every connection.
     Name(Box<str>),
 }
 
 impl PeerHost {
-    /// Parses a host.
     pub fn new(text: &str) -> Result<Self, HostError> {
         if let Ok(address) = text.parse() {
             return Ok(Self::Address(address));

@@ -14,7 +14,6 @@ pub enum LocationError {
     /// Empty, or longer than 253 characters.
     #[error("the value must be 1 to {MAX_BYTES} characters long, got {0}")]
     Length(usize),
-    /// A character outside printable ASCII.
     #[error("the value may contain only printable ASCII without spaces, not {0:?}")]
     Character(char),
 }

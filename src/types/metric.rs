@@ -14,20 +14,16 @@ pub(super) const MAX_SUBDOMAIN_BYTES: usize = 253;
 /// An invalid metric name, label name or DNS subdomain.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum MetricNameError {
-    /// More than this many bytes.
     #[error("a name must be at most {0} characters long")]
     TooLong(usize),
-    /// An invalid metric name.
     #[error(
         "a metric name must consist of letters, digits, underscores and colons, and cannot start with a digit"
     )]
     Metric,
-    /// An invalid label name.
     #[error(
         "a label name must consist of letters, digits and underscores, and cannot start with a digit"
     )]
     Label,
-    /// An invalid DNS-1123 subdomain.
     #[error(
         "a name must consist of lowercase letters, digits, hyphens and dots, and each part must start and end with a letter or digit"
     )]

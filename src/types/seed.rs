@@ -15,7 +15,6 @@ pub const SWIM_PORT: u16 = 7946;
 /// An invalid `host:port` endpoint.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum SeedError {
-    /// The host is missing or malformed.
     #[error(
         "invalid host {0:?}: expected a DNS name, an IPv4 address, or an IPv6 address in brackets"
     )]
@@ -74,7 +73,6 @@ impl Seed {
         }
     }
 
-    /// The port.
     pub fn port(&self) -> u16 {
         self.port
     }

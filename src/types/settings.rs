@@ -29,64 +29,40 @@ impl SettingsError {
 /// An invalid setting or combination of settings.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum SettingsError {
-    /// A value is out of range.
     #[error("{key} = {value} is not between {least} and {most}")]
     Range {
-        /// The setting's key.
         key: &'static str,
-        /// The configured value.
         value: u64,
-        /// The minimum.
         least: u64,
-        /// The maximum.
         most: u64,
     },
     /// A timeout is longer than the period that contains it.
     #[error("{key} = {value} must not exceed {of} = {most}")]
     Above {
-        /// The timeout's key.
         key: &'static str,
-        /// The timeout in milliseconds.
         value: u64,
-        /// The key of the enclosing period.
         of: &'static str,
-        /// The enclosing period in milliseconds.
         most: u64,
     },
     /// An interval is so long that readings expire before they are refreshed.
     #[error(
         "{key} = {value} must be less than {READING_TTL_MS}, or readings would expire before they are refreshed"
     )]
-    Outlives {
-        /// The setting's key.
-        key: &'static str,
-        /// The interval in milliseconds.
-        value: u64,
-    },
+    Outlives { key: &'static str, value: u64 },
     /// A per-peer limit exceeds the connections available to all peers.
     #[error(
         "{key} = {value} exceeds the connections available to peers: connections = {all}, with {local} reserved for local clients"
     )]
     Share {
-        /// The setting's key.
         key: &'static str,
-        /// The configured value.
         value: u64,
-        /// The total connection limit.
         all: u32,
-        /// Connections reserved for local clients.
         local: u32,
     },
-    /// No connection is left for peers.
     #[error(
         "local_connections = {local} must be less than connections = {all}, or peers cannot connect"
     )]
-    Local {
-        /// Connections reserved for local clients.
-        local: u32,
-        /// The total connection limit.
-        all: u32,
-    },
+    Local { local: u32, all: u32 },
 }
 
 /// A duration in whole milliseconds, up to one day.

@@ -68,10 +68,8 @@ pub enum TransportError {
     /// `swim` names the membership protocol, not a mode.
     #[error("invalid mode \"swim\": expected gossip or poll (SWIM membership runs in both modes)")]
     Swim,
-    /// An unknown signal mode.
     #[error("invalid mode {0:?}: expected gossip or poll")]
     Mode(String),
-    /// An unknown trust mode.
     #[error("invalid trust mode {0:?}: expected pin or spiffe")]
     Trust(String),
 }

@@ -9,10 +9,8 @@ const MAX_BYTES: usize = 2048;
 /// An invalid metrics URL.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum UrlError {
-    /// The scheme is neither `http` nor `https`.
     #[error("a metrics URL must start with http:// or https://")]
     Scheme,
-    /// The URL is malformed or too long.
     #[error(
         "invalid metrics URL: expected http[s]://HOST[:PORT]/PATH of at most {MAX_BYTES} bytes, without credentials, spaces or a fragment"
     )]
@@ -30,7 +28,6 @@ pub struct ScrapeUrl {
 }
 
 impl ScrapeUrl {
-    /// Parses a URL.
     pub fn new(text: &str) -> Result<Self, UrlError> {
         let is_plain =
             |b: u8| (b'!'..=b'~').contains(&b) && !matches!(b, b'#' | b'"' | b'\\' | b'<' | b'>');
@@ -94,7 +91,6 @@ impl ScrapeUrl {
         &self.host
     }
 
-    /// The port.
     pub fn port(&self) -> u16 {
         self.port
     }

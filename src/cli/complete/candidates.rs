@@ -37,7 +37,6 @@ enum ValueKind {
     Environment,
     /// PROVIDER/CONSUMER.
     Account,
-    /// The number of a push.
     Push,
 }
 

@@ -27,7 +27,6 @@ pub(super) struct Request {
     pub digest: Option<Digest>,
     /// The digest of its `sums` file.
     pub sums: Option<Digest>,
-    /// Its files.
     pub batches: Batches,
     /// The further work of a probe, and the list that limits it.
     pub inspection: (&'static str, Vec<String>),

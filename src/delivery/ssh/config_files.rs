@@ -29,7 +29,6 @@ pub(super) struct ConfigFiles {
 /// A line that the built-in client cannot honour.
 #[derive(Debug)]
 struct UnsupportedLine {
-    /// The feature with its file and line.
     feature: String,
     /// The enclosing `Host` lines.
     hosts: Vec<Vec<String>>,

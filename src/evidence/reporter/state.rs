@@ -16,7 +16,6 @@ pub const MAX_STATE_BYTES: usize = 64 * 1024;
 /// An error parsing the reporter's state.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum StateError {
-    /// The JSON is malformed or inconsistent.
     #[error("corrupt data: {0}")]
     Damaged(String),
     /// The state was written by a newer version of grid.

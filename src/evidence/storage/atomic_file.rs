@@ -42,7 +42,6 @@ impl AtomicFile {
         }
     }
 
-    /// The path of the file.
     pub fn path(&self) -> &Path {
         &self.path
     }

@@ -24,15 +24,12 @@ pub enum Fault {
 /// In-memory storage.
 #[derive(Debug, Default)]
 pub struct MemoryStatusStore {
-    /// The stored document.
     pub document: Option<Document>,
     /// Faults for the next `publish` calls. Later calls succeed.
     pub faults: VecDeque<Fault>,
     /// Whether reading fails.
     pub unreadable: bool,
-    /// Number of reads.
     pub reads: u64,
-    /// Number of writes.
     pub writes: u64,
 }
 

@@ -43,7 +43,6 @@ pub(crate) struct Container {
 #[derive(Clone, PartialEq)]
 pub(crate) enum Assignment {
     Clear(String),
-    /// The name of a secret.
     Secret(String),
 }
 

@@ -12,7 +12,6 @@ use super::names::WantName;
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(untagged)]
 pub enum WantValue {
-    /// A string.
     Text(String),
     /// An integer.
     Whole(i64),

@@ -17,27 +17,21 @@ const MAX_PERMISSION_BYTES: usize = 1024;
 /// An invalid vhost name or permission.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum WantError {
-    /// The name is empty.
     #[error("the vhost name is empty")]
     VhostEmpty,
-    /// More than 255 bytes.
     #[error("the vhost name has {0} bytes; the limit is {MAX_VHOST_BYTES}")]
     VhostTooLong(usize),
     /// A slash in a name other than `/`.
     #[error("a vhost name must not contain '/', except for the default vhost \"/\"")]
     VhostSlash,
-    /// A forbidden character.
     #[error(
         "a vhost name must not contain quotes, backslashes or control characters, or start or end with a space"
     )]
     VhostCharacter,
-    /// The default vhost without `existing = true`.
     #[error("the default vhost \"/\" requires existing = true")]
     DefaultVhost,
-    /// More than 1024 bytes.
     #[error("the permission has {0} bytes; the limit is {MAX_PERMISSION_BYTES}")]
     PermissionTooLong(usize),
-    /// A control character.
     #[error("a permission must be a regular expression on one line, without control characters")]
     PermissionCharacter,
 }
@@ -69,7 +63,6 @@ impl Vhost {
         Ok(Self(text.to_owned()))
     }
 
-    /// The name as text.
     pub fn as_str(&self) -> &str {
         &self.0
     }

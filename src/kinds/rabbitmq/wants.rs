@@ -68,7 +68,6 @@ impl RabbitmqWants {
         ClientOptions::new(None, None, self.0.env.as_ref())
     }
 
-    /// The vhost of this consumer.
     pub fn vhost<'a>(&'a self, consumer: &'a ServiceName) -> &'a str {
         self.0
             .vhost

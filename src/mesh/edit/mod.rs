@@ -121,24 +121,19 @@ fn hold_value(hold: &Hold) -> Value {
 /// A failure to edit the declaration.
 #[derive(Debug, thiserror::Error)]
 pub enum EditError {
-    /// The declaration was already invalid.
     #[error("{0}")]
     Declaration(Diagnostics),
     /// The edit would make the declaration invalid, and was not applied.
     #[error("nothing was changed, because the declaration would become invalid:\n{0}")]
     Refused(Diagnostics),
-    /// No such service.
     #[error("unknown service {name}{}", suggestion(nearest))]
     UnknownService {
-        /// The requested name.
         name: ServiceName,
         /// A similar name, if any.
         nearest: Option<String>,
     },
-    /// No such machine.
     #[error("unknown machine {name}{}", suggestion(nearest))]
     UnknownNode {
-        /// The requested name.
         name: NodeName,
         /// A similar name, if any.
         nearest: Option<String>,
@@ -148,22 +143,13 @@ pub enum EditError {
         "{name} inherits its hold from `[defaults]`; removing `hold` there affects every machine without its own \
          `hold`"
     )]
-    HeldByDefault {
-        /// The machine.
-        name: NodeName,
-    },
+    HeldByDefault { name: NodeName },
     /// The edit would not produce the intended value, and was not applied.
     #[error("failed to edit {path} automatically, so nothing was changed; make the change by hand")]
-    NotAsMeant {
-        /// The file.
-        path: Utf8PathBuf,
-    },
-    /// A file cannot be read or written.
+    NotAsMeant { path: Utf8PathBuf },
     #[error("failed to edit {path}: {cause}")]
     File {
-        /// The file.
         path: Utf8PathBuf,
-        /// The I/O error.
         #[source]
         cause: std::io::Error,
     },
@@ -172,9 +158,7 @@ pub enum EditError {
         "failed to roll back {path} after an incomplete edit: {cause}; revert the change by hand"
     )]
     NotPutBack {
-        /// The file.
         path: Utf8PathBuf,
-        /// The I/O error.
         #[source]
         cause: std::io::Error,
     },

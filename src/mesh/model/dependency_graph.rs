@@ -12,7 +12,6 @@ pub(crate) struct Graph<'a> {
     names: Vec<&'a ServiceName>,
     /// The dependencies of each service, as indexes into `names`.
     next: Edges,
-    /// The reverse edges.
     reverse: Edges,
 }
 

@@ -71,7 +71,6 @@ impl<'a> Input<'a> {
 pub(crate) struct Table<'a> {
     /// The index of the file.
     pub file: usize,
-    /// The span of the table's key.
     pub key: Span,
     /// All entries, regardless of `keys`.
     pub items: &'a DeTable<'a>,

@@ -18,7 +18,6 @@ use crate::types::{EnvironmentName, NodeName, ServiceName, Tag};
 pub struct Names {
     /// The machines, and the tags of each.
     pub nodes: BTreeMap<NodeName, BTreeSet<Tag>>,
-    /// The services.
     pub services: BTreeMap<ServiceName, ServiceNames>,
 }
 

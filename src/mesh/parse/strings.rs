@@ -98,7 +98,6 @@ text!(
     { "type": "string", "pattern": "^0?[0-7]{3,4}$" }
 );
 text!(
-    /// An owner and a group.
     OwnerAndGroup(Owner),
     "`user` or `user:group`, in quotes",
     deserialize_str,

@@ -13,11 +13,9 @@ use crate::types::{NodeName, ServiceName};
 pub enum Blocker {
     /// The provider is not assigned to a machine.
     Unassigned,
-    /// Its machine is on hold.
     OnHold(NodeName, String),
     /// Its machine failed in this push.
     Failed(NodeName),
-    /// Its machine is uncertain.
     Uncertain(NodeName),
     /// The provider is itself waiting.
     Waits(NodeName),

@@ -16,7 +16,6 @@ use crate::types::Digest;
 /// The declaration to push and the grid version pushing it.
 #[derive(Debug, Clone)]
 pub struct Origin {
-    /// The digest of the declaration.
     pub declaration: Digest,
     /// The checked-out commit, or `None` outside git.
     pub commit: Option<GitCommit>,
@@ -42,7 +41,6 @@ pub enum CommitRelation {
 /// The push that superseded the declaration.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Later {
-    /// The push number.
     pub push: u64,
     /// The unauthenticated `user@host` that ran it.
     pub who: String,
@@ -62,7 +60,6 @@ pub enum Superseded {
         "{later} deployed commit {theirs}, which is newer than this checkout ({ours}): pushing would undo the later changes"
     )]
     Commit {
-        /// The last push.
         later: Later,
         /// The commit that was pushed last, shortened.
         theirs: String,
@@ -74,7 +71,6 @@ pub enum Superseded {
         "{later} deployed commit {theirs}, which is missing from this checkout ({ours}): pushing could undo its changes"
     )]
     Unpulled {
-        /// The last push.
         later: Later,
         /// The commit that was pushed last, shortened.
         theirs: String,
@@ -85,20 +81,14 @@ pub enum Superseded {
     #[error(
         "this declaration is an earlier version, and {later} deployed a different one: pushing would undo the later changes"
     )]
-    Declaration {
-        /// The last push.
-        later: Later,
-    },
+    Declaration { later: Later },
     /// The last push used a newer grid, which may compose machines differently.
     #[error(
         "{later} was made with grid {theirs}, and this is grid {ours}: pushing could undo changes made by the newer version"
     )]
     Version {
-        /// The last push.
         later: Later,
-        /// The version that pushed last.
         theirs: Version,
-        /// The running version.
         ours: Version,
     },
 }

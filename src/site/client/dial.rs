@@ -17,33 +17,25 @@ use crate::types::{NodeName, PeerHost, is_special};
 /// Why a poll failed.
 #[derive(Debug, thiserror::Error)]
 pub enum PollError {
-    /// The request timed out.
     #[error("request timed out")]
     Timeout,
-    /// The connection was refused.
     #[error("connection refused")]
     Refused,
     /// The connection could not be established or was lost.
     #[error("{0}")]
     Transport(String),
-    /// The server returned a 5xx status.
     #[error("server returned HTTP {0}")]
     Server(hyper::StatusCode),
-    /// The server returned another unexpected status.
     #[error("server returned HTTP {0}")]
     Status(hyper::StatusCode),
-    /// The server's certificate failed verification.
     #[error("{0}")]
     Identity(String),
-    /// The address is not allowed for peers.
     #[error(
         "peer address {0} is a loopback, link-local or cloud metadata address; set `special_addresses` in `[signals.settings]` to allow it"
     )]
     Address(SocketAddr),
-    /// The response exceeds the size limit.
     #[error("response is larger than {0} bytes")]
     TooLarge(usize),
-    /// The response is invalid.
     #[error(transparent)]
     Answer(#[from] ResponseError),
 }

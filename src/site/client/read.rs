@@ -22,7 +22,6 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The site to read and the credentials to use.
 pub struct ReadRequest<'a> {
-    /// The site.
     pub site: NodeName,
     /// The site's host.
     pub host: PeerHost,
@@ -45,16 +44,12 @@ pub struct ReadRequest<'a> {
 /// Why a site cannot be read.
 #[derive(Debug, thiserror::Error)]
 pub enum ReadError {
-    /// The client certificate or key is invalid.
     #[error("invalid client certificate: {0}")]
     Identity(IdentityError),
-    /// The mesh's CA certificates are invalid.
     #[error("invalid mesh CA certificates: {0}")]
     Authorities(IdentityError),
-    /// The request failed.
     #[error(transparent)]
     Answer(#[from] PollError),
-    /// The async runtime could not be started.
     #[error("failed to start the async runtime: {0}")]
     Runtime(std::io::Error),
 }

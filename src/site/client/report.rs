@@ -61,31 +61,20 @@ pub struct ReportResponse {
 /// Why a report got no response.
 #[derive(Debug, thiserror::Error)]
 pub enum SendError {
-    /// The site's configuration cannot be loaded.
     #[error(transparent)]
     Config(#[from] ConfigError),
-    /// The site is in gossip mode.
     #[error("the site is in gossip mode and has no listener to report to")]
     Gossip,
-    /// The connection was refused.
     #[error("connection to {0} refused: the site is in gossip mode or its daemon is not running")]
     NobodyListens(String),
-    /// The listener is not this site.
     #[error(
         "certificate mismatch at {0}: the server is a different site, or the site's identity was renewed"
     )]
     NotOwn(String),
-    /// The request timed out.
     #[error("request to {0} timed out")]
     Late(String),
-    /// The connection failed.
     #[error("{at}: {why}")]
-    Transport {
-        /// The site's address.
-        at: String,
-        /// The cause.
-        why: String,
-    },
+    Transport { at: String, why: String },
 }
 
 impl SendError {
