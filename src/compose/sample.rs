@@ -94,7 +94,7 @@ pub struct Sample {
 
 impl Sample {
     pub fn of(services: &[&str]) -> Self {
-        let mut mesh = Mesh::new(MeshName::new("prod").unwrap());
+        let mut mesh = crate::testing::samples::mesh(MeshName::new("prod").unwrap());
         for index in 0..4 {
             let name = node(&format!("m{index}"));
             mesh.nodes.insert(name.clone(), machine(name));
@@ -313,7 +313,7 @@ fn awaited(wait: &Wait) -> String {
 fn machine(name: NodeName) -> Node {
     Node {
         courier: CourierKind::Local,
-        ..Node::new(name, AbsolutePath::new("/var/lib/grid/prod").unwrap())
+        ..crate::testing::samples::node(name, AbsolutePath::new("/var/lib/grid/prod").unwrap())
     }
 }
 

@@ -182,7 +182,7 @@ fn add_server_actions(
             .ok_or_else(no_databases)?,
     };
     let traits = request.service.traits();
-    let engine = request.service.setup.admin_script(request.service, engine);
+    let engine = request.service.admin_script(engine);
     let installs_locales = traits.uses_system_locales
         && provides.provider.is_on_its_machine()
         && !request.service.setup.server_units.is_empty();

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::receipt::{Answer, Outcome};
 use super::redact::Secrets;
-use crate::mesh::Node;
+use crate::mesh::{Mesh, Node};
 use crate::state::Release;
 use crate::state::bundle::Bundle;
 use crate::types::{MeshName, NodeName, ServiceName, Token};
@@ -16,6 +16,15 @@ pub struct Target {
     pub mesh: MeshName,
     /// The machine's declaration, or its last known settings if it is no longer declared.
     pub node: Arc<Node>,
+}
+
+impl Target {
+    pub(crate) fn new(mesh: &Mesh, node: &Node) -> Self {
+        Self {
+            mesh: mesh.name.clone(),
+            node: Arc::new(node.clone()),
+        }
+    }
 }
 
 /// A request to send a bundle to one machine.

@@ -1,7 +1,6 @@
 //! The targets of `grid exec`, and the secrets to redact from its output.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
 use crate::compose::sources::Sources;
 use crate::delivery::{Secrets, Target};
@@ -11,12 +10,7 @@ use crate::types::{NodeName, SecretName};
 
 pub(crate) fn targets(mesh: &Mesh, nodes: &BTreeSet<NodeName>) -> Vec<Target> {
     let declared = nodes.iter().filter_map(|node| mesh.nodes.get(node));
-    declared
-        .map(|node| Target {
-            mesh: mesh.name.clone(),
-            node: Arc::new(node.clone()),
-        })
-        .collect()
+    declared.map(|node| Target::new(mesh, node)).collect()
 }
 
 /// Every secret that the controller knows, and the names of the declared ones that cannot be read.

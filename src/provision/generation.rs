@@ -344,7 +344,7 @@ mod tests {
 
     /// A mesh that declares no accounts.
     fn mesh() -> Mesh {
-        Mesh::new(crate::types::MeshName::new("prod").unwrap())
+        crate::testing::samples::mesh(crate::types::MeshName::new("prod").unwrap())
     }
 
     fn states(provisions: &Provisions) -> Vec<(u32, State)> {

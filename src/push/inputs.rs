@@ -151,10 +151,7 @@ impl<'a> Inputs<'a> {
     }
 
     pub fn target(&self, node: &NodeName) -> Option<Target> {
-        Some(Target {
-            mesh: self.mesh.name.clone(),
-            node: Arc::new(self.mesh.nodes.get(node)?.clone()),
-        })
+        Some(Target::new(self.mesh, self.mesh.nodes.get(node)?))
     }
 
     /// The secrets to redact from these releases' command output: bound and granted accounts, site keys, and the

@@ -138,14 +138,6 @@ pub enum SignalState {
     Missing,
 }
 
-/// The JSON Schema (2020-12) of the document.
-pub fn schema() -> schemars::Schema {
-    let settings = schemars::generate::SchemaSettings::draft2020_12().for_serialize();
-    settings
-        .into_generator()
-        .into_root_schema_for::<OverlayFile>()
-}
-
 impl SignalState {
     fn of(measured: Option<Measured>, now: EpochMs) -> Self {
         let Some(measured) = measured else {

@@ -3,7 +3,7 @@
 
 use std::path::{Path, PathBuf};
 
-use grid::testing::cli::commands::{Shell, man_pages};
+use grid::testing::cli::commands::man_pages;
 
 use crate::support::{Bench, normal};
 
@@ -55,7 +55,7 @@ fn man_pages_completions_and_schemas_are_current() {
     ]
     .map(str::to_owned)
     .to_vec();
-    for (name, schema) in grid::testing::cli::view::schemas() {
+    for (name, schema) in grid::testing::schemas::outputs() {
         let text = format!("{}\n", serde_json::to_string_pretty(&schema).unwrap());
         compare_or_update(
             &format!("schemas/{name}.schema.json"),
@@ -74,7 +74,7 @@ fn man_pages_completions_and_schemas_are_current() {
     assert_eq!(file_names("man"), expected);
     schemas.sort();
     assert_eq!(file_names("schemas"), schemas);
-    let mut shells = Shell::ALL.map(Shell::file);
+    let mut shells = ["grid.bash", "_grid", "grid.fish"];
     shells.sort_unstable();
     assert_eq!(file_names("completions"), shells);
 }

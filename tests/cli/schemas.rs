@@ -39,7 +39,7 @@ fn the_schema_of_the_declaration_is_current() {
 fn the_schema_of_the_routing_overlay_is_current() {
     is_current(
         "overlay.schema.json",
-        grid::testing::signals::overlay::schema().as_value(),
+        grid::testing::schemas::overlay().as_value(),
     );
 }
 

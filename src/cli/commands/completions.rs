@@ -16,20 +16,6 @@ pub enum Shell {
     Fish,
 }
 
-impl Shell {
-    /// All supported shells.
-    pub const ALL: [Self; 3] = [Self::Bash, Self::Zsh, Self::Fish];
-
-    /// The file name that the shell expects.
-    pub const fn file(self) -> &'static str {
-        match self {
-            Self::Bash => "grid.bash",
-            Self::Zsh => "_grid",
-            Self::Fish => "grid.fish",
-        }
-    }
-}
-
 /// Arguments of `grid completions`.
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  \

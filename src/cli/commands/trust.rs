@@ -71,10 +71,7 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
         )));
     }
     let name = node.name.clone();
-    let target = Target {
-        mesh: mesh.name.clone(),
-        node: Arc::new(node.clone()),
-    };
+    let target = Target::new(mesh, node);
     let settings = CourierSettings::new(writing.folder.clone());
     let offered = host_keys(&target, &settings, wanted).map_err(|failure| {
         let text = format!(

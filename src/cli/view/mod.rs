@@ -2,16 +2,16 @@
 //! optional.
 
 mod access;
-pub(super) mod backup;
+pub(crate) mod backup;
 mod change;
 mod check;
 mod compose;
-pub(super) mod diff;
+pub(crate) mod diff;
 mod evidence;
 pub(crate) mod exec;
 pub(crate) mod graph;
 mod history;
-pub(super) mod plan;
+pub(crate) mod plan;
 mod problem;
 mod provisions;
 mod push;
@@ -43,59 +43,3 @@ pub use status::{AuthorityView, FencedView, LastPushView, MachineView};
 pub(crate) use store::StoreView;
 pub use summary::PushSummary;
 pub use waiting::WaitingView;
-
-/// Builds the serialization schema, in which fields that are omitted when empty are optional.
-fn output_schema<T: schemars::JsonSchema>() -> schemars::Schema {
-    let settings = schemars::generate::SchemaSettings::draft2020_12().for_serialize();
-    settings.into_generator().into_root_schema_for::<T>()
-}
-
-/// The schemas under `schemas/`, each with its file name without `.schema.json`. The declaration's schema comes from
-/// `crate::mesh::schema`.
-pub fn schemas() -> Vec<(&'static str, schemars::Schema)> {
-    vec![
-        ("backup", output_schema::<backup::BackupView>()),
-        ("change", output_schema::<ChangeView>()),
-        ("check", output_schema::<CheckView>()),
-        ("compose", output_schema::<ComposeView>()),
-        ("diff", output_schema::<diff::DiffView>()),
-        ("evidence", output_schema::<EvidenceView>()),
-        ("evidence-clear", output_schema::<ClearedView>()),
-        ("evidence-network", output_schema::<NetworkEvidenceView>()),
-        (
-            "evidence-network-clear",
-            output_schema::<NetworkClearedView>(),
-        ),
-        ("evidence-report", output_schema::<ReportView>()),
-        (
-            "evidence-reporter",
-            output_schema::<crate::evidence::reporter::Reporter>(),
-        ),
-        ("evidence-sites", output_schema::<SitesEvidenceView>()),
-        (
-            "evidence-status",
-            output_schema::<crate::evidence::Document>(),
-        ),
-        ("exec", output_schema::<exec::ExecView>()),
-        ("graph", output_schema::<graph::GraphView>()),
-        ("history", output_schema::<HistoryView>()),
-        ("plan", output_schema::<plan::PlanView>()),
-        ("provisions", output_schema::<ProvisionsView>()),
-        ("push", output_schema::<PushOutput>()),
-        ("restore", output_schema::<backup::RestoreView>()),
-        ("set-aside", output_schema::<set_aside::SetAsideView>()),
-        ("signals", output_schema::<SignalsView>()),
-        ("signals-diff", output_schema::<SitesDiffView>()),
-        (
-            "signals-top",
-            output_schema::<crate::ops::ranking::TopView>(),
-        ),
-        (
-            "site-status",
-            output_schema::<crate::site::StatusFile<'_>>(),
-        ),
-        ("status", output_schema::<StatusView>()),
-        ("transfer", output_schema::<crate::data::event::DataEvent>()),
-        ("store", output_schema::<StoreView>()),
-    ]
-}

@@ -13,10 +13,10 @@ fn is_within(path: &str, outer: &str) -> bool {
 /// Reads its variables from the file beside it. A change to `trigger` gives the service a new directory, whose key is then looked up.
 pub(in crate::compose) fn script(
     service: &Service,
-    application: &Application,
     dependencies: &Dependencies,
     trigger: Digest,
 ) -> String {
+    let application = &service.application;
     let word = |path: &str| shell::quote(&format!("./{path}"));
     let inputs = || {
         dependencies

@@ -6,7 +6,6 @@ use super::ShellScript;
 use crate::compose::World;
 use crate::compose::parts::{CLIENTS_FILE, FilesByPath, Parts};
 use crate::kinds::{Endpoint, Owner, Provider};
-use crate::mesh::setup::Setup;
 use crate::mesh::{Node, Provides, Service};
 use crate::shell_library;
 use crate::state::manifest::{FileEntry, Step};
@@ -54,10 +53,9 @@ impl<'a> OpenServer<'a> {
         world: &World<'_>,
         node: &'a Node,
         service: &'a Service,
-        setup: &Setup,
         files: &[FileEntry],
     ) -> Option<Self> {
-        let listener = setup.listener.as_ref()?;
+        let listener = service.setup.listener.as_ref()?;
         let provides = service.provides.as_ref()?;
         let host = provides.host.as_deref().unwrap_or(node.host());
         let owner = Owner {
@@ -86,7 +84,7 @@ impl<'a> OpenServer<'a> {
             held_apply,
             host,
             provides,
-            requires_tls: enforces_tls(service, setup) && !has_binding_without_tls(world, service),
+            requires_tls: enforces_tls(service) && !has_binding_without_tls(world, service),
             mark: owner.mark(),
             clients,
         })
@@ -155,7 +153,7 @@ impl<'a> OpenServer<'a> {
 
 /// Whether grid's rules in `pg_hba.conf` come to require TLS. That change runs `apply`, and a declared one may restart
 /// the server.
-pub(in crate::compose) fn enforces_tls(service: &Service, setup: &Setup) -> bool {
+pub(in crate::compose) fn enforces_tls(service: &Service) -> bool {
     let Some(Provides {
         provider: Provider::Postgresql(server),
         tls: true,
@@ -166,7 +164,7 @@ pub(in crate::compose) fn enforces_tls(service: &Service, setup: &Setup) -> bool
         return false;
     };
     server.requires_tls()
-        && setup.listener.is_some()
+        && service.setup.listener.is_some()
         && service.apply.is_none()
         && !host.as_deref().is_some_and(is_loopback)
 }

@@ -11,16 +11,12 @@ const DEFAULT_LOCALE: &str = "[ ! -f /etc/debian_version ] || [ -d /etc/postgres
      grep -Eqs '^(LANG|LC_ALL|LC_CTYPE)=' /etc/default/locale /etc/environment || echo LANG=C.UTF-8 >>/etc/default/locale";
 
 /// `files` are the service's own files. The machine runs the script whenever its text changes.
-pub(in crate::compose) fn script(
-    service: &Service,
-    setup: &Setup,
-    user: Option<&str>,
-    files: &[FileEntry],
-) -> Option<String> {
+pub(in crate::compose) fn script(service: &Service, files: &[FileEntry]) -> Option<String> {
+    let (setup, user) = (&service.setup, service.application.user.as_deref());
     let mut script = ShellScript::default();
     if !setup.packages.is_empty() {
         if !setup.commands.is_empty() {
-            script.text(&setup.machine_login(service));
+            script.text(&service.machine_login());
         }
         if service.traits().uses_system_locales {
             script.line(DEFAULT_LOCALE);
@@ -47,7 +43,7 @@ pub(in crate::compose) fn script(
     if !setup.commands.is_empty() {
         script.line(sequence(&setup.commands));
     }
-    for digest in named_files(service, setup, files) {
+    for digest in named_files(service, files) {
         script.line(format!("# file {}", digest.short()));
     }
     (!script.is_empty()).then(|| script.with_prelude())
@@ -56,10 +52,10 @@ pub(in crate::compose) fn script(
 /// The digests of the delivered files that the commands name: an edit to one is a change to its command.
 pub(in crate::compose) fn named_files(
     service: &Service,
-    setup: &Setup,
     files: &[FileEntry],
 ) -> Vec<crate::types::Digest> {
-    let named = setup
+    let named = service
+        .setup
         .commands
         .iter()
         .flat_map(|command| command.words())

@@ -63,7 +63,7 @@ impl Composer {
             redirects_bindings: false,
         };
         let user = application.user.as_deref();
-        let long_variables = renderer.environment_file(application, files)?;
+        let long_variables = renderer.environment_file(files)?;
         let container = renderer.container(&long_variables, files)?;
         let units = renderer.units(&context, container.as_ref(), files)?;
         let request = application
@@ -71,7 +71,7 @@ impl Composer {
             .as_ref()
             .map(|check| renderer.request(check));
         let request = request.transpose()?;
-        let server = OpenServer::new(world, node, service, setup, &files.entries);
+        let server = OpenServer::new(world, node, service, &files.entries);
         if let Some((name, text)) = server.as_ref().and_then(OpenServer::file) {
             let path = format!("services/{}/{name}", service.name);
             files.add(path, 0o644, None, text.as_bytes(), None)?;
@@ -111,7 +111,7 @@ impl Composer {
             units: units.as_ref(),
             request: request.as_ref(),
             server: server.as_ref(),
-            machine_login: setup.machine_login(service),
+            machine_login: service.machine_login(),
         };
         let build = match &application.build {
             Some(build) => Some(context.build(build, renderer.build_inputs(application)?)),
@@ -131,11 +131,8 @@ impl Composer {
             }
         }
         let others = [
-            (
-                SETUP.name,
-                setup_script(service, setup, user, &files.entries),
-            ),
-            (SECURE.name, setup.secure_script(service)),
+            (SETUP.name, setup_script(service, &files.entries)),
+            (SECURE.name, service.secure_script()),
             (USER_FILE, user.map(|user| format!("{user}\n"))),
             (BUILD.name, build),
             ("exec", context.is_active().then(|| context.launcher())),

@@ -48,13 +48,10 @@ impl Composer {
             let kind = provides.provider.kind();
             let mut connection = connection::of_provider(world, node, service, provides);
             connection.endpoint = service.admin_endpoint(connection.endpoint);
-            connection.has_generated_rules = enforces_tls(service, &service.setup);
+            connection.has_generated_rules = enforces_tls(service);
             let [load, check] = kind.scripts(owner, &connection);
-            files.command(Step::Load.name(), &service.setup.load_script(service, load))?;
-            files.command(
-                Step::Verify.name(),
-                &service.setup.admin_script(service, check),
-            )?;
+            files.command(Step::Load.name(), &service.load_script(load))?;
+            files.command(Step::Verify.name(), &service.admin_script(check))?;
         }
         serving::add_markers(files)?;
         files.data_rules(service)?;

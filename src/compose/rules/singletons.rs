@@ -9,7 +9,7 @@ use jiff::civil::Date;
 use super::waves::reachable;
 use crate::compose::World;
 use crate::mesh::Service;
-use crate::mesh::application::{Application, ProcessName};
+use crate::mesh::application::ProcessName;
 use crate::state::manifest::ServiceManifest;
 use crate::types::{Finding, FindingKind, NodeName};
 
@@ -22,9 +22,9 @@ struct Singleton<'a> {
 fn singletons<'a>(
     world: &'a World<'a>,
     service: &'a Service,
-    application: &'a Application,
 ) -> impl Iterator<Item = Singleton<'a>> {
-    let single = application
+    let single = service
+        .application
         .run
         .iter()
         .filter(|(_, process)| process.is_single);
@@ -81,11 +81,10 @@ impl Singleton<'_> {
 pub(in crate::compose) fn elsewhere(
     world: &World<'_>,
     service: &Service,
-    application: &Application,
+
     node: &NodeName,
 ) -> BTreeSet<ProcessName> {
-    let others = singletons(world, service, application)
-        .filter(|singleton| singleton.machine() != Some(node));
+    let others = singletons(world, service).filter(|singleton| singleton.machine() != Some(node));
     others.map(|singleton| singleton.process.clone()).collect()
 }
 
@@ -96,7 +95,7 @@ pub(crate) fn stranded(world: &World<'_>, today: Date) -> Vec<Finding> {
         .services
         .values()
         .filter(|service| !service.nodes.is_empty());
-    let all = services.flat_map(|service| singletons(world, service, &service.application));
+    let all = services.flat_map(|service| singletons(world, service));
     let warning = |singleton: Singleton<'_>| {
         let (name, process) = (&singleton.service.name, singleton.process);
         let is_on_hold = |node: &NodeName| {

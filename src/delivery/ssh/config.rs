@@ -195,7 +195,7 @@ mod tests {
             node: Arc::new(Node {
                 address: address.map(str::to_owned),
                 identity: Some("keys/deploy".into()),
-                ..Node::new(
+                ..crate::testing::samples::node(
                     NodeName::new("atlas").unwrap(),
                     AbsolutePath::new("/var/lib/grid/prod").unwrap(),
                 )

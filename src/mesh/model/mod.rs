@@ -97,23 +97,6 @@ pub enum SecretSource {
 }
 
 impl Mesh {
-    /// A mesh without machines and services.
-    pub fn new(name: MeshName) -> Self {
-        Self {
-            name,
-            recipients: Vec::new(),
-            secrets: BTreeMap::new(),
-            nodes: BTreeMap::new(),
-            services: BTreeMap::new(),
-            signals: None,
-            policies: DeployPolicies::new(),
-            variables: Arc::default(),
-            trims_blocks: false,
-            manages_sites: false,
-            encryption: Encryption::Unset,
-        }
-    }
-
     /// The application of a service. Empty if the service is not declared.
     pub(crate) fn application(&self, name: &ServiceName) -> &Application {
         static EMPTY: LazyLock<Application> = LazyLock::new(Application::default);

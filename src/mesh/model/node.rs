@@ -67,30 +67,6 @@ pub struct SiteFiles {
 impl Node {
     pub(crate) const DEFAULT_SYNC_TIMEOUT: Duration = Duration::from_secs(20);
 
-    /// A machine with the default settings.
-    pub fn new(name: NodeName, root: AbsolutePath) -> Self {
-        Self {
-            name,
-            address: None,
-            port: None,
-            user: None,
-            identity: None,
-            root,
-            become_root: None,
-            courier: CourierKind::Ssh,
-            tags: BTreeSet::new(),
-            hold: None,
-            pins: BTreeSet::new(),
-            location: Location::default(),
-            gateway: None,
-            site: None,
-            sync_timeout: Self::DEFAULT_SYNC_TIMEOUT,
-            runtime_mirrors: RuntimeMirrors::new(),
-            become_password: None,
-            firewall: None,
-        }
-    }
-
     pub(crate) fn enabled_firewall(&self) -> Option<&Firewall> {
         self.firewall
             .as_ref()

@@ -24,44 +24,41 @@ pub(crate) struct Setup {
     pub secures_server: bool,
 }
 
-impl Setup {
-    pub fn secure_script(&self, service: &Service) -> Option<String> {
-        let provides = service.provides.as_ref();
-        let provides = provides.filter(|_| self.secures_server || self.sets_admin_password())?;
+impl Service {
+    pub(crate) fn secure_script(&self) -> Option<String> {
+        let provides = self.provides.as_ref();
+        let provides =
+            provides.filter(|_| self.setup.secures_server || self.setup.sets_admin_password())?;
         provides
             .provider
-            .secure_script(service.name.as_str(), provides.port, provides.tls)
+            .secure_script(self.name.as_str(), provides.port, provides.tls)
     }
 
-    pub fn machine_login(&self, service: &Service) -> String {
-        service
-            .provides
-            .as_ref()
-            .map_or_else(String::new, |provides| {
-                provides
-                    .provider
-                    .machine_login(provides.port, &provides.runs, self.installs_server)
-            })
+    pub(crate) fn machine_login(&self) -> String {
+        self.provides.as_ref().map_or_else(String::new, |provides| {
+            provides.provider.machine_login(
+                provides.port,
+                &provides.runs,
+                self.setup.installs_server,
+            )
+        })
     }
 
     /// Wraps a script of the provider's kind, so that it reaches the server as its administrator.
-    pub fn admin_script(&self, service: &Service, script: Script) -> String {
-        match &service.provides {
-            Some(provides) => self.machine_login(service) + &provides.runs.of(script).0,
+    pub(crate) fn admin_script(&self, script: Script) -> String {
+        match &self.provides {
+            Some(provides) => self.machine_login() + &provides.runs.of(script).0,
             None => script.0,
         }
     }
 
-    pub fn load_script(&self, service: &Service, script: Script) -> String {
-        let (load, is_owner) = (
-            self.admin_script(service, script),
-            self.sets_admin_password(),
-        );
-        match &service.provides {
-            Some(provides) if is_owner || self.secures_server => {
+    pub(crate) fn load_script(&self, script: Script) -> String {
+        let (load, is_owner) = (self.admin_script(script), self.setup.sets_admin_password());
+        match &self.provides {
+            Some(provides) if is_owner || self.setup.secures_server => {
                 provides.provider.with_password_change(
                     load,
-                    service.name.as_str(),
+                    self.name.as_str(),
                     provides.port,
                     provides.tls,
                     is_owner,
@@ -70,7 +67,9 @@ impl Setup {
             _ => load,
         }
     }
+}
 
+impl Setup {
     pub fn sets_admin_password(&self) -> bool {
         self.listener
             .as_ref()

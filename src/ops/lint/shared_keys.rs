@@ -1,7 +1,6 @@
 //! Warns about Redis consumers that can reach the keys of another mesh.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use camino::Utf8Path;
 
@@ -78,10 +77,7 @@ fn hosts(
     let service = mesh.services.get(service);
     let names = service.into_iter().flat_map(|service| &service.nodes);
     let hosts = names.filter_map(|name| mesh.nodes.get(name)).map(|node| {
-        let target = Target {
-            mesh: mesh.name.clone(),
-            node: Arc::new(node.clone()),
-        };
+        let target = Target::new(mesh, node);
         (
             node.host().to_lowercase(),
             HostIdentity::read(&target, settings),

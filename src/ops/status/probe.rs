@@ -36,10 +36,7 @@ pub(crate) fn inspect(
     let queries = probes.into_iter().filter_map(|(node, sent, inspection)| {
         let query = QueryRequest {
             manner: QueryMode::Look(sent),
-            target: Target {
-                mesh: mesh.name.clone(),
-                node: Arc::new(mesh.nodes.get(&node)?.clone()),
-            },
+            target: Target::new(mesh, mesh.nodes.get(&node)?),
             secrets: Secrets::default(),
         };
         Some((query, inspection))

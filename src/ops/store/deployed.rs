@@ -1,7 +1,6 @@
 //! Tells a new mesh from one whose store was lost. A fresh clone has no local trace of the store, so the machines are
 //! the only evidence.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use jiff::civil::Date;
@@ -32,10 +31,7 @@ pub(crate) fn deployed_machine(
         .take(MAX_MACHINES)
         .map(|node| QueryRequest {
             manner: QueryMode::Look(None),
-            target: Target {
-                mesh: mesh.name.clone(),
-                node: Arc::new(node.clone()),
-            },
+            target: Target::new(mesh, node),
             secrets: Secrets::default(),
         });
     settings.timeout = TIMEOUT;

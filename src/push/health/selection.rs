@@ -1,7 +1,6 @@
 //! Selects the tests that decide whether services are healthy, for a push and for `grid status --probe`.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use crate::compose::World;
 use crate::compose::rules::closed_accounts::has_closed_account;
@@ -42,10 +41,7 @@ pub(crate) fn health_test(
             .filter(|node| node.courier != CourierKind::Manifests)?;
         let is_settled =
             has_acknowledged(world, service, node) && world.machine(node).attempt.is_none();
-        (is_settled && reachable(node)).then(|| Target {
-            mesh: world.mesh.name.clone(),
-            node: Arc::new(declared.clone()),
-        })
+        (is_settled && reachable(node)).then(|| Target::new(world.mesh, declared))
     };
     let (mut test, mut members) = (HealthTest::default(), BTreeMap::<_, Vec<_>>::new());
     for (name, _) in world

@@ -1,7 +1,6 @@
 //! Asks a callee's machines for its ports, so that the hint for a failed connection can name them.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
 use super::explanation::Explanation;
 use super::subject::Outcomes;
@@ -52,12 +51,7 @@ pub(super) fn explain(
         .collect();
     let nodes = nodes.into_iter().filter(|node| may_contact(node));
     let targets: Vec<_> = nodes
-        .filter_map(|node| {
-            Some(Target {
-                mesh: mesh.name.clone(),
-                node: Arc::new(mesh.nodes.get(node)?.clone()),
-            })
-        })
+        .filter_map(|node| Some(Target::new(mesh, mesh.nodes.get(node)?)))
         .collect();
     if targets.is_empty() {
         return explanations;

@@ -1,7 +1,6 @@
 //! A callee has no accounts, so a TCP connection from the caller's machine takes the place of a login.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use super::subject::{Outcome, Outcomes, held_on, is_testable};
@@ -32,12 +31,7 @@ pub(super) fn connect(machines: &dyn Machines, mesh: &Mesh, calls: Calls) -> Out
         endpoints.insert((endpoint.host.clone(), endpoint.port));
     }
     let nodes = destinations.keys().filter_map(|node| mesh.nodes.get(node));
-    let clients: Vec<_> = nodes
-        .map(|node| Target {
-            mesh: mesh.name.clone(),
-            node: Arc::new(node.clone()),
-        })
-        .collect();
+    let clients: Vec<_> = nodes.map(|node| Target::new(mesh, node)).collect();
     let results = connections::connect(machines, &Secrets::default(), &clients, &destinations);
     let outcome = |(id, endpoint): (BindingId, Endpoint)| {
         let result = match results.get(&id.node) {

@@ -306,10 +306,7 @@ pub(super) fn attempt(
     let mut sessions = BTreeMap::<_, (Target, Vec<Login>)>::new();
     for (id, login) in &logins {
         if let (Ok(login), Some(node)) = (login, mesh.nodes.get(&id.node)) {
-            let target = Target {
-                mesh: mesh.name.clone(),
-                node: Arc::new(node.clone()),
-            };
+            let target = Target::new(mesh, node);
             let (_, logins) = sessions.entry(&id.node).or_insert((target, Vec::new()));
             logins.push(login.clone());
         }

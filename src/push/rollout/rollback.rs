@@ -213,12 +213,7 @@ impl RollbackBatch<'_> {
                 .and_then(|machine| machine.holds(name));
             held.is_some() || service.nodes.contains(&node.name)
         });
-        let targets: Vec<_> = holders
-            .map(|node| Target {
-                mesh: self.mesh.name.clone(),
-                node: Arc::new(node.clone()),
-            })
-            .collect();
+        let targets: Vec<_> = holders.map(|node| Target::new(self.mesh, node)).collect();
         if targets.iter().any(|target| target.node.hold.is_some()) {
             return None;
         }

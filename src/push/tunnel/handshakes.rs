@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
-use std::sync::Arc;
 
 use crate::compose::tunnel::{Pair, Tunnels};
 use crate::delivery::traffic::tunnel::{PeersByNode, TunnelAction};
@@ -56,10 +55,7 @@ impl HandshakeTest {
             }
         }
         let nodes = peers.keys().filter_map(|node| mesh.nodes.get(node));
-        let targets = nodes.map(|node| Target {
-            mesh: mesh.name.clone(),
-            node: Arc::new(node.clone()),
-        });
+        let targets = nodes.map(|node| Target::new(mesh, node));
         let members = tunnels
             .members()
             .map(|(address, node)| (address, node.clone()));

@@ -171,7 +171,7 @@ impl Declared {
             .enumerate()
             .filter(|(_, s)| s.declared)
             .map(|(index, s)| (service(index), self.service(index, s)));
-        let mut mesh = Mesh::new(MeshName::new("sim").unwrap());
+        let mut mesh = grid::testing::samples::mesh(MeshName::new("sim").unwrap());
         mesh.nodes = nodes.collect();
         mesh.services = services.collect();
         mesh
@@ -182,7 +182,7 @@ impl Declared {
             reason: "held".to_owned(),
             until: None,
         };
-        let mut node = Node::new(machine(index), self.root(index));
+        let mut node = grid::testing::samples::node(machine(index), self.root(index));
         node.address = self
             .addresses
             .get(&index)

@@ -16,7 +16,7 @@ use grid::testing::delivery::{
     Progress, QueryMode, QueryRequest, RemoteState, Secrets, SendRequest, StepKind, Target,
 };
 use grid::testing::kinds::{CustomWants, Wants};
-use grid::testing::mesh::{CourierKind, Node};
+use grid::testing::mesh::CourierKind;
 use grid::testing::state::Release;
 use grid::testing::state::bundle::{Bundle, Content};
 use grid::testing::state::manifest::{
@@ -435,7 +435,7 @@ impl Bed {
     }
 
     pub fn target(&self) -> Target {
-        let mut node = Node::new(
+        let mut node = grid::testing::samples::node(
             NodeName::new("atlas").unwrap(),
             AbsolutePath::new(self.root.to_str().unwrap()).unwrap(),
         );

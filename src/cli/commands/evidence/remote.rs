@@ -2,7 +2,6 @@
 //! writer must hold the file lock that the daemon uses.
 
 use std::path::PathBuf;
-use std::sync::Arc;
 use std::time::Duration;
 
 use camino::Utf8Path;
@@ -106,10 +105,7 @@ impl RemoteSite {
         };
         let state = std::path::Path::new(signals.state.as_str());
         Ok(Self {
-            target: Target {
-                mesh: mesh.name.clone(),
-                node: Arc::new(node.clone()),
-            },
+            target: Target::new(mesh, node),
             couriers,
             file: evidence_in(state),
             signals: signals.clone(),

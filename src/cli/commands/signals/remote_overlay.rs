@@ -1,6 +1,5 @@
 //! Reads a site's `overlay.json` through its courier, because a site has no listener in gossip mode.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use crate::cli::context::{Context, Reading};
@@ -57,10 +56,7 @@ impl RemoteOverlay {
         settings.attempts = 2;
         settings.passphrases = context.ui.passphrase_prompt(&Gate::default());
         Ok(Self {
-            target: Target {
-                mesh: reading.loaded.mesh.name.clone(),
-                node: Arc::new(node.clone()),
-            },
+            target: Target::new(&reading.loaded.mesh, node),
             couriers: context.couriers(settings, &reading.loaded),
             file: format!("{state}/overlay.json"),
         })

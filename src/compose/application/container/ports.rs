@@ -6,7 +6,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
 use crate::kinds::Binding;
-use crate::mesh::application::Application;
 use crate::mesh::image::Image;
 use crate::mesh::{Node, Service};
 use crate::types::ServiceName;
@@ -18,10 +17,10 @@ const LOOPBACK: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
 pub(in crate::compose) fn listeners(
     node: &Node,
     service: &Service,
-    application: &Application,
     has_local_balancer: bool,
 ) -> Vec<SocketAddr> {
-    let Some(network) = application
+    let Some(network) = service
+        .application
         .network()
         .filter(|network| network.port.is_some())
     else {
@@ -33,7 +32,7 @@ pub(in crate::compose) fn listeners(
         Ipv4Addr::UNSPECIFIED.into()
     };
     let mut listeners: Vec<_> = network.publish.into_iter().collect();
-    if let Some(web) = &application.web {
+    if let Some(web) = &service.application.web {
         let address = if has_local_balancer {
             LOOPBACK
         } else {

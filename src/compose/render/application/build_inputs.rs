@@ -89,7 +89,7 @@ impl Renderer<'_> {
         let system = (
             packages,
             &setup.commands,
-            named_files(service, setup, &files.entries),
+            named_files(service, &files.entries),
             user,
         );
         let definition = (
@@ -110,7 +110,7 @@ impl Renderer<'_> {
         );
         files.command(
             DEPENDENCIES.name,
-            &dependencies::script(service, &service.application, declared, trigger),
+            &dependencies::script(service, declared, trigger),
         )?;
         if let Some(seconds) = declared.build.timeout_seconds {
             files.command(&DEPENDENCIES.timeout_file(), &format!("{seconds}\n"))?;

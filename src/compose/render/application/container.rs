@@ -35,7 +35,7 @@ impl Renderer<'_> {
             image,
             id: id.map_or_else(|| images::UNBUILT.to_owned(), |id| id.to_string()),
             has_user: id.is_some_and(|id| world.deployments.images.has_user(&service.name, id)),
-            listeners: ports::listeners(node, service, application, self.has_local_balancer()),
+            listeners: ports::listeners(node, service, self.has_local_balancer()),
             endpoints: ports::endpoints(image, self.bindings),
         };
         let mounts = mounts::add(&service.name, image, &mut files.entries);

@@ -6,17 +6,18 @@ use super::Renderer;
 use crate::compose::application::container::LONG_VARIABLES;
 use crate::compose::files::Files;
 use crate::compose::{ComposeError, environment};
-use crate::mesh::application::{Application, InlineKey, is_template};
+use crate::mesh::application::{InlineKey, is_template};
 use crate::state::manifest::default_mode;
 
 impl Renderer<'_> {
     /// Adds `NAME.env`. Returns the variables that `NAME.docker.env` cannot hold.
     pub(super) fn environment_file(
         &self,
-        application: &Application,
+
         files: &mut Files<'_>,
     ) -> Result<Vec<String>, ComposeError> {
         let (service, mesh) = (self.service, self.world.mesh);
+        let application = &service.application;
         let bound =
             environment::write(self.bindings).map_err(|source| ComposeError::Environment {
                 service: service.name.clone(),

@@ -42,12 +42,7 @@ impl Renderer<'_> {
             context,
             container,
             sockets,
-            elsewhere: singletons::elsewhere(
-                self.world,
-                self.service,
-                context.application,
-                &self.node.name,
-            ),
+            elsewhere: singletons::elsewhere(self.world, self.service, &self.node.name),
             stopped: self.service.stopped_processes(),
             after: self.local_provider_units(),
         };

@@ -1,21 +1,21 @@
-//! The items that the tests, benchmarks and fuzz targets use. Nothing here is promised.
+//! What only the tests, benchmarks and fuzz targets use. Nothing here is promised.
 //!
-//! Each is listed by name, so that the compiler still finds dead code.
+//! Each private item is listed by name, so that the compiler still finds dead code.
 #![allow(missing_docs, reason = "the module is hidden")]
+
+pub mod samples;
+pub mod schemas;
 
 pub mod cli {
     pub use crate::cli::tree;
     pub mod commands {
-        pub use crate::cli::commands::{Shell, man_pages};
+        pub use crate::cli::commands::man_pages;
     }
     pub mod exit {
         pub use crate::cli::exit::Exit;
     }
     pub mod sources {
         pub use crate::cli::sources::FsSources;
-    }
-    pub mod view {
-        pub use crate::cli::view::schemas;
     }
 }
 
@@ -133,9 +133,7 @@ pub mod signals {
     pub mod observation {
         pub use crate::signals::observation::Observation;
     }
-    pub mod overlay {
-        pub use crate::signals::overlay::schema;
-    }
+
     pub mod query {
         pub use crate::signals::query::Query;
     }
