@@ -84,7 +84,7 @@ pub struct GlobalArgs {
     #[arg(long, global = true)]
     pub yes: bool,
     /// Overlay the declaration with env/ENV.toml and use that environment's store
-    #[arg(long = "env", global = true, value_name = "ENV", env = environment::VARIABLE, hide_env_values = true)]
+    #[arg(long = "env", global = true, value_name = "ENV", env = environment::VARIABLE, hide_env_values = true, display_order = 100)]
     pub environment: Option<String>,
 }
 

@@ -39,11 +39,19 @@ pub(crate) use traits::{DatabaseTraits, SessionControl, Traits, is_built_in};
 
 use serde::{Deserialize, Serialize};
 
+/// The published schema lists the kinds under `anyOf`.
+fn as_any_of(schema: &mut schemars::Schema) {
+    if let Some(kinds) = schema.remove("oneOf") {
+        schema.insert("anyOf".to_owned(), kinds);
+    }
+}
+
 macro_rules! kinds {
     ($($(#[$doc:meta])* $name:literal => $variant:ident, $wants:ident;)*) => {
         /// The kind and settings of a provider, as in its `provides` table.
         #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
         #[serde(tag = "kind")]
+        #[schemars(transform = as_any_of)]
         pub enum Provider {
             $($(#[$doc])* #[serde(rename = $name)] $variant($variant),)*
         }
