@@ -126,31 +126,29 @@ fn couriers(bench: &Bench) -> Couriers {
     Couriers::new(CourierSettings::new(path(bench, ".")))
 }
 
-/// A caller's courier. It lists the files of each release, and refuses the one that has the text `refused`.
+/// A caller's courier. It lists the files of each release, unless it has a `refusal`.
 #[derive(Default)]
 struct Lister {
     files: Vec<String>,
-    refused: Option<&'static str>,
+    refusal: Option<&'static str>,
     is_dry_run: bool,
 }
 
 impl Lister {
     fn list(&mut self, request: &SendRequest) -> Outcome {
         let mut applied = Applied::default();
+        if let Some(cause) = self.refusal {
+            return Outcome::Refused(Failure {
+                step: FailedStep::Source,
+                service: None,
+                cause: cause.to_owned(),
+                output: Vec::new(),
+                hint: None,
+            });
+        }
         for file in request.bundle.manifest.files() {
-            if let Some(Content::Bytes(bytes)) = request.bundle.contents.get(&file.sha256)
-                && self
-                    .refused
-                    .is_some_and(|text| text.as_bytes() == bytes.as_slice())
-            {
-                return Outcome::Refused(Failure {
-                    step: FailedStep::Source,
-                    service: None,
-                    cause: format!("{} is unwanted", file.path),
-                    output: Vec::new(),
-                    hint: None,
-                });
-            }
+            let content = request.bundle.contents.get(&file.sha256);
+            assert!(matches!(content, Some(Content::Bytes(_))), "{}", file.path);
             self.files
                 .push(format!("{}: {}", request.target.node.name, file.path));
             applied.files += 1;
@@ -203,12 +201,12 @@ fn a_callers_courier_gets_every_release_and_reports_its_own_failure() {
     }
     assert!(!bench.path("a/current").exists());
 
-    lister.refused = Some("hello");
+    lister.refusal = Some("no room");
     let report = push_through(&bench, &mut lister);
     let Some(Problem::Refused(failure)) = report.failed.get("a") else {
         panic!("{report:?}")
     };
-    assert_eq!(failure.cause, "services/app/greeting is unwanted");
+    assert_eq!(failure.cause, "no room");
 }
 
 #[test]
