@@ -18,6 +18,7 @@ pub(crate) mod replacements;
 pub mod resources;
 pub mod rules;
 #[cfg(test)]
+#[path = "tests/sample.rs"]
 pub(crate) mod sample;
 pub(crate) mod schedule;
 mod serving;
