@@ -92,8 +92,8 @@ impl ExactStep {
 }
 
 /// The step at which a send failed, with the facts about its end. A courier names one by a constant, such as
-/// [`FailedStep::Connect`]. Compare [`Self::kind`], because the facts take part in `==`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+/// [`FailedStep::Connect`]. `==` compares only [`Self::kind`].
+#[derive(Debug, Clone, Copy, Eq)]
 pub struct FailedStep {
     /// The step, or the nearest one.
     pub kind: StepKind,
@@ -105,6 +105,12 @@ pub struct FailedStep {
     pub(crate) is_crash: bool,
     /// If the output has that of a process: a time before its start, in seconds since 1970.
     pub(crate) process_start: Option<NonZeroU32>,
+}
+
+impl PartialEq for FailedStep {
+    fn eq(&self, other: &Self) -> bool {
+        self.kind == other.kind
+    }
 }
 
 macro_rules! constants {
@@ -370,6 +376,7 @@ mod tests {
         ] {
             let step = FailedStep::named(name);
             assert_eq!((step.kind, step.exact.map(ExactStep::name)), (kind, exact));
+            assert_eq!(step, FailedStep::of(kind));
         }
     }
 }

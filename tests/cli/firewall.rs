@@ -83,6 +83,10 @@ fn invalid_settings_are_reported() {
         ("firewall.alow = []", "allow"),
         ("firewall = 'yes'", "firewall"),
         ("firewall = true\n[services.grid-firewall]", "declared too"),
+        (
+            "firewall = true\nroot = 'relative'\n[services.grid-firewall]",
+            "declared too",
+        ),
     ] {
         let result = declare(lines).grid(&["check"]);
         assert_ne!(result.code(), 0, "{lines}");

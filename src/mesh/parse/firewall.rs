@@ -36,10 +36,7 @@ pub(super) fn read(raw: &raw::Node, problems: &mut Vec<Problem>) -> Option<Firew
 /// Refuses a declared service with the name of the generated one.
 pub(crate) fn reserve_name(drafts: &Drafts<'_>, machines: &Machines, problems: &mut Vec<Problem>) {
     if let Some(draft) = drafts.get(FIREWALL_SERVICE)
-        && machines
-            .nodes
-            .values()
-            .any(|node| node.enabled_firewall().is_some())
+        && machines.has_firewall
     {
         let message =
             format!("`firewall` generates the service {FIREWALL_SERVICE}, which is declared too");

@@ -7,7 +7,7 @@ use camino::{Utf8Path, Utf8PathBuf};
 use super::headers::{Section, explain_dotted_names};
 use super::input::{Table, parse_name};
 use super::items::Items;
-use super::raw::{self, GatewayTls};
+use super::raw::{self, GatewayTls, application::OrTable};
 use super::reader::read;
 use super::strings::{LocalPath, Pin};
 use super::{become_password, firewall, runtime};
@@ -44,6 +44,8 @@ pub(crate) struct Machines {
     pub without_courier: BTreeSet<NodeName>,
     /// The machines with each tag.
     pub tagged: BTreeMap<Tag, Vec<NodeName>>,
+    /// Whether any machine, valid or not, has `firewall` on.
+    pub has_firewall: bool,
 }
 
 impl Machines {
@@ -56,6 +58,7 @@ impl Machines {
         let (mut declared, mut nodes) = (Vec::new(), Vec::new());
         let (mut addresses, mut written_pins) = (Vec::new(), Vec::new());
 
+        let mut has_firewall = false;
         let mut held_by_default = BTreeSet::new();
         let mut without_courier = BTreeSet::new();
         let mut tagged: BTreeMap<Tag, Vec<NodeName>> = BTreeMap::new();
@@ -70,6 +73,7 @@ impl Machines {
                 held_by_default.insert(name.clone());
             }
             let raw = raw.with_defaults(&defaults);
+            has_firewall |= !matches!(raw.firewall, None | Some(OrTable::Short(false)));
 
             if raw.courier.is_none() {
                 without_courier.insert(name.clone());
@@ -101,6 +105,7 @@ impl Machines {
             held_by_default,
             without_courier,
             tagged,
+            has_firewall,
         }
     }
 }
