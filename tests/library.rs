@@ -97,7 +97,6 @@ fn push_into(bench: &Bench, store: &mut dyn Store, couriers: &mut dyn Dispatch) 
         &loaded,
         no_identity,
     ));
-
     let mut push = |named| {
         let options = PushOptions {
             named,

@@ -7,7 +7,6 @@ use zeroize::Zeroizing;
 
 use crate::kinds::KindError;
 use crate::template::error::TemplateError;
-
 use crate::types::{Digest, Secret, SecretName};
 
 /// A source that cannot be read.

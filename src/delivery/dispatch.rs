@@ -36,7 +36,6 @@ impl Couriers {
     /// they need. Otherwise such a connection is refused.
     pub fn with_ssh_fallback(mut self, loaded: &Loaded) -> Self {
         self.0.allow_fallback(loaded.without_courier.clone());
-
         self
     }
 

@@ -10,9 +10,7 @@ use camino::{Utf8Path, Utf8PathBuf};
 
 use super::diagnostics::span::{At, Problem, Span};
 use super::diagnostics::{Diagnostic, DiagnosticKind, Diagnostics, Position};
-
 use super::model::tunnel::Encryption;
-
 use super::model::{FileContent, Mesh, Recipient, SecretSource};
 use super::parse::headers::Section;
 use super::parse::input::{Input, parse_name};
@@ -48,7 +46,6 @@ pub(crate) enum SourceNeed {
 pub struct Loaded {
     /// The validated mesh.
     pub mesh: Mesh,
-
     /// The machines that inherit their hold from `[defaults]`.
     pub held_by_default: BTreeSet<NodeName>,
     /// The machines that declare no courier, directly or in `[defaults]`.
@@ -73,7 +70,6 @@ pub struct Loaded {
     /// The declared store, unless it is the embedded one.
     pub(crate) store: Option<StoreUrl>,
     environment: Option<EnvironmentName>,
-
     /// The display path and position of each `provides` key.
     provides: BTreeMap<ServiceName, (String, Option<Position>)>,
     /// The display path and position of each secret's `file` value.

@@ -17,7 +17,6 @@ use crate::provision::Need;
 use crate::provision::certificate::CertificateError;
 use crate::push::plan::PlannedRound;
 use crate::signals::providers::{self, ProvidersFile};
-
 use crate::signals::site::{AUTHORITIES, PEERS, Peers, Site};
 use crate::site::{LiveChange, Restart, SiteDeployment, difference, peers_differ};
 use crate::state::manifest::Manifest;

@@ -5,7 +5,6 @@
 //! not inherit `$GRID_IDENTITY`.
 
 mod age_header;
-
 mod digest_cache;
 mod preload;
 pub(crate) mod privacy;

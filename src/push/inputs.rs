@@ -22,7 +22,6 @@ pub(super) struct Inputs<'a> {
     pub mesh: &'a Mesh,
     pub options: &'a PushOptions,
     pub deploy: DeployOptions,
-
     pub composer: Composer,
     pub sources: Arc<dyn Sources>,
     pub gate: Gate,

@@ -38,7 +38,6 @@ impl<'a> Planner<'a> {
             options: inputs.options,
             inputs,
             composer: &inputs.composer,
-
             state,
             progress,
             gate: &inputs.gate,

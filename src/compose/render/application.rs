@@ -17,7 +17,6 @@ use crate::compose::application::{
 };
 use crate::compose::files::Files;
 use crate::compose::serving::Serving;
-
 use crate::compose::web::WebService;
 use crate::compose::{ComposeError, World};
 use crate::kinds::Binding;

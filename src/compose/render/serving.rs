@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use super::Composer;
 use crate::compose::files::Files;
-
 use crate::compose::rules::predecessors::replaces_balancer;
 use crate::compose::rules::serving::marker;
 use crate::compose::serving::Serving;

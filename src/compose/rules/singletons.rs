@@ -81,7 +81,6 @@ impl Singleton<'_> {
 pub(in crate::compose) fn elsewhere(
     world: &World<'_>,
     service: &Service,
-
     node: &NodeName,
 ) -> BTreeSet<ProcessName> {
     let others = singletons(world, service).filter(|singleton| singleton.machine() != Some(node));

@@ -9,7 +9,6 @@ use super::variables;
 use crate::compose::ComposeError;
 use crate::compose::files::locate;
 use crate::compose::sources::{SourceError, SourceFile, Sources};
-
 use crate::mesh::application::Application;
 use crate::mesh::{
     FileContent, FileDeclaration, FileMode, FilePath, Limits, Mesh, Owner, Service, Variables,
@@ -158,7 +157,6 @@ fn entry(
 /// The checkout, with a version's templates in place of the declared ones.
 struct VersionSources {
     version: Arc<Version>,
-
     checkout: Arc<dyn Sources>,
 }
 

@@ -31,7 +31,6 @@ pub(crate) struct PathContext<'a> {
 pub(crate) struct Machines {
     /// The valid machines.
     pub nodes: BTreeMap<NodeName, Node>,
-
     /// The span of each machine's name, including invalid machines.
     pub declared: BTreeMap<NodeName, Span>,
     /// The span of each declared `address`.
@@ -57,7 +56,6 @@ impl Machines {
         // Collected in name order, so that the maps can be built in bulk.
         let (mut declared, mut nodes) = (Vec::new(), Vec::new());
         let (mut addresses, mut written_pins) = (Vec::new(), Vec::new());
-
         let mut has_firewall = false;
         let mut held_by_default = BTreeSet::new();
         let mut without_courier = BTreeSet::new();
@@ -74,7 +72,6 @@ impl Machines {
             }
             let raw = raw.with_defaults(&defaults);
             has_firewall |= !matches!(raw.firewall, None | Some(OrTable::Short(false)));
-
             if raw.courier.is_none() {
                 without_courier.insert(name.clone());
             }
@@ -98,7 +95,6 @@ impl Machines {
         });
         Self {
             nodes: nodes.into_iter().collect(),
-
             declared: declared.into_iter().collect(),
             addresses: addresses.into_iter().collect(),
             pins: written_pins,

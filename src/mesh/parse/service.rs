@@ -32,7 +32,6 @@ pub(crate) struct Draft<'a> {
     pub service: Service,
     /// `None` without `rollout` and `migrate`.
     pub policy: Option<DeployPolicy>,
-
     /// Expanded once all services are read.
     pub web: Option<At<raw::web::Web>>,
     /// The value of `metrics` if that is a path, which the expansion of `web` completes.
@@ -66,7 +65,6 @@ impl<'a> Draft<'a> {
             policy: None,
             web: None,
             metrics_path: None,
-
             named: Vec::new(),
             provides: None,
             kind_sources: Vec::new(),

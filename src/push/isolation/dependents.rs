@@ -39,7 +39,6 @@ impl<'a> Neighbours<'a> {
         let failed_changes = world.deployments.health.failed_changes.get(node);
         Self {
             world,
-
             node,
             changes: comparison.changes(kept),
             failed_changes: failed_changes.cloned().unwrap_or_default(),

@@ -19,7 +19,6 @@ use crate::types::{Command, Digest, Finding, FindingKind};
 /// A provider before and after a send.
 pub(super) struct ProviderUpdate<'a> {
     pub service: &'a Service,
-
     old: &'a ServiceManifest,
     new: &'a ServiceManifest,
 }

@@ -42,7 +42,6 @@ pub(in crate::compose) struct Container<'a> {
     pub mesh: &'a MeshName,
     pub node: &'a Node,
     pub service: &'a Service,
-
     pub image: &'a Image,
     pub id: String,
     /// Whether the image is known to have a `USER` other than root.

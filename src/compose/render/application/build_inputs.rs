@@ -60,7 +60,6 @@ impl Renderer<'_> {
     pub(super) fn dependencies(
         &self,
         declared: &Dependencies,
-
         files: &mut Files<'_>,
     ) -> Result<(), ComposeError> {
         let service = self.service;

@@ -10,7 +10,6 @@ impl Renderer<'_> {
     /// Adds the marker, the mounts and the scripts of a service with `image`. Precedes the unit files, which are no mounts.
     pub(super) fn container<'a>(
         &'a self,
-
         long_variables: &[String],
         files: &mut Files<'_>,
     ) -> Result<Option<Container<'a>>, ComposeError> {

@@ -13,7 +13,6 @@ impl Renderer<'_> {
     /// Adds `NAME.env`. Returns the variables that `NAME.docker.env` cannot hold.
     pub(super) fn environment_file(
         &self,
-
         files: &mut Files<'_>,
     ) -> Result<Vec<String>, ComposeError> {
         let (service, mesh) = (self.service, self.world.mesh);

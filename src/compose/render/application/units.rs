@@ -17,7 +17,6 @@ impl Renderer<'_> {
     /// Adds the unit files. They belong to the login, never to the service's user.
     pub(super) fn units<'a>(
         &'a self,
-
         context: &'a Context<'a>,
         container: Option<&'a Container<'a>>,
         files: &mut Files<'_>,
