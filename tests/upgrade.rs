@@ -6,6 +6,7 @@ mod deployments;
 mod digests;
 mod handovers;
 mod health;
+mod inputs;
 mod jobs;
 mod keys;
 mod mysql_admin;

@@ -160,15 +160,9 @@ impl<'a> Files<'a> {
     /// Takes the entries as a service that neither consumes nor provides.
     pub fn take_generated(&mut self, limits: Limits) -> ServiceManifest {
         ServiceManifest {
-            bindings: BTreeMap::new(),
-            unwaited: Default::default(),
-            provides: None,
-            endpoint: None,
-            grants: None,
             files: self.take().into(),
             limits: seconds(limits),
-            again: 0,
-            reloads: 0,
+            ..ServiceManifest::default()
         }
     }
 

@@ -10,6 +10,7 @@
 //! installs/<service>/<path>                       files installed at an absolute path
 //! commands/<service>/<step>                       step scripts
 //! commands/<service>/{setup,build,user,exec,stop}  only with the keys that need them
+//! commands/<service>/inputs                       the values in a generated `apply` that restart the service
 //! commands/<service>/version                      the version's id, with `rollout` or `migrate`
 //! commands/<service>/serving.<other>.<machine>    each entry of a `serving` list that its templates read
 //! commands/<provider>/empty                       the empty grant list, loaded on removal
@@ -48,6 +49,7 @@ use crate::state::Release;
 use crate::state::bundle::{Bundle, Content};
 use crate::state::manifest::{FORMAT, Manifest, ServiceManifest};
 use crate::state::masks::{self, Masks};
+use crate::state::step_inputs::inherited_digest;
 use crate::types::{AbsolutePath, Digest, NodeName, ServiceName};
 
 /// The size of the largest file whose content the store keeps.
@@ -274,6 +276,10 @@ impl Composer {
             if let Some(provider) = provider.filter(|service| service.grants.is_some()) {
                 provider.reloads = *times;
             }
+        }
+        for (name, service) in &mut services {
+            let held = world.machine(node).holds(name);
+            service.applied_as = held.and_then(|held| inherited_digest(name, held, service));
         }
         let manifest = Manifest {
             format: FORMAT,

@@ -1,17 +1,12 @@
-//! Turns the sentences of released scripts into fields.
-//!
-//! These scripts cannot print the fields themselves: a change would restart their services, and machines keep the
-//! scripts and logs of earlier releases. A new script prints a keyword instead.
+//! Parses the sentences of output that a machine may have from an earlier release: that of load scripts, checks and
+//! balancers, and its log. New output has a keyword instead.
 
 use jiff::civil::DateTime;
 
 use crate::kinds::LoadReport;
-use crate::types::{Finding, FindingKind, Severity};
 
 /// From `accounts.sql` and `plan.awk`.
 const EXISTING_ADVICE: &str = "; set `existing = true` to use it";
-/// From `container_keep.sh`.
-const UNSAVED_CONTAINER_FILES: &str = ", which `persist` lacks; ";
 
 /// Parses a line of a load script, without the advice to adopt a database. The script does not know that database's
 /// owner, and the inspection that follows does.
@@ -19,15 +14,6 @@ pub(crate) fn load_report(line: &str) -> LoadReport<'_> {
     match LoadReport::parse(line) {
         note @ LoadReport::Note(_) => note,
         _ => LoadReport::parse(line.trim_end_matches(EXISTING_ADVICE)),
-    }
-}
-
-/// Classifies the text of a `grid-note:` line.
-pub(crate) fn finding(default_kind: FindingKind, note: &str) -> Finding {
-    if note.contains(UNSAVED_CONTAINER_FILES) {
-        FindingKind::Data.warning(note)
-    } else {
-        default_kind.parse_note(Severity::Note, note)
     }
 }
 
@@ -43,76 +29,6 @@ pub(super) fn process_of(unit: &str) -> Option<&str> {
     rest.split('.')
         .nth(2)
         .filter(|_| ["grid", "grid-overlap"].contains(&origin))
-}
-
-/// The last line of a generated `apply`, `check` or `overlap` that has found a fault.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Verdict<'a> {
-    /// This unit, named without `.service`, is not running properly.
-    Unit(&'a str),
-    /// Nothing listens on this port of the machine.
-    ClosedPort(u16),
-    /// The container listens on the ports `others` instead.
-    WrongContainerPort { port: u16, others: &'a str },
-    /// Any other failure of a request or a container's check.
-    Unready,
-}
-
-impl<'a> Verdict<'a> {
-    pub fn parse(line: &'a str) -> Option<Self> {
-        const OF_UNIT: [&str; 7] = [
-            "is not running",
-            "exited right after starting",
-            "failed twice in ten minutes",
-            "restarted less than 10 seconds ago",
-            "failed to ",
-            "stopped after a ",
-            "kept its old workers ",
-        ];
-        const OF_URL: [&str; 3] = [
-            "answered with status ",
-            "gave no HTTP response: ",
-            "still redirects after ",
-        ];
-        const OTHERS: [&str; 4] = [
-            "no HTTP response from ",
-            "the response from ",
-            "the container listens on port ",
-            "the image's HEALTHCHECK fails in ",
-        ];
-        if let Some(rest) = line.strip_prefix("nothing listens on port ") {
-            let port = rest.split([' ', ';']).next()?.parse().ok()?;
-            return Some(match rest.split_once(" in the container") {
-                None => Self::ClosedPort(port),
-                Some((_, rest)) => {
-                    (rest.strip_prefix(", but on ")).map_or(Self::Unready, |others| {
-                        Self::WrongContainerPort { port, others }
-                    })
-                }
-            });
-        }
-        if let Some(port) = refused_port(line) {
-            return Some(Self::ClosedPort(port));
-        }
-        let (subject, rest) = line.split_once(' ')?;
-        let is_unit = subject.contains('.') && !subject.contains(':');
-        if is_unit && OF_UNIT.iter().any(|text| rest.starts_with(text)) {
-            return Some(Self::Unit(subject.trim_end_matches(".service")));
-        }
-        let is_of_url =
-            subject.starts_with("http") && OF_URL.iter().any(|text| rest.contains(text));
-        (is_of_url || OTHERS.iter().any(|text| line.starts_with(text))).then_some(Self::Unready)
-    }
-}
-
-/// The port of an HTTP check whose connection bash, wget or curl found refused.
-fn refused_port(line: &str) -> Option<u16> {
-    let (url, cause) = line
-        .strip_prefix("no HTTP response from ")?
-        .split_once(": ")?;
-    let is_refused = cause.contains("refused") || cause.contains("Failed to connect");
-    let authority = url.split('/').nth(2).filter(|_| is_refused)?;
-    authority.rsplit_once(':')?.1.parse().ok()
 }
 
 /// The time, in UTC, in a route's report of its certificate.
@@ -181,19 +97,6 @@ mod tests {
             load_report(&format!("grid-failed: app shop exists{EXISTING_ADVICE}")),
             LoadReport::Failed(FailedAccounts::Named("app"), "shop exists")
         );
-    }
-
-    #[test]
-    fn the_note_on_unsaved_container_files_is_a_data_warning() {
-        let script = include_str!("../shell_library/container_keep.sh").replace('\\', "");
-        let note = script.lines().find(|line| line.contains("also wrote"));
-        let found = finding(FindingKind::Process, note.unwrap());
-        assert_eq!(
-            (found.kind, found.severity),
-            (FindingKind::Data, Severity::Warning)
-        );
-        let other = finding(FindingKind::Process, "3 jobs wait");
-        assert_eq!(other, FindingKind::Process.note("3 jobs wait"));
     }
 
     #[test]

@@ -46,6 +46,7 @@ const RECEIVER: &[&str] = &[
     shell_library::SQLITE,
     shell_library::STOPS,
     shell_library::SYSTEM,
+    shell_library::UNIT_FILES,
     shell_library::UNSAVED_FILES,
     shell_library::VOLUME_RECORD,
     include_str!("receive/messages.sh"),

@@ -16,15 +16,16 @@ use crate::compose::{Composer, World};
 use crate::delivery::applied_services;
 use crate::mesh::Service;
 use crate::state::deployment::RestartHalt;
-use crate::state::manifest::{Manifest, ServiceManifest};
+use crate::state::manifest::{FileEntry, Manifest, ServiceManifest};
+use crate::state::steps::{Effect, GENERATED_SCRIPTS, INPUTS_FILE};
 use crate::types::{Digest, NodeName, ServiceName};
 
 /// The restarts of one service that can wait.
 #[derive(Debug)]
 pub(super) struct PendingRestarts {
     pub nodes: BTreeSet<NodeName>,
-    /// Whether the restart that failed, or whose soak did, may still be pending with the same files.
-    pub is_halted: bool,
+    /// The digest of the inputs, if the restart that failed, or whose soak did, may still be pending with the same ones.
+    pub halted_inputs: Option<Digest>,
 }
 
 #[derive(Debug)]
@@ -39,8 +40,8 @@ pub(super) struct RestartSurvey {
 #[derive(Default)]
 struct MachineRestarts {
     pending: BTreeSet<ServiceName>,
-    /// The services whose restart has failed here, and whose files have changed since.
-    corrected: BTreeSet<ServiceName>,
+    /// The services whose restart has failed here, each with the digest of its inputs unless they have changed since.
+    failed: BTreeMap<ServiceName, Option<Digest>>,
     summary: Option<NodeSummary>,
 }
 
@@ -70,14 +71,20 @@ pub(super) fn survey_restarts(
                 .is_some_and(|machine| machine.pending.contains(name))
         };
         let nodes: BTreeSet<_> = service.nodes.iter().filter(is_pending).cloned().collect();
-        let is_halted = halt_of(world, name).is_some_and(|failed| {
-            let node = &failed.halt.node;
-            let is_corrected = machines
-                .get(node)
-                .is_some_and(|machine| machine.corrected.contains(name));
-            !nodes.is_empty() && service.nodes.contains(node) && !is_corrected
+        let failed = halt_of(world, name)
+            .filter(|failed| !nodes.is_empty() && service.nodes.contains(&failed.halt.node));
+        let halted_inputs = failed.and_then(|failed| {
+            let machine = machines.get(&failed.halt.node);
+            let compared = machine.and_then(|machine| machine.failed.get(name));
+            compared.copied().unwrap_or(Some(failed.inputs))
         });
-        (name.clone(), PendingRestarts { nodes, is_halted })
+        (
+            name.clone(),
+            PendingRestarts {
+                nodes,
+                halted_inputs,
+            },
+        )
     };
     RestartSurvey {
         services: services.into_iter().map(pending).collect(),
@@ -108,9 +115,16 @@ fn restarts_on(composer: &Composer, world: &World<'_>, node: &NodeName) -> Optio
         } else if outline.waits.contains_key(name) {
             continue; // its files are unknown
         }
-        let failed = halt_of(world, name).filter(|failed| failed.halt.node == *node);
-        if failed.is_some_and(|failed| failed.inputs != inputs(name, service)) {
-            found.corrected.insert(name.clone());
+        if let Some(failed) = halt_of(world, name).filter(|failed| failed.halt.node == *node) {
+            let now = inputs(name, service);
+            let former = world
+                .machine(node)
+                .holds(name)
+                .map(|held| former_inputs(name, service, held));
+            let is_unchanged = failed.inputs == now || Some(failed.inputs) == former;
+            found
+                .failed
+                .insert(name.clone(), is_unchanged.then_some(now));
         }
     }
     if found.pending.is_empty() {
@@ -146,10 +160,50 @@ pub(super) fn restarted_services(old: &Manifest, new: &Manifest) -> BTreeSet<Ser
         .collect()
 }
 
-/// The digest of a service's files and commands, without its grant list.
+/// Whether a change to `file` can correct a failed restart. An upgrade of grid changes only other files.
+fn is_input(name: &ServiceName, service: &ServiceManifest, file: &FileEntry) -> bool {
+    let command = file
+        .path
+        .as_str()
+        .strip_prefix(&format!("commands/{name}/"));
+    let has_scripts =
+        || service.former_inputs.is_some() || service.command(name, INPUTS_FILE).is_some();
+    command.is_none_or(|command| {
+        let is_script = GENERATED_SCRIPTS.contains(&command)
+            || ["test", "secure", "check", "stop", "remove"].contains(&command);
+        Effect::of(command) != Effect::None && !(is_script && has_scripts())
+    })
+}
+
+/// The digest of the files that can correct a failed restart, without the grant list.
 pub(super) fn inputs(name: &ServiceName, service: &ServiceManifest) -> Digest {
-    let parts = Parts::of(name, service, false);
+    let mut parts = Parts::of(name, service, false);
+    parts
+        .commands
+        .retain(|_, file| is_input(name, service, file));
+    digest_of(&parts, service.again)
+}
+
+/// The digest that grid 0.1 stored for a failure of `service`. It includes the scripts, which `held` still has.
+fn former_inputs(name: &ServiceName, service: &ServiceManifest, held: &ServiceManifest) -> Digest {
+    let (mut parts, mut scripts) = (
+        Parts::of(name, service, false),
+        Parts::of(name, held, false).commands,
+    );
+    scripts.retain(|_, file| !is_input(name, held, file));
+    let added = service.command(name, INPUTS_FILE);
+    parts
+        .commands
+        .retain(|_, file| is_input(name, service, file) && Some(*file) != added);
+    parts.commands.append(&mut scripts);
+    digest_of(&parts, service.again)
+}
+
+fn digest_of(parts: &Parts<'_>, again: u32) -> Digest {
     let files: Vec<_> = parts.own.values().chain(parts.commands.values()).collect();
     // Cannot fail: there are no maps.
-    Digest::of(&serde_json::to_vec(&(files, service.again)).unwrap_or_default())
+    Digest::of(&serde_json::to_vec(&(files, again)).unwrap_or_default())
 }
+
+#[cfg(test)]
+mod tests;

@@ -1,5 +1,7 @@
 //! Computes the schedule, which gathers the limits that all concerns put on composition.
 
+use std::collections::BTreeMap;
+
 use super::accounts::provider_files::awaited_files;
 use super::planner::Planner;
 use super::restarts::survey_restarts;
@@ -7,14 +9,15 @@ use super::run::Run;
 use super::survey::Survey;
 use crate::compose::schedule::Schedule;
 use crate::data::tracking;
+use crate::state::deployment::RestartHalt;
 use crate::state::sent::Machine;
 use crate::store::StoreError;
-use crate::types::ServiceName;
+use crate::types::{Digest, ServiceName};
 
 pub(super) struct ScheduleUpdate {
     pub schedule: Schedule,
-    /// The services whose restart halt ends because its input has changed.
-    lifted: Vec<ServiceName>,
+    /// The halted restarts whose inputs have changed, which ends the halt, or have another digest after an upgrade.
+    halts: BTreeMap<ServiceName, Option<Digest>>,
     /// The machines that were composed on the way, and that the survey need not compose again.
     summaries: Survey,
 }
@@ -38,10 +41,13 @@ impl Run<'_> {
             self.rollouts().release_held_services();
         }
         let mut update = self.planner().schedule();
-        for name in update.lifted {
+        for (name, inputs) in update.halts {
             update.summaries.clear();
-            self.state
-                .edit_deployment(&name, |deployment| deployment.restart_halt = None);
+            self.state.edit_deployment(&name, |deployment| {
+                let kept = deployment.restart_halt.take().zip(inputs);
+                deployment.restart_halt =
+                    kept.map(|(failed, inputs)| RestartHalt { inputs, ..failed });
+            });
         }
         self.state.set_schedule(update.schedule, update.summaries);
         self.state.commit(Vec::new())
@@ -75,7 +81,7 @@ impl Planner<'_> {
         if !has_deployments {
             return ScheduleUpdate {
                 schedule,
-                lifted: Vec::new(),
+                halts: BTreeMap::new(),
                 summaries: Survey::new(),
             };
         }
@@ -86,13 +92,13 @@ impl Planner<'_> {
         }
         let world = self.state.world(self.mesh).with_schedule(&schedule);
         let found = survey_restarts(self.composer, &world, self.options.today);
-        let (restarts, lifted) = self.restart_waves(&world, &schedule, found.services);
+        let (restarts, halts) = self.restart_waves(&world, &schedule, found.services);
         ScheduleUpdate {
             schedule: Schedule {
                 restarts,
                 ..schedule
             },
-            lifted,
+            halts,
             summaries: found.summaries,
         }
     }

@@ -174,7 +174,7 @@ set_aside_other_files() {
 		outcome="failed to save those files"
 	fi
 	names=$(printf '%s\n' "$others" | name_directories)
-	echo "grid-note: $container also wrote to $names, which \`persist\` lacks; $outcome"
+	echo "grid-note: warning(data): $container also wrote to $names, which \`persist\` lacks; $outcome"
 }
 
 # Stops container $1 and copies its files. Every failure before the stop leaves the container running.

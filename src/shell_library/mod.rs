@@ -7,24 +7,26 @@
 #[path = "../../tests/shell/mod.rs"]
 mod tests;
 
-// These enter releases. Any edit other than to comment lines and indentation changes digests, and can restart services.
+// These enter units, launchers, builds or `setup`. Any edit other than to comment lines and indentation restarts services.
 pub(crate) const BECOME: &str = include_str!("become.sh");
 pub(crate) const CONTAINER_IMAGE: &str = include_str!("container_image.sh");
-pub(crate) const CONTAINER_KEEP: &str = include_str!("container_keep.sh");
 pub(crate) const CONTAINER_USER: &str = include_str!("container_user.sh");
-pub(crate) const CONTAINER_VOLUMES: &str = include_str!("container_volumes.sh");
 pub(crate) const PACKAGES: &str = concat!(
     include_str!("packages.sh"),
     include_str!("package_records.sh")
 );
-pub(crate) const PAGE: &str = include_str!("page.sh");
-pub(crate) const PORTS: &str = include_str!("ports.sh");
 pub(crate) const PRELUDE: &str = include_str!("prelude.sh");
 pub(crate) const TEXT_FILES: &str = include_str!("text_files.sh");
 
 // These enter only scripts whose change restarts nothing.
+pub(crate) const CONTAINER_KEEP: &str = include_str!("container_keep.sh");
+pub(crate) const CONTAINER_VOLUMES: &str = include_str!("container_volumes.sh");
+pub(crate) const PAGE: &str = include_str!("page.sh");
+pub(crate) const PORTS: &str = include_str!("ports.sh");
 pub(crate) const STOPS: &str = include_str!("stops.sh");
 pub(crate) const STREAMS: &str = include_str!("streams.sh");
+pub(crate) const UNIT_FILES: &str = include_str!("unit_files.sh");
+pub(crate) const VERDICTS: &str = include_str!("verdicts.sh");
 
 // The controller sends these with each use.
 pub(crate) const ADDRESSES: &str = include_str!("addresses.sh");

@@ -2,12 +2,11 @@
 # Finds the listeners on a TCP port.
 #
 # Needs: PRELUDE
-# Provides: listening_sockets, require_listener, require_port
+# Provides: listening_sockets, require_port
 listening_sockets() {
 	awk -v port="$1" '$4 == "0A" && substr($2, length($2) - 4) == sprintf(":%04X", port) { print $10 }' \
 		/proc/net/tcp /proc/net/tcp6 2>/dev/null
 }
-require_listener() { [ "$(listening_sockets "$1")" ] || fail "nothing listens on port $1; the web process must use \$PORT"; }
 # Fails if port $1 belongs to a process whose control group does not match the pattern $2. $3 is a hint.
 require_port() {
 	for inode in $(listening_sockets "$1"); do

@@ -45,7 +45,7 @@ pub struct SiteManifest {
 }
 
 /// One service of a bundle.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 pub struct ServiceManifest {
     /// The service's accounts, by provider.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
@@ -73,6 +73,12 @@ pub struct ServiceManifest {
     /// A counter that is incremented to reload an unchanged grant list.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub reloads: u32,
+    /// The digest under which the machine has applied these inputs, if an earlier release of grid computed another one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub applied_as: Option<Digest>,
+    /// For a service that grid 0.1 composed: the digest that its file `inputs` would have. The store derives it.
+    #[serde(skip)]
+    pub former_inputs: Option<Digest>,
 }
 
 #[allow(
@@ -113,7 +119,9 @@ pub struct Grant {
 pub type Grants = BTreeSet<Grant>;
 
 /// The timeouts of a service's steps, in seconds.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
+#[derive(
+    Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema,
+)]
 pub struct StepSeconds {
     /// The timeout of `test`.
     pub test: u64,

@@ -8,6 +8,7 @@ pub(crate) mod deployment;
 pub(crate) mod drains;
 mod earlier_addresses;
 mod file_list;
+pub(crate) mod former_inputs;
 pub(crate) mod handovers;
 pub(crate) mod health;
 pub(crate) mod images;
@@ -19,6 +20,7 @@ pub(crate) mod persist;
 mod processes;
 pub(crate) mod release;
 pub(crate) mod sent;
+pub(crate) mod step_inputs;
 pub(crate) mod steps;
 pub(crate) mod version;
 

@@ -1,7 +1,7 @@
 //! The deploy steps. A service's step is the script `commands/SERVICE/NAME` of its release.
 
-use super::persist;
 use super::version::Version;
+use super::{images, persist};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Phase {
@@ -119,6 +119,18 @@ pub(crate) const STOPPED_MARKER: &str = "stopped.";
 pub(crate) const CALLEE_MARKER: &str = "port.tcp.";
 /// The script that asks a MySQL server for its addresses as its `admin`, whose change must restart nothing.
 pub(crate) const BIND_ADDRESS_FILE: &str = "bind-address";
+/// The values that `apply` interpolates and that no other file has. It stands for [`GENERATED_SCRIPTS`] in restarts.
+pub(crate) const INPUTS_FILE: &str = "inputs";
+/// The script through which `grid exec --service` runs its arguments.
+pub(crate) const EXEC_FILE: &str = "exec";
+/// Beside [`INPUTS_FILE`], a change of these only runs the check.
+pub(crate) const GENERATED_SCRIPTS: [&str; 3] = ["apply", EXEC_FILE, images::CONTROL_FILE];
+/// The line `PREFIX DAEMONS SOCKETS TIMERS`, with which the receiver loads the units of several services at once.
+pub(crate) const PROCESSES_FILE: &str = "processes";
+/// The line `DRAIN_SECONDS UNIT` of the step `overlap`.
+pub(crate) const OVERLAP_SETTINGS_FILE: &str = "overlap.settings";
+/// The script that tries `image.options` on the engine.
+pub(crate) const TRIAL_FILE: &str = "trial";
 /// The file that lists `units`.
 pub(crate) const UNITS_FILE: &str = "units";
 /// The file that makes a send prepare the service without starting it.
@@ -145,7 +157,13 @@ impl Effect {
     pub fn of(name: &str) -> Self {
         match name {
             USER_FILE => Self::Rebuild,
-            READY_FILE | INDEPENDENT_FILE | STANDBY_FILE | RUNTIME_INSTALLER_FILE => Self::None,
+            READY_FILE
+            | INDEPENDENT_FILE
+            | STANDBY_FILE
+            | RUNTIME_INSTALLER_FILE
+            | PROCESSES_FILE
+            | OVERLAP_SETTINGS_FILE
+            | TRIAL_FILE => Self::None,
             _ if name == BALANCER_FILE
                 || DEPENDENCY_FILES.contains(&name)
                 || name.starts_with(CALLEE_MARKER)

@@ -5,7 +5,6 @@ mod profile;
 mod transfer;
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
 use jiff::Timestamp;
 use zeroize::Zeroizing;
@@ -337,18 +336,7 @@ impl Store for MeshStore {
         if digests.is_empty() {
             return Ok(Contents::new());
         }
-        self.read(|vault| {
-            let names: Vec<String> = digests.iter().map(record::name::content).collect();
-            let mut found = Contents::new();
-            for ((digest, name), row) in
-                digests.iter().zip(&names).zip(vault.rows.get_many(&names)?)
-            {
-                if let Some(row) = row {
-                    found.insert(*digest, Arc::new(vault.decrypt_row(name, &row)?));
-                }
-            }
-            Ok(found)
-        })
+        self.read(|vault| vault.contents(digests))
     }
 
     fn journal(&mut self, last: usize) -> Result<Vec<JournalRecord>, StoreError> {

@@ -4,7 +4,7 @@ mod content_index;
 mod parallel_scan;
 mod plan;
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -24,11 +24,13 @@ use super::record::{
     self, AuthoritiesRecord, HeadRecord, IdentityRecord, MachineRecord, Meta, ProvisionRecord,
     StoredRecipient, name,
 };
-use super::{BrokenLink, Change, Identity, IdentityError, JournalRecord, State, StoreError};
+use super::{
+    BrokenLink, Change, Contents, Identity, IdentityError, JournalRecord, State, StoreError,
+};
 use crate::mesh::Recipient;
 use crate::provision::ProvisionId;
-use crate::state::Release;
 use crate::state::manifest::Manifest;
+use crate::state::{Release, former_inputs};
 use crate::types::{Digest, NodeName, ServiceName};
 
 /// The number of journal rows held in memory at once.
@@ -166,18 +168,7 @@ impl<'a> Vault<'a> {
         }
         self.load_identities(&mut state)?;
         self.load_deployments(&mut state)?;
-        let manifests = self.all(
-            name::MANIFESTS,
-            manifest_id,
-            |(_, digest), mut manifest: Manifest| {
-                for service in manifest.services.values_mut() {
-                    service.files.pack();
-                }
-                // Encryption authenticates the row name, so its digest need not be recomputed.
-                Ok(Arc::new(Release::named(manifest, *digest)))
-            },
-        )?;
-        let manifests: HashMap<_, _> = manifests.into_iter().collect();
+        let manifests = self.load_manifests()?;
         let machines = self.all(
             name::MACHINES,
             parse,
@@ -231,6 +222,51 @@ impl<'a> Vault<'a> {
         let services = self.all(name::DEPLOYMENTS, parse, deployment)?;
         state.deployments.services.extend(services);
         Ok(())
+    }
+
+    fn load_manifests(&self) -> Result<HashMap<(String, Digest), Arc<Release>>, StoreError> {
+        let rows = self.all(name::MANIFESTS, manifest_id, |_, mut manifest: Manifest| {
+            let mut former = Vec::new();
+            for (name, service) in &mut manifest.services {
+                former.extend(
+                    former_inputs::source(name, service).map(|apply| (name.clone(), apply)),
+                );
+                service.files.pack();
+            }
+            Ok((manifest, former))
+        })?;
+        let former = rows.iter().flat_map(|(_, (_, former))| former);
+        let scripts = self.contents(&former.filter_map(|(_, apply)| *apply).collect())?;
+        let text = |apply: Option<Digest>| match apply {
+            Some(digest) => str::from_utf8(scripts.get(&digest)?).ok(),
+            None => Some(""),
+        };
+        let mut manifests = HashMap::new();
+        for ((node, digest), (mut manifest, former)) in rows {
+            for (name, apply) in former {
+                if let Some((service, apply)) = manifest.services.get_mut(&name).zip(text(apply)) {
+                    service.former_inputs = former_inputs::digest(apply, service.provides.as_ref());
+                }
+            }
+            // Encryption authenticates the row name, so its digest need not be recomputed.
+            manifests.insert((node, digest), Arc::new(Release::named(manifest, digest)));
+        }
+        Ok(manifests)
+    }
+
+    /// The stored ones among these contents.
+    pub fn contents(&self, digests: &BTreeSet<Digest>) -> Result<Contents, StoreError> {
+        let mut found = Contents::new();
+        if digests.is_empty() {
+            return Ok(found);
+        }
+        let names: Vec<String> = digests.iter().map(name::content).collect();
+        for ((digest, name), row) in digests.iter().zip(&names).zip(self.rows.get_many(&names)?) {
+            if let Some(row) = row {
+                found.insert(*digest, Arc::new(self.decrypt_row(name, &row)?));
+            }
+        }
+        Ok(found)
     }
 
     fn load_identities(&self, state: &mut State) -> Result<(), StoreError> {

@@ -5,7 +5,7 @@ use std::fs;
 
 use super::Fixture;
 
-fn unpack() -> Fixture {
+pub(super) fn unpack() -> Fixture {
     Fixture::unpack_at("6750782d-callees", "/tmp/grid-upgrade-callees")
 }
 
@@ -19,11 +19,13 @@ fn the_markers_and_accounts_stay_as_they_are() {
             fixture.json_file(&format!("expected/{command}.json"))
         );
     }
-    // grid's functions in `setup` have changed since.
+    // grid's scripts, and its functions in `setup`, have changed since.
     let plan = fixture.grid(&["plan"]).stdout();
     let mut steps = plan.lines().filter_map(|line| line.strip_prefix("    "));
-    assert!(steps.all(|step| step.starts_with("setup ")), "{plan}");
-    assert!(plan.contains("1 machine to send, 0 failed, 1 already current"));
+    let is_harmless =
+        |step: &str| step.starts_with("setup ") || step == "no file changes or restarts";
+    assert!(steps.all(is_harmless), "{plan}");
+    assert!(plan.contains("2 machines to send, 0 failed"), "{plan}");
     fixture
         .grid(&["status"])
         .prints("app.report is stopped on edge")

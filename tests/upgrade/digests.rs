@@ -62,14 +62,14 @@ fn build_inputs_and_the_marker_of_a_check() {
     assert!(fixture.bench.path(&path("web.check.1e2656d81650")).exists());
 }
 
-/// The lists of files are left out, because they have the digests of generated scripts.
+/// The lists of files and `applied_as` are left out, because they have the digests of generated scripts.
 #[test]
 fn providers_and_their_consumers_in_a_manifest() {
     require!("faketime");
     let fixture = import();
     compose(&fixture);
     let manifest = fixture.bench.read("out/manifest.json");
-    let files = regex::Regex::new(r#""files":\[[^\]]*\]"#).unwrap();
+    let files = regex::Regex::new(r#""files":\[[^\]]*\]|,"applied_as":"\w+""#).unwrap();
     let settings = files.replace_all(&manifest, "");
     assert_eq!(
         Digest::of(settings.as_bytes()).to_string(),

@@ -52,15 +52,11 @@ fn the_providers_and_the_firewall_rules_are_unchanged() {
     let diff = || fixture.grid(&["diff", "box"]).all();
     let changes = diff();
     assert!(!changes.contains("grid-firewall/rules"), "{changes}");
-    // Their `load` and `verify` have changed, which reloads the grant lists without a restart.
-    for path in [
-        "services/db/",
-        "commands/db/apply",
-        "services/cache/",
-        "commands/cache/apply",
-    ] {
+    for path in ["services/db/", "services/cache/"] {
         assert!(!changes.contains(path), "{changes}");
     }
+    let plan = fixture.run(&["plan"]).prints("setup cache").stdout();
+    assert!(!plan.contains("    restart "), "{plan}");
 
     // The diff does name such files, and compares them with the stored ones.
     fixture.bench.edit("192.0.2.0/24", "198.51.100.0/24");

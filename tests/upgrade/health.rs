@@ -58,15 +58,21 @@ fn the_store_keeps_its_optional_fields() {
 }
 
 #[test]
-fn the_providers_keep_their_apply_and_setup() {
+fn the_providers_are_neither_restarted_nor_set_up_again() {
     require!("faketime");
     let fixture = unpack();
-    let diff = || fixture.grid(&["diff", "data"]).all();
-    let changes = diff();
+    let plan = || fixture.run(&["plan"]).prints("setup cache").stdout();
+    let changes = fixture.grid(&["diff", "data"]).all();
     for provider in ["db", "cache"] {
-        for path in ["services/@/", "commands/@/apply"] {
-            assert!(!changes.contains(&path.replace('@', provider)), "{changes}");
-        }
+        assert!(
+            !changes.contains(&format!("services/{provider}/")),
+            "{changes}"
+        );
+        assert!(
+            !plan().contains(&format!("restart {provider}")),
+            "{}",
+            plan()
+        );
         // The machine does not run `setup` again if only grid's functions, before this call, have changed.
         let setup = changes
             .split("diff data ")
@@ -80,5 +86,5 @@ fn the_providers_keep_their_apply_and_setup() {
     fixture
         .bench
         .edit("kind = \"redis\"", "kind = \"redis\", tls = true");
-    assert!(diff().contains("commands/cache/apply"), "{}", diff());
+    assert!(plan().contains("restart cache (new apply)"), "{}", plan());
 }

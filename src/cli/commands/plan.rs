@@ -21,6 +21,7 @@ use crate::ops::{site_service, sites};
 use crate::provision::ProvisionId;
 use crate::push::plan::{Deferral, FileChange, Plan, PlannedSend, PlannedStep};
 use crate::push::{Difference, Event};
+use crate::types::ServiceName;
 
 /// The number of files listed per send without `--verbose`.
 const MAX_FILES: usize = 12;
@@ -222,6 +223,14 @@ fn reason(deferral: &Deferral) -> String {
     }
 }
 
+fn restart_reason(send: &PlannedSend, name: &ServiceName) -> String {
+    let reasons = send.restart_reasons.get(name).into_iter().flatten();
+    match reasons.copied().collect::<Vec<_>>().join(" and ").as_str() {
+        "" => "on request".to_owned(),
+        reasons => format!("new {reasons}"),
+    }
+}
+
 fn steps(send: &PlannedSend, mesh: &Mesh, max_files: usize) -> Vec<String> {
     let mut steps = Vec::new();
     for (path, change) in send.files.iter().take(max_files) {
@@ -281,6 +290,7 @@ fn steps(send: &PlannedSend, mesh: &Mesh, max_files: usize) -> Vec<String> {
             // The daemon's `apply` only starts it.
             "restart" if site_service::is_named(mesh, name.as_str()) => format!("apply {name}"),
             "restart" if is_network_service(name) => format!("apply {name}"),
+            "restart" => format!("restart {name} ({})", restart_reason(send, name)),
             _ => format!("{verb} {name}"),
         }));
     }

@@ -66,9 +66,10 @@ impl HttpRequest<'_> {
             .set("amount", amount)
             .set("accepted", &accepted)
             .set("contains", contains.unwrap_or_default())
-            .include(include_str!("http.sh"))
+            .include(crate::shell_library::VERDICTS)
+.include(include_str!("http.sh"))
             .line(format!(
-                "check_http{0}{rate_limit} || {{ {journal}show_body{0}; fail \"$problem\"; }}",
+                "check_http{0}{rate_limit} || {{ {journal}show_body{0}; reject \"$verdict\" \"$problem\"; }}",
                 options.collect::<String>()
             ));
     }

@@ -25,11 +25,13 @@ read_status() {
 }
 # $accepted is "2..", or statuses with "|" between them.
 is_accepted() { case "|$accepted|" in *"|$status|"* | "|${status%??}..|") ;; *) return 1 ;; esac }
-# Sets $problem and fails, unless the status is accepted and the body has $contains.
+# Sets $problem and $verdict and fails, unless the status is accepted and the body has $contains.
 check_http() {
 	response=$(fetch "$@" | tr -d '\000\r')
 	read_status
+	verdict=unready
 	if [ -z "$status" ]; then
+		case $response in *refused* | *"Failed to connect"*) verdict="closed-port $port" ;; esac
 		problem="no HTTP response from $url: $(printf '%s\n' "${response:-timeout or closed connection}" | head -n 1 | cut -c-200)"
 	elif ! is_accepted; then
 		problem="$url answered with status $status"

@@ -4,57 +4,29 @@ use std::collections::BTreeSet;
 
 use super::ShellScript;
 use crate::compose::World;
-use crate::compose::parts::{CLIENTS_FILE, FilesByPath, Parts};
+use crate::compose::parts::CLIENTS_FILE;
 use crate::kinds::{Endpoint, Owner, Provider};
 use crate::mesh::{Node, Provides, Service};
 use crate::shell_library;
-use crate::state::manifest::{FileEntry, Step};
-use crate::state::sent::Machine;
-use crate::state::steps::BIND_ADDRESS_FILE;
-use crate::types::{Digest, is_loopback};
+use crate::types::is_loopback;
 
-/// The command in `mysql.sh` that logs in without `admin`.
-const DEFAULT_QUERY: &str =
-    "\"$client\" --batch --skip-column-names --execute 'SELECT @@bind_address'";
-
-#[derive(Clone)]
 pub(in crate::compose) struct OpenServer<'a> {
     host: &'a str,
     provides: &'a Provides,
+    /// The port of the client. For Redis, this and `has_tls` are those of its admin.
+    port: String,
+    has_tls: bool,
     requires_tls: bool,
     mark: String,
     /// One line for each network, or for each machine with its address and name.
     clients: String,
     /// The script that asks a MySQL server for its addresses, if it has `admin`.
     pub admin_query: Option<String>,
-    /// The digest of the machine's `apply`, if nothing else makes it run.
-    held_apply: Option<Digest>,
-}
-
-/// The digest of the `apply` on `machine`, unless new files, a new `provides` or a repair would run that script.
-fn idle_apply(machine: &Machine, service: &Service, files: &[FileEntry]) -> Option<Digest> {
-    let (name, held) = (&service.name, machine.holds(&service.name)?);
-    let commands = format!("commands/{name}/");
-    let own = files
-        .iter()
-        .filter(|file| !file.path.as_str().starts_with(&commands));
-    let is_idle = own.map(|file| (&file.path, file)).collect::<FilesByPath>()
-        == Parts::of(name, held, false).own
-        && held.provides.as_ref() == service.provides.as_ref().map(|provides| &provides.provider)
-        && machine.again.get(name).is_none_or(|due| *due <= held.again);
-    let apply = held.command(name, Step::Apply.name()).filter(|_| is_idle);
-    apply.map(|file| file.sha256)
 }
 
 impl<'a> OpenServer<'a> {
     /// `None` if consumers connect over the loopback interface, on which a new server listens already.
-    /// `files` are the service's files in the new release.
-    pub fn new(
-        world: &World<'_>,
-        node: &'a Node,
-        service: &'a Service,
-        files: &[FileEntry],
-    ) -> Option<Self> {
+    pub fn new(world: &World<'_>, node: &'a Node, service: &'a Service) -> Option<Self> {
         let listener = service.setup.listener.as_ref()?;
         let provides = service.provides.as_ref()?;
         let host = provides.host.as_deref().unwrap_or(node.host());
@@ -76,13 +48,15 @@ impl<'a> OpenServer<'a> {
             port: provides.port,
         });
         let admin_query = provides.provider.bind_address_script(owner, &connection);
-        let held_apply = admin_query
-            .as_ref()
-            .and_then(|_| idle_apply(world.machine(&node.name), service, files));
+        let admin = provides
+            .provider
+            .redis_admin_with_tls(provides.port, provides.tls);
+        let (port, has_tls) = admin.unwrap_or((provides.port, false));
         (!is_loopback(host)).then(|| Self {
             admin_query,
-            held_apply,
             host,
+            port: port.to_string(),
+            has_tls,
             provides,
             requires_tls: enforces_tls(service) && !has_binding_without_tls(world, service),
             mark: owner.mark(),
@@ -96,56 +70,35 @@ impl<'a> OpenServer<'a> {
         lists_clients.then_some((CLIENTS_FILE, self.clients.as_str()))
     }
 
-    /// The machine's `apply`, if it dates from a release that ignored `admin`. `render` gives the script for a server.
-    pub(super) fn apply_without_admin(
-        &self,
-        render: impl FnOnce(&Self) -> Option<String>,
-    ) -> Option<String> {
-        let held = self.held_apply?;
-        let earlier = Self {
-            admin_query: None,
-            ..self.clone()
-        };
-        render(&earlier).filter(|script| Digest::of(script.as_bytes()) == held)
-    }
-
-    fn mysql_functions(&self) -> String {
-        let functions = include_str!("mysql.sh");
-        match self.admin_query {
-            Some(_) => {
-                let query = format!("sh \"${{0%/*}}/{BIND_ADDRESS_FILE}\" <grants.txt");
-                functions.replace(DEFAULT_QUERY, &query)
-            }
-            None => functions.to_owned(),
+    /// The variables of the server's script. A change to one runs `apply`.
+    pub(super) fn variables(&self) -> Vec<(&'static str, &str)> {
+        let flag = |is_set| if is_set { "1" } else { "" };
+        match self.provides.provider {
+            Provider::Postgresql(_) => vec![
+                ("host", self.host),
+                ("port", &self.port),
+                ("mark", &self.mark),
+                ("requires_tls", flag(self.requires_tls)),
+            ],
+            Provider::Redis(_) => vec![("port", &self.port), ("has_tls", flag(self.has_tls))],
+            _ => vec![("has_admin", flag(self.admin_query.is_some()))],
         }
-    }
-
-    /// A variable for the type of the rules would change the `apply` of every server.
-    fn postgresql_functions(&self) -> String {
-        let rule = if self.requires_tls {
-            "hostssl all all"
-        } else {
-            "host all all"
-        };
-        include_str!("postgresql.sh").replace("host all all", rule)
     }
 
     /// Calls a function that the script of every server defines.
     pub(super) fn call(&self, function: &str, script: &mut ShellScript) {
         script.line("require_root \"configure the database server\"");
+        for (name, value) in self.variables() {
+            script.set(name, value);
+        }
         match self.provides.provider {
             Provider::Rabbitmq(_) | Provider::Custom(_) => return,
             Provider::Postgresql(_) => script
-                .set("host", self.host)
-                .set("port", &self.provides.port.to_string())
-                .set("mark", &self.mark)
                 .set("clients", CLIENTS_FILE)
                 .include(shell_library::BECOME)
-                .include(&self.postgresql_functions()),
-            Provider::Mysql(_) => script.include(&self.mysql_functions()),
-            Provider::Redis(_) => {
-                include_for_redis(script, self.provides, include_str!("redis.sh"))
-            }
+                .include(include_str!("postgresql.sh")),
+            Provider::Mysql(_) => script.include(include_str!("mysql.sh")),
+            Provider::Redis(_) => script.include(include_str!("redis.sh")),
         };
         script.line(format!("({function}) || exit"));
     }
@@ -177,26 +130,6 @@ fn has_binding_without_tls(world: &World<'_>, provider: &Service) -> bool {
         let entry = format!("services/{name}/bindings/{}/sslmode", provider.name);
         held.files.iter().all(|file| file.path.as_str() != entry)
     })
-}
-
-/// Appends `source`, whose client connects over the loopback interface. The certificate need not be valid there.
-fn include_for_redis<'s>(
-    script: &'s mut ShellScript,
-    provides: &Provides,
-    source: &str,
-) -> &'s mut ShellScript {
-    let admin = provides
-        .provider
-        .redis_admin_with_tls(provides.port, provides.tls);
-    let (port, has_tls) = admin.unwrap_or((provides.port, false));
-    let options = if has_tls {
-        "-e --raw --tls --insecure"
-    } else {
-        "-e --raw"
-    };
-    script
-        .set("port", &port.to_string())
-        .include(&source.replace("-e --raw", options))
 }
 
 /// The addresses from which `client` connects to `provider` on `server`. A machine stays admitted until it has

@@ -1,7 +1,7 @@
 //! Expands `packages`, `user`, `setup`, `build`, `env`, `run`, `check.http` and `listen` into scripts and unit files.
 //!
-//! The generated text enters release digests, so a change to it restarts users' services. The comments of the `.sh`
-//! files are not part of it.
+//! A change to the text of a unit, of `.container` or of a build script restarts users' services. `apply` does not: a new
+//! value in it that no other file has must enter [`Commands::inputs`].
 
 pub(super) mod container;
 mod context;
@@ -24,8 +24,14 @@ use super::web::WebService;
 use crate::mesh::Service;
 use crate::mesh::application::HttpCheck;
 use crate::state::manifest::Step;
+use crate::state::step_inputs::apply_inputs;
 use crate::types::shell::ShellScript;
 use crate::types::{Command, shell};
+
+const UNIT_STATE: &str = concat!(
+    include_str!("../../shell_library/verdicts.sh"),
+    include_str!("unit_state.sh")
+);
 
 /// Runs `commands` in order, announcing each, and exits at the first failure.
 fn sequence(commands: &[Command]) -> String {
@@ -95,21 +101,22 @@ impl Commands<'_> {
         end_in_context(&self.early_context, script, self.service.test.as_ref())
     }
 
-    /// An upgrade must not change an `apply` that may restart a server.
-    fn apply(&self) -> Option<String> {
-        let may_restart = self.service.apply.is_some()
-            || self.packaged.is_some()
-            || self.context.application.daemons().next().is_some();
-        let server = self.server.filter(|_| may_restart);
-        server
-            .and_then(|server| server.apply_without_admin(|server| self.apply_with(Some(server))))
-            .or_else(|| self.apply_with(self.server))
+    fn generates_apply(&self) -> bool {
+        self.units.is_some() || self.server.is_some() || self.packaged.is_some()
+    }
+
+    /// The values that `apply` interpolates and no other file has. `None` if the declared command is all that runs.
+    pub fn inputs(&self) -> Option<String> {
+        let command = self.service.apply.as_ref().map(Command::to_shell);
+        let variables = self.server.map(OpenServer::variables).unwrap_or_default();
+        (self.generates_apply() || self.context.is_active())
+            .then(|| apply_inputs(command.as_deref(), &variables))
     }
 
     /// The declared command runs first, so that it can make way for the processes.
-    fn apply_with(&self, server: Option<&OpenServer<'_>>) -> Option<String> {
+    fn apply(&self) -> Option<String> {
         let declared = self.as_login(self.service.apply.as_ref());
-        if self.units.is_none() && server.is_none() && self.packaged.is_none() {
+        if !self.generates_apply() {
             return declared.map(|line| line + "\n");
         }
         let mut script = ShellScript::default();
@@ -122,7 +129,7 @@ impl Commands<'_> {
         if let Some(packaged) = self.packaged {
             packaged.call("reload_all", &mut script);
         }
-        if let Some(server) = server {
+        if let Some(server) = self.server {
             server.call("open_server", &mut script);
         }
         if let Some(container) = self.container {
@@ -188,7 +195,7 @@ impl Commands<'_> {
             .set("prefix", "")
             .set("since", "-1min")
             .set("unit", &unit)
-            .include(include_str!("unit_state.sh"))
+            .include(UNIT_STATE)
             .include(include_str!("ready.sh"));
         match self.request {
             Some(request) => request.check("", true, &mut script),
@@ -236,7 +243,7 @@ impl Commands<'_> {
         script
             .set("prefix", "")
             .set("is_watched", if is_watched { "1" } else { "" })
-            .include(include_str!("unit_state.sh"));
+            .include(UNIT_STATE);
         if let Some(container) = self.container {
             container.begin_overlap(&unit, &mut script);
         }
@@ -257,6 +264,10 @@ impl Commands<'_> {
         }
         web.check_pages(port, "$unit", &mut script);
         Some(script.with_prelude())
+    }
+
+    pub fn overlap_settings(&self) -> Option<String> {
+        Some(self.web?.overlap_settings(&self.units?.overlap_unit()?))
     }
 
     /// The script that stops the processes when the next version has no `run`, and so no `apply` that would.
@@ -281,7 +292,7 @@ fn end_in_context(
     }
 }
 
-/// Ends `script` with a declared command. On its own, the command has the form that released versions gave it.
+/// Ends `script` with a declared command.
 fn end(mut script: ShellScript, command: Option<String>) -> Option<String> {
     match (script.is_empty(), command) {
         (true, line) => line.map(|line| line + "\n"),

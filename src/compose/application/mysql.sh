@@ -1,8 +1,12 @@
-# shellcheck shell=sh
+# shellcheck shell=sh disable=SC2154
 # Makes a MySQL or MariaDB server that is bound to the loopback interface listen on all addresses.
 is_listening() {
 	client=$(command -v mariadb || command -v mysql) || fail "neither mariadb nor mysql was found in PATH"
-	address=$("$client" --batch --skip-column-names --execute 'SELECT @@bind_address') || exit
+	if [ "$has_admin" ]; then
+		address=$(sh "${0%/*}/bind-address" <grants.txt) || exit
+	else
+		address=$("$client" --batch --skip-column-names --execute 'SELECT @@bind_address') || exit
+	fi
 	case $address in 127.0.0.1 | ::1 | localhost) return 1 ;; esac
 }
 open_server() {

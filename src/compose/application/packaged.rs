@@ -14,7 +14,7 @@ impl PackagedUnits<'_> {
             .set("prefix", &self.prefix)
             .set("units", &self.units.join(" "));
         script
-            .include(include_str!("unit_state.sh"))
+            .include(super::UNIT_STATE)
             .include(include_str!("packaged.sh"))
             .line(line);
     }

@@ -22,7 +22,7 @@ rules() {
 		*) networks=$(getent ahosts "$client" | sed 's/[ %].*//; /:/s|$|/128|; /:/!s|$|/32|' | sort -u) ;;
 		esac
 		[ "$networks" ] || fail "failed to resolve $client, the address of $node; list its network in \`listen = { from = [\"…\"] }\`"
-		for network in $networks; do echo "host all all $network scram-sha-256"; done
+		for network in $networks; do echo "host${requires_tls:+ssl} all all $network scram-sha-256"; done
 	done <"$clients"
 }
 

@@ -14,6 +14,7 @@ if [ "${1-}" != last-try ]; then
 	read -r limit
 	if has_crashed && has_stopping_worker; then
 		show_journal "$unit"
+		classify "unit $unit"
 		echo "$unit exited right after starting"
 		exit 211
 	fi

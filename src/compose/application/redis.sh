@@ -1,7 +1,8 @@
 # shellcheck shell=sh disable=SC2154
 # Gives a new Redis or Valkey server on $port the admin password, and then makes it listen on all addresses.
 client=$(command -v redis-cli || command -v valkey-cli)
-redis() { "$client" -e --raw -p "$port" "$@"; }
+# The certificate need not be valid on the loopback interface.
+redis() { "$client" -e --raw ${has_tls:+--tls --insecure} -p "$port" "$@"; }
 log_in() {
 	[ "$client" ] || fail "neither redis-cli nor valkey-cli was found in PATH"
 	IFS= read -r password <grants.txt || exit

@@ -50,20 +50,6 @@ stop_matching() {
 	[ -z "$others" ] || output=$(systemctl stop $others 2>&1) || fail "$output" "failed to stop$others"
 }
 
-# A reload is slow, so it needs a change since the last one. systemd's own test misses a file that an older one
-# replaced.
-load_units() {
-	[ "$(list_unit_files)" != "$(cat "/run/${prefix}loaded" 2>/dev/null)" ] || return 0
-	[ -z "$daemons$timers" ] || systemctl enable --quiet --no-reload $daemons $sockets $timers || exit
-	unit_files=$(list_unit_files)
-	systemctl daemon-reload || exit
-	printf '%s\n' "$unit_files" >"/run/${prefix}loaded"
-}
-list_unit_files() {
-	echo "$daemons $sockets $timers"
-	find /etc/systemd/system -printf '%i %C@\n' 2>/dev/null || date +%s%N
-}
-
 # Each socket copies its unit file to /run when it starts.
 is_socket_current() { [ "$(cat "/run/$1" 2>/dev/null)" = "$(cat "/etc/systemd/system/$1")" ]; }
 # Prints the paths of socket $1 that have no socket file. systemd does not notice a deletion.
@@ -123,7 +109,8 @@ restart_all() {
 	since=@$(date +%s)
 	choose_watch_time
 	stop_others
-	load_units
+	set -- "$prefix $daemons $sockets $timers"
+	are_units_loaded "$1" || load_units "$1" || exit
 	start_sockets
 	[ -z "$daemons" ] || restart_daemons
 	for unit in $timers; do is_active "$unit" || start_timer "$unit"; done

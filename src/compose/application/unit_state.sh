@@ -25,20 +25,20 @@ show_journal() {
 } 2>/dev/null
 unit_failed() {
 	show_journal "$1"
-	fail "$1 $2"
+	reject "unit $1 ${crashing_until-}" "$1 $2"
 }
 
 # Failures before this moment belong to the previous version.
 mark_applied() { echo $(($(date +%s) + 1)) >"/run/${prefix}applied"; }
 # Succeeds if systemd restarted unit $1, which was read last, after two failures within ten minutes. Sets $lifetime to the
-# seconds between them.
+# seconds between them, and $crashing_until to the time at which the earlier one stops counting.
 is_crashing() {
 	case $restarts in "" | 0 | 1) return 1 ;; esac
 	start=$(($(date +%s) - 600)) applied=$(cat "/run/${prefix}applied" 2>/dev/null)
 	[ "${applied:-0}" -lt $start ] || start=$applied
 	# The message is "Failed with result".
 	set -- $(journalctl --quiet --output short-unix --since "@$start" "UNIT=$1" MESSAGE_ID=d9b373ed55a64feb8242e02dbe79a49c 2>/dev/null | tail -n 2 | cut -d. -f1) -
-	[ $# = 3 ] && lifetime=$(($2 - $1))
+	[ $# = 3 ] && lifetime=$(($2 - $1)) crashing_until=$(($1 + 600))
 }
 
 # A daemon in a crash loop is active for a moment, so one that has restarted must have stayed up for 10 seconds.
@@ -46,7 +46,7 @@ check_units() {
 	since=-10min
 	for unit; do
 		read_unit "$unit"
-		[ "$active_state" = active ] || unit_failed "$unit" "is not running"
+		[ "$active_state" = active ] || { is_crashing "$unit"; unit_failed "$unit" "is not running"; }
 		case $file_state in disabled | masked*) fail "$unit is disabled, so it would not start at boot" ;; esac
 		case $restarts in "" | 0) continue ;; esac
 		! is_crashing "$unit" || unit_failed "$unit" "failed twice in ten minutes"

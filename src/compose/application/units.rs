@@ -7,6 +7,7 @@ use std::path::Path;
 use super::{Context, ShellScript};
 use crate::mesh::application::{Process, ProcessName, SocketAddress, UnitSection, unit_prefix};
 use crate::mesh::{Node, Service};
+use crate::shell_library;
 use crate::types::{MeshName, shell};
 
 /// Protects the system without getting in the way of an ordinary application, which writes where its user may.
@@ -166,14 +167,15 @@ impl Units<'_> {
         // No command waits for the stop, so none would reset a failure.
         let head = "[Unit]\nCollectMode=inactive-or-failed\n".to_owned();
         Some((
-            self.overlap_unit(name),
+            self.overlap_unit()?,
             head + &self.service_unit(context, name, process, Some(port)),
         ))
     }
 
-    fn overlap_unit(&self, process: &ProcessName) -> String {
-        self.unit(process, "service")
-            .replacen("grid", "grid-overlap", 1)
+    pub(super) fn overlap_unit(&self) -> Option<String> {
+        let web = self.context.application.web.as_ref()?;
+        let unit = self.unit(web.overlap.and(web.process.as_ref())?, "service");
+        Some(unit.replacen("grid", "grid-overlap", 1))
     }
 
     /// Whether the watch of the temporary instance can replace that of all daemons.
@@ -189,10 +191,8 @@ impl Units<'_> {
         let lists_ports = self
             .container
             .is_some_and(|container| !container.image.is_private());
-        // An upgrade must not change the `apply` of a provider. A declared one may disturb the temporary instance.
-        let keeps_watch =
-            lists_ports || self.service.apply.is_some() || self.service.provides.is_some();
-        !keeps_watch && daemons.all(|(other, _)| other == name)
+        // A declared `apply` may disturb the temporary instance.
+        !lists_ports && self.service.apply.is_none() && daemons.all(|(other, _)| other == name)
     }
 
     /// The unit of the web process, if the service has other daemons, which may be slow to stop.
@@ -376,28 +376,32 @@ impl Units<'_> {
             .join(" ")
     }
 
+    fn lists(&self) -> [String; 3] {
+        [
+            self.list("service", |_, process| process.schedule.is_none()),
+            self.list("socket", |_, process| process.socket.is_some()),
+            self.list("timer", |name, process| {
+                self.calendar(name, process).is_some()
+            }),
+        ]
+    }
+
+    /// The argument of `load_units` in `unit_files.sh`.
+    pub fn line(&self) -> String {
+        format!("{} {}\n", self.prefix(), self.lists().join(" "))
+    }
+
     fn include(&self, script: &mut ShellScript) {
+        let [daemons, sockets, timers] = self.lists();
+        let jobs = self.list("service", |_, process| process.schedule.is_some());
         script
             .set("prefix", &self.prefix())
-            .set(
-                "daemons",
-                &self.list("service", |_, process| process.schedule.is_none()),
-            )
-            .set(
-                "jobs",
-                &self.list("service", |_, process| process.schedule.is_some()),
-            )
-            .set(
-                "sockets",
-                &self.list("socket", |_, process| process.socket.is_some()),
-            )
-            .set(
-                "timers",
-                &self.list("timer", |name, process| {
-                    self.calendar(name, process).is_some()
-                }),
-            )
-            .include(include_str!("unit_state.sh"))
+            .set("daemons", &daemons)
+            .set("jobs", &jobs)
+            .set("sockets", &sockets)
+            .set("timers", &timers)
+            .include(super::UNIT_STATE)
+            .include(shell_library::UNIT_FILES)
             .include(include_str!("systemd.sh"));
     }
 
@@ -454,7 +458,7 @@ impl Units<'_> {
         script.line("check_sockets");
         if let Some(port) = self.callee_port_to_check() {
             script
-                .include(crate::shell_library::PORTS)
+                .include(shell_library::PORTS)
                 .include(include_str!("callee.sh"))
                 .line(format!("require_callee {port}"));
         }
@@ -478,7 +482,8 @@ impl Units<'_> {
         script
             .set("prefix", &self.prefix())
             .line("daemons= jobs= sockets= timers=")
-            .include(include_str!("unit_state.sh"))
+            .include(super::UNIT_STATE)
+            .include(shell_library::UNIT_FILES)
             .include(include_str!("systemd.sh"))
             .line("stop_others");
     }

@@ -62,7 +62,7 @@ impl Composer {
             files: files.take().into(),
             limits: seconds(service.limits),
             again: held.again,
-            reloads: 0,
+            ..ServiceManifest::default()
         })
     }
 }

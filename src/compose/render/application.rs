@@ -13,7 +13,8 @@ use std::sync::Arc;
 use super::Composer;
 use crate::compose::application::container::Container;
 use crate::compose::application::{
-    Commands, Context, HttpRequest, OpenServer, PackagedUnits, requirements_script, setup_script,
+    Commands, Context, HttpRequest, OpenServer, PackagedUnits, Units, requirements_script,
+    setup_script,
 };
 use crate::compose::files::Files;
 use crate::compose::serving::Serving;
@@ -24,6 +25,9 @@ use crate::mesh::application::{HttpCheck, InlineKey, unit_prefix};
 use crate::mesh::{Node, Service};
 use crate::state::steps::{BIND_ADDRESS_FILE, INDEPENDENT_FILE, OVERLAP, READY_FILE};
 use crate::state::steps::{BUILD, RELEASE, REQUIRE, SECURE, SETUP, STOP, UNITS_FILE, USER_FILE};
+use crate::state::steps::{
+    EXEC_FILE, INPUTS_FILE, OVERLAP_SETTINGS_FILE, PROCESSES_FILE, TRIAL_FILE,
+};
 use crate::types::ServiceName;
 
 /// Renders the values of one service on one machine.
@@ -70,7 +74,7 @@ impl Composer {
             .as_ref()
             .map(|check| renderer.request(check));
         let request = request.transpose()?;
-        let server = OpenServer::new(world, node, service, &files.entries);
+        let server = OpenServer::new(world, node, service);
         if let Some((name, text)) = server.as_ref().and_then(OpenServer::file) {
             let path = format!("services/{}/{name}", service.name);
             files.add(path, 0o644, None, text.as_bytes(), None)?;
@@ -134,7 +138,11 @@ impl Composer {
             (SECURE.name, service.secure_script()),
             (USER_FILE, user.map(|user| format!("{user}\n"))),
             (BUILD.name, build),
-            ("exec", context.is_active().then(|| context.launcher())),
+            (INPUTS_FILE, commands.inputs()),
+            (PROCESSES_FILE, units.as_ref().map(Units::line)),
+            (TRIAL_FILE, container.as_ref().and_then(Container::trial)),
+            (OVERLAP_SETTINGS_FILE, commands.overlap_settings()),
+            (EXEC_FILE, context.is_active().then(|| context.launcher())),
             (READY_FILE, commands.ready()),
             (
                 BIND_ADDRESS_FILE,

@@ -84,8 +84,7 @@ impl Composer {
                 test: service.limits.test.max(service.min_test_timeout),
                 ..service.limits
             }),
-            again: 0,
-            reloads: 0,
+            ..ServiceManifest::default()
         })
     }
 

@@ -8,7 +8,6 @@ use crate::compose::rules::predecessors::heirs_after_move;
 use crate::compose::rules::services::Outline;
 use crate::compose::{ComposeError, World};
 use crate::mesh::Limits;
-use crate::state::FileList;
 use crate::state::manifest::{FileEntry, Grants, ServiceManifest};
 use crate::state::steps::UNITS_FILE;
 use crate::types::{AbsolutePath, NodeName, ServiceName};
@@ -30,15 +29,8 @@ impl Composer {
         }
         let Some(held) = world.machine(node).holds_composed(name) else {
             return Ok(ServiceManifest {
-                bindings: BTreeMap::new(),
-                unwaited: BTreeSet::new(),
-                provides: None,
-                endpoint: None,
-                grants: None,
-                files: FileList::default(),
                 limits: seconds(Limits::default()),
-                again: 0,
-                reloads: 0,
+                ..ServiceManifest::default()
             });
         };
         let list = held.grant_file(name);
@@ -67,8 +59,8 @@ impl Composer {
             grants: grants.cloned(),
             files: files.take().into(),
             limits: held.limits,
-            again: 0,
-            reloads: 0,
+            former_inputs: held.former_inputs,
+            ..ServiceManifest::default()
         })
     }
 }

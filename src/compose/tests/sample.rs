@@ -345,6 +345,8 @@ fn held(bindings: BTreeMap<ServiceName, Bound>, grants: Option<Grants>) -> Servi
         endpoint: None,
         again: 0,
         reloads: 0,
+        applied_as: None,
+        former_inputs: None,
         grants,
         files: FileList::default(),
         limits: StepSeconds {

@@ -110,6 +110,8 @@ impl WebService<'_> {
     pub fn require_listener(&self, script: &mut ShellScript) {
         script
             .include(shell_library::PORTS)
+            .include(shell_library::VERDICTS)
+            .include(include_str!("listener.sh"))
             .line(format!("require_listener {}", self.web.port));
     }
 
@@ -130,6 +132,7 @@ impl WebService<'_> {
             .set("domains", &pages.domains.join(" "))
             .set("scheme", &pages.scheme)
             .include(shell_library::PAGE)
+            .include(shell_library::VERDICTS)
             .include(include_str!("pages.sh"))
             .line(format!("check_pages \"{units}\" {paths}"));
     }
@@ -191,15 +194,20 @@ impl WebService<'_> {
         files
     }
 
+    fn drain_seconds(&self) -> u64 {
+        let declared = self.web.overlap.and_then(|overlap| overlap.drain_seconds);
+        declared.unwrap_or(DRAIN_SECONDS)
+    }
+
+    /// The text of [`OVERLAP_SETTINGS_FILE`](crate::state::steps::OVERLAP_SETTINGS_FILE).
+    pub fn overlap_settings(&self, unit: &str) -> String {
+        format!("{} {unit}\n", self.drain_seconds())
+    }
+
     /// Starts the script of the step `overlap`. The check of the temporary instance follows.
     pub fn overlap(&self, unit: &str, text: &str, script: &mut ShellScript) {
-        let declared = self.web.overlap.and_then(|overlap| overlap.drain_seconds);
-        // The receiver reads this line too.
         script
-            .line(format!(
-                "drain_seconds={}",
-                declared.unwrap_or(DRAIN_SECONDS)
-            ))
+            .set("drain_seconds", &self.drain_seconds().to_string())
             .set("key", &self.hop())
             .set("unit", unit)
             .set("text", text)

@@ -85,6 +85,7 @@ require_first_run() {
 case $GRID_ACTION in
 start) start_overlap ;;
 switch) switch next && require_first_run ;;
+switch-back) switch main ;;
 watch) require_first_run ;;
 end) end_overlap ;;
 report) report_overdue_stop ;;

@@ -9,6 +9,6 @@ check_pages() { # UNITS PATH...
 	for page; do
 		visit_page "$page" && continue
 		for unit in $logging_units; do show_journal "$unit"; done
-		fail "$problem"
+		reject unready "$problem"
 	done
 }

@@ -191,13 +191,10 @@ set_aside() {
 	collect_directories
 	if [ "$databases" ] || is_marked_as_current; then stop_and_set_aside; else set_aside_plain_files; fi
 }
-# The requests return to the main instance first, as in the script of `overlap`.
+# The requests return to the main instance first.
 end_overlap() {
-	local seconds hop
 	[ "$written" ] || return 0
-	seconds=$(sed -n 's/^drain_seconds=\([0-9]*\)$/\1/p' "$root/overlap/$service")
-	hop=$(sed -n "/^drain_seconds=/ { n; s/^key='\(.*\)'\$/\1/p; }" "$root/overlap/$service")
-	sh /var/lib/grid-balancer/balancer switch "$hop" main "${seconds:-30}" >/dev/null || exit
+	GRID_ACTION=switch-back sh "$root/overlap/$service" >/dev/null || exit
 	set_aside
 }
 

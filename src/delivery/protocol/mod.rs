@@ -13,9 +13,9 @@ pub(super) mod query;
 pub(crate) mod reader;
 mod request;
 pub(super) mod send;
-mod step_inputs;
 mod step_output;
 mod tar;
+mod verdict;
 mod withholding;
 
 // The fuzz target also compiles `message.rs`, and supplies its own `super::redact`.

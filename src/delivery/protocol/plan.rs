@@ -20,11 +20,11 @@ use std::ops::Range;
 use super::directories::Changes;
 use super::directories::relative;
 use super::layout::{DiskFile, on_disk};
-use super::step_inputs::ServiceInputs;
 use crate::mesh::Owner;
 use crate::state::Release;
 use crate::state::bundle::Bundle;
-use crate::state::manifest::{FileEntry, Manifest, ServiceManifest};
+use crate::state::manifest::{FileEntry, Manifest, ServiceManifest, Step};
+use crate::state::step_inputs::{ServiceInputs, restart_causes};
 use crate::state::steps::{DeployStep, Effect, STEPS};
 use crate::types::{Digest, ServiceName};
 
@@ -149,9 +149,10 @@ pub fn skipped_services(
         let Some(before) = before(name) else {
             continue; // a new service runs every step
         };
+        let is_applied = restart_causes(name, before, service).is_some();
         let [before, now] = [before, service].map(|manifest| ServiceInputs::of(name, manifest));
-        let reaches_provider = now.has('l') && is_loaded(name)
-            || (&before.loads, &before.applies) != (&now.loads, &now.applies);
+        let reaches_provider =
+            now.has('l') && is_loaded(name) || is_applied || before.loads != now.loads;
         let is_untouched = !reaches_provider && before.others == now.others;
         if (now.has('l') && !reaches_provider) || (now.has('c') && is_untouched) {
             skipped.unverified.insert(name.clone());
@@ -167,12 +168,10 @@ pub fn skipped_services(
 pub(crate) fn applied_services(base: &Manifest, manifest: &Manifest) -> Vec<ServiceName> {
     let is_applied = |name: &&ServiceName| {
         let pair = base.services.get(*name).zip(manifest.services.get(*name));
-        // Most services are unchanged.
-        let Some((before, now)) = pair.filter(|(before, now)| before != now) else {
-            return false;
-        };
-        let [before, now] = [before, now].map(|manifest| ServiceInputs::of(name, manifest));
-        now.has('a') && before.applies != now.applies
+        pair.is_some_and(|(before, now)| {
+            restart_causes(name, before, now).is_some()
+                && now.command(name, Step::Apply.name()).is_some()
+        })
     };
     manifest
         .apply_order()
@@ -222,9 +221,12 @@ fn service_line(plan: &mut String, name: &ServiceName, service: &ServiceManifest
         service
             .grant_file(name)
             .map_or("-", |list| list.path.as_str()),
-        inputs.loads.digest(),
-        inputs.applies.digest(),
-        inputs.others.digest(),
+        inputs.loads.digest().short(),
+        service
+            .applied_as
+            .unwrap_or_else(|| inputs.applies.digest())
+            .short(),
+        inputs.others.digest().short(),
         limits.test.max(1),
         limits.load.max(1),
         limits.apply.max(1),

@@ -12,6 +12,7 @@ use super::message::{ErrorCode, Message, sanitize};
 use super::parser::Parser;
 use super::step_output::{StepOutput, is_report};
 use super::tar::Tar;
+use super::verdict::{self, Verdict};
 use super::withholding::{Disclosure, Withholding};
 use crate::delivery::compression::Codec;
 use crate::delivery::courier::Progress;
@@ -155,14 +156,22 @@ impl<'a> MessageReader<'a> {
                 }
                 Message::Out { service, line } => {
                     let output = self.output.entry(service.clone()).or_default();
-                    match self.withholding.disclose(self.secrets, &service, line) {
+                    if let Some(keywords) = line.strip_prefix(verdict::PREFIX) {
+                        output.keywords = Some(keywords.to_owned());
+                        continue;
+                    }
+                    let verdict = output.keywords.as_deref().and_then(Verdict::parse);
+                    match self
+                        .withholding
+                        .disclose(self.secrets, &service, line, verdict)
+                    {
                         Disclosure::Show(line) => {
                             if output.push(&line) {
                                 (self.on_progress)(Progress::Output { service, line });
                             }
                         }
                         Disclosure::Record(line) => _ = output.push(&line),
-                        Disclosure::Drop => {}
+                        Disclosure::Drop => output.keywords = None,
                     }
                 }
                 other => return Ok(other),

@@ -4,10 +4,11 @@
 //! A run that began before the send has none.
 //! After `step journal`, the lines are the end of a unit's journal, which is never shown.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU32;
 
-use crate::delivery::released_scripts::{Verdict, process_of};
+use super::verdict::Verdict;
+use crate::delivery::released_scripts::process_of;
 use crate::types::excerpt::{MAX_LINES, excerpt, heading, is_error};
 
 const OUTPUT_STEP: &str = "output";
@@ -136,6 +137,10 @@ pub(super) struct StepOutput {
     lines: Vec<String>,
     pub runs: Vec<Run>,
     journal: BTreeSet<String>,
+    /// The keywords for the next line.
+    pub keywords: Option<String>,
+    /// The keywords of each line that describes a verdict.
+    verdicts: BTreeMap<String, String>,
 }
 
 /// Whether `step` only introduces the output of a process, and so is no step of the push.
@@ -156,6 +161,11 @@ impl StepOutput {
 
     /// Adds a line, and returns whether it is output to show.
     pub fn push(&mut self, line: &str) -> bool {
+        self.verdicts.extend(
+            self.keywords
+                .take()
+                .map(|keywords| (line.to_owned(), keywords)),
+        );
         let lines = match (self.section, self.runs.last_mut()) {
             (Section::RunHeader, _) => {
                 let run = Run::parse(line);
@@ -174,6 +184,10 @@ impl StepOutput {
         true
     }
 
+    pub fn verdict(&self, line: &str) -> Option<Verdict<'_>> {
+        Verdict::parse(self.verdicts.get(line)?)
+    }
+
     pub fn last_lines(&self) -> &[String] {
         let first = self.lines.len().saturating_sub(HINT_LINES);
         self.lines.get(first..).unwrap_or_default()
@@ -181,7 +195,7 @@ impl StepOutput {
 
     /// The step's own lines. A generated script prints the end of the journal before each verdict.
     fn last_try(&self) -> Vec<String> {
-        let is_verdict = |line: &String| Verdict::parse(line).is_some();
+        let is_verdict = |line: &String| self.verdict(line).is_some();
         if !self.lines.iter().any(is_verdict) {
             return self.lines.clone();
         }
@@ -203,7 +217,7 @@ impl StepOutput {
 
     /// A time before the start of the processes, unless a command of the user's `apply` has failed.
     pub fn since(&self, step: &str) -> Option<NonZeroU32> {
-        let has_verdict = self.lines.iter().any(|line| Verdict::parse(line).is_some());
+        let has_verdict = self.lines.iter().any(|line| self.verdict(line).is_some());
         let run = self.runs.first()?;
         (has_verdict || step != "apply").then_some(run.since)
     }
@@ -230,7 +244,7 @@ impl StepOutput {
             |run: &Run| all.iter().filter(|other| other.unit == run.unit).count() > 1;
         let is_telling = |run: &&Run| run.has_status || !run.lines.is_empty() || was_restarted(run);
         let mut runs: Vec<_> = all.iter().filter(is_telling).cloned().collect();
-        match last_try.last().and_then(|line| Verdict::parse(line)) {
+        match last_try.last().and_then(|line| self.verdict(line)) {
             Some(Verdict::Unit(unit)) => {
                 runs.retain(|run| {
                     run.has_result && run.unit.strip_suffix(".service") == Some(unit)

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use super::verdict::Verdict;
 use crate::delivery::redact::Secrets;
-use crate::delivery::released_scripts::Verdict;
 use crate::kinds::{FailedAccounts, LoadReport};
 use crate::types::ServiceName;
 
@@ -36,6 +36,7 @@ impl Withholding {
         secrets: &Secrets,
         service: &ServiceName,
         line: String,
+        verdict: Option<Verdict<'_>>,
     ) -> Disclosure {
         if !self.is_rolling_back || !secrets.has_unknown(service) {
             return Disclosure::Show(line);
@@ -52,7 +53,10 @@ impl Withholding {
             LoadReport::Failed(FailedAccounts::Named(user), _) => {
                 Disclosure::Show(format!("grid-failed: {user} {notice}"))
             }
-            LoadReport::Text(text) if is_own_verdict(text) => Disclosure::Show(line),
+            // The other verdicts quote a response.
+            LoadReport::Text(text) if matches!(verdict, Some(Verdict::Unit(unit)) if unit.starts_with("grid.") && text.starts_with(unit)) => {
+                Disclosure::Show(line)
+            }
             LoadReport::Text(_) if !self.in_step.insert(service.clone()) => Disclosure::Drop,
             LoadReport::Text(_) if self.notified.insert(service.clone()) => {
                 Disclosure::Show(notice)
@@ -60,9 +64,4 @@ impl Withholding {
             LoadReport::Text(_) => Disclosure::Record(notice),
         }
     }
-}
-
-/// Whether a generated script reports a generated unit. Its other verdicts quote a response.
-fn is_own_verdict(line: &str) -> bool {
-    matches!(Verdict::parse(line), Some(Verdict::Unit(unit)) if unit.starts_with("grid."))
 }

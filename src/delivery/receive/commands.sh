@@ -91,7 +91,7 @@ run_script() {
 		trap - HUP PIPE
 		[ -z "$is_cancellable" ] || record_command
 		[ -z "$is_expendable" ] || { say 1000 >/proc/self/oom_score_adj; } 2>/dev/null
-		cd "$3" && GRID_RELEASE=$3 GRID_TIMEOUT=$2 && export GRID_RELEASE GRID_TIMEOUT && exec timeout -k 5 "$2" sh "$1"
+		cd "$3" && export GRID_RELEASE="$3" GRID_TIMEOUT="$2" GRID_VERDICTS=1 && exec timeout -k 5 "$2" sh "$1"
 	) <"${4:-/dev/null}" >&4 2>&1 4>&- 5>&- 6>&-
 	status=$?
 	[ -z "$is_cancellable" ] || true >"$scratch/command"
@@ -142,7 +142,7 @@ retry_script() {
 		[ "$run_code" = timeout ] || exit_error=$run_error exit_code=$run_code
 		read_clock
 		[ "$now" -lt "$deadline" ] && [ ! -f "$scratch/cancelled" ] || break
-		! is_crash_loop "$1" $((deadline - now)) || { show_withheld_output && return 1; }
+		! is_crash_loop $((deadline - now)) || { show_withheld_output && return 1; }
 		short_sleep $pause
 		read_clock
 		case $pause in 0.2) pause=0.5 ;; *) pause=1 ;; esac

@@ -74,7 +74,7 @@ copy_replaced_mounts() {
 # No container may stop for a version that the engine refuses.
 try_options() {
 	local GRID_ACTION=trial
-	grep -qs '^try_process ' "$releases/$new/commands/$svc/test" || return 0
+	[ -f "$releases/$new/commands/$svc/trial" ] || return 0
 	export GRID_ACTION
 	run_incoming test "$svc_test_timeout"
 }

@@ -1,5 +1,4 @@
 # Reports the processes of a service that has failed, and detects a crash loop during its check.
-# The scripts of a release cannot do this, since an edit of them would restart every service.
 #
 # The files started.STEP.SERVICE have the time at which this send began `apply` or `overlap`.
 
@@ -10,7 +9,8 @@ mark_start() { [ "$rolling_back$recovering" ] || true >"$root/run/started.$1.$sv
 list_daemons() {
 	local IFS="$IFS" unit all
 	if [ "$1" = overlap ]; then
-		units=$(sed -n "s/^unit='\(grid-overlap\..*\)'$/\1/p" "$root/overlap/$svc")
+		read_line "$releases/$new/commands/$svc/overlap.settings"
+		units=${first_line##* }
 		return 0
 	fi
 	list_processes "$current"
@@ -145,27 +145,16 @@ retry_check() {
 	[ "$rolling_back" ] || [ ! -f "$root/run/started.$checked_step.$svc" ] || watches_crashes=1
 	retry_script "$@"
 }
-# The relay calls this for each line of output, so that only a check that has found a process down costs more processes.
+# The relay calls this for each line of output. `check_units` gives the time until which a crashing unit fails it.
 record_down_unit() {
-	case $watches_crashes:$1 in
-	1:*.service" is not running" | 1:*.service" failed twice in ten minutes") say "${1%% *}" >"$scratch/down-unit" ;;
-	esac
+	case $watches_crashes:$1 in "1:grid-verdict: unit "*" "[0-9]*) say "${1#* * }" >"$scratch/down-unit" ;; esac
 }
-# Whether script $1 will fail for $2 more seconds, because of `is_crashing` in compose/application/unit_state.sh.
-# Sets $run_error.
+# Whether the check will fail for $1 more seconds, including its last try. Sets $run_error.
 is_crash_loop() {
-	local unit units prefix clock start failures
+	local unit crashing_until
 	[ "$watches_crashes" ] && [ -s "$scratch/down-unit" ] && ! may_get_second_try || return 1
-	read -r unit <"$scratch/down-unit" && true >"$scratch/down-unit"
-	case $(timeout 5 systemctl show --value --property NRestarts -- "$unit") in "" | 0 | 1) return 1 ;; esac
-	list_daemons "$checked_step"
-	has_line "$units" "$unit" || return 1
-	prefix=$(sed -n "s/^prefix='\(grid\..*\)'$/\1/p" "$1" | head -n 1) clock=$(date +%s)
-	# The failures must not age out before the last try has ended.
-	start=$((clock + $2 + 15 - 600))
-	read_line "/run/${prefix}applied"
-	[ "${first_line:-0}" -lt $start ] || start=$first_line
-	failures=$(timeout 5 journalctl --quiet --output cat --since "@$start" \
-		"UNIT=$unit" MESSAGE_ID=d9b373ed55a64feb8242e02dbe79a49c | wc -l)
-	[ "$failures" -ge 2 ] && run_error="$unit failed twice in ten minutes, so the check cannot pass"
+	IFS=" " read -r unit crashing_until <"$scratch/down-unit" && true >"$scratch/down-unit"
+	case $crashing_until in *[!0-9]*) return 1 ;; esac
+	[ "$crashing_until" -ge $(($(date +%s) + $1 + 15)) ] &&
+		run_error="$unit failed twice in ten minutes, so the check cannot pass"
 }

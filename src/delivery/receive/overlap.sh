@@ -17,8 +17,11 @@ run_overlap() {
 # Runs the action $1 for $2 seconds, plus the time for which the script waits for open requests.
 run_with_drain() {
 	local seconds
-	seconds=$(sed -n "s/^drain_seconds=\([0-9]*\)$/\1/p" "$root/overlap/$svc")
-	run_overlap "$1" $(($2 + ${seconds:-30})) /
+	read_line "$releases/$new/commands/$svc/overlap.settings"
+	seconds=${first_line%% *}
+	# An instance from another send may wait as long as a declaration allows.
+	[ "$seconds" ] && [ -f "$root/run/started.overlap.$svc" ] || seconds=3600
+	run_overlap "$1" $(($2 + seconds)) /
 }
 # The balancers reach both instances only if the running release has `overlap` too.
 can_overlap() { [ -f "$releases/$new/commands/$svc/overlap" ] && [ -f "$releases/$old/commands/$svc/overlap" ]; }

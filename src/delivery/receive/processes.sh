@@ -1,5 +1,4 @@
-# The work on the units of `run` that the scripts of a release leave to the receiver. An edit of those would restart
-# every service.
+# The work on the units of `run` that spans two releases or several services.
 
 unit_directory=/etc/systemd/system stopped_units="" stops_began="" has_reloaded="" services_with_new_units=""
 
@@ -77,32 +76,22 @@ stop_dropped_workers() {
 }
 
 has_new_units() { [ -f "$root/current/commands/$svc/stop" ] && has "$services_with_new_units" "$svc"; }
-# The listing in the stamps of `load_units`, in compose/application/systemd.sh.
-list_unit_files() { find $unit_directory -printf "%i %C@\n"; }
 delete_dangling_links() {
 	find $unit_directory -path "*.wants/grid.*" -xtype l -delete
 }
-# Prints "PREFIX DAEMONS SOCKETS TIMERS" from the `apply` script of each of the services "$@" in the current release.
-print_unit_lists() (
-	cd "$root/current/commands" && for name; do set -- "$@" "./$name/apply" && shift; done
-	awk -F "'" '/^(prefix|daemons|sockets|timers)=/ && !seen[FILENAME $1]++ { printf "%s%s", $2, /^timers/ ? "\n" : " " }' "$@"
-)
-# Reloads systemd once for the services "$@", and writes their stamps. After a failure, each reloads by itself.
+# Reloads systemd once for the services "$@". After a failure, or without their lists, each reloads by itself.
 # This precedes `allow_for_stop`, because the limit in a new unit applies to the stop of the old process.
 load_units_once() {
-	local lists line files
-	[ $# != 0 ] && [ -d /run/systemd/system ] && lists=$(print_unit_lists "$@") && files=$(list_unit_files) || return 0
-	for line in $lists ""; do
-		[ "$line" ] || return 0
-		[ "$(cat "/run/${line%% *}loaded")" = "${line#* }$nl$files" ] || break
+	local name lists="" line
+	for name; do
+		{ IFS= read -r line <"$root/current/commands/$name/processes"; } 2>/dev/null || return 0
+		lists=$lists$line$nl
 	done
+	[ "$lists" ] && [ -d /run/systemd/system ] && ! are_units_loaded $lists || return 0
 	announce apply - 120
 	delete_dangling_links
 	has_reloaded=1
-	# shellcheck disable=SC2046 # unit names
-	timeout 60 systemctl enable --quiet --no-reload $(say "$lists" | cut -d" " -f2- | tr " " "\n") &&
-		files=$(list_unit_files) && timeout 60 systemctl daemon-reload || return 0
-	for line in $lists; do say "${line#* }$nl$files" >"/run/${line%% *}loaded" || :; done
+	load_units $lists || :
 }
 # A rollback does not apply the services whose turn never came, but systemd has read their new units.
 unload_units() {

@@ -11,7 +11,9 @@ may_create_unit() {
 		esac
 	done
 	read_line "$releases/$old/commands/$svc/units"
-	! has "$first_line" "$1" && grep -q "^(.*exec " "$releases/$new/commands/$svc/apply"
+	! has "$first_line" "$1" || return 1
+	read_line "$releases/$new/commands/$svc/inputs"
+	case $first_line in apply=*) ;; *) return 1 ;; esac
 }
 is_unit_missing() {
 	case $(timeout 20 systemctl show --value --property LoadState -- "$1") in not-found | masked) ;; *) return 1 ;; esac

@@ -53,7 +53,7 @@ retire_nginx() {
 
 # Whether a service of release directory $2 lists the unit $1 in `units`, has files for it, or controls it in `apply`.
 is_unit_used_in() {
-	local name="${1%.*}" path installs
+	local name="${1%.*}" path installs declared
 	list_directory "$2/commands"
 	for path in $entries; do
 		read_line "$path/units"
@@ -61,7 +61,9 @@ is_unit_used_in() {
 		installs=$2/installs/${path##*/}
 		[ ! -d "$installs/etc/$name" ] || return 0
 		case $name in apache2 | nginx) [ ! -d "$installs/var/www/html" ] || return 0 ;; esac
-		! grep -Eqs "(systemctl|service) .*[ '\"]$name|${name}ctl|$name'? '?-s" "$path/apply" || return 0
+		# The declared `apply`.
+		if [ -f "$path/inputs" ]; then declared=$path/inputs; else declared=$path/apply; fi
+		! grep -Eqs "(systemctl|service) .*[ '\"]$name|${name}ctl|$name'? '?-s" "$declared" || return 0
 	done
 	return 1
 }

@@ -94,7 +94,7 @@ impl LoadReports {
         } else {
             FindingKind::Data
         };
-        released_scripts::finding(default_kind, note)
+        default_kind.parse_note(Severity::Note, note)
     }
 
     fn observe_line(&mut self, service: &ServiceName, line: &str) {

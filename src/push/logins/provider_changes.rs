@@ -10,8 +10,9 @@ use crate::compose::parts::{CLIENTS_FILE, Parts};
 use crate::mesh::setup::Setup;
 use crate::mesh::{Mesh, Service};
 use crate::push::batch::Send;
-use crate::state::manifest::{FileEntry, ServiceManifest, Step};
-use crate::state::steps::{Effect, SETUP};
+use crate::state::manifest::{ServiceManifest, Step};
+use crate::state::step_inputs::restart_causes;
+use crate::state::steps::SETUP;
 use crate::store::Contents;
 use crate::types::text::short_list;
 use crate::types::{Command, Digest, Finding, FindingKind};
@@ -56,7 +57,7 @@ impl<'a> ProviderUpdate<'a> {
         });
         let old_setup = self.replaced_text(&self.setup_path(), stored);
         let old_clients = self.replaced_text(&self.clients_path(), stored);
-        self.applied_files(self.old) != self.applied_files(self.new)
+        self.has_new_files()
             || has_new_check
             || old_setup.is_some_and(|old| !is_script_of(&self.service.setup, old))
             // A generated list has no networks.
@@ -90,16 +91,16 @@ impl<'a> ProviderUpdate<'a> {
         warnings.collect()
     }
 
-    /// The files whose change applies the service. An upgrade of grid leaves them alone.
-    fn applied_files(&self, held: &'a ServiceManifest) -> Vec<&'a FileEntry> {
-        let parts = Parts::of(&self.service.name, held, !held.bindings.is_empty());
-        let commands = parts.commands.into_values().filter(|file| {
-            let name = file.path.as_str().rsplit('/').next().unwrap_or_default();
-            matches!(Effect::of(name), Effect::Apply | Effect::Rebuild)
-        });
-        let clients = self.clients_path();
-        let files = parts.own.into_values().chain(commands);
-        files.filter(|file| file.path.as_str() != clients).collect()
+    /// Whether the service restarts for anything but its own accounts and the list of its clients.
+    fn has_new_files(&self) -> bool {
+        let (name, clients) = (&self.service.name, self.clients_path());
+        let parts =
+            [self.old, self.new].map(|held| Parts::of(name, held, !held.bindings.is_empty()));
+        let is_bound = |path| parts.iter().any(|parts| parts.bound.contains_key(path));
+        let files = restart_causes(name, self.old, self.new).unwrap_or_default();
+        files
+            .iter()
+            .any(|file| file.path.as_str() != clients && !is_bound(&file.path))
     }
 
     /// The declared `test` and `check`, each with the path of its script.

@@ -6,6 +6,7 @@ pub(super) mod held_credentials;
 pub(super) mod job_waits;
 pub(crate) mod plan;
 pub(crate) mod problems;
+pub(super) mod restart_reasons;
 pub(super) mod rollouts;
 pub(super) mod stopped;
 

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::restart_reasons::restart_reasons;
 use crate::delivery::{applied_services, conditional_builds, skippable_steps};
 use crate::push::action::{Action, ActionKind};
 use crate::push::batch::ConditionalWork;
@@ -46,6 +47,9 @@ pub(crate) struct PlannedSend {
     pub starts: Vec<ServiceName>,
     /// The other services whose `apply` command runs, in order.
     pub restarts: Vec<ServiceName>,
+    /// What has changed for each of `restarts`, such as "files" or "credentials". Empty for a requested restart.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub restart_reasons: BTreeMap<ServiceName, BTreeSet<&'static str>>,
     /// The services that are removed.
     pub removals: Vec<ServiceName>,
     /// The services that are watched afterwards, each with the time in seconds.
@@ -230,6 +234,7 @@ fn describe(request: &Send, batch: usize) -> PlannedSend {
         service: service.clone(),
         skipped_if: "the last build copied no secret that changes",
     });
+    let restarts = applied_services(old, new);
     PlannedSend {
         node: new.node.clone(),
         batch,
@@ -241,7 +246,11 @@ fn describe(request: &Send, batch: usize) -> PlannedSend {
         grants: grant_changes(old, new, &request.bundle.goes_on),
         migrations: new.migrations().keys().cloned().collect(),
         starts: only_in(new, old),
-        restarts: applied_services(old, new),
+        restart_reasons: restarts
+            .iter()
+            .map(|name| (name.clone(), restart_reasons(name, old, new)))
+            .collect(),
+        restarts,
         removals: only_in(old, new),
         drains: drains.collect(),
     }

@@ -274,7 +274,7 @@ fn restarts(
     survey_restarts(composer, &world, today)
         .services
         .into_iter()
-        .filter(|(_, pending)| pending.is_halted)
+        .filter(|(_, pending)| pending.halted_inputs.is_some())
         .map(|(name, pending)| (name, pending.nodes))
         .collect()
 }

@@ -10,7 +10,7 @@ use crate::compose::schedule::{RestartWave, Schedule, Wave};
 use crate::push::batch::Deferral;
 use crate::push::planner::Planner;
 use crate::push::restarts::{PendingRestarts, halt_of};
-use crate::types::{NodeName, ServiceName};
+use crate::types::{Digest, NodeName, ServiceName};
 
 impl Planner<'_> {
     /// `schedule` must have no waves.
@@ -52,21 +52,24 @@ impl Planner<'_> {
             .unwrap_or_default()
     }
 
-    /// The restart waves beside the version waves of `schedule`, and the services whose halt ends.
+    /// The restart waves beside the version waves of `schedule`, and the halts that end or get another digest.
     pub fn restart_waves(
         &self,
         world: &World<'_>,
         schedule: &Schedule,
         restarts: BTreeMap<ServiceName, PendingRestarts>,
-    ) -> (BTreeMap<ServiceName, RestartWave>, Vec<ServiceName>) {
-        let (mut waves, mut lifted) = (BTreeMap::new(), Vec::new());
+    ) -> (
+        BTreeMap<ServiceName, RestartWave>,
+        BTreeMap<ServiceName, Option<Digest>>,
+    ) {
+        let (mut waves, mut halts) = (BTreeMap::new(), BTreeMap::new());
         for (name, pending) in restarts {
             let halt = halt_of(world, &name);
-            let is_halted = halt.is_some_and(|halt| {
-                pending.is_halted || schedule.restriction(&name, &halt.halt.node).is_some()
-            });
-            if halt.is_some() && !is_halted {
-                lifted.push(name.clone());
+            let restricted =
+                halt.filter(|halt| schedule.restriction(&name, &halt.halt.node).is_some());
+            let inputs = pending.halted_inputs.or(restricted.map(|halt| halt.inputs));
+            if halt.is_some_and(|halt| Some(halt.inputs) != inputs) {
+                halts.insert(name.clone(), inputs);
             }
             let version_wave = schedule.waves.get(&name);
             let mut nodes: Vec<&NodeName> = pending.nodes.iter().collect();
@@ -80,7 +83,7 @@ impl Planner<'_> {
             let done = restarted
                 .filter(|node| !pending.nodes.contains(*node))
                 .count();
-            let size = if is_halted || has_failed || version_wave.is_some() {
+            let size = if inputs.is_some() || has_failed || version_wave.is_some() {
                 0
             } else {
                 self.wave_size(&name, done)
@@ -98,7 +101,7 @@ impl Planner<'_> {
             };
             waves.insert(name, wave);
         }
-        (waves, lifted)
+        (waves, halts)
     }
 
     /// Looks up the policy, which sizes the waves of versions, restarts and repairs alike.

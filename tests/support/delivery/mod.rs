@@ -230,6 +230,8 @@ pub fn bundle(services: &[Service]) -> Bundle {
                 endpoint: None,
                 again: 0,
                 reloads: 0,
+                applied_as: None,
+                former_inputs: None,
                 grants: service.grants.as_deref().map(grants),
                 files: entries,
                 limits: StepSeconds {

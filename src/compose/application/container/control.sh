@@ -21,7 +21,7 @@ report_exposed_ports() {
 show_journal() { journalctl --quiet --output cat --lines 12 --unit "$1.service"; }
 check_sandbox() {
 	select_sandbox "$1"
-	joined=$(cat "$copies/$1.sandbox" 2>/dev/null) || { show_journal "$1"; fail "$1 is not running"; }
+	joined=$(cat "$copies/$1.sandbox" 2>/dev/null) || { show_journal "$1"; reject "unit $1" "$1 is not running"; }
 	is_sandbox_running && [ "$joined" = "$sandbox_pid" ] ||
 		fail "$1 has lost its network, because the container $sandbox has stopped"
 }
@@ -31,16 +31,16 @@ check_port() {
 	if ! is_port_open; then
 		show_journal "$1"
 		! list_listeners "$sandbox_pid" | grep -q "^$port " ||
-			fail "the container listens on port $port only at its loopback address; it must listen on 0.0.0.0"
+			reject unready "the container listens on port $port only at its loopback address; it must listen on 0.0.0.0"
 		others=$(list_listeners "$sandbox_pid" | sed -n 's/ network .*//p' | sort -nu | xargs)
-		fail "nothing listens on port $port in the container${others:+, but on $others}"
+		reject "container-port $port $others" "nothing listens on port $port in the container${others:+, but on $others}"
 	fi
 	[ "$(list_own_listeners "$(cat "$copies/$1.pid" 2>/dev/null)")" ] ||
 		fail "the proxy of $1 does not listen on $(awk '$1 == "bind" { print $2 }' "$copies/$1.cfg" | xargs)"
 }
 # A new server initialises its data before it listens on TCP port $2.
 check_server() {
-	[ "$is_private" ] || list_listeners 1 | grep -q "^$2 " || fail "nothing listens on port $2"
+	[ "$is_private" ] || list_listeners 1 | grep -q "^$2 " || reject "closed-port $2" "nothing listens on port $2"
 	[ "$3" = postgresql ] || return 0
 	output=$($engine exec "$1" pg_isready --host 127.0.0.1 --port "$2" 2>&1)
 	case $output in *"rejecting connections"*) fail "$output" ;; esac
@@ -59,7 +59,8 @@ check_health() {
 	output=$(tail -c +$((${#form} + 2)) "$facts/health" |
 		xargs -0 timeout $((seconds + 5)) $engine exec "$1" $shell 2>&1) && return
 	show_journal "$1"
-	fail "$(printf '%s\n' "$output" | tail -n 5)" "the image's HEALTHCHECK fails in $1"
+	printf '%s\n' "$output" | tail -n 5 >&2
+	reject unready "the image's HEALTHCHECK fails in $1"
 }
 
 # Finishes the removal of container $1, which a short TimeoutStopSec of its unit may have interrupted.

@@ -18,6 +18,7 @@ use crate::mesh::image::{ASSETS_DIRECTORY, DEFAULT_COMMAND, Image};
 use crate::mesh::{Node, Service};
 use crate::shell_library;
 use crate::state::images::{CONTROL_FILE, repository};
+use crate::state::steps::TRIAL_FILE;
 use crate::types::is_loopback;
 use crate::types::{Command, MeshName, shell};
 
@@ -88,7 +89,7 @@ impl Container<'_> {
         script
     }
 
-    /// Other services keep their scripts, since a change would restart them.
+    /// Other services keep their launcher, since a change would restart them.
     fn needs_options_script(&self) -> bool {
         !self.image.declared_options.is_empty()
             || (self.has_user && self.image.devices().next().is_some())
@@ -162,12 +163,8 @@ impl Container<'_> {
 
     /// The text of [`CONTROL_FILE`].
     pub fn control(&self) -> String {
-        let mut script = self.library();
-        if !self.image.declared_options.is_empty() {
-            self.include_options(&mut script);
-            script.line("[ \"$1\" != prepare ] || test_declared_options || exit");
-        }
-        script
+        self.library()
+            .include(shell_library::VERDICTS)
             .include(shell_library::CONTAINER_VOLUMES)
             .include(shell_library::CONTAINER_KEEP)
             .include(include_str!("control.sh"))
@@ -217,11 +214,13 @@ impl Container<'_> {
                 }
             });
         }
-        if self.image.declared_options.is_empty() {
-            script.line(call("prepare"));
-        } else {
-            self.prepare_after_trial(script);
+        if !self.image.declared_options.is_empty() {
+            // The receiver requests only the trial before it copies a mount.
+            script
+                .line(format!("sh \"${{0%/*}}/{TRIAL_FILE}\" || exit"))
+                .line("[ \"${GRID_ACTION-}\" != trial ] || exit 0");
         }
+        script.line(call("prepare"));
     }
 
     pub(super) fn before_restart(&self, script: &mut ShellScript) {

@@ -38,7 +38,7 @@ add_declared_options() {
 
 # Docker would create a missing source, and hide that a disk is not mounted.
 require_machine_path() { [ -e "$1" ] || fail "the machine has no $1, which \`image.options\` mounts"; }
-# The engine would refuse an option only after the old version has stopped.
+# Unused. Deleting it would change the launcher, and so restart the containers.
 test_declared_options() (
 	require_image
 	select_user

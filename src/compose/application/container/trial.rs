@@ -1,4 +1,4 @@
-//! The part of the step `test` that tries `image.options` on the engine.
+//! The script with which the step `test` tries `image.options` on the engine.
 
 use std::collections::BTreeSet;
 
@@ -6,23 +6,14 @@ use super::Container;
 use super::limits::Limits;
 use crate::mesh::engine_option::{EngineOption, MountField};
 use crate::mesh::image::DEFAULT_COMMAND;
-use crate::state::images::CONTROL_FILE;
-use crate::types::shell::{ShellScript, quote};
+use crate::types::shell::quote;
 
 impl Container<'_> {
-    /// Runs the trial, and then the action `prepare`. The receiver requests only the trial before it copies a mount.
-    pub(super) fn prepare_after_trial(&self, script: &mut ShellScript) {
-        script
-            .line("(")
-            .text(&self.trial())
-            .line(") || exit")
-            .line("[ \"${GRID_ACTION-}\" != trial ] || exit 0")
-            .line(format!("control=${{0%/*}}/{CONTROL_FILE}"))
-            // The control script's own trial lacks grid's options. Deleting it there would restart the containers.
-            .line(r#"sh -c "$(sed '/|| test_declared_options ||/d' "$control")" "$control" prepare || exit"#);
-    }
-
-    fn trial(&self) -> String {
+    /// The text of [`TRIAL_FILE`](crate::state::steps::TRIAL_FILE).
+    pub fn trial(&self) -> Option<String> {
+        if self.image.declared_options.is_empty() {
+            return None;
+        }
         let volume = format!("grid-trial.{}.{}", self.mesh, self.service.name);
         let options = self.image.declared_options.iter();
         let options: Vec<_> = options.map(|option| with_volume(option, &volume)).collect();
@@ -45,7 +36,7 @@ impl Container<'_> {
                 script.line(format!("try_process {name} {arguments}"));
             }
         }
-        script.finish()
+        Some(script.with_prelude())
     }
 }
 

@@ -5,9 +5,9 @@ mod not_run;
 
 use super::message::ErrorCode;
 use super::step_output::{Run, StepOutput};
+use super::verdict::Verdict;
 use crate::delivery::Failure;
 use crate::delivery::receipt::{FailedStep, StepKind};
-use crate::delivery::released_scripts::Verdict;
 use crate::kinds::Provider;
 use crate::mesh::SITE_SERVICE;
 use crate::state::steps::{DeployStep, Effect, SETUP};
@@ -155,7 +155,7 @@ pub(super) fn process_hint(
         return hint.filter(|hint| !blames_check(hint));
     }
     let verdict = output.last_lines().last();
-    match verdict.and_then(|line| Verdict::parse(line)) {
+    match verdict.and_then(|line| output.verdict(line)) {
         Some(Verdict::WrongContainerPort { port, others }) => Some(format!(
             "the container listens on {others}, not on {port}: correct `image.port`, or the application's port"
         )),

@@ -1,12 +1,65 @@
 //! The inputs of a service's steps. The receiver compares their digests, and the controller the inputs themselves.
 
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
-use crate::state::manifest::{FileEntry, ServiceManifest, Step};
-use crate::state::steps::Effect;
+use super::manifest::{FileEntry, ServiceManifest, Step};
+use super::steps::{Effect, GENERATED_SCRIPTS, INPUTS_FILE};
 use crate::types::{Digest, ServiceName};
 
-pub(super) struct ServiceInputs<'a> {
+/// The text of [`INPUTS_FILE`]: the declared `apply`, and the variables of the script that opens a server.
+pub(crate) fn apply_inputs(command: Option<&str>, server: &[(&str, &str)]) -> String {
+    let values = command.iter().map(|command| ("apply", *command));
+    let values = values.chain(server.iter().copied());
+    values
+        .map(|(name, value)| format!("{name}={value}\n"))
+        .collect()
+}
+
+/// Decides whether the service restarts when `new` replaces `old`. If so, gives the files that arrive, leave or change,
+/// which are none for a requested restart or repair.
+pub(crate) fn restart_causes<'a>(
+    name: &ServiceName,
+    old: &'a ServiceManifest,
+    new: &'a ServiceManifest,
+) -> Option<Vec<&'a FileEntry>> {
+    let is_requested = old.again != new.again;
+    // Most services are unchanged.
+    if old.files == new.files {
+        return is_requested.then(Vec::new);
+    }
+    let [mut before, mut after] = [old, new].map(|service| {
+        let files = ServiceInputs::of(name, service).applies.files.into_iter();
+        files
+            .map(|file| (file.path.as_str(), file))
+            .collect::<BTreeMap<_, _>>()
+    });
+    if let Some((former, inputs)) = old.former_inputs.zip(new.command(name, INPUTS_FILE)) {
+        for script in GENERATED_SCRIPTS {
+            before.remove(format!("commands/{name}/{script}").as_str());
+        }
+        if former == inputs.sha256 {
+            after.remove(inputs.path.as_str());
+        }
+    }
+    after.retain(|path, file| before.remove(path) != Some(file));
+    let files: Vec<_> = after.into_values().chain(before.into_values()).collect();
+    (is_requested || !files.is_empty()).then_some(files)
+}
+
+/// The digest that the machine knows for the inputs of `new`, if `held` has the same inputs under a former digest.
+pub(crate) fn inherited_digest(
+    name: &ServiceName,
+    held: &ServiceManifest,
+    new: &ServiceManifest,
+) -> Option<Digest> {
+    let is_migrated = held.former_inputs.is_some() && new.command(name, INPUTS_FILE).is_some();
+    let former = || is_migrated.then(|| ServiceInputs::of(name, held).applies.digest());
+    let digest = held.applied_as.or_else(former);
+    digest.filter(|_| restart_causes(name, held, new).is_none())
+}
+
+pub(crate) struct ServiceInputs<'a> {
     /// One letter per defined command.
     pub steps: String,
     /// A change reloads the grant list.
@@ -37,10 +90,18 @@ impl<'a> ServiceInputs<'a> {
             applies: StepInputs::new(service.again),
             others: StepInputs::new(0),
         };
+        let has_inputs = service.command(name, INPUTS_FILE).is_some();
         let commands_prefix = format!("commands/{name}/");
         for file in &service.files {
             let command = file.path.as_str().strip_prefix(&commands_prefix);
-            let step = match command.map(Effect::of) {
+            let effect = command.map(|command| {
+                if has_inputs && GENERATED_SCRIPTS.contains(&command) {
+                    Effect::Check
+                } else {
+                    Effect::of(command)
+                }
+            });
+            let step = match effect {
                 Some(Effect::None) => continue,
                 Some(Effect::Load) => &mut inputs.loads,
                 Some(Effect::Check) => &mut inputs.others,
@@ -58,7 +119,7 @@ impl<'a> ServiceInputs<'a> {
 }
 
 /// Equal exactly if the digests are.
-pub(super) struct StepInputs<'a> {
+pub(crate) struct StepInputs<'a> {
     /// The number of requests to repeat the step.
     repetitions: u32,
     files: Vec<&'a FileEntry>,
@@ -73,7 +134,7 @@ impl StepInputs<'_> {
     }
 
     /// Machines store this value, so a change of the text would restart every service.
-    pub fn digest(&self) -> String {
+    pub fn digest(&self) -> Digest {
         let mut text = String::new();
         if self.repetitions > 0 {
             let _ = writeln!(text, "again\t{}", self.repetitions);
@@ -85,7 +146,7 @@ impl StepInputs<'_> {
                 file.path, file.mode, file.owner, file.sha256, file.install
             );
         }
-        Digest::of(text.as_bytes()).short()
+        Digest::of(text.as_bytes())
     }
 }
 
