@@ -122,9 +122,9 @@ if [ "${GRID_BASELINE:-}" ]; then
   before=$(server_starts) restarts=0 planned=""
   # 0.1.3 changed the units of `run`.
   case $("$GRID_BASELINE" --version) in *0.1.[012]) restarts=1 planned="app app app" ;; esac
-  # The managed balancer's configuration last changed in 0.1.10, which takes one reload.
+  # The managed balancer's configuration last changed in 0.2.0, which takes one reload.
   case $("$GRID_BASELINE" --version) in
-  *0.1.[0-9]) is_full || before=$(awk 'NR == 3 { $1++ } 1' <<<"$before") ;;
+  *" 0.1."*) is_full || before=$(awk 'NR == 3 { $1++ } 1' <<<"$before") ;;
   esac
   grid 0 plan
   expect "$planned" eval "{ grep -oP 'restart \K\w+' '$OUT' || :; } | xargs"
