@@ -61,6 +61,12 @@ is_contended() {
 	*) return 1 ;;
 	esac
 }
+# Fails if no time would be left for another attempt.
+pause_order() {
+	# The process ID keeps the balancers from pausing in step.
+	seconds=$((attempt + $$ % 3))
+	[ $(($(date +%s) + seconds)) -lt "$deadline" ] && sleep $seconds
+}
 # Sets $output. dehydrated repeats no request, although an authority may reject any nonce. Its own lock would outlast a
 # killed run.
 dehydrate() {
@@ -74,8 +80,9 @@ dehydrate() {
 		0:*) return 0 ;;
 		124:*) output="the order timed out" ;;
 		*acme:error:badNonce*) ;;
-		# The process ID keeps the balancers from pausing in step.
-		*) is_contended && sleep $((attempt + $$ % 3)) || break ;;
+		# The authority is busy.
+		*"(Status 503)"*) pause_order || break ;;
+		*) is_contended && pause_order || break ;;
 		esac
 	done
 	return 1

@@ -22,6 +22,11 @@ frontend applications
   timeout client 1m
   bind :8001-8003
   http-request return content-type text/plain lf-string %[dst_port]
+frontend busy-authority
+  mode http
+  timeout client 1m
+  bind :8004
+  http-request return status 503 hdr retry-after 1 content-type application/problem+json string '{"detail": "Busy"}'
 END
 at box systemd-run --quiet haproxy -f /etc/applications.cfg
 
@@ -164,6 +169,31 @@ expect 8002 fetch absent.example
 step 0 certificate shop.new
 silent warning
 seen "the names recovered, although the authority rejected a nonce"
+
+# The first request of each of these kinds gets 503.
+override curl <<'END'
+#!/bin/sh
+for argument; do
+  shift
+  case $argument in
+  */dir | */order-plz | */finalize-order/*)
+    kind=$(echo "$argument" | cut -d/ -f4)
+    ! mkdir "/tmp/busy/$kind" 2>/dev/null || argument=http://127.0.0.1:8004/
+    ;;
+  esac
+  set -- "$@" "$argument"
+done
+exec /usr/bin/curl "$@"
+END
+at box mkdir /tmp/busy
+point busy.example box
+add shop.busy busy.example 8001
+step 0 certificate shop.busy GRID_ORDER=order PATH=/usr/local/bin:/usr/sbin:/usr/bin
+expect $'dir\nfinalize-order\norder-plz' at box ls /tmp/busy
+expect 8001 fetch busy.example
+at box rm /usr/local/bin/curl
+step 0 remove shop.busy
+seen "an order outlasted the answers of a busy authority"
 
 machine=ca add shop.new shop.example 8002
 machine=ca order 0 shop.new
