@@ -31,6 +31,7 @@ unmet() {
   bare-testing) [ -e "$TOOLS/$1/.packages" ] || echo "Debian testing is not installed" ;;
   bare-servers) [ -e "$TOOLS/$1/.packages" ] || echo "the system for pods and Ceph is not installed" ;;
   database-clients) [ -e "$TOOLS/$1/.packages" ] && command -v ruby >/dev/null || echo "the database clients are not installed" ;;
+  rust-date) [ -x "$TOOLS/$1/bin/date" ] || echo "the date of Rust coreutils is not installed" ;;
   runtime-mirror) [ -e "$TOOLS/$1/.packages" ] || echo "the mirror of Python and Node is not built" ;;
   conda:*) [ -e "$TOOLS/${1#*:}/.packages" ] || echo "${1#*:} (conda-forge) is not installed" ;;
   cargo:*) cargo "${1#*:}" --version >/dev/null 2>&1 || echo "cargo ${1#*:} is not installed" ;;

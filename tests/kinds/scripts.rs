@@ -8,7 +8,7 @@ use grid::testing::kinds::{NAMES, Owner, Provider};
 use grid::testing::types::{MeshName, ServiceName};
 
 use crate::kinds::load_and_check;
-use crate::support::requirements::conda_program;
+use crate::support::requirements::tool_program;
 
 /// Settings of a kind, with what is hardest to quote.
 fn settings(name: &str) -> &'static str {
@@ -81,7 +81,7 @@ fn every_script_passes(tool: &[&str]) {
 
 #[test]
 fn every_script_is_clean_under_shellcheck() {
-    let shellcheck = conda_program("shellcheck");
+    let shellcheck = tool_program("shellcheck");
     // SC2016: that a `$` in single quotes does not expand is what the quoting of commands is for.
     // SC2329: some functions are called through a variable.
     every_script_passes(&[&shellcheck, "-s", "sh", "-e", "SC2016,SC2329", "-"]);

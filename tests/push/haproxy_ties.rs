@@ -14,6 +14,7 @@ use rand::{RngExt as _, SeedableRng as _};
 
 use super::draining::wait_until;
 use crate::support::Bench;
+use crate::support::requirements::tool_program;
 
 const DEADLINE: Duration = Duration::from_secs(120);
 const TIES: &str = include_str!("../../src/compose/web/ties.sh");
@@ -96,6 +97,16 @@ impl Held {
         self.connection.write_all(response.as_bytes()).unwrap();
         assert_eq!(status_of(&read(self.client)), status.to_string());
     }
+
+    /// Closes the connection, as the death of the server's process does.
+    fn cut(self) {
+        drop(self.connection);
+        assert_eq!(status_of(&read(self.client)), "502");
+    }
+
+    fn is_on_first(&self) -> bool {
+        self.server.ends_with("first")
+    }
 }
 
 fn read(mut stream: UnixStream) -> String {
@@ -119,6 +130,10 @@ impl Balancer {
     }
 
     fn with_config(config: &str) -> Self {
+        Self::with_program("haproxy", config)
+    }
+
+    fn with_program(program: &str, config: &str) -> Self {
         let bench = Bench::bare();
         let script = format!("{TIES}\nprint_tie_action");
         let action = Command::new("sh").args(["-c", &script]).output().unwrap();
@@ -129,7 +144,7 @@ impl Balancer {
         let directory = bench.mesh.to_str().unwrap();
         bench.file("haproxy.cfg", &config.replace("DIR", directory));
         let path = format!("{}:/usr/sbin", std::env::var("PATH").unwrap());
-        let haproxy = Command::new("haproxy")
+        let haproxy = Command::new(program)
             .env("PATH", path)
             .args(["-db", "-f"])
             .arg(bench.path("haproxy.cfg"))
@@ -194,6 +209,28 @@ impl Balancer {
                 };
             }
         }
+    }
+
+    /// Holds a request on `first`. Those that reach the other server meanwhile count as neither success nor failure.
+    fn hold_on_first(&self) -> Held {
+        for _ in 0..10_000 {
+            let request = self.hold();
+            if request.is_on_first() {
+                return request;
+            }
+            request.answer(404);
+        }
+        panic!("the first server gets no request");
+    }
+
+    /// How many of eight simultaneous requests reach `first`.
+    fn burst_on_first(&self) -> usize {
+        let open = [(); 8].map(|()| self.hold());
+        let count = open.iter().filter(|request| request.is_on_first()).count();
+        for request in open {
+            request.answer(404);
+        }
+        count
     }
 
     /// Gives `broken` many failures, and makes the route busy for as long as the result lives.
@@ -322,6 +359,51 @@ fn a_single_failure_does_not_queue_a_burst_at_the_other_server() {
             .iter()
             .filter(|request| request.server.ends_with("first"));
         assert_eq!(on_first.count(), 4);
+    }
+}
+
+/// HAProxy 3.0 counts each cut request twice. A request that waits for a slot gets 503, and so never reaches a server.
+#[test]
+fn requests_that_were_cut_together_do_not_queue_a_burst() {
+    let debian_13 = tool_program("haproxy");
+    require!("haproxy", &debian_13);
+    let config = CONFIG.replace("check inter 1h", "check inter 1h maxconn 4");
+    for program in [&debian_13, "haproxy"] {
+        for count in 1..=4 {
+            let balancer = Balancer::with_program(program, &config);
+            let open = [(); 8].map(|()| balancer.hold());
+            let (mut cut, mut others): (Vec<_>, Vec<_>) =
+                open.into_iter().partition(Held::is_on_first);
+            others.extend(cut.split_off(count));
+            for request in others {
+                request.answer(404);
+            }
+            // A request in between makes the action count the earlier ones.
+            balancer.hold().answer(404);
+            cut.into_iter().for_each(Held::cut);
+            assert_eq!(balancer.burst_on_first(), 4, "{count} cut on {program}");
+        }
+    }
+}
+
+#[test]
+fn only_over_four_failures_on_a_quiet_route_queue_a_burst() {
+    let debian_13 = tool_program("haproxy");
+    require!(&debian_13);
+    for failures in 1..=5 {
+        let balancer = Balancer::with_program(&debian_13, CONFIG);
+        for _ in 0..failures {
+            balancer.hold_on_first().answer(500);
+        }
+        for pause_seconds in [1, 30] {
+            balancer.advance(pause_seconds * 1000);
+            let on_first = balancer.burst_on_first();
+            let expected = if failures > 4 { 0..=1 } else { 4..=4 };
+            assert!(
+                expected.contains(&on_first),
+                "{on_first} after {failures} failures and {pause_seconds} s"
+            );
+        }
     }
 }
 

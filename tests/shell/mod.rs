@@ -211,7 +211,7 @@ fn record_image_query(couriers: &Couriers, target: &Target) {
 
 #[test]
 fn assembled_scripts_are_clean_under_shellcheck() {
-    let shellcheck = requirements::conda_program("shellcheck");
+    let shellcheck = requirements::tool_program("shellcheck");
     if !requirements::are_met(&[&shellcheck, "python3"]) {
         return;
     }

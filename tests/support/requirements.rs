@@ -41,8 +41,8 @@ pub fn by_tier<T>(quick: T, default: T, all: T) -> T {
     }
 }
 
-/// The path of a program that `tests/setup` installs from conda-forge.
-pub fn conda_program(name: &str) -> String {
+/// The path of a program that `tests/setup` installs among the tools.
+pub fn tool_program(name: &str) -> String {
     let default = concat!(env!("CARGO_MANIFEST_DIR"), "/target/tools");
     let tools = std::env::var("GRID_TEST_TOOLS").unwrap_or(default.to_owned());
     format!("{tools}/{name}/bin/{name}")

@@ -160,7 +160,7 @@ services:
 
 #[test]
 fn declarations_agree_with_docker_compose_config() {
-    let program = crate::support::requirements::conda_program("docker-compose");
+    let program = crate::support::requirements::tool_program("docker-compose");
     require!(&program);
     for production in [
         "restart: always",

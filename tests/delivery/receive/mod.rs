@@ -17,7 +17,7 @@ mod steps;
 mod trees;
 mod unsaved_files;
 
-use crate::support::requirements::conda_program;
+use crate::support::requirements::tool_program;
 
 /// An assignment for each field of a request, so that shellcheck reports any other variable that is never set.
 fn request_assignments() -> String {
@@ -32,7 +32,7 @@ fn request_assignments() -> String {
 /// The lint has checked the style and the data flow of each file. Only the whole script shows its variables.
 #[test]
 fn the_scripts_are_clean_under_shellcheck() {
-    let shellcheck = conda_program("shellcheck");
+    let shellcheck = tool_program("shellcheck");
     require!(&shellcheck);
     let directory = tempfile::tempdir().unwrap();
     let receiver = directory.path().join("receiver.sh");

@@ -13,7 +13,7 @@ pub const SECRET: &str = "grid-test-secret";
 /// The path of the server, for `require!`.
 pub fn minio() -> &'static str {
     static PROGRAM: LazyLock<String> =
-        LazyLock::new(|| crate::support::requirements::conda_program("minio"));
+        LazyLock::new(|| crate::support::requirements::tool_program("minio"));
     &PROGRAM
 }
 
