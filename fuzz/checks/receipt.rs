@@ -16,6 +16,7 @@ use parser::{Parser, ProtocolError};
 
 /// The parser's limits, repeated so that the check is independent of them.
 const TEXT: usize = 500;
+const OUTPUT: usize = 2000;
 const NOISE: usize = 64 * 1024;
 const LINES: usize = 1024 * 1024;
 const FRAMES: usize = 16 * 1024 * 1024;
@@ -48,8 +49,8 @@ pub fn check(data: &[u8]) {
             Message::Out { line, .. } if line.starts_with("grid-note: ") => {
                 assert_printable(&line.replacen(";\t", "; ", 1));
             }
-            Message::Out { line: text, .. }
-            | Message::Repaired(text)
+            Message::Out { line, .. } => assert_printable_within(line, OUTPUT),
+            Message::Repaired(text)
             | Message::Restored(text)
             | Message::Note(text)
             | Message::Log(text)
@@ -73,7 +74,11 @@ pub fn check(data: &[u8]) {
 }
 
 fn assert_printable(text: &str) {
-    assert!(text.chars().count() <= TEXT + 100, "{text}");
+    assert_printable_within(text, TEXT + 100);
+}
+
+fn assert_printable_within(text: &str, limit: usize) {
+    assert!(text.chars().count() <= limit, "{text}");
     assert!(!text.contains(char::is_control), "{text:?}");
     assert!(
         !text.contains(['\u{202e}', '\u{2066}', '\u{200f}']),

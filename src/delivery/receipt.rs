@@ -208,7 +208,7 @@ pub struct Failure {
     pub service: Option<ServiceName>,
     /// The cause, one line.
     pub cause: String,
-    /// An excerpt of the output of the step and its processes; at most 25 lines of at most 500 characters.
+    /// An excerpt of the output of the step and its processes; at most 25 lines of at most 2,000 characters.
     pub output: Vec<String>,
     /// A suggested fix.
     pub hint: Option<String>,

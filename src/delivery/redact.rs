@@ -31,9 +31,9 @@ const REDACTED: &str = "[redacted]";
 const MIN_SECRET_LEN: usize = 4;
 /// The shortest truncated secret that is recognized at the end of a line.
 const MIN_PREFIX_LEN: usize = 8;
-/// A line of this size may have been cut by grid, so any start of a secret is recognized at its end. The limit is 500
-/// bytes, including a prefix.
-const CUT_LINE_BYTES: usize = 400;
+/// A line of this size may have been cut by grid, so any start of a secret is recognized at its end. The lowest limit
+/// is 500 bytes, including a prefix.
+pub(super) const CUT_LINE_BYTES: usize = 400;
 /// A stream of this size may have lost its start.
 const CUT_STREAM_BYTES: usize = super::link::MAX_STDERR_BYTES;
 /// The length of a minted secret, which consists of `[A-Za-z0-9_-]`.

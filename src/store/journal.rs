@@ -18,6 +18,8 @@ use crate::types::{Digest, NodeName, StoreId, Token};
 pub const FORMAT: u32 = 1;
 
 const MAX_TEXT_CHARS: usize = 500;
+/// The length of a line of output.
+const MAX_LINE_CHARS: usize = 2000;
 
 /// The outcome of a command.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
@@ -73,7 +75,7 @@ pub struct Touched {
     /// The suggested next step after a failure; at most 500 characters.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub hint: Option<String>,
-    /// An excerpt of the failed step's output; at most 25 lines of 500 characters.
+    /// An excerpt of the failed step's output; at most 25 lines of 2,000 characters.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub output: Vec<String>,
     /// The state found on a fenced machine.
@@ -187,10 +189,17 @@ impl Entry {
             .chain(self.machines.values_mut().flat_map(|touched| {
                 let log = touched.fence.as_mut().and_then(|fence| fence.log.as_mut());
                 let messages = touched.why.iter_mut().chain(&mut touched.hint);
-                messages.chain(&mut touched.output).chain(log)
+                messages.chain(log)
             }))
         {
             *text = clean(text);
+        }
+        for line in self
+            .machines
+            .values_mut()
+            .flat_map(|touched| &mut touched.output)
+        {
+            *line = clean_within(line, MAX_LINE_CHARS);
         }
         self
     }
@@ -198,8 +207,12 @@ impl Entry {
 
 /// Truncates untrusted text and replaces its control characters.
 pub(super) fn clean(text: &str) -> String {
+    clean_within(text, MAX_TEXT_CHARS)
+}
+
+fn clean_within(text: &str, limit: usize) -> String {
     text.chars()
-        .take(MAX_TEXT_CHARS)
+        .take(limit)
         .map(|c| if c.is_control() { '\u{fffd}' } else { c })
         .collect()
 }

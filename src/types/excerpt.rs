@@ -50,6 +50,11 @@ pub(crate) fn is_error(line: &str) -> bool {
     matches(&ERROR, line) && !matches(&HARMLESS, line)
 }
 
+/// Whether the line has a word that errors often have.
+pub(crate) fn is_complaint(line: &str) -> bool {
+    matches(&COMPLAINT, line) && !matches(&HARMLESS, line)
+}
+
 /// The line that introduces the output of `source` among other output. An excerpt keeps it.
 pub(crate) fn heading(source: &str) -> String {
     format!("[{source}:]")
@@ -57,11 +62,16 @@ pub(crate) fn heading(source: &str) -> String {
 
 /// At most `limit` lines, in their order: the first and last errors, the lines around them, and the tail.
 pub(crate) fn excerpt(lines: &[String], limit: usize) -> Vec<String> {
+    excerpt_with_tail(lines, limit, 1)
+}
+
+/// Like [`excerpt`], but the last `tail` lines come before any error.
+pub(crate) fn excerpt_with_tail(lines: &[String], limit: usize, tail: usize) -> Vec<String> {
     if lines.len() <= limit {
         return lines.to_vec();
     }
     let mut kept = BTreeSet::new();
-    for index in by_importance(lines) {
+    for index in by_importance(lines, tail) {
         if kept.insert(index) && length(&kept) > limit {
             kept.remove(&index);
         }
@@ -87,7 +97,7 @@ fn length(kept: &BTreeSet<usize>) -> usize {
 }
 
 /// The indexes of the lines, with repeats.
-fn by_importance(lines: &[String]) -> Vec<usize> {
+fn by_importance(lines: &[String], tail: usize) -> Vec<usize> {
     let mut variants = BTreeMap::<String, BTreeSet<&str>>::new();
     for line in lines {
         variants.entry(shape(line)).or_default().insert(line);
@@ -102,18 +112,19 @@ fn by_importance(lines: &[String]) -> Vec<usize> {
     };
     let errors = distinct(lines, is_error);
     let complaints = distinct(lines, |line| {
-        stands_out(line) && matches(&COMPLAINT, line) && !is_error(line)
+        stands_out(line) && is_complaint(line) && !is_error(line)
     });
     let unusual = distinct(lines, stands_out);
     let headings = distinct(lines, |line| line.starts_with('[') && line.ends_with(":]"));
     let from_end = || (0..lines.len()).rev();
 
-    let mut order: Vec<_> = from_end().take(1).collect();
+    let mut order: Vec<_> = from_end().take(tail).collect();
     // The line before a heading ends another output.
     order.extend((headings.iter().take(4)).flat_map(|at| [*at, at.saturating_sub(1)]));
     order.extend(from_both_ends(&errors).take(2));
     order.extend(from_end().take(TAIL_LINES));
     order.extend(from_both_ends(&errors).take(6));
+    order.extend(from_both_ends(&other_errors(lines, &errors)).take(2));
     order.extend(from_both_ends(&complaints).take(2));
     order.extend(unusual.first());
     if let Some(&first) = errors.first().or(complaints.first()).or(unusual.first()) {
@@ -141,6 +152,16 @@ fn distinct(lines: &[String], is_wanted: impl Fn(&str) -> bool) -> Vec<usize> {
             && is_wanted(line)
             && shapes.insert(shape(line))
     });
+    found.map(|(index, _)| index).collect()
+}
+
+/// The indexes of the errors that differ from those at `known`, if only in a number such as a port.
+fn other_errors(lines: &[String], known: &[usize]) -> Vec<usize> {
+    let mut seen: BTreeSet<_> = known.iter().filter_map(|index| lines.get(*index)).collect();
+    let found = lines
+        .iter()
+        .enumerate()
+        .filter(|(_, line)| is_error(line) && seen.insert(line));
     found.map(|(index, _)| index).collect()
 }
 

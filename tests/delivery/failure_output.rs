@@ -49,13 +49,69 @@ fn at_least_18_held_out_samples_show_their_cause() {
     assert!(misses.len() <= 2, "{misses:?}");
 }
 
+/// The lines that a `test` shows after it has printed `output` and failed.
+fn shown_by_test(output: &str) -> Vec<String> {
+    let test = service("app")
+        .file("output", output)
+        .command("test", "cat output; exit 1");
+    let shown = Bed::new(Shell::Dash).refused(&[test]).output;
+    assert!(shown.len() <= MAX_OUTPUT_LINES, "{shown:#?}");
+    assert_eq!(stored(&shown), shown);
+    shown
+}
+
+/// The output is that of Jest 29, with a passing test that logs three errors.
+#[test]
+fn a_failed_test_keeps_its_last_20_lines() {
+    let jest = include_str!("../fixtures/failures/jest.txt");
+    let logged = ["Key", "Type", "Value", "Index"]
+        .map(|kind| format!("{kind}Error: expected\n{}", "  frame\n".repeat(9)));
+    let summary: String = (1..=20).map(|number| format!("value {number}\n")).collect();
+    for output in [jest, &(logged.concat() + &summary)] {
+        let lines = output.lines().filter(|line| !line.is_empty());
+        let shown = shown_by_test(output);
+        assert!(
+            shown.iter().rev().take(20).eq(lines.rev().take(20)),
+            "{shown:#?}"
+        );
+    }
+    let shown = shown_by_test(jest).join("\n");
+    for text in ["✕ totals include tax", "Expected: 119", "Received: 100"] {
+        assert!(shown.contains(text), "{shown}");
+    }
+}
+
+#[test]
+fn a_failed_test_keeps_a_cause_before_its_last_lines() {
+    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/failures");
+    let mut lost = Vec::new();
+    for half in ["development", "held-out"] {
+        let known_misses = misses(half);
+        for file in fs::read_dir(directory.join(half)).unwrap() {
+            let file = file.unwrap();
+            let name = file.file_name().into_string().unwrap();
+            let text = fs::read_to_string(file.path()).unwrap().replace('\t', " ");
+            let (cause, output) = text.split_once('\n').unwrap();
+            if !known_misses.contains(&name)
+                && !shown_by_test(output)
+                    .iter()
+                    .any(|line| line.contains(cause))
+            {
+                lost.push(name);
+            }
+        }
+    }
+    // Its cause is the third of four errors, and five lines have room for two.
+    assert_eq!(lost, ["aggregate-js.txt"]);
+}
+
 /// The progress exceeds the part of the output that the receiver forwards as it comes.
 #[test]
 fn an_error_between_long_progress_and_a_long_trace_is_shown_and_stored() {
     let script = "seq -f 'applied migration %g' 3000; echo 'ERROR: column email exists'; \
                   seq -f '    at frame (file:%g)' 200; exit 1";
     let mut bed = Bed::new(Shell::Dash);
-    let failure = bed.refused(&[service("app").command("test", script)]);
+    let (failure, _) = bed.rolled_back(&[service("app").command("apply", script)]);
     let shown = &failure.output;
     assert!(shown.len() <= MAX_OUTPUT_LINES, "{shown:#?}");
     let error = shown

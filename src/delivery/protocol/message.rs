@@ -6,6 +6,8 @@ use super::redact::Secrets;
 use crate::types::{Digest, ServiceName};
 
 const MAX_TEXT_CHARS: usize = 500;
+/// The length of a line that a process has logged. The receiver cuts the lines of a command at 500 bytes.
+const MAX_LINE_CHARS: usize = 2000;
 
 /// The final status of a send or query.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -241,7 +243,7 @@ pub(super) fn message(line: &str) -> Option<Message> {
                 line: if line.starts_with("grid-note: ") {
                     sanitize_finding(line)
                 } else {
-                    sanitize(line)
+                    sanitize_output(line)
                 },
             }
         }
@@ -298,6 +300,11 @@ fn is_label(text: &str) -> bool {
 /// Truncates `text` and replaces control and bidirectional characters, so that it is safe to print.
 pub(crate) fn sanitize(text: &str) -> String {
     text.chars().take(MAX_TEXT_CHARS).map(printable).collect()
+}
+
+/// Like [`sanitize`], with room for a line that a process has logged.
+pub(crate) fn sanitize_output(line: &str) -> String {
+    line.chars().take(MAX_LINE_CHARS).map(printable).collect()
 }
 
 /// The character that sanitized text has in place of `c`.

@@ -271,7 +271,10 @@ impl<'a> MessageReader<'a> {
                 last_lines,
             ),
         };
-        let hint = process_hint(hint, &printed, run.as_ref());
+        let hint = match &service {
+            Some(service) => process_hint(hint, &printed, run.as_ref(), service),
+            None => hint,
+        };
         Failure {
             step: FailedStep {
                 has_timed_out: codes.contains(&ErrorCode::Timeout),

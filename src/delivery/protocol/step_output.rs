@@ -8,11 +8,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU32;
 
 use super::verdict::Verdict;
+use crate::delivery::redact::CUT_LINE_BYTES;
 use crate::delivery::released_scripts::process_of;
-use crate::types::excerpt::{MAX_LINES, excerpt, heading, is_error};
+use crate::types::excerpt::{
+    MAX_LINES, excerpt, excerpt_with_tail, heading, is_complaint, is_error,
+};
 
 const OUTPUT_STEP: &str = "output";
 const JOURNAL_STEP: &str = "journal";
+const TEST_STEP: &str = "test";
+/// A test runner ends with its failures. Earlier errors may be those that passing tests have logged.
+const TEST_TAIL_LINES: usize = 20;
 const MAX_SHOWN_RUNS: usize = 3;
 const MIN_RUN_LINES: usize = 5;
 /// The lines of the step itself, beside those of a process that has ended.
@@ -71,7 +77,9 @@ impl Run {
     fn add_differences(&mut self, later: &Self) {
         self.update_errors(later);
         let known: BTreeSet<_> = self.lines.iter().map(|line| wording(line)).collect();
-        let is_new = |line: &&String| !known.contains(&wording(line));
+        let is_new = |line: &&String| {
+            !known.contains(&wording(line)) || (is_error(line) && !self.lines.contains(line))
+        };
         let new: Vec<_> = later.lines.iter().filter(is_new).cloned().collect();
         let ending = later.ending.as_deref().unwrap_or_default();
         if !new.is_empty() {
@@ -84,19 +92,31 @@ impl Run {
     }
 
     /// An error that differs only in a number, such as a port, may have another cause. The later one is the lasting one.
+    /// Errors of one wording correspond in their order, and only if both runs have equally many.
     fn update_errors(&mut self, later: &Self) {
-        let errors: Vec<_> = later.lines.iter().filter(|line| is_error(line)).collect();
-        for line in self
-            .lines
-            .iter_mut()
-            .filter(|line| is_error(line) && !later.lines.contains(line))
-        {
-            let words = wording(line);
-            let update = errors.iter().find(|error| wording(error) == words).copied();
-            if let Some(update) = update {
-                line.clone_from(update);
+        let updates = later.errors_by_wording();
+        let mut lines = self.lines.clone();
+        for (words, errors) in self.errors_by_wording() {
+            let updates = updates
+                .get(&words)
+                .filter(|updates| updates.len() == errors.len());
+            for ((index, _), (_, update)) in errors.into_iter().zip(updates.into_iter().flatten()) {
+                if let Some(line) = lines.get_mut(index) {
+                    line.clone_from(update);
+                }
             }
         }
+        self.lines = lines;
+    }
+
+    fn errors_by_wording(&self) -> BTreeMap<Vec<&str>, Vec<(usize, &String)>> {
+        let mut errors = BTreeMap::<_, Vec<_>>::new();
+        for (index, line) in self.lines.iter().enumerate() {
+            if is_error(line) || is_complaint(line) {
+                errors.entry(wording(line)).or_default().push((index, line));
+            }
+        }
+        errors
     }
 
     fn heading(&self) -> String {
@@ -118,6 +138,13 @@ fn wording(line: &str) -> Vec<&str> {
     words
         .filter(|word| !word.is_empty() && !word.contains(char::is_numeric))
         .collect()
+}
+
+/// Whether a script has printed the logged line `whole` as `line`, which the receiver cuts earlier.
+fn is_copy(line: &str, whole: &str) -> bool {
+    // The cut may fall within a character.
+    let start = line.trim_end_matches(char::REPLACEMENT_CHARACTER);
+    line == whole || (line.len() >= CUT_LINE_BYTES && whole.starts_with(start))
 }
 
 /// The destination of the next line.
@@ -200,7 +227,8 @@ impl StepOutput {
             return self.lines.clone();
         }
         let is_of_journal = |line: &String| {
-            self.journal.contains(line) || self.runs.iter().any(|run| run.lines.contains(line))
+            let mut logged = self.runs.iter().flat_map(|run| &run.lines);
+            self.journal.contains(line) || logged.any(|whole| is_copy(line, whole))
         };
         let own = self.lines.iter();
         let mut own: Vec<_> = own
@@ -265,6 +293,12 @@ impl StepOutput {
 
     /// The lines to show for the failure of `step`, and the first run among them.
     pub fn shown(&self, step: &str) -> (Vec<String>, Option<Run>) {
+        if step == TEST_STEP {
+            return (
+                excerpt_with_tail(&self.lines, MAX_LINES, TEST_TAIL_LINES),
+                None,
+            );
+        }
         let last_try = self.last_try();
         let Some(mut runs) = self.suspects(step, &last_try) else {
             return (excerpt(&self.lines, MAX_LINES), None);
@@ -320,6 +354,60 @@ mod tests {
             ],
         );
         assert!(text.ends_with(":6379") && !text.contains(":5432"), "{text}");
+    }
+
+    /// The ports in the shown errors of two runs. Each line has its own time, and a trace of `frames` lines.
+    fn shown_ports(first: &[u16], later: &[u16], frames: usize) -> Vec<u16> {
+        let log = |minute: u8, ports: &[u16]| {
+            let mut lines = Vec::new();
+            for (second, port) in ports.iter().enumerate() {
+                lines.push(format!(
+                    "12:0{minute}:0{second} ERROR cannot reach db:{port}"
+                ));
+                lines.extend((0..frames).map(|frame| format!("    at frame {frame}")));
+            }
+            lines
+        };
+        let logs = [log(1, first), log(2, later)];
+        let [first, later] = logs
+            .each_ref()
+            .map(|lines| lines.iter().map(String::as_str).collect::<Vec<_>>());
+        let text = shown(&[], &[("exited:1", &first), ("exited:1", &later)]);
+        let ports = text.lines().filter_map(|line| line.split_once("db:"));
+        ports.map(|(_, port)| port.parse().unwrap()).collect()
+    }
+
+    #[test]
+    fn errors_that_differ_only_in_a_number_are_each_shown() {
+        for frames in [0, 40] {
+            let ports = |first: &[u16], later: &[u16]| shown_ports(first, later, frames);
+            assert_eq!(ports(&[5432], &[5432]), [5432]);
+            assert_eq!(ports(&[5432], &[6379]), [6379]);
+            assert_eq!(ports(&[5432, 6379], &[5432, 6379]), [5432, 6379]);
+            assert_eq!(ports(&[25, 53, 80], &[25, 53, 81]), [25, 53, 81]);
+            assert_eq!(ports(&[5432], &[5432, 6379]), [5432, 5432, 6379]);
+            assert_eq!(ports(&[5432, 6379], &[9200]), [5432, 6379, 9200]);
+        }
+    }
+
+    #[test]
+    fn a_complaint_is_shown_as_it_lasts_and_a_repeated_error_once() {
+        let first = ["cannot reach db:5432", "Error: no start"];
+        let later = ["cannot reach db:6379", "Error: no start", "Error: no start"];
+        assert_eq!(
+            shown(&[], &[("exited:1", &first), ("exited:1", &later)]),
+            "[output of web, which exited with status 1:]\ncannot reach db:6379\nError: no start"
+        );
+    }
+
+    #[test]
+    fn the_cut_copy_of_a_long_logged_line_is_not_shown() {
+        let whole = format!("{}üü the cause", "x".repeat(499));
+        let copy = format!("{}\u{fffd}", "x".repeat(499));
+        let own = [&copy, "x", "nothing listens on port 8000"];
+        let text = shown(&own, &[("running", &[&whole])]);
+        assert!(text.starts_with("x\nnothing listens"), "{text}");
+        assert!(text.ends_with(&whole), "{text}");
     }
 
     #[test]

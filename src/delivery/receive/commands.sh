@@ -1,6 +1,8 @@
 # Runs the scripts of service $svc with a timeout, and forwards their output within a budget.
 
 output_used=0 retry_budget="" run_count=0 is_cancellable="" is_expendable=""
+# A longer line of output loses its end.
+max_line_bytes=500
 
 # Forwards output until $end_marker or end of file: the first and last lines, within $1 bytes. If the budget is too
 # small, the last lines go to the file "held" instead. Then reports the size on descriptor 5 and keeps draining, so
@@ -59,18 +61,18 @@ relay_output() {
 # Truncates each line of $text, and keeps the lines that "tail -n $selection" selects. Short output needs no process.
 shorten_text() {
 	[ $selection != +1 ] || has_long_line || return 0
-	text=$(say "$text" | tr -s "\n" | cut -b-501 | tail -n $selection)
+	text=$(say "$text" | tr -s "\n" | cut -b-$((max_line_bytes + 1)) | tail -n $selection)
 }
 has_long_line() {
 	local line
-	for line in $text; do [ ${#line} -le 500 ] || return 0; done
+	for line in $text; do [ ${#line} -le $max_line_bytes ] || return 0; done
 	return 1
 }
 forward_line() {
 	[ "$1" != grid-verified ] || { true >"$scratch/verified.$run_count"; return 0; }
 	record_failed_account "$1"
 	record_down_unit "$1"
-	printf "out %s %.500s\n" "$svc" "$1"
+	printf "out %s %.*s\n" "$svc" $max_line_bytes "$1"
 	forwarded=$((forwarded + ${#1} + 80))
 }
 

@@ -34,7 +34,8 @@ report_processes() {
 	esac
 	list_daemons "$failure_step"
 	[ "$units" ] || return 0
-	[ ! -f "$mark" ] || since=$(date -r "$mark" +%s.%6N)
+	# With a width, as in %6N, Rust coreutils drop the leading zeros.
+	[ ! -f "$mark" ] || since=$(date -r "$mark" +%s.%N)
 	timeout 5 journalctl --sync
 	for unit in $units; do report_runs; done
 	# The scripts print the last lines of each unit's journal, which the controller must recognise in order to drop them.
@@ -68,7 +69,8 @@ is_worker_unit() {
 }
 # $1 is "INVOCATION RESULT". Without an invocation, no output is relayed.
 report_run() {
-	local run="$1" ports=""
+	# A structured log line may have its cause after many other fields.
+	local run="$1" ports="" max_line_bytes=2000
 	announce output "$svc" 30
 	case $run in *" running") is_worker_unit || ports=$(print_ports) ;; esac
 	say "out $svc $unit ${since:-$(($(date +%s) - 600))} ${run#* }$ports"

@@ -5,6 +5,7 @@ use std::time::Duration;
 use super::{Operation, TrafficControl, fields};
 use crate::delivery::Target;
 use crate::delivery::invocation::Invocation;
+use crate::delivery::protocol::message::sanitize_output;
 use crate::mesh::web::Route;
 use crate::shell_library;
 use crate::types::shell::ShellScript;
@@ -94,10 +95,10 @@ impl TrafficControl {
         let mut lines = Vec::new();
         for (node, answer) in self.run(servers, Operation::Journal(visit), str::to_owned) {
             match answer {
-                Ok(output) => lines.extend(
-                    fields(&output, "line")
-                        .map(|line| format!("{node} | {}", self.printable(line))),
-                ),
+                Ok(output) => lines.extend(fields(&output, "line").map(|line| {
+                    let line = self.secrets.redact(line.to_owned());
+                    format!("{node} | {}", sanitize_output(&line))
+                })),
                 Err(error) => lines.push(format!(
                     "failed to read the journal on {node}: {}",
                     error.cause

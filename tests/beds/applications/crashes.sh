@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # bed: a failed start, check or overlap shows the output of its own run, and a crash loop ends the wait
-# needs: root ip nsenter cgroup2 curl bare
+# needs: root ip nsenter cgroup2 curl bare rust-date
 # all: debian-12
 # shellcheck source=tests/beds/support/bed.sh
 . "$(dirname "$0")/../support/bed.sh"
@@ -20,6 +20,13 @@ print "run $run of $version has the key $ENV{KEY}\n";
 $SIG{TERM} = sub { print "shutting down\n"; exit 0 };
 sleep 3 if $version =~ /late/;
 die $run == 1 ? "created the configuration\n" : "SMTP_HOST is not set\n" if $version =~ /two-causes/;
+die map "Error: at $run s, cannot reach db:$_\n", 5432, 6379 if $version =~ /two-ports/;
+if ($version =~ /json/) {
+  printf qq({"level":"error","request":"%s","cause":"no table $ENV{KEY}"}\n), "x" x 1500;
+  # The cut moves through the secret.
+  printf "%${_}s%s\n", "key=", $ENV{KEY} for 1970, 1985, 1995;
+  exit 1;
+}
 if ($version =~ /crash/ && !-e "/srv/$version.cured" || -e "/srv/$version.doomed" || $version =~ /once/ && $run == 1) { print `cat trace`; exit 3 }
 exit 0 if $version =~ /exits/ && $run <= 2;
 my $listener = IO::Socket::INET->new(LocalPort => $version =~ /elsewhere/ ? 3000 : $ENV{PORT}, Listen => 64, ReuseAddr => 1) or die $!;
@@ -81,12 +88,24 @@ says "created the configuration"
 expect 1 grep -c "SMTP_HOST is not set" "$OUT"
 seen "a later run with another error was shown too"
 
+deploy 4 late-two-ports
+for port in 5432 6379; do expect 1 grep -c "cannot reach db:$port$" "$OUT"; done
+deploy 4 json
+for _ in push history; do
+  expect 1 grep -c '{"level":"error"' "$OUT"
+  says '"cause":"no table [redacted]"}'
+  expect 3 grep -cF 'key=[red' "$OUT"
+  grid 0 history 6
+done
+seen "two errors that differ in a port were both shown, and a long line kept its cause but no secret"
+
 deploy 0 late-exits
 deploy 0 late-once
 edit 's/"90s"/"3s"/'
 deploy 4 elsewhere
 says "web listens on 3000, not on 8000"
-silent limits.check
+says "raise \`limits.check\` in [services.app]"
+says "make it use port 8000"
 deploy 4 faulty
 expect 1 grep -c "answered with status 500" "$OUT"
 says "[output of web, which was still running:]"
@@ -132,6 +151,22 @@ deploy 4 unseen-crash
 says "run 1 of unseen-crash has the key [redacted]"
 cp "$B/alone.toml" "$MESH/mesh.toml"
 seen "a crash showed its output, although journald read that only afterwards"
+
+at box sh -c 'cat >/usr/local/bin/date && chmod +x /usr/local/bin/date' <"$TOOLS/rust-date/bin/date"
+# Starts the process just after a time whose fraction has a leading zero, and makes that the time of the send.
+at box sh -c 'cat >/srv/move-mark' <<'END'
+second=$(($(date +%s) + 1))
+until [ "$(date +%s)" -ge $second ]; do sleep 0.02; done
+sleep 0.1
+touch -d "@$second.099999999" /var/lib/grid/shop/run/started.apply.app
+END
+settings='{ ExecStartPre = "+sh /srv/move-mark", RestartSec = "30" }'
+edit "s|^run.web = \(.*\)|run.web = { command = \1, systemd.Service = $settings }|"
+deploy 4 ubuntu-crash
+shows_the_crash ubuntu-crash
+at box rm /usr/local/bin/date
+cp "$B/alone.toml" "$MESH/mesh.toml"
+seen "a crash showed its output with the date of Rust coreutils"
 
 at box sh -c 'cat >/etc/systemd/system/keeper.service' <<'END'
 [Service]

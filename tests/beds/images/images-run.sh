@@ -231,7 +231,8 @@ END
   edit_mesh 's/^env.START.*/env.START = "httpd -f -p 8080"/'
   grid 4 push --all
   says "the container listens on 8080, not on 80"
-  silent limits.check
+  says limits.check
+  says image.port
   seen "a container's crash showed its error once, and a wrong port was named"
 }
 

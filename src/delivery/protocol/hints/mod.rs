@@ -143,21 +143,24 @@ fn command_hint(
     None
 }
 
-/// Corrects the `hint` of a check with the state of the processes. More time cures neither a crash nor a wrong port.
+/// Corrects the `hint` of a check with the state of the processes. More time cures no crash.
 pub(super) fn process_hint(
     hint: Option<String>,
     output: &StepOutput,
     shown: Option<&Run>,
+    service: &ServiceName,
 ) -> Option<String> {
     if shown.is_some_and(Run::has_ended) {
         let blames_check =
             |hint: &String| hint.contains(MAY_BE_SLOW) || hint.ends_with(PRINTED_NOTHING);
         return hint.filter(|hint| !blames_check(hint));
     }
+    // A process may open another port, such as that of its metrics, long before the declared one.
+    let if_slow = format!("if it {MAY_BE_SLOW} in {}", table_of(service));
     let verdict = output.last_lines().last();
     match verdict.and_then(|line| output.verdict(line)) {
         Some(Verdict::WrongContainerPort { port, others }) => Some(format!(
-            "the container listens on {others}, not on {port}: correct `image.port`, or the application's port"
+            "the container listens on {others}, not on {port}: {if_slow}; otherwise correct `image.port`, or the application's port"
         )),
         Some(Verdict::ClosedPort(port)) => {
             let listens_elsewhere =
@@ -172,7 +175,8 @@ pub(super) fn process_hint(
                 .collect::<Vec<_>>()
                 .join(" ");
             Some(format!(
-                "{} listens on {ports}, not on {port}: make it use port {port}, or correct the port in the declaration",
+                "{} listens on {ports}, not on {port}: {if_slow}; otherwise make it use port {port}, \
+                 or correct the port in the declaration",
                 run.process()
             ))
         }
