@@ -1,9 +1,13 @@
-//! A service with any key of the declaration keeps its release and its versions in an upgrade from b5e7444a.
+//! A service with any key of the declaration keeps its processes and its versions in an upgrade from b5e7444a.
 //! `fixtures/upgrade/generate-keys.sh` describes the fixture.
 //!
 //! The fixture has no machines, so these tests run only commands that contact none.
 
 use super::Fixture;
+
+/// The upgrade changes the script of the balancer, which has its rule for choosing a server.
+const ONLY_THE_BALANCER: &str =
+    "  command of shop changed: balancer; command of shop-web changed: balancer";
 
 pub(super) fn unpack() -> Fixture {
     Fixture::unpack_at("b5e7444a-keys", "/tmp/grid-upgrade-keys")
@@ -16,16 +20,26 @@ pub(super) fn import() -> Fixture {
 }
 
 #[test]
-fn nothing_is_sent_restarted_or_built() {
+fn only_the_balancer_is_sent_and_nothing_is_restarted_or_built() {
     require!("faketime");
     let fixture = import();
-    fixture.grid(&["status", "--exit-code"]);
+    fixture
+        .run(&["status", "--exit-code"])
+        .exits(6)
+        .prints(ONLY_THE_BALANCER);
     // Every push looks up an image that is declared by its name.
     assert_eq!(
         fixture.grid(&["plan"]).stdout(),
-        "prepare the image of named\n\
-         dry run: 0 machines to send, 0 failed, 1 already current\n\
-         shop is rolled back to the version of push 2, until its declared version changes\n"
+        "prepare the image of named
+round 0
+  box
+    load the image of built (skipped if the machine has it)
+    load the image of model (skipped if the machine has it)
+    load the image of named (skipped if the machine has it)
+request the home page of shop on box
+dry run: 1 machine to send, 0 failed, 0 already current
+shop is rolled back to the version of push 2, until its declared version changes
+"
     );
 
     let mut history = fixture.json(&["history"]);
@@ -44,15 +58,18 @@ fn every_version_is_kept_and_the_declared_one_is_recognised() {
     let fixture = import();
     for (service, push, is_declared, outcome) in [
         ("shop", "1", false, "1 file of shop changed"),
-        ("shop", "2", false, "0 machines to send"),
+        ("shop", "2", false, ONLY_THE_BALANCER),
         ("shop", "3", true, "1 file of shop changed"),
         ("model", "1", false, "2 files of model changed"),
-        ("model", "2", true, "0 machines to send"),
-        ("built", "1", true, "0 machines to send"),
-        ("named", "1", true, "0 machines to send"),
+        ("model", "2", true, ONLY_THE_BALANCER),
+        ("built", "1", true, ONLY_THE_BALANCER),
+        ("named", "1", true, ONLY_THE_BALANCER),
     ] {
         let rollback = fixture.grid(&["rollback", service, "--to", push, "--dry-run"]);
         let shown = rollback.prints(outcome).stdout();
+        if outcome == ONLY_THE_BALANCER {
+            assert_eq!(shown.matches(" changed").count(), 2, "{shown}");
+        }
         let is_rolled_back = shown.contains(&format!("{service} is rolled back"));
         assert_eq!(is_rolled_back, !is_declared, "{service} {push}: {shown}");
     }
