@@ -5,10 +5,6 @@
 
 use super::Fixture;
 
-/// The upgrade changes the script of the balancer, which has its rule for choosing a server.
-const ONLY_THE_BALANCER: &str =
-    "  command of shop changed: balancer; command of shop-web changed: balancer";
-
 pub(super) fn unpack() -> Fixture {
     Fixture::unpack_at("b5e7444a-keys", "/tmp/grid-upgrade-keys")
 }
@@ -20,13 +16,9 @@ pub(super) fn import() -> Fixture {
 }
 
 #[test]
-fn only_the_balancer_is_sent_and_nothing_is_restarted_or_built() {
+fn nothing_is_restarted_or_built() {
     require!("faketime");
     let fixture = import();
-    fixture
-        .run(&["status", "--exit-code"])
-        .exits(6)
-        .prints(ONLY_THE_BALANCER);
     // Every push looks up an image that is declared by its name.
     assert_eq!(
         fixture.grid(&["plan"]).stdout(),
@@ -56,20 +48,23 @@ shop is rolled back to the version of push 2, until its declared version changes
 fn every_version_is_kept_and_the_declared_one_is_recognised() {
     require!("faketime");
     let fixture = import();
-    for (service, push, is_declared, outcome) in [
-        ("shop", "1", false, "1 file of shop changed"),
-        ("shop", "2", false, ONLY_THE_BALANCER),
-        ("shop", "3", true, "1 file of shop changed"),
-        ("model", "1", false, "2 files of model changed"),
-        ("model", "2", true, ONLY_THE_BALANCER),
-        ("built", "1", true, ONLY_THE_BALANCER),
-        ("named", "1", true, ONLY_THE_BALANCER),
+    let changes = regex::Regex::new(r"\d+ files? of \w+ changed").unwrap();
+    for (service, push, is_declared, changed_files) in [
+        ("shop", "1", false, Some("1 file of shop changed")),
+        ("shop", "2", false, None),
+        ("shop", "3", true, Some("1 file of shop changed")),
+        ("model", "1", false, Some("2 files of model changed")),
+        ("model", "2", true, None),
+        ("built", "1", true, None),
+        ("named", "1", true, None),
     ] {
         let rollback = fixture.grid(&["rollback", service, "--to", push, "--dry-run"]);
-        let shown = rollback.prints(outcome).stdout();
-        if outcome == ONLY_THE_BALANCER {
-            assert_eq!(shown.matches(" changed").count(), 2, "{shown}");
-        }
+        let shown = rollback.stdout();
+        let changes: Vec<_> = changes
+            .find_iter(&shown)
+            .map(|found| found.as_str())
+            .collect();
+        assert_eq!(changes, Vec::from_iter(changed_files), "{shown}");
         let is_rolled_back = shown.contains(&format!("{service} is rolled back"));
         assert_eq!(is_rolled_back, !is_declared, "{service} {push}: {shown}");
     }

@@ -332,6 +332,8 @@ mod tests {
     fn shown(own: &[&str], runs: &[(&str, &[&str])]) -> String {
         let mut output = StepOutput::default();
         for line in own {
+            let port = line.strip_prefix("nothing listens on port ");
+            output.keywords = port.map(|port| format!("closed-port {port}"));
             output.push(line);
         }
         for (result, lines) in runs {
