@@ -47,6 +47,8 @@ pub struct SendRequest {
     pub sender: String,
     /// A consumer waits for a provider on this machine, so the send is exempt from the failure limit.
     pub awaited: bool,
+    /// The push names this machine, so an unhealthy service may be restarted.
+    pub may_repair: bool,
     /// Secrets to redact from the machine's output.
     pub secrets: Secrets,
 }

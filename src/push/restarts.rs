@@ -16,6 +16,7 @@ use crate::compose::{Composer, World};
 use crate::delivery::applied_services;
 use crate::mesh::Service;
 use crate::state::deployment::RestartHalt;
+use crate::state::former_inputs::MIN_GENERATED_BYTES;
 use crate::state::manifest::{FileEntry, Manifest, ServiceManifest};
 use crate::state::steps::{Effect, GENERATED_SCRIPTS, INPUTS_FILE};
 use crate::types::{Digest, NodeName, ServiceName};
@@ -166,12 +167,13 @@ fn is_input(name: &ServiceName, service: &ServiceManifest, file: &FileEntry) -> 
         .path
         .as_str()
         .strip_prefix(&format!("commands/{name}/"));
-    let has_scripts =
-        || service.former_inputs.is_some() || service.command(name, INPUTS_FILE).is_some();
+    let is_generated = service.former_inputs.is_some()
+        || service.command(name, INPUTS_FILE).is_some()
+        || file.size > MIN_GENERATED_BYTES;
     command.is_none_or(|command| {
         let is_script = GENERATED_SCRIPTS.contains(&command)
             || ["test", "secure", "check", "stop", "remove"].contains(&command);
-        Effect::of(command) != Effect::None && !(is_script && has_scripts())
+        Effect::of(command) != Effect::None && !(is_script && is_generated)
     })
 }
 

@@ -148,6 +148,7 @@ impl Run<'_> {
             take_over: self.inputs.options.takes_over(&node),
             sender: self.inputs.options.sender.clone(),
             awaited: true,
+            may_repair: false,
             target: send.target,
             bundle: Arc::new(send.bundle),
             base: send.base,

@@ -10,15 +10,15 @@ use crate::types::{Digest, ServiceName};
 const PRELUDE_START: &str = "fail() {\n";
 const PRELUDE_END: &str = "for this machine\"; }\n";
 const COMMAND_END: &str = ") || exit\n";
-/// The `apply` that opens a server is longer.
-const MIN_SERVER_BYTES: u64 = 1000;
+/// A script that opens a server or makes a request is longer.
+pub(crate) const MIN_GENERATED_BYTES: u64 = 1000;
 
 /// `None` unless the service may have scripts of grid's without `inputs`. Otherwise the digest of its `apply`, if any.
 pub(crate) fn source(name: &ServiceName, service: &ServiceManifest) -> Option<Option<Digest>> {
     let has = |file| service.command(name, file).is_some();
     let apply = service.command(name, Step::Apply.name());
     let may_be_opened =
-        service.provides.is_some() && apply.is_some_and(|file| file.size > MIN_SERVER_BYTES);
+        service.provides.is_some() && apply.is_some_and(|file| file.size > MIN_GENERATED_BYTES);
     (!has(INPUTS_FILE) && (has(EXEC_FILE) || has(UNITS_FILE) || may_be_opened))
         .then(|| apply.map(|file| file.sha256))
 }

@@ -72,8 +72,8 @@ fn a_new_admin_for_mysql_changes_apply_but_a_changed_one_does_not() {
         bench.read("out/commands/db/apply")
     };
     let with_admin = apply(", admin = { user = 'root', secret = 'root' }");
-    assert!(with_admin.contains("/bind-address"), "{with_admin}");
-    assert!(!apply("").contains("/bind-address"));
+    assert!(with_admin.contains("has_admin='1'"), "{with_admin}");
+    assert!(apply("").contains("has_admin=''"));
     assert_eq!(
         apply(", admin = { user = 'ops', secret = 'root', host = 'localhost' }"),
         with_admin

@@ -49,6 +49,7 @@ fn assert_pages(variables: &[(&str, &str)], cases: &[(&str, &str)]) {
     let script = concat!(
         include_str!("../../src/shell_library/prelude.sh"),
         include_str!("../../src/shell_library/page.sh"),
+        include_str!("../../src/shell_library/verdicts.sh"),
         include_str!("../../src/compose/web/pages.sh"),
         "check_pages '' /ok \"$0\" 2>&1"
     );

@@ -203,8 +203,7 @@ fn only_a_lone_web_process_is_watched_on_its_temporary_instance() {
         ("run.job = { command = ['true'], schedule = 'daily' }", true),
         ("run.worker = ['worker']", false),
         ("apply = ['true']", false),
-        // A changed script would restart the provider in an upgrade.
-        (provider, false),
+        (provider, true),
     ] {
         let bench = crate::support::one_service(&format!(
             "{RUN}\nweb = {{ {SITE}, overlap = true }}\n{keys}"

@@ -148,7 +148,9 @@ fn no_new_pair_of_concerns_depends_on_each_other() {
     let mut files = Files::new();
     for entry in walkdir::WalkDir::new(&root) {
         let path = entry.unwrap().into_path();
-        if path.extension().is_some_and(|extension| extension == "rs") {
+        if path.extension().is_some_and(|extension| extension == "rs")
+            && !path.ends_with("tests.rs")
+        {
             let name = path.strip_prefix(&root).unwrap().to_str().unwrap();
             let code = without_comments_and_tests(&fs::read_to_string(&path).unwrap());
             files.insert(name.to_owned(), code);

@@ -186,3 +186,26 @@ fn uncertain_machine_with_damaged_manifest_gets_full_resend() {
         nothing_is_left(&bench);
     }
 }
+
+#[test]
+fn a_push_by_name_repairs_a_service_whose_check_changes_while_it_is_down() {
+    let bench = crate::support::one_service(
+        "apply = ['touch', 'up']\ncheck = ['test', '-e', 'up']\nlimits.check = '1s'",
+    );
+    let marker = "m/current/services/app/up";
+    bench.grid(&["push", "m"]).exits(0);
+    std::fs::remove_file(bench.path(marker)).unwrap();
+    bench.edit("'-e'", "'-f'");
+    bench.grid(&["push", "--behind"]).exits(4);
+    assert!(!bench.path(marker).exists());
+    bench.grid(&["push", "m"]).exits(0).prints("applied app");
+    assert!(bench.path(marker).exists());
+
+    // A faulty check restarts no healthy service.
+    std::fs::write(bench.path(marker), "").unwrap();
+    let modified = || bench.path(marker).metadata().unwrap().modified().unwrap();
+    let before = modified();
+    bench.edit("'-f'", "'-d'");
+    bench.grid(&["push", "m"]).exits(4);
+    assert_eq!(modified(), before);
+}

@@ -162,7 +162,7 @@ fn waves_follow_the_plan_start_with_named_machines_and_cost_no_rounds() {
     assert_prints(
         bench.grid(&["plan", "web3"]),
         0,
-        "round 0\n  web3\n    ~ services/app/build\n    migrate app\n    restart app\nround 1\n",
+        "round 0\n  web3\n    ~ services/app/build\n    migrate app\n    restart app (new files)\nround 1\n",
     );
     let plan = document(&bench, &["plan", "web3"]);
     assert_eq!(builds(&bench), "1111");

@@ -79,3 +79,61 @@ fn an_address_that_becomes_a_prefix_of_the_former_one_restarts_the_server() {
         "{shortened:?}"
     );
 }
+
+/// `fixtures/upgrade/generate-scripts.sh` describes the fixture. Each `apply` adds a line to `applied`.
+fn with_machines() -> Fixture {
+    Fixture::unpack_at("b5e7444a-scripts", "/tmp/grid-upgrade-scripts")
+}
+
+#[test]
+fn new_scripts_arrive_without_a_restart_and_a_later_change_has_one() {
+    require!("faketime");
+    let (moved, unmoved) = ("localhost", "127.0.0.1");
+    // Another address and a takeover make the push ask the machine first.
+    for (address, push) in [
+        (unmoved, &["push", "--behind"][..]),
+        (moved, &["push", "m"]),
+        (unmoved, &["push", "m", "--take-over"]),
+    ] {
+        let fixture = with_machines();
+        fixture.bench.edit(unmoved, address);
+        fixture.grid(push);
+        fixture.grid(&["status", "--exit-code"]);
+        assert_eq!(fixture.bench.read("applied"), "", "{push:?}");
+        for (from, to) in [("good\"", "good too\""), ("good too\"", "good\"")] {
+            fixture.bench.edit(from, to);
+            fixture.grid(&["push", "--behind"]);
+        }
+        assert_eq!(fixture.bench.read("applied"), "app\napp\n", "{push:?}");
+    }
+}
+
+#[test]
+fn the_first_push_repairs_an_unhealthy_service() {
+    require!("faketime");
+    let fixture = with_machines();
+    std::fs::remove_file(fixture.bench.path("applied")).unwrap();
+    fixture.grid(&["push", "m"]);
+    assert_eq!(fixture.bench.read("applied"), "app\n");
+}
+
+#[test]
+fn new_scripts_are_no_part_of_a_failed_change() {
+    require!("faketime");
+    let fixture = with_machines();
+    fixture.bench.edit("good\"", "bad\"");
+    let push = fixture.run(&["push", "--behind"]).exits(4);
+    let shown = push.prints("its change did not arrive").all();
+    assert!(!shown.contains("its change arrived"), "{shown}");
+    assert_eq!(fixture.bench.read("applied"), "app\napp\n");
+}
+
+#[test]
+fn a_new_text_of_an_http_check_resumes_no_halt() {
+    require!("faketime");
+    let fixture = with_machines();
+    let plan = ["--mesh", "halted", "plan"];
+    fixture.run(&plan).exits(4).prints("restart of page halted");
+    fixture.bench.file("halted/key", "first-corrected");
+    fixture.grid(&plan).prints("restart page (new files)");
+}

@@ -67,7 +67,7 @@ impl HttpRequest<'_> {
             .set("accepted", &accepted)
             .set("contains", contains.unwrap_or_default())
             .include(crate::shell_library::VERDICTS)
-.include(include_str!("http.sh"))
+            .include(include_str!("http.sh"))
             .line(format!(
                 "check_http{0}{rate_limit} || {{ {journal}show_body{0}; reject \"$verdict\" \"$problem\"; }}",
                 options.collect::<String>()

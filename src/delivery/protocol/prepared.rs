@@ -179,6 +179,7 @@ impl<'a> PreparedSend<'a> {
                 token: request.token.to_string(),
                 replaces: texts(&request.replaces),
                 take_over: request.take_over,
+                may_repair: request.may_repair,
                 base: base.map(|base| base.digest()),
                 kept: texts(changes.kept.keys()),
                 changed: texts(changes.kept.values().flatten()),

@@ -40,6 +40,7 @@ pub(super) struct SendFields {
     /// The other tokens that the machine may hold.
     pub replaces: Vec<String>,
     pub take_over: bool,
+    pub may_repair: bool,
     /// The release that the delta archive and the next three fields assume.
     pub base: Option<Digest>,
     /// The services that keep their directory.
@@ -127,6 +128,7 @@ impl Request {
             ("token", send.token.clone()),
             ("replaces", send.replaces.join("\n")),
             ("take_over", u8::from(send.take_over).to_string()),
+            ("may_repair", u8::from(send.may_repair).to_string()),
             ("base", release(send.base)),
             ("kept", send.kept.join(" ")),
             ("changed", send.changed.join("\n")),

@@ -22,7 +22,7 @@ update_services() {
 		run_group
 		compare_service "$line" "$other_lines"
 		may_go_on || return 1
-		run_alone "$steps" || give_up_service
+		run_alone "$steps" || repair_unhealthy_service || give_up_service
 		may_go_on || return 1
 	done
 	run_group

@@ -250,14 +250,14 @@ impl Run<'_> {
         let Some(declared) = self.inputs.mesh.nodes.get(node) else {
             return;
         };
-        // Recover a damaged manifest from the store, if this store has it.
-        if let Some(damaged) = remote.damaged {
-            let mut releases = known.into_iter().flat_map(Machine::releases);
-            remote.manifest = releases
-                .find(|release| release.digest() == damaged)
-                .cloned()
-                .or(remote.manifest);
-        }
+        // The store's copy of the manifest is undamaged, and has the inputs that the store has derived.
+        let reported = remote.manifest.as_ref().map(|release| release.digest());
+        let digest = remote.damaged.or(reported);
+        let stored = known
+            .into_iter()
+            .flat_map(Machine::releases)
+            .find(|release| Some(release.digest()) == digest);
+        remote.manifest = stored.cloned().or(remote.manifest);
         let release = remote.manifest.as_ref().map(|release| release.digest());
         let is_foreign = release.is_some_and(|release| {
             let held = remote.token.as_ref();

@@ -13,6 +13,7 @@ use crate::compose::{Composer, World};
 use crate::mesh::Service;
 use crate::state::manifest::{FileEntry, ServiceManifest, Step};
 use crate::state::persist;
+use crate::state::step_inputs::restart_causes;
 use crate::state::steps::STEPS;
 use crate::state::version::Version;
 use crate::types::{Digest, NodeName, ServiceName};
@@ -250,6 +251,10 @@ pub(super) fn differs(
     let Some((old, new)) = old.zip(new).filter(|(old, new)| old != new) else {
         return old.is_some() != new.is_some();
     };
+    // An upgrade of grid rewrites the scripts.
+    if old.former_inputs.is_some() {
+        return restart_causes(name, old, new).is_some();
+    }
     let list = [old, new].map(|manifest| manifest.grant_file(name).map(|file| &file.path));
     let is_own = |file: &&FileEntry| !list.contains(&Some(&file.path));
     old.again != new.again

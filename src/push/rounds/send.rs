@@ -10,6 +10,7 @@ use zeroize::Zeroizing;
 use super::early_builds::execution::PendingBuilds;
 use crate::compose::render::MAX_STORED_BYTES;
 use crate::delivery::{DeliveryEvent, Dispatch, Progress, SendRequest, Target};
+use crate::push::Named;
 use crate::push::PushError;
 use crate::push::batch::{Batch, Omission, Send};
 use crate::push::failures::Failures;
@@ -82,6 +83,7 @@ impl Run<'_> {
                 take_over: self.inputs.options.takes_over(&node),
                 sender: self.inputs.options.sender.clone(),
                 awaited: send.is_awaited,
+                may_repair: matches!(&self.inputs.options.named, Named::Nodes(named) if named.contains(&node)),
                 target: send.target,
                 bundle: Arc::new(send.bundle),
                 base: send.base,

@@ -93,6 +93,8 @@ END
 # Releases before 095922ea have no `image.options`.
 "${GRID_BASELINE:-$GRID}" --mesh "$MESH" check >/dev/null 2>&1 || edit_mesh 's/, options = .*/ }/'
 GRID=${GRID_BASELINE:-$GRID} grid 0 push --all
+echo '# second version' >>"$MESH/shop.py"
+GRID=${GRID_BASELINE:-$GRID} grid 0 push --behind
 sleep 1
 deployed=$EPOCHSECONDS
 keep_visiting &
@@ -111,6 +113,10 @@ seen "two pushes after $("${GRID_BASELINE:-$GRID}" --version) restarted $(restar
 grid 0 rotate queue/app counter/app
 grid 0 push --behind
 [ "$(restarts web grid.bed.app.first)" -ge 1 ] || fail "the journal does not show the rotation's restart"
+before=$(restarts web grid.bed.app.first)
+grid 0 rollback app
+[ "$(restarts web grid.bed.app.first)" -gt "$before" ] || fail "the rollback restarted nothing"
+expect 0 at web sh -c 'grep -c "second version" /var/lib/grid/bed/current/services/app/shop.py || :'
 grid 0 backup queue "$B/queue.age" --verify
 touch "$B/stop"
 wait $visitor
@@ -121,4 +127,4 @@ done
 [ ! -s "$B/failures" ] || fail "requests failed: $(sort "$B/failures" | uniq -c)"
 count=$(visit)
 within 30 is "$(seq "$count")" finished_jobs
-seen "with a rotation and a backup, no provider restarted, and each of $count requests was answered and ran its job once"
+seen "with a rotation, a rollback and a backup, no provider restarted, and each of $count requests was answered and ran its job once"

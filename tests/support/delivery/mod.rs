@@ -460,6 +460,7 @@ impl Bed {
         self.pushes += 1;
         SendRequest {
             awaited: false,
+            may_repair: false,
             secrets: Secrets::default(),
             target: self.target(),
             bundle: Arc::new(bundle),
