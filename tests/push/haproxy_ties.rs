@@ -408,6 +408,71 @@ fn only_over_four_failures_on_a_quiet_route_queue_a_burst() {
 }
 
 #[test]
+fn old_strikes_of_a_repaired_server_do_not_queue_a_burst_at_it() {
+    let debian_13 = tool_program("haproxy");
+    require!(&debian_13);
+    for options in ["check inter 1h", "check inter 1h maxconn 4"] {
+        for (is_long_outage, successes) in [(false, 0), (true, 4)] {
+            let config = CONFIG.replace("check inter 1h", options);
+            let balancer = Balancer::with_program(&debian_13, &config);
+            if is_long_outage {
+                for _ in 0..112 {
+                    balancer.advance(8000);
+                    let request = balancer.hold();
+                    let status = if request.is_on_first() { 500 } else { 200 };
+                    request.answer(status);
+                }
+            } else {
+                for _ in 0..6 {
+                    balancer.advance(60_000);
+                    balancer.hold_on_first().answer(500);
+                }
+            }
+            balancer.advance(8 * 3_600_000);
+            for _ in 0..successes {
+                balancer.advance(8000);
+                balancer.hold().answer(200);
+            }
+            balancer.advance(8000);
+            let mut request = balancer.hold();
+            while request.is_on_first() {
+                request.answer(404);
+                request = balancer.hold();
+            }
+            request.answer(500);
+            balancer.advance(1000);
+            assert_eq!(
+                balancer.burst_on_first(),
+                4,
+                "{options}, {successes} successes"
+            );
+        }
+    }
+}
+
+#[test]
+fn errors_that_are_answered_together_are_a_strike_each() {
+    let debian_13 = tool_program("haproxy");
+    require!(&debian_13);
+    let balancer = Balancer::with_program(&debian_13, CONFIG);
+    for _ in 0..2 {
+        balancer.advance(8000);
+        balancer.hold_on_first().answer(500);
+    }
+    let mut failed = 0;
+    for _ in 0..3 {
+        balancer.advance(10_000);
+        for request in [(); 8].map(|()| balancer.hold()) {
+            let status = if request.is_on_first() { 500 } else { 200 };
+            failed += usize::from(request.is_on_first());
+            request.answer(status);
+        }
+    }
+    // Two strikes are no lead yet, so half of the first burst fails.
+    assert!(failed <= 6, "{failed} failed");
+}
+
+#[test]
 fn a_fast_route_keeps_using_a_server_that_rarely_fails() {
     require!("haproxy");
     let (balancer, mut answered) = (Balancer::start(), 0);
