@@ -451,6 +451,26 @@ fn old_strikes_of_a_repaired_server_do_not_queue_a_burst_at_it() {
 }
 
 #[test]
+fn old_strikes_do_not_queue_a_burst_when_their_server_fails_again() {
+    let debian_13 = tool_program("haproxy");
+    require!(&debian_13);
+    let config = CONFIG.replace("check inter 1h", "check inter 1h maxconn 4");
+    for failures in [1, 4] {
+        let balancer = Balancer::with_program(&debian_13, &config);
+        for _ in 0..6 {
+            balancer.advance(60_000);
+            balancer.hold_on_first().answer(500);
+        }
+        balancer.advance(8 * 3_600_000);
+        for _ in 0..failures {
+            balancer.hold_on_first().answer(500);
+        }
+        balancer.advance(1000);
+        assert_eq!(balancer.burst_on_first(), 4, "{failures} new failures");
+    }
+}
+
+#[test]
 fn errors_that_are_answered_together_are_a_strike_each() {
     let debian_13 = tool_program("haproxy");
     require!(&debian_13);
