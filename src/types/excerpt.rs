@@ -2,6 +2,7 @@
 //!
 //! Lines are kept or dropped whole, so that redacted text stays redacted.
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
 
@@ -14,7 +15,7 @@ const GAP: &str = "[lines omitted]";
 /// The last lines, which come before any error.
 const TAIL_LINES: usize = 3;
 /// A message that has this many variants is routine, like a line of an access log.
-const ROUTINE_VARIANTS: usize = 3;
+pub(crate) const ROUTINE_VARIANTS: usize = 3;
 
 /// The forms in which runtimes, compilers, loggers and test runners report an error.
 static ERROR: LazyLock<Option<Regex>> = LazyLock::new(|| {
@@ -38,6 +39,10 @@ static COMPLAINT: LazyLock<Option<Regex>> = LazyLock::new(|| {
 static HARMLESS: LazyLock<Option<Regex>> = LazyLock::new(|| {
     Regex::new(r"^\s*(ok |# Subtest|✔|✓|PASS|--- PASS)|( ok|PASSED.*)$|\b(warning|note): ").ok()
 });
+/// Dates, times of day, and seconds or milliseconds since 1970.
+static TIME: LazyLock<Option<Regex>> = LazyLock::new(|| {
+    Regex::new(r"\d{4}[-/]\d\d[-/]\d\d|\d\d?:\d\d:\d\d([.,]\d+)?|\b1\d{9}(\d{3}|\.\d+)?\b").ok()
+});
 
 fn matches(pattern: &Option<Regex>, line: &str) -> bool {
     pattern
@@ -53,6 +58,12 @@ pub(crate) fn is_error(line: &str) -> bool {
 /// Whether the line has a word that errors often have.
 pub(crate) fn is_complaint(line: &str) -> bool {
     matches(&COMPLAINT, line) && !matches(&HARMLESS, line)
+}
+
+/// The line without its times, in which the copies of a logged message differ.
+pub(crate) fn without_times(line: &str) -> Cow<'_, str> {
+    TIME.as_ref()
+        .map_or(line.into(), |time| time.replace_all(line, ""))
 }
 
 /// The line that introduces the output of `source` among other output. An excerpt keeps it.
@@ -157,12 +168,23 @@ fn distinct(lines: &[String], is_wanted: impl Fn(&str) -> bool) -> Vec<usize> {
 
 /// The indexes of the errors that differ from those at `known`, if only in a number such as a port.
 fn other_errors(lines: &[String], known: &[usize]) -> Vec<usize> {
-    let mut seen: BTreeSet<_> = known.iter().filter_map(|index| lines.get(*index)).collect();
-    let found = lines
-        .iter()
-        .enumerate()
-        .filter(|(_, line)| is_error(line) && seen.insert(line));
-    found.map(|(index, _)| index).collect()
+    let mut shapes = BTreeMap::<_, BTreeMap<_, _>>::new();
+    for (index, line) in lines.iter().enumerate().filter(|(_, line)| is_error(line)) {
+        let variants = shapes.entry(shape(line)).or_default();
+        let first = variants.entry(without_times(line)).or_insert(index);
+        if known.binary_search(&index).is_ok() {
+            *first = index;
+        }
+    }
+    // With more variants, the number is a counter or an ID.
+    shapes.retain(|_, variants| variants.len() <= ROUTINE_VARIANTS);
+    let mut found: Vec<_> = shapes
+        .into_values()
+        .flat_map(BTreeMap::into_values)
+        .collect();
+    found.retain(|index| known.binary_search(index).is_err());
+    found.sort_unstable();
+    found
 }
 
 /// The first, the last, the second, and so on.

@@ -11,7 +11,8 @@ use super::verdict::Verdict;
 use crate::delivery::redact::CUT_LINE_BYTES;
 use crate::delivery::released_scripts::process_of;
 use crate::types::excerpt::{
-    MAX_LINES, excerpt, excerpt_with_tail, heading, is_complaint, is_error,
+    MAX_LINES, ROUTINE_VARIANTS, excerpt, excerpt_with_tail, heading, is_complaint, is_error,
+    without_times,
 };
 
 const OUTPUT_STEP: &str = "output";
@@ -77,10 +78,11 @@ impl Run {
     fn add_differences(&mut self, later: &Self) {
         self.update_errors(later);
         let known: BTreeSet<_> = self.lines.iter().map(|line| wording(line)).collect();
-        let is_new = |line: &&String| {
-            !known.contains(&wording(line)) || (is_error(line) && !self.lines.contains(line))
-        };
-        let new: Vec<_> = later.lines.iter().filter(is_new).cloned().collect();
+        let variants = self.new_variants(later);
+        let new: Vec<_> = (later.lines.iter().enumerate())
+            .filter(|(index, line)| variants.contains(index) || !known.contains(&wording(line)))
+            .map(|(_, line)| line.clone())
+            .collect();
         let ending = later.ending.as_deref().unwrap_or_default();
         if !new.is_empty() {
             let source = format!("new lines of a later run, which {ending}");
@@ -89,6 +91,20 @@ impl Run {
         } else if later.has_status && later.ending != self.ending {
             self.lines.push(format!("[a later run {ending}]"));
         }
+    }
+
+    /// The indexes of the errors of a `later` run that this one lacks, if only for a number other than a time.
+    fn new_variants(&self, later: &Self) -> BTreeSet<usize> {
+        let mut seen: BTreeSet<_> = self.lines.iter().map(|line| without_times(line)).collect();
+        let mut indexes = BTreeSet::new();
+        for mut errors in later.errors_by_wording().into_values() {
+            errors.retain(|(_, line)| seen.insert(without_times(line)));
+            // Otherwise the number is a counter or an ID.
+            if errors.len() < ROUTINE_VARIANTS {
+                indexes.extend(errors.iter().map(|(index, _)| *index));
+            }
+        }
+        indexes
     }
 
     /// An error that differs only in a number, such as a port, may have another cause. The later one is the lasting one.
@@ -387,7 +403,7 @@ mod tests {
             assert_eq!(ports(&[5432], &[6379]), [6379]);
             assert_eq!(ports(&[5432, 6379], &[5432, 6379]), [5432, 6379]);
             assert_eq!(ports(&[25, 53, 80], &[25, 53, 81]), [25, 53, 81]);
-            assert_eq!(ports(&[5432], &[5432, 6379]), [5432, 5432, 6379]);
+            assert_eq!(ports(&[5432], &[5432, 6379]), [5432, 6379]);
             assert_eq!(ports(&[5432, 6379], &[9200]), [5432, 6379, 9200]);
         }
     }
@@ -400,6 +416,67 @@ mod tests {
             shown(&[], &[("exited:1", &first), ("exited:1", &later)]),
             "[output of web, which exited with status 1:]\ncannot reach db:6379\nError: no start"
         );
+    }
+
+    #[test]
+    fn a_later_complaint_is_shown_although_it_is_repeated() {
+        let (first, later) = (["cannot reach db:5432"], ["cannot reach db:6379"; 2]);
+        let text = shown(&[], &[("exited:1", &first), ("exited:1", &later)]);
+        for port in [":5432", ":6379"] {
+            assert_eq!(text.matches(port).count(), 1, "{text}");
+        }
+    }
+
+    /// A run that logs `errors` retries, each before `infos` other lines, and then its cause.
+    /// `stamp` starts each retry, with the run for `M` and the retry for `SS`.
+    fn retries(stamp: &str, run: u8, errors: u8, infos: u8, frames: u8) -> Vec<String> {
+        let mut lines = vec!["starting".to_owned()];
+        for error in 0..errors {
+            let stamp = stamp.replace('M', &run.to_string());
+            let stamp = stamp.replace("SS", &format!("{error:02}"));
+            lines.push(format!("{stamp} ERROR metrics push failed, retrying"));
+            lines.extend((0..infos).map(|info| format!("{stamp} INFO warm {info}")));
+        }
+        lines.push("settings.py needs SMTP_HOST".to_owned());
+        lines.extend((0..frames).map(|frame| format!("    at frame {frame}")));
+        lines
+    }
+
+    const TIMES: [&str; 4] = [
+        "12:0M:SS",
+        "2027-01-0MT12:00:00.0SSZ",
+        "1799000MSS.25",
+        "1799000000MSS",
+    ];
+    const ID: &str = "[request MSS]";
+
+    #[test]
+    fn more_copies_of_an_error_are_no_new_lines() {
+        let cases = TIMES
+            .into_iter()
+            .flat_map(|time| [(time, 1), (time, 3), (time, 10)]);
+        for (stamp, errors) in cases.chain([(ID, 3), (ID, 10)]) {
+            let logs = [
+                retries(stamp, 1, errors, 0, 10),
+                retries(stamp, 2, errors + 1, 0, 10),
+            ];
+            let [first, later] = logs
+                .each_ref()
+                .map(|lines| lines.iter().map(String::as_str).collect::<Vec<_>>());
+            let text = shown(&[], &[("exited:1", &first), ("exited:1", &later)]);
+            assert!(text.ends_with(&first.join("\n")), "{text}");
+        }
+    }
+
+    #[test]
+    fn copies_of_an_error_leave_room_for_the_cause() {
+        let cases = TIMES.into_iter().flat_map(|time| [(time, 3), (time, 4)]);
+        for (stamp, errors) in cases.chain([(ID, 4)]) {
+            let lines = retries(stamp, 1, errors, 5, 15);
+            let lines: Vec<_> = lines.iter().map(String::as_str).collect();
+            let text = shown(&["not ready"], &[("exited:1", &lines)]);
+            assert!(text.contains("SMTP_HOST"), "{text}");
+        }
     }
 
     #[test]
