@@ -17,6 +17,8 @@ relay_output() {
 	# An error may precede a long trace.
 	# The limit of a send has room for this, since the full budget ends at 700,000 bytes.
 	[ "$1" -lt 65536 ] || tail_room=32000
+	# The last five lines of a journal may be longer (crashes.sh), which must not displace others.
+	tail_room=$((tail_room + 5 * (max_line_bytes - 500)))
 	[ "$room" -gt 0 ] || { room=0 && exec >"$scratch/held"; }
 	while [ $received -lt 8388608 ] && block=$(dd bs=65536 count=1 5>&- | tr "\000" "?" && echo .) && [ "$block" != . ]; do
 		text=${text%.}$block received=$((received + ${#block}))

@@ -71,6 +71,8 @@ is_worker_unit() {
 report_run() {
 	# A structured log line may have its cause after many other fields.
 	local run="$1" ports="" max_line_bytes=2000
+	# Only a full budget has room for that.
+	[ $((${retry_budget:-700000} - output_used)) -ge 65536 ] || max_line_bytes=500
 	announce output "$svc" 30
 	case $run in *" running") is_worker_unit || ports=$(print_ports) ;; esac
 	say "out $svc $unit ${since:-$(($(date +%s) - 600))} ${run#* }$ports"
@@ -132,11 +134,17 @@ print_ports() {
 	for port in $listening; do printf " %d" "0x$port"; done
 }
 # Forwards the entries that the arguments select. The script fails, so that they are shown even beyond the budget.
+# If they may not all fit, only the last five keep more than 500 bytes, since a dropped line could be the cause.
 relay_journal() {
-	local IFS=" " GRID_QUERY
+	# shellcheck disable=SC2016
+	local IFS=" " GRID_QUERY GRID_SHORTEN='
+		{ held[NR] = substr($0, 1, 2000); size += length(held[NR]) + 80 }
+		size > 53000 { while (sent < NR - 5) { print substr(held[++sent], 1, 500); delete held[sent] } }
+		END { while (sent < NR) print held[++sent] }'
 	GRID_QUERY=$* IFS=$nl
-	export GRID_QUERY
-	say "set -f; journalctl --quiet --no-pager --output cat \$GRID_QUERY 2>/dev/null; exit 1" >"$scratch/journal" &&
+	export GRID_QUERY GRID_SHORTEN
+	say "set -f; journalctl --quiet --no-pager --output cat \$GRID_QUERY 2>/dev/null |
+		LC_ALL=C awk \"\$GRID_SHORTEN\"; exit 1" >"$scratch/journal" &&
 		run_script "$scratch/journal" 5 /
 }
 

@@ -21,6 +21,10 @@ $SIG{TERM} = sub { print "shutting down\n"; exit 0 };
 sleep 3 if $version =~ /late/;
 die $run == 1 ? "created the configuration\n" : "SMTP_HOST is not set\n" if $version =~ /two-causes/;
 die map "Error: at $run s, cannot reach db:$_\n", 5432, 6379 if $version =~ /two-ports/;
+if ($version =~ /wide/) {
+  printf qq({"level":"%s","msg":"%s","context":"%s","n":$_}\n), $_ == 36 ? ("error", "no table users") : ("info", "loading"), "x" x 1900 for 1 .. 56;
+  exit 1;
+}
 if ($version =~ /json/) {
   printf qq({"level":"error","request":"%s","cause":"no table $ENV{KEY}"}\n), "x" x 1500;
   # The cut moves through the secret.
@@ -98,6 +102,11 @@ for _ in push history; do
   grid 0 history 6
 done
 seen "two errors that differ in a port were both shown, and a long line kept its cause but no secret"
+
+deploy 4 wide
+says "no table users"
+says '"n":56}'
+seen "many long lines displaced no error, and the last one kept its end"
 
 deploy 0 late-exits
 deploy 0 late-once
