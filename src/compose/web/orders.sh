@@ -67,10 +67,18 @@ pause_order() {
 	seconds=$((attempt + $$ % 3))
 	[ $(($(date +%s) + seconds)) -lt "$deadline" ] && sleep $seconds
 }
+# Whether the authority may have issued the certificate: a request has failed after the one that finalises the order.
+may_be_issued() {
+	case $output in
+	*"request to "*/finalize*" (Status 503)"*) return 1 ;;
+	*"Requesting certificate"*) ;;
+	*) return 1 ;;
+	esac
+}
 # Sets $output. dehydrated repeats no request, although an authority may reject any nonce. Its own lock would outlast a
 # killed run.
 dehydrate() {
-	output="the order timed out"
+	output="the order timed out" was_issued=""
 	for attempt in 1 2 3 4 5 6 7 8 9 10 11 12; do
 		rm -rf "$work/certs"
 		seconds=$((deadline - $(date +%s)))
@@ -80,8 +88,14 @@ dehydrate() {
 		0:*) return 0 ;;
 		124:*) output="the order timed out" ;;
 		*acme:error:badNonce*) ;;
-		# The authority is busy.
-		*"(Status 503)"*) pause_order || break ;;
+		# The authority is busy. Each certificate counts against its weekly limit, even if it is never fetched.
+		*"(Status 503)"*)
+			if may_be_issued; then
+				[ -z "$was_issued" ] || break
+				was_issued=1
+			fi
+			pause_order || break
+			;;
 		*) is_contended && pause_order || break ;;
 		esac
 	done

@@ -195,6 +195,24 @@ at box rm /usr/local/bin/curl
 step 0 remove shop.busy
 seen "an order outlasted the answers of a busy authority"
 
+# Each download of a certificate gets 503.
+override curl <<'END'
+#!/bin/sh
+for argument; do
+  shift
+  case $argument in */certZ/*) echo >>/tmp/downloads && argument=http://127.0.0.1:8004/ ;; esac
+  set -- "$@" "$argument"
+done
+exec /usr/bin/curl "$@"
+END
+point unfetched.example box
+add shop.unfetched unfetched.example 8001
+step 1 certificate shop.unfetched GRID_ORDER=order PATH=/usr/local/bin:/usr/sbin:/usr/bin
+expect 2 at box grep -c "" /tmp/downloads
+at box rm /usr/local/bin/curl
+step 0 remove shop.unfetched
+seen "an order was repeated only once after its certificate had been issued"
+
 machine=ca add shop.new shop.example 8002
 machine=ca order 0 shop.new
 machine=ca expect 8002 fetch shop.example
