@@ -1,5 +1,6 @@
 # shellcheck shell=sh
-# Classifies the fault that a check has found, for the receiver and the controller. protocol/verdict.rs has the keywords.
+# Classifies the fault that a check has found, for the receiver and the controller.
+# protocol/verdict.rs has the keywords.
 #
 # Needs: PRELUDE
 # Provides: classify, reject
