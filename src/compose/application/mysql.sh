@@ -16,6 +16,8 @@ open_server() {
 	printf '[mysqld]\nbind-address = *\n' >"$directory/zz-grid.cnf" || exit
 	for unit in mariadb mysql mysqld ""; do systemctl is-active --quiet "$unit" 2>/dev/null && break; done
 	[ "$unit" ] || fail "the server has no systemd unit to restart; restart it to load $directory/zz-grid.cnf"
+	# Earlier starts must not count towards systemd's limit.
+	systemctl reset-failed "$unit" 2>/dev/null
 	systemctl restart "$unit" || exit
 }
 check_server() { is_listening || fail "the server listens only on $address"; }

@@ -25,6 +25,8 @@ await_workers() {
 reload_unit() {
 	before=""
 	if needs_restart "$1"; then verb=restart; else verb=reload before=$(workers "$1"); fi
+	# systemd refuses a sixth start within ten seconds, also in a rollback.
+	[ $verb = reload ] || systemctl reset-failed "$1" 2>/dev/null
 	systemctl $verb "$1" 2>/dev/null || unit_failed "$1" "failed to $verb"
 	await_workers "$1" "$before"
 	# A daemon that has dropped its privileges can die of a reload, such as one that adds a privileged port.

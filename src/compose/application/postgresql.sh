@@ -46,6 +46,7 @@ open_server() {
 	is_listening && return
 	unit=$(sed -n 's|.*/\([^/]*postgres[^/]*\.service\)$|\1|p' "/proc/$(sql 'SELECT pg_read_file($$postmaster.pid$$)' | head -n 1)/cgroup" | head -n 1)
 	[ "$unit" ] || fail "PostgreSQL does not listen on $host, and has no systemd unit to restart; set listen_addresses and restart it"
+	systemctl reset-failed "$unit" 2>/dev/null
 	sql "ALTER SYSTEM SET listen_addresses = '*'" && systemctl restart "$unit" || exit
 	wait_for_server
 }

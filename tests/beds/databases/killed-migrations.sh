@@ -249,11 +249,15 @@ seen "its next change was applied as the admin"
 
 # The changed file makes `apply` run, which another admin alone does not.
 edit 's/user = "ops"/user = "root", host = "127.0.0.1"/; s/content = "1"/content = "2"/'
+# The manual restart uses up systemd's limit of starts.
+at box sh -c 'mkdir -p /etc/systemd/system/mariadb.service.d && cd /etc/systemd/system/mariadb.service.d &&
+  printf "[Unit]\nStartLimitIntervalSec=1h\nStartLimitBurst=1\n" >limit.conf &&
+  systemctl daemon-reload && systemctl reset-failed mariadb'
 at box sh -c 'rm /etc/mysql/mariadb.conf.d/zz-grid.cnf && systemctl restart mariadb'
 grid 0 push box
 grid 0 status --probe --exit-code
 expect '*' at box env MYSQL_PWD=correct-horse mariadb -BNe 'SELECT @@bind_address'
-seen "with root as its admin, a closed server was opened again"
+seen "with root as its admin, a closed server was opened again, despite the limit of starts"
 
 maria() { at box env MYSQL_PWD=correct-horse mariadb -BNe "$1"; }
 statements() { maria "SELECT count(*) FROM information_schema.processlist WHERE info LIKE '$1%'"; }
