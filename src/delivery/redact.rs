@@ -141,10 +141,16 @@ impl Secrets {
 
     /// Replaces each secret in `line` with `[redacted]`.
     pub fn redact(&self, line: String) -> String {
+        self.redact_after(0, line)
+    }
+
+    /// Like [`Self::redact`], for the rest of a line whose first `dropped` bytes are not shown.
+    #[doc(hidden)]
+    pub fn redact_after(&self, dropped: usize, line: String) -> String {
         let Some(index) = self.index() else {
             return line;
         };
-        let min_prefix = match line.len() {
+        let min_prefix = match dropped.saturating_add(line.len()) {
             CUT_LINE_BYTES.. => MIN_SECRET_LEN,
             _ => MIN_PREFIX_LEN,
         };

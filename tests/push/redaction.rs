@@ -53,6 +53,13 @@ fn a_secret_is_redacted_wherever_a_long_line_is_cut() {
 }
 
 #[test]
+fn a_cut_secret_is_redacted_after_a_carriage_return() {
+    let check = r#"for width in $(seq 460 502); do printf "%${width}s\r%s and more\n" "$width" "$(cat key)"; done; exit 1"#;
+    let bench = with_secret("abcqZ-qZ-qZ-qZ-end", check);
+    assert_hidden(&bench.grid(&["push", "m", "-v"]).exits(4).all());
+}
+
+#[test]
 fn a_secret_is_redacted_among_omitted_lines_and_on_a_narrow_terminal() {
     let check =
         r#"yes "error: $(cat key) is not the key of this account" | head -n 3000 | cat -n; exit 1"#;

@@ -128,6 +128,8 @@ pub(super) enum Message {
     Out {
         service: ServiceName,
         line: String,
+        /// The length of the line's earlier text, which a carriage return has overwritten.
+        overwritten: usize,
     },
     Repaired(String),
     /// A file whose drift was repaired.
@@ -165,8 +167,10 @@ impl Message {
     /// Removes secrets from displayed text.
     pub(super) fn redacted(mut self, secrets: &Secrets) -> Self {
         match &mut self {
+            Self::Out {
+                line, overwritten, ..
+            } => *line = secrets.redact_after(*overwritten, std::mem::take(line)),
             Self::Noise(text)
-            | Self::Out { line: text, .. }
             | Self::Assets(_, text)
             | Self::Repaired(text)
             | Self::Restored(text)
@@ -232,14 +236,15 @@ pub(super) fn message(line: &str) -> Option<Message> {
             }
         }
         "out" => {
-            let (name, line) = rest.split_once(' ')?;
+            let (name, whole) = rest.split_once(' ')?;
             // A terminal shows only the text after a progress bar's last carriage return.
-            let line = line
+            let line = whole
                 .rsplit('\r')
                 .find(|part| !part.is_empty())
                 .unwrap_or("");
             Message::Out {
                 service: service(name)?,
+                overwritten: whole.len() - line.len(),
                 line: if line.starts_with("grid-note: ") {
                     sanitize_finding(line)
                 } else {

@@ -175,6 +175,7 @@ mod tests {
         assert_eq!(
             after_hello(b"out web \x1b[31mred\x07\xff\xc2\x9b\xe2\x80\xae\n").unwrap(),
             [Message::Out {
+                overwritten: 0,
                 service: ServiceName::new("web").unwrap(),
                 line: "\u{fffd}[31mred\u{fffd}\u{fffd}\u{fffd}\u{fffd}".into()
             }]

@@ -154,7 +154,7 @@ impl<'a> MessageReader<'a> {
                         (self.on_progress)(Progress::Step { step, service });
                     }
                 }
-                Message::Out { service, line } => {
+                Message::Out { service, line, .. } => {
                     let output = self.output.entry(service.clone()).or_default();
                     if let Some(keywords) = line.strip_prefix(verdict::PREFIX) {
                         output.keywords = Some(keywords.to_owned());
