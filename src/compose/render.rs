@@ -239,9 +239,7 @@ impl Composer {
                 .map(|sent| &*sent.manifest);
             super::chunk_lists::add(&services, held, &*self.sources, contents, &mut masks);
         }
-        if let Some(rules) = super::firewall::Rules::of(world, node) {
-            rules.add_service(&mut services, contents.as_deref_mut())?;
-        }
+        self.add_firewall(world, node, &mut services, contents.as_deref_mut())?;
         if let Some(tunnels) = super::tunnel::Tunnels::of(world) {
             masks.extend(tunnels.add_service(declared, &mut services, contents.as_deref_mut())?);
         }

@@ -16,6 +16,7 @@ use crate::mesh::{Mesh, Service};
 use crate::provision::{Identities, Provisions};
 use crate::state::deployment::Deployments;
 use crate::state::handovers::Handovers;
+use crate::state::manifest::ServiceManifest;
 use crate::state::sent::{Fleet, Machine};
 use crate::types::{NodeName, ServiceName};
 
@@ -160,6 +161,15 @@ impl<'a> World<'a> {
     /// belongs to a first send that was rolled back elsewhere.
     pub fn is_uncertain(&self, node: &NodeName) -> bool {
         is_uncertain(self.mesh, self.fleet, node)
+    }
+
+    /// The instances of consumers that may have a binding to `provider`.
+    pub(super) fn bound_to(
+        &self,
+        provider: &ServiceName,
+    ) -> impl Iterator<Item = (&'a ServiceName, &'a ServiceManifest)> {
+        let held = self.fleet.values().flat_map(Machine::possible);
+        held.filter(move |(_, held)| held.bindings.contains_key(provider))
     }
 
     /// The recorded state of `node`. Empty if it was never sent to.

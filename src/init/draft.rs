@@ -1,14 +1,17 @@
 //! The declaration that a recipe fills in, and its text.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::Ipv4Addr;
 
 use super::needs::database::Engine;
+use super::needs::redis::port_of as redis_port;
 use super::pattern::Search as _;
 use super::placement::Placement;
 use super::recipe::{Proposal, RecipeOutput};
 use crate::mesh::application::is_scheduler;
 use crate::mesh::corrections::{self, list, string};
 use crate::mesh::persist::suggests_uploads;
+use crate::mesh::tunnel::is_public;
 use crate::types::{Digest, MeshName};
 
 const MAX_INLINE_LIST: usize = 100;
@@ -216,6 +219,7 @@ impl Draft {
             "ops@{} is your contact for Let's Encrypt, whose terms a push accepts",
             placement.domain()
         ));
+        let encrypt = self.encryption(placement);
         let application = [
             self.comments.clone(),
             vec![
@@ -228,15 +232,31 @@ impl Draft {
             self.operation(),
             self.exposure(placement),
         ];
-        let mut tables = [placement.node_tables(), self.other_tables(placement)].concat();
+        let mut tables = [placement.node_tables(), self.other_tables(mesh, placement)].concat();
         tables.push(application.concat().join("\n"));
         Proposal {
             tables: Some(tables.join("\n\n") + "\n"),
+            encrypt,
             findings: self.findings,
         }
     }
 
-    fn other_tables(&self, placement: &Placement) -> Vec<String> {
+    fn encryption(&mut self, placement: &Placement) -> &'static str {
+        let hosts = placement.addresses();
+        if hosts.len() < 2 || !hosts.iter().any(|host| is_public(host)) {
+            return "";
+        }
+        if hosts.iter().all(|host| host.parse::<Ipv4Addr>().is_ok()) {
+            self.assume_with_risk(
+                "the machines can reach each other on UDP port 51820, for `encrypt`",
+            );
+            return "encrypt = true  # the machines reach each other over public addresses\n";
+        }
+        self.task("passwords and data travel between the machines in clear: give each an IPv4 `address`, and set `encrypt = true`");
+        "encrypt = false  # tunnels need an IPv4 `address` for each machine\n"
+    }
+
+    fn other_tables(&self, mesh: &MeshName, placement: &Placement) -> Vec<String> {
         let secrets = self.secrets.iter().map(|(name, secret)| {
             let source = match secret {
                 Secret::Generated => "generate = 64".to_owned(),
@@ -246,7 +266,7 @@ impl Draft {
             };
             format!("[secrets.{name}]\n{source}")
         });
-        let provider = |name, package, kind, options| {
+        let provider = |name, package, kind, options: &str| {
             let hosts = placement.provider_hosts(name);
             let host = if hosts == placement.hosts {
                 ", host = \"127.0.0.1\""
@@ -266,9 +286,10 @@ impl Draft {
         } else {
             ""
         };
+        let options = format!(", port = {}{data}", redis_port(mesh));
         let redis = self
             .redis
-            .map(|_| provider("redis", "redis-server", "redis", data));
+            .map(|_| provider("redis", "redis-server", "redis", &options));
         secrets
             .chain(self.precondition.clone())
             .chain(database)

@@ -20,6 +20,7 @@ mod variables;
 use self::draft::Draft;
 pub(crate) use self::formats::dockerfile;
 use self::placement::{Flags, Placement};
+use self::recipe::Proposal;
 use crate::mesh::schema;
 use crate::types::MeshName;
 
@@ -36,7 +37,7 @@ const EXAMPLE: Flags<'static> = Flags {
 /// editors.
 pub fn starter(name: &MeshName) -> Vec<(&'static str, String)> {
     vec![
-        ("mesh.toml", mesh_toml(name, None)),
+        ("mesh.toml", mesh_toml(name, &Proposal::default())),
         (
             ".gitignore",
             "# Delivery state and issued accounts. Secrets are encrypted, but do not commit them.\n.grid/\n"
@@ -46,16 +47,10 @@ pub fn starter(name: &MeshName) -> Vec<(&'static str, String)> {
     ]
 }
 
-/// A declaration with a recipe's `tables`, or else with an example that is commented out.
-pub(crate) fn mesh_toml(name: &MeshName, tables: Option<&str>) -> String {
-    let is_active = tables.is_some();
-    let tables = tables.map_or_else(|| example(name), str::to_owned);
-    let form = format!(
-        r#"[defaults]
-firewall = true  # closes the ports of applications and databases to other machines
-
-{tables}"#
-    );
+/// A declaration with a recipe's tables, or else with an example that is commented out.
+pub(crate) fn mesh_toml(name: &MeshName, proposal: &Proposal) -> String {
+    let is_active = proposal.tables.is_some();
+    let form = proposal.tables.clone().unwrap_or_else(|| example(name));
     let lines = form.lines().map(|line| {
         if is_active || line.is_empty() || line.starts_with('#') {
             format!("{line}\n")
@@ -71,9 +66,10 @@ firewall = true  # closes the ports of applications and databases to other machi
 [mesh]
 name = "{name}"
 grid = ">={version}"
-
+{encrypt}
 {form}"#,
         version = env!("CARGO_PKG_VERSION"),
+        encrypt = proposal.encrypt,
         form = lines.collect::<String>(),
     )
 }

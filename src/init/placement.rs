@@ -131,6 +131,10 @@ impl Placement {
         nodes
     }
 
+    pub fn addresses(&self) -> Vec<&String> {
+        self.nodes().into_iter().map(|(_, host)| host).collect()
+    }
+
     pub fn node_tables(&self) -> Vec<String> {
         let port = self
             .port

@@ -49,6 +49,8 @@ pub(crate) enum RecipeOutput {
 pub(crate) struct Proposal {
     /// The machines, secrets and services in TOML, if an application is declared.
     pub tables: Option<String>,
+    /// The line of `[mesh]` for machines that meet over public addresses, or nothing.
+    pub encrypt: &'static str,
     pub findings: Vec<RecipeOutput>,
 }
 
@@ -139,6 +141,7 @@ pub(crate) fn propose(
     let tasks = root.take_failures().into_iter().chain(advice);
     Ok(Proposal {
         tables: None,
+        encrypt: "",
         findings: tasks.map(RecipeOutput::Task).collect(),
     })
 }

@@ -2,6 +2,7 @@
 //!
 //! Several meshes may share a server, so its machine keeps the state, in a directory below [`STATE`].
 
+use super::database::flag;
 use super::{ExecOptions, Provider};
 use crate::shell_library;
 use crate::types::NodeName;
@@ -9,9 +10,23 @@ use crate::types::shell::ShellScript;
 
 const STATE: &str = "/etc/grid-servers";
 
+/// A Redis provider whose server is left to grid, so that a port without a server gets one.
+#[derive(Debug)]
+pub(crate) struct RedisInstance {
+    pub mark: String,
+    /// Whether a consumer may still use another port.
+    pub has_former_clients: bool,
+}
+
 impl Provider {
     /// The script of the deploy step `secure`. `None` if the kind's packages install a closed server.
-    pub(crate) fn secure_script(&self, service: &str, port: u16, tls: bool) -> Option<String> {
+    pub(crate) fn secure_script(
+        &self,
+        service: &str,
+        port: u16,
+        tls: bool,
+        instance: Option<&RedisInstance>,
+    ) -> Option<String> {
         let mut script = ShellScript::default();
         script.include(shell_library::PORTS);
         match self {
@@ -20,6 +35,15 @@ impl Provider {
                 .include(include_str!("rabbitmq/secure.sh")),
             _ => self
                 .include_redis_passwords(service, port, tls, &mut script)?
+                .set("may_start_instance", &flag(instance.is_some()))
+                .set("mark", instance.map_or("", |instance| &instance.mark))
+                .set(
+                    "has_former_clients",
+                    &flag(instance.is_some_and(|instance| instance.has_former_clients)),
+                )
+                .include(shell_library::REDIS_INSTANCE)
+                .include(include_str!("redis/instance.sh"))
+                .include(include_str!("redis/former_ports.sh"))
                 .include(include_str!("redis/secure.sh")),
         };
         Some(script.with_prelude())

@@ -93,11 +93,19 @@ pub struct Redis {
     /// The keys are data, such as queued jobs: log each write, and include the server in backups and moves.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     data: bool,
+    /// Allow other meshes on the server, and different applications in one job queue. They can take each other's jobs.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    shared: bool,
 }
 
 impl Redis {
     pub(crate) fn holds_data(&self) -> bool {
         self.data
+    }
+
+    /// Whether `note` is the one by which a load or a check reports the accounts of another mesh.
+    pub(crate) fn reports_other_mesh(note: &str) -> bool {
+        note.starts_with("shares its server with grid.")
     }
 
     pub(super) fn has_own_client(&self) -> bool {
@@ -266,6 +274,7 @@ impl DatabaseKind for Redis {
 
     fn script_end(&self) -> String {
         let mut script = ShellScript::default();
+        script.text(include_str!("redis/other_meshes.sh"));
         if self.data {
             script.include(include_str!("redis/append_only.sh"));
         }
@@ -284,6 +293,7 @@ impl DatabaseKind for Redis {
         vec![
             ("persist", flag(self.persist.unwrap_or(true))),
             ("replicas", flag(self.replicas)),
+            ("shared", flag(self.shared)),
             ("delivered", to.delivered.join("\n")),
             ("plan_awk", include_str!("redis/plan.awk").to_owned()),
         ]

@@ -23,6 +23,7 @@ pub(crate) const CONTAINER_KEEP: &str = include_str!("container_keep.sh");
 pub(crate) const CONTAINER_VOLUMES: &str = include_str!("container_volumes.sh");
 pub(crate) const PAGE: &str = include_str!("page.sh");
 pub(crate) const PORTS: &str = include_str!("ports.sh");
+pub(crate) const REDIS_INSTANCE: &str = include_str!("redis_instance.sh");
 pub(crate) const STOPS: &str = include_str!("stops.sh");
 pub(crate) const STREAMS: &str = include_str!("streams.sh");
 pub(crate) const UNIT_FILES: &str = include_str!("unit_files.sh");

@@ -99,6 +99,9 @@ pub(crate) struct HealthRecords {
     /// The changed providers, each with a machine that could not test its logins afterwards.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub skipped_retests: BTreeSet<(ServiceName, NodeName)>,
+    /// The Redis providers whose server had the accounts of another mesh, at their last load or check on a machine.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub shared_servers: BTreeSet<(ServiceName, NodeName)>,
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub job_bindings: BTreeSet<JobBinding>,
     /// For each unhealthy machine: the pushes that it has failed, by the digest of their targets, each with the

@@ -292,13 +292,37 @@ impl ServiceManifest {
         provider: &ServiceName,
         endpoint: &Endpoint,
     ) -> bool {
-        let has_entry = |entry: &str, value: &str| {
-            let path = format!("services/{consumer}/bindings/{provider}/{entry}");
-            let mut files = self.files.iter();
-            let file = files.find(|file| file.path.as_str() == path);
-            file.is_some_and(|file| file.sha256 == Digest::of(value.as_bytes()))
-        };
-        has_entry("host", &endpoint.host) && has_entry("port", &endpoint.port.to_string())
+        self.is_told_host(consumer, provider, &endpoint.host)
+            && self.is_told_port(consumer, provider, endpoint.port)
+    }
+
+    pub(crate) fn is_told_host(
+        &self,
+        consumer: &ServiceName,
+        provider: &ServiceName,
+        host: &str,
+    ) -> bool {
+        self.has_text(
+            &format!("services/{consumer}/bindings/{provider}/host"),
+            host,
+        )
+    }
+
+    pub(crate) fn is_told_port(
+        &self,
+        consumer: &ServiceName,
+        provider: &ServiceName,
+        port: u16,
+    ) -> bool {
+        self.has_text(
+            &format!("services/{consumer}/bindings/{provider}/port"),
+            &port.to_string(),
+        )
+    }
+
+    fn has_text(&self, path: &str, text: &str) -> bool {
+        let file = self.files.iter().find(|file| file.path.as_str() == path);
+        file.is_some_and(|file| file.sha256 == Digest::of(text.as_bytes()))
     }
 }
 

@@ -26,20 +26,32 @@ fn declare(defaults: &str) -> Bench {
     bench
 }
 
+fn firewalls(bench: &Bench) -> usize {
+    let plan = bench.grid(&["plan"]).exits(0).all();
+    plan.matches("start grid-firewall").count()
+}
+
 #[test]
-fn open_ports_are_named_until_the_key_is_set_either_way() {
+fn new_ports_are_closed_unless_the_key_is_false() {
     let bench = declare("");
-    bench
-        .grid(&["check"])
-        .exits(0)
-        .prints(&format!("{WARNING}: 8000 (app on box), 5432 (db on data);"));
-    bench.edit("[nodes.box]", "[nodes.box]\nfirewall = false");
-    bench
-        .grid(&["check"])
-        .exits(0)
-        .prints(&format!("{WARNING}: 5432 (db on data);"));
-    bench.edit("[defaults]", "[defaults]\nfirewall = true");
     assert!(!bench.grid(&["check"]).exits(0).all().contains(WARNING));
+    assert_eq!(firewalls(&bench), 2);
+    bench.edit("[nodes.box]", "[nodes.box]\nfirewall = false");
+    assert_eq!(firewalls(&bench), 1);
+    assert_eq!(firewalls(&declare("firewall = false")), 0);
+}
+
+#[test]
+fn a_machine_that_may_lack_systemd_gets_a_firewall_only_with_the_key() {
+    let bench = declare("");
+    bench.edit("run.web = [\"server\"]", "apply = ['start']");
+    bench
+        .grid(&["check"])
+        .exits(0)
+        .prints(&format!("{WARNING}: 8000 (app on box);"));
+    assert_eq!(firewalls(&bench), 1);
+    bench.edit("[defaults]", "[defaults]\nfirewall = true");
+    assert_eq!(firewalls(&bench), 2);
 }
 
 #[test]
@@ -60,19 +72,11 @@ fn readme_and_webapp_example_leave_no_port_open() {
 #[test]
 fn only_a_machine_with_a_port_to_close_gets_the_service() {
     let bench = declare("firewall = true");
-    let count = || {
-        bench
-            .grid(&["plan"])
-            .exits(0)
-            .all()
-            .matches("start grid-firewall")
-            .count()
-    };
-    assert_eq!(count(), 2);
+    assert_eq!(firewalls(&bench), 2);
     bench.edit("port = 8000", "port = 80");
-    assert_eq!(count(), 1);
+    assert_eq!(firewalls(&bench), 1);
     bench.edit("provides.kind", "listen = false\nprovides.kind");
-    assert_eq!(count(), 0);
+    assert_eq!(firewalls(&bench), 0);
 }
 
 #[test]
@@ -95,16 +99,14 @@ fn invalid_settings_are_reported() {
 }
 
 #[test]
-fn a_new_broker_is_closed_or_named() {
+fn a_new_broker_is_closed() {
     let bench = Bench::bare();
     bench.file(
         "mesh.toml",
         "[mesh]\nname = 'shop'\n[nodes.box]\n[services.mq]\nnode = 'box'\n\
          packages = ['rabbitmq-server']\nprovides = { kind = 'rabbitmq', host = '127.0.0.1' }",
     );
-    bench.grid(&["check"]).exits(0).prints("25672 (mq on box)");
-    bench.edit("[nodes.box]", "[nodes.box]\nfirewall = true");
     bench.grid(&["plan"]).exits(0).prints("start grid-firewall");
-    bench.edit("firewall = true", "firewall.brokers = false");
+    bench.edit("[nodes.box]", "[nodes.box]\nfirewall.brokers = false");
     assert!(!bench.grid(&["plan"]).exits(0).all().contains("firewall"));
 }

@@ -100,7 +100,7 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
     let proposal = propose(&arguments, &mesh)?;
     let mut files: Vec<(&str, String)> = starter(&mesh);
     if let Some((_, text)) = files.first_mut() {
-        *text = mesh_toml(&mesh, proposal.tables.as_deref());
+        *text = mesh_toml(&mesh, &proposal);
     }
     let (mut assumptions, mut tasks) = (Vec::new(), Vec::new());
     for finding in &proposal.findings {

@@ -124,9 +124,7 @@ pub(in crate::compose) fn enforces_tls(service: &Service) -> bool {
 
 /// Such a consumer stays admitted until it has acknowledged its new binding.
 fn has_binding_without_tls(world: &World<'_>, provider: &Service) -> bool {
-    let held = world.fleet.values().flat_map(|machine| machine.possible());
-    let mut consumers = held.filter(|(_, held)| held.bindings.contains_key(&provider.name));
-    consumers.any(|(name, held)| {
+    world.bound_to(&provider.name).any(|(name, held)| {
         let entry = format!("services/{name}/bindings/{}/sslmode", provider.name);
         held.files.iter().all(|file| file.path.as_str() != entry)
     })

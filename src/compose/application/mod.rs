@@ -17,7 +17,9 @@ pub(super) use self::context::Context;
 pub(super) use self::http::HttpRequest;
 pub(super) use self::listener::{OpenServer, enforces_tls};
 pub(super) use self::packaged::PackagedUnits;
-pub(super) use self::setup::{named_files, requirements_script, script as setup_script};
+pub(super) use self::setup::{
+    named_files, requirements_script, script as setup_script, secure_script,
+};
 pub(super) use self::units::Units;
 pub(super) use self::units::quote as quote_in_unit;
 use super::web::WebService;

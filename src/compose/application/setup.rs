@@ -1,8 +1,9 @@
 //! The script that installs packages, creates the user and runs `setup`.
 
 use super::{ShellScript, sequence};
+use crate::compose::World;
+use crate::kinds::{Owner, RedisInstance};
 use crate::mesh::Service;
-use crate::mesh::setup::Setup;
 use crate::shell_library;
 use crate::state::manifest::FileEntry;
 
@@ -74,7 +75,8 @@ pub(in crate::compose) fn named_files(
 }
 
 /// The script that tests whether the packages, the user and the provider's server still exist.
-pub(in crate::compose) fn requirements_script(setup: &Setup, user: Option<&str>) -> Option<String> {
+pub(in crate::compose) fn requirements_script(service: &Service) -> Option<String> {
+    let (setup, user) = (&service.setup, service.application.user.as_deref());
     if setup.packages.is_empty() && user.is_none() {
         return None;
     }
@@ -94,9 +96,30 @@ pub(in crate::compose) fn requirements_script(setup: &Setup, user: Option<&str>)
             .include(include_str!("mariadb_socket.sh"))
             .line("require_closed_server");
     }
+    let mut units = setup.server_units.join(" ");
+    if let Some(port) = service.redis_instance_port() {
+        script.include(shell_library::REDIS_INSTANCE);
+        units = format!("\"$(instance_unit {port} | grep . || echo redis-server)\" {units}");
+    }
     Some(
         script
-            .line(format!("require_server {}", setup.server_units.join(" ")))
+            .line(format!("require_server {units}"))
             .with_prelude(),
     )
+}
+
+/// The script that closes the default login of the provider's server, and gives a Redis a server of its own.
+pub(in crate::compose) fn secure_script(world: &World<'_>, service: &Service) -> Option<String> {
+    let name = &service.name;
+    let owner = Owner {
+        mesh: &world.mesh.name,
+        provider: name,
+    };
+    let instance = service.redis_instance_port().map(|port| RedisInstance {
+        mark: owner.mark(),
+        has_former_clients: world
+            .bound_to(name)
+            .any(|(consumer, held)| !held.is_told_port(consumer, name, port)),
+    });
+    service.secure_script(instance.as_ref())
 }

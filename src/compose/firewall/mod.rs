@@ -4,14 +4,15 @@
 
 mod ports;
 mod rules;
+mod unset;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 pub(crate) use self::ports::{callee_port_of, open_brokers};
 pub(crate) use self::rules::{Client, Rules};
-use super::ComposeError;
 use super::files::Files;
+use super::{ComposeError, Composer, World};
 use crate::mesh::Limits;
 use crate::mesh::firewall::FIREWALL_SERVICE;
 use crate::shell_library;
@@ -19,7 +20,7 @@ use crate::state::bundle::Content;
 use crate::state::manifest::{Manifest, ServiceManifest, Step};
 use crate::state::steps::{REQUIRE, SETUP};
 use crate::types::shell::ShellScript;
-use crate::types::{Digest, ServiceName};
+use crate::types::{Digest, NodeName, ServiceName};
 
 const RULES_FILE: &str = "rules";
 /// Missing rules do not return by themselves, so a repair should not wait long.
@@ -33,9 +34,33 @@ pub(crate) fn rules_digest(release: &Manifest) -> Option<Digest> {
     Some(service.command(name, RULES_FILE)?.sha256)
 }
 
+impl Composer {
+    /// Adds the generated service to the `services` of a release. After its failure, it stays as it is.
+    pub(super) fn add_firewall(
+        &self,
+        world: &World<'_>,
+        node: &NodeName,
+        services: &mut BTreeMap<ServiceName, ServiceManifest>,
+        contents: Option<&mut BTreeMap<Digest, Content>>,
+    ) -> Result<(), ComposeError> {
+        match ServiceName::new(FIREWALL_SERVICE) {
+            Ok(name) if world.is_frozen(&name, node) => {
+                if world.machine(node).holds_composed(&name).is_some() {
+                    let kept =
+                        self.kept(world, node, &name, None, &mut Files::new(&name, contents))?;
+                    services.insert(name, kept);
+                }
+                Ok(())
+            }
+            _ => {
+                Rules::of(world, node).map_or(Ok(()), |rules| rules.add_service(services, contents))
+            }
+        }
+    }
+}
+
 impl Rules<'_> {
-    /// Adds the generated service to the `services` of a release.
-    pub(super) fn add_service(
+    fn add_service(
         &self,
         services: &mut BTreeMap<ServiceName, ServiceManifest>,
         contents: Option<&mut BTreeMap<Digest, Content>>,
@@ -51,6 +76,9 @@ impl Rules<'_> {
         let mut files = Files::new(&name, contents);
         for port in &self.ports {
             files.command(&port.marker(), "")?;
+        }
+        for number in &self.open_ports {
+            files.command(&unset::open_marker(*number), "")?;
         }
         for (name, text) in self.scripts() {
             files.command(name, &text)?;

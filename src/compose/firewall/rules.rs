@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::ports::{self, Port, PortKind};
+use super::unset;
 use crate::compose::World;
 use crate::compose::replacements::domains::route_of;
 use crate::compose::rules::grants;
@@ -27,20 +28,39 @@ pub(crate) struct Rules<'a> {
     pub(super) node: &'a Node,
     pub(super) settings: &'a Firewall,
     pub(super) ports: BTreeSet<Port>,
+    /// The deployed ports that stay open while the key is not set.
+    pub(super) open_ports: BTreeSet<u16>,
 }
 
 impl<'a> Rules<'a> {
     /// `None` if the machine has no firewall, or no port to close.
     pub fn of(world: &'a World<'a>, node: &NodeName) -> Option<Self> {
         let node = world.mesh.nodes.get(node)?;
-        let settings = node.enabled_firewall()?;
-        let ports = ports::select(world, node);
+        let settings = match node.firewall {
+            Some(_) => node.enabled_firewall()?,
+            None => Firewall::unset(),
+        };
+        let mut ports = ports::select(world, node);
+        let open_ports = match node.firewall {
+            Some(_) => BTreeSet::new(),
+            None => unset::keep_open(world, node, &mut ports),
+        };
         (!ports.is_empty()).then_some(Self {
             world,
             node,
             settings,
             ports,
+            open_ports,
         })
+    }
+
+    /// The services that would open a port to every network, if they arrived without these rules.
+    pub fn dependents(&self) -> BTreeSet<&ServiceName> {
+        let closed = unset::recorded_numbers(self.world, self.node);
+        let new = self.ports.iter().filter(|port| {
+            !closed.contains(&port.number) && unset::is_new(self.world, self.node, port)
+        });
+        new.map(|port| &port.service).collect()
     }
 
     /// The machines that are assigned the service or may hold it.
@@ -104,8 +124,7 @@ impl<'a> Rules<'a> {
 
     /// The clients of the ports that the machine has closed already.
     pub fn clients_of_closed_ports(&self) -> Vec<Client> {
-        let recorded = ports::recorded(self.world.machine(&self.node.name));
-        let closed: BTreeSet<u16> = recorded.map(|port| port.number).collect();
+        let closed = unset::recorded_numbers(self.world, self.node);
         let ports = self
             .active_ports()
             .filter(|port| closed.contains(&port.number));

@@ -9,3 +9,4 @@ if ! installed ss || ! installed ip; then
 	if installed dnf; then set -- "$@" iproute; else set -- "$@" iproute2; fi
 fi
 [ $# = 0 ] || install_packages "$@"
+nft list tables >/dev/null || fail "nftables does not work on this machine"

@@ -14,7 +14,7 @@ use super::Composer;
 use crate::compose::application::container::Container;
 use crate::compose::application::{
     Commands, Context, HttpRequest, OpenServer, PackagedUnits, Units, requirements_script,
-    setup_script,
+    secure_script, setup_script,
 };
 use crate::compose::files::Files;
 use crate::compose::serving::Serving;
@@ -135,7 +135,7 @@ impl Composer {
         }
         let others = [
             (SETUP.name, setup_script(service, &files.entries)),
-            (SECURE.name, service.secure_script()),
+            (SECURE.name, secure_script(world, service)),
             (USER_FILE, user.map(|user| format!("{user}\n"))),
             (BUILD.name, build),
             (INPUTS_FILE, commands.inputs()),
@@ -153,7 +153,7 @@ impl Composer {
             (INDEPENDENT_FILE, service.is_independent().then(String::new)),
             (STOP.name, commands.stop()),
             (OVERLAP.name, commands.overlap()),
-            (REQUIRE.name, requirements_script(setup, user)),
+            (REQUIRE.name, requirements_script(service)),
             (RELEASE.name, packaged.as_ref().map(PackagedUnits::release)),
             (
                 UNITS_FILE,

@@ -14,7 +14,7 @@ use crate::types::{AbsolutePath, NodeName, ServiceName};
 
 impl Composer {
     /// Copies a service from the last acknowledged release, updating only its grant list.
-    pub(super) fn kept(
+    pub(in crate::compose) fn kept(
         &self,
         world: &World<'_>,
         node: &NodeName,

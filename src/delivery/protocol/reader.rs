@@ -261,7 +261,9 @@ impl<'a> MessageReader<'a> {
             service.as_ref().is_some_and(is_network_service) || has_command(CERTIFICATE.name);
         let hint = match removed {
             Some(service) => Some(removal_hint(service)),
-            None if is_generated => generated_service_hint(step_name, &codes, &cause, last_lines),
+            None if is_generated => {
+                generated_service_hint(service.as_ref(), step_name, &codes, &cause, last_lines)
+            }
             None => failure_hint(
                 provider,
                 step_name,

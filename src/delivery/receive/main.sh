@@ -50,6 +50,7 @@
 #   setup/NAME            the hash of the last `setup` that succeeded
 #   setup/.units/         the web servers and sockets that `setup` has installed
 #   setup/.NAME.redis     the admin passwords that the server may have
+#   setup/.NAME.former-ports  the ports of the Redis servers that may still have its accounts
 #   setup/.NAME.transfer  the unit and directory of a Redis server whose keys are being replaced
 #   setup/.NAME.stopped   the tag of the transfer that has stopped this consumer
 #   setup/.NAME.running   that tag, and the units that were running

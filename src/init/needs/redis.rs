@@ -4,6 +4,7 @@ use crate::init::draft::Draft;
 use crate::init::pattern::Search as _;
 use crate::init::survey::Survey;
 use crate::init::variables::Role;
+use crate::types::{Digest, MeshName};
 
 const JOB_LIBRARIES: &[&str] = &[
     "arq",
@@ -18,6 +19,13 @@ const JOB_LIBRARIES: &[&str] = &[
     "rq",
     "sidekiq",
 ];
+
+/// A port that gives the project a server of its own. It lies below those of `web` and of outgoing connections.
+pub(crate) fn port_of(mesh: &MeshName) -> u16 {
+    let digest = Digest::of(mesh.as_str().as_bytes());
+    let number = u16::from_str_radix(&format!("{:.4}", digest.to_string()), 16);
+    16_400 + number.unwrap_or_default() % 1_600
+}
 
 pub(crate) fn declare(survey: &Survey, draft: &mut Draft) {
     if draft.is_redis_decided {
@@ -66,9 +74,6 @@ pub(crate) fn declare(survey: &Survey, draft: &mut Draft) {
         .find(|library| survey.uses(library));
     draft.redis = Some(client.map_or(("prefix", ""), |client| ("client", client)));
     draft.has_job_queue = JOB_LIBRARIES.iter().any(|library| survey.uses(library));
-    draft.assume_with_risk(
-        "no other project uses the machine's Redis, since they would share keys and queues",
-    );
     if !survey.has_role(Role::Redis("uri")) && !survey.has_role(Role::Redis("username")) {
         return draft.task(
             "the project names Redis, but no variable for its URL or user name was found: \

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::net::SocketAddr;
 
 use super::application::Process;
-use crate::mesh::{Node, Service, Signals};
+use crate::mesh::{Mesh, Node, Service, Signals};
 use crate::types::{SignalMode, is_loopback};
 
 /// The generated service that has a machine's rules.
@@ -24,6 +24,32 @@ pub(crate) struct Firewall {
     pub is_confirmed: bool,
     /// `None` closes only new brokers, because earlier releases left the others open.
     pub closes_brokers: Option<bool>,
+}
+
+impl Firewall {
+    /// The settings of a machine without the key.
+    pub(crate) fn unset() -> &'static Self {
+        static UNSET: Firewall = Firewall {
+            is_enabled: true,
+            allow: Vec::new(),
+            is_confirmed: false,
+            closes_brokers: None,
+        };
+        &UNSET
+    }
+}
+
+impl Mesh {
+    /// Whether `node` closes a new port, by its key or by default.
+    pub(crate) fn has_firewall(&self, node: &Node) -> bool {
+        match &node.firewall {
+            Some(firewall) => firewall.is_enabled,
+            None => self
+                .services
+                .values()
+                .any(|service| service.needs_systemd() && service.nodes.contains(&node.name)),
+        }
+    }
 }
 
 /// Whether the firewall may close `port` on `node`.
@@ -52,6 +78,25 @@ impl Signals {
 }
 
 impl Service {
+    /// Whether the service shows that its machines have root and systemd, which the firewall needs too.
+    pub(crate) fn needs_systemd(&self) -> bool {
+        let application = &self.application;
+        !application.run.is_empty()
+            || !application.units.is_empty()
+            || application.image.is_some()
+            || (self.setup.installs_server && self.provides.is_some())
+    }
+
+    /// The ports that grid opens to the network of `node`, and that the firewall can close.
+    pub(crate) fn network_ports(&self, node: &Node) -> BTreeSet<u16> {
+        let is_local = self.has_local_balancer && self.application.network().is_some();
+        let web = self.web_ports().into_iter().filter(|_| !is_local);
+        web.chain(self.server_port(node))
+            .chain(self.broker_ports())
+            .filter(|port| is_closable(*port, node))
+            .collect()
+    }
+
     /// The port of a callee, or the one on which grid makes the service's database server listen to the network.
     pub(crate) fn server_port(&self, node: &Node) -> Option<u16> {
         let provides = self.provides.as_ref()?;

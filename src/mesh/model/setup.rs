@@ -1,7 +1,7 @@
 //! The keys that prepare a machine for a service: `packages`, `setup` and `listen`. They are not part of a version.
 
-use crate::kinds::{Script, Traits};
-use crate::mesh::Service;
+use crate::kinds::{Provider, RedisInstance, Script, Traits};
+use crate::mesh::{FilePath, Service};
 use crate::types::Command;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -25,13 +25,29 @@ pub(crate) struct Setup {
 }
 
 impl Service {
-    pub(crate) fn secure_script(&self) -> Option<String> {
+    pub(crate) fn secure_script(&self, instance: Option<&RedisInstance>) -> Option<String> {
         let provides = self.provides.as_ref();
         let provides =
             provides.filter(|_| self.setup.secures_server || self.setup.sets_admin_password())?;
         provides
             .provider
-            .secure_script(self.name.as_str(), provides.port, provides.tls)
+            .secure_script(self.name.as_str(), provides.port, provides.tls, instance)
+    }
+
+    /// The port of a Redis that only `packages` sets up. Anything else may bring a server for the port later.
+    pub(crate) fn redis_instance_port(&self) -> Option<u16> {
+        let provides = self.provides.as_ref()?;
+        let is_local = self.setup.listener.is_some()
+            || self.setup.loopback_server.is_some()
+            || (provides.host.is_none() && provides.provider.kind().admin_secret().is_none());
+        let mut paths = self.files.iter().map(|file| &file.path);
+        let is_configured = provides.tls
+            || !self.application.units.is_empty()
+            || paths
+                .any(|path| matches!(path, FilePath::Absolute(path) if is_of_redis(path.as_str())));
+        let is_redis = matches!(provides.provider, Provider::Redis(_));
+        (is_redis && self.setup.secures_server && is_local && !is_configured)
+            .then_some(provides.port)
     }
 
     pub(crate) fn machine_login(&self) -> String {
@@ -67,6 +83,10 @@ impl Service {
             _ => load,
         }
     }
+}
+
+fn is_of_redis(path: &str) -> bool {
+    path.contains("redis") || path.contains("valkey")
 }
 
 impl Setup {

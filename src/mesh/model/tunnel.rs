@@ -1,6 +1,6 @@
 //! The mesh's `encrypt`.
 
-use std::net::Ipv4Addr;
+use std::net::{IpAddr, Ipv4Addr};
 
 use crate::mesh::Node;
 
@@ -41,6 +41,21 @@ pub(crate) fn tunnel_address(node: &Node) -> Option<Ipv4Addr> {
         || address.is_multicast()
         || address.is_broadcast();
     (runs_scripts(node) && !is_special).then_some(address)
+}
+
+/// Whether traffic to `host` may cross the internet. No name is resolved: only one without a dot counts as local.
+pub(crate) fn is_public(host: &str) -> bool {
+    if crate::types::is_loopback(host) {
+        return false;
+    }
+    match host.parse() {
+        Ok(IpAddr::V4(address)) => {
+            let is_shared = matches!(address.octets(), [100, 64..128, ..]);
+            !(address.is_private() || address.is_link_local() || is_shared)
+        }
+        Ok(IpAddr::V6(address)) => !(address.is_unique_local() || address.is_unicast_link_local()),
+        Err(_) => host.contains('.') && !host.contains(':'),
+    }
 }
 
 pub(crate) fn runs_scripts(node: &Node) -> bool {

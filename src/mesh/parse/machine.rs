@@ -43,7 +43,7 @@ pub(crate) struct Machines {
     pub without_courier: BTreeSet<NodeName>,
     /// The machines with each tag.
     pub tagged: BTreeMap<Tag, Vec<NodeName>>,
-    /// Whether any machine, valid or not, has `firewall` on.
+    /// Whether any machine, valid or not, lacks `firewall = false`.
     pub has_firewall: bool,
 }
 
@@ -71,7 +71,7 @@ impl Machines {
                 held_by_default.insert(name.clone());
             }
             let raw = raw.with_defaults(&defaults);
-            has_firewall |= !matches!(raw.firewall, None | Some(OrTable::Short(false)));
+            has_firewall |= !matches!(raw.firewall, Some(OrTable::Short(false)));
             if raw.courier.is_none() {
                 without_courier.insert(name.clone());
             }

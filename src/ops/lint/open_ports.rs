@@ -16,7 +16,7 @@ pub(super) fn unclosable(loaded: &Loaded) -> Vec<String> {
         let nodes = service.nodes.iter().filter_map(|node| mesh.nodes.get(node));
         let open = nodes.filter(|node| {
             let host = provides.host.as_deref().unwrap_or(node.host());
-            node.enabled_firewall().is_some()
+            mesh.has_firewall(node)
                 && !is_closable(port, node)
                 && host == node.host()
                 && !is_loopback(host)
@@ -37,7 +37,7 @@ pub(super) fn unclosable(loaded: &Loaded) -> Vec<String> {
     callees.filter_map(warning).collect()
 }
 
-/// The ports that grid opens on a machine, until the machine has `firewall` set either way.
+/// The ports on the machines that may lack root or systemd, and so get no firewall unless the key asks for one.
 pub(super) fn run(loaded: &Loaded) -> Option<String> {
     let mesh = &loaded.mesh;
     let mut open = Vec::new();
@@ -47,16 +47,9 @@ pub(super) fn run(loaded: &Loaded) -> Option<String> {
             .nodes
             .iter()
             .filter_map(|node| mesh.nodes.get(node))
-            .filter(|node| node.firewall.is_none());
+            .filter(|node| node.firewall.is_none() && !mesh.has_firewall(node));
         for node in undecided {
-            let is_local = service.has_local_balancer && service.application.network().is_some();
-            let opened = service
-                .web_ports()
-                .into_iter()
-                .filter(|_| !is_local)
-                .chain(service.server_port(node))
-                .chain(service.broker_ports());
-            for port in opened.filter(|port| is_closable(*port, node)) {
+            for port in service.network_ports(node) {
                 ports.insert(port);
                 nodes.insert(&node.name);
             }

@@ -12,10 +12,7 @@ use crate::types::{Finding, FindingKind, ServiceName};
 
 pub(super) fn probe(couriers: &Couriers, mesh: &Mesh, targets: &[Target]) -> Vec<Finding> {
     let mut targets = targets.to_vec();
-    targets.retain(|target| {
-        let firewall = target.node.enabled_firewall();
-        firewall.is_some() && target.node.is_observed()
-    });
+    targets.retain(|target| mesh.has_firewall(&target.node) && target.node.is_observed());
     let mut findings = Vec::new();
     for (name, answer) in list_ports(couriers, &targets) {
         match (answer, mesh.nodes.get(&name)) {

@@ -10,7 +10,7 @@ use crate::delivery::{
     FailedStep, Failure, MAX_OUTPUT_LINES, Outcome, Progress, SendRequest, StepKind,
     released_scripts,
 };
-use crate::kinds::{Account, FailedAccounts, LoadReport, Owner};
+use crate::kinds::{Account, FailedAccounts, LoadReport, Owner, Redis};
 use crate::push::failures::{Failures, Problem};
 use crate::push::run::Run;
 use crate::state::manifest::{Grant, Grants, Step};
@@ -63,6 +63,8 @@ pub(super) struct LoadReports {
     is_stopping: bool,
     /// The warnings among the notes of the send in progress.
     warnings: Vec<Finding>,
+    /// The providers that have found another mesh on their server, in the send in progress.
+    sharers: BTreeSet<ServiceName>,
     /// The partial loads of the last send, if its release is active.
     failure: Option<Failure>,
 }
@@ -101,6 +103,9 @@ impl LoadReports {
         let load = self.loads.get_mut(service).filter(|load| load.is_running);
         match (released_scripts::load_report(line), load) {
             (LoadReport::Note(text), _) => {
+                if Redis::reports_other_mesh(text) {
+                    self.sharers.insert(service.clone());
+                }
                 let found = self.classify(text).of(service);
                 let is_warning = found.severity != Severity::Note;
                 let line = if is_warning {
@@ -171,6 +176,28 @@ impl LoadReports {
 }
 
 impl Run<'_> {
+    /// A load and a verification each show whether another mesh uses the server.
+    fn record_shared_servers(
+        &mut self,
+        node: &NodeName,
+        outcome: &Outcome,
+        loaded: &BTreeSet<ServiceName>,
+    ) {
+        let reports = self.progress.accounts.load_reports.get_mut(node);
+        let found = reports.map(|reports| std::mem::take(&mut reports.sharers));
+        let mut servers = self.state.deployments.health.shared_servers.clone();
+        if matches!(outcome, Outcome::Applied(_)) && !self.inputs.remote.machines.is_dry_run() {
+            let is_verified = self.progress.round.is_verifying();
+            servers
+                .retain(|(name, other)| other != node || !(is_verified || loaded.contains(name)));
+        }
+        servers.extend(found.into_iter().flatten().map(|name| (name, node.clone())));
+        if servers != self.state.deployments.health.shared_servers {
+            self.state
+                .edit_health(|health| health.shared_servers = servers);
+        }
+    }
+
     /// Passes an outcome to `record`, then withdraws the acknowledgement of the accounts that failed to load.
     pub fn record_with_loads(
         &mut self,
@@ -185,6 +212,7 @@ impl Run<'_> {
             .flat_map(|report| report.loads.keys().cloned())
             .collect();
         self.outdate_inspections(request, &outcome, &loaded);
+        self.record_shared_servers(node, &outcome, &loaded);
         let reports = self
             .progress
             .accounts

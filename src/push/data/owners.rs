@@ -33,7 +33,7 @@ fn note(own: Owner<'_>, database: &str, owner: &str, grants: &[Grant]) -> Option
     let grant = grants.first().filter(|_| owner != own.mark())?;
     if DatabaseTraits::of(Some(database)).is_whole_server {
         let text = format!(
-            "{} shares its server with {owner}, so backups and moves leave it out; each application needs a `database` of its own there",
+            "{} shares its server with {owner}, so backups and moves leave it out",
             own.provider
         );
         let warning = FindingKind::Data.warning(text).of(own.provider);

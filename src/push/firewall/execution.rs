@@ -106,8 +106,9 @@ impl HealthTests<'_, '_> {
                 .untested_firewalls
                 .retain(|_, clients| !clients.is_empty());
         });
-        let hint =
-            format!("add the machine's address to `firewall = {{ allow = [\"…\"] }}` of {node}");
+        let hint = format!(
+            "add the machine's address to `firewall = {{ allow = [\"…\"] }}` of {node}, or set `firewall = false` to leave its ports open"
+        );
         Some(Failure {
             hint: Some(hint),
             ..failure(StepKind::Check, found.rejection?)

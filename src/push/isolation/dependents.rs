@@ -4,12 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::changes::{Comparison, KeptVersions, ServiceChange};
 use super::{Cause, Restrictions, ServiceFailure};
+use crate::compose::firewall::Rules;
 use crate::compose::replacements::domains::{backend_of, route_files};
 use crate::compose::rules::closed_accounts::has_closed_account;
 use crate::compose::schedule::Restriction;
 use crate::compose::{World, secrets_read_by};
 use crate::delivery::StepKind;
 use crate::mesh::SITE_SERVICE;
+use crate::mesh::firewall::FIREWALL_SERVICE;
 use crate::push::inputs::Inputs;
 use crate::state::health::FailedChange;
 use crate::types::{NodeName, SecretName, ServiceName};
@@ -98,6 +100,7 @@ impl<'a> Neighbours<'a> {
         let own = match self.changes.get(name) {
             Some(own) if own.is_edit() || own.has_new_steps => own,
             None if name.as_str() == SITE_SERVICE => return self.dependents_of_daemon(name),
+            None if name.as_str() == FIREWALL_SERVICE => return self.dependents_of_firewall(name),
             _ => return Vec::new(),
         };
         let (sources, failed) = (own.changed_sources(), self.failed_changes.get(name));
@@ -128,6 +131,25 @@ impl<'a> Neighbours<'a> {
         };
         let others = self.changes.iter().filter(|(other, _)| *other != name);
         others.filter_map(dependent).collect()
+    }
+
+    /// The changes that would open a port. A rollback returns to ports that the machine has had.
+    fn dependents_of_firewall(
+        &self,
+        firewall: &ServiceName,
+    ) -> Vec<(ServiceName, Restriction, Cause)> {
+        let rules = Rules::of(self.world, self.node);
+        let dependent = |name: &ServiceName| {
+            let change = self.changes.get(name)?;
+            let cause = Cause::DependsOn(firewall.clone());
+            ((change.is_edit() || change.has_new_steps) && !change.is_rollback)
+                .then(|| (name.clone(), change.restriction(), cause))
+        };
+        rules
+            .iter()
+            .flat_map(Rules::dependents)
+            .filter_map(dependent)
+            .collect()
     }
 
     /// The routes that change with the site daemon, and the versions that their old form could not reach.

@@ -4,6 +4,7 @@ use super::steps::Isolate;
 use crate::compose::is_uncertain;
 use crate::compose::rules::closed_accounts::has_closed_account;
 use crate::compose::schedule::{Restriction, Schedule};
+use crate::mesh::firewall::FIREWALL_SERVICE;
 use crate::mesh::is_network_service;
 use crate::push::diff::Difference;
 use crate::push::planner::Planner;
@@ -17,17 +18,18 @@ impl Planner<'_> {
     }
 
     /// Whether a send could do without the change of `service`. A first release, a take-over and a move are
-    /// indivisible, and the firewall and the tunnel belong to the machine.
+    /// indivisible, and no service may do without the tunnel.
     pub fn can_isolate(&self, node: &NodeName, service: &ServiceName) -> bool {
         let Some(machine) = self.state.fleet.get(node) else {
             return false;
         };
+        let is_declarable = !is_network_service(service)
+            && (self.is_assigned(service, node) || machine.holds(service).is_some());
         machine
             .sent
             .as_ref()
             .is_some_and(|sent| !sent.is_foreign && !sent.is_hearsay)
-            && (self.is_assigned(service, node) || machine.holds(service).is_some())
-            && !is_network_service(service)
+            && (service.as_str() == FIREWALL_SERVICE || is_declarable)
             && self.state.schedule().restriction(service, node) != Some(&Restriction::Frozen)
             && !self.options.takes_over(node)
             && !self.state.schedule().moves_data

@@ -205,8 +205,7 @@ impl Route<'_> {
             self.mesh
                 .nodes
                 .get(server)
-                .and_then(crate::mesh::Node::enabled_firewall)
-                .is_some()
+                .is_some_and(|node| self.mesh.has_firewall(node))
                 && self.host(server) != Some(&self.endpoint.host)
         })
     }

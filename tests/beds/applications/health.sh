@@ -9,7 +9,7 @@
 . "$BEDS/support/bare.sh"
 
 declare_app() { # LINE...
-  printf '%s\n' '[mesh]' 'name = "bed"' '[nodes]' "one = { address = \"$(address one)\", user = \"root\" }" \
+  printf '%s\n' 'mesh.name = "bed"' 'defaults.firewall = false' '[nodes]' "one = { address = \"$(address one)\", user = \"root\" }" \
     '[services.app]' 'node = "one"' 'files = [{ path = ".", source = "app/" }]' 'limits = { check = "3s" }' "$@" >"$MESH/mesh.toml"
 }
 unit() { at one systemctl show --value --property "$2" "grid.bed.app.$1"; }

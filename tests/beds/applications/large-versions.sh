@@ -18,7 +18,7 @@ grid 0 init "$B/fresh"
 cat >"$MESH/mesh.toml" <<END
 $(mesh_head)
 [nodes]
-box = { address = "$(address box)", user = "root" }
+box = { address = "$(address box)", user = "root", firewall = false }
 
 [services.app]
 node = "box"

@@ -21,7 +21,7 @@ machines box
 grid 0 init "$B/fresh"
 cat >"$MESH/mesh.toml" <<END
 mesh.name = "bed"
-nodes.box = { address = "$(address box)", user = "root" }
+nodes.box = { address = "$(address box)", user = "root", firewall = false }
 [services.cache]
 node = "box"
 packages = ["redis-server"]

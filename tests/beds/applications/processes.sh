@@ -14,6 +14,7 @@ declare_app() {
 name = "bed"
 [defaults]
 user = "root"
+firewall = false
 [secrets]
 key = { generate = 32 }
 [nodes]

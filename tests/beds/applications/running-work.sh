@@ -42,7 +42,7 @@ cp -r "$BEDS/support/running_work" "$MESH/app"
 release first
 cat >"$MESH/mesh.toml" <<END
 mesh.name = "bed"
-defaults.user = "root"
+defaults = { user = "root", firewall = false }
 nodes.box.address = "$(address box)"
 [services.cache]
 node = "box"

@@ -79,6 +79,7 @@ name = "shop"
 [nodes.box]
 address = "$(address box)"
 user = "root"
+firewall = false
 sync_timeout = "5m"
 runtime_mirror = "http://$BM_NET.1:$PORT_BASE"
 

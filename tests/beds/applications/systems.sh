@@ -41,6 +41,7 @@ name = "bed"
 address = "$(address box)"
 user = "maria"
 become = "sudo"
+firewall = false
 [services.cache]
 node = "box"
 packages = ["redis-server"]

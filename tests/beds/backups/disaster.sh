@@ -64,6 +64,7 @@ declare_mesh() {
 name = "bed"
 [defaults]
 user = "root"
+firewall = false
 [nodes]
 atlas = { address = "$(address atlas)" }
 web = { address = "$(address web)" }

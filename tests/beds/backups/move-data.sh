@@ -12,7 +12,7 @@
 . "$BEDS/support/bare.sh"
 machines web one two
 grid 0 init "$B/fresh"
-printf '[mesh]\nname = "bed"\n[defaults]\nuser = "root"\n[nodes]\n' >"$MESH/mesh.toml"
+printf '[mesh]\nname = "bed"\n[defaults]\nuser = "root"\nfirewall = false\n[nodes]\n' >"$MESH/mesh.toml"
 for name in web one two; do echo "$name = { address = \"$(address $name)\" }"; done >>"$MESH/mesh.toml"
 
 # `session` runs its input in one session, with the application's binding or, given a host, as an account made by hand.

@@ -3,6 +3,7 @@
 # needs: root ip nsenter cgroup2 bare
 # needs@valkey: root ip nsenter cgroup2 bare conda:valkey-9
 # slow
+# default: projects
 # all: kills faults shared address valkey
 # shellcheck disable=SC2016
 # shellcheck source=tests/beds/support/bed.sh
@@ -361,9 +362,15 @@ shared() {
   sed -i 's/"bed"/"other"/; s/database = 3/database = 4/' "$B/other/mesh.toml"
   grid 0 push --all
   grid 0 backup queue "$B/queue.age"
+  MESH=$B/other grid 4 push --all
+  says "has the accounts of grid.bed.queue"
+  sed -i 's/kind = "redis"/&, shared = true/' "$B/other/mesh.toml"
   MESH=$B/other grid 0 push --all --json
   says "shares its server with grid.bed.queue"
   matches '"kind":"data"[^}]*shares its server.*"kind":"backup"[^}]*shares its server'
+  grid 4 push --all
+  says "shared = true"
+  edit 's/kind = "redis"/&, shared = true/'
   grid 0 push --all
   grid 0 backup --all "$B/backups"
   says "because grid.other.queue also uses its server"
@@ -376,6 +383,61 @@ shared() {
   worker=two
   all_jobs_run
   seen "two projects deployed, and neither copied nor replaced the server while they shared it"
+}
+
+# Takes the provider and the account from `grid init`. The machine has RQ only as a Debian package.
+declare_project() { # NAME
+  mkdir "$B/$1"
+  printf 'flask\ngunicorn\nrq\n' >"$B/$1/requirements.txt"
+  printf 'import flask, os\napp = flask.Flask(__name__)\nos.environ["REDIS_URL"]\n' >"$B/$1/app.py"
+  sed "s,/var/lib/done,/var/lib/done-$1,; s,bindings/queue,bindings/redis," "$MESH/jobs.py" >"$B/$1/jobs.py"
+  grid 0 init "$B/$1" --host "$(address one)" --domain "$1.example"
+  sed -i '/^.services.app.$/,${/^\(.services.app.$\|node =\|consumes\)/!d}' "$B/$1/mesh.toml"
+  sed -i '/^consumes.redis/s/ }/, commands = ["client|list"] }/' "$B/$1/mesh.toml"
+  cat >>"$B/$1/mesh.toml" <<'END'
+packages = ["python3-rq"]
+files = [{ path = "jobs.py", source = "jobs.py" }]
+run.worker = ["sh", "-c", "exec rq worker --url $REDIS_URL"]
+END
+}
+in_project() { at one env -C "/var/lib/grid/$1/current/services/app" sh -c "$2"; }
+redis_of() { in_project "$1" "redis-cli --no-auth-warning -u \$(cat bindings/redis/uri) $2"; }
+projects() {
+  local name
+  for name in shop blog; do
+    declare_project $name
+    MESH=$B/$name grid 0 push --all
+    redis_of $name "SET owner $name" >/dev/null
+  done
+  ! at one redis-cli -e DBSIZE >/dev/null 2>&1 || fail "the package's own server is open"
+  bare reboot one
+  within 30 is shop redis_of shop "GET owner"
+  within 30 is blog redis_of blog "GET owner"
+  in_project shop 'python3 jobs.py default 0 1 2 3' >/dev/null
+  in_project blog 'python3 jobs.py default 0 4 5 6' >/dev/null
+  within 60 is "$(seq 1 3)" at one sort -n /var/lib/done-shop
+  within 60 is "$(seq 4 6)" at one sort -n /var/lib/done-blog
+  for name in shop blog; do
+    MESH=$B/$name grid 0 backup redis "$B/$name.age" --verify
+    redis_of $name "SET owner lost" >/dev/null
+  done
+  MESH=$B/shop grid 0 restore redis "$B/shop.age" --yes
+  expect lost redis_of blog "GET owner"
+  MESH=$B/blog grid 0 restore redis "$B/blog.age" --yes
+  for name in shop blog; do expect $name redis_of $name "GET owner"; done
+  seen "two projects on one machine each ran only their own jobs, and restored their own keys"
+
+  local MESH=$B/blog former
+  former=$(in_project blog 'cat bindings/redis/uri')
+  edit 's/port = 1[0-9]*/port = 16399/'
+  grid 4 push --all
+  expect blog redis_of blog "GET owner"
+  grid 0 restore redis "$B/blog.age" --yes
+  grid 0 push --behind
+  expect 16399 in_project blog 'cat bindings/redis/port'
+  expect blog redis_of blog "GET owner"
+  ! at one redis-cli -eu "$former" GET owner >/dev/null 2>&1 || fail "the former server still has the account"
+  seen "after a change of the port, the worker waited for a restore, and its former account was closed"
 }
 
 # The layout of `grid init`, with files and a database, on a machine that is replaced.

@@ -16,7 +16,7 @@ cat >"$MESH/mesh.toml" <<END
 name = "shop"
 
 [nodes]
-box = { address = "$(address box)", user = "root" }
+box = { address = "$(address box)", user = "root", firewall = false }
 
 [services.db]
 node = "box"

@@ -20,7 +20,7 @@ push() { # EXIT [ARGUMENT...]
   mkdir -p "$MESH"
   cat >"$MESH/mesh.toml" <<END
 mesh = { name = "$mesh", encrypt = $encrypt }
-defaults.user = "root"
+defaults = { user = "root", firewall = false }
 nodes = { a.address = "$first", b = { $second } }
 END
   grid "$1" push "${2:---all}" "${@:3}"

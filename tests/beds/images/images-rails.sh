@@ -40,7 +40,7 @@ cat >"$MESH/env/staging.toml" <<END
 [mesh]
 name = "staging"
 [nodes]
-box = { address = "$(address box)", user = "root" }
+box = { address = "$(address box)", user = "root", firewall = false }
 [services.db]
 provides.host = "$(address box)"
 [services.app]

@@ -79,9 +79,6 @@ END
 }
 postgresql_mesh() { # NAME KEYS
   new_mesh "$1" <<END
-[defaults]
-firewall = true
-
 [services.app]
 node = "box"
 image = { path = "oci", network = "private" }
@@ -95,6 +92,7 @@ env.POSTGRES_USER = "admin"
 persist = ["/data/"]
 $2
 END
+  edit_mesh 's/, firewall = false//'
   postgresql_image
   grid 0 push --all
   expect 42 sql 'TABLE orders'

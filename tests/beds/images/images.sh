@@ -40,7 +40,7 @@ cat >"$MESH/mesh.toml" <<END
 [mesh]
 name = "bed"
 [nodes]
-box = { address = "$(address box)", user = "root" }
+box = { address = "$(address box)", user = "root", firewall = false }
 [secrets]
 key.generate = 24
 [services.accounts]

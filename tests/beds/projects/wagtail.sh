@@ -55,6 +55,7 @@ cat >"$MESH/mesh.toml" <<EOF
 name = "shop"
 [defaults]
 user = "root"
+firewall = false
 [secrets]
 key = { generate = 48 }
 sudo = { env = "SUDO_PASSWORD" }

@@ -98,7 +98,7 @@ END
   expect ::1 at box sh -c 'getent ahosts db.test | head -n 1 | cut -d" " -f1'
   local MESH=$B/named
   declare_mesh named box
-  edit '/^packages/d; s/127.0.0.1/db.test/; $a packages = ["python3-redis"]\nrun.idle = ["sleep", "infinity"]'
+  edit '/^packages/d; s/"127.0.0.1"/"db.test", shared = true/; $a packages = ["python3-redis"]\nrun.idle = ["sleep", "infinity"]'
   grid 0 push box
   says "logged in to cache as app"
   grid 0 exec --service app -- python3 -c 'import os, redis
@@ -112,6 +112,10 @@ shared_server() {
   local MESH=$B/staging former
   declare_mesh staging box
   edit 's/"redis", /&as = "redis", /'
+  grid 4 push box
+  says "has the accounts of grid."
+  ! at box grep -q staging /etc/redis/redis.conf || fail "the refused mesh has an account"
+  edit 's/"redis", /&shared = true, /'
   grid 0 push box
   edit 's/, host = "127.0.0.1"//'
   grid 0 push box
@@ -129,6 +133,24 @@ shared_server() {
   MESH=$B/named grid 0 status --probe --exit-code
   is_refused box NOAUTH 'redis-cli -e FLUSHALL'
   seen "another mesh shared the server, opened it to the network, changed its own password, and left without it"
+}
+
+own_server() {
+  local MESH=$B/own
+  declare_mesh own box
+  edit 's/"redis", /&shared = true, /'
+  grid 0 push box
+  edit 's/shared = true/port = 16400/'
+  grid 0 push box
+  expect OK as_app box own SET own:app:key value
+  ! at box grep -q 'user own' /etc/redis/redis.conf || fail "the former server still has the account"
+  is_refused box NOAUTH 'redis-cli -e -p 16400 FLUSHALL'
+  at box systemctl disable --quiet --now redis-server@grid-16400
+  grid 0 push box
+  expect enabled at box systemctl is-enabled redis-server@grid-16400
+  expect value as_app box own GET own:app:key
+  expect queued as_app box prod GET prod:app:job
+  seen "another port gave a mesh a closed server of its own, and closed its account on the shared one"
 }
 
 deployed_server() {
@@ -161,4 +183,4 @@ deployed_server() {
 
 machines box old
 grid 0 init "$B/fresh"
-for scenario in new_servers reopened_servers unusual_machine shared_server deployed_server; do "$scenario"; done
+for scenario in new_servers reopened_servers unusual_machine shared_server own_server deployed_server; do "$scenario"; done

@@ -19,7 +19,7 @@ start_with() {
 [mesh]
 name = "bed"
 [nodes]
-box = { address = "$(address box)", user = "root" }
+box = { address = "$(address box)", user = "root", firewall = false }
 [services.plain]
 node = "box"
 packages = ["php-cli"]

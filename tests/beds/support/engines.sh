@@ -53,7 +53,7 @@ new_mesh() {
   [ -d "$B/fresh" ] || grid 0 init "$B/fresh"
   MESH=$B/meshes/$1
   busybox_layer "$MESH/base"
-  printf '[mesh]\nname = "%s"\n[nodes]\nbox = { address = "%s", user = "root" }\n' "$1" "$(address box)" |
+  printf '[mesh]\nname = "%s"\n[nodes]\nbox = { address = "%s", user = "root", firewall = false }\n' "$1" "$(address box)" |
     cat - /dev/fd/3 >"$MESH/mesh.toml"
 } 3<&0
 dockerfile() { printf '%s\n' 'FROM scratch AS base' 'COPY base /' 'ENV PATH=/bin:/usr/bin:/usr/sbin' "$@"; }

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# bed: with `firewall`, a machine outside the mesh reaches only SSH, 80 and 443, and no request fails
+# bed: by default, a machine outside the mesh reaches only SSH, 80 and 443, and no request fails
 # needs: root ip nsenter cgroup2 curl openssl python3 bare
 # slow
 # all: growing neighbours
@@ -13,7 +13,7 @@
 # shellcheck source=tests/beds/support/containers.sh
 . "$BEDS/support/containers.sh"
 
-firewall=true servers='"a"' balancers='"b"' database="" overlap=false more=""
+firewall="" servers='"a"' balancers='"b"' database="" overlap=false more=""
 declare_site() {
   cat >"$MESH/mesh.toml" <<END
 [mesh]
@@ -314,9 +314,8 @@ neighbours() {
 node = "a"
 packages = ["redis-server"]
 provides.kind = "redis"'
-  firewall="" push 0
-  says "ports open to every network"
-  [[ $(scan a) == "22 5432 6379 "* ]] || fail "the ports are not open without the key"
+  firewall=false push 0
+  [[ $(scan a) == "22 5432 6379 "* ]] || fail "the ports are not open with firewall = false"
   allow_containers a
   program_layer "$B/shell" /usr/bin/bash
   tar -cC "$B/shell" . | at a sh -ec '
@@ -343,7 +342,7 @@ provides.kind = "redis"'
   firewall="{ confirmed = true }" push 0
   touch "$B/closed"
   within 10 grep -q NOAUTH "$B/answer"
-  push 0
+  firewall=true push 0
   all_closed "after the decision, except for an established connection"
   expect "$tables" other_tables
   for network in bridge own; do
@@ -353,8 +352,8 @@ provides.kind = "redis"'
   all_closed "beside ufw and Docker"
 
   is_shut_out c a || fail "c is admitted without a consumer"
-  push_second_mesh ""
-  all_closed "beside a mesh without the key"
+  push_second_mesh ", firewall = false"
+  all_closed "beside a mesh without a firewall"
   push_second_mesh ", firewall = true"
   all_closed "beside a mesh with the key"
   push_second_mesh ", firewall = false"

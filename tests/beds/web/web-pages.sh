@@ -28,7 +28,7 @@ release() { # STATUS_OF_THE_LOGIN_PAGE [FURTHER KEYS OF `web`]
 [mesh]
 name = "shop"
 [nodes]
-box = { address = "$(address box)", user = "root" }
+box = { address = "$(address box)", user = "root", firewall = false }
 [secrets]
 key = { command = ["echo", "correct-horse"] }
 [services.app]

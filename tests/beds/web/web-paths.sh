@@ -71,7 +71,7 @@ edit() { sed -i "$2" "$MESH/mesh.d/$1.toml"; }
 mkdir "$MESH/mesh.d"
 cat >"$MESH/mesh.toml" <<END
 mesh.name = "shop"
-defaults.user = "root"
+defaults = { user = "root", firewall = false }
 nodes = { edge.address = "$(address edge)", back = { address = "$(address back)", firewall = true } }
 $(for name in {wild,blog}{,-key}; do echo "secrets.$name.command = ['cat', '$B/$name']"; done)
 END

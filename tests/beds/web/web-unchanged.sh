@@ -22,7 +22,7 @@ cat >"$MESH/mesh.toml" <<END
 [mesh]
 name = "shop"
 [nodes]
-box = { address = "$(address box)", user = "root" }
+box = { address = "$(address box)", user = "root", firewall = false }
 [services.app]
 node = "box"
 files = [{ path = "server.pl", source = "server.pl" }, { path = "version", source = "version" }]

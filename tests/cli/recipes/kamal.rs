@@ -244,3 +244,20 @@ fn a_host_of_kamal_keeps_its_ssh_settings() {
         init(&[IMAGE, (FILE, &text)], &["port = 2222\nuser = \"deploy\""]);
     }
 }
+
+#[test]
+fn several_public_hosts_get_a_decision_on_encryption() {
+    for (hosts, expected) in [
+        ("192.0.2.1, 192.0.2.2", &["\nencrypt = true"][..]),
+        (
+            "a.example, 192.0.2.2",
+            &["\nencrypt = false", "to do  passwords and data travel"],
+        ),
+        ("10.0.0.1, 10.0.0.2", &["!encrypt ="]),
+    ] {
+        without_flags(
+            &[IMAGE, (FILE, &SMALL.replace("192.0.2.1", hosts))],
+            expected,
+        );
+    }
+}

@@ -175,3 +175,26 @@ fn a_scheduler_is_declared_for_one_machine() {
         ],
     );
 }
+
+#[test]
+fn each_project_gets_a_redis_port_of_its_own() {
+    let files = [(
+        "package.json",
+        r#"{"scripts": {"start": "node ."}, "dependencies": {"bullmq": "5"}}"#,
+    )];
+    let provider = |name| {
+        let arguments = super::INIT.map(|word| if word == "shop" { name } else { word });
+        let bench = super::init_in(
+            super::project(&files),
+            &arguments,
+            &files,
+            &["!firewall", "!encrypt"],
+        );
+        let text = bench.read("mesh.toml");
+        let line = text.lines().find(|line| line.contains("kind = \"redis\""));
+        line.unwrap().to_owned()
+    };
+    assert!(provider("shop").contains("port = 1"));
+    assert_eq!(provider("shop"), provider("shop"));
+    assert_ne!(provider("shop"), provider("blog"));
+}

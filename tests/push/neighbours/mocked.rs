@@ -13,6 +13,7 @@ use grid::testing::types::{Era, NodeName, StoreId};
 use crate::support::Bench;
 
 const MESH: &str = "mesh.name = 'prod'
+defaults.firewall = false
 nodes.m = { courier = 'local', root = 'm', address = '127.0.0.1' }
 [signals]
 managed = true
@@ -139,4 +140,21 @@ fn a_failed_site_daemon_holds_the_routes_that_change_with_it() {
     );
     let other_agent = ("[signals]", "[signals]\nrouting.agent = '127.0.0.1:7000'");
     assert_eq!(delivered("site", &[other_agent]), "");
+}
+
+#[test]
+fn a_failed_firewall_holds_only_the_changes_that_would_open_a_port() {
+    let edits = [
+        ("port = 8000", "port = 8002"),
+        ("blog-v1", "blog-v2"),
+        (
+            "[services.base]",
+            "[services.new]\nnode = 'm'\nrun.web = ['new']\nweb = { domains = ['new.example'], https = false }\n[services.base]",
+        ),
+    ];
+    for key in ["", "defaults.firewall = true"] {
+        let edits = [&edits[..], &[("defaults.firewall = false", key)]].concat();
+        // The site daemon scrapes the declared port.
+        assert_eq!(delivered("grid-firewall", &edits), "blog site", "{key}");
+    }
 }

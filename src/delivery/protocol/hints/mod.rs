@@ -10,6 +10,7 @@ use crate::delivery::Failure;
 use crate::delivery::receipt::{FailedStep, StepKind};
 use crate::kinds::Provider;
 use crate::mesh::SITE_SERVICE;
+use crate::mesh::firewall::FIREWALL_SERVICE;
 use crate::state::steps::{DeployStep, Effect, SETUP};
 use crate::types::ServiceName;
 
@@ -51,6 +52,7 @@ pub(super) fn failure_hint(
 
 /// The hint for a route, the firewall or the tunnel, which have no table in the declaration.
 pub(super) fn generated_service_hint(
+    service: Option<&ServiceName>,
     name: &str,
     codes: &[ErrorCode],
     cause: &str,
@@ -64,7 +66,13 @@ pub(super) fn generated_service_hint(
         ),
         hint => hint,
     };
-    hint.map(str::to_owned)
+    if service.is_none_or(|service| service.as_str() != FIREWALL_SERVICE) {
+        return hint.map(str::to_owned);
+    }
+    let first = hint.map(|hint| format!("{hint}; or ")).unwrap_or_default();
+    Some(format!(
+        "{first}set `firewall = false` to leave the machine's ports open"
+    ))
 }
 
 /// The hint for a failed command of a service.

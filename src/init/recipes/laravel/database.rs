@@ -150,9 +150,6 @@ fn declare_redis(survey: &Survey, composer: &Composer, draft: &mut Draft) {
         return;
     }
     draft.redis = Some(("prefix", ""));
-    draft.assume_with_risk(
-        "no other project uses the machine's Redis, since they would share keys and queues",
-    );
     // Older projects do not read REDIS_URL.
     for entry in ["host", "port", "username", "password"] {
         draft.set_template(

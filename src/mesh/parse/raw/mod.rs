@@ -193,6 +193,7 @@ pub(crate) struct Node {
     /// Default: the servers of their publishers.
     pub runtime_mirror: Option<At<application::OrTable<String, application::RuntimeMirror>>>,
     /// Whether the ports that grid opens are closed to all but the machines that need them. A table means true.
+    /// Default: only new ports are closed, on a machine with `run`, `units`, `image` or a server from `packages`.
     pub firewall: Option<application::OrTable<bool, Firewall>>,
     /// The machine's tags. `@tag` selects all machines with that tag.
     pub tags: Option<Vec<Tag>>,

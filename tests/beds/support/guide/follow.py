@@ -36,6 +36,8 @@ def blocks(page):
 def declare(text):
     """Writes the guide's declaration for this bed's machines, and for an application with the second page's uploads."""
     text = re.sub(r"203\.0\.113\.(\d+)", lambda match: address(MACHINES[match[1]]), text)
+    # These addresses are private.
+    text = text.replace("encrypt = true\n", "")
     text = text.replace('"nodejs", "npm"', '"postgresql-client"').replace('"npm", "install"', '"touch", "built"')
     text = text.replace('"node", "server.js"', '"perl", "server.pl"')
     text = text.replace("email =", f'acme = "{acme}", email =').replace('soak = "1m"', 'soak = "2s"')

@@ -201,9 +201,10 @@ impl Operator {
             .machines
             .values()
             .flat_map(|machine| &machine.release)
-            .map(|release| release.services.len());
+            .flat_map(|release| release.services.keys())
+            .filter(|name| name.as_str() != "grid-firewall");
         assert_eq!(
-            services.sum::<usize>(),
+            services.count(),
             1 + self.layout.servers.len() + balancers.len(),
             "an old service is left"
         );

@@ -227,7 +227,10 @@ fn a_new_machine_gets_its_tunnel_first_and_restarts_no_application() {
     let world = controller.network.world();
     let sends = world.sends.iter().filter(|(node, ..)| node == "m2");
     let starts = sends.map(|(_, starts, _)| crate::types::text::list(starts));
-    assert_eq!(starts.collect::<Vec<_>>(), ["grid-tunnel", "", "app, job"]);
+    assert_eq!(
+        starts.collect::<Vec<_>>(),
+        ["grid-tunnel", "grid-firewall", "", "app, job"]
+    );
 }
 
 #[test]
