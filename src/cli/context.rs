@@ -7,6 +7,7 @@ mod queries;
 pub(super) mod recipients;
 mod selection;
 mod store;
+mod stored_secrets;
 
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -53,6 +54,7 @@ pub struct Context {
     store: location::StoreAccess,
     access: recipients::AccessState,
     identity: IdentityLoader,
+    stored_secrets: stored_secrets::Snapshot,
     sudo_passwords: OnceLock<Arc<SudoPasswords>>,
     /// Shared by all pushes of the command, so that a declined key is not offered again.
     pub(super) host_key_answers: HostKeyAnswers,
@@ -106,6 +108,7 @@ impl Context {
             store: location::StoreAccess::default(),
             access: recipients::AccessState::default(),
             identity,
+            stored_secrets: stored_secrets::Snapshot::default(),
             sudo_passwords: OnceLock::new(),
             host_key_answers: HostKeyAnswers::default(),
             environment: None,
@@ -162,6 +165,7 @@ impl Context {
         self.select_environment(None);
         self.store_dir = None;
         self.store = location::StoreAccess::default();
+        self.stored_secrets = stored_secrets::Snapshot::default();
         self.identity = IdentityLoader::new(Some(identity.to_string()), None);
     }
 
@@ -289,6 +293,7 @@ impl Context {
             print(&Line::of(format!("secret {secret} | {line}")));
         }));
         sources.identity_hint = super::hints::store::identity_error;
+        sources.stored_secret = self.stored_secret_finder(folder, loaded);
         sources.digests = DigestCache::locate(folder, loaded, self.place(folder).path());
         if !self.ui.quiet && !self.ui.json {
             let print = self.ui.stderr_printer();

@@ -27,7 +27,7 @@ const GROUPS: [(&str, &[&str]); 8] = [
     ),
     (
         "Accounts and secrets",
-        &["provisions", "issue", "revoke", "rotate"],
+        &["provisions", "issue", "revoke", "rotate", "secret"],
     ),
     ("Data", &["backup", "restore", "move"]),
     ("Store", &["store", "unlock"]),

@@ -11,6 +11,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
+use rustix::io::ioctl_fionread;
 use rustix::process::{Signal, getpgrp, getpid, kill_process};
 use rustix::termios::{
     LocalModes, OptionalActions, SpecialCodeIndex, Termios, tcgetattr, tcgetpgrp, tcsetattr,
@@ -97,12 +98,22 @@ impl Terminal {
 
     /// The line entered after `prompt`; `None` if there is none by `until`.
     pub(super) fn prompt(&self, prompt: &str, until: Instant) -> Option<Secret> {
+        self.read_line(prompt, until).map(|line| line.text)
+    }
+
+    /// Like [`Self::prompt`], but `None` if several lines were pasted.
+    pub(super) fn prompt_for_one_line(&self, prompt: &str, until: Instant) -> Option<Secret> {
+        let line = self.read_line(prompt, until)?;
+        (!line.has_more).then_some(line.text)
+    }
+
+    fn read_line(&self, prompt: &str, until: Instant) -> Option<EnteredLine> {
         if self.gate.is_shut() {
             return None;
         }
         let read = with_bars_suspended(&self.bars, || read(prompt, until));
         match read {
-            Ok(Input::Line(secret)) => Some(secret),
+            Ok(Input::Line(line)) => Some(line),
             Ok(Input::Cancelled) | Err(_) => None,
             Ok(Input::Interrupted) => {
                 // The handler may run on another thread, so wait until it closes the gate.
@@ -119,8 +130,14 @@ impl Terminal {
     }
 }
 
+struct EnteredLine {
+    text: Secret,
+    /// Whether more input followed, which was discarded.
+    has_more: bool,
+}
+
 enum Input {
-    Line(Secret),
+    Line(EnteredLine),
     Cancelled,
     Interrupted,
 }
@@ -191,7 +208,9 @@ fn read(prompt: &str, until: Instant) -> io::Result<Input> {
             _ => return Ok(Input::Cancelled),
         }
     }
+    let has_more = ioctl_fionread(&terminal).is_ok_and(|pending| pending != 0);
     drop(quiet);
     line.push_str(std::str::from_utf8(&bytes).map_err(io::Error::other)?);
-    Ok(Input::Line(Secret::new(std::mem::take(&mut *line))))
+    let text = Secret::new(std::mem::take(&mut *line));
+    Ok(Input::Line(EnteredLine { text, has_more }))
 }

@@ -485,6 +485,14 @@ fn read_secrets(
         };
         let source = match raw {
             Some(raw::Secret {
+                stored: Some(true),
+                file: None,
+                command: None,
+                env: None,
+                generate: None,
+            }) => SecretSource::Stored,
+            Some(raw::Secret {
+                stored: None | Some(false),
                 file: Some(path),
                 command: None,
                 env: None,
@@ -510,18 +518,21 @@ fn read_secrets(
                 SecretSource::AgeFile(path.0.into())
             }
             Some(raw::Secret {
+                stored: None | Some(false),
                 file: None,
                 command: Some(command),
                 env: None,
                 generate: None,
             }) => SecretSource::Command(command),
             Some(raw::Secret {
+                stored: None | Some(false),
                 file: None,
                 command: None,
                 env: Some(variable),
                 generate: None,
             }) => SecretSource::Environment(variable.0),
             Some(raw::Secret {
+                stored: None | Some(false),
                 file: None,
                 command: None,
                 env: None,
@@ -538,8 +549,8 @@ fn read_secrets(
                 if problems.len() == before {
                     problems.push(Problem::new(
                         input.key,
-                        "a secret needs exactly one of `file`, `command`, `env` and `generate`",
-                        "write one of `file = \"secrets/NAME.age\"`, `command = [\"pass\", \"show\", \"NAME\"]`, `env = \"NAME\"` and `generate = 32`",
+                        "a secret needs exactly one of `stored`, `file`, `command`, `env` and `generate`",
+                        "write one of `stored = true`, `file = \"secrets/NAME.age\"`, `command = [\"pass\", \"show\", \"NAME\"]`, `env = \"NAME\"` and `generate = 32`",
                     ));
                 }
                 continue;

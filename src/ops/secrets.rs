@@ -1,17 +1,20 @@
-//! Rotates generated secrets. The caller commits the changes.
+//! Rotates generated secrets, and sets stored ones. The caller commits the changes.
 
+use super::sources::without_line_end;
 use crate::compose::tunnel::has_tunnel;
-use crate::mesh::Loaded;
 use crate::mesh::tunnel::TUNNEL_SECRET;
+use crate::mesh::{Loaded, Mesh, SecretSource};
 use crate::provision::secrets::{mint, mint_for_tunnels};
 use crate::store::{Change, State, SystemRandom};
 use crate::types::text::short_list;
-use crate::types::{SecretName, nearest};
+use crate::types::{Secret, SecretName, nearest};
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum RotateError {
     #[error("secret {0} is not declared with `generate`")]
     NotGenerated(SecretName),
+    #[error("secret {0} is not declared with `generate`")]
+    Stored(SecretName),
     #[error("secret {TUNNEL_SECRET} cannot be rotated while `encrypt` is on")]
     Encrypting,
     #[error("secret {TUNNEL_SECRET} cannot be rotated while {0} may still have a tunnel")]
@@ -48,10 +51,41 @@ pub(crate) fn rotate(
     }
     match mint(mesh, secret, &mut SystemRandom) {
         Some(value) => Ok(Change::Secret(secret.clone(), value)),
+        None if is_stored(mesh, secret) => Err(RotateError::Stored(secret.clone())),
         None if mesh.secrets.contains_key(secret) => Err(RotateError::NotGenerated(secret.clone())),
         None => {
             let closest = nearest(secret.as_str(), mesh.secrets.keys().map(SecretName::as_str));
             Err(RotateError::Unknown(secret.clone(), closest))
         }
     }
+}
+
+/// The size limit of a stored secret.
+pub(crate) const MAX_STORED_BYTES: usize = 64 * 1024;
+
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum InvalidValue {
+    #[error("the value is empty")]
+    Empty,
+    #[error("the value exceeds the limit of {} KiB", MAX_STORED_BYTES / 1024)]
+    TooLarge,
+    #[error("the value is not valid UTF-8")]
+    NotText,
+}
+
+pub(crate) fn is_stored(mesh: &Mesh, secret: &SecretName) -> bool {
+    mesh.secrets.get(secret) == Some(&SecretSource::Stored)
+}
+
+/// The value that an operator's input gives a stored secret.
+pub(crate) fn stored_value(input: &[u8]) -> Result<Secret, InvalidValue> {
+    if input.len() > MAX_STORED_BYTES {
+        return Err(InvalidValue::TooLarge);
+    }
+    let text = std::str::from_utf8(input).map_err(|_| InvalidValue::NotText)?;
+    let value = without_line_end(text);
+    if value.expose().is_empty() {
+        return Err(InvalidValue::Empty);
+    }
+    Ok(value)
 }

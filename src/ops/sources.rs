@@ -24,11 +24,12 @@ use zeroize::Zeroizing;
 pub(crate) use self::digest_cache::DigestCache;
 pub(crate) use self::preload::MAX_HELD_BYTES;
 pub(crate) use self::progress::HashMeter;
+pub(crate) use self::secret::without_line_end;
 use crate::compose::render::MAX_STORED_BYTES;
 use crate::compose::sources::{SourceError, SourceFile, Sources, escapes_directory};
 use crate::mesh::{Loaded, SecretSource, lfs};
 use crate::state::chunk_list;
-use crate::store::{Identity, IdentityError};
+use crate::store::{Identity, IdentityError, State};
 use crate::template::header::ANSIBLE_DEFAULTS;
 use crate::types::file::LARGE_FILE_BYTES;
 use crate::types::{Digest, Secret, SecretName};
@@ -37,6 +38,10 @@ const MAX_TEMPLATE_BYTES: u64 = 4 * 1024 * 1024;
 
 /// Loads the identity. Called only when an age file needs it.
 pub type FindIdentity = Box<dyn Fn() -> Result<Identity, IdentityError> + Send + Sync>;
+
+/// Looks up a secret in the store. The error is the reason why the store cannot be read.
+pub(crate) type FindStoredSecret =
+    Box<dyn Fn(&SecretName) -> Result<Option<Secret>, String> + Send + Sync>;
 
 /// Receives a secret's name and each unsanitized line of its command's standard error.
 pub type StderrHandler = Arc<dyn Fn(&SecretName, &str) + Send + Sync>;
@@ -48,6 +53,7 @@ pub struct FsSources {
     identity: FindIdentity,
     /// Supplies a specific hint when the identity fails to load.
     pub(crate) identity_hint: fn(&IdentityError) -> Option<String>,
+    pub(crate) stored_secret: FindStoredSecret,
     /// The public keys of the store's recipients.
     sealed_for: Vec<String>,
     on_stderr: StderrHandler,
@@ -101,6 +107,7 @@ impl FsSources {
             secrets,
             identity,
             identity_hint: |_| None,
+            stored_secret: Box::new(|_| Err("`with_stored_secrets` was not called".to_owned())),
             sealed_for: Vec::new(),
             on_stderr: Arc::new(|_, _| ()),
             trims_blocks: false,
@@ -119,6 +126,13 @@ impl FsSources {
     /// Sets the public keys of the store's recipients, so that suggested `age` commands include all of them.
     pub fn sealed_for(mut self, keys: Vec<String>) -> Self {
         self.sealed_for = keys;
+        self
+    }
+
+    /// Supplies the values of the secrets that are declared with `stored`.
+    pub fn with_stored_secrets(mut self, state: &State) -> Self {
+        let values = state.provisions.stored_secrets.clone();
+        self.stored_secret = Box::new(move |name| Ok(values.get(name).cloned()));
         self
     }
 

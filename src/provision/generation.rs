@@ -7,7 +7,7 @@ use std::sync::Arc;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use super::secrets::GeneratedSecrets;
+use super::secrets::{GeneratedSecrets, StoredSecrets};
 use crate::kinds::DatabaseAccess;
 use crate::mesh::Mesh;
 use crate::types::{Era, Generation, RandomSource, Salt, Secret, ServiceName};
@@ -191,6 +191,8 @@ pub struct Provisions {
     accounts: BTreeMap<ServiceName, Arc<BTreeMap<ServiceName, Provision>>>,
     /// The secrets declared with `generate`.
     pub(crate) secrets: GeneratedSecrets,
+    /// The secrets declared with `stored`.
+    pub(crate) stored_secrets: StoredSecrets,
 }
 
 impl Provisions {

@@ -1,4 +1,4 @@
-//! Secrets declared with `generate`.
+//! Secrets whose values are in the store: those declared with `generate` or `stored`.
 
 use std::collections::BTreeMap;
 
@@ -7,6 +7,9 @@ use crate::types::{RandomSource, Secret, SecretName};
 
 /// The minted values. A value outlives its declaration, because data may still be encrypted with it.
 pub(crate) type GeneratedSecrets = BTreeMap<SecretName, Secret>;
+
+/// The values of `grid secret set`. They are kept apart, so that a minted value never stands in for an unset one.
+pub(crate) type StoredSecrets = BTreeMap<SecretName, Secret>;
 
 /// Mints the declared secrets that have no value yet.
 pub(crate) fn mint_missing(

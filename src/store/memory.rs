@@ -67,6 +67,7 @@ impl MemoryStore {
             | Change::Deployments(_)
             | Change::Machine(..)
             | Change::Secret(..)
+            | Change::StoredSecret(..)
             | Change::ForgetMachine(_) => {}
         }
     }

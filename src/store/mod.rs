@@ -187,6 +187,10 @@ impl State {
             Change::Secret(name, value) => {
                 self.provisions.secrets.insert(name.clone(), value.clone());
             }
+            Change::StoredSecret(name, value) => {
+                let secrets = &mut self.provisions.stored_secrets;
+                secrets.insert(name.clone(), value.clone());
+            }
             Change::Authorities(authorities) => {
                 self.identities.set_authorities(authorities.clone());
             }
@@ -215,6 +219,8 @@ pub enum Change {
     Provision(ProvisionId, Provision),
     /// Inserts or replaces a generated secret.
     Secret(SecretName, Secret),
+    /// Inserts or replaces a secret that an operator has set.
+    StoredSecret(SecretName, Secret),
     /// Replaces all certificate authorities. There must be at least one.
     Authorities(Authorities),
     /// Inserts or replaces a site's identity.
@@ -242,6 +248,7 @@ impl fmt::Debug for Change {
             Self::Push(number) => write!(f, "Push({number})"),
             Self::Provision(id, provision) => write!(f, "Provision({id}, {provision:?})"),
             Self::Secret(name, _) => write!(f, "Secret({name})"),
+            Self::StoredSecret(name, _) => write!(f, "StoredSecret({name})"),
             Self::Authorities(all) => write!(f, "Authorities({})", all.all().len()),
             Self::Identity(site, identity) => {
                 write!(f, "Identity({site}, {})", identity.newest().number)

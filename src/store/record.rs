@@ -69,6 +69,7 @@ pub(super) mod name {
     pub const IDENTITIES: &str = "identity/";
     pub const PROVISIONS: &str = "provision/";
     pub const SECRETS: &str = "secret/";
+    pub const STORED_SECRETS: &str = "stored/";
     pub const MACHINES: &str = "machine/";
     pub const MANIFESTS: &str = "manifest/";
     pub const CONTENTS: &str = "content/";
@@ -222,6 +223,8 @@ pub(super) struct HeadRecord {
     pub authorities: u64,
     #[serde(default, skip_serializing_if = "is_zero")]
     pub secrets: u64,
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub stored_secrets: u64,
     pub journal: Head,
 }
 
@@ -240,6 +243,7 @@ impl HeadRecord {
             identities: 0,
             authorities: 0,
             secrets: 0,
+            stored_secrets: 0,
             journal: Head::initial(store),
         }
     }

@@ -4,7 +4,7 @@ mod content_index;
 mod parallel_scan;
 mod plan;
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -31,7 +31,7 @@ use crate::mesh::Recipient;
 use crate::provision::ProvisionId;
 use crate::state::manifest::Manifest;
 use crate::state::{Release, former_inputs};
-use crate::types::{Digest, NodeName, ServiceName};
+use crate::types::{Digest, NodeName, Secret, SecretName, ServiceName};
 
 /// The number of journal rows held in memory at once.
 const JOURNAL_BATCH: usize = 32;
@@ -139,6 +139,25 @@ impl<'a> Vault<'a> {
             .ok_or_else(|| damaged(self.path, "the record head is missing"))
     }
 
+    fn load_secrets(
+        &self,
+        prefix: &str,
+        expected: u64,
+    ) -> Result<BTreeMap<SecretName, Secret>, StoreError> {
+        let secrets = self.all(prefix, parse, |_, record: SecretRecord| {
+            Ok(record.into_secret())
+        })?;
+        // A commit by an earlier grid resets the count, so only a shortfall is damage.
+        let found = secrets.len();
+        if u64::try_from(found).is_ok_and(|found| found < expected) {
+            return Err(damaged(
+                self.path,
+                format!("found {found} of {expected} secrets"),
+            ));
+        }
+        Ok(secrets.into_iter().collect())
+    }
+
     pub fn load(&self) -> Result<State, StoreError> {
         let head = self.head()?;
         let mut state = State::new(self.meta.id(), self.meta.era);
@@ -154,18 +173,9 @@ impl<'a> Vault<'a> {
         for (id, provision) in provisions {
             state.provisions.insert(id, provision);
         }
-        let secrets = self.all(name::SECRETS, parse, |_, record: SecretRecord| {
-            Ok(record.into_secret())
-        })?;
-        state.provisions.secrets = secrets.into_iter().collect();
-        // A commit by grid 0.1.0 resets this count, so only a shortfall is damage.
-        let (found, expected) = (state.provisions.secrets.len(), head.secrets);
-        if u64::try_from(found).is_ok_and(|found| found < expected) {
-            return Err(damaged(
-                self.path,
-                format!("found {found} of {expected} secrets"),
-            ));
-        }
+        state.provisions.secrets = self.load_secrets(name::SECRETS, head.secrets)?;
+        state.provisions.stored_secrets =
+            self.load_secrets(name::STORED_SECRETS, head.stored_secrets)?;
         self.load_identities(&mut state)?;
         self.load_deployments(&mut state)?;
         let manifests = self.load_manifests()?;

@@ -41,6 +41,10 @@ pub fn outputs() -> Vec<(&'static str, schemars::Schema)> {
         ("provisions", output_schema::<ProvisionsView>()),
         ("push", output_schema::<PushOutput>()),
         ("restore", output_schema::<backup::RestoreView>()),
+        (
+            "secret-list",
+            output_schema::<crate::cli::view::secrets::SecretsView>(),
+        ),
         ("set-aside", output_schema::<set_aside::SetAsideView>()),
         ("signals", output_schema::<SignalsView>()),
         ("signals-diff", output_schema::<SitesDiffView>()),

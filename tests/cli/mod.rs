@@ -58,6 +58,7 @@ mod sqlite;
 mod stale_checkouts;
 mod status;
 mod stopped;
+mod stored_secrets;
 mod undefined;
 mod variables;
 mod web;

@@ -109,6 +109,30 @@ fn a_secret_password_serves_pushes_queries_and_exec_and_is_recorded_nowhere() {
 }
 
 #[test]
+fn a_stored_password_serves_pushes_queries_and_a_recovery() {
+    require!("root", "sshd", "sudo");
+    let fleet = Fleet::new(FROM_SECRET, &["ssh"]);
+    let bench = &fleet.bench;
+    bench.edit("env = 'SUDO'", "stored = true");
+    let unset = bench.grid(&["push", "--all"]);
+    unset.exits(4).prints("grid secret set sudo");
+    let set = bench.grid_reading(PASSWORD.as_bytes(), &["secret", "set", "sudo"]);
+    set.exits(0);
+    bench.grid(&["push", "--all"]).exits(0);
+    assert_eq!(fleet.owner("ssh"), Some(0));
+    bench.grid(&["status", "--probe", "--exit-code"]).exits(0);
+    bench.grid(&["exec", "ssh", "--", "true"]).exits(0);
+    bench.grid(&["backup", "--all", "backups"]).exits(0);
+    for lost in [bench.path(".grid"), fleet.directory.path().join("ssh")] {
+        fs::remove_dir_all(lost).unwrap();
+    }
+    bench
+        .grid(&["restore", "--all", "backups", "--yes"])
+        .exits(0);
+    assert_eq!(fleet.owner("ssh"), Some(0));
+}
+
+#[test]
 fn a_wrong_password_is_named_and_tried_once_per_machine() {
     require!("root", "sshd", "sudo");
     let fleet = Fleet::new(FROM_SECRET, &["ssh", "openssh"]);

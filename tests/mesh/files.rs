@@ -25,15 +25,15 @@ password = "hunter2"
 text = "hunter2"
 "#;
     insta::assert_snapshot!(errors(text), @r#"
-    mesh.toml:4:10: a secret needs exactly one of `file`, `command`, `env` and `generate`
+    mesh.toml:4:10: a secret needs exactly one of `stored`, `file`, `command`, `env` and `generate`
       4 | [secrets.none]
         |          ^^^^
-        = write one of `file = "secrets/NAME.age"`, `command = ["pass", "show", "NAME"]`, `env = "NAME"` and `generate = 32`
+        = write one of `stored = true`, `file = "secrets/NAME.age"`, `command = ["pass", "show", "NAME"]`, `env = "NAME"` and `generate = 32`
 
-    mesh.toml:5:10: a secret needs exactly one of `file`, `command`, `env` and `generate`
+    mesh.toml:5:10: a secret needs exactly one of `stored`, `file`, `command`, `env` and `generate`
       5 | [secrets.two]
         |          ^^^
-        = write one of `file = "secrets/NAME.age"`, `command = ["pass", "show", "NAME"]`, `env = "NAME"` and `generate = 32`
+        = write one of `stored = true`, `file = "secrets/NAME.age"`, `command = ["pass", "show", "NAME"]`, `env = "NAME"` and `generate = 32`
 
     mesh.toml:9:7: `env`: a variable name must consist of letters, digits and underscores, and not start with a digit
       9 | env = …

@@ -142,6 +142,15 @@ impl Bench {
         assert!(copied.status().unwrap().success());
     }
 
+    /// Runs the program with `input` as its standard input.
+    pub fn grid_reading(&self, input: &[u8], arguments: &[&str]) -> Seen {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&file, input).unwrap();
+        let mut command = self.command(arguments);
+        command.stdin(file.reopen().unwrap());
+        self.run(command, arguments)
+    }
+
     /// Runs the program.
     pub fn grid(&self, arguments: &[&str]) -> Seen {
         self.run(self.command(arguments), arguments)

@@ -52,6 +52,7 @@ pub(super) fn commit_with(
 ) -> crate::cli::Result {
     context.commit(&mut writing, changes, [])?;
     let state = writing.store.load()?;
+    context.use_stored_secrets(&state);
     report(context, composer, &writing.loaded, &state, changed, &[])
 }
 

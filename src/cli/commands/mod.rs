@@ -34,6 +34,7 @@ mod signals;
 mod site;
 mod status;
 mod store;
+mod stored_secrets;
 mod trial;
 pub(in crate::cli) mod trust;
 mod unlock;
@@ -77,6 +78,8 @@ pub(super) enum Command {
     Revoke(accounts::RevokeArguments),
     /// Rotate accounts, generated secrets, site identities, the CA or the SWIM key
     Rotate(accounts::RotateArguments),
+    /// Set or list the secrets that are kept in the store
+    Secret(stored_secrets::Arguments),
     /// Put a machine on hold, so that pushes skip it
     Hold(hold::HoldArguments),
     /// End a machine's hold
@@ -156,6 +159,7 @@ fn needs_sources(command: &Command) -> bool {
         | Command::Issue(_)
         | Command::Revoke(_)
         | Command::Rotate(_)
+        | Command::Secret(_)
         | Command::Hold(_)
         | Command::Unhold(_)
         | Command::Trust(_)
@@ -204,6 +208,7 @@ pub(super) fn run(context: &mut Context, command: Command) -> Result {
         Command::Issue(arguments) => accounts::issue(context, &arguments),
         Command::Revoke(arguments) => accounts::revoke(context, &arguments),
         Command::Rotate(arguments) => accounts::rotate(context, &arguments),
+        Command::Secret(arguments) => stored_secrets::run(context, arguments),
         Command::Hold(arguments) => hold::hold(context, arguments),
         Command::Unhold(arguments) => hold::unhold(context, arguments),
         Command::Trust(arguments) => trust::run(context, &arguments),

@@ -28,6 +28,9 @@ fn with_hint(error: RotateError) -> CommandError {
         RotateError::NotGenerated(_) => {
             usage.hint("change the value at its source, then run `grid push --behind`")
         }
+        RotateError::Stored(secret) => {
+            usage.hint(format!("run `grid secret set {secret}` to replace its value"))
+        }
         RotateError::Encrypting => usage.hint(
             "set `encrypt = false`, run `grid push --all`, rotate the secret, and push with `encrypt = true` again",
         ),

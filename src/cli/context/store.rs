@@ -33,6 +33,7 @@ impl Context {
         let mut store = self.open_if_present(&folder, &loaded)?;
         let (reading, access) = Reading::load(folder, loaded, store.as_mut())?;
         self.set_pending_access(access);
+        self.use_stored_secrets(&reading.state);
         Ok(reading)
     }
 
@@ -47,6 +48,7 @@ impl Context {
             .map(MeshStore::kept_open);
         let (reading, access) = Reading::load(folder, loaded, store.as_mut())?;
         self.set_pending_access(access);
+        self.use_stored_secrets(&reading.state);
         let more = match store.filter(|_| reading.has_store) {
             Some(mut store) => read(&mut store, &reading.state)?,
             None => T::default(),
@@ -125,6 +127,7 @@ impl Context {
         }
         let (mut writing, update) =
             Writing::begin(folder, loaded, store, public, self.readmitted())?;
+        self.use_stored_secrets(&writing.state);
         self.report_recipients(&mut writing, &update)?;
         self.print_warnings(&writing.store);
         Ok(writing)

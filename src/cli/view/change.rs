@@ -113,6 +113,11 @@ pub enum Changed {
         /// The name of the secret.
         secret: SecretName,
     },
+    /// A stored secret was given a value.
+    SetSecret {
+        /// The name of the secret.
+        secret: SecretName,
+    },
     /// A site's next identity was minted.
     RotatedSite {
         /// The site.

@@ -15,6 +15,7 @@ pub(crate) mod plan;
 mod problem;
 mod provisions;
 mod push;
+pub(crate) mod secrets;
 pub(crate) mod set_aside;
 mod signals;
 mod status;

@@ -94,6 +94,8 @@ pub enum SecretSource {
     Environment(String),
     /// This many random bytes as URL-safe text, minted once and kept in the store.
     Generated(usize),
+    /// The value that `grid secret set` has put in the store.
+    Stored,
 }
 
 impl Mesh {

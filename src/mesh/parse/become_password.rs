@@ -30,7 +30,7 @@ pub(super) fn read(
         {
             (
                 "the secret of `become_password` cannot be generated",
-                "give the secret a `file`, a `command` or an `env`",
+                "give the secret `stored = true`, a `file`, a `command` or an `env`",
             )
         }
         (Some(_), None) => (

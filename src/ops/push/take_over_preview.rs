@@ -53,15 +53,18 @@ impl<'a> TakeOverPreview<'a> {
             ),
         );
         for (secret, source) in &mesh.secrets {
-            if matches!(source, SecretSource::Generated(_)) {
-                warn(
-                    foreign.first().or(unreached.first()),
-                    format!(
-                        "the generated secret {secret} would get this store's value; if it was created or rotated \
-                         elsewhere, that value is lost, so copy it from a machine first"
-                    ),
-                );
-            }
+            let (kind, changed) = match source {
+                SecretSource::Generated(_) => ("generated", "created or rotated"),
+                SecretSource::Stored => ("stored", "set"),
+                _ => continue,
+            };
+            warn(
+                foreign.first().or(unreached.first()),
+                format!(
+                    "the {kind} secret {secret} would get this store's value; if it was {changed} \
+                     elsewhere, that value is lost, so copy it from a machine first"
+                ),
+            );
         }
         warnings
     }

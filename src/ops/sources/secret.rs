@@ -1,4 +1,4 @@
-//! Reads a secret from an age file, an environment variable or a command. One trailing LF or CRLF is removed.
+//! Reads a secret from the store, an age file, an environment variable or a command. One trailing LF or CRLF is removed.
 
 use std::process::Command;
 use std::sync::Arc;
@@ -110,6 +110,17 @@ impl FsSources {
                 "its value is in the store".to_owned(),
                 "compose with the stored state".to_owned(),
             )),
+            SecretSource::Stored => match (self.stored_secret)(name) {
+                Ok(Some(value)) => Ok(value),
+                Ok(None) => Err(failed(
+                    "no value is set in the store".to_owned(),
+                    format!("run `grid secret set {name}`"),
+                )),
+                Err(cause) => Err(failed(
+                    format!("failed to read the store: {cause}"),
+                    "run `grid secret list` to test your access to the store".to_owned(),
+                )),
+            },
             SecretSource::AgeFile(path) => {
                 let error = |why: String| failed(why, format!("fix {path}, or `file` of {table}"));
                 let bytes = self
@@ -200,7 +211,7 @@ impl FsSources {
     }
 }
 
-fn without_line_end(text: &str) -> Secret {
+pub(crate) fn without_line_end(text: &str) -> Secret {
     let line = text
         .strip_suffix("\r\n")
         .or_else(|| text.strip_suffix('\n'));

@@ -25,8 +25,8 @@ pub(crate) struct Import {
 pub(crate) struct Comparison {
     /// Whether the current store is newer, different or unreadable.
     pub needs_force: bool,
-    /// The generated secrets whose current value is not in the export.
-    pub lost_secrets: Vec<SecretName>,
+    /// The secrets whose current value is not in the export, each with `generated` or `stored`.
+    pub lost_secrets: Vec<(&'static str, SecretName)>,
     /// `None` without a readable store.
     recipients: Option<Vec<Recipient>>,
 }
@@ -73,7 +73,8 @@ impl Import {
     }
 
     pub fn has_secrets(&self) -> bool {
-        !self.profile.state.provisions.secrets.is_empty()
+        let provisions = &self.profile.state.provisions;
+        !provisions.secrets.is_empty() || !provisions.stored_secrets.is_empty()
     }
 
     /// Whether the import may replace a store that failed with `error`. A failed request is no sign of damage, and
@@ -100,13 +101,19 @@ impl Import {
         if !self.adopt {
             ownership::check_store(store.path(), &current, &self.owner)?;
         }
-        let exported = &self.profile.state.provisions.secrets;
-        let secrets = current.state.provisions.secrets.iter();
-        let lost =
-            secrets.filter(|(name, value)| needs_force && exported.get(*name) != Some(*value));
+        let (ours, exported) = (&current.state.provisions, &self.profile.state.provisions);
+        let pairs = [
+            ("generated", &ours.secrets, &exported.secrets),
+            ("stored", &ours.stored_secrets, &exported.stored_secrets),
+        ];
+        let lost = pairs.into_iter().flat_map(|(kind, ours, exported)| {
+            ours.iter()
+                .filter(move |(name, value)| needs_force && exported.get(*name) != Some(*value))
+                .map(move |(name, _)| (kind, name.clone()))
+        });
         Ok(Comparison {
             needs_force,
-            lost_secrets: lost.map(|(name, _)| name.clone()).collect(),
+            lost_secrets: lost.collect(),
             recipients: Some(current.recipients),
         })
     }

@@ -1,4 +1,4 @@
-//! The record of a generated secret.
+//! The record of a generated or stored secret.
 
 use serde::{Deserialize, Serialize};
 use zeroize::Zeroizing;

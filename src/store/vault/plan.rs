@@ -81,6 +81,13 @@ impl<'v, 'r> Plan<'v, 'r> {
                 }
                 self.put(name, &record::encode(&SecretRecord::of(value)));
             }
+            Change::StoredSecret(secret, value) => {
+                let name = format!("{}{secret}", name::STORED_SECRETS);
+                if !self.exists(&name)? {
+                    self.head.stored_secrets = self.head.stored_secrets.saturating_add(1);
+                }
+                self.put(name, &record::encode(&SecretRecord::of(value)));
+            }
             Change::Authorities(authorities) => {
                 self.head.authorities = u64::try_from(authorities.all().len()).unwrap_or(u64::MAX);
                 let record = record::encode(&AuthoritiesRecord::of(authorities));

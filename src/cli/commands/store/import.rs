@@ -53,7 +53,7 @@ pub(super) fn run(
         recipients::note_pending(context, &store.access_changes(&loaded.mesh.recipients)?);
     }
     let preview = if has_secrets {
-        "; that replaces any newer generated secret on the machines, so add `--dry-run` first"
+        "; that replaces any newer generated or stored secret on the machines, so add `--dry-run` first"
     } else {
         ""
     };
@@ -70,9 +70,9 @@ fn confirm(
     comparison: &Comparison,
     force: bool,
 ) -> Result<(), CommandError> {
-    for secret in &comparison.lost_secrets {
+    for (kind, secret) in &comparison.lost_secrets {
         context.ui.report(FindingKind::Data.warning(format!(
-            "the export lacks the current value of the generated secret {secret}, so the import loses that value; \
+            "the export lacks the current value of the {kind} secret {secret}, so the import loses that value; \
              data encrypted with it becomes unreadable unless you keep an export of the current store"
         )));
     }
@@ -87,7 +87,7 @@ fn confirm(
     }
     let question = format!(
         "Lose the current value of {}?",
-        list(&comparison.lost_secrets)
+        list(comparison.lost_secrets.iter().map(|(_, secret)| secret))
     );
     match context.ui.ask(&question) {
         Some(false) => Err(CommandError::failed("nothing was imported")),

@@ -61,6 +61,7 @@ fn sentence(change: &Changed) -> String {
         } => account(provider, consumer).rotated(*generation, *cut, *unused),
 
         Changed::RotatedSecret { secret } => format!("minted a new value for secret {secret}"),
+        Changed::SetSecret { secret } => format!("stored the value of secret {secret}"),
         Changed::RotatedSite { site, number } => format!(
             "minted identity {number} for site {site}; the site switches to it once all peers accept it"
         ),

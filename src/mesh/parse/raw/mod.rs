@@ -134,10 +134,12 @@ pub(crate) struct Recipient {
     pub key: Option<AgeKey>,
 }
 
-/// A secret for templates. Set exactly one of `file`, `command`, `env` and `generate`.
+/// A secret for templates. Set exactly one of `stored`, `file`, `command`, `env` and `generate`.
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Secret {
+    /// `true`: the value is in the store, where `grid secret set` puts it.
+    pub stored: Option<bool>,
     /// A file encrypted with age to the operator's identity, relative to the declaration.
     pub file: Option<LocalPath>,
     /// A command that prints the secret. One trailing newline is removed.

@@ -81,6 +81,7 @@ deploy_staging() { # ENVIRONMENT MACHINE MORE_LINES
   { block everyday 'text file=env/staging.toml' && echo "$3"; } |
     sed "s/203.0.113.11/$(address "$2")/" >"$MESH/env/$1.toml"
   point staging.shop.example "$2"
+  grid 0 --env "$1" secret set mail-password <<<"mail-password-of-$1"
   grid 0 --env "$1" push --all
   visit "$2" staging.shop.example/2 -X POST
   expect 2 visit "$2" staging.shop.example/rows
@@ -89,9 +90,9 @@ deploy_staging() { # ENVIRONMENT MACHINE MORE_LINES
   expect 1 "$GRID" --mesh "$MESH" "${REDIS[@]}" llen bull:mail:wait
 }
 
-export MAIL_PASSWORD=mail-password-of-the-bed
 mkdir "$MESH/env"
 declare_from everyday
+grid 0 secret set mail-password <<<mail-password-of-the-bed
 grid 0 push --behind
 visit box shop.example/1 -X POST
 grid 0 "${REDIS[@]}" lpush bull:mail:wait job
