@@ -27,6 +27,8 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
+          # grid needs the history to tell whether this commit includes the last push.
+          fetch-depth: 0
           submodules: recursive
           lfs: true
 

@@ -14,6 +14,8 @@ default:
     - printf %s "$OIDC_TOKEN" >"$AWS_WEB_IDENTITY_TOKEN_FILE"
 
 variables:
+  # grid needs the history to tell whether this commit includes the last push.
+  GIT_DEPTH: 0
   GIT_SUBMODULE_STRATEGY: recursive
   # The runner fetches Git LFS files, unless this is 1.
   GIT_LFS_SKIP_SMUDGE: "0"

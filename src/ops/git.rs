@@ -1,5 +1,6 @@
 //! Queries git for the declaration's branch and commit, and for the relation between two commits.
 
+mod ci_branch;
 mod repository;
 
 pub(crate) use repository::{GitRepository, has_replaced_content};
@@ -10,7 +11,7 @@ use camino::Utf8Path;
 use jiff::Timestamp;
 
 use crate::git::run;
-use crate::push::CommitRelation;
+use crate::push::{CommitRelation, Repository as _};
 use crate::store::GitCommit;
 
 /// After this time a push continues without git information.
@@ -20,7 +21,7 @@ const MAX_OUTPUT_BYTES: u64 = 1024 * 1024;
 /// The checked-out branch and commit.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct GitCheckout {
-    /// The branch, or `None` for a detached HEAD.
+    /// The branch. For a detached HEAD, it is the one that the CI system names, if any.
     pub branch: Option<String>,
     /// The commit, and whether the declaration's directory has uncommitted changes.
     pub commit: GitCommit,
@@ -49,7 +50,19 @@ pub fn checkout(directory: &Utf8Path) -> Option<GitCheckout> {
         "--",
         ".",
     ];
-    parse(&query(directory, &arguments)?)
+    let mut checkout = parse(&query(directory, &arguments)?)?;
+    checkout.branch = checkout.branch.or_else(ci_branch::from_environment);
+    Some(checkout)
+}
+
+/// Whether `directory` is in a shallow clone in which `theirs` is neither in the history of `ours` nor a parent of it.
+pub(crate) fn is_cut_off(directory: &Utf8Path, ours: &str, theirs: &str) -> bool {
+    let shallow = query(directory, &["rev-parse", "--is-shallow-repository"]);
+    shallow.is_some_and(|answer| answer.trim() == "true")
+        && commit_relation(directory, ours, theirs) != Some(CommitRelation::Newer)
+        && !GitRepository::containing(directory)
+            .and_then(|repository| repository.history(ours))
+            .is_some_and(|history| history.commits.iter().any(|commit| commit == theirs))
 }
 
 /// Whether `directory` is in a repository with its whole history, and that lacks `commit`.

@@ -172,6 +172,9 @@ pub struct Entry {
     /// The commit that the declaration was read from.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub commit: Option<GitCommit>,
+    /// The branch of that commit: the checked-out one, or else the one that the CI system names.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub branch: Option<String>,
     /// The version of grid.
     pub version: String,
     /// The command's outcome.
@@ -183,6 +186,7 @@ impl Entry {
         for text in [&mut self.who, &mut self.command, &mut self.version]
             .into_iter()
             .chain(&mut self.ci)
+            .chain(&mut self.branch)
             .chain(&mut self.taken_out)
             .chain(&mut self.identity)
             .chain(self.commit.iter_mut().map(|commit| &mut commit.hash))

@@ -2,7 +2,7 @@
 
 use std::cell::Cell;
 
-use crate::support::Bench;
+use crate::support::{Bench, Seen};
 
 /// The repository `origin` with one commit, its full clone `clone`, and its shallow clone `shallow`.
 struct Clones {
@@ -67,6 +67,29 @@ impl Clones {
         self.git(clone, "commit -am change");
     }
 
+    /// Deploys a hotfix from a branch of `clone`, and then gives `origin` two later commits without it.
+    fn deploy_hotfix(&self) {
+        self.git("clone", "switch -c hotfix");
+        self.commit("clone", "web1", "web2");
+        self.push("clone", 0, "web2 db1 page1");
+        self.advance_clock();
+        self.git("origin", "commit --allow-empty -m unrelated");
+        self.commit("origin", "db1", "db2");
+    }
+
+    /// Clones `origin` as a CI job does.
+    fn detached_job(&self, name: &str) {
+        self.git("", &format!("clone --no-local --depth 1 origin {name}"));
+        self.git(name, "switch --detach");
+    }
+
+    fn push_from_job(&self, job: &str, variables: &[(&str, &str)]) -> Seen {
+        let arguments = ["--mesh", &format!("{job}/ops"), "push", "atlas"];
+        let mut command = self.bench.command(&arguments);
+        command.env("GRID_STORE", "store").envs(variables.to_vec());
+        self.bench.seen(command.output().unwrap(), &arguments)
+    }
+
     /// Pushes, then checks the exit code and the files on the machine.
     #[track_caller]
     fn push(&self, clone: &str, code: i32, deployed: &str) {
@@ -103,6 +126,61 @@ fn commit_times_decide_between_shallow_clones() {
     clones.push("second", 0, "web2 db1 page1");
     clones.push("shallow", 7, "web2 db1 page1");
     clones.push("reverted", 0, "web1 db1 page1");
+}
+
+#[test]
+fn a_shallow_clone_is_refused_until_it_merges_a_hotfix_of_another_branch() {
+    require!("git");
+    let clones = Clones::new();
+    clones.deploy_hotfix();
+    clones.git("", "clone --no-local --depth 1 origin job");
+    clones.push("job", 7, "web2 db1 page1");
+    clones.detached_job("detached");
+    for variable in ["GITHUB_REF_NAME", "CI_COMMIT_BRANCH"] {
+        clones
+            .push_from_job("detached", &[(variable, "main")])
+            .exits(7)
+            .prints("of branch hotfix")
+            .prints("`fetch-depth: 0`")
+            .prints("`GIT_DEPTH: 0`");
+    }
+    clones.git("origin", "pull --no-rebase --no-edit ../clone hotfix");
+    clones.git("", "clone --no-local --depth 1 origin merged");
+    clones.push("merged", 0, "web2 db2 page1");
+}
+
+#[test]
+fn a_squash_merged_hotfix_needs_the_whole_history() {
+    require!("git");
+    let clones = Clones::new();
+    clones.deploy_hotfix();
+    clones.git("origin", "fetch ../clone hotfix");
+    clones.git("origin", "merge --squash FETCH_HEAD");
+    clones.git("origin", "commit -m squashed");
+    clones.git("", "clone --no-local --depth 1 origin job");
+    clones.push("job", 7, "web2 db1 page1");
+    clones.git("job", "fetch --unshallow");
+    clones.push("job", 0, "web2 db2 page1");
+}
+
+#[test]
+fn a_detached_job_records_its_branch_and_a_tag_has_none() {
+    require!("git");
+    let clones = Clones::new();
+    let push = |job: &str, variables: &[(&str, &str)]| {
+        for _ in 0..2 {
+            clones.git("origin", "commit --allow-empty -m later");
+        }
+        clones.detached_job(job);
+        clones.push_from_job(job, variables)
+    };
+    let branch = |name| [("CI_COMMIT_REF_NAME", name)];
+    push("first", &branch("main")).exits(0);
+    push("same", &branch("main")).exits(0);
+    push("other", &branch("next")).exits(7);
+    let tag = [("CI_COMMIT_REF_NAME", "v1"), ("CI_COMMIT_TAG", "v1")];
+    push("tag", &tag).exits(0);
+    push("after-tag", &branch("next")).exits(0);
 }
 
 #[test]

@@ -162,6 +162,7 @@ impl Context {
         Entry {
             declaration: Some(writing.loaded.digest),
             commit: writing.git.as_ref().map(|place| place.commit.clone()),
+            branch: writing.git.as_ref().and_then(|place| place.branch.clone()),
             ..self.base_entry(writing.identity.clone(), exit)
         }
     }
@@ -222,6 +223,7 @@ impl Context {
             who: self.holder("").who,
             identity: Some(identity),
             taken_out: Vec::new(),
+            branch: None,
             ci: who::ci_job(),
             command: self.typed.clone(),
             push: None,
@@ -240,6 +242,10 @@ pub(in crate::cli) fn superseded_hint(found: &Superseded) -> &'static str {
         Superseded::Commit { .. } => "check out the newer commit and push again",
         Superseded::Unpulled { .. } => {
             "run `git pull` (with `--unshallow` in a shallow clone) and push again"
+        }
+        Superseded::OtherBranch { .. } => {
+            "fetch the whole history (`fetch-depth: 0` on GitHub, `GIT_DEPTH: 0` on GitLab, or `git fetch --unshallow`) \
+             and push again"
         }
         Superseded::Declaration { .. } => {
             "push the newer declaration (`grid history` shows who pushed it and from where)"

@@ -9,7 +9,8 @@ use super::Writing;
 use crate::mesh::{FileContent, Loaded, SecretSource, this_version};
 use crate::ops::git::{self, GitCheckout, GitRepository};
 use crate::push::{
-    CommitRelation, Origin, Superseded, compare_checkout, superseded, superseded_copy,
+    CommitRelation, Origin, Superseded, compare_checkout, superseded, superseded_branch,
+    superseded_copy,
 };
 use crate::store::{MeshStore, Store as _, StoreError};
 
@@ -87,13 +88,22 @@ pub(crate) fn superseded_by(
         });
         compared.or(ancestry)
     };
+    let other_branch = || {
+        let (checkout, last) = (git?, &through_commit.last()?.entry);
+        superseded_branch(last, checkout.branch.as_ref()?, |theirs| {
+            git::is_cut_off(directory, &checkout.commit.hash, theirs)
+        })
+    };
     if last.commit.is_none()
         && let found @ Some(Superseded::Commit { .. } | Superseded::Unpulled { .. }) =
             superseded(through_commit, &ours, relation)
     {
-        return Ok(found);
+        return Ok(other_branch().or(found));
     }
-    Ok(superseded(&journal, &ours, relation))
+    Ok(match superseded(&journal, &ours, relation) {
+        found @ Some(Superseded::Version { .. } | Superseded::Commit { .. }) => found,
+        found => other_branch().or(found),
+    })
 }
 
 /// Saves a summary of the commit being pushed, for later comparison with other checkouts.

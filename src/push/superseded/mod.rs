@@ -77,6 +77,19 @@ pub enum Superseded {
         /// The checked-out commit, shortened.
         ours: String,
     },
+    /// A shallow clone does not reach the commit that was pushed last, which is of another branch.
+    #[error(
+        "{later} deployed commit {theirs} of branch {branch}, which is missing from this shallow clone of {ours}: pushing could undo its changes"
+    )]
+    OtherBranch {
+        later: Later,
+        /// The commit that was pushed last, shortened.
+        theirs: String,
+        /// The branch that was pushed last.
+        branch: String,
+        /// The checked-out branch.
+        ours: String,
+    },
     /// The declaration, or a file that it reads, is an earlier version of the one pushed last.
     #[error(
         "this declaration is an earlier version, and {later} deployed a different one: pushing would undo the later changes"
@@ -163,6 +176,26 @@ pub(crate) fn superseded_copy(last: &Entry) -> Option<Superseded> {
     Some(Superseded::Declaration { later })
 }
 
+/// The refusal for a checkout of the branch `ours`, if the push `last` came from another one. `is_cut_off` tells whether
+/// the checkout is shallow and does not reach a commit. Commit times cannot order two branches.
+pub(crate) fn superseded_branch(
+    last: &Entry,
+    ours: &str,
+    is_cut_off: impl FnOnce(&str) -> bool,
+) -> Option<Superseded> {
+    let (push, commit) = (last.push?, last.commit.as_ref()?);
+    let branch = last.branch.as_ref().filter(|branch| *branch != ours)?;
+    is_cut_off(&commit.hash).then(|| Superseded::OtherBranch {
+        later: Later {
+            push,
+            who: last.who.clone(),
+        },
+        theirs: commit.short(),
+        branch: branch.clone(),
+        ours: ours.to_owned(),
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeMap;
@@ -184,6 +217,7 @@ mod tests {
                     who: "maria@lap3".to_owned(),
                     identity: None,
                     taken_out: Vec::new(),
+                    branch: None,
                     ci: None,
                     command: String::new(),
                     push: words[0].parse().ok(),
