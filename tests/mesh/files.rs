@@ -55,7 +55,7 @@ text = "hunter2"
     mesh.toml:17:1: unknown key `password`
       17 | password = …
          | ^^^^^^^^
-         = valid keys: `file`, `command`, `env` and `generate`
+         = valid keys: `stored`, `file`, `command`, `env` and `generate`
 
     mesh.toml:19:8: a secret must be a table
       19 | text = …
