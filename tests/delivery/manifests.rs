@@ -52,6 +52,7 @@ fn push_writes_resources_and_reports_them_as_not_observed() {
     assert_eq!(
         names(&bench),
         [
+            ".gitignore",
             ".grid.json",
             "kustomization.yaml",
             "resources.yaml",
@@ -113,6 +114,46 @@ fn push_writes_resources_and_reports_them_as_not_observed() {
     // Nobody was contacted for it.
     let told = "eridanus  current  rendered, not observed; output directory is intact\n";
     assert!(probed.stdout().contains(told), "{}", probed.all());
+}
+
+#[test]
+fn git_does_not_stage_new_private_keys() {
+    require!("git");
+    let bench = bench();
+    bench.file(&format!("{FOLDER}/.gitignore"), "*.bak");
+    bench.file(&format!("{FOLDER}/old.bak"), "");
+    let note = "added secrets.yaml to";
+    bench.grid(&["push", "--all"]).exits(0).prints(note);
+    bench.file(&format!("{FOLDER}/secrets.enc.yaml"), "encrypted");
+    let git = |arguments: &[&str]| {
+        let output = bench.around("git").args(arguments).output().unwrap();
+        assert!(output.status.success(), "{output:?}");
+        String::from_utf8(output.stdout).unwrap()
+    };
+    git(&["init"]);
+    git(&["add", "-A", FOLDER]);
+    let staged = git(&["ls-files"]).replace(FOLDER, "");
+    assert_eq!(
+        staged,
+        "/.gitignore\n/.grid.json\n/resources.yaml\n/secrets.enc.yaml\n"
+    );
+
+    // Another clone lacks the file.
+    std::fs::remove_file(bench.path(&format!("{FOLDER}/secrets.yaml"))).unwrap();
+    let again = bench.grid(&["push", "eridanus"]).exits(0).all();
+    assert!(!again.contains(note), "{again}");
+    assert_eq!(documents(&bench, "secrets.yaml").len(), 3);
+}
+
+#[test]
+fn secrets_that_are_encrypted_in_place_are_not_ignored() {
+    let bench = bench();
+    bench.grid(&["push", "--all"]).exits(0);
+    std::fs::remove_file(bench.path(&format!("{FOLDER}/.gitignore"))).unwrap();
+    bench.file(&format!("{FOLDER}/secrets.yaml"), "encrypted");
+    bench.grid(&["push", "eridanus"]).exits(0);
+    assert_eq!(documents(&bench, "secrets.yaml").len(), 3);
+    assert!(!names(&bench).contains(&".gitignore".to_owned()));
 }
 
 /// Whether a push warns that the files must be applied.

@@ -126,7 +126,7 @@ fn tampered(
     let left: Vec<String> = files(bench).into_keys().collect();
     assert_eq!(
         left,
-        [".grid.json", "resources.yaml", "secrets.yaml"],
+        [".gitignore", ".grid.json", "resources.yaml", "secrets.yaml"],
         "{at}"
     );
     bench.grid(&["status", "--exit-code"]).exits(0);
@@ -172,7 +172,7 @@ fn push_to_full_disk_changes_nothing_and_retry_succeeds() {
     let refused = bench.grid(&["push", "--behind"]).exits(4).all();
     assert!(refused.contains("No space left on device"), "{refused}");
     assert_eq!(rendered(&bench), older);
-    assert_eq!(files(&bench).len(), 4, "no staged file remains");
+    assert_eq!(files(&bench).len(), 5, "no staged file remains");
     std::fs::remove_file(&filler).unwrap();
     bench.grid(&["push", "--behind"]).exits(0);
     for file in rendered(&bench) {

@@ -1,5 +1,5 @@
 //! The `manifests` courier, for GitOps. It writes a site's `resources.yaml` and `secrets.yaml` to a directory on the
-//! controller. `secrets.yaml` has mode 0600 and must be encrypted before it is committed.
+//! controller. `secrets.yaml` has mode 0600, and git is told to ignore it.
 //!
 //! A successful send means that the files were written, not that the cluster has applied them. For certificates:
 //!
@@ -12,6 +12,7 @@
 //! file, so its size is limited and its text is sanitized.
 
 mod directory;
+mod gitignore;
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -70,6 +71,11 @@ fn write(request: &SendRequest) -> Result<Outcome, Box<Outcome>> {
             applied.mended.push(format!("{name} was written again"));
         }
     }
+    applied.notes = vec![NOT_OBSERVED.to_owned()];
+    if changed.contains_key(gitignore::SECRETS) {
+        let note = gitignore::add_new_secrets(directory.path()).map_err(Outcome::Refused)?;
+        applied.notes.extend(note);
+    }
     directory.stage(&changed).map_err(Outcome::Refused)?;
     let line = format!("{:.0} {}", Timestamp::now(), sanitize(&request.sender));
     directory.begin(request.token, manifest, line)?;
@@ -77,7 +83,6 @@ fn write(request: &SendRequest) -> Result<Outcome, Box<Outcome>> {
     if applied.files > 0 {
         applied.applied = manifest.services.keys().cloned().collect();
     }
-    applied.notes = vec![NOT_OBSERVED.to_owned()];
     Ok(Outcome::Applied(applied))
 }
 
