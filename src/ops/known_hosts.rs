@@ -5,16 +5,63 @@ use std::io::{self, Write as _};
 
 use camino::Utf8Path;
 
-use crate::delivery::HostKey;
+use super::store::ownership::other_environments;
+use crate::delivery::{CourierSettings, HostIdentity, HostKey, Target};
+use crate::mesh::{self, CourierKind, Loaded, Mesh, SourceNeed};
 use crate::types::atomic_file::StagedFile;
+
+fn read(path: &Utf8Path) -> io::Result<String> {
+    match fs::read_to_string(path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(String::new()),
+        read => read,
+    }
+}
+
+/// Whether the file has keys under the name of `key`, but not this one.
+pub(crate) fn has_only_other_keys(path: &Utf8Path, key: &HostKey) -> io::Result<bool> {
+    let text = read(path)?;
+    let keys = text.lines().filter_map(|line| {
+        let mut words = line.split_whitespace();
+        let mut names = words.next()?.split(',');
+        names.find(|name| *name == key.name).and(words.nth(1))
+    });
+    let keys: Vec<&str> = keys.collect();
+    Ok(!keys.is_empty() && !keys.contains(&key.key.as_str()))
+}
+
+/// Describes a machine, of any environment, that has the name of `target` in known_hosts but another proxy.
+pub(crate) fn colliding_machine(
+    loaded: &Loaded,
+    target: &Target,
+    settings: &CourierSettings,
+) -> Option<String> {
+    let own = HostIdentity::read(target, settings);
+    let find_in = |mesh: &Mesh| {
+        let mut nodes = mesh.nodes.values();
+        let found = nodes.find(|node| {
+            matches!(node.courier, CourierKind::Ssh | CourierKind::Openssh)
+                && own.collides_with(&HostIdentity::read(&Target::new(mesh, node), settings))
+        });
+        found.map(|node| node.name.to_string())
+    };
+    let directory = &settings.declaration_dir;
+    find_in(&loaded.mesh).or_else(|| {
+        let others = other_environments(directory, loaded.environment());
+        others.iter().find_map(|environment| {
+            let other = mesh::load_as(directory, environment.as_ref(), SourceNeed::Optional);
+            let node = find_in(&other.ok()?.mesh)?;
+            Some(match environment {
+                Some(name) => format!("{node} of environment {name}"),
+                None => format!("{node} of the base declaration"),
+            })
+        })
+    })
+}
 
 /// Replaces the machine's key of this type. The new line precedes all other keys, because a host's first entry decides
 /// the preferred key type, and its entries of other types, possibly under other names, may be obsolete.
 pub(crate) fn trust(path: &Utf8Path, key: &HostKey) -> io::Result<()> {
-    let old = match fs::read_to_string(path) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => String::new(),
-        read => read?,
-    };
+    let old = read(path)?;
     let is_old = |line: &str| {
         let mut words = line.split_whitespace();
         words.next() == Some(&key.name) && words.next() == Some(&key.kind)

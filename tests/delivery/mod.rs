@@ -14,5 +14,6 @@ mod ssh;
 mod ssh_config;
 mod sudo;
 mod transfer;
+mod trust;
 mod unpacking;
 mod unreachable;

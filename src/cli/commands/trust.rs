@@ -86,6 +86,11 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
         return Err(mismatch(&name, &offered));
     };
     let path = writing.folder.join("known_hosts");
+    if known_hosts::has_only_other_keys(&path, key).map_err(|error| write_error(&path, &error))?
+        && let Some(other) = known_hosts::colliding_machine(&writing.loaded, &target, &settings)
+    {
+        return Err(collision(&name, &other, key));
+    }
     known_hosts::trust(&path, key).map_err(|error| write_error(&path, &error))?;
     let changed = Changed::Trusted {
         node: name,
@@ -198,6 +203,17 @@ fn mismatch(name: &NodeName, offered: &[HostKey]) -> CommandError {
         .take(1)
         .fold(error, CommandError::hint)
         .hint("do not trust a key whose fingerprint differs from the one on the machine")
+}
+
+fn collision(name: &NodeName, other: &str, key: &HostKey) -> CommandError {
+    let error = anyhow::anyhow!(
+        "the key of {} in known_hosts also serves {other}, which has another `ProxyJump` or `ProxyCommand` than \
+         {name}, so nothing was written",
+        key.name
+    );
+    CommandError::new(Exit::Incomplete, error).hint(format!(
+        "give {name} a `HostKeyAlias` of its own in ssh_config, and run this command again"
+    ))
 }
 
 fn write_error(path: &Utf8Path, error: &io::Error) -> CommandError {

@@ -5,12 +5,17 @@ use std::net::IpAddr;
 use super::config;
 use super::config_files::ConfigFiles;
 use super::host_key::KnownHosts;
+use super::route::Route;
+use super::setting::Proxy;
 use crate::delivery::courier::Target;
 use crate::delivery::settings::CourierSettings;
 
 pub(crate) struct HostIdentity {
     address: Option<IpAddr>,
     keys: Option<KnownHosts>,
+    /// The machine's name in known_hosts.
+    known_as: Option<String>,
+    proxy: Option<Proxy>,
 }
 
 impl HostIdentity {
@@ -25,8 +30,15 @@ impl HostIdentity {
             .map_or(target.node.host(), |route| route.host.as_str());
         Self {
             address: host.parse().ok(),
+            known_as: route.as_ref().map(Route::known_as),
+            proxy: route.as_ref().and_then(expanded_proxy),
             keys: route.and_then(|route| KnownHosts::read(&route).ok()),
         }
+    }
+
+    /// Whether both have one name in known_hosts, although their proxies may lead to different machines.
+    pub(crate) fn collides_with(&self, other: &Self) -> bool {
+        self.known_as.is_some() && self.known_as == other.known_as && self.proxy != other.proxy
     }
 
     /// Compares the host keys or, while one is unknown, the IP addresses. Different names prove nothing.
@@ -40,4 +52,12 @@ impl HostIdentity {
                 .is_some_and(|(own, other)| own != other),
         }
     }
+}
+
+fn expanded_proxy(route: &Route) -> Option<Proxy> {
+    let expand = |text: &String| route.expand(text, |_| None);
+    Some(match route.proxy.as_ref()? {
+        Proxy::Command(line) => Proxy::Command(expand(line)),
+        Proxy::Jump(hosts) => Proxy::Jump(hosts.iter().map(expand).collect()),
+    })
 }
