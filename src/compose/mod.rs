@@ -38,6 +38,7 @@ pub mod world;
 pub(crate) use self::application::container::limits::Limits as ContainerLimits;
 pub(crate) use self::versions::is_equivalent;
 pub(crate) use self::versions::template_inputs::{reads_removed_secret, secrets_read_by};
+pub(crate) use self::web::home_page_script;
 pub use error::ComposeError;
 pub use render::{Composer, Composition};
 pub use world::World;

@@ -33,7 +33,7 @@ pub(crate) enum Action {
     CountDumps,
     /// Prints the server's time in milliseconds.
     ReadClock,
-    /// Ends the sessions of an item's account that began after the time in [`Call::number`], and block a table.
+    /// Ends the sessions of an item's account that a migration has left. It began at the time in [`Call::number`].
     EndSessions,
     /// Counts the keys of Redis, or the messages in the vhosts that the items name.
     Count,

@@ -25,7 +25,7 @@ mod renames;
 pub(crate) mod restore;
 pub(crate) mod schema;
 mod script;
-mod sessions;
+pub(crate) mod sessions;
 pub(crate) mod stamps;
 mod streams;
 pub(crate) mod tracking;

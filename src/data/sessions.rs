@@ -16,10 +16,13 @@ pub(crate) struct EndedSessions {
     pub count: usize,
     /// The accounts whose locks they awaited.
     pub blockers: BTreeSet<String>,
+    /// The IDs of the active sessions that may or may not have a client, the oldest first.
+    pub unknown: Vec<u64>,
 }
 
 impl DataControl<'_> {
-    /// Ends the sessions of the account of `item` that began after `start`, and hold or await a strong table lock.
+    /// Ends the sessions of the account of `item` whose client has gone. On PostgreSQL, also ends those that began after
+    /// `start`, and hold or await a strong table lock.
     pub fn end_sessions(
         &self,
         place: &Place,
@@ -43,6 +46,9 @@ impl DataControl<'_> {
         Ok(EndedSessions {
             count: values(&answer, "session ").collect::<BTreeSet<_>>().len(),
             blockers: values(&answer, "blocker ").map(sanitize).collect(),
+            unknown: values(&answer, "unknown ")
+                .filter_map(|id| id.parse().ok())
+                .collect(),
         })
     }
 }

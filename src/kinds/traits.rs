@@ -37,8 +37,6 @@ pub(crate) struct Traits {
 /// The means to end a statement whose client has been killed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct SessionControl {
-    /// Whether the kind's data script ends such sessions.
-    pub is_automatic: bool,
     /// The view or statement that lists the sessions.
     pub list: &'static str,
     /// The function or statement that ends one.
@@ -63,7 +61,6 @@ impl Provider {
                 units: &["postgresql"],
                 listen_setting: Some("listen-addresses"),
                 sessions: Some(SessionControl {
-                    is_automatic: true,
                     list: "pg_stat_activity",
                     end: "pg_terminate_backend",
                 }),
@@ -76,7 +73,6 @@ impl Provider {
                 units: &["mariadb", "mysql", "mysqld"],
                 listen_setting: Some("bind-address"),
                 sessions: Some(SessionControl {
-                    is_automatic: false,
                     list: "SHOW PROCESSLIST",
                     end: "KILL",
                 }),

@@ -32,7 +32,15 @@ pub struct Release {
     pub(crate) set_aside: Vec<ServiceName>,
     /// For one send: the services of `--accept-data`.
     pub(crate) accepted: Vec<ServiceName>,
+    pub(crate) home_pages: HomePageTests,
     masks: OnceLock<Masks>,
+}
+
+/// For one send: the services whose home page must not break, and the script that requests those pages.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct HomePageTests {
+    pub services: Vec<ServiceName>,
+    pub script: String,
 }
 
 impl Release {
@@ -56,6 +64,7 @@ impl Release {
             frozen: Vec::new(),
             set_aside: Vec::new(),
             accepted: Vec::new(),
+            home_pages: HomePageTests::default(),
             masks: OnceLock::new(),
         }
     }

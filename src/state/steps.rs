@@ -119,6 +119,8 @@ pub(crate) const STOPPED_MARKER: &str = "stopped.";
 pub(crate) const CALLEE_MARKER: &str = "port.tcp.";
 /// The script that asks a MySQL server for its addresses as its `admin`, whose change must restart nothing.
 pub(crate) const BIND_ADDRESS_FILE: &str = "bind-address";
+/// The script that prints the invalid settings of a PostgreSQL server.
+pub(crate) const SETTINGS_FILE: &str = "settings";
 /// The values that `apply` interpolates and that no other file has. It stands for [`GENERATED_SCRIPTS`] in restarts.
 pub(crate) const INPUTS_FILE: &str = "inputs";
 /// The script through which `grid exec --service` runs its arguments.
@@ -162,6 +164,7 @@ impl Effect {
             | STANDBY_FILE
             | RUNTIME_INSTALLER_FILE
             | PROCESSES_FILE
+            | SETTINGS_FILE
             | OVERLAP_SETTINGS_FILE
             | TRIAL_FILE => Self::None,
             _ if name == BALANCER_FILE

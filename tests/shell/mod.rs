@@ -232,6 +232,10 @@ fn assembled_scripts_are_clean_under_shellcheck() {
     ));
     let state = record_releases(&loaded, sources.clone(), output.path());
 
+    let former_ports = [("app".parse().unwrap(), 8000)].into();
+    let script = crate::compose::home_page_script(&loaded.mesh, &former_ports);
+    std::fs::write(output.path().join("home-page"), script).unwrap();
+
     let mut settings = CourierSettings::new(directory);
     let shell = ["sh", "-c", RECORDING_SHELL, output.path().to_str().unwrap()];
     settings.local_shell = shell.map(str::to_owned).into();

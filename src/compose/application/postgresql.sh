@@ -2,7 +2,9 @@
 # Makes the PostgreSQL server on $port listen on $host, and admits the hosts and networks in the file $clients.
 user=postgres
 as_postgres() (cd / && become "$@")
-sql() { as_postgres psql -XqtAw -p "$port" -d postgres -c "$1"; }
+run_psql() { as_postgres psql -XqtAw -p "$port" -d postgres "$@"; }
+# Without a host, Debian's psql fails on a syntax error in the server's files.
+sql() { run_psql -c "$1" || run_psql -h /var/run/postgresql -c "$1" 2>/dev/null; }
 wait_for_server() {
 	for _ in 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15; do
 		sql '' 2>/dev/null && return

@@ -15,7 +15,7 @@ use crate::mesh::{FileContent, Limits, Node, Service};
 use crate::provision::secrets;
 use crate::state::bundle::Content;
 use crate::state::manifest::{Bound, Grants, ServiceManifest, Step, default_mode};
-use crate::state::steps::CALLEE_MARKER;
+use crate::state::steps::{CALLEE_MARKER, SETTINGS_FILE};
 use crate::types::ServiceName;
 
 impl Composer {
@@ -52,6 +52,9 @@ impl Composer {
             let [load, check] = kind.scripts(owner, &connection);
             files.command(Step::Load.name(), &service.load_script(load))?;
             files.command(Step::Verify.name(), &service.admin_script(check))?;
+            if let Some(script) = provider.settings_script(owner, &connection) {
+                files.command(SETTINGS_FILE, &service.admin_script(script))?;
+            }
         }
         serving::add_markers(files)?;
         files.data_rules(service)?;

@@ -3,8 +3,10 @@
 //! A service with `overlap` has a *local hop*: a frontend on its own machine, in front of its main and its temporary
 //! instance. So the machine switches between them by itself, wherever the public balancers are.
 
+mod home_page;
 mod route;
 
+pub(crate) use self::home_page::home_page_script;
 pub(super) use self::route::route_files;
 use crate::mesh::Mesh;
 use crate::mesh::application::HttpCheck;

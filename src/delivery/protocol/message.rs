@@ -69,6 +69,8 @@ pub(super) enum ErrorCode {
     Chown,
     /// The failed command was reading a grant list back.
     ReadBack,
+    /// A new version has broken a home page.
+    HomePage,
     /// A service's command exceeded its time limit.
     Timeout,
     /// A service's command exited with this status.
@@ -92,6 +94,7 @@ impl ErrorCode {
             "written-database" => Self::WrittenDatabase,
             "chown" => Self::Chown,
             "read-back" => Self::ReadBack,
+            "home-page" => Self::HomePage,
             "timeout" => Self::Timeout,
             // ksh93 reports a signal as 256 plus its number.
             _ => {

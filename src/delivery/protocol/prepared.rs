@@ -208,12 +208,18 @@ impl<'a> PreparedSend<'a> {
                 pause: exchange.pause,
                 early_build: exchange.early_build.map_or("", EarlyAction::word),
                 assets: exchange.assets.clone(),
+                home_pages: texts(&manifest.home_pages.services),
+                home_page_script: manifest.home_pages.script.clone(),
             },
             ..exchange.request("send", &request.sender)
         };
-        // Doubled to allow for a rollback.
+        let tested = manifest.home_pages.services.iter();
+        let page_seconds =
+            tested.filter_map(|name| Some(manifest.services.get(name)?.limits.check));
+        // Doubled to allow for a rollback, and for the requests before and after a new version.
         let seconds = command_seconds(manifest)
             .saturating_add(base.map_or(0, |base| command_seconds(base)))
+            .saturating_add(page_seconds.sum())
             .saturating_mul(2)
             .saturating_add(manifest.migrations().values().sum())
             .saturating_add(hashing.saturating_mul(4));

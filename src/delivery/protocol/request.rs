@@ -92,6 +92,9 @@ pub(super) struct SendFields {
     /// `build` or `discard` for an early build, and otherwise empty.
     pub early_build: &'static str,
     pub assets: AssetScript,
+    /// The services whose home page is tested, and the script for that.
+    pub home_pages: Vec<String>,
+    pub home_page_script: String,
 }
 
 impl Request {
@@ -160,6 +163,8 @@ impl Request {
             ("early_build", send.early_build.to_owned()),
             ("asset_services", send.assets.services.join("\n")),
             ("asset_script", send.assets.text.clone()),
+            ("home_pages", send.home_pages.join(" ")),
+            ("home_page_script", send.home_page_script.clone()),
         ] {
             script.set(&format!("request_{name}"), &value);
         }

@@ -28,7 +28,10 @@ activate() {
 		install_new_files &&
 		enable_used_units &&
 		each_new_service load_changed_list &&
+		each_unfrozen_service test_installed_settings &&
 		update_services "$new" "$new_services" "$old_services" select_new_steps &&
+		each_unfrozen_service test_applied_settings &&
+		each_unfrozen_service test_home_page &&
 		remove_old_services &&
 		inherit_backups &&
 		settle_claims &&

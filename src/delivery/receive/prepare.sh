@@ -24,6 +24,7 @@ prepare() {
 		each_unfrozen_service test_service &&
 		record_permissions &&
 		each_new_service refuse_late_database_loss &&
+		each_unfrozen_service note_working_pages &&
 		each_new_service migrate_service &&
 		each_unfrozen_service start_overlap_if_applied
 }
@@ -215,19 +216,6 @@ test_service() {
 	else
 		run_incoming test "$svc_test_timeout"
 	fi
-}
-migrate_service() {
-	local migration
-	#@ tested
-	for migration in $request_migrations; do
-		[ "${migration%:*}" = "$svc" ] || continue
-		# A controller that was cancelled during a build has closed this output.
-		[ -z "$is_slow" ] || say "step migrate $svc 20" || fail switch - "the controller has disconnected" || return
-		is_slow=1
-		own_data "$new" && run_incoming migrate "${migration#*:}" || return 1
-		announce migrated "$svc" 20
-		note "ran the migration of $svc" || :
-	done
 }
 
 # Prints the services that the activation applies or removes, each after a space.

@@ -35,7 +35,7 @@ pub(crate) struct HealthReport {
     pub remedies: BTreeMap<(NodeName, ServiceName), String>,
     /// The expiry of each route's certificate.
     pub certificates: BTreeMap<(NodeName, ServiceName), String>,
-    /// The only fault among these is a backend from which an operator has taken all servers.
+    /// The faults among these fail no push: a backend without servers, or an invalid setting of a database server.
     pub findings: Vec<Finding>,
 }
 
@@ -217,8 +217,11 @@ impl TrafficControl {
                 let ports = PublicPorts::parse(lines("ports"));
                 warnings.extend(ports.warnings(host, |port| self.machines.connect(host, port)));
             }
-            for warning in warnings {
-                let found = FindingKind::Health.parse_note(Severity::Warning, &warning);
+            let faults =
+                lines("fault").map(|line| (Severity::Fault, sanitize_finding(&redact(line))));
+            let warnings = warnings.into_iter().map(|text| (Severity::Warning, text));
+            for (severity, text) in faults.chain(warnings) {
+                let found = FindingKind::Health.parse_note(severity, &text);
                 report.findings.push(found.on(node).of(service));
             }
             let cause = lines("unhealthy").last().map(redact);

@@ -30,7 +30,10 @@ is_healthy() {
 	else
 		set -- grants.* && passes "$commands/verify" "$1"
 	fi || return 1
-	case $output in *"grid-warning: "*) printf '%s\n' "$output" | sed -n "s/^grid-warning:/warning $service/p" ;; esac
+	case $output in *"grid-warning: "* | *"grid-fault: "*)
+		printf '%s\n' "$output" | sed -nE "s/^grid-(warning|fault):/\\1 $service/p"
+		;;
+	esac
 }
 # A route reports its facts even if it fails, since a closed port may be the cause.
 serves_visitors() {

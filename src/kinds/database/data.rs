@@ -14,6 +14,7 @@ const MAX_STEM_BYTES: usize = 38;
 const POSTGRESQL_ACTIONS: &str = concat!(
     include_str!("../postgresql/data/session.sh"),
     include_str!("../postgresql/data/inspect.sh"),
+    include_str!("sockets.sh"),
     include_str!("../postgresql/data/locks.sh"),
     include_str!("../postgresql/data/dump.sh"),
     include_str!("../postgresql/data/summary.sh"),
@@ -32,6 +33,8 @@ const POSTGRESQL_ACTIONS: &str = concat!(
 const MYSQL_ACTIONS: &str = concat!(
     include_str!("../mysql/data/session.sh"),
     include_str!("../mysql/data/accounts.sh"),
+    include_str!("sockets.sh"),
+    include_str!("../mysql/data/locks.sh"),
     include_str!("../mysql/data/events.sh"),
     include_str!("../mysql/data/dump.sh"),
     include_str!("../mysql/data/scratch.sh"),
@@ -113,6 +116,19 @@ impl Provider {
                     .include(include_str!("../mysql/bind_address.sh"))
                     .finish(),
             ),
+            _ => None,
+        }
+    }
+
+    /// The script that prints the invalid settings of a PostgreSQL server. Its input is the grant list.
+    pub(crate) fn settings_script(&self, owner: Owner<'_>, to: &Connection) -> Option<Script> {
+        match self {
+            Self::Postgresql(kind) => Some(Script(
+                connect(kind, owner, to)
+                    .set("settings_sql", include_str!("../postgresql/settings.sql"))
+                    .include(include_str!("../postgresql/settings.sh"))
+                    .finish(),
+            )),
             _ => None,
         }
     }

@@ -25,6 +25,9 @@ if [ "$admin" ]; then
 	fi
 fi
 
+# Debian's psql reads the server's files to find its socket, and fails on a syntax error there, unless it has a host.
+use_default_socket() { [ "$on_socket" ] && [ -z "${PGHOST-}" ] && export PGHOST=/var/run/postgresql; }
+
 # Prints "outdated" if the system's collation library has changed since template1 was created. The server then refuses to
 # copy it. template0 has no collation version, and is equivalent unless the second query counts an object in template1.
 template_state_sql="SELECT :SERVER_VERSION_NUM >= 150000 AS has_versions \\gset

@@ -5,9 +5,11 @@ set -- "$@" -XqtAw -F ' ' -d "${PGDATABASE:-postgres}" -v ON_ERROR_STOP=1 -v SHO
 # that changes its backend, or as a setting that outlives its session.
 probe() {
 	backend='SELECT pg_backend_pid();'
-	answer=$(printf '%s\n' "$backend $backend $backend" "SELECT 'port', current_setting('port');" \
+	questions=$(printf '%s\n' "$backend $backend $backend" "SELECT 'port', current_setting('port');" \
 		"SELECT 'busy' FROM pg_stat_activity WHERE datname = 'template1' AND usename IS NOT NULL AND pid <> pg_backend_pid();" \
-		"$template_state_sql" "SET grid.probe = 'set';" | "$@") || exit
+		"$template_state_sql" "SET grid.probe = 'set';")
+	answer=$(printf '%s\n' "$questions" | "$@") ||
+		{ use_default_socket && answer=$(printf '%s\n' "$questions" | "$@" 2>/dev/null); } || exit
 	[ "$answer" ] || fail "psql ran no statements; \`client\` must forward standard input"
 	[ -z "$on_socket" ] || [ "$(tagged port "$answer")" != "$port" ] || return 0
 	inherited=$(echo "SELECT current_setting('grid.probe', true); RESET grid.probe;" | "$@") || exit
@@ -100,5 +102,5 @@ if [ "$again" = true ]; then
 	reconcile_accounts "$@"
 	add_failures "$(tagged failed "$tasks")"
 fi
-case $mode$tasks in check*warning*) printf '%s\n' "$tasks" | sed -n 's/^warning /grid-warning: /p' ;; esac
+case $mode$tasks in check*warning* | check*fault*) printf '%s\n' "$tasks" | sed -nE 's/^(warning|fault) /grid-\1: /p' ;; esac
 finish

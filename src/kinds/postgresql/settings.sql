@@ -1,7 +1,9 @@
--- Prints "warning MESSAGE" for settings in the server's files that are invalid, or wait for a restart. A value may be a
--- secret, so none is printed. This comes first, because `temp_buffers` counts as invalid once a temporary table is used.
+-- Prints "fault MESSAGE" for settings in the server's files that prevent its start, and "warning MESSAGE" for those that
+-- wait for a restart or belong to an extension. The mode "settings" prints the former as "invalid FILE<tab>MESSAGE".
+-- A value may be a secret, so none is printed. This comes first, because `temp_buffers` counts as invalid once a
+-- temporary table is used.
 SET search_path = pg_catalog, pg_temp;
-SELECT :'mode' = 'check' AND has_table_privilege('pg_file_settings', 'SELECT')
+SELECT :'mode' <> 'load' AND has_table_privilege('pg_file_settings', 'SELECT')
   AND has_function_privilege('pg_show_all_file_settings()', 'EXECUTE')
   AND pg_has_role('pg_read_all_settings', 'USAGE') AS reads_settings \gset
 \if :reads_settings
@@ -11,10 +13,11 @@ SELECT count(*) AS entries FROM pg_file_settings \gset
 WITH entry AS (
   -- A setting that has left the files is named only in its error.
   SELECT lower(coalesce(name, substring(error FROM '^parameter "(.*)" cannot be changed'))) AS name,
-    setting AS value, sourcefile AS file, sourceline AS line
+    setting AS value, sourcefile AS file, sourceline AS line,
+    substring(error FROM '^could not open (?:file|directory) "(.*)"$') AS unreadable
   FROM pg_file_settings WHERE error IS NOT NULL
 ), problems AS (
-  SELECT entry.name, source, file, line,
+  SELECT entry.name, source, file, line, regexp_replace(unreadable, '[[:cntrl:];]', '?', 'g') AS unreadable,
     ' in ' || regexp_replace(right(file, 200), '[[:cntrl:];]', '?', 'g') || ', line ' || line AS place,
     -- The flag outlasts the valid value that set it, so the usual mistakes in a later value are tested here.
     coalesce(pending_restart, false) AND CASE
@@ -39,15 +42,20 @@ WITH entry AS (
     -- The server replaces these values at its start, so they differ after any restart.
     AND NOT coalesce(source = 'override' AND rtrim(value, '/') IN (boot_val, setting), false)
 )
-SELECT 'warning', CASE
-  WHEN is_pending THEN format('the change of %s%s waits for a restart; %srestart PostgreSQL, or give the provider an `apply` that does',
+SELECT CASE
+  WHEN is_pending THEN format('warning the change of %s%s waits for a restart; %srestart PostgreSQL, or give the provider an `apply` that does',
     name, place, CASE WHEN bool_and(is_pending) OVER () THEN '' ELSE 'correct the invalid settings, and then ' END)
-  WHEN name LIKE '%.%' THEN format('the setting %s%s is invalid, so its extension ignores it; correct or remove it', left(name, 63), place)
-  ELSE format('%s%s is invalid, so PostgreSQL will fail at its next start; correct it before a restart or reboot (see `pg_file_settings`)',
-    coalesce('the setting ' || left(name, 63), 'the configuration'), place)
+  WHEN name LIKE '%.%' THEN format('warning the setting %s%s is invalid, so its extension ignores it; correct or remove it', left(name, 63), place)
+  ELSE format(
+    CASE :'mode'
+      WHEN 'check' THEN 'fault %2$s, so PostgreSQL will fail at its next start; correct it before a restart or reboot (see `pg_file_settings`)'
+      ELSE E'invalid %1$s\t%2$s, so PostgreSQL would fail at its next start'
+    END,
+    coalesce(unreadable, file),
+    coalesce('the server cannot read ' || right(unreadable, 200), concat(coalesce('the setting ' || left(name, 63), 'the configuration'), place, ' is invalid')))
 END
 FROM problems
 -- The command line overrides a valid setting in a file, as in a container. An invalid one still prevents the start.
 WHERE NOT (is_pending AND source = 'command line')
-ORDER BY is_pending, file, line LIMIT 12;
+ORDER BY is_pending, file, line LIMIT CASE :'mode' WHEN 'check' THEN 12 ELSE 1000 END;
 \endif

@@ -9,7 +9,8 @@ use crate::delivery::{Outcome, Progress};
 use crate::types::{Finding, FindingKind, NodeName, ServiceName, Severity};
 
 const STEP: &str = "read-back";
-const PREFIX: &str = "grid-warning: ";
+/// A fault counts only for the probe.
+const PREFIXES: [&str; 2] = ["grid-warning: ", "grid-fault: "];
 const MAX_WARNINGS: usize = 20;
 
 #[derive(Debug, Default)]
@@ -26,7 +27,7 @@ impl ReadBackWarnings {
                 providers.insert(name.clone(), Vec::new());
             }
             Progress::Output { service, line } => {
-                if let Some(text) = line.strip_prefix(PREFIX)
+                if let Some(text) = PREFIXES.iter().find_map(|prefix| line.strip_prefix(prefix))
                     && let Some(warnings) = self
                         .0
                         .get_mut(node)

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Instant;
 
+use crate::data::sessions::EndedSessions;
 use crate::data::tracking::places;
 use crate::delivery::{Dispatch, Outcome, Progress, SendRequest, StepKind};
 use crate::kinds::{Account, Owner, SessionControl};
@@ -12,12 +13,13 @@ use crate::push::run::Run;
 use crate::push::step::{Description, Step, StepKey, StepResult};
 use crate::state::data::{Item, Place};
 use crate::state::manifest::Bound;
-use crate::types::{FindingKind, ServiceName};
+use crate::types::{Finding, FindingKind, ServiceName};
 
 const END_SESSIONS: ActionKind = ActionKind {
     name: "end-sessions",
     verb: "end the sessions of a killed migration on",
 };
+const MAX_NAMED_SESSIONS: usize = 10;
 
 #[derive(Debug, Default)]
 pub(in crate::push) struct KilledMigrations {
@@ -111,9 +113,6 @@ impl Step for EndSessions {
     }
 
     fn describe(&self) -> Description<'_> {
-        if !self.sessions.is_automatic {
-            return Description::Silent;
-        }
         Description::Actions(vec![
             END_SESSIONS.of(&self.provider, Some(&self.place.node)),
         ])
@@ -125,36 +124,63 @@ impl Step for EndSessions {
             name: self.database.clone(),
             account: self.account.clone(),
         };
-        let ended = if !self.sessions.is_automatic {
-            Err("the server continues it without its client, and may commit it later".to_owned())
-        } else if run.inputs.is_on_hold(&place.node) {
+        let ended = if run.inputs.is_on_hold(&place.node) {
             Err(format!("{} is on hold", place.node))
         } else {
             run.data(provider)
                 .act(|control, _| control.end_sessions(place, &item, self.start))?
                 .map_err(|error| error.to_string())
         };
-        let finding = match ended {
-            Ok(ended) if ended.count == 0 => return Ok(()),
-            Ok(ended) if ended.blockers.is_empty() => FindingKind::Data.warning(format!(
-                "ended the statements of the migration of {service} on {provider}, because they had locked a table"
-            )),
-            Ok(ended) => FindingKind::Data
-                .warning(format!(
-                    "ended the statements of the migration of {service} on {provider}, which waited for a table that {} was using",
-                    ended.blockers.into_iter().collect::<Vec<_>>().join(", ")
-                ))
-                .with_remedy("retry once that transaction has ended".to_owned()),
-            Err(cause) => FindingKind::Data
-                .warning(format!(
-                    "a statement of the migration of {service} may still block a table on {provider}: {cause}"
-                ))
-                .with_remedy(format!(
-                    "look for it among the sessions of {} in `{}`, and end it with `{}`",
-                    self.account, self.sessions.list, self.sessions.end
-                )),
+        let findings = match ended {
+            Ok(ended) => [self.report_ended(&ended), self.report_unknown(&ended)],
+            Err(cause) => [Some(self.warn_of_statement(&cause)), None],
         };
-        run.inputs.note(finding.of(service).on(&place.node));
+        for finding in findings.into_iter().flatten() {
+            run.inputs.note(finding.of(service).on(&place.node));
+        }
         Ok(())
+    }
+}
+
+impl EndSessions {
+    fn report_ended(&self, ended: &EndedSessions) -> Option<Finding> {
+        let text = format!(
+            "ended the statements of the migration of {} on {}",
+            self.service, self.provider
+        );
+        let blockers: Vec<_> = ended.blockers.iter().map(String::as_str).collect();
+        let finding = if blockers.is_empty() {
+            FindingKind::Data.warning(format!("{text}, which were still running"))
+        } else {
+            let blockers = blockers.join(", ");
+            FindingKind::Data
+                .warning(format!(
+                    "{text}, which waited for a table that {blockers} was using"
+                ))
+                .with_remedy("retry once that transaction has ended".to_owned())
+        };
+        (ended.count > 0).then_some(finding)
+    }
+
+    fn report_unknown(&self, ended: &EndedSessions) -> Option<Finding> {
+        let named = ended.unknown.iter().take(MAX_NAMED_SESSIONS);
+        let ids: Vec<_> = named.map(u64::to_string).collect();
+        let cause = format!(
+            "grid cannot tell whether these active sessions still have a client: {}",
+            ids.join(", ")
+        );
+        (!ids.is_empty()).then(|| self.warn_of_statement(&cause))
+    }
+
+    fn warn_of_statement(&self, cause: &str) -> Finding {
+        FindingKind::Data
+            .warning(format!(
+                "a statement of the migration of {} may still block a table on {}: {cause}",
+                self.service, self.provider
+            ))
+            .with_remedy(format!(
+                "look for it among the sessions of {} in `{}`, and end it with `{}`",
+                self.account, self.sessions.list, self.sessions.end
+            ))
     }
 }

@@ -179,7 +179,7 @@ impl HealthTests<'_, '_> {
         self.state.before_contact()?;
         let report = self.inputs.traffic_control(self.state).health_report(test);
         for mut finding in report.findings {
-            // The operator has taken the servers out, which does not fail a push.
+            // These faults are not the work of this push, and must not fail a rollback.
             finding.severity = Severity::Warning;
             self.inputs.note_once(finding.with_subject());
         }

@@ -2,6 +2,7 @@
 
 mod address;
 pub(super) mod execution;
+mod home_pages;
 pub(super) mod orders;
 mod planning;
 pub(super) mod scope;

@@ -60,6 +60,7 @@ impl Run<'_> {
             .map(|planned| self.prepare_early_builds(planned))
             .transpose()?;
         self.note_consequences(&batch.sends);
+        self.health().add_home_page_tests(&mut batch.sends)?;
 
         self.state.load_kept_contents(&mut batch.sends)?;
         let hook = batch_hook(self.inputs, &self.state, &self.assets, &mut batch.sends);

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# bed: a migration that times out leaves no silent lock, PostgreSQL's settings are checked, and MariaDB is ready with a root password
+# bed: a migration that times out leaves no statement, a broken home page or setting fails its push, and MariaDB is ready with a root password
 # needs: root ip nsenter cgroup2 curl bare
 # slow
 # all: debian-12
@@ -24,6 +24,35 @@ end_query() {
 analyse() { begin_query report "postgresql://analyst:secret@127.0.0.1/$1" "SELECT count(*) FROM items"; }
 migration() { echo "$2" >"$MESH/$1/migration.sql"; }
 
+# Lets the migration $3 of service $2 time out beside two jobs of its account, which begin before and after it.
+# Server $1 has the functions $1_admin STATEMENTS, $1_job NAME and $1_sessions.
+time_out() {
+  local server=$1
+  "${server}_admin" "DELETE FROM gate; UPDATE jobs SET runs = 0"
+  at box rm -f /tmp/migrating
+  "${server}_job" before
+  within 20 is 1 "${server}_sessions"
+  migration app "$3"
+  { within 60 at box test -e /tmp/migrating && "${server}_job" after; } &
+  grid 4 push box
+  wait $!
+  says "ended the statements of the migration of $2 on db"
+  silent "may still block"
+  within 20 is 2 "${server}_sessions"
+  "${server}_admin" "UPDATE items SET id = id WHERE id = 1; INSERT INTO gate VALUES (1)"
+  within 20 is 0 "${server}_sessions"
+  expect 2 "${server}_admin" "SELECT count(*) FROM jobs WHERE runs = 1"
+}
+job_tables="CREATE TABLE gate (id int); CREATE TABLE jobs (name varchar(9) PRIMARY KEY, runs int);
+  INSERT INTO jobs VALUES ('before', 0), ('after', 0);"
+postgresql_admin() { sql app "$1"; }
+postgresql_sessions() { sessions "usename = 'bed.app.1'"; }
+postgresql_job() {
+  at box systemd-run --quiet --collect psql "$(at box cat /var/lib/grid/bed/current/services/app/bindings/db/uri)" -c "
+    CREATE TEMP TABLE batch (n int); UPDATE jobs SET runs = runs + 1 WHERE name = '$1';
+    DO 'BEGIN WHILE NOT EXISTS (SELECT FROM gate) LOOP PERFORM pg_sleep(0.2); END LOOP; END'"
+}
+
 machines box
 grid 0 init "$B/fresh"
 mkdir "$MESH/app" "$MESH/batch"
@@ -36,7 +65,7 @@ while (my $client = $listener->accept) {
 }
 END
 for service in app batch; do
-  migration $service 'CREATE TABLE items AS SELECT 1 AS id; CREATE TABLE other (id int);'
+  migration $service "CREATE TABLE items AS SELECT 1 AS id; CREATE TABLE other (id int); $job_tables"
 done
 cat >"$MESH/mesh.toml" <<END
 mesh.name = "bed"
@@ -52,11 +81,13 @@ cat >>"$MESH/mesh.toml" <<'END'
 node = "box"
 consumes = ["db"]
 files = [{ path = ".", source = "app/" }]
-migrate = ["sh", "-c", 'psql -X -v ON_ERROR_STOP=1 -f migration.sql "$DATABASE_URL"']
+# `timeout` starts another process group.
+migrate = ["sh", "-c", 'touch /tmp/migrating; timeout 600 psql -X -v ON_ERROR_STOP=1 -f migration.sql "$DATABASE_URL" || exit']
 limits.migrate = "4s"
 run.web = ["perl", "server.pl"]
 END
 grid 0 push box
+version=$(at box ls /etc/postgresql)
 sql postgres "CREATE ROLE analyst LOGIN PASSWORD 'secret' IN ROLE pg_read_all_data"
 sql postgres "GRANT CONNECT ON DATABASE app TO analyst"
 
@@ -76,29 +107,20 @@ end_query earlier
 expect id columns app
 seen "a queued ALTER ended with its push; the analyst's query and an earlier session of the account went on"
 
-migration app "ALTER TABLE items ADD COLUMN running text DEFAULT pg_sleep(600)::text;"
-grid 4 push box
+time_out postgresql app "ALTER TABLE items ADD COLUMN running text DEFAULT pg_sleep(600)::text;"
+time_out postgresql app "UPDATE items SET id = 2 WHERE pg_sleep(600) IS NOT NULL;"
+time_out postgresql app "CREATE TABLE archive AS SELECT pg_sleep(600)::text;"
+time_out postgresql app "BEGIN; CREATE SCHEMA next; CREATE TABLE next.items AS SELECT pg_sleep(600)::text; COMMIT;"
+time_out postgresql app "UPDATE jobs SET runs = 100 WHERE name = 'before';"
+expect 1 sql app "SELECT * FROM items"
 expect 1 get box :8000
-says "because they had locked a table"
-expect 0 sessions "query LIKE 'ALTER%'"
-expect id columns app
-migration app "CREATE TABLE archive AS SELECT pg_sleep(600)::text;"
-grid 4 push box
-says "ended the statements"
-expect 0 sessions "query LIKE 'CREATE TABLE archive%'"
-seen "a running ALTER ended too, and so did the creation of a table"
+seen "on PostgreSQL, five kinds of statement ended with their push, and the account's jobs finished"
 
-migration app '\! touch /tmp/migrating; sleep 600'
-{
-  within 60 at box test -e /tmp/migrating
-  begin_query job "$(at box cat /var/lib/grid/bed/current/services/app/bindings/db/uri)" "CREATE TEMP TABLE batch (n int)"
-} &
+migration app "\! trap '' TERM; env -i setsid sleep 601 & setsid sleep 601 >/dev/null 2>&1"
 grid 4 push box
-wait $!
 silent "ended the statements"
-expect 1 sessions "application_name = 'job'"
-end_query job
-seen "a job with an uncommitted temporary table outlasted a migration that timed out outside the database"
+expect 0 at box pgrep --count --full --exact "sleep 601"
+seen "a migration that timed out outside the database left no process"
 
 analyse app
 migration app 'CREATE INDEX CONCURRENTLY IF NOT EXISTS by_id ON items (id);'
@@ -109,6 +131,43 @@ end_query report
 within 20 is t sql app "SELECT indisvalid FROM pg_index WHERE indexrelid = 'by_id'::regclass"
 follow_advice 0 "push --resume"
 seen "a concurrent index build was left to finish"
+
+mkdir "$MESH/front"
+cat >"$MESH/front/server.pl" <<'END'
+use IO::Socket;
+my ($version, $requests) = `cat version`;
+$SIG{PIPE} = "IGNORE";
+my $listener = IO::Socket::INET->new(LocalPort => $ENV{PORT}, Listen => 64, ReuseAddr => 1) or die $!;
+while (my $client = $listener->accept) {
+  do { local $/ = "\r\n\r\n"; <$client> } or next;
+  my $fails = $version =~ /broken/ || $version =~ /cold/ && ++$requests < 3 || system 'psql -Xq "$DATABASE_URL" -c ""';
+  print $client "HTTP/1.0 ", $fails ? 500 : 200, " -\r\n\r\n$version";
+}
+END
+cat >>"$MESH/mesh.toml" <<'END'
+[services.front]
+node = "box"
+consumes = ["db"]
+files = [{ path = ".", source = "front/" }]
+apply = ["sh", "-c", "! grep -q outage version || systemctl stop 'postgresql@*'"]
+run.web = ["perl", "server.pl"]
+limits.check = "6s"
+web = { domains = ["shop.example"], https = false }
+END
+front() { echo "$2" >"$MESH/front/version" && grid "$1" push box; }
+home_page() { get box / -H "Host: shop.example"; }
+front 0 good
+front 4 broken
+says "http://shop.example/ answered with status 500"
+says "web.pages = []"
+expect good home_page
+front 4 outage
+says "rolled back"
+at box systemctl start "postgresql@$version-main"
+expect good home_page
+front 0 cold
+expect cold home_page
+seen "a broken home page and a database outage were rolled back, and a slow warm-up was not"
 
 sql postgres "CREATE ROLE manager LOGIN CREATEROLE CREATEDB PASSWORD 'correct-horse'"
 cat >>"$MESH/mesh.toml" <<'END'
@@ -134,6 +193,17 @@ expect 1 sql batch "SELECT count(*) FROM items"
 expect "$memberships" sql postgres "SELECT count(*) FROM pg_auth_members"
 seen "an admin that is no superuser ended a TRUNCATE, and gained no membership"
 
+# A Unix socket has no port to judge by.
+at box sed -i '1i local batch all scram-sha-256' "/etc/postgresql/$version/main/pg_hba.conf"
+sql postgres "SELECT pg_reload_conf()" >/dev/null
+# shellcheck disable=SC2016
+migration batch '\! psql "$DATABASE_URL?host=/run/postgresql" -c "UPDATE items SET id = 2 WHERE pg_sleep(600) IS NOT NULL"'
+grid 4 push --behind
+session=$(sql postgres "SELECT pid FROM pg_stat_activity WHERE usename = 'bed.batch.1'")
+says "still have a client: $session;"
+sql postgres "SELECT pg_terminate_backend($session)" >/dev/null
+seen "a statement that grid could not judge was named"
+
 migration batch 'BEGIN; LOCK items; SELECT pg_sleep(600);'
 {
   within 60 is 1 sessions "datname = 'batch' AND wait_event = 'PgSleep'"
@@ -146,7 +216,6 @@ says "among the sessions of bed.batch.1 in \`pg_stat_activity\`"
 seen "without a login, the push said what to check"
 
 rm -r "$MESH/.grid"
-version=$(at box ls /etc/postgresql)
 tuning=/etc/postgresql/$version/main/conf.d/tuning.conf
 tune() { printf '%s\n' "$@" >"$MESH/tuning.conf"; }
 postgresql_start() { sql postgres "SELECT pg_postmaster_start_time()"; }
@@ -186,27 +255,80 @@ says "the change of max_connections in $tuning, line 1 waits for a restart"
 silent "is invalid"
 silent 77MB
 expect 100 sql postgres "SHOW max_connections"
-tune 'max_connections = 201' 'shared_buffers = 64kB'
+accepted=$(at box cat "$tuning")
+for setting in 'shared_buffers = 64kB' 'shared_buffers = 1G' 'work_memory = 1G'; do
+  tune 'work_mem = 11MB' "$setting"
+  grid 4 push box
+  says "the setting ${setting%% *} in $tuning, line 2 is invalid"
+  silent 1G
+  expect "$accepted" at box cat "$tuning"
+done
+tune "work_mem = '11MB"
+grid 4 push box
+says "the configuration in $tuning, line 1 is invalid"
+tune 'work_mem = 11MB'
+edit 's/source = "tuning.conf"/&, mode = "0600"/'
+grid 4 push box
+says "the server cannot read $tuning"
+edit 's/, mode = "0600"//'
+expect 4MB sql postgres "SHOW work_mem"
+seen "an invalid setting, a syntax error and an unreadable file each failed the push, without their values"
+
+at box sh -c "echo 'temp_file_limit = 1G' >${tuning%/*}/by-hand.conf"
+tune 'max_connections = 202'
 grid 0 push box
-says "the setting shared_buffers in $tuning, line 2 is invalid"
-tune 'max_connections = 201' 'shared_buffers = 1G'
-grid 0 push box
-says "warning: db on box: the setting shared_buffers in $tuning, line 2 is invalid"
-silent 1G
-grid 0 status --probe --exit-code --json
-says "the setting shared_buffers in $tuning, line 2 is invalid"
+says "warning: db on box: the setting temp_file_limit in ${tuning%/*}/by-hand.conf, line 1 is invalid"
+grid 6 status --probe --exit-code --json
+says "the setting temp_file_limit in"
 says "correct the invalid settings, and then restart PostgreSQL"
+grid 0 rollback db
+at box sh -c "echo \"work_mem = '1MB\" >${tuning%/*}/by-hand.conf"
+grid 0 rotate db/till
+grid 0 push box
+grid 6 status --probe --exit-code --json
+says "the configuration in ${tuning%/*}/by-hand.conf, line 1 is invalid"
+at box rm "${tuning%/*}/by-hand.conf"
+grid 0 status --probe --exit-code
 expect "$before" postgresql_start
-seen "a pending and an invalid setting were named without their values; an admin without the privilege passed its check"
+seen "an invalid setting in another file failed only the probe; an admin without the privilege passed its check"
+
+declare_indirect() { # INCLUDED COPIED NEIGHBOUR
+  declare_tuned <<END
+[services.db]
+node = "box"
+packages = ["postgresql"]
+provides = { kind = "postgresql" }
+files = [
+  { path = "$tuning", content = "include '/var/lib/grid/tuned/current/services/db/included.conf'" },
+  { path = "included.conf", content = "work_mem = $1" },
+  { path = "copied.conf", content = "temp_file_limit = $2" },
+]
+apply = ["cp", "copied.conf", "${tuning%/*}/"]
+[services.tuner]
+node = "box"
+files = [{ path = "${tuning%/*}/neighbour.conf", content = "min_wal_size = $3" }]
+END
+}
+declare_indirect 1GB 1GB 1GB && grid 0 push box
+declare_indirect 1G 1GB 1GB && grid 4 push box
+says "included.conf, line 1 is invalid"
+declare_indirect 1GB 1G 1GB && grid 4 push box
+says "copied.conf, line 1 is invalid"
+declare_indirect 1GB 1GB 1G && grid 4 push box
+says "of tuner: the setting min_wal_size"
+expect 0 sql postgres "SELECT count(*) FROM pg_file_settings WHERE name <> 'max_connections' AND error IS NOT NULL"
+seen "a file also failed the push if it was included, copied by \`apply\` or delivered by another service"
 
 sed -n '/^## Tuning/,/^## PgBouncer/p' "$BEDS/../../docs/reference/postgresql.md" | sed -n '/^\[services/,/^apply/p' |
   sed "s/atlas/box/; s/17/$version/" | declare_tuned
 grid 0 push box
 no_setting_is_named
 expect 200 sql postgres "SHOW max_connections"
+before=$(postgresql_start)
 edit 's/256MB/1G/'
 grid 4 push box
-says "rolled back"
+says "the setting shared_buffers in $tuning, line 2 is invalid"
+expect "$before" postgresql_start
 expect 256MB sql postgres "SHOW shared_buffers"
 edit 's/1G/256MB/'
 at box sh -c "echo \"pg_ctl_options = '-o --max_connections=150'\" >${tuning%/*/*}/pg_ctl.conf && systemctl restart postgresql@$version-main"
@@ -260,24 +382,42 @@ expect '*' at box env MYSQL_PWD=correct-horse mariadb -BNe 'SELECT @@bind_addres
 seen "with root as its admin, a closed server was opened again, despite the limit of starts"
 
 maria() { at box env MYSQL_PWD=correct-horse mariadb -BNe "$1"; }
-statements() { maria "SELECT count(*) FROM information_schema.processlist WHERE info LIKE '$1%'"; }
+mariadb_admin() { maria "USE shop; SET lock_wait_timeout = 5, innodb_lock_wait_timeout = 5; $1"; }
+mariadb_sessions() { maria "SELECT count(*) FROM information_schema.processlist WHERE user = 'other.shop.1'"; }
+mariadb_job() {
+  local binding=/var/lib/grid/other/current/services/shop/bindings/db
+  at box systemd-run --quiet --collect --setenv "MYSQL_PWD=$(at box cat $binding/password)" \
+    mariadb -h "$(address box)" -u other.shop.1 --delimiter=// shop -e "
+    SET TRANSACTION ISOLATION LEVEL READ COMMITTED// START TRANSACTION// UPDATE jobs SET runs = runs + 1 WHERE name = '$1'//
+    WHILE NOT EXISTS (SELECT 1 FROM gate) DO DO SLEEP(0.2); END WHILE// COMMIT//"
+}
 cat >>"$MESH/mesh.toml" <<'END'
 files = [{ path = ".", source = "app/" }]
-migrate = ["sh", "-c", 'cd bindings/db && MYSQL_PWD=$(cat password) mariadb -h "$(cat host)" -u "$(cat username)" shop <../../migration.sql']
+migrate = ["sh", "-c", 'touch /tmp/migrating; cd bindings/db && MYSQL_PWD=$(cat password) mariadb -h "$(cat host)" -u "$(cat username)" shop <../../migration.sql']
 limits.migrate = "4s"
 END
-maria 'CREATE TABLE shop.items AS SELECT 1 AS id'
+mariadb_admin "CREATE TABLE items (id int PRIMARY KEY, n int) SELECT seq AS id, 0 AS n FROM seq_1_to_100000; $job_tables"
 migration app 'ALTER TABLE missing ADD COLUMN note text;'
 grid 4 push box
 says "doesn't exist"
 silent "may still block"
-# The statement must be busy for longer than the push.
-maria 'INSERT INTO shop.items SELECT seq FROM shop.seq_1_to_100000'
-migration app "ALTER TABLE items ADD COLUMN digest text DEFAULT (sha2(repeat(id, 1000000), 512)), ALGORITHM = COPY;"
+# One long SLEEP would notice the lost client.
+time_out mariadb shop "ALTER TABLE items ADD COLUMN digest text DEFAULT (sha2(repeat(id, 1000000), 512)), ALGORITHM = COPY;"
+time_out mariadb shop "UPDATE items SET n = 1 + SLEEP(0.1);"
+time_out mariadb shop "CREATE TABLE archive AS SELECT id, SLEEP(0.1) AS n FROM items;"
+# An account cannot create a database, so its new schema consists of new tables.
+time_out mariadb shop "CREATE TABLE next_items (id int); BEGIN; INSERT INTO next_items SELECT id + SLEEP(0.1) FROM items; COMMIT;"
+time_out mariadb shop "UPDATE jobs SET runs = 100 WHERE name = 'before';"
+expect $'1\t0' mariadb_admin "SELECT * FROM items WHERE id = 1; SELECT * FROM next_items; SHOW TABLES LIKE 'archive'"
+seen "on MariaDB, five kinds of statement ended with their push, and the account's jobs finished; an error got no warning"
+
+# shellcheck disable=SC2016
+edit 's/-h "$(cat host)"/-h localhost/'
+migration app "UPDATE items SET n = 1 + SLEEP(0.1);"
 grid 4 push box
-says "a statement of the migration of shop may still block a table on db"
+session=$(maria "SELECT id FROM information_schema.processlist WHERE user = 'other.shop.1'")
+says "may still block a table on db: grid cannot tell whether these active sessions still have a client: $session;"
 says "among the sessions of other.shop.1 in \`SHOW PROCESSLIST\`, and end it with \`KILL\`"
-expect 1 statements ALTER
-maria "KILL $(maria 'SHOW PROCESSLIST' | awk '$2 == "other.shop.1" { print $1 }')"
-within 20 is 0 statements ALTER
-seen "on MariaDB, the push warned of a running ALTER and ended no session; the advice ended it; an error got no warning"
+maria "KILL $session"
+within 20 is 0 mariadb_sessions
+seen "a statement that grid could not judge was named, and the advice ended it"

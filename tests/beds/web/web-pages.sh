@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# bed: a push and the probe warn about a broken home page, and a version that fails one of `web.pages` is rolled back
+# bed: a push and the probe warn about a broken home page, and a version that breaks it or one of `web.pages` is rolled back
 # needs: root ip nsenter cgroup2 curl bare
 # tier: all
 # shellcheck source=tests/beds/support/bed.sh
@@ -18,6 +18,7 @@ my $listener = IO::Socket::INET->new(LocalPort => $ENV{PORT}, Listen => 64, Reus
 while (my $client = $listener->accept) {
   my $path = (split " ", do { local $/ = "\r\n\r\n"; <$client> })[1];
   my $status = $path eq "/" ? 302 : $path eq "/login" ? $login_status : 200;
+  $status = 500 if $path eq "/login" && ($ENV{KEY} eq "expired" || $ENV{MODE} eq "broken");
   warn "no such table: users, with key $ENV{KEY}\n" if $status == 500;
   print $client "HTTP/1.1 $status -\r\nlocation: http://www.shop.example/login\r\ncontent-length: 3\r\n\r\n$status";
 }
@@ -30,19 +31,21 @@ name = "shop"
 [nodes]
 box = { address = "$(address box)", user = "root", firewall = false }
 [secrets]
-key = { command = ["echo", "correct-horse"] }
+key = { command = ["cat", "$B/key"] }
 [services.app]
 node = "box"
 files = [{ path = ".", source = "app/" }]
 env.KEY = "{{ secrets.key }}"
+env.MODE = "${MODE-plain}"
 run.web = ["perl", "server.pl"]
 check = { http = "/health" }
-limits = { check = "15s" }
+limits = { check = "8s" }
 web = { domains = ["shop.example", "www.shop.example"], https = false${2:+, $2} }
 END
 }
 problem="http://shop.example/ redirects to http://www.shop.example/login, which answered with status 500"
 
+echo correct-horse >"$B/key"
 release 500
 grid 0 plan
 says "request the home page of app on box"
@@ -54,6 +57,70 @@ grid 0 status --probe --exit-code
 says "warning: app: $problem"
 probe_finds route "$problem"
 seen "without the key, a broken home page is a warning with the journal"
+
+fails_and_keeps_the_page() {
+  grid 4 push box
+  says "$problem"
+  says "web.pages = []"
+  silent correct-horse
+  expect 200 get box /login -H "Host: shop.example"
+}
+for keys in 'overlap = true' ''; do
+  release 200 "$keys"
+  grid 0 push box
+  release 500 "$keys"
+  fails_and_keeps_the_page
+  says "no such table: users"
+done
+MODE=broken release 200
+fails_and_keeps_the_page
+seen "a version that broke a working home page was rolled back, also if only a variable had changed"
+
+release 200
+echo expired >"$B/key"
+grid 0 push box
+says "is deployed, but $problem"
+echo correct-horse >"$B/key"
+grid 0 push box
+release 500 'pages = []'
+grid 0 push box
+release 200
+grid 0 push box
+grid 0 rollback app
+says "is deployed, but $problem"
+release 201
+grid 0 push box
+release 503
+grid 0 push box
+release 500
+grid 0 push box
+seen "a new secret, an empty list, a rollback, status 503 and a page that had failed before only warned"
+
+for keys in 'paths = ["/api", "/login"]' 'paths = ["/api"], strip = true'; do
+  for status in 200 500; do
+    cat >"$MESH/api.pl" <<END
+use IO::Socket;
+\$SIG{PIPE} = "IGNORE";
+my \$listener = IO::Socket::INET->new(LocalPort => \$ENV{PORT}, Listen => 64, ReuseAddr => 1) or die \$!;
+while (my \$client = \$listener->accept) {
+  my \$head = do { local \$/ = "\r\n\r\n"; <\$client> };
+  print \$client "HTTP/1.0 ", \$head =~ m{^GET /login |Prefix: /api} ? $status : 404, " -\r\n\r\n";
+}
+END
+    release 500
+    cat >>"$MESH/mesh.toml" <<END
+[services.api]
+node = "box"
+files = [{ path = "api.pl", source = "api.pl" }]
+run.web = ["perl", "api.pl"]
+limits = { check = "4s" }
+web = { under = "app", $keys }
+END
+    grid $((status == 200 ? 0 : 4)) push box
+  done
+  matches "shop.example/(login|api/) answered with status 500"
+done
+seen "a service with \`under\` was tested at its prefixes"
 
 for status in 400 421; do
   release $status 'pages = ["/"]'

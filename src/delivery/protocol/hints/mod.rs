@@ -43,6 +43,10 @@ pub(super) fn failure_hint(
             "put that `persist` line in {}; a database that {service} can recreate belongs in `caches` instead",
             table_of(service)
         )),
+        Some(service) if codes.contains(&ErrorCode::HomePage) => Some(format!(
+            "if {service} is only slow to warm up, raise `limits.check` in {}; `web.pages = []` turns this test off",
+            table_of(service)
+        )),
         Some(service) if step.runs_what_is_declared() => {
             command_hint(provider, DeployStep::named(name)?, service, codes, output)
         }

@@ -42,8 +42,8 @@ pub(crate) struct Web {
     /// The process in `run` that listens on `$PORT`. Default: "web", or the only one. `false`: a daemon outside `run` has `port`.
     pub process: Option<ProcessChoice>,
     /// Paths that are part of the check, like "/". Each must lead to a status below 500, after any redirects within `domains`.
-    #[serde(default)]
-    pub pages: Vec<String>,
+    /// Default: a new version must not turn a working home page into status 500. `[]` turns that test off.
+    pub pages: Option<Vec<String>>,
     /// Lets a temporary instance of the new version serve while the web process restarts.
     #[serde(default)]
     pub overlap: bool,

@@ -144,6 +144,7 @@ pub(super) fn parse(
         drain_seconds: web.drain_timeout.as_ref().map(|limit| limit.0.as_secs()),
         service: service.clone(),
         infers_process: web.process.is_none(),
+        tests_home_page: web.pages.is_none(),
         domains,
         paths: Vec::new(),
         under: None,

@@ -155,13 +155,14 @@ pub(super) fn configure(
 }
 
 fn pages(web: &Web, route: &Route) -> Result<Option<Pages>, (String, &'static str)> {
-    if web.pages.len() > MAX_PAGES {
+    let paths = web.pages.clone().unwrap_or_default();
+    if paths.len() > MAX_PAGES {
         return Err((
             format!("`web.pages` has more than {MAX_PAGES} pages"),
             "every check requests all of them, so list only the main ones",
         ));
     }
-    for path in &web.pages {
+    for path in &paths {
         let is_plain = path
             .chars()
             .all(|c| c.is_ascii_graphic() && !"#{}".contains(c));
@@ -178,8 +179,8 @@ fn pages(web: &Web, route: &Route) -> Result<Option<Pages>, (String, &'static st
             ));
         }
     }
-    Ok((!web.pages.is_empty()).then(|| Pages {
-        paths: web.pages.clone(),
+    Ok((!paths.is_empty()).then(|| Pages {
+        paths,
         domains: route.hosts(),
         scheme: route.scheme().to_owned(),
     }))
