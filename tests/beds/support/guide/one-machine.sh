@@ -77,11 +77,12 @@ seen "the hand-written declaration took the place of the generated one"
 
 # shellcheck disable=SC2016 # the machine's shell expands it
 REDIS=(exec box --raw --service app -- sh -c 'redis-cli --no-auth-warning -u "$REDIS_URL" "$@"' -)
+set_mail_password() { "$GRID" --mesh "$MESH" "$@" secret set mail-password <<<"mail-password-of-the-bed" >"$OUT" 2>&1; }
 deploy_staging() { # ENVIRONMENT MACHINE MORE_LINES
   { block everyday 'text file=env/staging.toml' && echo "$3"; } |
     sed "s/203.0.113.11/$(address "$2")/" >"$MESH/env/$1.toml"
   point staging.shop.example "$2"
-  grid 0 --env "$1" secret set mail-password <<<"mail-password-of-$1"
+  set_mail_password --env "$1"
   grid 0 --env "$1" push --all
   visit "$2" staging.shop.example/2 -X POST
   expect 2 visit "$2" staging.shop.example/rows
@@ -92,7 +93,7 @@ deploy_staging() { # ENVIRONMENT MACHINE MORE_LINES
 
 mkdir "$MESH/env"
 declare_from everyday
-grid 0 secret set mail-password <<<mail-password-of-the-bed
+set_mail_password
 grid 0 push --behind
 visit box shop.example/1 -X POST
 grid 0 "${REDIS[@]}" lpush bull:mail:wait job
