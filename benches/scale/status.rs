@@ -59,6 +59,7 @@ fn journal_pushes(store: &mut MeshStore, first: u64, last: u64) {
             who: "bench@host".to_owned(),
             identity: None,
             taken_out: Vec::new(),
+            keeps_versions: false,
             branch: None,
             ci: None,
             command: "push --behind".to_owned(),

@@ -219,9 +219,6 @@ impl From<Refusal> for CommandError {
                 let error = Self::new(Exit::Declaration, anyhow::anyhow!(found.message));
                 found.remedy.into_iter().fold(error, Self::hint)
             }
-            Refusal::FileLoss(loss) => {
-                Self::new(Exit::Declaration, anyhow::anyhow!(loss.message)).hint(loss.hint)
-            }
             Refusal::Superseded(superseded) => {
                 let remedy = super::context::superseded_hint(&superseded);
                 let hint = format!("{remedy}; to deploy this version anyway, add `--older`");

@@ -9,6 +9,14 @@ use crate::types::{ReleasePath, ServiceName};
 /// A file and not part of the script, because a consumer's new machine waits for the provider's files that name it.
 pub(crate) const CLIENTS_FILE: &str = "grid-clients";
 
+/// Whether grid writes the file at `path` in a service's directory.
+pub(crate) fn is_generated(service: &ServiceName, path: &str) -> bool {
+    let extension = path.strip_prefix(service.as_str());
+    let prefixes = ["bindings/", "grants.", ".container", CLIENTS_FILE];
+    matches!(extension, Some(".env" | ".docker.env"))
+        || prefixes.iter().any(|prefix| path.starts_with(prefix))
+}
+
 /// Files by path.
 pub type FilesByPath<'a> = BTreeMap<&'a ReleasePath, &'a FileEntry>;
 

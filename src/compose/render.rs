@@ -47,9 +47,10 @@ use super::{ComposeError, World};
 use crate::mesh::{DeployPolicies, Mesh, Node, is_network_service};
 use crate::state::Release;
 use crate::state::bundle::{Bundle, Content};
-use crate::state::manifest::{FORMAT, Manifest, ServiceManifest};
+use crate::state::manifest::{FORMAT, Manifest, ServiceManifest, SiteManifest};
 use crate::state::masks::{self, Masks};
 use crate::state::step_inputs::inherited_digest;
+use crate::state::version::Version;
 use crate::types::{AbsolutePath, Digest, NodeName, ServiceName};
 
 /// The size of the largest file whose content the store keeps.
@@ -95,6 +96,12 @@ impl Composer {
             policies: leaders::policies(mesh),
             sources,
         }
+    }
+
+    /// Takes `versions` to be the declared ones of their services, whatever the checkout has.
+    pub(crate) fn with_pinned(mut self, versions: BTreeMap<ServiceName, Arc<Version>>) -> Self {
+        self.versions.pinned = versions;
+        self
     }
 
     pub(crate) fn has_rollout(&self, name: &ServiceName) -> bool {
@@ -239,18 +246,12 @@ impl Composer {
                 .map(|sent| &*sent.manifest);
             super::chunk_lists::add(&services, held, &*self.sources, contents, &mut masks);
         }
-        self.add_firewall(world, node, &mut services, contents.as_deref_mut())?;
-        if let Some(tunnels) = super::tunnel::Tunnels::of(world) {
-            masks.extend(tunnels.add_service(declared, &mut services, contents.as_deref_mut())?);
-        }
-        extend_generated_limits(&mut services, world.mesh, declared);
         let has_contents = contents.is_some();
+        let site = match &world.machine(node).sent {
+            Some(sent) if world.only_restarts() => sent.manifest.site.clone(),
+            _ => self.add_generated(world, declared, &mut services, &mut masks, contents)?,
+        };
         let masks = has_contents.then_some(masks);
-        let site = self.site(world, declared, contents)?;
-        let site = site.map(|delivered| {
-            services.insert(delivered.service, delivered.manifest);
-            delivered.site
-        });
         for (name, times) in &world.machine(node).again {
             if let Some(service) = services.get_mut(name) {
                 let held = world.machine(node).holds(name);
@@ -314,6 +315,26 @@ impl Composer {
             release.set_masks(masks::with_privacy_marker(masks));
         }
         Ok(release)
+    }
+
+    /// Adds the firewall, the tunnel and the site daemon, which are no services of the mesh.
+    fn add_generated(
+        &self,
+        world: &World<'_>,
+        node: &Node,
+        services: &mut BTreeMap<ServiceName, ServiceManifest>,
+        masks: &mut Masks,
+        mut contents: Option<&mut BTreeMap<Digest, Content>>,
+    ) -> Result<Option<SiteManifest>, ComposeError> {
+        self.add_firewall(world, &node.name, services, contents.as_deref_mut())?;
+        if let Some(tunnels) = super::tunnel::Tunnels::of(world) {
+            masks.extend(tunnels.add_service(node, services, contents.as_deref_mut())?);
+        }
+        extend_generated_limits(services, world.mesh, node);
+        Ok(self.site(world, node, contents)?.map(|delivered| {
+            services.insert(delivered.service, delivered.manifest);
+            delivered.site
+        }))
     }
 }
 

@@ -33,8 +33,15 @@ pub(crate) struct Schedule {
     /// Set for a standby send.
     pub outlook: Option<Outlook>,
     /// Rule 13: the services that a failure in this push keeps from changing, by machine.
-    pub restrictions: BTreeMap<NodeName, BTreeMap<ServiceName, Restriction>>,
+    pub restrictions: Restrictions,
+    /// Rule 14: the services that keep their deployed version throughout this push.
+    pub kept: Arc<Restrictions>,
+    /// Set by `grid restart`. Every release is then the acknowledged one, apart from the restart of this service.
+    pub restarted: Option<ServiceName>,
 }
+
+/// By machine and service.
+pub(crate) type Restrictions = BTreeMap<NodeName, BTreeMap<ServiceName, Restriction>>;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Restriction {
@@ -127,7 +134,13 @@ impl Schedule {
     }
 
     pub fn restriction(&self, service: &ServiceName, node: &NodeName) -> Option<&Restriction> {
-        self.restrictions.get(node)?.get(service)
+        let [failed, kept] =
+            [&self.restrictions, &*self.kept].map(|all| all.get(node)?.get(service));
+        let is_bystander = self.restarted.as_ref().is_some_and(|name| name != service);
+        if is_bystander || kept == Some(&Restriction::Frozen) {
+            return Some(&Restriction::Frozen);
+        }
+        failed.or(kept)
     }
 
     pub fn withholds(

@@ -121,6 +121,11 @@ impl<'a> World<'a> {
         self.restriction(service, node) == Some(&Restriction::Frozen)
     }
 
+    pub(super) fn only_restarts(&self) -> bool {
+        self.schedule
+            .is_some_and(|schedule| schedule.restarted.is_some())
+    }
+
     pub(crate) fn handovers(&self) -> &'a Handovers {
         &self.deployments.data.handovers
     }

@@ -51,6 +51,8 @@ pub struct Secrets {
     cache: FormCache,
     /// The services whose previous release may hold a value that the controller no longer knows.
     unknown: BTreeSet<ServiceName>,
+    /// The services that have a secret which the controller cannot read.
+    unreadable: BTreeSet<ServiceName>,
 }
 
 /// A secret that can be a set key.
@@ -101,6 +103,7 @@ impl Secrets {
             index: Arc::default(),
             cache: FormCache::default(),
             unknown: BTreeSet::new(),
+            unreadable: BTreeSet::new(),
         }
     }
 
@@ -112,6 +115,15 @@ impl Secrets {
     pub(crate) fn with_unknown(mut self, services: BTreeSet<ServiceName>) -> Self {
         self.unknown = services;
         self
+    }
+
+    pub(crate) fn with_unreadable(mut self, services: BTreeSet<ServiceName>) -> Self {
+        self.unreadable = services;
+        self
+    }
+
+    pub(crate) fn has_unreadable(&self, service: &ServiceName) -> bool {
+        self.unreadable.contains(service)
     }
 
     /// A clone that shares no index, and so frees its own when it is dropped.

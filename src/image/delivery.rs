@@ -89,6 +89,10 @@ impl Lookup<'_> {
             volumes: files.volumes.clone(),
             is_rebuilt: self.is_lost,
             has_user: files.has_user,
+            gaps: match self.source {
+                ImageSource::Build(context) => Some(context.gaps().cloned().collect()),
+                _ => None,
+            },
         })
     }
 

@@ -1,30 +1,28 @@
-//! Finds the empty submodules and Git LFS pointers among the sources, and the deployed files that they would destroy.
+//! Finds the files that a checkout has not fetched, and the deployed files that their absence would destroy.
 
+mod build_context;
 mod deletions;
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
-use std::sync::Arc;
 
 use camino::{Utf8Path, Utf8PathBuf};
 use jiff::civil::Date;
 
 use super::sources::FsSources;
 use super::text::short_list;
-use crate::compose::Composer;
-use crate::compose::rules::services::has_revoked_account;
 use crate::mesh::image::{ImageSource, MOUNTS_DIRECTORY};
 use crate::mesh::{
     EmptySubmodule, FileContent, Loaded, SITE_SERVICE, fetch_submodule_command, lfs,
 };
+use crate::push::refusals::{Effect, Refusal};
 use crate::state::manifest::FileEntry;
 use crate::store::{State, Store, StoreError};
-use crate::types::{Digest, NodeName, ServiceName};
+use crate::types::{Digest, FindingKind, NodeName, ServiceName};
 
 /// The files that the checkout has not fetched.
 pub(crate) struct Unfetched<'a> {
     directory: &'a Utf8Path,
     loaded: &'a Loaded,
-    sources: Arc<FsSources>,
     /// By service, and then by destination.
     pointers: BTreeMap<&'a str, BTreeMap<&'a str, Pointer<'a>>>,
 }
@@ -34,23 +32,22 @@ struct Pointer<'a> {
     digest: Digest,
 }
 
-/// The reason that a push is refused.
-#[derive(Debug)]
-pub(crate) struct FileLoss {
-    pub message: String,
-    pub hint: String,
+/// The consequence of a gap for a service, with the remedy.
+struct Loss {
+    cause: String,
+    remedy: String,
 }
 
-impl FileLoss {
-    fn new(message: String, fetch_command: &str) -> Self {
-        let hint = format!("run `{fetch_command}`");
-        Self { message, hint }
+impl Loss {
+    fn new(cause: String, fetch_command: &str) -> Self {
+        let remedy = format!("run `{fetch_command}`");
+        Self { cause, remedy }
     }
 }
 
 impl<'a> Unfetched<'a> {
     /// Preload `sources` first, so that no file is read twice.
-    pub fn find(directory: &'a Utf8Path, loaded: &'a Loaded, sources: &Arc<FsSources>) -> Self {
+    pub fn find(directory: &'a Utf8Path, loaded: &'a Loaded, sources: &FsSources) -> Self {
         let services = loaded.mesh.services.values();
         let services = services.map(|service| (service.name.as_str(), &service.files));
         let site = loaded.mesh.signals.iter();
@@ -71,7 +68,6 @@ impl<'a> Unfetched<'a> {
         Self {
             directory,
             loaded,
-            sources: Arc::clone(sources),
             pointers,
         }
     }
@@ -109,64 +105,71 @@ impl<'a> Unfetched<'a> {
         warnings.collect()
     }
 
-    /// The first deployed file that a push would delete, or replace by a pointer.
-    ///
-    /// A rollback, of the services `rolled_back`, is no exception. It lasts while the declared version stays the same,
-    /// so the next push from a complete checkout would end it.
-    pub fn loss(
+    /// A refusal for each service that the push would deprive of a deployed file.
+    pub fn refusals(
         &self,
         store: &mut dyn Store,
         state: &State,
         today: Date,
-        rolled_back: &BTreeSet<ServiceName>,
-    ) -> Result<Option<FileLoss>, StoreError> {
-        let submodules = self.loaded.empty_submodules.keys().map(ServiceName::as_str);
-        let names: BTreeSet<_> = submodules.chain(self.pointers.keys().copied()).collect();
-        for name in names {
-            let is_rollback = rolled_back.contains(name);
-            if !self.is_delivered(name, state, is_rollback) {
-                continue;
+    ) -> Result<Vec<Refusal>, StoreError> {
+        let mesh = &self.loaded.mesh;
+        let assigned = mesh.services.values();
+        let assigned = assigned.filter(|service| !service.nodes.is_empty());
+        let site = mesh.site_service().map(|(_, name)| name);
+        let mut refusals = Vec::new();
+        for name in assigned.map(|service| &service.name).chain(&site) {
+            let loss = self
+                .replaced_file(store, name.as_str(), state, today)?
+                .or_else(|| self.deleted_file(name, state, today))
+                .or_else(|| self.ended_rollback(name.as_str(), state))
+                .or_else(|| self.new_gap_in_context(name, state));
+            refusals.extend(loss.map(|Loss { cause, remedy }| Refusal {
+                service: name.clone(),
+                effect: Effect::KeepsVersionWithCompanions,
+                kind: FindingKind::Declaration,
+                message: format!("{name} keeps its deployed version, because {cause}"),
+                remedy,
+            }));
+        }
+        Ok(refusals)
+    }
+
+    /// The first deployed file that lies in an empty submodule, or that a pointer would replace.
+    fn replaced_file(
+        &self,
+        store: &mut dyn Store,
+        name: &str,
+        state: &State,
+        today: Date,
+    ) -> Result<Option<Loss>, StoreError> {
+        let pointers = self.pointers.get(name);
+        if pointers.is_none() && !self.loaded.empty_submodules.contains_key(name) {
+            return Ok(None);
+        }
+        let files = self.loaded.mesh.services.get(name).into_iter();
+        let declared: HashSet<_> = files
+            .flat_map(|service| service.files.iter().map(|file| file.path.text()))
+            .collect();
+        for (node, destination, file) in self.deployed_files(name, state, today) {
+            if let Some(submodule) = self.submodule_at(name, destination, &declared) {
+                return Ok(Some(deletion(node, destination, submodule)));
             }
-            let files = self.loaded.mesh.services.get(name).into_iter();
-            let declared: HashSet<_> = files
-                .flat_map(|service| service.files.iter().map(|file| file.path.text()))
-                .collect();
-            for (node, destination, file) in self.deployed_files(name, state, today) {
-                if let Some(submodule) = self.submodule_at(name, destination, &declared) {
-                    return Ok(Some(if is_rollback {
-                        unstable_rollback(name, &submodule.path, &submodule.fetch_command)
-                    } else {
-                        deletion(name, node, destination, submodule)
-                    }));
-                }
-                let pointer = self
-                    .pointers
-                    .get(name)
-                    .and_then(|pointers| pointers.get(destination));
-                if let Some(pointer) = pointer
-                    && !is_pointer(store, file, pointer)?
-                {
-                    let command = lfs::fetch_command(self.directory, pointer.path);
-                    let message = format!(
-                        "cannot push: {} is a Git LFS pointer, and would replace {destination} of {name} on {node}",
-                        shown(pointer.path)
-                    );
-                    return Ok(Some(if is_rollback {
-                        unstable_rollback(name, pointer.path, command)
-                    } else {
-                        FileLoss::new(message, command)
-                    }));
-                }
-            }
-            if let Some(loss) = self.ended_rollback(name, state) {
-                return Ok(Some(loss));
+            if let Some(pointer) = pointers.and_then(|pointers| pointers.get(destination))
+                && !is_pointer(store, file, pointer)?
+            {
+                let cause = format!(
+                    "{} is a Git LFS pointer, and would replace {destination} on {node}",
+                    shown(pointer.path)
+                );
+                let command = lfs::fetch_command(self.directory, pointer.path);
+                return Ok(Some(Loss::new(cause, command)));
             }
         }
         Ok(None)
     }
 
     /// The end of a rollback whose withdrawn version has a file that the checkout lacks.
-    fn ended_rollback(&self, name: &str, state: &State) -> Option<FileLoss> {
+    fn ended_rollback(&self, name: &str, state: &State) -> Option<Loss> {
         let deployment = state.deployments.services.get(name)?;
         let withdrawn = deployment.versions.get(&deployment.rollback?.declared)?;
         let submodules = self.loaded.empty_submodules.get(name).into_iter().flatten();
@@ -179,37 +182,20 @@ impl<'a> Unfetched<'a> {
             .map(|pointer| (pointer.path, pointer.digest))
             .collect();
         withdrawn.sources().find_map(|(path, digest, _)| {
-            let contains = |submodule: &&EmptySubmodule| shown(path).starts_with(shown(&submodule.path));
+            let contains =
+                |submodule: &&EmptySubmodule| shown(path).starts_with(shown(&submodule.path));
             let command = if let Some(submodule) = submodules.clone().find(contains) {
                 submodule.fetch_command.as_str()
             } else {
                 pointers.get(path).filter(|pointer| **pointer != digest)?;
                 lfs::fetch_command(self.directory, path)
             };
-            let message = format!(
-                "cannot push: the checkout has not fetched {}, and would end the rollback of {name}",
+            let cause = format!(
+                "the checkout has not fetched {}, and would end the rollback",
                 shown(path)
             );
-            Some(FileLoss::new(message, command))
+            Some(Loss::new(cause, command))
         })
-    }
-
-    /// Whether machines get the service's files from the checkout: it is not unassigned, revoked or rolled back.
-    /// A new rollback records the checkout's version, even for a revoked service.
-    fn is_delivered(&self, name: &str, state: &State, is_rollback: bool) -> bool {
-        let mesh = &self.loaded.mesh;
-        let Some(service) = mesh.services.get(name) else {
-            return true; // the site daemon
-        };
-        let (deployment, world) = (state.deployments.services.get(name), state.world(mesh));
-        let stays_rolled_back = deployment.is_some_and(|deployment| deployment.rollback.is_some())
-            && {
-                let composer = Composer::new(mesh, self.sources.clone());
-                let goal = composer.goals(&world).get(name);
-                goal.is_some_and(|goal| goal.target.id != goal.declared.id)
-            };
-        let is_removed = !is_rollback && has_revoked_account(&world, service);
-        !service.nodes.is_empty() && !is_removed && !stays_rolled_back
     }
 
     /// The service's files on the machines that the push may send to, each with its destination.
@@ -254,27 +240,13 @@ impl<'a> Unfetched<'a> {
     }
 }
 
-fn unstable_rollback(name: &str, path: &Utf8Path, command: &str) -> FileLoss {
-    let message = format!(
-        "cannot roll back {name}: the checkout has not fetched {}, so the next push from a complete checkout would \
-         end the rollback",
-        shown(path)
-    );
-    FileLoss::new(message, command)
-}
-
-fn deletion(
-    name: &str,
-    node: &NodeName,
-    destination: &str,
-    submodule: &EmptySubmodule,
-) -> FileLoss {
-    FileLoss {
-        message: format!(
-            "cannot push: the submodule {} is empty, so {name} would lose its files on {node}, such as {destination}",
+fn deletion(node: &NodeName, destination: &str, submodule: &EmptySubmodule) -> Loss {
+    Loss {
+        cause: format!(
+            "the submodule {} is empty, and {node} would lose its files, such as {destination}",
             shown(&submodule.path)
         ),
-        hint: format!(
+        remedy: format!(
             "run `{}`; to delete the files, add {:?} to the `exclude` of its source, or remove the submodule with `git rm`",
             submodule.fetch_command, submodule.exclude_pattern
         ),

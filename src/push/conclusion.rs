@@ -8,6 +8,7 @@ use super::handover::{addresses, retained};
 
 use super::failures::Problem;
 use super::inputs::Inputs;
+use super::keeping::report::left_behind_note;
 use super::outcomes::ServiceReport;
 use super::progress::Progress;
 use super::report::held_credentials::lockout_faults;
@@ -133,8 +134,11 @@ pub(super) fn conclude(
         report.interrupted = true;
         report.out_of_rounds.clear();
     }
+    add_keeping(&mut report, inputs, state, progress);
     let mut problems = open_problems(&world, &report);
-    problems.retain(|problem| is_answerable(problem, &report));
+    problems.retain(|problem| {
+        is_answerable(problem, &report) && inputs.keeping.answers_for(problem, &report)
+    });
     for node in progress.handover.required_balancers() {
         if report.on_hold.contains_key(node) {
             let problem = OpenProblem::of_held_balancer(node);
@@ -231,6 +235,24 @@ fn add_progress(report: &mut Report, world: &World<'_>, progress: &Progress) {
     report.kept_back = &(&progress.skipped - &progress.sent) - &failed;
     report.mended = &progress.repaired - &progress.sent;
     report.sent = progress.sent.clone();
+}
+
+fn add_keeping(report: &mut Report, inputs: &Inputs<'_>, state: &CachedState, progress: &Progress) {
+    let (keeping, world) = (inputs.keeping, state.scheduled_world(inputs.mesh));
+    keeping.limit_report(report, inputs.options);
+    for fault in keeping.faults(&progress.keeping, &world, inputs.options.today) {
+        let service = fault.service.clone();
+        report
+            .refused
+            .extend(service.map(|name| (name, fault.to_string())));
+        inputs.note(fault);
+    }
+    let left = keeping.left_behind(&inputs.sources, state, report);
+    let untouched = left.iter().filter(|node| !report.sent.contains(*node));
+    report.current = report.current.saturating_sub(untouched.count());
+    if let Some(note) = left_behind_note(&left) {
+        inputs.note(note);
+    }
 }
 
 /// The report has no field for runs, so their service counts as waiting for the provider's grant list.

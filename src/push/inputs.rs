@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::cached_state::{CachedState, ScheduleInput};
+use super::keeping::Keeping;
 use super::remote::Remote;
 use super::{DeployOptions, Hooks, PushOptions};
 use crate::compose::Composer;
@@ -19,7 +20,9 @@ use crate::store::State;
 use crate::types::{Finding, FindingKind, NodeName, ServiceName};
 
 pub(super) struct Inputs<'a> {
+    /// The declaration, with the kept services as they are deployed.
     pub mesh: &'a Mesh,
+    pub keeping: &'a Keeping<'a>,
     pub options: &'a PushOptions,
     pub deploy: DeployOptions,
     pub composer: Composer,
@@ -35,14 +38,16 @@ pub(super) struct Inputs<'a> {
 
 impl<'a> Inputs<'a> {
     pub fn new(
-        (mesh, sources): (&'a Mesh, Arc<dyn Sources>),
+        (keeping, sources): (&'a Keeping<'a>, Arc<dyn Sources>),
         (options, deploy): (&'a PushOptions, DeployOptions),
         gate: Gate,
         mut hooks: Hooks<'a>,
         dispatch: &dyn Dispatch,
         state: &State,
     ) -> Self {
-        let composer = Composer::new(mesh, Arc::clone(&sources));
+        let mesh = keeping.mesh();
+        let composer =
+            Composer::new(mesh, Arc::clone(&sources)).with_pinned(keeping.pinned_versions());
         let needs_operations = !state.deployments.drains.is_empty()
             || mesh.has_traffic_tasks()
             || mesh.encryption.is_on()
@@ -56,6 +61,7 @@ impl<'a> Inputs<'a> {
             .unwrap_or_else(|| Remote::of(dispatch, needs_operations));
         Self {
             mesh,
+            keeping,
             options,
             deploy,
             composer,
@@ -149,6 +155,11 @@ impl<'a> Inputs<'a> {
         node.is_some_and(|node| node.hold_in_force(self.options.today).is_some())
     }
 
+    /// A restart leaves the other machines alone.
+    pub fn is_in_scope(&self, node: &NodeName) -> bool {
+        self.deploy.scope.restarted().is_none() || self.options.names(node)
+    }
+
     pub fn target(&self, node: &NodeName) -> Option<Target> {
         Some(Target::new(self.mesh, self.mesh.nodes.get(node)?))
     }
@@ -180,6 +191,8 @@ impl<'a> Inputs<'a> {
                 all.extend(provision.generations().map(|g| g.secret.clone()));
             }
         }
-        Secrets::new(all).with_cache(&self.secret_forms)
+        Secrets::new(all)
+            .with_cache(&self.secret_forms)
+            .with_unreadable(self.keeping.with_unreadable_secrets.clone())
     }
 }

@@ -30,6 +30,7 @@ mod health;
 mod images;
 mod inputs;
 mod isolation;
+mod keeping;
 mod logins;
 mod planner;
 mod progress;
@@ -105,6 +106,8 @@ pub(crate) use health::selection::{health_test, visits};
 pub(crate) use images::execution::pending_images;
 use inputs::Inputs;
 pub(crate) use isolation::{outcomes, remedies::rollback_hints};
+use keeping::Keeping;
+pub(crate) use keeping::{Scope, refusals};
 pub(crate) use logins::probe::probe_logins;
 pub(crate) use remote::Remote;
 pub(crate) use report::job_waits::job_waits;
@@ -188,6 +191,11 @@ pub struct DeployOptions {
     pub keeps_all_versions: bool,
     /// The date of new accounts, for `grid rotate --older-than`. Default: the start of [`PushOptions::today`] in UTC.
     pub now: Option<jiff::Timestamp>,
+    pub(crate) scope: Scope,
+    /// The refusals that only the caller can find.
+    pub(crate) refusals: Vec<refusals::Refusal>,
+    /// Whether the push is part of `grid restore --all`.
+    pub(crate) recovers: bool,
     pub(crate) data: DataOptions,
     /// Whether the names of images keep their stored IDs, as they must for a rollback or a restart.
     pub(crate) keeps_image_names: bool,
@@ -274,9 +282,10 @@ pub(crate) fn push_with_hooks(
     ports: Ports<'_>,
     hooks: Hooks<'_>,
 ) -> Result<PushResult, PushError> {
-    let state = begin(mesh, options, ports.store, ports.hear)?;
+    let mut state = begin(mesh, options, ports.store, ports.hear)?;
+    let keeping = Keeping::decide(mesh, &ports.sources, &deploy, &mut state)?;
     let inputs = Inputs::new(
-        (mesh, ports.sources),
+        (&keeping, ports.sources),
         (options, deploy),
         ports.gate,
         hooks,

@@ -80,6 +80,7 @@ impl Run<'_> {
         if let Some(before) = before {
             self.refuse_aliases(&before)?;
         }
+        self.keep_versions();
         for note in advance_notes(&self.state.world(self.inputs.mesh)) {
             self.inputs.note_once(note);
         }

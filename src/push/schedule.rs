@@ -1,6 +1,7 @@
 //! Computes the schedule, which gathers the limits that all concerns put on composition.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use super::accounts::provider_files::awaited_files;
 use super::planner::Planner;
@@ -65,6 +66,8 @@ impl Planner<'_> {
             withheld_bindings: self.withheld_bindings(),
             tunnels: self.tunnel_schedule(),
             restrictions: self.progress.isolation.restrictions(),
+            kept: Arc::clone(&self.progress.keeping.restrictions),
+            restarted: self.inputs.deploy.scope.restarted().cloned(),
             ..Schedule::default()
         };
         if has_deployments {

@@ -31,6 +31,9 @@ const STAGES: &[&[Stage]] = &[
     FINAL_TESTS,
 ];
 
+/// `grid restart` delivers nothing, so it neither prepares a change nor moves data.
+const RESTART_STAGES: &[&[Stage]] = &[ISOLATION, ROUNDS, CONFIRMATIONS, RESTARTS, FINAL_TESTS];
+
 /// This comes first, because the application may hang until it has run.
 const LOCKS: &[Stage] = &[|planner| boxed(planner.end_migration_sessions())];
 
@@ -99,12 +102,22 @@ const FINAL_TESTS: &[Stage] = &[
 
 impl Planner<'_> {
     pub fn preparations(&self) -> Steps {
-        PREPARATIONS.iter().flat_map(|stage| stage(self)).collect()
+        let stages = PREPARATIONS.iter().filter(|_| !self.only_restarts());
+        stages.flat_map(|stage| stage(self)).collect()
+    }
+
+    fn only_restarts(&self) -> bool {
+        self.inputs.deploy.scope.restarted().is_some()
     }
 
     /// The steps that are due. Only one may run before the push plans again.
     pub fn steps(&self) -> impl Iterator<Item = Box<dyn Step>> {
-        STAGES
+        let stages = if self.only_restarts() {
+            RESTART_STAGES
+        } else {
+            STAGES
+        };
+        stages
             .iter()
             .filter(|_| !self.progress.tunnel.is_refused())
             .copied()

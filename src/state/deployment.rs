@@ -113,6 +113,9 @@ pub(crate) struct Deployment {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub migrates_on: Option<NodeName>,
     pub rollback: Option<Rollback>,
+    /// Further declared versions that the rollback overrides, such as the one in the operator's checkout.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub overridden: BTreeSet<Digest>,
     /// The versions named above, and those that a machine may have.
     pub versions: BTreeMap<Digest, Arc<Version>>,
 }
@@ -140,6 +143,7 @@ impl Deployment {
             is_reverted: false,
             migrates_on: None,
             rollback: None,
+            overridden: BTreeSet::new(),
             versions,
         }
     }
@@ -149,7 +153,22 @@ impl Deployment {
         !self.is_complete && self.rollback.is_none() && self.stable != Some(self.target)
     }
 
-    /// The version that was declared when this deployment started. Declaring another one ends it.
+    /// Whether the deployment lasts while a checkout declares `version`.
+    pub fn applies_to(&self, version: Digest) -> bool {
+        self.declared() == version || self.overridden.contains(&version)
+    }
+
+    /// A version under which the deployment lasts, for a push that takes none from the checkout. The store has only the
+    /// ID of a version that has failed everywhere, but its rollback never renders it.
+    pub fn stand_in(&self) -> Option<Arc<Version>> {
+        let id = self.declared();
+        self.versions.get(&id).cloned().or_else(|| {
+            let target = Version::clone(self.versions.get(&self.target)?);
+            Some(Arc::new(Version { id, ..target }))
+        })
+    }
+
+    /// The version that was last pushed.
     pub fn declared(&self) -> Digest {
         self.rollback
             .map_or(self.target, |rollback| rollback.declared)

@@ -1,7 +1,8 @@
 //! The IDs of the images that pushes have built or resolved. This type is stored, so it may only gain optional fields.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
+use camino::Utf8PathBuf;
 use serde::{Deserialize, Serialize};
 
 use super::manifest::ServiceManifest;
@@ -34,6 +35,9 @@ pub(crate) struct ImageRecord {
     /// Whether its `USER` is another than root. Unset in the records of earlier releases.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_user: bool,
+    /// The paths in the build context that the checkout had not fetched. `None` in the records of earlier releases.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub gaps: Option<BTreeSet<Utf8PathBuf>>,
 }
 
 impl ImageRecord {

@@ -175,6 +175,9 @@ pub struct Entry {
     /// The branch of that commit: the checked-out one, or else the one that the CI system names.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub branch: Option<String>,
+    /// Whether the push took no version from the checkout, so that later checkouts are not compared with it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub keeps_versions: bool,
     /// The version of grid.
     pub version: String,
     /// The command's outcome.

@@ -29,6 +29,7 @@ mod hints;
 mod images;
 mod inventory;
 mod json_output;
+mod kept_versions;
 mod login_warnings;
 mod mistakes;
 mod moved_data;

@@ -51,10 +51,27 @@ fn a_failed_restart_reaches_no_further_wave_and_can_be_repeated() {
 fn a_restart_deploys_pending_changes_only_on_request() {
     let bench = deployed();
     bench.file("name.j2", "{{ node.name | upper }}");
-    bench.grid(&["restart", "app"]).exits(2).prints("--flush");
-    assert_eq!(bench.read("log"), "");
+    let restart = bench.grid(&["restart", "app"]).exits(0);
+    restart.prints("left behind this checkout: a, b, c");
+    assert_eq!(bench.read("log"), "abc");
     bench.grid(&["restart", "app", "--flush"]).exits(0);
-    assert_eq!(bench.read("log"), "ABC");
+    assert_eq!(bench.read("log"), "abcABC");
+}
+
+#[test]
+fn a_restart_follows_the_deployed_machines_and_needs_no_source() {
+    let bench = deployed();
+    std::fs::remove_file(bench.path("name.j2")).unwrap();
+    bench.edit("[\"a\", \"b\", \"c\"]", "[\"c\", \"d\"]");
+    bench.edit("[nodes]", "[nodes]\nd = { courier = 'local', root = 'd' }");
+    bench.grid(&["restart", "app", "--dry-run"]).exits(0);
+    bench.grid(&["restart", "app"]).exits(0);
+    assert_eq!(bench.read("log"), "abc");
+    bench
+        .grid(&["restart", "app", "d"])
+        .exits(2)
+        .prints("not deployed");
+    assert!(!bench.path("d").exists());
 }
 
 #[test]

@@ -115,6 +115,38 @@ fn a_shallow_clone_of_an_older_commit_is_refused() {
 }
 
 #[test]
+fn an_emergency_command_is_not_the_push_that_later_checkouts_are_compared_with() {
+    require!("git");
+    for command in ["restart web", "push --keep-versions", "rollback web"] {
+        let clones = Clones::new();
+        let run = |clone: &str| {
+            let command = format!("--mesh {clone}/ops {command}");
+            let arguments: Vec<_> = command.split(' ').collect();
+            clones.bench.grid_with(("GRID_STORE", "store"), &arguments)
+        };
+        let apply = "[services.web]\napply = ['true']";
+        clones.commit("origin", "[services.web]", apply);
+        clones.push("origin", 0, "web1 db1 page1");
+        clones.git("clone", "pull");
+        clones.commit("origin", "web1", "web2");
+        clones.push("origin", 0, "web2 db1 page1");
+        run("clone").exits(if command == "restart web" { 0 } else { 7 });
+        clones.git("clone", "pull");
+        clones.git("clone", "switch -c local");
+        clones.commit("clone", "web2", "web9");
+        run("clone").exits(0);
+        let web = if command == "rollback web" {
+            "web1"
+        } else {
+            "web2"
+        };
+        clones.push("origin", 0, &format!("{web} db1 page1"));
+        clones.commit("origin", "web2", "web3");
+        clones.push("origin", 0, "web3 db1 page1");
+    }
+}
+
+#[test]
 fn commit_times_decide_between_shallow_clones() {
     require!("git");
     let clones = Clones::new();

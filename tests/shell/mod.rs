@@ -82,6 +82,7 @@ impl Images for FakeImages {
             volumes: Vec::new(),
             is_rebuilt: false,
             has_user: false,
+            gaps: None,
         }))
     }
 

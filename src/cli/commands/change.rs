@@ -252,7 +252,9 @@ fn conclude(context: &mut Context, view: &ChangeView, missing: Option<&str>) -> 
     }
     show(context, view, missing)?;
     if !view.behind.is_empty() {
-        context.ui.hint(if missing.is_some() {
+        context.ui.hint(if view.changes_only_credentials() {
+            "deploy the change with `grid push --keep-versions`"
+        } else if missing.is_some() {
             "run `grid push --behind` from a checkout that has all sources"
         } else if view.is_no_change() {
             "`grid push --behind` sends to every machine that is behind"

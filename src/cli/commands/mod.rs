@@ -145,14 +145,14 @@ fn needs_sources(command: &Command) -> bool {
         | Command::Try(_)
         | Command::Check(_)
         | Command::Diff(_)
-        | Command::Push(_)
         | Command::Plan(_)
-        | Command::Rollback(_)
         | Command::Status(_)
         | Command::Compose(_)
         | Command::Graph(_)
-        | Command::Restart(_)
         | Command::Move(_) => true,
+        Command::Push(arguments) => !arguments.keep_versions,
+        Command::Rollback(arguments) => arguments.flush,
+        Command::Restart(arguments) => arguments.flush,
         Command::Restore(arguments) => arguments.pushes(),
         Command::Assign(_)
         | Command::Unassign(_)

@@ -21,7 +21,7 @@ use crate::ops::push::{
 };
 use crate::ops::store::MAX_JOURNAL_ENTRIES;
 use crate::push::problems::{blocking_holds, data_problems};
-use crate::push::{DataOptions, DeployOptions, PushOptions, PushResult};
+use crate::push::{DataOptions, DeployOptions, PushOptions, PushResult, Scope};
 
 /// Arguments of `grid push`.
 #[derive(Debug, Args)]
@@ -32,6 +32,7 @@ use crate::push::{DataOptions, DeployOptions, PushOptions, PushResult};
         grid push borealis            one machine, then any that are behind\n  \
         grid push @eu --parallel 4    all machines with a tag, four at a time\n  \
         grid push --behind            only machines that are behind\n  \
+        grid push --keep-versions     new accounts and secrets, but no code\n  \
         grid push --all --dry-run     preview without changing anything\n\n\
         A push mints the required accounts, sends releases, and flushes every machine that is behind, in as many rounds \
         as needed. It reports each machine it sent to and each that is not current at the end.\n\n\
@@ -56,6 +57,9 @@ pub struct Arguments {
     /// Continue halted rollouts. Without machines, implies --behind
     #[arg(long)]
     resume: bool,
+    /// Deliver only accounts, secrets and the settings outside versions. Without machines, implies --behind
+    #[arg(long, conflicts_with_all = ["resume", "take_over", "migrate", "retire_balancer"])]
+    pub(super) keep_versions: bool,
     /// Maximum number of concurrent sends
     #[arg(long, value_name = "N", default_value_t = DEFAULT_PARALLEL, value_parser = clap::value_parser!(u16).range(1..=1024))]
     parallel: u16,
@@ -128,7 +132,7 @@ impl Arguments {
     }
 
     fn implies_behind(&self) -> bool {
-        self.resume || !self.retire_balancer.is_empty()
+        self.resume || self.keep_versions || !self.retire_balancer.is_empty()
     }
 }
 
@@ -161,6 +165,11 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
         },
         deploy: DeployOptions {
             resume: arguments.resume,
+            scope: if arguments.keep_versions {
+                Scope::keep_versions()
+            } else {
+                Scope::Everything
+            },
             data: arguments.data_options(context, (&directory, &loaded))?,
             ..DeployOptions::default()
         },

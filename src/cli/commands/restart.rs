@@ -1,6 +1,5 @@
 //! `grid restart`: applies a service again, through a push.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use clap::Args;
@@ -9,11 +8,9 @@ use super::push;
 use crate::cli::context::Context;
 use crate::cli::duration::parse_wait;
 use crate::cli::exit::CommandError;
-use crate::cli::output::phrases::first_of;
-use crate::compose::Composer;
 use crate::ops::push::{Preparation, PushRequest, Targets};
 use crate::ops::{restart, site_service};
-use crate::push::DeployOptions;
+use crate::push::{DeployOptions, Named, Scope};
 
 /// Arguments of `grid restart`.
 #[derive(Debug, Args)]
@@ -23,7 +20,8 @@ use crate::push::DeployOptions;
         grid restart site         the site daemons, one by one\n\n\
         Restarts the processes in `run` and runs `apply` and `check`. With `rollout`, it goes in waves and halts at the \
         first failure; otherwise all machines restart at once.\n\n\
-        A restart is a push, so it is refused while a machine is behind. Output and exit codes are those of `grid push`.")]
+        It restarts the deployed release and delivers nothing, so it needs no sources, secrets or current checkout. \
+        Output and exit codes are those of `grid push`.")]
 pub struct Arguments {
     /// The service to restart
     #[arg(value_name = "SERVICE")]
@@ -33,7 +31,7 @@ pub struct Arguments {
     nodes: Vec<String>,
     /// Also deliver the pending changes to every machine that is behind
     #[arg(long)]
-    flush: bool,
+    pub(super) flush: bool,
     /// Show what would be sent, without changing anything
     #[arg(long)]
     dry_run: bool,
@@ -64,28 +62,32 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
             "cannot restart {name}: the machines are on hold"
         )));
     }
+    let (targets, scope) = match (arguments.flush, arguments.nodes.is_empty()) {
+        (true, _) => (Targets::selected(&nodes), Scope::Everything),
+        (false, true) => (Targets::Holders(name.clone()), Scope::Restart(name.clone())),
+        (false, false) => (Targets::selected(&nodes), Scope::Restart(name.clone())),
+    };
     let request = PushRequest {
         wait: arguments.wait,
         deploy: DeployOptions {
             keeps_image_names: true,
             restarts_site_daemons: is_site,
+            scope,
             ..DeployOptions::default()
         },
-        ..PushRequest::new(Targets::selected(&nodes), today)
+        ..PushRequest::new(targets, today)
     };
-    let prepare: Preparation<'_, CommandError> = &|mesh, store, sources| {
+    let prepare: Preparation<'_, CommandError> = &|mesh, store, _| {
         let state = store.load()?;
-        let composer = Composer::new(mesh, Arc::clone(sources));
-        let pending = restart::with_pending_changes(&composer, mesh, &state, today);
-        if !pending.is_empty() && !arguments.flush {
-            let names = first_of(pending.iter().take(10), pending.len());
-            let cause = format!(
-                "cannot restart {name} without also deploying the pending changes to {names}"
-            );
-            return Err(CommandError::usage(cause)
-                .hint("`grid diff` shows them; add --flush to deploy them"));
+        let Named::Nodes(nodes) = request.targets.resolve(mesh, &state.fleet, today)? else {
+            return Ok(());
+        };
+        let changes = restart::changes(&state, name, &nodes);
+        if changes.is_empty() && !arguments.flush {
+            let cause = format!("cannot restart {name}: it is not deployed");
+            return Err(CommandError::usage(cause).hint("`grid push --behind` deploys it"));
         }
-        Ok(store.commit(&restart::changes(&state, name, &nodes))?)
+        Ok(store.commit(&changes)?)
     };
     let execute = if arguments.dry_run {
         push::dry_run

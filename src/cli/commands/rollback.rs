@@ -12,7 +12,7 @@ use crate::cli::ui::Line;
 use crate::delivery::{CourierSettings, Gate};
 use crate::mesh::{Mesh, Service};
 use crate::ops::push::{Preparation, PushRequest, Targets};
-use crate::push::{DeployOptions, RollbackError, roll_back, with_followers};
+use crate::push::{DeployOptions, RollbackError, Scope, roll_back, with_followers};
 use crate::types::{ServiceName, nearest};
 
 /// Arguments of `grid rollback`.
@@ -23,9 +23,9 @@ use crate::types::{ServiceName, nearest};
         grid rollback app api          both services, or neither if one is refused\n  \
         grid rollback app --dry-run    preview without changing anything\n\n\
         Delivers the earlier files, templates, variables and commands with current credentials, in the service's waves \
-        and without running `migrate`. The last five versions are kept. The rollback stays in force until the declared \
-        version changes. A service that `follows` a named one returns to the version that it had at the same push.\n\n\
-        Like every push, it also flushes all machines that are behind. Output and exit codes are those of `grid push`.")]
+        and without running `migrate`. The last five versions are kept. The rollback lasts while the last pushed \
+        version, or that of this checkout, is declared. A service that `follows` a named one returns to the version that it had at the same push.\n\n\
+        Every other service keeps its version, as in `grid push --keep-versions`, so no sources are needed. Output and exit codes are those of `grid push`.")]
 pub struct Arguments {
     /// The services to roll back
     #[arg(value_name = "SERVICE", required = true)]
@@ -33,6 +33,9 @@ pub struct Arguments {
     /// Return to the version of this push. Default: the previous version
     #[arg(long, value_name = "PUSH")]
     to: Option<u64>,
+    /// Also deliver the pending changes to every machine that is behind
+    #[arg(long)]
+    pub(super) flush: bool,
     /// Show what would be sent, without changing anything
     #[arg(long)]
     dry_run: bool,
@@ -52,17 +55,22 @@ pub(super) fn run(context: &mut Context, arguments: &Arguments) -> crate::cli::R
     let nodes = nodes.filter_map(|node| loaded.mesh.nodes.get(node));
     let nodes = nodes.filter(|node| node.hold_in_force(context.today).is_none());
     let targets = Targets::selected(nodes.map(|node| &node.name));
+    let rolled_back = affected
+        .iter()
+        .map(|service| service.name.clone())
+        .collect();
     let request = PushRequest {
         allows_older: arguments.older,
         wait: arguments.wait,
         deploy: DeployOptions {
             keeps_image_names: true,
+            scope: if arguments.flush {
+                Scope::Everything
+            } else {
+                Scope::KeepVersions { rolled_back }
+            },
             ..DeployOptions::default()
         },
-        rolled_back: affected
-            .iter()
-            .map(|service| service.name.clone())
-            .collect(),
         ..PushRequest::new(targets, context.today)
     };
     let has_small_store = context.location(&directory)?.has_small_quota();

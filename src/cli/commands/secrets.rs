@@ -26,7 +26,7 @@ fn with_hint(error: RotateError) -> CommandError {
     let usage = CommandError::usage(&error);
     match error {
         RotateError::NotGenerated(_) => {
-            usage.hint("change the value at its source, then run `grid push --behind`")
+            usage.hint("change the value at its source, then run `grid push --keep-versions`")
         }
         RotateError::Stored(secret) => {
             usage.hint(format!("run `grid secret set {secret}` to replace its value"))

@@ -223,6 +223,7 @@ impl Context {
             who: self.holder("").who,
             identity: Some(identity),
             taken_out: Vec::new(),
+            keeps_versions: false,
             branch: None,
             ci: who::ci_job(),
             command: self.typed.clone(),

@@ -58,7 +58,8 @@ pub(crate) fn after_push(loaded: &Loaded, report: &Report, stored: &StoredCauses
             hints.extend(earlier_rollback_hint(report));
             hints.extend(repair_hints(loaded, report));
             hints.extend(stored.failed_service_hints.iter().cloned());
-            if hints.is_empty() {
+            // A refusal has its own remedy.
+            if hints.is_empty() && report.refused.is_empty() {
                 hints.push("run `grid push --behind` to finish".to_owned());
             }
         }

@@ -12,6 +12,7 @@ use super::ui::{Line, TextStyle, Ui};
 use crate::cli::exit::{CommandError, Exit};
 use crate::mesh::{Loaded, Mesh};
 use crate::ops::lint;
+use crate::push::problems::{OpenProblem, ProblemKind};
 use crate::push::{Blocker, Problem, PushResult, Report, Verdict, Waiting};
 use crate::types::{NodeName, ServiceName, Severity};
 
@@ -134,6 +135,7 @@ pub(crate) fn print(
     if exit != Exit::Done {
         let meaning = match result.verdict() {
             Verdict::Fenced => "a machine does not have the release that this store last sent",
+            _ if result.problems.iter().all(is_refusal) => "a change waits for a decision",
             _ => exit.meaning(),
         };
         ui.note(&Line::of(format!("exit {}: {meaning}", exit.code())));
@@ -145,6 +147,10 @@ pub(crate) fn print(
         ui.hint(&hint);
     }
     Ok(())
+}
+
+fn is_refusal(problem: &OpenProblem) -> bool {
+    problem.kind == ProblemKind::Refused
 }
 
 /// The lint notes of the services whose commands failed.
@@ -210,6 +216,15 @@ fn headline(mesh: &Mesh, result: &PushResult, dry_run: bool) -> Line {
     more(waiting, if waiting == 1 { "waits" } else { "wait" });
     more(rolled_back_before(report).count(), "rolled back before");
     more(report.behind.len(), "behind");
+    let refused: BTreeSet<_> = report.refused.iter().map(|(name, _)| name).collect();
+    more(
+        refused.len(),
+        if refused.len() == 1 {
+            "service needs a decision"
+        } else {
+            "services need a decision"
+        },
+    );
     let is_declared = |node: &NodeName| mesh.nodes.contains_key(node);
     let moved = report.undeclared.keys().filter(|node| is_declared(node));
     let moved = moved.count();

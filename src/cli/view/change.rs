@@ -210,6 +210,20 @@ pub enum Changed {
 }
 
 impl ChangeView {
+    /// Whether `grid push --keep-versions` delivers all changes.
+    pub fn changes_only_credentials(&self) -> bool {
+        let is_credential = |changed: &Changed| {
+            matches!(
+                changed,
+                Changed::Rotated { .. }
+                    | Changed::RotatedSecret { .. }
+                    | Changed::Revoked { .. }
+                    | Changed::AlreadyRevoked { .. }
+            )
+        };
+        !self.changed.is_empty() && self.changed.iter().all(is_credential)
+    }
+
     /// Whether the command changed nothing.
     pub fn is_no_change(&self) -> bool {
         let unchanged = |changed: &Changed| match changed {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::Composer;
 use crate::compose::files::Files;
 use crate::compose::{ComposeError, World, providers, site, supervisor};
-use crate::mesh::Node;
+use crate::mesh::{Node, SITE_SERVICE};
 use crate::state::bundle::Content;
 use crate::state::manifest::{ServiceManifest, SiteManifest};
 use crate::state::masks::Masks;
@@ -26,7 +26,7 @@ impl Composer {
         node: &Node,
         contents: Option<&mut BTreeMap<Digest, Content>>,
     ) -> Result<Option<DeliveredSite>, ComposeError> {
-        let Some((signals, name)) = world.mesh.site_service() else {
+        let Ok(name) = ServiceName::new(SITE_SERVICE) else {
             return Ok(None);
         };
         let mut files = Files {
@@ -36,7 +36,8 @@ impl Composer {
             serving: Arc::default(),
             contents,
         };
-        if world.is_frozen(&name, &node.name) {
+        // Without `[signals]`, an ordinary service may have this name.
+        if world.is_frozen(&name, &node.name) && !world.mesh.services.contains_key(&name) {
             let manifest = self.kept(world, &node.name, &name, None, &mut files)?;
             let sent = world.machine(&node.name).sent.as_ref();
             let site = sent.and_then(|sent| sent.manifest.site.clone());
@@ -46,6 +47,9 @@ impl Composer {
                 site,
             }));
         }
+        let Some(signals) = &world.mesh.signals else {
+            return Ok(None);
+        };
         let Some(site) = site::site(world, node, &mut files)? else {
             return Ok(None);
         };

@@ -62,7 +62,7 @@ impl Composer {
         })
     }
 
-    /// Renders the version of `service` that rule 6 or 13 selects for `node`.
+    /// Renders the version of `service` that rule 6, 13 or 14 selects for `node`.
     pub(super) fn selected_version(
         &self,
         world: &World<'_>,
@@ -86,6 +86,7 @@ impl Composer {
             let renderer = self.renderer(world.mesh, service, version)?;
             return renderer.render(world, node, bound, grants, files);
         }
+        let mut stored = self.versions.pinned.get(name);
         if let Some(goal) = self.goals(world).get(name)
             && let Some(Selected { version, is_marked }) = select(world, goal, service, &node.name)
         {
@@ -93,11 +94,16 @@ impl Composer {
                 add_policy_files(world.mesh, version, files)?;
             }
             if version.id != goal.declared.id {
-                let renderer = self.renderer(world.mesh, service, version)?;
-                return renderer.render(world, node, bound, grants, files);
+                stored = Some(version);
             }
         }
-        self.declared(world, node, service, bound, grants, files)
+        match stored {
+            Some(version) => {
+                let renderer = self.renderer(world.mesh, service, version)?;
+                renderer.render(world, node, bound, grants, files)
+            }
+            None => self.declared(world, node, service, bound, grants, files),
+        }
     }
 
     /// Renders `version` with the accounts that `node` has acknowledged. The result lacks
@@ -108,17 +114,20 @@ impl Composer {
         node: &NodeName,
         service: &Service,
         version: &Arc<Version>,
-    ) -> Option<ServiceManifest> {
-        let held = world.machine(node).holds_composed(&service.name)?;
-        let (node, bound, grants) = (
-            world.mesh.nodes.get(node)?,
-            &held.bindings,
-            held.grants.as_ref(),
-        );
+    ) -> Result<ServiceManifest, ComposeError> {
+        let held = world.machine(node).holds_composed(&service.name);
+        let (node, held) = (world.mesh.nodes.get(node).zip(held))
+            .ok_or_else(|| ComposeError::NoNode(node.clone()))?;
         let mut files = Files::new(&service.name, None);
         files.serving = Serving::of(world);
-        let renderer = self.renderer(world.mesh, service, version).ok()?;
-        renderer.render(world, node, bound, grants, &mut files).ok()
+        let renderer = self.renderer(world.mesh, service, version)?;
+        renderer.render(
+            world,
+            node,
+            &held.bindings,
+            held.grants.as_ref(),
+            &mut files,
+        )
     }
 
     fn renderer(

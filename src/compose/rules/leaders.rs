@@ -54,7 +54,7 @@ pub(crate) fn goals(
             goals.contains_key(leader) && !is_rolled_back(world, &goals, leader)
         });
         let started = stored.get(name).filter(|stored| {
-            stored.declared() == declared.id && !(follows_rollback(stored) && has_leader_returned)
+            stored.applies_to(declared.id) && !(follows_rollback(stored) && has_leader_returned)
         });
         let mut goal = Goal::new(declared, policies.get(name).cloned(), started);
         goal.held = held_by_leader(world, &goals, name, &goal);

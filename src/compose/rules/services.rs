@@ -144,8 +144,25 @@ fn start(
     Ok(Placed::Declared { bindings, grants })
 }
 
+/// Every service as `node` has it. A grant list that has outlasted a rollback stays, since it may close an account.
+fn acknowledged(world: &World<'_>, node: &NodeName) -> Outline {
+    let machine = world.machine(node);
+    let services = machine.services().map(|(name, _)| {
+        let grants = machine.sent.as_ref().and_then(|sent| sent.grants(name));
+        let grants = grants.cloned();
+        (name.clone(), Placed::Kept { grants })
+    });
+    Outline {
+        services: services.collect(),
+        ..Outline::default()
+    }
+}
+
 /// Applies all rules to `node`. Placing a provider can unblock local consumers, so this iterates to a fixed point.
 pub fn outline(world: &World<'_>, goals: &Goals, node: &NodeName) -> Outline {
+    if world.only_restarts() {
+        return acknowledged(world, node);
+    }
     let mut outline = Outline::default();
     let mut todo: Vec<&Service> = world.services_on(node).collect();
     let extra_routes = world

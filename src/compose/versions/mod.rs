@@ -23,6 +23,8 @@ use crate::types::ServiceName;
 pub(crate) struct DeclaredVersions {
     sources: Arc<dyn Sources>,
     captured: Mutex<BTreeMap<ServiceName, Result<Arc<Version>, SourceError>>>,
+    /// The stored versions that stand in for those in the checkout.
+    pub(super) pinned: BTreeMap<ServiceName, Arc<Version>>,
 }
 
 impl DeclaredVersions {
@@ -30,11 +32,15 @@ impl DeclaredVersions {
         Self {
             sources,
             captured: Mutex::default(),
+            pinned: BTreeMap::new(),
         }
     }
 
     /// The declared version of `service`, before the name of its image is resolved.
     pub fn captured(&self, mesh: &Mesh, service: &Service) -> Result<Arc<Version>, SourceError> {
+        if let Some(pinned) = self.pinned.get(&service.name) {
+            return Ok(Arc::clone(pinned));
+        }
         let mut cache = self.captured.lock().unwrap_or_else(PoisonError::into_inner);
         let capture = || capture::capture(mesh, service, &self.sources).map(Arc::new);
         cache
@@ -51,6 +57,9 @@ impl DeclaredVersions {
         stored: Option<&Deployment>,
     ) -> Result<Arc<Version>, SourceError> {
         let mut captured = self.captured(mesh, service)?;
+        if self.pinned.contains_key(&service.name) {
+            return Ok(captured);
+        }
         if let Some(image) = pinned_image(service, images) {
             let version = Arc::make_mut(&mut captured);
             let parts = (version.id, image.id.or(image.rebuilt));

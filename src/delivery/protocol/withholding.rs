@@ -1,4 +1,4 @@
-//! Withholds the output of a rollback's commands, if it may contain a secret that the controller no longer knows.
+//! Withholds the output of a service's commands, if it may contain a secret that the controller does not know.
 
 use std::collections::BTreeSet;
 
@@ -38,11 +38,15 @@ impl Withholding {
         line: String,
         verdict: Option<Verdict<'_>>,
     ) -> Disclosure {
-        if !self.is_rolling_back || !secrets.has_unknown(service) {
+        let secret = if secrets.has_unreadable(service) {
+            "a secret that this computer cannot read"
+        } else if self.is_rolling_back && secrets.has_unknown(service) {
+            "the former value of a secret"
+        } else {
             return Disclosure::Show(line);
-        }
+        };
         let notice = format!(
-            "[output withheld, because it may contain the former value of a secret; `grid logs {service}` shows that of any units]"
+            "[output withheld, because it may contain {secret}; `grid logs {service}` shows that of any units]"
         );
         match LoadReport::parse(&line) {
             LoadReport::Note(_) => Disclosure::Show(line),

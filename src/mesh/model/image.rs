@@ -192,6 +192,9 @@ pub(crate) struct BuildContext {
     /// Relative to the declaration.
     #[serde(skip)]
     pub lfs_pointers: Vec<Utf8PathBuf>,
+    /// The highest files and directories that a sparse checkout leaves out, relative to the declaration.
+    #[serde(skip)]
+    pub skipped_paths: Vec<Utf8PathBuf>,
     /// The text of `.dockerignore`.
     #[serde(skip)]
     pub ignore_patterns: String,
@@ -212,6 +215,14 @@ pub(crate) struct BuildContext {
     pub secrets: BTreeMap<String, SecretName>,
     #[serde(skip)]
     pub timeout: std::time::Duration,
+}
+
+impl BuildContext {
+    /// The paths that the checkout has not fetched.
+    pub fn gaps(&self) -> impl Iterator<Item = &Utf8PathBuf> {
+        let unfetched = self.empty_submodules.iter().chain(&self.lfs_pointers);
+        unfetched.chain(&self.skipped_paths)
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]

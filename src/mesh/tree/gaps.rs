@@ -1,5 +1,6 @@
-//! Finds the places in a directory source where git may have left files out of the checkout, without running git.
+//! Finds the places in a directory source where git may have left files out of the checkout.
 
+use std::collections::BTreeSet;
 use std::fs::File;
 
 use camino::{Utf8Path, Utf8PathBuf};
@@ -50,7 +51,7 @@ impl SourceDirectory {
                     && !path.join(".git").exists()
             });
             gaps.extend(submodules.map(Gap::Submodule));
-            if git_directory(&top).join("info/sparse-checkout").exists() {
+            if is_sparse(&top) {
                 gaps.push(Gap::Sparse(top.max(root.to_owned())));
             }
         }
@@ -70,6 +71,33 @@ impl SourceDirectory {
             (matcher.as_mut()).is_some_and(|matcher| highest_skipped(matcher, root, path).is_some())
         }
     }
+}
+
+/// The highest paths below `root` that a sparse checkout leaves out, and that have a file which is not ignored. Only
+/// such a checkout runs git.
+pub(in crate::mesh) fn skipped_paths(
+    root: &Utf8Path,
+    is_ignored: impl Fn(&str) -> bool,
+) -> BTreeSet<String> {
+    let root = root.canonicalize_utf8().unwrap_or_else(|_| root.to_owned());
+    let top = root.ancestors().find(|top| top.join(".git").exists());
+    if !top.is_some_and(is_sparse) {
+        return BTreeSet::new();
+    }
+    let files = crate::git::skipped_files(&root);
+    let highest = files
+        .iter()
+        .filter(|file| !is_ignored(file))
+        .filter_map(|file| {
+            let ancestors = Utf8Path::new(file).ancestors();
+            let missing = ancestors.take_while(|path| root.join(path).symlink_metadata().is_err());
+            Some(missing.last()?.to_string())
+        });
+    highest.collect()
+}
+
+fn is_sparse(top: &Utf8Path) -> bool {
+    git_directory(top).join("info/sparse-checkout").exists()
 }
 
 /// In a submodule or a linked work tree, `.git` is a file that names the directory.

@@ -24,6 +24,7 @@ use walkdir::{DirEntry, WalkDir};
 pub(crate) use self::dockerignore::DockerIgnore;
 pub(super) use self::exclude::Exclusions;
 use self::exclude::Matcher;
+pub(super) use self::gaps::skipped_paths;
 pub(crate) use self::gaps::{Gap, SourceDirectory};
 pub(crate) use self::ignored::{GitignoreSource, IgnoredFile};
 pub(crate) use self::private::PrivateFiles;

@@ -3,7 +3,7 @@
 use std::cell::RefCell;
 use std::sync::Arc;
 
-use super::refusal::{refuse_file_loss, refuse_superseded, refuse_widened_account};
+use super::refusal::{refuse_superseded, refuse_widened_account};
 use super::take_over_preview::TakeOverPreview;
 use super::{
     Declaration, DryRunStore, Frontend, Notice, Observer, Preparation, Presentation, PushRequest,
@@ -26,6 +26,7 @@ pub(crate) struct DryRun<'a> {
     pub sources: Arc<dyn Sources>,
     request: &'a PushRequest,
     options: PushOptions,
+    deploy: DeployOptions,
     has_small_store: bool,
     store: DryRunStore<Box<MeshStore>>,
 }
@@ -42,9 +43,11 @@ impl<'a> DryRun<'a> {
         let (mesh, git) = (&loaded.mesh, reading.git.as_ref());
         refuse_renamed(mesh, &state.fleet)?;
         if let Some(store) = real.as_mut().filter(|_| !request.allows_older) {
-            refuse_superseded(superseded_by(directory, loaded, git, store)?)?;
+            let superseded = superseded_by(directory, loaded, git, store)?;
+            refuse_superseded(superseded.filter(|found| !request.tolerates(found)))?;
         }
-        if let Some(store) = &mut real {
+        let scope = &request.deploy.scope;
+        if let Some(store) = real.as_mut().filter(|_| scope.restarted().is_none()) {
             refuse_widened_account(reused::refusal(mesh, state, store)?)?;
         }
         let sources = frontend.sources(directory, loaded, &reading.sealed_for);
@@ -52,11 +55,13 @@ impl<'a> DryRun<'a> {
             sources.bypass_digest_cache();
         }
         sources.preload(loaded, &state.fleet);
-        let unfetched = Unfetched::find(directory, loaded, &sources);
-        if let Some(store) = &mut real {
-            let loss = unfetched.loss(store, state, request.options.today, &request.rolled_back)?;
-            refuse_file_loss(loss)?;
-        }
+        let unfetched = scope
+            .is_everything()
+            .then(|| Unfetched::find(directory, loaded, &sources));
+        let refusals = match unfetched.as_ref().zip(real.as_mut()) {
+            Some((unfetched, store)) => unfetched.refusals(store, state, request.options.today)?,
+            None => Vec::new(),
+        };
         let sources: Arc<dyn Sources> = sources;
         let mut findings = super::locked::warnings(
             directory,
@@ -64,17 +69,18 @@ impl<'a> DryRun<'a> {
             state,
             request,
             &sources,
-            &unfetched,
-            request.options.today,
+            unfetched.as_ref(),
         );
         drop(unfetched);
         let images = pending_images(&state.world(mesh));
-        findings.extend(images.iter().map(|text| FindingKind::General.note(text)));
+        let images = images.iter().filter(|_| scope.is_everything());
+        findings.extend(images.map(|text| FindingKind::General.note(text)));
         for finding in findings {
             frontend.notify(Notice::Finding(finding));
         }
         Ok(Self {
-            options: request.resolve_options(mesh, frontend.sender(git))?,
+            options: request.resolve_options(mesh, &state.fleet, frontend.sender(git))?,
+            deploy: request.deploy_options(refusals),
             has_small_store: real.as_ref().is_some_and(MeshStore::has_small_quota),
             store: DryRunStore::new(state.clone(), real.map(Box::new)),
             reading,
@@ -101,7 +107,7 @@ impl<'a> DryRun<'a> {
             has_small_store: self.has_small_store,
             ..Hooks::default()
         };
-        let (mesh, deploy) = (&self.reading.loaded.mesh, self.request.deploy_options());
+        let (mesh, deploy) = (&self.reading.loaded.mesh, self.deploy.clone());
         let result = preview(mesh, &self.options, deploy, ports, hooks)?;
         Ok((plan.into_inner(), result))
     }
@@ -148,7 +154,7 @@ impl<'a> DryRun<'a> {
             };
             let deploy = DeployOptions {
                 keeps_image_names: true,
-                ..request.deploy_options()
+                ..self.deploy.clone()
             };
             let result = preview(mesh, &self.options, deploy, ports, hooks)?;
             for loss in take_over.iter().flat_map(|found| found.losses(mesh)) {

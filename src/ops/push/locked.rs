@@ -4,13 +4,12 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use camino::Utf8Path;
-use jiff::civil::Date;
 
 use super::journal::PushLog;
 use super::journaling_store::JournalingStore;
 use super::large_change::store_large_change;
 use super::new_hosts::NewHosts;
-use super::refusal::{refuse_file_loss, refuse_superseded, refuse_widened_account};
+use super::refusal::{refuse_superseded, refuse_widened_account};
 use super::{Declaration, Frontend, Notice, Presentation, Purpose, PushRequest, refuse_renamed};
 use crate::compose::firewall::open_brokers;
 use crate::compose::sources::Sources;
@@ -22,9 +21,10 @@ use crate::ops::persist::{data_left_behind, keys_left};
 use crate::ops::store::{Writing, record_checkout};
 use crate::ops::swim_keys;
 use crate::ops::unfetched::Unfetched;
+use crate::push::rejected_hosts::RejectedHosts;
 use crate::push::{Event, Hooks, Named, Ports, PushResult, push_with_hooks};
 use crate::state::sent::Fleet;
-use crate::store::{State, Store, SystemRandom};
+use crate::store::{Entry, State, Store, SystemRandom};
 use crate::types::{Finding, FindingKind, NodeName};
 
 /// A change to the store that precedes a push, under the same lock.
@@ -54,7 +54,7 @@ pub(crate) fn run_push<F: Frontend>(
         gate.defer_interruption();
     }
     let sender = frontend.sender(writing.git.as_ref());
-    let options = request.resolve_options(&loaded.mesh, sender)?;
+    let options = request.resolve_options(&loaded.mesh, fleet, sender)?;
     let mut couriers = frontend
         .couriers(request.courier_settings(directory, gate.clone()), loaded)
         .fully_verifying(fully_verified(&options.named, fleet));
@@ -63,16 +63,18 @@ pub(crate) fn run_push<F: Frontend>(
         files.bypass_digest_cache();
     }
     let new_hosts = NewHosts::find(&loaded.mesh, &options, &couriers);
-    let rejected_hosts = store_large_change(
-        &mut writing.store,
-        (loaded, fleet),
-        &files,
-        &couriers,
-        options.today,
-    )?;
-    let unfetched = Unfetched::find(directory, loaded, &files);
+    let delivers_versions = request.deploy.scope.is_everything();
     let (store, state) = (&mut writing.store, &writing.state);
-    refuse_file_loss(unfetched.loss(store, state, options.today, &request.rolled_back)?)?;
+    let mut rejected_hosts = RejectedHosts::default();
+    if delivers_versions {
+        let declaration = (loaded, fleet);
+        rejected_hosts = store_large_change(store, declaration, &files, &couriers, options.today)?;
+    }
+    let unfetched = delivers_versions.then(|| Unfetched::find(directory, loaded, &files));
+    let refusals = match &unfetched {
+        Some(unfetched) => unfetched.refusals(store, state, options.today)?,
+        None => Vec::new(),
+    };
     let sources: Arc<dyn Sources> = files.clone();
     for warning in warnings(
         directory,
@@ -80,8 +82,7 @@ pub(crate) fn run_push<F: Frontend>(
         state,
         request,
         &sources,
-        &unfetched,
-        options.today,
+        unfetched.as_ref(),
     ) {
         frontend.notify(Notice::Finding(warning));
     }
@@ -90,11 +91,17 @@ pub(crate) fn run_push<F: Frontend>(
     if let Some(new_hosts) = new_hosts {
         new_hosts.ask(request, &mut writing.store, &sources, &couriers);
     }
-    record_checkout(&mut writing)?;
+    if delivers_versions {
+        record_checkout(&mut writing)?;
+    }
 
     let (mesh, mut log) = (&writing.loaded.mesh, PushLog::default());
     let has_small_store = writing.store.has_small_quota();
-    let start_entry = frontend.entry(&writing, None);
+    let marked = |entry| Entry {
+        keeps_versions: !delivers_versions,
+        ..entry
+    };
+    let start_entry = marked(frontend.entry(&writing, None));
     let presentation = Presentation {
         loaded: &writing.loaded,
         git: writing.git.as_ref(),
@@ -127,7 +134,8 @@ pub(crate) fn run_push<F: Frontend>(
             has_small_store,
             ..Hooks::default()
         };
-        let result = push_with_hooks(mesh, &options, request.deploy_options(), ports, hooks)?;
+        let deploy = request.deploy_options(refusals);
+        let result = push_with_hooks(mesh, &options, deploy, ports, hooks)?;
         if mesh.signals.is_some()
             && let Some(note) = swim_keys::note(mesh, &writing.store.load()?)
         {
@@ -144,7 +152,7 @@ pub(crate) fn run_push<F: Frontend>(
     let awaits_restore = request.purpose == Purpose::Installation
         && pushed.as_ref().is_ok_and(PushResult::allows_restore);
     let entry = frontend.entry(&writing, Some(&pushed).filter(|_| !awaits_restore));
-    let journaled = log.commit(&mut writing.store, entry);
+    let journaled = log.commit(&mut writing.store, marked(entry));
     let result = pushed?;
     journaled?;
     Ok((writing, result))
@@ -166,12 +174,18 @@ fn check_declaration<F: Frontend>(
 ) -> Result<(), F::Error> {
     let mesh = &writing.loaded.mesh;
     refuse_renamed(mesh, &writing.state.fleet)?;
-    if !request.allows_older {
-        refuse_superseded(writing.superseded.take())?;
-    } else if writing.superseded.is_some() {
+    refuse_superseded(
+        writing
+            .superseded
+            .take_if(|found| !request.tolerates(found)),
+    )?;
+    if writing.superseded.is_some() {
         // This push keeps the recipients, but the next one from the same declaration will not.
         let access = writing.store.access_changes(&mesh.recipients)?;
         frontend.notify(Notice::PendingAccess(access));
+    }
+    if request.deploy.scope.restarted().is_some() {
+        return Ok(());
     }
     let widened = reused::refusal(mesh, &writing.state, &mut writing.store)?;
     Ok(refuse_widened_account(widened)?)
@@ -184,17 +198,18 @@ pub(super) fn warnings(
     state: &State,
     request: &PushRequest,
     sources: &Arc<dyn Sources>,
-    unfetched: &Unfetched<'_>,
-    today: Date,
+    unfetched: Option<&Unfetched<'_>>,
 ) -> Vec<Finding> {
+    // They concern the changes of the checkout.
+    let Some(unfetched) = unfetched else {
+        return Vec::new();
+    };
     let mut warnings = Vec::new();
     let mut add = |kind: FindingKind, texts: Vec<String>| {
         warnings.extend(texts.iter().map(|text| kind.warning(text)));
     };
     let (mesh, fleet) = (&loaded.mesh, &state.fleet);
     add(FindingKind::Declaration, unfetched.warnings());
-    let deletions = unfetched.deletion_warnings(state, today, &request.rolled_back);
-    add(FindingKind::Declaration, deletions);
     add(
         FindingKind::Declaration,
         push_warnings(directory, loaded, sources),

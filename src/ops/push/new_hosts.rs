@@ -83,7 +83,7 @@ impl<'a> NewHosts<'a> {
         push_with_hooks(
             self.mesh,
             self.options,
-            request.deploy_options(),
+            request.deploy_options(Vec::new()),
             ports,
             hooks,
         )

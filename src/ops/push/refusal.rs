@@ -2,7 +2,6 @@
 
 use crate::mesh::Mesh;
 use crate::ops::text::list;
-use crate::ops::unfetched::FileLoss;
 use crate::push::Superseded;
 use crate::state::sent::{Fleet, Machine};
 use crate::types::{Finding, MeshName, NodeName};
@@ -11,7 +10,6 @@ use crate::types::{Finding, MeshName, NodeName};
 pub(crate) enum Refusal {
     Renamed { old: MeshName, message: String },
     Superseded(Box<Superseded>),
-    FileLoss(FileLoss),
     WidenedAccount(Box<Finding>),
 }
 
@@ -30,10 +28,6 @@ pub(super) fn refuse_widened_account(error: Option<Finding>) -> Result<(), Refus
     error.map_or(Ok(()), |error| {
         Err(Refusal::WidenedAccount(Box::new(error)))
     })
-}
-
-pub(super) fn refuse_file_loss(loss: Option<FileLoss>) -> Result<(), Refusal> {
-    loss.map_or(Ok(()), |loss| Err(Refusal::FileLoss(loss)))
 }
 
 pub(super) fn refuse_superseded(superseded: Option<Superseded>) -> Result<(), Refusal> {

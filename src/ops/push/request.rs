@@ -8,7 +8,9 @@ use jiff::civil::Date;
 
 use crate::delivery::{CourierSettings, Gate};
 use crate::mesh::{Mesh, SelectError, Selector, select};
-use crate::push::{DeployOptions, Named, PushOptions};
+use crate::push::refusals::Refusal;
+use crate::push::{DeployOptions, Named, PushOptions, Superseded};
+use crate::state::sent::Fleet;
 use crate::types::{NodeName, ServiceName};
 
 pub(crate) const DEFAULT_PARALLEL: u16 = 16;
@@ -21,6 +23,8 @@ pub(crate) enum Targets {
     All,
     /// A tag skips the machines on hold, and a name does not.
     Selected(Vec<Selector>),
+    /// The machines that have acknowledged the service, and are not on hold.
+    Holders(ServiceName),
 }
 
 impl Targets {
@@ -33,7 +37,7 @@ impl Targets {
         Self::Selected(selectors.collect())
     }
 
-    fn resolve(&self, mesh: &Mesh, today: Date) -> Result<Named, SelectError> {
+    pub fn resolve(&self, mesh: &Mesh, fleet: &Fleet, today: Date) -> Result<Named, SelectError> {
         let is_active = |name: &NodeName| {
             let node = mesh.nodes.get(name);
             node.is_none_or(|node| node.hold_in_force(today).is_none())
@@ -42,6 +46,14 @@ impl Targets {
         match self {
             Self::Behind => return Ok(Named::Behind),
             Self::All => nodes.extend(mesh.nodes.keys().filter(|name| is_active(name)).cloned()),
+            Self::Holders(service) => {
+                let holds = |name: &NodeName| {
+                    let machine = fleet.get(name);
+                    machine.is_some_and(|machine| machine.holds(service).is_some())
+                };
+                let names = mesh.nodes.keys();
+                nodes.extend(names.filter(|name| holds(name) && is_active(name)).cloned());
+            }
             Self::Selected(selectors) => {
                 for selector in selectors {
                     let mut chosen = select(mesh, std::slice::from_ref(selector))?;
@@ -80,8 +92,6 @@ pub(crate) struct PushRequest {
     pub timeout: Option<Duration>,
     /// The longest wait for the lock.
     pub wait: Option<Duration>,
-    /// The services that the command rolls back.
-    pub rolled_back: BTreeSet<ServiceName>,
 }
 
 impl PushRequest {
@@ -95,17 +105,17 @@ impl PushRequest {
             parallel: DEFAULT_PARALLEL,
             timeout: None,
             wait: None,
-            rolled_back: BTreeSet::new(),
         }
     }
 
     pub(super) fn resolve_options(
         &self,
         mesh: &Mesh,
+        fleet: &Fleet,
         sender: String,
     ) -> Result<PushOptions, SelectError> {
         Ok(PushOptions {
-            named: self.targets.resolve(mesh, self.options.today)?,
+            named: self.targets.resolve(mesh, fleet, self.options.today)?,
             sender,
             ..self.options.clone()
         })
@@ -115,9 +125,17 @@ impl PushRequest {
         matches!(self.targets, Targets::All)
     }
 
+    /// Whether the push goes on although `superseded` applies. A restart takes nothing from the checkout.
+    pub(super) fn tolerates(&self, superseded: &Superseded) -> bool {
+        let is_restart = self.deploy.scope.restarted().is_some();
+        self.allows_older || (is_restart && !matches!(superseded, Superseded::Version { .. }))
+    }
+
     /// The options for a push that starts now.
-    pub(super) fn deploy_options(&self) -> DeployOptions {
+    pub(super) fn deploy_options(&self, refusals: Vec<Refusal>) -> DeployOptions {
         DeployOptions {
+            refusals,
+            keeps_image_names: self.deploy.keeps_image_names || !self.deploy.scope.is_everything(),
             keeps_all_versions: true,
             now: Some(jiff::Timestamp::now()),
             names_all: self.names_all(),

@@ -17,7 +17,7 @@ use crate::ops::push::{
 };
 use crate::ops::store::Writing;
 use crate::push::problems::ProblemKind;
-use crate::push::{PushResult, Verdict};
+use crate::push::{DeployOptions, PushResult, Verdict};
 use crate::state::deployment::DeploymentUpdate;
 use crate::store::{Change, State, Store, StoreError};
 use crate::types::Finding;
@@ -63,6 +63,10 @@ pub(crate) fn recover<F: RecoveryFrontend>(
         let request = PushRequest {
             purpose,
             wait,
+            deploy: DeployOptions {
+                recovers: true,
+                ..DeployOptions::default()
+            },
             ..PushRequest::new(Targets::All, frontend.today())
         };
         let declaration = frontend.declaration()?;

@@ -12,7 +12,7 @@ use crate::push::{
     CommitRelation, Origin, Superseded, compare_checkout, superseded, superseded_branch,
     superseded_copy,
 };
-use crate::store::{MeshStore, Store as _, StoreError};
+use crate::store::{JournalRecord, MeshStore, Store as _, StoreError};
 
 /// The number of journal entries searched for earlier pushes.
 pub(crate) const MAX_JOURNAL_ENTRIES: usize = 1000;
@@ -26,7 +26,7 @@ pub(crate) fn superseded_by(
     git: Option<&GitCheckout>,
     store: &mut MeshStore,
 ) -> Result<Option<Superseded>, StoreError> {
-    let recent = store.journal(RECENT_ENTRIES)?;
+    let recent = compared_entries(store, RECENT_ENTRIES)?;
     let mut pushes = recent.iter().rev().map(|record| &record.entry);
     let last = pushes.find(|entry| entry.push.is_some());
     let commit = git.map(|checkout| checkout.commit.clone());
@@ -44,7 +44,7 @@ pub(crate) fn superseded_by(
         edited: edited(directory, loaded),
         version,
     };
-    let journal = store.journal(MAX_JOURNAL_ENTRIES)?;
+    let journal = compared_entries(store, MAX_JOURNAL_ENTRIES)?;
     let mut entries = journal.iter().rev().map(|record| &record.entry);
     let Some(last) = entries.find(|entry| entry.push.is_some()) else {
         return Ok(None);
@@ -104,6 +104,20 @@ pub(crate) fn superseded_by(
         found @ Some(Superseded::Version { .. } | Superseded::Commit { .. }) => found,
         found => other_branch().or(found),
     })
+}
+
+/// The last entries, without the pushes that took no version from their checkout. A later grid may have stored data that
+/// this one would drop, so its pushes all count.
+fn compared_entries(store: &mut MeshStore, count: usize) -> Result<Vec<JournalRecord>, StoreError> {
+    let mut records = store.journal(count)?;
+    records.retain(|JournalRecord { entry, .. }| {
+        !entry.keeps_versions
+            || entry
+                .version
+                .parse()
+                .is_ok_and(|theirs| this_version() < theirs)
+    });
+    Ok(records)
 }
 
 /// Saves a summary of the commit being pushed, for later comparison with other checkouts.

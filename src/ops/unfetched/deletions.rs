@@ -1,16 +1,17 @@
-//! Warns of the deployed files that a push deletes only because git has not checked them out.
+//! Finds the deployed files that a push would delete only because git has not checked them out.
 
-use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::collections::{BTreeMap, HashSet};
 
 use camino::{Utf8Path, Utf8PathBuf};
 use jiff::civil::Date;
 use walkdir::WalkDir;
 
-use super::Unfetched;
-use crate::compose::parts::CLIENTS_FILE;
+use super::{Loss, Unfetched};
+use crate::compose::parts::is_generated;
 use crate::git;
 use crate::mesh::{Gap, SourceDirectory, fetch_submodule_command};
 use crate::ops::text::{quoted, short_list};
+use crate::state::version::Destination;
 use crate::store::State;
 use crate::types::ServiceName;
 
@@ -21,32 +22,27 @@ const MAX_SAMPLE: usize = 500;
 type Deletions<'a> = BTreeMap<Utf8PathBuf, &'a Utf8Path>;
 
 impl Unfetched<'_> {
-    /// `rolled_back` has the services that get an earlier version instead of the checkout's files.
-    pub fn deletion_warnings(
+    /// The first gap of a sparse checkout, or of a submodule that is not initialised, in which deployed files lie.
+    pub(super) fn deleted_file(
         &self,
+        name: &ServiceName,
         state: &State,
         today: Date,
-        rolled_back: &BTreeSet<ServiceName>,
-    ) -> Vec<String> {
-        let mut warnings = Vec::new();
-        for (name, sources) in &self.loaded.source_directories {
-            for source in sources.iter().filter(|_| !rolled_back.contains(name)) {
-                let root = self.directory.join(&source.path);
-                let root = root.canonicalize_utf8().unwrap_or(root);
-                let gaps = source.gaps(&root);
-                if gaps.is_empty() || !self.is_delivered(name.as_str(), state, false) {
-                    continue;
-                }
-                let deletions = self.deletions(name, (source, &root), state, today);
-                warnings.extend(gaps.iter().filter_map(|gap| match gap {
-                    Gap::Sparse(directory) => sparse_warning(name, directory, &deletions),
-                    Gap::Submodule(path) => {
-                        self.submodule_warning(name, (source, sources), path, &deletions)
-                    }
-                }));
+    ) -> Option<Loss> {
+        let sources = self.loaded.source_directories.get(name)?;
+        sources.iter().find_map(|source| {
+            let root = self.directory.join(&source.path);
+            let root = root.canonicalize_utf8().unwrap_or(root);
+            let gaps = source.gaps(&root);
+            if gaps.is_empty() {
+                return None;
             }
-        }
-        warnings
+            let deletions = self.deletions(name, (source, &root), state, today);
+            gaps.iter().find_map(|gap| match gap {
+                Gap::Sparse(directory) => sparse_loss(directory, &deletions),
+                Gap::Submodule(path) => self.submodule_loss((source, sources), path, &deletions),
+            })
+        })
     }
 
     /// The deployed files that `source` would deliver if they existed.
@@ -63,10 +59,11 @@ impl Unfetched<'_> {
         let mut is_excluded = source.excludes();
         let deployed = self.deployed_files(name.as_str(), state, today).into_iter();
         deployed
-            .filter(|(_, destination, _)| {
-                seen.insert(destination) && !is_generated(name, destination)
-            })
-            .filter_map(|(_, destination, _)| {
+            .map(|(_, destination, _)| destination)
+            .chain(withdrawn_files(name, state))
+            // A push that deletes nothing must not ask git about the generated files.
+            .filter(|destination| seen.insert(destination) && !is_generated(name, destination))
+            .filter_map(|destination| {
                 let destination = Utf8Path::new(destination);
                 let relative = below(destination, &source.destination)?;
                 let path = root.join(relative);
@@ -76,13 +73,12 @@ impl Unfetched<'_> {
             .collect()
     }
 
-    fn submodule_warning(
+    fn submodule_loss(
         &self,
-        name: &ServiceName,
         (source, sources): (&SourceDirectory, &[SourceDirectory]),
         submodule: &Utf8Path,
         deletions: &Deletions<'_>,
-    ) -> Option<String> {
+    ) -> Option<Loss> {
         let inner = sources.iter().filter(|other| {
             other.destination != source.destination
                 && other.destination.starts_with(&source.destination)
@@ -101,21 +97,44 @@ impl Unfetched<'_> {
         if are_ignored(submodule, &paths) || !has_only_ignored_files(submodule) {
             return None;
         }
-        Some(format!(
-            "the push deletes files of {name} that lie in a submodule which is not initialised: {}; to restore them, \
-             empty {}, run `{}`, and push again",
-            short_list(files),
-            quoted(submodule.as_str()),
-            fetch_submodule_command(self.directory, submodule)
-        ))
+        Some(Loss {
+            cause: format!(
+                "the push would delete files that lie in a submodule which is not initialised: {}",
+                short_list(files)
+            ),
+            remedy: format!(
+                "empty {}, and run `{}`",
+                quoted(submodule.as_str()),
+                fetch_submodule_command(self.directory, submodule)
+            ),
+        })
     }
 }
 
-fn sparse_warning(
+/// The files of the version that a rollback has withdrawn. Their absence would look like a new version, and end it.
+fn withdrawn_files<'s>(
     name: &ServiceName,
-    directory: &Utf8Path,
-    deletions: &Deletions<'_>,
-) -> Option<String> {
+    state: &'s State,
+) -> impl Iterator<Item = &'s str> + use<'s> {
+    let stored = state.deployments.services.get(name);
+    let version = stored.and_then(|stored| stored.versions.get(&stored.rollback?.declared));
+    let files = version
+        .into_iter()
+        .flat_map(|version| &version.definition.files);
+    files.map(|file| match &file.path {
+        Destination::Release(path) => path.as_str(),
+        Destination::Absolute(path) => path.as_str(),
+    })
+}
+
+pub(super) fn disable_sparse_command(directory: &Utf8Path) -> String {
+    format!(
+        "git -C {} sparse-checkout disable",
+        quoted(directory.as_str())
+    )
+}
+
+fn sparse_loss(directory: &Utf8Path, deletions: &Deletions<'_>) -> Option<Loss> {
     let mut inside = deletions
         .iter()
         .filter(|(path, _)| path.starts_with(directory))
@@ -128,12 +147,11 @@ fn sparse_warning(
         inside.filter(|(path, _)| path.ancestors().any(|ancestor| skipped.contains(ancestor)));
     let files: Vec<_> = lost.map(|(_, file)| *file).collect();
     (!files.is_empty()).then(|| {
-        format!(
-            "the push deletes files of {name} that git tracks outside the sparse checkout: {}; to restore them, run \
-             `git -C {} sparse-checkout disable`, and push again",
-            short_list(files),
-            quoted(directory.as_str())
-        )
+        let cause = format!(
+            "the push would delete files that git tracks outside the sparse checkout: {}",
+            short_list(files)
+        );
+        Loss::new(cause, &disable_sparse_command(directory))
     })
 }
 
@@ -157,14 +175,4 @@ fn below<'a>(file: &'a Utf8Path, directory: &Utf8Path) -> Option<&'a Utf8Path> {
     file.strip_prefix(directory)
         .ok()
         .filter(|rest| rest.is_relative())
-}
-
-/// Whether grid writes this file into a service's directory. A push that deletes nothing must not ask git about it.
-fn is_generated(service: &ServiceName, destination: &str) -> bool {
-    let extension = destination.strip_prefix(service.as_str());
-    let prefixes = ["bindings/", "grants.", ".container", CLIENTS_FILE];
-    matches!(extension, Some(".env" | ".docker.env"))
-        || prefixes
-            .iter()
-            .any(|prefix| destination.starts_with(prefix))
 }

@@ -40,7 +40,7 @@ impl Run<'_> {
         let queried: BTreeSet<NodeName> = known
             .filter(|node| is_uncertain(self.inputs.mesh, &self.state.fleet, node))
             .chain(&taken_over)
-            .filter(|node| !self.inputs.is_on_hold(node))
+            .filter(|node| !self.inputs.is_on_hold(node) && self.inputs.is_in_scope(node))
             .cloned()
             .collect();
         let mut withheld = self.former_secrets_in_attempts(&queried);

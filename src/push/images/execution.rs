@@ -162,6 +162,7 @@ fn end_rollback(inputs: &Inputs<'_>, state: &mut StoredState<'_>, name: &Service
         // A rollback ends once the declared version differs from this one.
         if let Some(rollback) = &mut deployment.rollback {
             rollback.declared = deployment.target;
+            deployment.overridden.clear();
         }
     });
 }

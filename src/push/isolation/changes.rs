@@ -95,7 +95,8 @@ impl ServiceChange {
     }
 }
 
-pub(super) struct Comparison<'a> {
+#[derive(Clone, Copy)]
+pub(in crate::push) struct Comparison<'a> {
     pub composer: &'a Composer,
     pub world: &'a World<'a>,
     pub node: &'a NodeName,
@@ -103,7 +104,7 @@ pub(super) struct Comparison<'a> {
 
 impl Comparison<'_> {
     /// Omits the services with a revoked account, whose removal waits for no other service.
-    pub fn changes(&self, kept: &KeptVersions) -> BTreeMap<ServiceName, ServiceChange> {
+    pub(super) fn changes(&self, kept: &KeptVersions) -> BTreeMap<ServiceName, ServiceChange> {
         let world = self.world;
         let held = world.machine(self.node).declarable();
         let mut changes: BTreeMap<_, _> = held
@@ -133,7 +134,7 @@ impl Comparison<'_> {
         self.composer.versions.get(declaration, service, None).ok()
     }
 
-    pub fn change(&self, service: &Service, kept: &[Arc<Version>]) -> ServiceChange {
+    pub(super) fn change(&self, service: &Service, kept: &[Arc<Version>]) -> ServiceChange {
         let name = &service.name;
         let stored = self.world.deployments.services.get(name);
         let mut change = ServiceChange {
@@ -144,13 +145,7 @@ impl Comparison<'_> {
         let Some(held) = self.world.machine(self.node).holds_composed(name) else {
             return change;
         };
-        change.running = match (held.command(name, Version::MARKER), stored, &change.target) {
-            (Some(_), Some(stored), _) => {
-                identify(stored, name, held).map(|identified| Arc::clone(identified.version))
-            }
-            (_, _, Some(target)) => self.closest_version(service, held, target, kept),
-            _ => None,
-        };
+        change.running = self.running(service, held, change.target.as_ref(), kept);
         if let Some(backend) = held.command(name, BACKEND_FILE) {
             let wanted = change
                 .target
@@ -185,6 +180,23 @@ impl Comparison<'_> {
         change
     }
 
+    /// The version from which `held` was rendered: one of the service's deployment, one of `kept`, or `target`.
+    pub fn running(
+        &self,
+        service: &Service,
+        held: &ServiceManifest,
+        target: Option<&Arc<Version>>,
+        kept: &[Arc<Version>],
+    ) -> Option<Arc<Version>> {
+        let name = &service.name;
+        match self.world.deployments.services.get(name) {
+            Some(stored) if held.command(name, Version::MARKER).is_some() => {
+                identify(stored, name, held).map(|identified| Arc::clone(identified.version))
+            }
+            _ => self.closest_version(service, held, target, kept),
+        }
+    }
+
     /// The id of the declared version changes when the service gains or loses a machine.
     fn kept_id(&self, service: &Service, version: &Version, kept: &[Arc<Version>]) -> Digest {
         let mesh = self.world.mesh;
@@ -200,6 +212,7 @@ impl Comparison<'_> {
     fn render(&self, service: &Service, version: &Arc<Version>) -> Option<ServiceManifest> {
         self.composer
             .with_acknowledged_accounts(self.world, self.node, service, version)
+            .ok()
     }
 
     /// Identifies a release without a version marker. Secrets may have changed since, so the files need not all match.
@@ -207,7 +220,7 @@ impl Comparison<'_> {
         &self,
         service: &Service,
         held: &ServiceManifest,
-        target: &Arc<Version>,
+        target: Option<&Arc<Version>>,
         kept: &[Arc<Version>],
     ) -> Option<Arc<Version>> {
         let distance = |version: &Arc<Version>| {
@@ -218,9 +231,9 @@ impl Comparison<'_> {
                         .count()
                 })
         };
-        let to_target = distance(target);
+        let to_target = target.map_or(usize::MAX, distance);
         if to_target == 0 {
-            return Some(Arc::clone(target));
+            return target.cloned();
         }
         let candidates = kept
             .iter()
@@ -237,8 +250,8 @@ impl Comparison<'_> {
         let [(_, closest)] = ranked[..] else {
             return None;
         };
-        let is_target = is_equivalent(self.world.mesh, service, closest, target);
-        Some(Arc::clone(if is_target { target } else { closest }))
+        let same = target.filter(|target| is_equivalent(self.world.mesh, service, closest, target));
+        Some(Arc::clone(same.unwrap_or(closest)))
     }
 }
 

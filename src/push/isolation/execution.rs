@@ -219,7 +219,9 @@ impl Run<'_> {
         }
         let survey = self.state.survey(self.inputs.mesh, &self.inputs.composer);
         records.retain(|node, failed| {
-            !failed.is_empty() && survey.get(node).is_some_and(|summary| summary.is_behind())
+            let is_behind = survey.get(node).is_some_and(|summary| summary.is_behind());
+            failed.retain(|name, _| is_behind || self.inputs.keeping.holds_version(name));
+            !failed.is_empty()
         });
         self.state
             .edit_health(|health| health.failed_changes = records);

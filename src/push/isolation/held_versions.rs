@@ -1,13 +1,14 @@
-//! Records the versions that a failure leaves in a release, since most releases do not name their versions.
+//! Records the versions that a restriction leaves in a release, since most releases do not name their versions.
 //!
 //! A record belongs to the digest of its release and precedes the send, so it stays true whatever the outcome is.
 
 use std::collections::BTreeMap;
 
 use super::changes::ServiceChange;
+use crate::compose::schedule::Restriction;
 use crate::push::batch::Send;
 use crate::push::run::Run;
-use crate::state::health::HealthRecords;
+use crate::state::health::{HealthRecords, HeldVersions};
 use crate::state::sent::Machine;
 use crate::types::ServiceName;
 
@@ -36,30 +37,33 @@ pub(super) fn record_running_versions(
 impl Run<'_> {
     /// Passes the versions of the restricted services on to the releases of `sends`.
     pub fn record_held_versions(&mut self, sends: &[Send]) {
-        let restrictions = &self.state.schedule().restrictions;
-        if restrictions.is_empty() {
-            return;
-        }
+        let schedule = self.state.schedule();
         let mut records = self.state.deployments.health.clone();
         for send in sends {
-            let Some(restricted) = restrictions.get(send.node()) else {
-                continue;
+            let (node, release) = (send.node(), &send.bundle.manifest);
+            let machine = self.state.fleet.get(node);
+            let earlier = machine.and_then(|machine| records.held_on(machine));
+            let failed = schedule.restrictions.get(node);
+            let version = |name: &ServiceName| {
+                let recorded = earlier.and_then(|earlier| earlier.get(name)).copied();
+                if failed.is_some_and(|failed| failed.contains_key(name)) {
+                    return Some(recorded.flatten());
+                }
+                match schedule.restriction(name, node) {
+                    Some(Restriction::HeldVersion(version)) => Some(Some(version.id)),
+                    Some(Restriction::Frozen) => recorded,
+                    None => recorded.filter(|_| schedule.restarted.is_some()),
+                }
             };
-            let earlier = self
-                .state
-                .fleet
-                .get(send.node())
-                .and_then(|machine| records.held_on(machine));
-            let version = |name: &ServiceName| *earlier?.get(name)?;
-            let held = restricted
-                .keys()
-                .map(|name| (name.clone(), version(name)))
+            let names = release.services.keys();
+            let names = names.chain(failed.into_iter().flat_map(BTreeMap::keys));
+            let held: HeldVersions = names
+                .filter_map(|name| Some((name.clone(), version(name)?)))
                 .collect();
-            let releases = records
-                .held_versions
-                .entry(send.node().clone())
-                .or_default();
-            releases.insert(send.bundle.manifest.digest(), held);
+            if !held.is_empty() {
+                let releases = records.held_versions.entry(node.clone()).or_default();
+                releases.insert(release.digest(), held);
+            }
         }
         self.state.edit_health(|health| *health = records);
     }

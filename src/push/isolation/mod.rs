@@ -2,7 +2,7 @@
 //!
 //! Each further failure restricts more, or ends the machine's sends. The machine counts as failed throughout.
 
-mod changes;
+pub(super) mod changes;
 mod dependents;
 mod execution;
 mod former_secrets;

@@ -15,6 +15,7 @@ use super::handover::HandoverProgress;
 use super::health::HealthProgress;
 use super::images::ImageProgress;
 use super::isolation::IsolationProgress;
+use super::keeping::KeepingProgress;
 use super::logins::LoginProgress;
 use super::rollout::RolloutProgress;
 use super::rounds::RoundProgress;
@@ -48,6 +49,7 @@ pub(super) struct Progress {
     pub health: HealthProgress,
     pub images: ImageProgress,
     pub isolation: IsolationProgress,
+    pub keeping: KeepingProgress,
     pub logins: LoginProgress,
     pub rollout: RolloutProgress,
 

@@ -92,6 +92,8 @@ pub struct Report {
     pub interrupted: bool,
     /// The number of current machines with no waiting services.
     pub current: usize,
+    /// The services whose change waits for the operator's decision, each with the reason.
+    pub refused: Vec<(ServiceName, String)>,
     /// Unfinished rollouts and the rollbacks in force.
     pub rollouts: BTreeMap<ServiceName, RolloutStatus>,
 }

@@ -56,6 +56,8 @@ pub(crate) enum ProblemKind {
     RolledBack,
     /// The rollout is halted, or held by another service.
     Halted,
+    /// A change of the service waits for the operator's decision.
+    Refused,
     /// The machine is needed, but on hold.
     OnHold,
     /// The machine needs a send.
@@ -220,6 +222,14 @@ pub(in crate::push) fn reported(report: &Report) -> Vec<OpenProblem> {
     }
     add_machines(report, &mut problems);
     add_rollouts(report, &mut problems);
+    for (name, reason) in &report.refused {
+        problems.push(OpenProblem::new(
+            ProblemKind::Refused,
+            None,
+            Some(name),
+            reason.clone(),
+        ));
+    }
     for (node, services) in &report.waiting {
         let waits = |name| OpenProblem::of_service(ProblemKind::Waits, node, name, "waits");
         problems.extend(services.keys().map(waits));

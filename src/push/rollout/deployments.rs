@@ -52,7 +52,7 @@ impl Rollouts<'_, '_> {
         let mut changes = Vec::new();
         let undeclared = self.state.deployments.services.keys();
         let undeclared: Vec<ServiceName> = undeclared
-            .filter(|name| !mesh.services.contains_key(*name))
+            .filter(|name| !mesh.services.contains_key(*name) && !self.inputs.keeping.keeps(name))
             .cloned()
             .collect();
         for name in &undeclared {
@@ -68,7 +68,7 @@ impl Rollouts<'_, '_> {
                 continue;
             };
             let rejected = &self.inputs.hooks.rejected_hosts;
-            if rejected.blocks(service, &self.state.fleet) {
+            if rejected.blocks(service, &self.state.fleet) || self.inputs.keeping.keeps(name) {
                 continue;
             }
             let stored = self.state.deployments.services.get(name);
@@ -175,6 +175,7 @@ impl Rollouts<'_, '_> {
         let goals = self.inputs.composer.goals(&world);
         let is_unused = |(name, stored): &(&ServiceName, &Deployment)| {
             stored.rollback.is_none()
+                && !self.inputs.keeping.keeps(name)
                 && goals
                     .get(*name)
                     .is_some_and(|goal| !goal.needs_deployment())
@@ -332,7 +333,8 @@ fn advanced(
     used.extend(
         [next.target, next.declared()]
             .into_iter()
-            .chain(next.stable),
+            .chain(next.stable)
+            .chain(next.overridden.iter().copied()),
     );
     next.versions.retain(|id, _| used.contains(id));
     next.unmarked = next.unmarked.filter(|id| used.contains(id));

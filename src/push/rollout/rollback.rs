@@ -66,8 +66,8 @@ fn describe_missing(push: Option<u64>, kept: &[u64]) -> String {
 }
 
 /// Rolls all of `named`, or none, back to their versions at push `to`, or else to the ones before those last pushed.
-/// Their followers return to the versions that they had at that push. A rollback stays in force until the declared
-/// version changes. With `couriers`, a version whose image is lost is refused. The caller must hold the mesh lock.
+/// Their followers return to the versions that they had at that push. A rollback stays in force while the last pushed
+/// version or that of this checkout is declared. With `couriers`, a version whose image is lost is refused. The caller must hold the mesh lock.
 ///
 /// Returns notes on the parts that the rollback leaves as they are. An error comes with the service that caused it, if any.
 pub fn roll_back<'a>(
@@ -256,20 +256,41 @@ impl RollbackBatch<'_> {
         if !has_policy {
             next.unmarked = Some(id);
         }
-        let declared = self.composer.versions.get(
-            (self.mesh, &self.state.deployments.images),
-            service,
-            Some(&next),
-        )?;
+        let declaration = (self.mesh, &self.state.deployments.images);
+        let in_checkout = self
+            .composer
+            .versions
+            .get(declaration, service, Some(&next))
+            .ok();
+        let checkout_id = in_checkout.as_ref().map(|version| version.id);
         // Only the declared image is built again. Any other target would fail every later push.
-        if let Some(image) = lost_image.filter(|_| declared.id != id) {
+        if let Some(image) = lost_image.filter(|_| checkout_id != Some(id)) {
             return Err(RollbackError::Source(SourceError {
                 what: format!("the image {}", image.short()),
                 why: "neither this computer nor a machine of the service has it".to_owned(),
                 remedy: Some("revert the code and push".to_owned()),
             }));
         }
-        if !next.versions.contains_key(&declared.id) {
+        let mut overridden = self
+            .last_pushed(name)
+            .into_iter()
+            .chain(checkout_id)
+            .filter(|other| *other != id);
+        next.rollback = overridden.next().map(|declared| Rollback {
+            to: entry.since,
+            declared,
+            follows_leader,
+        });
+        next.overridden = overridden
+            .filter(|other| *other != next.declared())
+            .collect();
+        // With its variables, a version is recognized even after the service has gained or lost a machine.
+        let current = self.catalog.current(name);
+        let current = current.filter(|entry| next.applies_to(entry.id));
+        for (id, version) in Catalog::versions(self.store, current)? {
+            next.versions.entry(id).or_insert(Arc::new(version));
+        }
+        if let Some(declared) = in_checkout.filter(|one| !next.versions.contains_key(&one.id)) {
             let known: Vec<&Version> = next.versions.values().map(Arc::as_ref).collect();
             let kept = store_files(
                 self.store,
@@ -281,12 +302,7 @@ impl RollbackBatch<'_> {
             )?;
             next.versions.insert(declared.id, Arc::new(kept));
         }
-        next.rollback = (declared.id != id).then_some(Rollback {
-            to: entry.since,
-            declared: declared.id,
-            follows_leader,
-        });
-        let mut versions = [id, declared.id]
+        let mut versions = [id, next.declared()]
             .into_iter()
             .filter_map(|id| next.versions.get(&id));
         if versions.any(|version| !secrets_read_by(self.mesh, version).is_empty()) {
@@ -310,6 +326,17 @@ impl RollbackBatch<'_> {
         self.catalog.supersede(name, id, next_push);
         self.update.services.insert(name.clone(), Some(next));
         Ok(())
+    }
+
+    /// The last pushed version, and then any others that have failed or that an earlier rollback overrides.
+    fn last_pushed(&self, name: &ServiceName) -> Vec<Digest> {
+        let deployments = &self.state.deployments;
+        let stored = deployments.services.get(name);
+        let machines = deployments.health.failed_changes.values();
+        let failed = machines.filter_map(|failed| failed.get(name)?.version);
+        let earlier = stored.into_iter().flat_map(|stored| &stored.overridden);
+        let last = self.catalog.last_pushed(name, stored).into_iter();
+        last.chain(failed).chain(earlier.copied()).collect()
     }
 
     /// After a push that changed only a secret, an operator may expect the rollback to undo that push.
@@ -361,6 +388,13 @@ impl RollbackBatch<'_> {
     ) -> Result<(), (Option<&'m ServiceName>, RollbackError)> {
         self.update.catalog = std::mem::take(&mut self.catalog).save(&mut self.changes);
         self.state.deployments.apply(&self.update);
+        // The checkout may lack the sources of these services.
+        let targets = self
+            .update
+            .services
+            .iter()
+            .filter_map(|(name, stored)| Some((name.clone(), stored.as_ref()?.stand_in()?)));
+        self.composer = self.composer.with_pinned(targets.collect());
         for service in services {
             for node in &service.nodes {
                 self.compose_without_neighbours(&service.name, node)

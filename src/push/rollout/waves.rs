@@ -46,6 +46,7 @@ impl Planner<'_> {
         });
         let service = self.mesh.services.get(name);
         service
+            .filter(|_| !self.inputs.keeping.holds_version(name))
             .and_then(|service| {
                 next_waves(world, goals, service, is_named, self.options.today, count)
             })

@@ -140,6 +140,7 @@ impl Planner<'_> {
                 || (self.inputs.deploy.resume && self.state.schedule().is_in_wave(node));
             if !has_failed
                 && summary.is_behind()
+                && self.inputs.is_in_scope(node)
                 && !self.is_stalled(node)
                 && (is_requested || !summary.is_rolled_back)
             {

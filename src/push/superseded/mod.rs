@@ -217,6 +217,7 @@ mod tests {
                     who: "maria@lap3".to_owned(),
                     identity: None,
                     taken_out: Vec::new(),
+                    keeps_versions: false,
                     branch: None,
                     ci: None,
                     command: String::new(),

@@ -10,6 +10,7 @@ use crate::mesh::Mesh;
 use crate::mesh::drain::{Drain, DrainMethod};
 
 use crate::push::inputs::Inputs;
+use crate::push::keeping::Keeping;
 use crate::push::progress::Progress;
 use crate::push::{DeployOptions, Hooks, Ports, PushError, PushOptions};
 use crate::state::drains::OpenDrain;
@@ -26,8 +27,9 @@ pub(crate) fn set_drained(
     is_drained: bool,
 ) -> Result<Vec<String>, PushError> {
     let mut state = crate::push::begin(mesh, options, ports.store, ports.hear)?;
+    let keeping = Keeping::nothing(mesh);
     let inputs = Inputs::new(
-        (mesh, ports.sources),
+        (&keeping, ports.sources),
         (options, DeployOptions::default()),
         ports.gate,
         hooks,

@@ -5,7 +5,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use super::chunks::{read_documents, write_document};
-use crate::mesh::Mesh;
 use crate::state::deployment::Deployment;
 use crate::state::version::{Chunks, Version};
 use crate::store::{Change, State, Store, StoreError};
@@ -20,6 +19,9 @@ const MAX_ENTRIES: usize = 50;
 pub(crate) struct Catalog {
     /// Oldest first.
     services: BTreeMap<ServiceName, Vec<CatalogEntry>>,
+    /// The last pushed version of each service, if that has reached no machine.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    undelivered: BTreeMap<ServiceName, Digest>,
     #[serde(skip)]
     is_modified: bool,
     /// The contents of added versions.
@@ -115,6 +117,28 @@ impl Catalog {
             .filter(|entry| entry.until.is_none())
     }
 
+    /// The version that the last push took from its checkout, even if it has failed.
+    pub fn last_pushed(
+        &self,
+        service: &ServiceName,
+        stored: Option<&Deployment>,
+    ) -> Option<Digest> {
+        let undelivered = self.undelivered.get(service).copied();
+        let delivered = self.current(service).map(|entry| entry.id);
+        stored
+            .map(Deployment::declared)
+            .or(undelivered)
+            .or(delivered)
+    }
+
+    pub fn set_undelivered(&mut self, service: &ServiceName, version: Option<Digest>) {
+        let earlier = match version {
+            Some(version) => self.undelivered.insert(service.clone(), version),
+            None => self.undelivered.remove(service),
+        };
+        self.is_modified |= earlier != version;
+    }
+
     /// The last version that some machine may run instead of `declared`, or `declared` if it is everywhere.
     pub fn last_running(&self, service: &ServiceName, declared: Digest) -> Option<&CatalogEntry> {
         let mut entries = self.entries(service).iter();
@@ -199,12 +223,11 @@ impl Catalog {
         }
     }
 
-    /// Drops the services that are no longer declared.
-    pub fn prune(&mut self, mesh: &Mesh) {
-        let before = self.services.len();
-        self.services
-            .retain(|name, _| mesh.services.contains_key(name));
-        self.is_modified |= self.services.len() < before;
+    pub fn retain(&mut self, is_kept: impl Fn(&ServiceName) -> bool) {
+        let before = self.services.len() + self.undelivered.len();
+        self.services.retain(|name, _| is_kept(name));
+        self.undelivered.retain(|name, _| is_kept(name));
+        self.is_modified |= self.services.len() + self.undelivered.len() < before;
     }
 
     /// If the catalog was modified, adds the changes that store it and returns its new location.

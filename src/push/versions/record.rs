@@ -36,11 +36,12 @@ pub(in crate::push) fn record_versions(
         None => is_current(survey, service, node),
     };
     let mut catalog = state.catalog()?;
-    catalog.prune(mesh);
+    catalog.retain(|name| mesh.services.contains_key(name) || inputs.keeping.keeps(name));
     let declared: Vec<(&Service, Arc<Version>)> = mesh
         .services
         .values()
         .filter(|service| !state.deployments.services.contains_key(&service.name))
+        .filter(|service| !inputs.keeping.keeps(&service.name))
         .filter_map(|service| {
             Some((
                 service,
@@ -76,6 +77,8 @@ pub(in crate::push) fn record_versions(
         let limit = limit(version);
         let lacks_files =
             previous.is_some_and(|kept| kept.large_files.len() < limit.select(kept).len());
+        let is_undelivered = running == 0 && !is_everywhere && current != Some(version.id);
+        catalog.set_undelivered(name, is_undelivered.then_some(declared.id));
         if running == 0 {
             catalog.supersede(name, version.id, push);
         } else if current == Some(version.id) && !lacks_files {

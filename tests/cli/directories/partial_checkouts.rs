@@ -1,4 +1,4 @@
-//! Pushes that delete files because of a sparse checkout, or of an unfetched submodule with a stray file.
+//! Pushes that would delete files because of a sparse checkout, or of an unfetched submodule with a stray file.
 
 use std::fs;
 
@@ -6,7 +6,7 @@ use super::DEPLOYED;
 use super::unfetched::git;
 use crate::support::{Bench, one_service};
 
-const WARNING: &str = "the push deletes files of app";
+const REFUSAL: &str = "app keeps its deployed version";
 
 fn commit(bench: &Bench, repository: &str) {
     for command in ["init -b main", "add .", "commit -m first"] {
@@ -44,24 +44,24 @@ fn deployed() -> Bench {
 #[track_caller]
 fn push_in_silence(bench: &Bench) {
     let text = bench.grid(&["push", "m"]).exits(0).all();
-    assert!(!text.contains(WARNING), "{text}");
+    assert!(!text.contains(REFUSAL), "{text}");
 }
 
-/// Pushes, and returns the warning and the arguments of its git command.
+/// Pushes, and returns the refusal and the arguments of its git command.
 #[track_caller]
-fn push_with_warning(bench: &Bench) -> (String, String) {
-    bench.grid(&["plan"]).exits(0).prints(WARNING);
+fn refused_push(bench: &Bench) -> (String, String) {
+    bench.grid(&["plan"]).exits(4).prints(REFUSAL);
     let output = bench.command(&["push", "m"]).output().unwrap();
-    assert!(output.status.success(), "{output:?}");
+    assert_eq!(output.status.code(), Some(4), "{output:?}");
     let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
-    let (_, rest) = text.split_once(WARNING).unwrap();
-    let (warning, rest) = rest.split_once("`git ").unwrap();
+    let (_, rest) = text.split_once(REFUSAL).unwrap();
+    let (refusal, rest) = rest.split_once("`git ").unwrap();
     let (arguments, _) = rest.split_once('`').unwrap();
-    (warning.to_owned(), arguments.to_owned())
+    (refusal.to_owned(), arguments.to_owned())
 }
 
 #[test]
-fn a_sparse_checkout_names_the_files_that_it_deletes() {
+fn a_sparse_checkout_deletes_no_deployed_file() {
     require!("git");
     for (patterns, lost) in [
         ("--cone web", "static/logo"),
@@ -70,15 +70,16 @@ fn a_sparse_checkout_names_the_files_that_it_deletes() {
         let bench = deployed();
         git(&bench, "app", &format!("sparse-checkout set {patterns}"));
         fs::remove_file(bench.path("app/web/notes")).unwrap();
-        let (warning, remedy) = push_with_warning(&bench);
+        let (refusal, remedy) = refused_push(&bench);
         assert!(
-            warning.contains(&format!("sparse checkout: {lost};")),
-            "{warning}"
+            refusal.contains(&format!("sparse checkout: {lost};")),
+            "{refusal}"
         );
-        push_in_silence(&bench);
+        assert!(bench.path(DEPLOYED).join(lost).exists());
         git(&bench, "", &remedy);
         push_in_silence(&bench);
         assert!(bench.path(DEPLOYED).join(lost).exists());
+        assert!(!bench.path(DEPLOYED).join("web/notes").exists());
     }
 }
 
@@ -117,14 +118,11 @@ fn a_stray_file_does_not_hide_an_unfetched_submodule() {
         let bench = deployed();
         git(&bench, "app", "submodule deinit -f lib");
         bench.file(stray, "stray");
-        let (warning, remedy) = push_with_warning(&bench);
-        assert!(warning.contains("not initialised: lib/README"), "{warning}");
-        // The next build replaces an ignored file.
-        fs::remove_file(bench.path(stray)).unwrap();
-        bench.file("app/lib/dist/next.js", "next");
-        push_in_silence(&bench);
+        let (refusal, remedy) = refused_push(&bench);
+        assert!(refusal.contains("not initialised: lib/README"), "{refusal}");
+        assert_eq!(bench.read(&format!("{DEPLOYED}/lib/code")), "library");
 
-        fs::remove_dir_all(bench.path("app/lib/dist")).unwrap();
+        fs::remove_dir_all(bench.path("app/lib")).unwrap();
         git(&bench, "", &remedy);
         push_in_silence(&bench);
         assert_eq!(bench.read(&format!("{DEPLOYED}/lib/code")), "library");
@@ -132,7 +130,7 @@ fn a_stray_file_does_not_hide_an_unfetched_submodule() {
 }
 
 #[test]
-fn a_copied_exported_or_replaced_submodule_gets_no_warning() {
+fn a_copied_exported_or_replaced_submodule_is_delivered() {
     require!("git");
     let changes: [fn(&Bench); 4] = [
         |bench| bench.file("app/lib/code", "copied"),

@@ -87,7 +87,7 @@ fn a_clone_without_its_submodule_is_refused_until_it_fetches_or_removes_it() {
         &["push", "--behind"],
         &["push", "m", "--dry-run"],
     ] {
-        let refused = grid("ci", command).exits(3);
+        let refused = grid("ci", command).exits(4);
         refused
             .prints("the submodule app/c#/lib is empty")
             .prints(FETCH);
@@ -147,7 +147,7 @@ fn the_printed_command_fetches_in_a_separate_clone_and_despite_update_none() {
             );
         }
         let refused = bench.command(&["push", "m"]).output().unwrap();
-        assert_eq!(refused.status.code(), Some(3));
+        assert_eq!(refused.status.code(), Some(4));
         let error = String::from_utf8(refused.stderr).unwrap();
         git(
             &bench,
@@ -180,7 +180,7 @@ fn the_printed_pattern_excludes_the_submodule_of_a_removed_source() {
         fs::create_dir_all(bench.path(&format!("app/{name}"))).unwrap();
         bench.grid(&["push", "m"]).exits(0);
         bench.edit(&second, "");
-        let pattern = printed(&bench.grid(&["push", "m"]).exits(3), "add \"", '"');
+        let pattern = printed(&bench.grid(&["push", "m"]).exits(4), "add \"", '"');
         bench.edit("'app/'", &format!("'app/', exclude = [\"{pattern}\"]"));
         assert_no_warning(bench.grid(&["push", "m"]));
     }
@@ -200,7 +200,7 @@ fn an_empty_submodule_does_not_keep_a_revoked_account_open() {
             bench.grid(&["rollback", "app"]).exits(0);
             fs::remove_dir_all(&code).unwrap();
         }
-        bench.grid(&["push", "m"]).exits(3);
+        bench.grid(&["push", "m"]).exits(4);
         bench.grid(&["revoke", "db/app", "--yes"]).exits(0);
         bench.grid(&["push", "--behind"]).exits(0).prints("-app");
         assert!(!bench.path(DEPLOYED).exists());
@@ -213,18 +213,55 @@ fn an_empty_submodule_does_not_keep_a_revoked_account_open() {
 }
 
 #[test]
-fn a_revoked_service_is_not_rolled_back_from_an_incomplete_checkout() {
-    let bench = after_emptying(&format!(
-        "{APP}\nconsumes = ['db']\n[services.db]\nnode = 'm'\nprovides = {{ kind = 'custom', port = 1, \
-         template = 'list.j2', load = ['true'], check = ['true'] }}"
-    ));
-    bench.file("app/lib/src/code", "library");
-    bench.file("app/main", "broken");
-    bench.grid(&["push", "m"]).exits(0);
-    fs::remove_dir_all(bench.path("app/lib/src")).unwrap();
-    bench.grid(&["revoke", "db/app", "--yes"]).exits(0);
-    let rollback = bench.grid(&["rollback", "app"]);
-    rollback.exits(3).prints("would end the rollback");
+fn a_gap_holds_its_service_and_those_that_would_wait_with_it() {
+    let service = |name: &str, rest: &str| {
+        format!("\n[services.{name}]\nfiles = [{{ path = 'main', source = '{name}' }}]\n{rest}")
+    };
+    let others = [
+        service("beside", "node = 'm'"),
+        service("follower", "node = 'n'\nfollows = 'app'"),
+        service("apart", "node = 'n'"),
+    ];
+    let keys = format!(
+        "{APP}\n[nodes.n]\ncourier = 'local'\nroot = 'n'{}",
+        others.concat()
+    );
+    for (main, expected) in [("v1", ["v2", "v1", "v2"]), ("v2", ["v1", "v1", "v2"])] {
+        let bench = one_service(&keys);
+        let write = |version| {
+            ["beside", "follower", "apart"]
+                .map(|name| bench.file(name, &format!("{name} {version}")))
+        };
+        let running = || {
+            [
+                "m/current/services/beside",
+                "n/current/services/follower",
+                "n/current/services/apart",
+            ]
+            .map(|directory| {
+                bench
+                    .read(&format!("{directory}/main"))
+                    .split_once(' ')
+                    .unwrap()
+                    .1
+                    .to_owned()
+            })
+        };
+        bench.file(".gitmodules", "[submodule \"lib\"]\n\tpath = app/lib\n");
+        bench.file("app/main", "v1");
+        bench.file("app/lib/code", "library");
+        write("v1");
+        bench.grid(&["push", "--all"]).exits(0);
+        fs::remove_file(bench.path("app/lib/code")).unwrap();
+        bench.file("app/main", main);
+        write("v2");
+        bench.grid(&["push", "--behind"]).exits(4).prints(FETCH);
+        assert_eq!(running(), expected);
+        assert_eq!(bench.read(&format!("{DEPLOYED}/main")), "v1");
+        bench.file("app/lib/code", "library");
+        bench.grid(&["push", "--behind"]).exits(0);
+        assert_eq!(running(), ["v2"; 3]);
+    }
 }
 
 #[test]
@@ -242,7 +279,7 @@ fn a_submodule_is_protected_at_an_absolute_path_and_with_a_partial_exclusion() {
     let partly = "files = [{ path = 'x', source = 'app', exclude = ['lib/*', '!lib/src'] }]";
     after_emptying(partly)
         .grid(&["push", "m"])
-        .exits(3)
+        .exits(4)
         .prints("x/lib/src/code");
 
     let target = tempfile::tempdir().unwrap();
@@ -251,7 +288,7 @@ fn a_submodule_is_protected_at_an_absolute_path_and_with_a_partial_exclusion() {
         target.path()
     ));
     bench.file("app/lib/.git", "gitdir: ../../.git/modules/lib");
-    bench.grid(&["push", "m"]).exits(3).prints(FETCH);
+    bench.grid(&["push", "m"]).exits(4).prints(FETCH);
     assert!(target.path().join("lib/src/code").exists());
 }
 
@@ -275,7 +312,7 @@ fn another_source_may_delete_its_own_files_below_an_empty_submodule() {
     bench.file("app/ui/logo", "logo");
     bench.grid(&["push", "m"]).exits(0);
     fs::remove_file(bench.path("app/ui/logo")).unwrap();
-    bench.grid(&["push", "m"]).exits(3).prints("ui/logo");
+    bench.grid(&["push", "m"]).exits(4).prints("ui/logo");
 }
 
 #[test]
@@ -286,7 +323,7 @@ fn a_source_for_the_whole_directory_of_a_submodule_leaves_it_protected() {
         "source = 'app/' }",
         "source = 'app/' }, { path = 'lib', source = 'overrides/' }",
     );
-    bench.grid(&["push", "m"]).exits(3).prints("lib/src/code");
+    bench.grid(&["push", "m"]).exits(4).prints("lib/src/code");
 }
 
 #[test]
@@ -295,7 +332,7 @@ fn a_submodule_is_protected_after_its_source_is_renamed() {
     fs::rename(bench.path("app"), bench.path("web")).unwrap();
     bench.edit("'app/'", "'web/'");
     bench.file(".gitmodules", "[submodule \"lib\"]\n\tpath = web/lib\n");
-    bench.grid(&["push", "m"]).exits(3).prints("lib/src/code");
+    bench.grid(&["push", "m"]).exits(4).prints("lib/src/code");
 }
 
 #[test]
@@ -309,7 +346,7 @@ fn a_submodule_is_protected_after_its_source_has_moved() {
     fs::create_dir(bench.path("app/lib")).unwrap();
     bench.file(".gitmodules", "[submodule \"lib\"]\n\tpath = app/lib\n");
     bench.edit("'app/src/'", "'app/'");
-    bench.grid(&["push", "m"]).exits(3).prints("lib/code");
+    bench.grid(&["push", "m"]).exits(4).prints("lib/code");
 }
 
 #[test]
@@ -342,7 +379,7 @@ fn excluded_files_of_a_build_do_not_hide_an_unfetched_submodule() {
         let bench = after_emptying(keys);
         fs::create_dir(bench.path(".git")).unwrap();
         bench.file(leftover, "object");
-        bench.grid(&["push", "m"]).exits(3).prints(FETCH);
+        bench.grid(&["push", "m"]).exits(4).prints(FETCH);
         assert_eq!(bench.read(&format!("{DEPLOYED}/lib/src/code")), "library");
 
         // A fetched submodule may have only excluded files.
@@ -364,23 +401,17 @@ fn an_empty_submodule_blocks_no_hold_or_unassignment() {
 }
 
 #[test]
-fn a_rollback_that_a_complete_checkout_would_undo_is_refused() {
-    let bench = after_emptying(APP);
-    bench.file("app/lib/src/code", "broken");
-    bench.grid(&["push", "m"]).exits(0);
-    fs::remove_dir_all(bench.path("app/lib/src")).unwrap();
-    for command in [&["rollback", "app"][..], &["rollback", "app", "--dry-run"]] {
-        let refused = bench.grid(command).exits(3).prints(FETCH);
-        let text = refused
-            .prints("a complete checkout would end the rollback")
-            .all();
-        assert!(!text.contains("lose"), "{text}");
+fn a_rollback_from_an_incomplete_checkout_lasts_in_a_complete_one() {
+    for command in [&["rollback", "app"][..], &["rollback", "app", "--flush"]] {
+        let bench = after_emptying(APP);
+        bench.file("app/lib/src/code", "broken");
+        bench.grid(&["push", "m"]).exits(0);
+        fs::remove_dir_all(bench.path("app/lib/src")).unwrap();
+        bench.grid(command).exits(0);
+        bench.file("app/lib/src/code", "broken");
+        bench.grid(&["push", "m"]).exits(0);
+        assert_eq!(bench.read(&format!("{DEPLOYED}/lib/src/code")), "library");
     }
-
-    bench.file("app/lib/src/code", "broken");
-    bench.grid(&["rollback", "app"]).exits(0);
-    bench.grid(&["push", "m"]).exits(0);
-    assert_eq!(bench.read(&format!("{DEPLOYED}/lib/src/code")), "library");
 }
 
 #[test]
@@ -400,8 +431,8 @@ fn an_incomplete_checkout_does_not_end_the_rollback_of_a_version_that_added_the_
         } else {
             fs::remove_file(bench.path("app/lib/code")).unwrap();
         }
-        let refused = bench.grid(&["push", "m"]).exits(3);
-        refused.prints("has not fetched app/lib/code, and would end the rollback of app");
+        let refused = bench.grid(&["push", "m"]).exits(4);
+        refused.prints("has not fetched app/lib/code, and would end the rollback");
         assert_eq!(bench.read(&format!("{DEPLOYED}/main")), "v1");
     }
 }
@@ -423,8 +454,8 @@ fn a_pointer_replaces_no_deployed_file() {
             .exits(0)
             .prints("app/model; run `git lfs install --local && git lfs pull`");
         for command in [&["plan"][..], &["push", "m"]] {
-            let refused = bench.grid(command).exits(3);
-            refused.prints("app/model is a Git LFS pointer, and would replace model of app on m");
+            let refused = bench.grid(command).exits(4);
+            refused.prints("app/model is a Git LFS pointer, and would replace model on m");
         }
         assert_eq!(bench.read(&format!("{DEPLOYED}/model")), "weights");
     }

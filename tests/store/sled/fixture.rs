@@ -170,6 +170,7 @@ pub fn entry(n: u64) -> Entry {
         who: "maria@laptop".to_owned(),
         identity: None,
         taken_out: Vec::new(),
+        keeps_versions: false,
         branch: None,
         ci: None,
         command: format!("grid push node-{n}"),

@@ -117,6 +117,8 @@ pub(super) fn read_context(
         context.files.insert(path, file);
     }
     context.empty_submodules = listing.empty_submodules.iter().map(in_source).collect();
+    let skipped = tree::skipped_paths(&root, |path| ignored.skips(path, false));
+    context.skipped_paths = skipped.iter().map(in_source).collect();
     context.needs_healthcheck = matches!(container::network(table), Ok(Some(_)))
         && context.instructions.to_uppercase().contains("HEALTHCHECK");
     context.directory = root;

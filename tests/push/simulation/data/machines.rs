@@ -336,6 +336,7 @@ impl Images for Network {
                 volumes: Vec::new(),
                 is_rebuilt: false,
                 has_user: false,
+                gaps: None,
             })),
         }
     }

@@ -1,0 +1,96 @@
+//! Derives the declaration in which each kept service has its deployed machines, providers and application.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::{Keeping, KeptService};
+use crate::compose::replacements::domains::route_of;
+use crate::mesh::{Mesh, Service};
+use crate::state::manifest::ServiceManifest;
+use crate::store::State;
+use crate::types::{NodeName, ServiceName};
+
+/// The instances of a service on declared machines, including those of a send with an unknown result.
+type Instances<'a> = [(&'a NodeName, &'a ServiceManifest)];
+
+pub(super) fn of(keeping: &Keeping<'_>, state: &State) -> Mesh {
+    let mut mesh = keeping.declared.clone();
+    let mut all = BTreeMap::<&ServiceName, Vec<_>>::new();
+    for (node, machine) in &state.fleet {
+        if mesh.nodes.contains_key(node) {
+            for (name, held) in machine.possible() {
+                all.entry(name).or_default().push((node, held));
+            }
+        }
+    }
+    let instances = |name: &ServiceName| all.get(name).map_or(&[][..], Vec::as_slice);
+    for (name, kept) in &keeping.services {
+        let Some(service) = mesh.services.get_mut(name) else {
+            continue;
+        };
+        if !keeping.scope.rolls_back(name) {
+            service.nodes = placement(service, instances(name), state);
+            service.image_source = None;
+        }
+        restore(service, kept, instances(name));
+    }
+    for name in keeping.services.keys() {
+        let route = route_of(name);
+        let balancers = route.map(|route| match mesh.services.get(&route) {
+            Some(declared) => declared.nodes.clone(),
+            None => nodes_of(instances(&route)),
+        });
+        if let Some((service, balancers)) = mesh.services.get_mut(name).zip(balancers)
+            && service.application.web.is_some()
+        {
+            service.has_local_balancer = balancers.len() == 1 && balancers == service.nodes;
+        }
+    }
+    if !keeping.scope.is_everything() {
+        drop_new_machines(&mut mesh, state);
+    }
+    mesh
+}
+
+fn nodes_of(instances: &Instances<'_>) -> BTreeSet<NodeName> {
+    instances.iter().map(|(node, _)| (*node).clone()).collect()
+}
+
+fn placement(service: &Service, instances: &Instances<'_>, state: &State) -> BTreeSet<NodeName> {
+    let mut holders = nodes_of(instances);
+    let handovers = &state.deployments.data.handovers;
+    holders.retain(|node| {
+        service.nodes.contains(node) || !handovers.has_extra_route(&service.name, node)
+    });
+    // During a move, the old server is no machine to which consumers should be bound.
+    let arrived = &holders & &service.nodes;
+    if service.provides.is_some() && !arrived.is_empty() {
+        arrived
+    } else {
+        holders
+    }
+}
+
+fn restore(service: &mut Service, kept: &KeptService, instances: &Instances<'_>) {
+    let needed = kept.returns_to.as_ref().map(|version| &version.definition);
+    service.consumes.retain(|provider, _| {
+        let mut bindings = instances.iter().map(|(_, held)| &held.bindings);
+        bindings.any(|bindings| bindings.contains_key(provider))
+            || needed.is_some_and(|needed| needed.consumes.contains(provider))
+    });
+    if service.nodes.is_empty() {
+        service.renamed_from.clear();
+    }
+    // Routes and firewalls read these settings too.
+    if let Some(version) = &kept.pinned {
+        service.application = version.definition.application.clone().unwrap_or_default();
+    }
+}
+
+fn drop_new_machines(mesh: &mut Mesh, state: &State) {
+    let services = mesh.services.values();
+    let assigned: BTreeSet<_> = services.flat_map(|service| &service.nodes).collect();
+    mesh.nodes.retain(|node, _| {
+        let machine = state.fleet.get(node);
+        assigned.contains(node) || machine.is_some_and(|machine| machine.is_known())
+    });
+}

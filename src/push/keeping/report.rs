@@ -1,0 +1,110 @@
+//! Reports the refusals and the machines that stay behind, and limits a push's problems to those of its scope.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use jiff::civil::Date;
+
+use super::{Keeping, KeepingProgress};
+use crate::compose::sources::Sources;
+use crate::compose::{Composer, World};
+use crate::push::PushOptions;
+use crate::push::report::Report;
+use crate::push::report::problems::{OpenProblem, ProblemKind};
+use crate::push::survey::survey;
+use crate::store::State;
+use crate::types::text::short_list;
+use crate::types::{Finding, FindingKind, NodeName, Severity};
+
+impl Keeping<'_> {
+    /// The refusals, and the frozen services that need another account.
+    pub fn faults(
+        &self,
+        progress: &KeepingProgress,
+        world: &World<'_>,
+        today: Date,
+    ) -> Vec<Finding> {
+        let refusals = self.refusals.iter().filter(|_| self.scope.is_everything());
+        let mut faults: Vec<_> = refusals.map(|refusal| refusal.finding()).collect();
+        for ((node, name), obstacle) in &progress.obstacles {
+            let declared = world.mesh.nodes.get(node);
+            if declared.is_some_and(|node| node.hold_in_force(today).is_some()) {
+                continue;
+            }
+            let held = world.machine(node).holds(name).into_iter();
+            for (provider, bound) in held.flat_map(|held| &held.bindings) {
+                let provision = world.provisions.get(provider, name);
+                if provision.is_some_and(|one| one.newest().generation != bound.generation) {
+                    let text = format!(
+                        "{name} on {node} cannot take its new account on {provider}: {obstacle}"
+                    );
+                    let fault = FindingKind::Access.with(Severity::Fault, text);
+                    faults.push(fault.of(name).on(node));
+                }
+            }
+        }
+        faults
+    }
+
+    /// Removes the consequences of keeping from `report`, and the other machines from that of a restart.
+    pub fn limit_report(&self, report: &mut Report, options: &PushOptions) {
+        for kept in report.keeps.values_mut() {
+            kept.retain(|name, _| !self.keeps(name) && self.declared_site().as_ref() != Some(name));
+        }
+        report.keeps.retain(|_, kept| !kept.is_empty());
+        if self.scope.restarted().is_some() {
+            report.behind.retain(|node, _| options.names(node));
+            report.rolled_back.retain(|node| options.names(node));
+        }
+    }
+
+    fn declared_site(&self) -> Option<crate::types::ServiceName> {
+        self.deployed.as_ref()?.site_service().map(|(_, name)| name)
+    }
+
+    /// Whether `problem` concerns a change that the push was to deliver.
+    pub fn answers_for(&self, problem: &OpenProblem, report: &Report) -> bool {
+        if self.scope.is_everything() {
+            return true;
+        }
+        match (problem.kind, &problem.service) {
+            (ProblemKind::Halted | ProblemKind::Unfinished, Some(name)) => {
+                let rollout = report.rollouts.get(name);
+                !self.holds_version(name)
+                    || rollout.is_some_and(|rollout| !rollout.pending_restarts.is_empty())
+            }
+            (ProblemKind::OnHold | ProblemKind::Data | ProblemKind::Waits, _) => {
+                self.scope.restarted().is_none()
+            }
+            _ => true,
+        }
+    }
+
+    /// The machines that a plain push would change, apart from those that the report names already.
+    pub fn left_behind(
+        &self,
+        sources: &Arc<dyn Sources>,
+        state: &State,
+        report: &Report,
+    ) -> BTreeSet<NodeName> {
+        if self.scope.is_everything() {
+            return BTreeSet::new();
+        }
+        let composer = Composer::new(self.declared, Arc::clone(sources));
+        let summaries = survey(&composer, &state.world(self.declared)).into_iter();
+        let behind = summaries.filter(|(node, summary)| {
+            (summary.is_behind() || !summary.waits.is_empty())
+                && !report.on_hold.contains_key(node)
+                && !report.failed.contains_key(node)
+        });
+        behind.map(|(node, _)| node).collect()
+    }
+}
+
+pub(in crate::push) fn left_behind_note(nodes: &BTreeSet<NodeName>) -> Option<Finding> {
+    let text = format!("left behind this checkout: {}", short_list(nodes));
+    let note = FindingKind::General.note(text);
+    (!nodes.is_empty()).then(|| {
+        note.with_remedy("`grid diff` shows the changes that were not delivered".to_owned())
+    })
+}
