@@ -7,7 +7,7 @@ CORE_BEDS=(django three-sites sites-gossip built-store-cross-node)
 
 # The Rust modules of `tests/run rest`. Each is expensive, and its feature has other tests in `tests/run`.
 REST_MODULES=(
-  cli::backups::{buckets,interruptions,layouts,retention,snapshots,versions}::
+  cli::backups::{buckets,interruptions,layouts,listings,retention,slow_buckets,snapshots,versions}::
   cli::errors::
   cli::runtime::failures::
   delivery::{receive,receive_crash,manifests_crash}::

@@ -1,5 +1,6 @@
 //! Data written by a released grid opens whole. `fixtures/upgrade/generate.sh` describes the fixture of de2d415.
 
+mod backups;
 mod callees;
 mod data;
 mod deployments;

@@ -39,6 +39,8 @@ pub(crate) enum Action {
     Count,
     /// Lists the copies that restores and moves have replaced.
     ListReplaced,
+    /// Lists the databases with tables that have the mark of no mesh.
+    ListUnmarked,
     /// Writes the number of a copy on its server.
     Mark,
     /// Creates an empty database that no account can reach yet.
@@ -93,6 +95,7 @@ impl Action {
             Self::ReadClock => "clock",
             Self::EndSessions => "end_sessions",
             Self::ListReplaced => "replaced",
+            Self::ListUnmarked => "unmarked",
             Self::Mark => "mark",
             Self::Create => "create",
             Self::Count => "count",
@@ -124,6 +127,7 @@ impl Action {
             Self::CountDumps => "look for dumps of",
             Self::ReadClock | Self::EndSessions => "release the locks on",
             Self::ListReplaced => "list the replaced copies of",
+            Self::ListUnmarked => "search for databases outside",
             Self::Rehearse => "rehearse a restore of",
             Self::Shut => "shut the writers out of",
             Self::DumpSchema => "dump the schema for",
@@ -165,6 +169,7 @@ impl Action {
             | Self::ReadClock
             | Self::EndSessions
             | Self::ListReplaced
+            | Self::ListUnmarked
             | Self::Mark
             | Self::Count
             | Self::ResetFailures

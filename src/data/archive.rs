@@ -13,7 +13,8 @@ use std::io::{self, Write};
 use age::stream::StreamWriter;
 use serde::{Deserialize, Serialize};
 
-pub(crate) use self::reader::Archive;
+pub(crate) use self::reader::{Archive, EntryVisitor};
+use crate::delivery::sanitize;
 use crate::mesh::Recipient;
 use crate::state::data::SchemaVersion;
 use crate::store::age_header::check_recipient_count;
@@ -80,6 +81,15 @@ impl Header {
             kind: kind.to_owned(),
             time: jiff::Timestamp::now(),
             entries,
+        }
+    }
+
+    /// The mesh and the recorded environment, for messages.
+    pub fn origin(&self) -> String {
+        match self.environment.as_deref() {
+            None => format!("the mesh {}", self.mesh),
+            Some("") => format!("the mesh {} without --env", self.mesh),
+            Some(name) => format!("the mesh {} with --env {}", self.mesh, sanitize(name)),
         }
     }
 

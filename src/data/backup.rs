@@ -3,19 +3,23 @@
 //! Each deployed dataset is either in the archive or reported. Only the live copy is read, because an empty or
 //! outdated one would displace good backups.
 
-use std::io::Write;
+use std::io::{self, Read, Write};
 use std::slice;
 
 use super::action::{Action, Call, CopyRole, new_tag};
-use super::archive::{Archive, Entry, FILES, Header, Writer};
+use super::archive::{Entry, FILES, Header, Writer};
 use super::control::{DataControl, Defects, Observations};
 use super::event::Phase;
 use super::inventory::{Dataset, Inventory};
 use super::transfer::Ledger;
 use super::{DataError, Result, schema};
+use crate::delivery::sanitize;
 use crate::mesh::Recipient;
 use crate::state::data::{Item, LiveCopy, Part, Place};
 use crate::types::{NodeName, Severity};
+
+/// Starts the defect with which files/reread.sh names a file. It leaves the rest of the dump sound.
+const CHANGING_FILE: &str = "a file kept changing while it was read: ";
 
 /// A dataset that is ready to be dumped.
 #[derive(Debug, Clone)]
@@ -42,6 +46,8 @@ pub(crate) struct Progress {
     /// The size of each finished dump, in the order of the sources.
     pub sizes: Vec<u64>,
     pub defects: Defects,
+    /// One message for each file whose copy may be torn.
+    pub changing_files: Vec<String>,
 }
 
 impl DataControl<'_> {
@@ -77,6 +83,25 @@ impl DataControl<'_> {
             }
         }
         Ok(survey)
+    }
+
+    /// The databases with tables at `place` that neither this mesh nor another one knows.
+    pub fn unmarked_databases(
+        &self,
+        inventory: &Inventory<'_>,
+        place: &Place,
+    ) -> Result<Vec<String>> {
+        let answer = self.ask(Call::new(Action::ListUnmarked, place, &[]))?;
+        let copies = &inventory.records.copies;
+        let is_known = |name: &str| {
+            copies
+                .iter()
+                .any(|copy| copy.database.as_deref() == Some(name))
+        };
+        let names = answer
+            .lines()
+            .filter_map(|line| line.strip_prefix("unmarked "));
+        Ok(names.filter(|name| !is_known(name)).map(sanitize).collect())
     }
 
     fn note_unused_databases(&self, inventory: &Inventory<'_>) {
@@ -217,16 +242,22 @@ impl DataControl<'_> {
             .push(writer.end_entry().map_err(write_error)?);
         defects.retain(|defect| !source.defects.contains(defect));
         for defect in source.defects.iter().chain(&defects) {
-            progress.defects.push(format!(
-                "{} will not restore as it is: {defect}",
-                source.entry
-            ));
+            match defect.strip_prefix(CHANGING_FILE) {
+                Some(file) => progress.changing_files.push(format!(
+                    "{file} of {} on {} kept changing while it was read, so its copy may be torn; back up with --stop",
+                    self.service.name, source.place.node
+                )),
+                None => progress.defects.push(format!(
+                    "{} will not restore as it is: {defect}",
+                    source.entry
+                )),
+            }
         }
         Ok(())
     }
 
-    /// Restores the entry at `index` into a scratch place beside its `source`, and removes it again.
-    pub fn rehearse(&self, archive: &Archive, index: usize, source: &Source) -> Result<()> {
+    /// Restores `dump` into a scratch place beside its `source`, and removes it again.
+    pub fn rehearse(&self, dump: &mut dyn Read, source: &Source) -> Result<()> {
         self.announce(
             Phase::Rehearse,
             &source.place,
@@ -240,7 +271,8 @@ impl DataControl<'_> {
         );
         let call = call.in_transfer(&tag).reading(CopyRole::New);
         let answer = self.feed_dump(call, &source.entry.description, |input| {
-            archive.extract(index, input)
+            let copied = io::copy(dump, input).map(drop);
+            copied.map_err(DataError::stream("read the archive"))
         })?;
         match answer.lines().last() {
             Some("rehearsed") => Ok(()),
@@ -274,6 +306,6 @@ fn part(sources: &[Source]) -> Option<Part> {
     })
 }
 
-fn write_error(error: std::io::Error) -> DataError {
+fn write_error(error: io::Error) -> DataError {
     DataError::stream("write the archive")(error)
 }

@@ -290,10 +290,10 @@ impl DataControl<'_> {
             .map(drop)
     }
 
-    /// Warns of the files that the service has written at `place` outside `persist`.
-    pub fn review_files(&self, place: &Place) -> Result<()> {
-        self.ask(Call::new(Action::ReviewFiles, place, &[]))
-            .map(drop)
+    /// Describes the files that the service has written at `place` outside `persist`.
+    pub fn review_files(&self, place: &Place) -> Result<Defects> {
+        let call = Call::new(Action::ReviewFiles, place, &[]);
+        Ok(self.ask_with_defects(call)?.1)
     }
 
     /// Writes the number of the copies on their server.

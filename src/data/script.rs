@@ -229,6 +229,8 @@ fn add_file_actions(script: &mut ShellScript, request: Request<'_>) {
         .include(include_str!("files/paths.sh"))
         .include(include_str!("files/volumes.sh"))
         .include(include_str!("files/sqlite.sh"))
+        .include(include_str!("files/tar.sh"))
+        .include(include_str!("files/reread.sh"))
         .include(include_str!("files/dump.sh"))
         .include(include_str!("files/load.sh"))
         .include(include_str!("files/merge.sh"))

@@ -3,10 +3,11 @@
 pub(crate) mod directory;
 mod mesh;
 pub(crate) mod retention;
+mod review;
 pub(crate) mod storage;
 
-use std::collections::BTreeSet;
-use std::io::Write;
+use std::collections::{BTreeMap, BTreeSet};
+use std::io::{Read, Write};
 use std::path::{Path, PathBuf};
 
 use jiff::Timestamp;
@@ -14,16 +15,15 @@ use jiff::Timestamp;
 pub(crate) use self::mesh::unsupported;
 use self::storage::Storage;
 use super::data::{DataAccess, DataFailure};
-use crate::compose::rules::data::{is_data_server, place_on};
+use crate::compose::rules::data::is_data_server;
 use crate::data::archive::Header;
 use crate::data::backup::{Progress, Source, Survey};
 use crate::data::inventory::{Inventory, kind_of};
 use crate::data::{DataError, Ledger, Result};
 use crate::mesh::{Recipient, Service};
 use crate::state::deployment::DeploymentUpdate;
-use crate::state::images::marked;
-use crate::store::{Change, Identity, MeshStore, Store, StoreError};
-use crate::types::{FindingKind, NodeName, ServiceName};
+use crate::store::{Change, Identity, MeshStore, Patience, Store, StoreError};
+use crate::types::{NodeName, ServiceName};
 
 pub(crate) const NO_DATA: &str = "no machine has its data yet";
 
@@ -60,10 +60,17 @@ pub(crate) struct SavedEntry {
     pub empty: bool,
 }
 
+/// The names of databases, by provider.
+pub(crate) type AcceptedDatabases = BTreeMap<ServiceName, BTreeSet<String>>;
+
 #[derive(Debug, Default)]
 pub(crate) struct BackupReport {
     pub archives: Vec<SavedArchive>,
     pub problems: Vec<DataFailure>,
+    /// The problems that leave a backup complete, since one stray file would otherwise end all usable backups.
+    pub gaps: Vec<DataFailure>,
+    /// The unmarked databases whose omission the operator has now accepted.
+    pub accepted: AcceptedDatabases,
     /// Describes the data that turned out to be impossible to copy.
     pub unsupported: BTreeSet<String>,
 }
@@ -81,6 +88,8 @@ pub(crate) struct Backup<'a> {
     pub recipients: &'a [Recipient],
     /// Whether a service stops while its files are copied.
     pub stops: bool,
+    /// Whether the operator accepts the parts that are empty or omitted now.
+    pub accepts_empty: bool,
     /// Opens each new archive for a rehearsal of its restore.
     pub verifier: Option<Identity>,
     pub report: BackupReport,
@@ -94,7 +103,7 @@ impl Backup<'_> {
         nodes: Option<&BTreeSet<NodeName>>,
         destination: Destination<'_>,
     ) -> Result<()> {
-        self.review_files(|name, node| {
+        self.review(|name, node| {
             *name == service.name && nodes.is_none_or(|nodes| nodes.contains(node))
         })?;
         let Survey {
@@ -124,45 +133,8 @@ impl Backup<'_> {
         Ok(())
     }
 
-    /// Warns of the files that the selected services have written outside `persist`, since no archive has them.
-    fn review_files(
-        &mut self,
-        is_selected: impl Fn(&ServiceName, &NodeName) -> bool,
-    ) -> Result<()> {
-        let (state, access) = (self.store.load()?, self.access);
-        let mesh = &access.loaded.mesh;
-        self.store.idle();
-        for (name, service) in &mesh.services {
-            if let Some(node) = service.nodes.iter().find(|node| is_selected(name, node)) {
-                for message in super::lint::unsaved_mounts(access.loaded, name) {
-                    (access.note)(FindingKind::Data.warning(message).of(name).on(node));
-                }
-            }
-        }
-        for (node, machine) in &state.fleet {
-            for (name, held) in machine
-                .services()
-                .filter(|(name, _)| is_selected(name, node))
-            {
-                if held.command(name, "apply").is_some()
-                    && access.loaded.mesh.route(name).is_none()
-                    && mesh
-                        .nodes
-                        .get(node)
-                        .is_some_and(|node| node.hold.is_none() || marked(name, held).is_some())
-                    && !access.gate.is_shut()
-                    && let Some(service) = mesh.services.get(name)
-                    && let Some(place) = place_on(mesh, service, node)
-                    && let Err(error) = access.control(service).review_files(&place)
-                {
-                    (access.note)(FindingKind::Backup.warning(&error).of(name).on(node));
-                    if matches!(error, DataError::Connection(_)) {
-                        break;
-                    }
-                }
-            }
-        }
-        Ok(())
+    fn will_stop(&self, service: &Service) -> bool {
+        self.stops && !is_data_server(service)
     }
 
     /// Runs `work` with the ledger that records a stop, if `service` is to stop.
@@ -171,7 +143,7 @@ impl Backup<'_> {
         service: &Service,
         work: impl FnOnce(Option<&mut Ledger<'_>>) -> Result<()>,
     ) -> Result<()> {
-        if !self.stops || is_data_server(service) {
+        if !self.will_stop(service) {
             return work(None);
         }
         let state = self.store.load()?;
@@ -224,18 +196,25 @@ impl Backup<'_> {
             kind_of(service),
             entries,
         );
+        let patience = Patience {
+            is_interrupted: &|| control.gate.is_interrupted(),
+            is_urgent: self.will_stop(service),
+        };
         let mut write = |output: &mut dyn Write| {
             self.with_ledger(service, |ledger| {
                 control.back_up(&header, sources, ledger, recipients, output, progress)
             })
         };
         let file = match destination {
-            Destination::File(storage, path) => {
-                storage.write(path, write).map(|()| Some(path.to_owned()))?
-            }
+            Destination::File(storage, path) => storage
+                .write(path, patience, write)
+                .map(|()| Some(path.to_owned()))?,
             Destination::Stream(output) => write(output).map(|()| None)?,
         };
         self.add_problems(service, &progress.defects);
+        for cause in &progress.changing_files {
+            self.add_gap(&service.name, cause);
+        }
         Ok(SavedArchive::new(header, file, progress))
     }
 
@@ -251,17 +230,28 @@ impl Backup<'_> {
             return;
         };
         let control = self.access.control(service);
-        let failures = match storage.open_archive(path, identity.clone()) {
-            Ok(archive) => {
-                let rehearse = |(index, source)| control.rehearse(&archive, index, source).err();
-                let errors = sources.iter().enumerate().filter_map(rehearse);
-                errors.map(|error| error.to_string()).collect()
+        let (mut failures, mut rehearsed) = (Vec::new(), 0);
+        let mut rehearse = |index: usize, dump: &mut dyn Read| {
+            if let Some(source) = sources.get(index) {
+                let failure = control.rehearse(dump, source).err();
+                failures.extend(failure.map(|error| error.to_string()));
+                rehearsed += 1;
             }
-            Err(cause) => vec![format!("failed to verify {}: {cause}", path.display())],
         };
+        let cause = match storage.read_archive(path, identity, &mut rehearse) {
+            Ok(()) => (rehearsed < sources.len()).then(|| "a part is missing".to_owned()),
+            Err(cause) => Some(cause.to_string()),
+        };
+        failures.extend(cause.map(|cause| format!("failed to verify {}: {cause}", path.display())));
         saved.verified = failures.is_empty();
         saved.complete &= saved.verified;
         self.add_problems(service, &failures);
+    }
+
+    fn add_gap(&mut self, service: &ServiceName, cause: &str) {
+        self.report
+            .gaps
+            .push(DataFailure::new(Some(service), cause));
     }
 
     fn add_problems(&mut self, service: &Service, causes: &[String]) {
@@ -291,12 +281,13 @@ impl SavedArchive {
     }
 }
 
-/// Stores the times of the complete archives, for `grid status`, and the `order` of their directory.
-/// The store must be locked.
+/// Stores the times of the complete archives, for `grid status`, the `order` of their directory, and the `accepted`
+/// omissions. The store must be locked.
 pub(crate) fn record(
     store: &mut MeshStore,
     archives: &[SavedArchive],
     order: Option<Timestamp>,
+    accepted: AcceptedDatabases,
 ) -> std::result::Result<(), StoreError> {
     // A backup must not apply the recipients of a declaration that was not pushed.
     store.keep_recipients()?;
@@ -308,6 +299,10 @@ pub(crate) fn record(
             .entry(archive.service.clone())
             .or_default()
             .last_backup = Some(archive.time);
+    }
+    for (provider, names) in accepted {
+        let known = records.omitted_databases.entry(provider).or_default();
+        known.extend(names);
     }
     let update = DeploymentUpdate {
         data: Some(records),

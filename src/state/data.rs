@@ -29,6 +29,9 @@ pub(crate) struct DataRecords {
     /// The current name of each renamed machine with data, by the former name, which earlier backups still have.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub renamed_nodes: BTreeMap<NodeName, NodeName>,
+    /// By provider: the unmarked databases that the operator has accepted to leave out of backups.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub omitted_databases: BTreeMap<ServiceName, BTreeSet<String>>,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -4,11 +4,14 @@
 mod locations;
 
 mod buckets;
+mod contents;
 mod inputs;
 mod interruptions;
 mod layouts;
+mod listings;
 mod mesh;
 mod retention;
+mod slow_buckets;
 mod snapshots;
 mod versions;
 mod volumes;

@@ -22,7 +22,9 @@ use crate::data::archive::FILES;
 use crate::mesh::Service;
 use crate::ops::backup::directory::BackupDirectory;
 use crate::ops::backup::storage::Storage;
-use crate::ops::backup::{self, Backup, BackupReport, Destination, NO_DATA, SavedArchive};
+use crate::ops::backup::{
+    self, AcceptedDatabases, Backup, BackupReport, Destination, NO_DATA, SavedArchive,
+};
 use crate::ops::data::{DataFailure, services_with_data};
 use crate::store::{Change, MeshStore, Store as _};
 use crate::types::FindingKind;
@@ -54,9 +56,9 @@ pub struct Arguments {
     /// With --all: after a complete backup, delete those that are older than the newest N complete ones
     #[arg(long, value_name = "N", conflicts_with = "service", value_parser = clap::value_parser!(u16).range(1..))]
     keep: Option<u16>,
-    /// With --all: accept that the parts which are empty or omitted now have lost their content, so that --keep may
-    /// delete the last backup that has it
-    #[arg(long, conflicts_with = "service")]
+    /// Accept the omission of the databases that no service declares. With --all, also accept that the parts which are
+    /// empty or omitted now have lost their content, so that --keep may delete the last backup that has it
+    #[arg(long)]
     accept_empty: bool,
     /// Restore each new archive into a scratch place, check it and remove it
     #[arg(long)]
@@ -88,9 +90,21 @@ fn back_up(context: &mut Context, arguments: &Arguments) -> crate::cli::Result {
         }
         None => (save_service(context, &reading, arguments)?, None),
     };
-    if let Err(error) = record(context, &reading, &view.archives, directory.as_ref()) {
+    let accepted = std::mem::take(&mut view.accepted);
+    let effect = if accepted.is_empty() {
+        ""
+    } else {
+        ", and the next one needs --accept-empty again"
+    };
+    if let Err(error) = record(
+        context,
+        &reading,
+        &view.archives,
+        directory.as_ref(),
+        accepted,
+    ) {
         context.ui.report(FindingKind::Backup.note(format!(
-            "`grid status` will not show this backup: {}",
+            "`grid status` will not show this backup{effect}: {}",
             error.cause
         )));
     }
@@ -145,6 +159,9 @@ fn check_destination(
             "with --verify or --json, name a regular file for the archive",
         ));
     }
+    if let Some((storage, file)) = file {
+        storage.require_named_bucket(file).map_err(failure)?;
+    }
     match file {
         None if io::stdout().is_terminal() => Err(CommandError::usage(
             "the archive is binary: name a file, or redirect the output",
@@ -174,11 +191,26 @@ fn save_mesh(
         .filter_map(|name| loaded.mesh.services.get(name))
         .collect();
     let (directory, mut view) = with_backup(context, reading, arguments, &services, |backup| {
-        let saved = backup.save_mesh(&storage, &parent, arguments.accept_empty);
-        saved.map_err(failure)
+        backup.save_mesh(&storage, &parent).map_err(failure)
     })?;
     let records = &state.deployments.data;
-    let pruned = directory.earlier(loaded).and_then(|mut earlier| {
+    let pruned = directory.earlier(loaded).and_then(|earlier| {
+        let Some(earlier) = earlier else {
+            let parent = parent.display();
+            let text = format!(
+                "the server lists only some of the backups in {parent}, so --keep deletes none"
+            );
+            let remedy =
+                "a recovery needs the name of its backup, until you delete older ones".to_owned();
+            context
+                .ui
+                .report(FindingKind::Backup.warning(text).with_remedy(remedy));
+            return Ok(());
+        };
+        for warning in earlier.warnings() {
+            context.ui.report(warning);
+        }
+        let mut earlier = earlier.backups;
         for backup in &mut earlier {
             backup.follow_renamed_nodes(records);
         }
@@ -190,6 +222,13 @@ fn save_mesh(
             directory.prune(&earlier, keep.into(), &view.emptied, &mut view.removed)
         })
     });
+    if !view.removed.is_empty() && storage.has_versions() {
+        let text = "the bucket keeps the versions of the removed backups, which still take space";
+        let remedy = "give it a lifecycle rule with NoncurrentVersionExpiration".to_owned();
+        context
+            .ui
+            .report(FindingKind::Backup.note(text).with_remedy(remedy));
+    }
     view.problems
         .0
         .extend(pruned.err().map(|error| DataFailure::new(None, error)));
@@ -233,15 +272,19 @@ fn with_backup<T>(
         store,
         recipients: &reading.sealed_for,
         stops,
+        accepts_empty: arguments.accept_empty,
         verifier: arguments.verify.then(|| context.identity()).transpose()?,
         report: BackupReport::default(),
     };
     let result = work(&mut backup);
     let BackupReport {
         archives,
-        problems,
+        mut problems,
+        gaps,
+        accepted,
         unsupported,
     } = backup.report;
+    problems.extend(gaps);
     let result = result.inspect_err(|_| _ = report_problems(context, &problems))?;
     if let Some(writing) = &mut writing {
         let exit = if problems.is_empty() {
@@ -258,6 +301,7 @@ fn with_backup<T>(
             archives,
             problems: Problems(problems),
             unsupported,
+            accepted,
             ..BackupView::default()
         },
     ))
@@ -268,10 +312,11 @@ fn record(
     reading: &Reading,
     archives: &[SavedArchive],
     directory: Option<&BackupDirectory>,
+    accepted: AcceptedDatabases,
 ) -> Result<(), CommandError> {
-    if !archives.iter().any(|archive| archive.complete)
-        || directory.is_some_and(BackupDirectory::is_unfinished_upload)
-    {
+    let is_unfinished = directory.is_some_and(BackupDirectory::is_unfinished_upload);
+    let archives = if is_unfinished { &[] } else { archives };
+    if !archives.iter().any(|archive| archive.complete) && accepted.is_empty() {
         return Ok(());
     }
     let location = context.location(&reading.folder)?;
@@ -279,7 +324,7 @@ fn record(
     location.check_not_moved()?;
     let mut store = MeshStore::under(lock, context.identity()?, &[]);
     let order = directory.and_then(|directory| directory.index.order);
-    Ok(backup::record(&mut store, archives, order)?)
+    Ok(backup::record(&mut store, archives, order, accepted)?)
 }
 
 fn report_gaps(ui: &Ui, arguments: &Arguments, view: &BackupView) {

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
-use crate::ops::backup::SavedArchive;
 use crate::ops::backup::retention::EmptiedPart;
+use crate::ops::backup::{AcceptedDatabases, SavedArchive};
 use crate::ops::data::DataFailure;
 use crate::ops::restore::RestoredArchive;
 use crate::types::{Finding, ServiceName};
@@ -26,6 +26,8 @@ pub(crate) struct BackupView {
     /// With `--all`: the parts that have become empty.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub emptied: Vec<EmptiedPart>,
+    #[serde(skip)]
+    pub accepted: AcceptedDatabases,
     #[serde(flatten)]
     #[schemars(with = "ProblemsView")]
     pub problems: Problems,

@@ -1,4 +1,4 @@
-//! Reads an archive. Nothing is extracted before every byte is authenticated, and invalid input is refused where it
+//! Reads an archive. Nothing is restored before every byte is authenticated, and invalid input is refused where it
 //! starts, so that it takes neither memory nor disk space.
 
 use std::fs::File;
@@ -24,6 +24,9 @@ pub(crate) struct Archive {
     offsets: Vec<u64>,
 }
 
+/// Gets the index and the stream of an entry.
+pub(crate) type EntryVisitor<'a> = &'a mut dyn FnMut(usize, &mut dyn Read);
+
 enum Source {
     File(File),
     Object(StoredObject),
@@ -33,7 +36,7 @@ impl Archive {
     /// Authenticates every byte of `file`.
     pub fn verify(mut file: File, identity: Identity) -> Result<Self> {
         file.rewind().map_err(DataError::Io)?;
-        let (header, offsets) = authenticate(&file, &identity)?;
+        let (header, offsets) = authenticate(&file, &identity, &mut |_, _| {})?;
         Ok(Self {
             source: Source::File(file),
             identity,
@@ -45,7 +48,7 @@ impl Archive {
     /// Like [`Self::verify`], for an object in a bucket.
     pub fn verify_object(object: StoredObject, identity: Identity) -> Result<Self> {
         let mut reader = object.reader();
-        let (header, offsets) = authenticate(&mut reader, &identity)
+        let (header, offsets) = authenticate(&mut reader, &identity, &mut |_, _| {})
             .map_err(|error| reader.failure().map_or(error, DataError::Io))?;
         Ok(Self {
             source: Source::Object(object),
@@ -64,14 +67,19 @@ impl Archive {
             max_bytes,
             error: None,
         };
-        let (header, offsets) =
-            authenticate(&mut spool, &identity).map_err(|error| spool.error.unwrap_or(error))?;
+        let (header, offsets) = authenticate(&mut spool, &identity, &mut |_, _| {})
+            .map_err(|error| spool.error.unwrap_or(error))?;
         Ok(Self {
             source: Source::File(file),
             identity,
             header,
             offsets,
         })
+    }
+
+    /// Authenticates `input`, and shows each entry to `visit` before the rest is known to be whole.
+    pub fn visit(input: impl Read, identity: &Identity, visit: EntryVisitor<'_>) -> Result<()> {
+        authenticate(input, identity, visit).map(drop)
     }
 
     /// Writes the stream of the entry at `index`.
@@ -122,7 +130,11 @@ fn decrypt<R: Read>(input: R, identity: &Identity) -> Result<StreamReader<AgeInp
 }
 
 /// Also returns the offsets of the entries.
-fn authenticate(input: impl Read, identity: &Identity) -> Result<(Header, Vec<u64>)> {
+fn authenticate(
+    input: impl Read,
+    identity: &Identity,
+    visit: EntryVisitor<'_>,
+) -> Result<(Header, Vec<u64>)> {
     let mut archive = tar::Archive::new(decrypt(input, identity)?);
 
     // Raw members, because the tar crate would read a long name into memory.
@@ -133,7 +145,7 @@ fn authenticate(input: impl Read, identity: &Identity) -> Result<(Header, Vec<u6
             "its format is unknown: upgrade grid to read it".to_owned(),
         ));
     }
-    let offsets = check_entries(&mut members, &header).map_err(corrupt)?;
+    let offsets = check_entries(&mut members, &header, visit).map_err(corrupt)?;
 
     let mut padding = archive.into_inner().take(MAX_PADDING_BYTES);
     match io::copy(&mut padding, &mut io::sink()).map_err(corrupt)? {
@@ -157,27 +169,70 @@ fn read_header(members: &mut tar::Entries<'_, impl Read>) -> io::Result<Header> 
 fn check_entries(
     members: &mut tar::Entries<'_, impl Read>,
     header: &Header,
+    visit: EntryVisitor<'_>,
 ) -> io::Result<Vec<u64>> {
     let mut offsets = Vec::new();
-    let missing = || io::Error::other("a part is missing");
-    let mut member = members.next().ok_or_else(missing)??;
+    let mut member = members.next().ok_or_else(missing_part)??;
     for index in 0..header.entries.len() {
         if entry_index(&member.path_bytes()) != Some(index) {
-            return Err(missing());
+            return Err(missing_part());
         }
         offsets.push(member.raw_header_position());
-        let mut limits = TarLimits::default();
-        while entry_index(&member.path_bytes()) == Some(index) {
-            if header.kind == FILES {
-                io::copy(&mut member, &mut limits)?;
-            }
-            member = members.next().ok_or_else(missing)??;
-        }
+        let mut stream = EntryStream {
+            members,
+            member,
+            index,
+            limits: (header.kind == FILES).then(TarLimits::default),
+            failure: None,
+        };
+        visit(index, &mut stream);
+        io::copy(&mut stream, &mut io::sink())?;
+        member = stream.member;
     }
     if member.path_bytes() == END.as_bytes() && member.size() == 0 && members.next().is_none() {
         Ok(offsets)
     } else {
         Err(io::Error::other("it has an unknown part"))
+    }
+}
+
+fn missing_part() -> io::Error {
+    io::Error::other("a part is missing")
+}
+
+/// Reads the members of one entry, and ends with `member` at the one after them.
+struct EntryStream<'m, 'a, R: Read> {
+    members: &'m mut tar::Entries<'a, R>,
+    member: tar::Entry<'a, R>,
+    index: usize,
+    limits: Option<TarLimits>,
+    /// Repeated by every later read, so that a visitor cannot hide it.
+    failure: Option<String>,
+}
+
+impl<R: Read> EntryStream<'_, '_, R> {
+    fn read_members(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        while !buffer.is_empty() && entry_index(&self.member.path_bytes()) == Some(self.index) {
+            let count = self.member.read(buffer)?;
+            if let Some(limits) = &mut self.limits {
+                limits.write_all(buffer.get(..count).unwrap_or_default())?;
+            }
+            if count > 0 {
+                return Ok(count);
+            }
+            self.member = self.members.next().ok_or_else(missing_part)??;
+        }
+        Ok(0)
+    }
+}
+
+impl<R: Read> Read for EntryStream<'_, '_, R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        if let Some(failure) = &self.failure {
+            return Err(io::Error::other(failure.clone()));
+        }
+        let read = self.read_members(buffer);
+        read.inspect_err(|error| self.failure = Some(error.to_string()))
     }
 }
 

@@ -59,8 +59,6 @@ report_if_changed() {
 	report_problem "the SQLite database $(shown "$file") changed while it was read, and may not restore: $obstacle"
 }
 
-# A pipeline hides the status of its first commands, so readers are judged by their standard error.
-or_complain() { ("$@") || echo "$1 exited with $?" >&2; }
 # A pattern matches nothing in a directory that cannot be read, whereas find names the cause.
 complain_if_unreadable() {
 	case $1:$2 in
@@ -77,50 +75,38 @@ print_member() {
 	esac
 	complain_if_unreadable "$@"
 }
-print_overlay_members() { [ -z "$overlay" ] || (cd "$overlay" && find . -type f -print0); }
-write_with_gnu_tar() {
-	if [ -z "$overlay" ] && is_plain_tree; then
-		tar -cf - --warning=no-file-ignored .
-		return
+list_overlay() { find . -type f -print0; }
+list_plain_tree() { find . ! -type s -print0; }
+list_walked_tree() { walk print_member; }
+write_data() {
+	if [ "$overlay" ] || ! is_plain_tree; then
+		write_members list_walked_tree
+		[ -z "$overlay" ] || (cd "$overlay" && write_members list_overlay)
+	elif [ -f "$paused" ] && has_gnu_tar && ! lists_acl list_plain_tree; then
+		# No member follows, so tar can use its larger records.
+		or_complain tar -cf - --warning=no-file-ignored .
+	else
+		write_members list_plain_tree
 	fi
-	set -- --no-recursion --no-unquote --null -T -
-	if [ "$overlay" ]; then
-		(umask 077 && print_overlay_members >"$scratch/members") || return
-		set -- "$@" -C "$overlay" -T "$scratch/members"
-	fi
-	or_complain walk print_member | tar -cf - "$@"
 }
-# BusyBox's tar may take names only as arguments. Its archives are joined by dropping their two final blocks.
-write_members() {
-	xargs -0 -r sh -c '
-		{ tar -cf - --no-recursion "$@" || echo "tar exited with $?" >&2; } | head -c -1024
-	' sh
-}
-write_with_busybox_tar() {
-	or_complain walk print_member | write_members || return
-	[ -z "$overlay" ] || print_overlay_members | (cd "$overlay" && write_members) || return
-	head -c 1024 /dev/zero
-}
-write_tar() {
-	if has_gnu_tar; then write_with_gnu_tar; else write_with_busybox_tar; fi || echo "tar exited with $?" >&2
-}
-# Whether the messages $1 say only that files changed or vanished, as they do while the service runs.
-are_only_changes() {
-	local changes='No such file or directory$|file changed as we read it$|File removed before|File shrank by'
-	local endings='previous errors$|^tar exited with [12]$|^xargs exited with 123$'
-	printf '%s\n' "$1" | grep -qE "$changes" && ! printf '%s\n' "$1" | grep -qvE "$changes|$endings"
+# Runs the command, and sets $messages. Exits unless those are empty, or due to a running service.
+write_checked() {
+	{ messages=$(or_complain "$@" 2>&1 >&3); } 3>&1
+	[ -z "$messages" ] || { [ ! -f "$paused" ] && are_only_changes "$messages"; } ||
+		fail_with_messages "failed to read $path" "$messages"
 }
 dump_path() {
-	local messages
+	local messages dump_start
 	# The application may be between two renames.
 	[ ! -d "$live" ] || [ -e "$live/$path" ] || sleep 1
 	locate || { head -c 10240 /dev/zero; return; } # an empty archive
 	enter_data && prepare_overlay || return
-	{ messages=$(write_tar 2>&1 >&3); } 3>&1
-	if [ "$messages" ]; then
-		[ ! -f "$paused" ] && are_only_changes "$messages" || fail_with_messages "failed to read $path" "$messages"
-		note "warning: $path changed while it was read"
-	fi
+	# The times of files lag behind the clock.
+	dump_start=$(($(date +%s) - 1))
+	write_checked write_data
+	case $messages in *"No such file"* | *"File removed before"*) note "warning: $path changed while it was read" ;; esac
+	[ -f "$paused" ] || each_name reread_file "$(list_changed_files "$messages")" || return
+	end_archive || return
 	if [ "$kind" = directory ] && ! { locate && [ "$real" -ef . ]; }; then
 		report_problem "the directory $path was replaced while it was read, so its copy may lack files"
 	fi
@@ -140,7 +126,7 @@ print_contents() {
 	[ "$kind" = directory ] || { print_checksums "$real"; return; }
 	walk print_other_file
 	or_complain walk print_regular_file | xargs -0 -r sha256sum || return
-	[ -z "$overlay" ] || print_overlay_members | (cd "$overlay" && xargs -0 -r sha256sum)
+	[ -z "$overlay" ] || (cd "$overlay" && list_overlay | xargs -0 -r sha256sum)
 }
 locate_copy() { if [ "$copy" = new ]; then locate_new; else locate; fi; }
 summarize_path() {

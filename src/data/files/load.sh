@@ -38,7 +38,7 @@ locate_new() {
 
 # Unpacks the input in directory $1. tar may stop reading before the end, which alone shows that the input is whole.
 unpack() {
-	if has_gnu_tar; then set -- "$1" --delay-directory-restore; fi
+	if has_gnu_tar; then set -- "$1" --delay-directory-restore --acls --warning=no-xattr-write; fi
 	# The users of an image are not those of the machine, so their names mean nothing here.
 	tar -xpf - ${has_image:+--numeric-owner} -C "$@" && cat >/dev/null
 }
@@ -62,6 +62,7 @@ unpack_through() {
 	# tar accepts an input that ends between two files, so its status is not enough.
 	case $messages in
 	*"$no_room"* | *"No space left"* | *"Wrote only"* | *"uota exceeded"*) messages=$no_room status=1 ;;
+	*acl_from_text*) note "warning: ACLs in $path name unknown users or groups, so only the owners can use those files" ;;
 	esac
 	return $status
 }

@@ -7,10 +7,19 @@ data=$root/data/$service
 
 is_within() { case $1/ in "${2%/}"/*) ;; *) return 1 ;; esac }
 has_gnu_tar() { tar --version 2>/dev/null | grep -q GNU; }
-# Gives $2 the mode of $1, and its owner if this login may.
+has_acl() {
+	# shellcheck disable=SC2012 # only the mode is read
+	[ "$(ls -ldL -- "$1" | head -n 1 | cut -c 11)" = + ]
+}
+copy_acl() {
+	local acl
+	acl=$(getfacl -cnp -- "$1") && printf '%s\n' "$acl" | setfacl --set-file=- -- "$2"
+} 2>/dev/null
+# Gives $2 the mode and ACL of $1, and its owner if this login may. A mode that has lost its ACL would allow too much.
 copy_attributes() {
 	chown "$(stat -c %u:%g "$1")" "$2" 2>/dev/null
-	chmod "$(stat -c %a "$1")" "$2"
+	chmod "$(stat -c %a "$1")" "$2" || return
+	! has_acl "$1" || copy_acl "$1" "$2" || chmod go-rwx "$2"
 }
 
 # Calls function $1 with each line of $2, until it fails.

@@ -26,6 +26,17 @@ IF($(database_exists), COALESCE($owner, 'none'), '-'),
 EXISTS (SELECT 1 FROM information_schema.TABLES WHERE TABLE_SCHEMA = '$db')
 OR EXISTS (SELECT 1 FROM information_schema.ROUTINES WHERE ROUTINE_SCHEMA = '$db'))"
 }
+# A database counts as marked if a mesh has created it, or has given an account access to it.
+batch_unmarked() {
+	is_marked=FALSE
+	[ "$has_marks" = 0 ] || is_marked="EXISTS (SELECT 1 FROM _grid.marks WHERE type = 'database'
+AND name = CAST(IF(@@lower_case_table_names, LOWER(found.base), found.base) AS BINARY))
+OR EXISTS (SELECT 1 FROM _grid.marks, mysql.db WHERE type = 'account' AND name = CAST(User AS BINARY)
+AND CAST(found.base AS BINARY) LIKE CAST(Db AS BINARY))"
+	query "SELECT CONCAT('unmarked ', base) FROM (SELECT DISTINCT TABLE_SCHEMA AS base FROM information_schema.TABLES
+WHERE TABLE_TYPE <> 'VIEW' AND TABLE_SCHEMA NOT IN ('mysql', 'sys', 'information_schema', 'performance_schema', '_grid')
+AND TABLE_SCHEMA NOT REGEXP $side_copy) found WHERE NOT ($is_marked) ORDER BY base"
+}
 on_mark() { sql "$marks REPLACE INTO _grid.marks (type, name, mark) VALUES ('copy', $(key), '$number');"; }
 # As the load of a grant list would.
 on_create() {

@@ -20,7 +20,7 @@ use crate::kinds::DatabaseTraits;
 use crate::mesh::Loaded;
 use crate::store::BackendError;
 use crate::types::atomic_file::sync_parent;
-use crate::types::{MeshName, NodeName, ServiceName, parallel};
+use crate::types::{Finding, FindingKind, MeshName, NodeName, ServiceName, parallel};
 
 const FORMAT: u32 = 1;
 const INDEX: &str = "index.json";
@@ -89,7 +89,69 @@ pub(crate) struct Choice {
     /// The newer backups, which are incomplete.
     pub passed_over: Vec<PathBuf>,
     /// The older ones, newest first. Empty if the operator has named the backup.
-    pub earlier: Vec<BackupDirectory>,
+    pub earlier: Earlier,
+}
+
+/// The backups that precede another one, newest first.
+#[derive(Debug, Default)]
+pub(crate) struct Earlier {
+    pub backups: Vec<BackupDirectory>,
+    /// Those that the bucket has failed to read.
+    pub skipped: Vec<Skipped>,
+}
+
+#[derive(Debug)]
+pub(crate) struct Skipped {
+    pub path: PathBuf,
+    pub cause: String,
+    /// Estimated from the name.
+    pub position: Position,
+}
+
+impl Earlier {
+    fn new(found: impl Iterator<Item = Found>) -> Self {
+        let mut earlier = Self::default();
+        for Found {
+            path,
+            position,
+            opened,
+        } in found
+        {
+            match opened {
+                Ok(backup) => earlier.backups.push(backup),
+                Err(error) if BackendError::of(&error).is_some() => earlier.skipped.push(Skipped {
+                    path,
+                    cause: error.to_string(),
+                    position,
+                }),
+                Err(_) => {}
+            }
+        }
+        earlier
+    }
+
+    pub fn warnings(&self) -> impl Iterator<Item = Finding> {
+        self.skipped.iter().map(|Skipped { path, cause, .. }| {
+            let path = path.display();
+            FindingKind::Backup.warning(format!(
+                "the older backup {path} is skipped, because it cannot be read: {cause}"
+            ))
+        })
+    }
+}
+
+/// The backups of one mesh and environment in a directory, newest first.
+struct Scan {
+    found: Vec<Found>,
+    /// Whether the server has listed only some of them.
+    is_cut: bool,
+}
+
+/// A backup that is readable, or that only its name identifies.
+struct Found {
+    path: PathBuf,
+    position: Position,
+    opened: io::Result<BackupDirectory>,
 }
 
 #[derive(Debug)]
@@ -112,12 +174,10 @@ impl BackupDirectory {
         if !storage.is_bucket() {
             fs::create_dir_all(parent).map_err(DataError::file("create", parent))?;
         }
-        let time = Timestamp::now();
-        let others = Self::scan(storage, parent, loaded)?.into_iter();
-        let orders = others.filter_map(|(path, opened)| match opened {
-            Ok(other) => Some(other.index.position().0),
-            Err(_) => time_in_name(&path, &loaded.mesh.name),
-        });
+        storage.require_named_bucket(parent)?;
+        let time = unique_time();
+        let others = Self::scan(storage, parent, loaded)?.found.into_iter();
+        let orders = others.map(|other| other.position.0);
         let latest = orders.chain(recorded).max();
         let next = latest.and_then(|latest| latest.checked_add(SignedDuration::from_nanos(1)).ok());
         let index = Index {
@@ -165,7 +225,7 @@ impl BackupDirectory {
         }
     }
 
-    /// Without conditional writes, a backup that started in the same second may take this name in a bucket.
+    /// Fails if the index in a bucket cannot be read back, or has been replaced.
     pub(super) fn require_own(&self) -> Result<()> {
         if !self.storage.is_bucket() {
             return Ok(());
@@ -274,18 +334,25 @@ impl BackupDirectory {
                 directory: Self::open(storage, path)
                     .map_err(DataError::file("read", &path.join(INDEX)))?,
                 passed_over: Vec::new(),
-                earlier: Vec::new(),
+                earlier: Earlier::default(),
             });
         }
         let mut passed_over = Vec::new();
-        let mut all = Self::scan(storage, path, loaded)?.into_iter();
-        while let Some((path, opened)) = all.next() {
+        let scan = Self::scan(storage, path, loaded)?;
+        if scan.is_cut {
+            return Err(DataError::Refused(format!(
+                "the server lists only some of the backups in {}, so the newest one is unknown; name the backup to restore",
+                path.display()
+            )));
+        }
+        let mut all = scan.found.into_iter();
+        while let Some(Found { path, opened, .. }) = all.next() {
             let is_incomplete = path.extension().is_some_and(|end| end == INCOMPLETE)
                 || opened.as_ref().is_ok_and(Self::is_unfinished_upload);
             let cause = match opened {
                 Ok(directory) if directory.is_complete() => {
-                    let earlier: Vec<_> = all.filter_map(|(_, opened)| opened.ok()).collect();
-                    directory.require_known_order(&earlier)?;
+                    let earlier = Earlier::new(all);
+                    directory.require_known_order(&earlier.backups)?;
                     return Ok(Choice {
                         directory,
                         passed_over,
@@ -300,13 +367,17 @@ impl BackupDirectory {
                     Some(file) => format!("{} is missing", file.display()),
                     None => format!("its {INDEX} calls it incomplete"),
                 },
+                // A failed request is no sign of damage.
+                Err(error) if BackendError::of(&error).is_some() => {
+                    return Err(DataError::file("read", &path)(error));
+                }
                 Err(error) => format!("failed to read its {INDEX}: {error}"),
             };
-            let older = all.find(|(_, opened)| opened.as_ref().is_ok_and(Self::is_complete));
+            let older = all.find(|older| older.opened.as_ref().is_ok_and(Self::is_complete));
             return Err(DataError::DamagedBackup {
                 path,
                 cause,
-                older: older.map(|(path, _)| path),
+                older: older.map(|older| older.path),
             });
         }
         Err(DataError::Missing(format!(
@@ -335,13 +406,7 @@ impl BackupDirectory {
         }
     }
 
-    /// The backups of this mesh and environment below `parent`, newest first, with those that only their name
-    /// identifies. A failed request is no sign of damage, and so fails the scan.
-    fn scan(
-        storage: &Storage,
-        parent: &Path,
-        loaded: &Loaded,
-    ) -> Result<Vec<(PathBuf, io::Result<Self>)>> {
+    fn scan(storage: &Storage, parent: &Path, loaded: &Loaded) -> Result<Scan> {
         let environment = loaded.environment().map(ToString::to_string);
         let is_own = |one: &Self| {
             one.has_dated_name()
@@ -349,18 +414,13 @@ impl BackupDirectory {
                 && one.index.environment == environment
         };
         let directories = storage.directories(parent, &format!("{}-", loaded.mesh.name));
-        let mut paths = directories.map_err(DataError::file("read", parent))?;
+        let (mut paths, is_cut) = directories.map_err(DataError::file("read", parent))?;
         paths.retain(|path| time_in_name(path, &loaded.mesh.name).is_some());
         let open = |path: PathBuf| (Self::open_unless_deleted(storage, &path), path);
         let mut found = Vec::new();
         for (opened, path) in parallel::map(paths, MAX_PARALLEL_READS, open) {
-            let opened = match opened {
-                Err(error) if BackendError::of(&error).is_some() => {
-                    return Err(DataError::file("read", &path)(error));
-                }
-                Err(error) => Err(error),
-                Ok(Some(one)) => Ok(one),
-                Ok(None) => continue,
+            let Some(opened) = opened.transpose() else {
+                continue;
             };
             let time = match &opened {
                 Ok(one) => is_own(one).then_some(one.index.time),
@@ -375,28 +435,28 @@ impl BackupDirectory {
             let earlier = known.iter().filter(|(_, other)| *other <= time);
             (earlier.map(|(order, _)| *order).fold(time, Ord::max), time)
         };
-        found.sort_by_cached_key(|(time, _, opened)| {
-            std::cmp::Reverse(match opened {
+        let found = found.into_iter().map(|(time, path, opened)| Found {
+            path,
+            position: match &opened {
                 Ok(one) => one.index.position(),
-                Err(_) => estimate(*time),
-            })
+                Err(_) => estimate(time),
+            },
+            opened,
         });
-        Ok(found
-            .into_iter()
-            .map(|(_, path, opened)| (path, opened))
-            .collect::<Vec<_>>())
+        let mut found: Vec<_> = found.collect();
+        found.sort_by_key(|one| std::cmp::Reverse(one.position));
+        Ok(Scan { found, is_cut })
     }
 
-    /// The readable backups beside this one that precede it, newest first.
-    pub fn earlier(&self, loaded: &Loaded) -> Result<Vec<Self>> {
+    /// The backups beside this one that precede it. `None` if the server lists only some of them.
+    pub fn earlier(&self, loaded: &Loaded) -> Result<Option<Earlier>> {
         let Some(parent) = self.path.parent() else {
-            return Ok(Vec::new());
+            return Ok(Some(Earlier::default()));
         };
-        let all = Self::scan(&self.storage, parent, loaded)?.into_iter();
-        let readable = all.filter_map(|(_, opened)| opened.ok());
-        Ok(readable
-            .filter(|other| other.index.position() < self.index.position())
-            .collect())
+        let Scan { found, is_cut } = Self::scan(&self.storage, parent, loaded)?;
+        let found = found.into_iter();
+        let earlier = found.filter(|other| other.position < self.index.position());
+        Ok((!is_cut).then(|| Earlier::new(earlier)))
     }
 
     /// False for a backup that the operator has renamed, copied or linked to.
@@ -465,7 +525,14 @@ fn time_in_name(path: &Path, mesh: &MeshName) -> Option<Timestamp> {
     Offset::UTC.to_timestamp(time).ok().filter(|_| is_dated)
 }
 
-/// The usual name of a backup, and the one for a further backup in the same second.
+/// The clock may be too coarse to tell two backups apart, so the digits below a millisecond are random.
+fn unique_time() -> Timestamp {
+    let now = Timestamp::now();
+    let nanoseconds = now.subsec_millisecond() * 1_000_000 + rand::random_range(0..1_000_000);
+    Timestamp::new(now.as_second(), nanoseconds).unwrap_or(now)
+}
+
+/// The short name of a backup, and the one that is unique.
 fn dated_names(index: &Index) -> [String; 2] {
     let name = format!("{}-{}", index.mesh, index.time.strftime("%Y-%m-%dT%H%M%SZ"));
     let exact = format!("{name}-{:09}", index.time.subsec_nanosecond());
@@ -474,7 +541,9 @@ fn dated_names(index: &Index) -> [String; 2] {
 
 fn unused_path(storage: &Storage, parent: &Path, index: &Index) -> io::Result<PathBuf> {
     let [usual, exact] = dated_names(index);
-    let is_used = storage.exists(parent, &format!("{usual}.{INCOMPLETE}"))?
+    // A bucket cannot reserve a name.
+    let is_used = storage.is_bucket()
+        || storage.exists(parent, &format!("{usual}.{INCOMPLETE}"))?
         || storage.exists(parent, &usual)?;
     Ok(parent.join(if is_used { exact } else { usual }))
 }

@@ -13,18 +13,12 @@ use crate::data::{DataError, Result};
 use crate::mesh::Loaded;
 use crate::ops::data::{DataFailure, services_with_data};
 use crate::state::persist;
-use crate::store::{State, Store as _};
+use crate::store::{Patience, State, Store as _};
 use crate::types::ServiceName;
 
 impl Backup<'_> {
-    /// Saves all data and the store in a new directory below `parent`. `accepts_empty`: no earlier backup needs to be
-    /// kept for the parts that are empty now.
-    pub fn save_mesh(
-        &mut self,
-        storage: &Storage,
-        parent: &Path,
-        accepts_empty: bool,
-    ) -> Result<BackupDirectory> {
+    /// Saves all data and the store in a new directory below `parent`.
+    pub fn save_mesh(&mut self, storage: &Storage, parent: &Path) -> Result<BackupDirectory> {
         let loaded = self.access.loaded;
         let before = self.store.load()?;
         let mut directory = BackupDirectory::create(
@@ -33,7 +27,7 @@ impl Backup<'_> {
             loaded,
             before.deployments.data.backup_order,
         )?;
-        self.review_files(|_, _| true)?;
+        self.review(|_, _| true)?;
         for name in services_with_data(loaded, &before) {
             directory.require_own()?;
             match self.save_readable_data(name, storage, &directory.archive(name)) {
@@ -44,7 +38,12 @@ impl Backup<'_> {
         }
         // The store comes last, so that it has every secret that the data may depend on.
         directory.require_own()?;
-        match storage.export(self.store, &directory.store()) {
+        let gate = &self.access.gate;
+        let patience = Patience {
+            is_interrupted: &|| gate.is_interrupted(),
+            is_urgent: false,
+        };
+        match storage.export(self.store, &directory.store(), patience) {
             Err(cause) if cause.bucket_failure().is_some() => return Err(cause),
             Err(cause) => {
                 let problem = DataFailure::new(None, cause).during("failed to export the store");
@@ -53,7 +52,7 @@ impl Backup<'_> {
             Ok(()) => {}
         }
         let is_complete = self.report.problems.is_empty();
-        directory.finish(&self.report.archives, accepts_empty, is_complete)?;
+        directory.finish(&self.report.archives, self.accepts_empty, is_complete)?;
         for archive in &mut self.report.archives {
             archive.file = Some(directory.archive(&archive.service));
         }

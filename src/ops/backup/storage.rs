@@ -7,9 +7,9 @@ use std::path::{Path, PathBuf};
 
 use jiff::Timestamp;
 
-use crate::data::archive::Archive;
+use crate::data::archive::{Archive, EntryVisitor};
 use crate::data::{DataError, Result};
-use crate::store::{Export, Identity, MeshStore, Objects, StoreError, StoreSummary};
+use crate::store::{Export, Identity, MeshStore, Objects, Patience, StoreError, StoreSummary};
 use crate::types::atomic_file::{StagedFile, replace, sync_parent};
 
 #[derive(Debug, Clone)]
@@ -21,6 +21,27 @@ pub(crate) enum Storage {
 impl Storage {
     pub fn is_bucket(&self) -> bool {
         matches!(self, Self::Bucket(_))
+    }
+
+    /// Whether the objects that are deleted still take space. Known only after a write.
+    pub fn has_versions(&self) -> bool {
+        matches!(self, Self::Bucket(objects) if objects.has_versions())
+    }
+
+    /// Fails if a write to `path` would go to another bucket than the one that it names.
+    pub fn require_named_bucket(&self, path: &Path) -> Result<()> {
+        let Self::Bucket(objects) = self else {
+            return Ok(());
+        };
+        match objects.other_bucket(path) {
+            Ok(None) => Ok(()),
+            Ok(Some(other)) => Err(DataError::Refused(format!(
+                "cannot write to {}: the endpoint leads to the bucket {other}; \
+                 name that bucket in the URL, or change $AWS_ENDPOINT_URL",
+                path.display()
+            ))),
+            Err(error) => Err(DataError::file("read", path)(error)),
+        }
     }
 
     /// Whether a write to `path` would replace a regular file or an object that has content.
@@ -68,24 +89,37 @@ impl Storage {
                 .filter(|name| directory.join(name).is_file())
                 .collect(),
             Self::Bucket(objects) => {
-                let files = objects.children(directory, "")?.files;
-                names.filter(|name| files.contains(name)).collect()
+                let (listed, mut found) = (objects.children(directory, "")?, BTreeSet::new());
+                for name in names {
+                    if listed.files.contains(&name)
+                        || (listed.is_cut && self.exists(directory, &name)?)
+                    {
+                        found.insert(name);
+                    }
+                }
+                found
             }
         })
     }
 
     /// The directories directly below `parent`. A bucket lists only those whose names begin with `start`.
-    pub(super) fn directories(&self, parent: &Path, start: &str) -> io::Result<Vec<PathBuf>> {
+    /// Also returns whether the server has left some out.
+    pub(super) fn directories(
+        &self,
+        parent: &Path,
+        start: &str,
+    ) -> io::Result<(Vec<PathBuf>, bool)> {
         match self {
             Self::Local => {
                 let entries = fs::read_dir(parent)?.map(|entry| Ok(entry?.path()));
                 let mut paths = entries.collect::<io::Result<Vec<_>>>()?;
                 paths.retain(|path| path.is_dir());
-                Ok(paths)
+                Ok((paths, false))
             }
             Self::Bucket(objects) => {
-                let names = objects.children(parent, start)?.directories.into_iter();
-                Ok(names.map(|name| parent.join(name)).collect())
+                let listed = objects.children(parent, start)?;
+                let paths = listed.directories.iter().map(|name| parent.join(name));
+                Ok((paths.collect(), listed.is_cut))
             }
         }
     }
@@ -123,11 +157,12 @@ impl Storage {
     pub(super) fn write(
         &self,
         path: &Path,
+        patience: Patience<'_>,
         write: impl FnOnce(&mut dyn Write) -> Result<()>,
     ) -> Result<()> {
         match self {
             Self::Local => write_file(path, write),
-            Self::Bucket(objects) => upload(objects, path, write),
+            Self::Bucket(objects) => upload(objects, path, patience, write),
         }
     }
 
@@ -141,12 +176,37 @@ impl Storage {
         }
     }
 
-    pub(super) fn export(&self, store: &mut MeshStore, path: &Path) -> Result<()> {
+    /// Verifies an archive in one pass, and shows each entry to `visit` on the way.
+    pub(super) fn read_archive(
+        &self,
+        path: &Path,
+        identity: &Identity,
+        visit: EntryVisitor<'_>,
+    ) -> Result<()> {
+        match self {
+            Self::Local => {
+                Archive::visit(File::open(path).map_err(DataError::Io)?, identity, visit)
+            }
+            Self::Bucket(objects) => {
+                let object = objects.open(path).map_err(DataError::Io)?;
+                let mut reader = object.reader();
+                Archive::visit(&mut reader, identity, visit)
+                    .map_err(|error| reader.failure().map_or(error, DataError::Io))
+            }
+        }
+    }
+
+    pub(super) fn export(
+        &self,
+        store: &mut MeshStore,
+        path: &Path,
+        patience: Patience<'_>,
+    ) -> Result<()> {
         match self {
             Self::Local => Ok(store.export(path).map(drop)?),
-            Self::Bucket(objects) => {
-                upload(objects, path, |output| Ok(store.export_to(path, output)?))
-            }
+            Self::Bucket(objects) => upload(objects, path, patience, |output| {
+                Ok(store.export_to(path, output)?)
+            }),
         }
     }
 
@@ -182,10 +242,11 @@ fn write_file(path: &Path, write: impl FnOnce(&mut dyn Write) -> Result<()>) -> 
 fn upload(
     objects: &Objects,
     path: &Path,
+    patience: Patience<'_>,
     write: impl FnOnce(&mut dyn Write) -> Result<()>,
 ) -> Result<()> {
     let failed = DataError::file("write", path);
-    let mut upload = objects.start_upload(path).map_err(failed)?;
+    let mut upload = objects.start_upload(path, patience).map_err(failed)?;
     let written = write(&mut upload);
     match (upload.failure().map(failed), written) {
         (None, written) => written.and_then(|()| upload.finish().map_err(failed)),

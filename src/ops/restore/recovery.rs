@@ -13,8 +13,8 @@ use crate::data::archive::Archive;
 use crate::data::problems::DataState;
 use crate::data::restore::{Replacement, Selection};
 use crate::data::{DataError, Result};
-use crate::mesh::Service;
-use crate::ops::backup::directory::BackupDirectory;
+use crate::mesh::{Loaded, Service};
+use crate::ops::backup::directory::{BackupDirectory, Earlier};
 use crate::ops::backup::retention::EmptiedPart;
 use crate::ops::data::{DataAccess, DataFailure};
 use crate::ops::text::quoted;
@@ -56,7 +56,7 @@ impl RecoveryReport {
 /// The verified archives of a backup directory.
 pub(crate) struct Recovery {
     archives: BTreeMap<ServiceName, Archive>,
-    /// One for each part that has become empty.
+    /// One for each part that has become empty, and for each earlier backup that is skipped.
     pub notes: Vec<Finding>,
     is_forced: bool,
 }
@@ -64,19 +64,22 @@ pub(crate) struct Recovery {
 impl Recovery {
     pub fn open(
         directory: &BackupDirectory,
-        emptied: &[EmptiedPart],
+        earlier: &Earlier,
+        loaded: &Loaded,
         identity: &Identity,
         is_forced: bool,
     ) -> Result<Self> {
-        let (mut archives, mut notes) = (BTreeMap::new(), Vec::new());
+        let emptied = directory.emptied_parts(&earlier.backups, Clone::clone);
+        let (mut archives, mut notes) = (BTreeMap::new(), Vec::from_iter(earlier.warnings()));
         for name in &directory.index.services {
             let parts: Vec<_> = emptied
                 .iter()
                 .filter(|part| part.service == *name)
                 .collect();
-            let file = choose_archive(directory, name, &parts);
+            let file = choose_archive(directory, earlier, name, &parts)?;
             notes.extend(parts.iter().map(|part| describe_emptied(part, &file)));
             let archive = open_archive(&directory.storage, &file, identity.clone())?;
+            require_own_archive(&archive, &file, loaded)?;
             archives.insert(name.clone(), archive);
         }
         Ok(Self {
@@ -155,13 +158,37 @@ impl Recovery {
 /// A service whose parts are all empty gets the last archive with content, if `emptied` names one.
 fn choose_archive(
     directory: &BackupDirectory,
+    earlier: &Earlier,
     name: &ServiceName,
     emptied: &[&EmptiedPart],
-) -> PathBuf {
-    match emptied.iter().max_by_key(|part| part.position) {
-        Some(newest) if directory.has_only_empty_parts(name) => newest.archive.clone(),
-        _ => directory.archive(name),
+) -> Result<PathBuf> {
+    let newest = emptied.iter().max_by_key(|part| part.position);
+    let Some(newest) = newest.filter(|_| directory.has_only_empty_parts(name)) else {
+        return Ok(directory.archive(name));
+    };
+    let mut skipped = earlier.skipped.iter();
+    match skipped.find(|skipped| skipped.position > newest.position) {
+        Some(skipped) => Err(DataError::Refused(format!(
+            "failed to read {}, which may have the last data of {name}: {}; name the backup to restore",
+            skipped.path.display(),
+            skipped.cause
+        ))),
+        None => Ok(newest.archive.clone()),
     }
+}
+
+/// Backups of earlier releases that started in the same second may have mixed their archives in a bucket.
+fn require_own_archive(archive: &Archive, file: &Path, loaded: &Loaded) -> Result<()> {
+    let header = &archive.header;
+    if header.is_from(&loaded.mesh.name, loaded.environment()) {
+        return Ok(());
+    }
+    Err(DataError::Refused(format!(
+        "cannot recover from {}: it has the data of {}; name another backup, or copy that data on purpose with `grid restore {} FILE`",
+        file.display(),
+        header.origin(),
+        header.service
+    )))
 }
 
 fn describe_emptied(part: &EmptiedPart, chosen: &Path) -> Finding {

@@ -9,13 +9,13 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
-use object_store::list::{PaginatedListOptions, PaginatedListStore as _};
 use object_store::path::Path as Key;
 use object_store::{Extensions, GetOptions, ObjectStore as _, PutMode, PutResult, UpdateVersion};
 use tokio::runtime::Runtime;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::error::Failure;
+use super::listing::{self, Listed, Listing};
 use super::settings::Settings;
 use super::transport::ServerTimes;
 use crate::types::runtime;
@@ -29,7 +29,6 @@ pub(super) const MIN_BYTES_PER_SECOND: u64 = 128 * 1024;
 const CONCURRENT_READS: usize = 16;
 /// S3's limit for one DeleteObjects request.
 const MAX_DELETES: usize = 1000;
-const MAX_LISTED: usize = 1_000_000;
 /// Has the form of an ETag, but belongs to no object.
 const WRONG_ETAG: &str = "\"00000000000000000000000000000000\"";
 
@@ -42,6 +41,7 @@ pub(super) struct Bucket {
     pub settings: Settings,
     prefix: String,
     has_responded: AtomicBool,
+    has_versions: AtomicBool,
     quotes_etags: AtomicBool,
     server_time: AtomicI64,
 }
@@ -54,20 +54,34 @@ pub(super) struct Object {
     pub times: ServerTimes,
 }
 
-pub(super) struct Listed {
-    /// The name within the listed directory.
-    pub name: String,
-    pub bytes: u64,
-    /// In Unix seconds.
-    pub modified: i64,
-}
-
 /// The result of a conditional write.
 pub(super) enum Swap {
     /// The object has the new bytes, with this ETag.
     Done(String),
     /// The condition failed. Holds the current object.
     Conflict(Option<Object>),
+}
+
+/// The time for one request.
+#[derive(Clone, Copy)]
+struct Limits {
+    /// No attempt beyond the minimum starts after this time.
+    total: Duration,
+    attempt: Duration,
+    /// The time that each attempt gets for its bytes, which counts against neither limit.
+    transfer: Duration,
+    min_attempts: u32,
+}
+
+impl Limits {
+    fn new(total: Duration, transfer_bytes: u64) -> Self {
+        Self {
+            total,
+            attempt: total / MIN_ATTEMPTS,
+            transfer: Duration::from_secs(transfer_bytes / MIN_BYTES_PER_SECOND),
+            min_attempts: MIN_ATTEMPTS,
+        }
+    }
 }
 
 impl Bucket {
@@ -77,6 +91,7 @@ impl Bucket {
             settings,
             prefix,
             has_responded: AtomicBool::new(false),
+            has_versions: AtomicBool::new(false),
             quotes_etags: AtomicBool::new(true),
             server_time: AtomicI64::new(0),
         })
@@ -85,6 +100,11 @@ impl Bucket {
     /// The `Date` of the latest response, in Unix seconds.
     pub fn server_time(&self) -> i64 {
         self.server_time.load(Ordering::Relaxed)
+    }
+
+    /// Whether a write has created a version.
+    pub fn has_versions(&self) -> bool {
+        self.has_versions.load(Ordering::Relaxed)
     }
 
     pub fn get(self: &Arc<Self>, name: &str) -> Result<Option<Object>, Failure> {
@@ -183,62 +203,18 @@ impl Bucket {
 
     /// Lists the objects whose names start with `directory`.
     pub fn list(self: &Arc<Self>, directory: &str) -> Result<Vec<Listed>, Failure> {
-        Ok(self.list_pages(directory, None)?.0)
+        let listing = self.listing(directory, None)?;
+        Ok(listing.objects.into_values().collect())
     }
 
-    /// Lists the objects directly in `directory`, and the names of its subdirectories.
-    pub fn list_children(
-        self: &Arc<Self>,
-        directory: &str,
-    ) -> Result<(Vec<Listed>, Vec<String>), Failure> {
-        self.list_pages(directory, Some("/"))
-    }
-
-    fn list_pages(
+    /// With a `delimiter`, lists only the objects directly in `directory`, and the names of its subdirectories.
+    pub fn listing(
         self: &Arc<Self>,
         directory: &str,
         delimiter: Option<&'static str>,
-    ) -> Result<(Vec<Listed>, Vec<String>), Failure> {
-        let (bucket, prefix) = (Arc::clone(self), format!("{}{directory}", self.prefix));
-        let mut options = PaginatedListOptions {
-            delimiter: delimiter.map(Into::into),
-            ..PaginatedListOptions::default()
-        };
-        wait(async move {
-            let (mut all, mut directories) = (Vec::new(), Vec::new());
-            // The count of pages also ends a listing whose pages are empty.
-            for _ in 0..MAX_LISTED / 100 {
-                let store = &bucket.settings.store;
-                let request = || store.list_paginated(Some(prefix.as_str()), options.clone());
-                let page = match bucket.send(0, request).await {
-                    // The server took the bucket's name in the path for a key.
-                    Err(failure) if failure.code() == "NoSuchKey" => Err(Failure::BucketInEndpoint),
-                    page => page,
-                }?;
-                bucket.observe(&page.result.extensions);
-                for object in page.result.objects {
-                    if let Some(name) = object.location.as_ref().strip_prefix(prefix.as_str()) {
-                        all.push(Listed {
-                            name: name.to_owned(),
-                            bytes: object.size,
-                            modified: object.last_modified.timestamp(),
-                        });
-                    }
-                }
-                for key in page.result.common_prefixes {
-                    let name = key.as_ref().strip_prefix(prefix.as_str());
-                    directories.extend(name.map(str::to_owned));
-                }
-                match page.page_token {
-                    None => return Ok((all, directories)),
-                    Some(_) if all.len() + directories.len() > MAX_LISTED => break,
-                    token => options.page_token = token,
-                }
-            }
-            Err(Failure::Other(format!(
-                "the listing exceeds {MAX_LISTED} objects"
-            )))
-        })
+    ) -> Result<Listing, Failure> {
+        let prefix = format!("{}{directory}", self.prefix);
+        wait(listing::list(Arc::clone(self), prefix, delimiter))
     }
 
     pub fn delete(self: &Arc<Self>, names: &[String]) -> Result<(), Failure> {
@@ -255,7 +231,7 @@ impl Bucket {
         Key::parse(&key).unwrap_or_else(|_| Key::from(key.as_str()))
     }
 
-    fn observe(&self, response: &Extensions) -> ServerTimes {
+    pub fn observe(&self, response: &Extensions) -> ServerTimes {
         let times = response.get::<ServerTimes>().copied().unwrap_or_default();
         if let Some(now) = times.now {
             self.server_time.store(now, Ordering::Relaxed);
@@ -305,6 +281,8 @@ impl Bucket {
         let request = || self.attempt_write(&key, &bytes, &mode);
         let response = self.send(bytes.len() as u64, request).await?;
         self.observe(&response.extensions);
+        let is_version = response.version.is_some_and(|id| id != "null");
+        self.has_versions.fetch_or(is_version, Ordering::Relaxed);
         Ok(response.e_tag)
     }
 
@@ -347,21 +325,46 @@ impl Bucket {
         self.send(keys.len() as u64 * 4096, request).await.map(drop)
     }
 
-    /// Gets the credentials separately, so that their failure is not blamed on S3. They are cached until they expire.
     pub async fn send<T, F: Future<Output = object_store::Result<T>>>(
         &self,
         transfer_bytes: u64,
         request: impl Fn() -> F,
     ) -> Result<T, Failure> {
+        let limits = Limits::new(self.settings.timeout, transfer_bytes);
+        self.send_within(limits, request).await
+    }
+
+    /// For a request on which the server may work for all of `limit`, and which a repetition would not speed up.
+    pub async fn send_slow<T, F: Future<Output = object_store::Result<T>>>(
+        &self,
+        limit: Duration,
+        request: impl Fn() -> F,
+    ) -> Result<T, Failure> {
+        let limits = Limits {
+            total: limit,
+            attempt: limit,
+            transfer: Duration::ZERO,
+            min_attempts: 1,
+        };
+        self.send_within(limits, request).await
+    }
+
+    /// Gets the credentials separately, so that their failure is not blamed on S3. They are cached until they expire.
+    async fn send_within<T, F: Future<Output = object_store::Result<T>>>(
+        &self,
+        limits: Limits,
+        request: impl Fn() -> F,
+    ) -> Result<T, Failure> {
         let settings = &self.settings;
         let login = || settings.store.credentials().get_credential();
-        if let Err(failure) = self.retry(settings.credential_timeout, 0, login).await {
+        let login_limits = Limits::new(settings.credential_timeout, 0);
+        if let Err(failure) = self.retry(login_limits, login).await {
             return Err(Failure::Credentials {
                 origin: settings.credential_origin,
                 cause: format!("{failure}{}", settings.credential_advice),
             });
         }
-        let result = self.retry(settings.timeout, transfer_bytes, request).await;
+        let result = self.retry(limits, request).await;
         self.has_responded.fetch_or(
             !matches!(result, Err(Failure::Network(_))),
             Ordering::Relaxed,
@@ -371,26 +374,26 @@ impl Bucket {
 
     async fn retry<T, F: Future<Output = object_store::Result<T>>>(
         &self,
-        limit: Duration,
-        transfer_bytes: u64,
+        limits: Limits,
         request: impl Fn() -> F,
     ) -> Result<T, Failure> {
-        let deadline = Instant::now() + limit;
-        let limit =
-            limit / MIN_ATTEMPTS + Duration::from_secs(transfer_bytes / MIN_BYTES_PER_SECOND);
+        let mut deadline = Instant::now() + limits.total;
+        let limit = limits.attempt + limits.transfer;
         let (mut attempts, mut delay) = (0, FIRST_DELAY);
         loop {
+            let started = Instant::now();
             let failure = match timeout(limit, request()).await {
                 Ok(Ok(response)) => return Ok(response),
                 Ok(Err(error)) => Failure::of(&error),
                 Err(_) => Failure::Network(format!("no response within {limit:.1?}")),
             };
+            deadline += started.elapsed().min(limits.transfer);
             attempts += 1;
             // A server that has never responded is more likely misconfigured than restarting.
             let may_recover =
                 failure.status().is_some() || self.has_responded.load(Ordering::Relaxed);
             let has_time = may_recover && Instant::now() < deadline;
-            if !failure.is_transient() || attempts >= MIN_ATTEMPTS && !has_time {
+            if !failure.is_transient() || attempts >= limits.min_attempts && !has_time {
                 return Err(failure);
             }
             sleep(delay.mul_f64(rand::random_range(0.5..1.0))).await;

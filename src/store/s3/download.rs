@@ -1,12 +1,13 @@
 //! Reads an object of any size by ranges.
 
 use std::io::{self, Read, Seek, SeekFrom};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
 
 use super::bucket::Bucket;
 use super::error::Failure;
+use crate::types::sync::MutexExt as _;
 
 /// Enough for a usual index, and for the header of an age stream.
 const FIRST_RANGE_BYTES: u64 = 64 << 10;
@@ -19,6 +20,8 @@ pub(crate) struct StoredObject {
     size: u64,
     etag: Option<String>,
     first_range: Bytes,
+    /// The range that any reader has fetched last, with its offset. The next entry of an archive often starts in it.
+    last_range: Mutex<(u64, Bytes)>,
 }
 
 pub(crate) struct ObjectReader<'a> {
@@ -47,6 +50,7 @@ impl StoredObject {
             size: found.size,
             etag: found.etag,
             first_range: found.bytes,
+            last_range: Mutex::default(),
         })
     }
 
@@ -58,6 +62,15 @@ impl StoredObject {
             range_start: 0,
             failure: None,
         }
+    }
+
+    /// A range that has the byte at `position`, and its offset.
+    fn range_with(&self, position: u64) -> Result<(u64, Bytes), Failure> {
+        let mut last = self.last_range.locked();
+        if !(last.0..last.0 + last.1.len() as u64).contains(&position) {
+            *last = (position, self.range_at(position)?);
+        }
+        Ok(last.clone())
     }
 
     fn range_at(&self, start: u64) -> Result<Bytes, Failure> {
@@ -90,9 +103,9 @@ impl ObjectReader<'_> {
 impl Read for ObjectReader<'_> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         if self.buffered().is_empty() && self.position < self.object.size {
-            let range = self.object.range_at(self.position);
-            self.range = range.inspect_err(|failure| self.failure = Some(failure.clone()))?;
-            self.range_start = self.position;
+            let range = self.object.range_with(self.position);
+            (self.range_start, self.range) =
+                range.inspect_err(|failure| self.failure = Some(failure.clone()))?;
         }
         let count = self.buffered().read(buffer)?;
         self.position += count as u64;

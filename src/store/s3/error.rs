@@ -171,6 +171,8 @@ impl Failure {
             || matches!(self.status(), Some(408 | 409 | 429 | 500 | 502..=504))
             || self.is_throttling()
             || TRANSIENT_CODES.contains(&self.code())
+            // Ceph's answer to the repetition of a slow completion.
+            || matches!(self, Self::Response { message, .. } if message.contains("already in progress"))
     }
 
     pub fn at(self, store: &Path) -> StoreError {

@@ -8,7 +8,8 @@ use std::{fmt, io};
 use super::bucket::Bucket;
 use super::download::StoredObject;
 use super::settings::Settings;
-use super::upload::Upload;
+use super::upload::{Patience, Upload};
+use crate::store::journal::clean;
 use crate::store::variables;
 use crate::types::S3Url;
 
@@ -20,11 +21,13 @@ pub(crate) struct Objects(Arc<Bucket>);
 pub(crate) struct Children {
     pub files: BTreeSet<String>,
     pub directories: Vec<String>,
+    /// Whether the server has further names, but offers no way to list them.
+    pub is_cut: bool,
 }
 
 impl Children {
     pub fn is_empty(&self) -> bool {
-        self.files.is_empty() && self.directories.is_empty()
+        self.files.is_empty() && self.directories.is_empty() && !self.is_cut
     }
 }
 
@@ -53,14 +56,35 @@ impl Objects {
         Ok(if key.is_empty() { key } else { key + "/" })
     }
 
-    /// Lists only the names that begin with `start`. Others may be many, or have characters that fail a listing.
+    /// Lists only the names that begin with `start`, since others may be many.
     pub fn children(&self, directory: &Path, start: &str) -> io::Result<Children> {
-        let (objects, directories) = self.0.list_children(&(self.prefix(directory)? + start))?;
+        let prefix = self.prefix(directory)? + start;
+        let listing = self.0.listing(&prefix, Some("/"))?;
         let name = |rest: &String| format!("{start}{rest}");
         Ok(Children {
-            files: objects.iter().map(|object| name(&object.name)).collect(),
-            directories: directories.iter().map(name).collect(),
+            files: listing.objects.keys().map(name).collect(),
+            directories: listing.directories.iter().map(name).collect(),
+            is_cut: listing.is_cut,
         })
+    }
+
+    /// The bucket that the requests for `path` reach, if that is not the one in the URL. An endpoint can select it.
+    pub fn other_bucket(&self, path: &Path) -> io::Result<Option<String>> {
+        let url = self.0.path.to_string_lossy();
+        let own = url.trim_start_matches("s3://");
+        // The alias of an access point stands for a bucket with another name.
+        if own.ends_with("-s3alias") {
+            return Ok(None);
+        }
+        // No object has this name, so that the listing is short.
+        let listing = self.0.listing(&(self.prefix(path)? + "@bucket"), None)?;
+        let listed = listing.bucket.map(|name| clean(&name));
+        Ok(listed.filter(|name| !name.eq_ignore_ascii_case(own)))
+    }
+
+    /// Whether a write has shown that the bucket keeps the objects that are deleted.
+    pub fn has_versions(&self) -> bool {
+        self.0.has_versions()
     }
 
     /// Fails with [`io::ErrorKind::NotFound`] if the object is missing or empty.
@@ -74,15 +98,21 @@ impl Objects {
     }
 
     /// Tests the right to write.
-    pub fn start_upload(&self, path: &Path) -> io::Result<Upload> {
-        Ok(Upload::start(Arc::clone(&self.0), &self.key(path)?)?)
+    pub fn start_upload<'a>(&self, path: &Path, patience: Patience<'a>) -> io::Result<Upload<'a>> {
+        let key = self.key(path)?;
+        Ok(Upload::start(Arc::clone(&self.0), &key, patience)?)
     }
 
     /// Deletes every object below `directory`, and its file `last` only once the others are gone.
     pub fn remove_directory(&self, directory: &Path, last: &str) -> io::Result<()> {
         let prefix = self.prefix(directory)?;
-        let names = self.0.list(&prefix)?.into_iter().map(|object| object.name);
-        let others = names.filter(|name| name != last);
+        let listing = self.0.listing(&prefix, None)?;
+        if listing.is_cut {
+            return Err(io::Error::other(
+                "the server lists only some of its objects",
+            ));
+        }
+        let others = listing.objects.keys().filter(|name| *name != last);
         let keys: Vec<_> = others.map(|name| format!("{prefix}{name}")).collect();
         self.0.delete(&keys)?;
         Ok(self.0.delete(&[format!("{prefix}{last}")])?)

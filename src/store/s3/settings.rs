@@ -36,6 +36,7 @@ const PROFILE_ADVICE: &str =
 
 pub(super) struct Settings {
     pub store: AmazonS3,
+    pub transport: Transport,
     /// Where the credentials come from, for messages.
     pub credential_origin: &'static str,
     /// Follows the cause in an error about the credentials.
@@ -75,7 +76,7 @@ impl Settings {
                 builder = builder.with_config(key, value);
             }
         }
-        let credentials = environment.credentials(transport)?;
+        let credentials = environment.credentials(transport.clone())?;
         if let Some(provider) = credentials.provider {
             builder = builder.with_credentials(Arc::new(provider));
         }
@@ -88,6 +89,7 @@ impl Settings {
             store: builder
                 .build()
                 .map_err(|error| format!("invalid AWS_* variable: {}", root_cause(&error)))?,
+            transport,
             credential_origin: credentials.origin,
             credential_advice: credentials.advice,
             credential_timeout: credentials.timeout.unwrap_or(timeout),

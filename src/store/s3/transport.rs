@@ -1,12 +1,16 @@
 //! The HTTP client that carries the requests of `object_store`.
 
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use std::{fmt, io};
 
 use http_body_util::{BodyExt as _, Limited};
-use hyper::header::{DATE, HeaderName, LAST_MODIFIED};
-use hyper::{HeaderMap, Method};
+use hyper::header::{
+    CONTENT_LENGTH, CONTENT_RANGE, DATE, HeaderName, HeaderValue, LAST_MODIFIED, RANGE,
+};
+use hyper::http::response::Parts;
+use hyper::{HeaderMap, Method, StatusCode};
 use hyper_rustls::HttpsConnector;
 use hyper_util::client::legacy::connect::proxy::Tunnel;
 use hyper_util::client::legacy::connect::{Connect, HttpConnector as Tcp};
@@ -15,14 +19,15 @@ use hyper_util::client::proxy::matcher::Matcher;
 use hyper_util::rt::{TokioExecutor, TokioTimer};
 use object_store::ClientOptions;
 use object_store::client::{
-    HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpRequestBody,
-    HttpResponse, HttpService,
+    HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse, HttpService,
 };
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::{ClientConfig, RootCertStore};
 
 use super::error::{Failure, causes};
+use super::listing::read_page;
+use super::metered::MeteredBody;
 use crate::store::error::root_cause;
 
 pub(super) const MAX_RESPONSE_BYTES: usize = 1024 * 1024 * 1024;
@@ -44,12 +49,13 @@ pub(super) struct Transport(Arc<Pools>);
 struct Pools {
     ca_bundle: Option<String>,
     proxies: Matcher,
-    plain: Client<Tcp, HttpRequestBody>,
-    direct: OnceLock<Result<Client<HttpsConnector<Tcp>, HttpRequestBody>, Failure>>,
+    sent_bytes: Arc<AtomicU64>,
+    plain: Client<Tcp, MeteredBody>,
+    direct: OnceLock<Result<Client<HttpsConnector<Tcp>, MeteredBody>, Failure>>,
     tunnelled: OnceLock<Result<TunnelClient, Failure>>,
 }
 
-type TunnelClient = Client<HttpsConnector<Tunnel<Tcp>>, HttpRequestBody>;
+type TunnelClient = Client<HttpsConnector<Tunnel<Tcp>>, MeteredBody>;
 
 impl fmt::Debug for Transport {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -62,14 +68,22 @@ impl Transport {
         Self(Arc::new(Pools {
             ca_bundle,
             proxies: Matcher::from_env(),
+            sent_bytes: Arc::default(),
             plain: pool(tcp()),
             direct: OnceLock::new(),
             tunnelled: OnceLock::new(),
         }))
     }
 
+    /// The bytes that connections have taken from the bodies of requests.
+    pub fn sent_bytes(&self) -> u64 {
+        self.0.sent_bytes.load(Ordering::Relaxed)
+    }
+
     fn start(&self, request: HttpRequest) -> Result<ResponseFuture, Failure> {
         let pools = &self.0;
+        let sent_bytes = Arc::clone(&pools.sent_bytes);
+        let request = request.map(|body| MeteredBody { body, sent_bytes });
         if request.uri().scheme_str() != Some("https") {
             return Ok(pools.plain.request(request));
         }
@@ -117,12 +131,14 @@ impl Transport {
         let is_bulk_delete = request.uri().query() == Some("delete");
         let query = request.uri().query().unwrap_or_default();
         let is_completion = request.method() == Method::POST && query.starts_with("uploadId=");
+        let is_listing = query.split('&').any(|pair| pair == "list-type=2");
+        let prefix_bytes = requested_prefix(request.headers());
         let response = self.start(request)?.await;
         let (mut head, body) = response
             .map_err(|error| connection_failure(&server, &error))?
             .into_parts();
         let body = Limited::new(body, MAX_RESPONSE_BYTES).collect().await;
-        let body = body
+        let mut body = body
             .map_err(|error| connection_failure(&server, &*error))?
             .to_bytes();
         if !head.status.is_success() {
@@ -140,12 +156,42 @@ impl Transport {
         if let Some(failure) = failure.filter(|failure| !failure.code().is_empty()) {
             return Err(failure);
         }
+        if is_listing {
+            let (facts, page) = read_page(&String::from_utf8_lossy(&body));
+            head.extensions.insert(facts);
+            body = page.into();
+        }
+        if head.status == StatusCode::OK && prefix_bytes.is_some_and(|bytes| bytes >= body.len()) {
+            mark_as_range(&mut head, body.len())?;
+        }
         head.extensions.insert(ServerTimes {
             now: time(&head.headers, DATE),
             modified: time(&head.headers, LAST_MODIFIED),
         });
         Ok(HttpResponse::from_parts(head, body.into()))
     }
+}
+
+/// The length of the requested range, if that starts with the object.
+fn requested_prefix(headers: &HeaderMap) -> Option<usize> {
+    let last = headers
+        .get(RANGE)?
+        .to_str()
+        .ok()?
+        .strip_prefix("bytes=0-")?;
+    last.parse::<usize>().ok()?.checked_add(1)
+}
+
+/// A server may answer a range that covers the object as if there were none, which `object_store` refuses.
+fn mark_as_range(head: &mut Parts, size: usize) -> Result<(), Failure> {
+    let last = size.checked_sub(1);
+    let last = last.ok_or_else(|| Failure::response(416, b"", None))?;
+    let range = HeaderValue::try_from(format!("bytes 0-{last}/{size}"));
+    let range = range.map_err(|error| Failure::Other(error.to_string()))?;
+    head.status = StatusCode::PARTIAL_CONTENT;
+    head.headers.insert(CONTENT_RANGE, range);
+    head.headers.insert(CONTENT_LENGTH, size.into());
+    Ok(())
 }
 
 fn tcp() -> Tcp {
@@ -155,7 +201,7 @@ fn tcp() -> Tcp {
     connector
 }
 
-fn pool<C: Connect + Clone>(connector: C) -> Client<C, HttpRequestBody> {
+fn pool<C: Connect + Clone>(connector: C) -> Client<C, MeteredBody> {
     Client::builder(TokioExecutor::new())
         .pool_timer(TokioTimer::new())
         .pool_idle_timeout(IDLE_TIMEOUT)

@@ -34,7 +34,10 @@ create_schema
 outside_accounts_work 2
 cp "$MESH/mesh.toml" "$B/mesh.toml"
 sed -i '/services.shop/,$d' "$MESH/mesh.toml"
+admin db1 'CREATE DATABASE by_hand'
+admin db1 'CREATE TABLE t (n int)' by_hand
 grid 0 backup db "$B/db.age" --verify
+says 'the database by_hand of db on db1 is not backed up'
 says 'backed up and verified shop on db1'
 cp "$B/mesh.toml" "$MESH/mesh.toml"
 seen "an unpushed edit hid no database from a backup, and the archive passed its rehearsal"

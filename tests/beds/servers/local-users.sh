@@ -35,6 +35,30 @@ is_refused() { # MACHINE PATTERN COMMAND
   ! as_nobody "$1" "$3" >"$OUT" || fail "nobody ran: $3"
   matches "$2"
 }
+databases_made_by_hand_are_reported() {
+  local name sql='CREATE TABLE t (n int)' declarations
+  for name in Old_shop "it's a=b"; do
+    at box runuser -u postgres -- sh -c 'cd / && createdb "$1" && PGDATABASE=$1 psql -qc "$2"' sh "$name" "$sql"
+  done
+  at box runuser -u postgres -- sh -c 'cd / && createdb bare'
+  at box mariadb -e "CREATE DATABASE bare; CREATE DATABASE legacy; USE legacy; $sql"
+  grid 4 backup --all "$B/backups"
+  says "the database it's a=b of postgresql on box is not backed up"
+  expect 3 grep -c 'is not backed up' "$OUT"
+  silent .incomplete
+  declarations=$(sed -n 's/.*to include it, add `\([^`]*\)`.*/\1/p' "$OUT")
+  printf '[services]\n%s\n' "$declarations" >>"$MESH/mesh.toml"
+  grid 0 push box
+  grid 0 backup --all "$B/backups" --verify --accept-empty
+  says 'Old_shop on box'
+  says 'legacy on box'
+  grid 0 backup --all "$B/backups"
+  expect 1 grep -c 'is not backed up' "$OUT"
+  at box mariadb -e "USE bare; $sql"
+  grid 4 backup mysql "$B/mysql.age"
+  says 'the database bare of mysql'
+  seen "a backup named the databases that were made by hand, until they were declared or accepted"
+}
 all_are_closed() {
   is_refused box NOAUTH 'redis-cli -e FLUSHALL'
   is_refused box ACCESS_REFUSED 'amqp-declare-queue -q stolen'
@@ -69,6 +93,7 @@ new_servers() {
   grid 0 backup cache "$B/cache.age" --verify
   expect OK as_app box prod SET prod:app:job lost
   grid 0 restore cache "$B/cache.age" --yes
+  databases_made_by_hand_are_reported
   # Under a new name, RabbitMQ starts as if it were new.
   at box sh -c 'echo renamed >/etc/hostname && echo 127.0.0.1 renamed >>/etc/hosts'
   bare reboot box

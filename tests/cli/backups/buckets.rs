@@ -11,15 +11,15 @@ use super::{assert_data, json, with_data, wrap, write};
 use crate::store::s3::proxy::{self, Proxy, Request};
 use crate::store::s3::server::minio;
 
-const OBJECT: &str = "s3://grid/one/app.age";
-const LARGE: &str = "m/current/services/app/media/large";
+pub(super) const OBJECT: &str = "s3://grid/one/app.age";
+pub(super) const LARGE: &str = "m/current/services/app/media/large";
 
-fn in_bucket() -> Backups {
+pub(super) fn in_bucket() -> Backups {
     Location::Bucket.of(with_data(""))
 }
 
 /// Sends all further requests of grid to `respond`.
-fn intercept(
+pub(super) fn intercept(
     bench: &mut Backups,
     respond: impl Fn(&Request) -> Vec<u8> + Send + Sync + 'static,
 ) -> Proxy {
@@ -29,11 +29,11 @@ fn intercept(
     proxy
 }
 
-fn is_part(request: &Request) -> bool {
+pub(super) fn is_part(request: &Request) -> bool {
     request.line.contains("partNumber=")
 }
 
-fn is_completion(request: &Request) -> bool {
+pub(super) fn is_completion(request: &Request) -> bool {
     request.line.starts_with("POST") && request.line.contains("uploadId=")
 }
 
@@ -239,6 +239,10 @@ fn a_deleted_backup_in_a_bucket_with_versions_is_not_damage() {
     lose(&bench, &["m"]);
     bench.recover().exits(0);
     assert_data(&bench, "m", "first");
+    bench
+        .back_up(&["--keep", "1"])
+        .exits(0)
+        .prints("the bucket keeps the versions of the removed backups");
 }
 
 #[test]
@@ -384,7 +388,7 @@ fn a_completion_counts_only_if_the_object_is_the_new_one() {
 fn a_failed_part_ends_the_backup_and_aborts_its_upload() {
     require!(minio(), "curl");
     let mut bench = in_bucket();
-    // The failure arrives during the dump, once a fourth part is full.
+    // The failure arrives during the dump, once the first part is full.
     bench.file(LARGE, &"x".repeat(42 << 20));
     let proxy = intercept(&mut bench, |request| {
         if is_part(request) {

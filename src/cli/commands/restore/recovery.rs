@@ -40,8 +40,8 @@ pub(super) fn run(context: &mut Context, path: &Path, arguments: &Arguments) -> 
         passed_over,
         earlier,
     } = BackupDirectory::choose(&storage, &path, &loaded).map_err(refusal)?;
-    let emptied = directory.emptied_parts(&earlier, Clone::clone);
-    let recovery = Recovery::open(&directory, &emptied, &context.identity()?, arguments.force)
+    let identity = context.identity()?;
+    let recovery = Recovery::open(&directory, &earlier, &loaded, &identity, arguments.force)
         .map_err(failure)?;
     let skipped = passed_over.iter().map(|path| {
         let path = path.display();

@@ -98,6 +98,6 @@ END
 [ "$has_marks" = 0 ] || marks=""
 # The server lets root write despite read_only, which would make a replica diverge.
 case $action in
-inspect | describe | dump | dump_schema | dumps | replaced) ;;
+inspect | describe | dump | dump_schema | dumps | replaced | unmarked) ;;
 *) [ "$is_read_only" = 0 ] || fail "the server is running with the --read-only option" ;;
 esac

@@ -49,6 +49,26 @@ content_after_failure() {
 	fi
 }
 
+# A database counts as marked if a role of a mesh owns it, or has it in its comment.
+# A name becomes a connection string, because psql would take one with an equals sign for such a string.
+batch_unmarked() (
+	db="" stem="" writer=""
+	candidates=$(sql "SELECT CASE WHEN strpos(datname, chr(10)) > 0 THEN 'unmarked ' || translate(datname, chr(10), '?')
+		ELSE 'dbname=''' || replace(replace(datname, chr(92), repeat(chr(92), 2)), '''', chr(92) || '''') || '''' END
+		FROM pg_database WHERE datallowconn AND NOT datistemplate AND has_database_privilege(oid, 'CONNECT')
+		AND datname !~ '[.](new|old|try)-[0-9-]+\$' AND NOT EXISTS (SELECT FROM $roles
+			WHERE comment ~ '^grid[.]' AND (roles.oid = datdba OR split_part(comment, ' ', 3) = datname))
+		ORDER BY datname") || exit
+	printf '%s\n' "$candidates" | while IFS= read -r candidate; do
+		case $candidate in
+		unmarked*) printf '%s\n' "$candidate" ;;
+		# A managed server refuses logins to its own databases.
+		dbname=*) sql_in "$candidate" "SELECT 'unmarked', current_database()
+			WHERE EXISTS (SELECT FROM $relations AND relkind IN ('r', 'p'))" 2>/dev/null || : ;;
+		esac
+	done
+)
+
 on_replaced() {
 	sql "SELECT 'replaced',
 		coalesce(CASE WHEN has_database_privilege(oid, 'CONNECT') THEN pg_database_size(oid) END, 0), datname

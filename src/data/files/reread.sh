@@ -1,0 +1,54 @@
+# shellcheck shell=sh disable=SC2015,SC2016,SC2030,SC2031,SC2034,SC2154,SC3013,SC3043
+# Reads the files again that changed while they were dumped. tar unpacks the last member with a name over earlier ones.
+#
+# A copy is sound if the bytes that the file had before it are still there afterwards, so a file may grow.
+max_rereads=3 page_bytes=4096
+
+# Prints the list of the files that may be torn, given tar's messages $1. BusyBox's tar reports no change.
+list_changed_files() {
+	if has_gnu_tar; then
+		printf '%s\n' "$1" | sed -nE 's/^[^:]*: (.*): (file changed as we read it|File shrank by .*)$/\1/p' |
+			sed 's/\\\\/\\134/g; s/\\:/:/g; s/\\\([0-7]\)/\\0\1/g'
+	else
+		walk print_regular_file | xargs -0 -r stat -c '%Y %n' | while IFS= read -r line; do
+			[ "${line%% *}" -ge "$dump_start" ] && print_name "${line#* }"
+		done
+	fi 2>/dev/null
+}
+
+print_start_digest() { head -c "$size" "$changed" | sha256sum; }
+has_only_grown() {
+	local earlier="$last_size"
+	last_size=$(stat -c %s "$changed") && [ "$last_size" -ge "$earlier" ] && [ "$(print_start_digest)" = "$digest" ]
+} 2>/dev/null
+is_being_written() { [ $(($(date +%s) - $(stat -c %Y "$changed"))) -lt 2 ]; }
+list_changed_file() { printf '%s\0' "$changed"; }
+# Fails unless it has written a sound copy. A writer may be between two steps of a rewrite, so it gets time to go on.
+# One step replaces a page, so a small file that keeps its size needs no such pause.
+reread_once() {
+	local digest is_small=""
+	size=$(stat -c %s "$changed" 2>/dev/null) || return
+	[ "$size" -gt $page_bytes ] || [ "$size" != "${last_size:-$size}" ] || is_small=1
+	last_size=$size digest=$(print_start_digest 2>/dev/null)
+	[ "$is_small" ] || ! is_being_written 2>/dev/null || sleep 1
+	has_only_grown || return
+	write_checked write_members list_changed_file
+	[ -z "$messages" ] || case $messages in *"File shrank by"*) return 1 ;; esac
+	has_only_grown && { [ -z "$is_small" ] || [ "$last_size" = "$size" ]; }
+}
+reread_file() (
+	changed=$1 last_size="" attempts=0 own_links=1
+	# A log only grows, and may be large. SQLite rebuilds its shared memory.
+	case $1 in *.log | *-shm) exit 0 ;; esac
+	if [ "$overlay" ] && [ -f "$overlay/$1" ]; then cd "$overlay" && own_links=2 || exit; fi
+	is_file "$1" && [ "$(stat -c %Y "$1")" -ge "$dump_start" ] 2>/dev/null || exit 0
+	links=$(stat -c %h "$1")
+	while is_file "$1" && [ $((attempts += 1)) -le $max_rereads ]; do
+		reread_once || continue
+		# The other names of the file keep its first copy.
+		[ "$links" -gt $own_links ] && break
+		exit 0
+	done
+	# backup.rs knows this text.
+	! is_file "$1" || report_problem "a file kept changing while it was read: $(shown "$1")"
+)

@@ -1,0 +1,115 @@
+//! Files that change during a backup, and files with an ACL.
+
+use std::os::unix::fs::PermissionsExt as _;
+
+use super::mesh::{RECOVER, lose};
+use super::{json, with_data, wrap};
+use crate::support::Bench;
+use crate::support::delivery::sshd::runs;
+
+const MEDIA: &str = "m/current/services/app/media";
+/// More than the pipes behind tar hold.
+const BYTES: usize = 1 << 20;
+
+/// Runs `change` in media/ while tar is in the middle of its first large file there.
+fn change_during_tar(bench: &mut Bench, change: &str) {
+    let script = format!(
+        r#"case $PWD:$1 in */app/media:-c*) ;; *) exec "$real" "$@" ;; esac
+"$real" "$@" | {{ dd bs=512 count=400 iflag=fullblock 2>/dev/null; {change}; cat; }}"#
+    );
+    wrap(bench, "tar", &script);
+}
+
+#[test]
+fn a_file_that_is_rewritten_once_is_read_again() {
+    let mut bench = with_data("");
+    let file = format!("{MEDIA}/a: \\é\n\"b");
+    bench.file(&file, &"a".repeat(BYTES));
+    bench.file("next", &"b".repeat(BYTES));
+    let next = bench.path("next").display().to_string();
+    change_during_tar(
+        &mut bench,
+        &format!(
+            "[ ! -f {next} ] || {{ dd if={next} of=\"$(ls -d a:*)\" conv=notrunc 2>/dev/null; rm {next}; }}"
+        ),
+    );
+    bench
+        .grid(&["backup", "app", "app.age", "--verify"])
+        .exits(0);
+    bench.file(&file, "later");
+    bench.grid(&["restore", "app", "app.age", "--yes"]).exits(0);
+    assert!(bench.read(&file) == "b".repeat(BYTES));
+}
+
+#[test]
+fn a_file_that_keeps_changing_exits_4_and_leaves_the_backup_complete() {
+    let mut bench = with_data("");
+    bench.grid(&["backup", "--all", "safe"]).exits(0);
+    bench.file(&format!("{MEDIA}/state"), &"a".repeat(BYTES));
+    change_during_tar(&mut bench, "echo $$ | dd of=state conv=notrunc 2>/dev/null");
+    let seen = bench.grid(&["backup", "--all", "safe", "--keep", "1", "--json"]);
+    let saved = json(
+        "backup",
+        seen.exits(4)
+            .prints("media/state of app on m kept changing")
+            .prints("--stop"),
+    );
+    assert_eq!(saved["removed"].as_array().unwrap().len(), 1);
+    let status = json("status", bench.grid(&["status", "--json"]));
+    assert_eq!(status["last_backups"]["app"], saved["archives"][0]["time"]);
+    lose(&bench, &["m"]);
+    bench.grid(&RECOVER).exits(0);
+    assert_eq!(bench.read(&format!("{MEDIA}/state")).len(), BYTES);
+}
+
+#[test]
+fn a_file_that_grows_is_harmless() {
+    let mut bench = with_data("");
+    let (file, start) = (format!("{MEDIA}/events"), "a".repeat(BYTES));
+    bench.file(&file, &start);
+    change_during_tar(&mut bench, "echo event >>events");
+    let output = bench.grid(&["backup", "app", "app.age"]).exits(0).all();
+    assert!(!output.contains("warning"), "{output}");
+    bench.grid(&["restore", "app", "app.age", "--yes"]).exits(0);
+    assert!(bench.read(&file).starts_with(&start));
+}
+
+#[test]
+fn an_acl_is_restored_or_else_leaves_its_file_to_the_owner() {
+    require!("setfacl");
+    let mut bench = with_data("");
+    let names =
+        ["plain \"\\ ", "with \" -> \"acl ", "directory"].map(|name| format!("{MEDIA}/{name}"));
+    bench.file(&names[0], "plain");
+    bench.file(&names[1], "private");
+    bench.file(&format!("{}/inner", names[2]), "inner");
+    let paths = names
+        .each_ref()
+        .map(|name| bench.path(name).display().to_string());
+    runs("setfacl", &["-m", "u:daemon:rw,g::-,o::-", &paths[1]]);
+    runs(
+        "setfacl",
+        &["-m", "u:daemon:rwx,g::-,d:u:daemon:r", &paths[2]],
+    );
+    let acls = || paths.each_ref().map(|path| runs("getfacl", &["-cp", path]));
+    let before = acls();
+    for flags in [&["--verify"][..], &["--stop"]] {
+        bench
+            .grid(&[&["backup", "app", "app.age", "--yes"], flags].concat())
+            .exits(0);
+        bench.grid(&["restore", "app", "app.age", "--yes"]).exits(0);
+        assert_eq!(acls(), before);
+    }
+    wrap(
+        &mut bench,
+        "tar",
+        r#"[ "$1" = -xpf ] || exec "$real" "$@"; sed s/user:daemon:/user:nosuch:/ | "$real" "$@""#,
+    );
+    bench
+        .grid(&["restore", "app", "app.age", "--yes"])
+        .exits(0)
+        .prints("name unknown users");
+    let mode = |path| std::fs::metadata(path).unwrap().permissions().mode() & 0o777;
+    assert_eq!([mode(&paths[1]), mode(&paths[2])], [0o600, 0o700]);
+    assert_eq!(acls()[0], before[0]);
+}
