@@ -209,6 +209,14 @@ serves v1
 expect "v1 v2 crashing" inside app 'cat /app/media/migrations'
 seen "rotated and rolled back without an engine, and survived an image that crashes"
 
+printf 'version https://git-lfs.github.com/spec/v1\noid sha256:%064d\nsize 4096\n' 0 >"$MESH/app/app/model"
+grid 4 push --behind
+says "app/model in its build context is a Git LFS pointer"
+GRID_ENGINE=missing grid 0 restart app
+serves v1
+rm "$MESH/app/app/model"
+seen "a new gap in the build context held the version, and no restart"
+
 touch "$B/stop"
 bare reboot box
 within 90 is v1 get box 2>/dev/null
