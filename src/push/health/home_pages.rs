@@ -85,6 +85,7 @@ impl HealthTests<'_, '_> {
         );
         let causes = rendered
             .as_ref()
+            .ok()
             .and_then(|rendered| restart_causes(name, held, rendered));
         if causes.is_none_or(|files| files.is_empty()) {
             return Ok(false);

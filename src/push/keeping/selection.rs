@@ -165,9 +165,11 @@ impl<'a> Selection<'a> {
         } else if !changed.is_disjoint(&own.changed_inputs()) {
             Some(format!("it shares a changed source with {other}"))
         } else {
-            // The absence of files alone is no change on which another service could depend.
+            // Absent and stray files are no change on which another service could depend.
+            let deployed = refused.pinned.as_deref().map(inputs).unwrap_or_default();
+            let deployed: BTreeSet<_> = deployed.into_iter().map(|(_, path)| path).collect();
             let is_companion = refusal.effect == Effect::KeepsVersionWithCompanions
-                && !changed.is_empty()
+                && changed.iter().any(|(_, path)| deployed.contains(path))
                 && !service.nodes.is_disjoint(&refused.holders);
             is_companion.then(|| format!("it changed together with {other}"))
         }
