@@ -7,6 +7,7 @@ use super::needs::database::Engine;
 use super::needs::redis::port_of as redis_port;
 use super::pattern::Search as _;
 use super::placement::Placement;
+use super::questions::{Answers, Question, Topic};
 use super::recipe::{Proposal, RecipeOutput};
 use crate::mesh::application::is_scheduler;
 use crate::mesh::corrections::{self, list, string};
@@ -68,11 +69,14 @@ impl Default for Check {
 
 #[derive(Default)]
 pub(crate) struct Draft {
+    pub answers: Answers,
+    questions: Vec<Question>,
     pub database: Option<Engine>,
     /// Options in `consumes`.
     pub database_options: Vec<(&'static str, String)>,
     /// The option in `consumes` that grants the keys, if Redis is needed.
     pub redis: Option<(&'static str, &'static str)>,
+    pub may_flush_redis: bool,
     /// The framework's settings say whether Redis is needed, so other signs of it do not count.
     pub is_redis_decided: bool,
     pub has_job_queue: bool,
@@ -92,12 +96,16 @@ pub(crate) struct Draft {
     pub dependencies: Option<Dependencies>,
     pub optional_variables: Vec<String>,
     pub persist: BTreeSet<String>,
+    /// The framework says where the application stores files.
+    pub has_storage_convention: bool,
     pub build: Vec<Command>,
     pub assets: Vec<String>,
     pub caches: Vec<&'static str>,
     pub migrate: Vec<Command>,
     pub web: Option<Command>,
     pub workers: BTreeMap<String, Command>,
+    /// The calendar events of the `workers` that are scheduled jobs.
+    pub schedules: BTreeMap<String, String>,
     /// The `[Service]` directives of each process.
     pub directives: BTreeMap<String, BTreeMap<&'static str, String>>,
     pub check: Check,
@@ -114,6 +122,23 @@ pub(crate) struct Draft {
 }
 
 impl Draft {
+    /// Leaves a fact to the operator, unless it is answered.
+    pub fn ask(&mut self, topic: Topic, guess: Option<&str>, doubt: impl Into<String>) {
+        if self.answers.has(topic) {
+            return;
+        }
+        let (doubt, remedy, flag) = (doubt.into(), topic.remedy(), topic.flag());
+        self.task(format!(
+            "{doubt}: {remedy}; or delete mesh.toml and add `{flag}`"
+        ));
+        let guess = guess.map(str::to_owned);
+        self.questions.push(Question {
+            topic,
+            doubt,
+            guess,
+        });
+    }
+
     pub fn found(&mut self, text: impl Into<String>) {
         self.findings.push(RecipeOutput::Fact(text.into()));
     }
@@ -238,6 +263,7 @@ impl Draft {
             tables: Some(tables.join("\n\n") + "\n"),
             encrypt,
             findings: self.findings,
+            questions: self.questions,
         }
     }
 
@@ -317,11 +343,12 @@ impl Draft {
                 string_table(&options)
             ));
         }
-        lines.extend(self.redis.map(|option| {
-            format!(
-                "consumes.redis = {}  # gets a REDIS_URL",
-                string_table(&[option])
-            )
+        lines.extend(self.redis.map(|(key, value)| {
+            let flush = self
+                .may_flush_redis
+                .then(|| ("commands", list(["flushdb"])));
+            let options = table([(key, string(value))].into_iter().chain(flush));
+            format!("consumes.redis = {options}  # gets a REDIS_URL")
         }));
         if self.has_broker {
             lines.push(format!(
@@ -412,7 +439,11 @@ impl Draft {
         ];
         let workers = self.workers.iter().map(|(name, command)| {
             let (text, mut settings) = (&command.0, String::new());
-            if is_scheduler(text) || ["beat", "clock", "cron", "scheduler"].contains(&&**name) {
+            if let Some(event) = self.schedules.get(name) {
+                settings = format!(", schedule = {}", string(event));
+            } else if is_scheduler(text)
+                || ["beat", "clock", "cron", "scheduler"].contains(&&**name)
+            {
                 settings.push_str(", everywhere = false");
             }
             // On SIGTERM, huey drops its running tasks.
@@ -457,6 +488,14 @@ impl Draft {
         lines.push(format!(
             r#"web = {{ domains = {domains}, email = "ops@{domain}", pages = ["/"]{overlap} }}"#
         ));
+        // The wrong service may be a tool that must stay private.
+        if self
+            .questions
+            .iter()
+            .any(|question| question.topic == Topic::WebService)
+        {
+            lines.iter_mut().for_each(|line| line.insert(0, '#'));
+        }
         lines
     }
 }

@@ -11,6 +11,7 @@ mod needs;
 mod pattern;
 pub(crate) mod placement;
 mod project;
+pub(crate) mod questions;
 pub(crate) mod recipe;
 mod recipes;
 mod stack;
@@ -18,7 +19,7 @@ mod survey;
 mod variables;
 
 use self::draft::Draft;
-pub(crate) use self::formats::dockerfile;
+pub(crate) use self::formats::{dockerfile, dotenv::is_variable_name};
 use self::placement::{Flags, Placement};
 use self::recipe::Proposal;
 use crate::mesh::schema;

@@ -10,6 +10,7 @@ use super::needs::{
 };
 use super::placement::{Flags, Placement};
 use super::project::Project;
+use super::questions::{Answers, Question, Topic};
 use super::recipes::{django, example, go, image, laravel, node, python, rails, static_site};
 use super::stack::{self, Stack};
 use super::survey::{Image, Survey};
@@ -52,6 +53,8 @@ pub(crate) struct Proposal {
     /// The line of `[mesh]` for machines that meet over public addresses, or nothing.
     pub encrypt: &'static str,
     pub findings: Vec<RecipeOutput>,
+    /// Each is also among the tasks.
+    pub questions: Vec<Question>,
 }
 
 /// A recipe that runs the project without an image.
@@ -99,7 +102,7 @@ const NATIVE: [Recipe; 7] = [
         name: "laravel",
         recognises: laravel::recognises,
         declare: laravel::declare,
-        command: Some(|line, _| Command::line(line)),
+        command: Some(|line, _| laravel::command(line)),
     },
     Recipe {
         name: "go",
@@ -109,13 +112,15 @@ const NATIVE: [Recipe; 7] = [
     },
 ];
 
-/// Fails if the flags are incomplete, or if the chosen recipe does not recognise the project.
+/// Fails if the flags are incomplete, or do not suit the project.
 pub(crate) fn propose(
     directory: &Utf8Path,
     mesh: &MeshName,
     flags: Flags<'_>,
+    answers: &Answers,
 ) -> Result<Proposal, String> {
-    let has_flags = flags.login.or(flags.domain).or(flags.recipe).is_some();
+    let has_flags = flags.login.or(flags.domain).or(flags.recipe).is_some()
+        || answers.topics().next().is_some();
     if !has_flags && !directory.join(KAMAL_FILE).exists() {
         return Ok(Proposal::default());
     }
@@ -123,11 +128,8 @@ pub(crate) fn propose(
     let kamal = Kamal::read(&root);
     let placement = Placement::new(flags, kamal.as_ref());
     let Some(missing) = placement.missing_flags() else {
-        let draft = draft(&root, &placement, flags.recipe).map_err(|name| {
-            with_failures(
-                format!("found no {name} project in the directory {directory}"),
-                &root,
-            )
+        let draft = draft(&root, &placement, flags.recipe, answers).map_err(|problem| {
+            with_failures(format!("{problem} in the directory {directory}"), &root)
         })?;
         return Ok(draft.finish(mesh, &placement));
     };
@@ -143,6 +145,7 @@ pub(crate) fn propose(
         tables: None,
         encrypt: "",
         findings: tasks.map(RecipeOutput::Task).collect(),
+        questions: Vec::new(),
     })
 }
 
@@ -154,17 +157,26 @@ fn with_failures(message: String, root: &Project) -> String {
         .join(": ")
 }
 
-/// The error is the `chosen` recipe, if it does not recognise the project.
-fn draft<'a>(
+fn draft(
     root: &Project,
     placement: &Placement,
-    chosen: Option<&'a str>,
-) -> Result<Draft, &'a str> {
-    let (mut survey, mut draft) = (Survey::new(root, None), Draft::default());
+    chosen: Option<&str>,
+    answers: &Answers,
+) -> Result<Draft, String> {
+    let (mut survey, mut draft) = (Survey::new(root, None, answers), Draft::default());
+    draft.answers = answers.clone();
+    let web_service = answers.get(Topic::WebService);
+    if let Some(name) = web_service
+        && stack::web_candidates(root, &survey.compose).is_empty()
+    {
+        return Err(format!("found no Compose service {name}"));
+    }
+    let chosen = chosen.or(web_service.map(|_| "dockerfile"));
     let is_allowed = |name| chosen.is_none_or(|chosen| chosen == name);
     let native = NATIVE
         .iter()
         .filter(|recipe| is_allowed(recipe.name))
+        .filter(|recipe| recipe.command.is_some() || !answers.has(Topic::WebCommand))
         // Any project can be a static site, since the user can fill in its build.
         .find(|recipe| chosen == Some("static") || (recipe.recognises)(&survey));
     let builds = image::candidates(root, &survey);
@@ -183,14 +195,14 @@ fn draft<'a>(
     });
     let mut runs_code = true;
     if image.is_some() {
-        survey = Survey::new(root, image);
+        survey = Survey::new(root, image, answers);
     }
     if let Some(kamal) = &survey.kamal {
         kamal::declare_variables(kamal, &survey, placement.domain(), &mut draft);
     }
     if survey.image.is_some() {
         build_arguments::protect_variables(root, &survey, placement.domain(), &mut draft);
-        image::declare(root, &survey, &builds, &mut draft);
+        image::declare(root, &survey, &mut draft);
     } else if let Some(recipe) = native {
         (recipe.declare)(&survey, placement.domain(), &mut draft);
         if chosen.is_none()
@@ -200,16 +212,16 @@ fn draft<'a>(
         {
             draft.task("package.json starts a server too: if that is the application, delete mesh.toml and add `--recipe node`");
         }
-        image::report_unused_scripts(root, &mut draft);
         match recipe.command {
             Some(command) => processes::declare(&survey, command, &mut draft),
             None => runs_code = false,
         }
     } else if let Some(name) = chosen {
-        return Err(name);
+        return Err(format!("found no {name} project"));
     } else {
         example::declare(&survey, &mut draft);
     }
+    reject_unused(answers, runs_code, &draft)?;
     if runs_code {
         processes::report(&survey, &mut draft);
         health::declare(&survey, &mut draft);
@@ -229,12 +241,24 @@ fn draft<'a>(
     if let Some(kamal) = &survey.outranked_kamal {
         kamal::report_outranked(kamal, &mut draft);
     }
-    image::report_other_files(root, &survey, &builds, &mut draft);
     compose_gaps::report(root, &survey, &mut draft);
     for failure in root.take_failures() {
         draft.task(format!("{failure}; the declaration does not cover it"));
     }
     Ok(draft)
+}
+
+/// An answer that the recipe cannot follow must not be dropped in silence.
+fn reject_unused(answers: &Answers, runs_code: bool, draft: &Draft) -> Result<(), String> {
+    let is_unused = |topic| match topic {
+        Topic::Database => answers.engine() != draft.database,
+        Topic::DatabaseVariable => draft.database.is_none(),
+        _ => !runs_code && !answers.is_none(topic),
+    };
+    match answers.topics().find(|topic| is_unused(*topic)) {
+        Some(topic) => Err(format!("`{}` does not suit the project", topic.flag())),
+        None => Ok(()),
+    }
 }
 
 /// Whether a project that another recipe recognises should run in `image`.

@@ -15,10 +15,8 @@ const PROVIDED: &str = r"(?x) ^(?:postgres(?:ql)?|postgis|pgvector|mysql(?:-serv
 
 const PROXY: &str = "nginx|caddy|traefik|envoy|proxy";
 pub(crate) const SERVER_DIRECTORY: &str = r"\b(?:backend|server|api|app|django)/";
-pub(crate) const SERVER_COMMAND: &str =
+const SERVER_COMMAND: &str =
     r"corn\b|daphne|[aw]sgi|puma|passenger|fpm|apache|serve|http|\bport\b|PORT|\bbind\b";
-/// A command that is usual for a server, but does not prove one.
-const MAIN_COMMAND: &str = r"\b(?:start|web|api|www|app|index|main)(?:[.:]\w+)?$|entrypoint";
 /// The images of further servers that support an application. A project builds them only to add settings.
 const SUPPORTING: &str = r"(?x) (?:^|/) (?:mongo(?:db)?|mssql|timescaledb(?:-ha)?|clickhouse|cassandra|couchdb|neo4j|influxdb|memcached
     |elasticsearch|opensearch|kibana|solr|meilisearch|typesense|rabbitmq|(?:cp-)?kafka|nats|eclipse-mosquitto
@@ -38,10 +36,11 @@ pub(crate) struct Stack {
 impl Stack {
     pub fn new(root: &Project, compose: &Compose, image: Option<&Image>) -> Self {
         let tag = image.and_then(|image| own_tag(root, compose, image));
+        let candidates = web_candidates(root, compose);
+        let position = |service: &Service| candidates.iter().position(|it| it.name == service.name);
         let mut services = compose.services.clone();
-        services.sort_by_key(rank);
+        services.sort_by_key(|service| position(service).unwrap_or(usize::MAX));
         let mut stack = Self::default();
-        let has_server = !built_servers(root, compose).is_empty();
         for service in services {
             let is_own = match (&service.build, image.and_then(Image::build)) {
                 (Some(its), Some(own)) => {
@@ -65,17 +64,16 @@ impl Stack {
                     .push((service, "it is set up for development"));
             } else if image.is_none() {
                 stack.skipped.push((service, "its image is not used"));
+            } else if stack.web.is_none() && position(&service).is_some() {
+                stack.web = Some(service);
             } else {
-                let is_background = has_server
-                    && !service.command_line().is_empty()
-                    && works_in_background(&service);
-                stack.add(service, is_background);
+                stack.add(service);
             }
         }
         stack
     }
 
-    fn add(&mut self, service: Service, is_background: bool) {
+    fn add(&mut self, service: Service) {
         let line = service.command_line();
         let migrates = service.name.has_match(MIGRATION) || line.has_match(MIGRATION);
         if service.has_profile {
@@ -84,16 +82,7 @@ impl Stack {
             self.migration = Some(service);
         } else if is_job(&service) {
             self.skipped.push((service, "it seems to run only once"));
-        } else if self.web.is_none()
-            && self
-                .skipped
-                .iter()
-                .all(|(other, _)| other.has_profile || rank(other) >= rank(&service))
-            && !is_worker(&service)
-            && !is_background
-        {
-            self.web = Some(service);
-        } else if line.is_empty() || !service.ports.is_empty() {
+        } else if line.is_empty() || !service.ports.is_empty() || service.is_routed {
             self.skipped.push((service, "it may be a second server"));
         } else {
             self.workers.push(service);
@@ -125,14 +114,69 @@ impl Stack {
     }
 }
 
-/// The service that is likeliest to answer visitors sorts first.
-pub(crate) fn rank(service: &Service) -> [bool; 4] {
-    [
-        service.ports.is_empty(),
-        !has_web_name(service),
-        is_worker(service),
-        !service.command_line().is_empty(),
-    ]
+/// The services that may answer visitors. If there are several, only the operator can choose.
+pub(crate) fn web_candidates<'a>(root: &Project, compose: &'a Compose) -> Vec<&'a Service> {
+    let mut all: Vec<_> = compose.services.iter().collect();
+    if let Some(name) = &compose.web_service {
+        all.retain(|service| service.name == *name);
+        return all;
+    }
+    all.retain(|service| !service.has_profile && !is_worker(service) && !is_job(service));
+    all.retain(|service| build_of(service, compose).is_some() || !is_provided(service));
+    let has_code = root.has_code_in("");
+    let is_project = |service: &Service| match build_of(service, compose) {
+        Some(_) if service.is_routed => true,
+        Some(build) => !is_stock(root, build) && !service.name.has_match(PROXY),
+        None if service.image.has_match(SUPPORTING) => false,
+        None if !has_code => may_serve(service),
+        None => has_web_name(service) || service.is_routed || has_project_name(root, service),
+    };
+    if all.iter().any(|service| is_project(service)) {
+        all.retain(|service| is_project(service));
+    } else if all.iter().any(|service| may_serve(service)) {
+        all.retain(|service| may_serve(service));
+    }
+    let context = |service: &Service| build_of(service, compose).map(|build| build.context.clone());
+    let public = all
+        .iter()
+        .filter(|service| service.is_routed || (!service.ports.is_empty() && !service.is_local));
+    let served: Vec<_> = public.filter_map(|service| context(service)).collect();
+    // Another command for the code of a public server is its worker.
+    all.retain(|service| {
+        may_serve(service)
+            || service.command_line().is_empty()
+            || !context(service).is_some_and(|own| served.contains(&own))
+    });
+    // The commands of development are not followed, so its services differ only in their code.
+    let mut developed = BTreeSet::new();
+    all.retain(|service| !service.is_for_development(root) || developed.insert(context(service)));
+    // The first is only the default answer.
+    all.sort_by_key(|service| {
+        let is_nested = context(service).is_some_and(|path| !path.is_empty());
+        (
+            service.is_local,
+            is_nested,
+            !may_serve(service),
+            service.command_line(),
+        )
+    });
+    all
+}
+
+/// The build of the service, or of another one with the same image.
+pub(crate) fn build_of<'a>(service: &'a Service, compose: &'a Compose) -> Option<&'a Build> {
+    let mut others = compose
+        .services
+        .iter()
+        .filter(|other| !other.image.is_empty() && other.image == service.image);
+    service
+        .build
+        .as_ref()
+        .or_else(|| others.find_map(|other| other.build.as_ref()))
+}
+
+fn has_project_name(root: &Project, service: &Service) -> bool {
+    file_name(&service.image).split(':').next() == root.name()
 }
 
 fn has_web_name(service: &Service) -> bool {
@@ -141,52 +185,26 @@ fn has_web_name(service: &Service) -> bool {
         .has_match("^(?:web|app|server|site|api|backend)$")
 }
 
-pub(crate) fn is_worker(service: &Service) -> bool {
+fn is_worker(service: &Service) -> bool {
     service.name.has_match(
         r"(?:\b|_)(?:workers?|queue|celery\w*|sidekiq|scheduler|cron|beat|flower)(?:\b|_)",
     )
 }
 
-/// Whether the service has the name of a worker, or else no sign of a server.
-pub(crate) fn works_in_background(service: &Service) -> bool {
-    let file = service.build.as_ref().map_or("", |build| &build.file);
-    is_worker(service)
-        || (service.ports.is_empty()
-            && !service.is_dependency
-            && !has_web_name(service)
-            && !file.has_match(SERVER_DIRECTORY)
-            && !service.command_line().has_match(SERVER_COMMAND)
-            && !service.command_line().has_match(MAIN_COMMAND))
+fn may_serve(service: &Service) -> bool {
+    !service.ports.is_empty()
+        || service.is_routed
+        || has_web_name(service)
+        || service.command_line().has_match(SERVER_COMMAND)
 }
 
-/// The services, other than proxies and workers, that are built from the project and publish a port. The likeliest is first.
-pub(crate) fn built_servers<'a>(root: &Project, compose: &'a Compose) -> Vec<&'a Service> {
-    let is_own_program = |service: &Service, build: &Build| {
-        let code = root.code(&build.file);
-        // An image with several stages builds a site for its web server.
-        let is_stock = match code.captures(r"(?i)^FROM +(?:--\S+ +)?(\S+)").as_slice() {
-            [base] => file_name(base).has_match(PROVIDED) || base.has_match(SUPPORTING),
-            _ => false,
-        };
-        let has_files =
-            code.has_match(r"(?i)^\s*(?:COPY|ADD)\s") || service.is_for_development(root);
-        has_files && !is_stock && !service.name.has_match(PROXY)
-    };
-    let mut servers: Vec<_> = compose
-        .services
-        .iter()
-        .filter(|service| {
-            !service.ports.is_empty()
-                && !service.has_profile
-                && !is_worker(service)
-                && service
-                    .build
-                    .as_ref()
-                    .is_some_and(|build| is_own_program(service, build))
-        })
-        .collect();
-    servers.sort_by_key(|service| rank(service));
-    servers
+/// Whether the build only configures a proxy or a database. With several stages, it builds a site for its web server.
+fn is_stock(root: &Project, build: &Build) -> bool {
+    let code = root.code(&build.file);
+    match code.captures(r"(?i)^FROM +(?:--\S+ +)?(\S+)").as_slice() {
+        [base] => file_name(base).has_match(PROVIDED) || base.has_match(SUPPORTING),
+        _ => false,
+    }
 }
 
 fn is_job(service: &Service) -> bool {
@@ -195,6 +213,7 @@ fn is_job(service: &Service) -> bool {
         .has_match(r"migrat|(?:\b|_)(?:prestart|release|init|setup|tests?|seed|lint)(?:\b|_)");
     (service.is_job || has_job_name)
         && service.ports.is_empty()
+        && !service.is_routed
         && !has_web_name(service)
         && !service.command_line().is_empty()
 }
@@ -203,35 +222,19 @@ fn is_provided(service: &Service) -> bool {
     file_name(&service.image).has_match(PROVIDED)
 }
 
-/// The only image, apart from databases and proxies, whose service `fits`.
-fn only_image(compose: &Compose, fits: impl Fn(&Service) -> bool) -> Option<&str> {
-    let services = compose.services.iter().filter(|service| {
-        service.build.is_none()
-            && !service.image.is_empty()
-            && !service.has_profile
-            && !is_provided(service)
-            && fits(service)
-    });
-    let mut images: BTreeSet<_> = services.map(|service| service.image.as_str()).collect();
-    images.pop_first().filter(|_| images.is_empty())
-}
-
 /// The application's image, in a project that builds none.
 pub(crate) fn published_image<'a>(root: &Project, compose: &'a Compose) -> Option<&'a str> {
     // Beside source code, Compose often has only the tools for its development.
-    let has_code = root.has_code_in("");
-    let fits = |service: &Service| {
-        !service.is_for_development(root)
-            && !service.image.contains('$')
-            && (!has_code || has_web_name(service))
+    let is_likely = |service: &Service| {
+        !service.is_for_development(root) && (!root.has_code_in("") || has_web_name(service))
     };
-    only_image(compose, fits)
-        .or_else(|| only_image(compose, |service| fits(service) && has_web_name(service)))
-        .or_else(|| {
-            only_image(compose, |service| {
-                fits(service) && !service.ports.is_empty()
-            })
-        })
+    let service = web_candidates(root, compose).into_iter().find(|service| {
+        service.build.is_none()
+            && !service.image.is_empty()
+            && !service.image.contains('$')
+            && (compose.web_service.is_some() || is_likely(service))
+    })?;
+    Some(&service.image)
 }
 
 /// The name under which Compose knows the application's image.
@@ -254,21 +257,18 @@ fn own_tag<'a>(root: &Project, compose: &'a Compose, image: &'a Image) -> Option
         stage.volumes.contains(path)
             || (!stage.workdir.is_empty() && path.starts_with(&format!("{}/", stage.workdir)))
     };
-    only_image(compose, |service| {
-        file_name(&service.image).split(':').next() == root.name()
-    })
-    .or_else(|| only_image(compose, has_web_name))
-    .or_else(|| {
-        only_image(compose, |service| {
-            service
+    let is_own = |service: &&Service| {
+        compose.web_service.is_some()
+            || has_project_name(root, service)
+            || has_web_name(service)
+            || service.is_routed
+            || service
                 .mounts
                 .iter()
                 .any(|mount| is_own_path(&mount.target))
-        })
-    })
-    .or_else(|| {
-        only_image(compose, |service| {
-            service.ports.iter().any(|port| stage.ports.contains(port))
-        })
-    })
+            || service.ports.iter().any(|port| stage.ports.contains(port))
+    };
+    let candidates = web_candidates(root, compose).into_iter();
+    let mut published = candidates.filter(|service| service.build.is_none());
+    published.find(is_own).map(|service| service.image.as_str())
 }

@@ -14,6 +14,7 @@ use super::formats::prisma::Schema;
 use super::formats::requirements::Requirements;
 use super::pattern::Search as _;
 use super::project::{Project, parent};
+use super::questions::{Answers, Topic};
 use super::stack::{self, Stack};
 use super::variables::{self, Role, Variable};
 
@@ -22,6 +23,7 @@ const OTHER_MANIFESTS: &str =
     "go.mod Cargo.toml mix.exs pom.xml build.gradle* composer.json *.csproj";
 
 pub(crate) struct Survey {
+    pub answers: Answers,
     /// The directory with the application's manifest.
     pub project: Project,
     pub image: Option<Image>,
@@ -96,20 +98,28 @@ impl Image {
 
 impl Survey {
     /// With `image`, the application runs in it.
-    pub fn new(root: &Project, image: Option<Image>) -> Self {
+    pub fn new(root: &Project, image: Option<Image>, answers: &Answers) -> Self {
         let project = application_directory(root, image.as_ref().and_then(Image::build));
         let mut kamal = Kamal::read(root);
         let outranked_kamal =
             kamal.take_if(|kamal| kamal.lacks_host() && has_other_platform(root, image.as_ref()));
-        let compose = match kamal {
+        let mut compose = match kamal {
             Some(_) => Compose::default(),
             None => Compose::read(root),
         };
-        let stack = Stack::new(root, &compose, image.as_ref());
-        let hosting = match &kamal {
+        compose.web_service = answers.get(Topic::WebService).map(str::to_owned);
+        let mut stack = Stack::new(root, &compose, image.as_ref());
+        let mut hosting = match &kamal {
             Some(kamal) => Hosting::of_kamal(kamal),
             None => read_hosting(root, &compose, &stack, image.as_ref()),
         };
+        if let Some(line) = answers.get(Topic::WebCommand) {
+            hosting.web = Some(line.to_owned());
+        }
+        if let Some(line) = answers.get(Topic::Migrate) {
+            hosting.release = (!answers.is_none(Topic::Migrate)).then(|| line.to_owned());
+            stack.migration = None;
+        }
         let django = Settings::read(&project, stated_settings(&hosting, image.as_ref()));
         let installed: Vec<_> = image
             .iter()
@@ -123,6 +133,7 @@ impl Survey {
                 .is_some_and(|settings| settings.is_alternative(&file.path))
         });
         let mut survey = Self {
+            answers: answers.clone(),
             image,
             kamal,
             outranked_kamal,

@@ -10,6 +10,7 @@ mod kamal;
 mod laravel;
 mod libraries;
 mod limits;
+mod questions;
 mod scopes;
 mod services;
 mod statements;
@@ -55,7 +56,7 @@ fn project(files: &[File]) -> Bench {
 }
 
 /// Asserts that the project stays unchanged and gets a valid declaration. It, or the output, has each `expected` text.
-/// A text after `!` must be absent.
+/// A text after `!` must be absent, apart from the questions about a database and files that nearly any project leaves open.
 #[track_caller]
 fn init(files: &[File], expected: &[&str]) -> Bench {
     init_in(project(files), &INIT, files, expected)
@@ -64,9 +65,19 @@ fn init(files: &[File], expected: &[&str]) -> Bench {
 #[track_caller]
 fn init_in(bench: Bench, arguments: &[&str], files: &[File], expected: &[&str]) -> Bench {
     let text = bench.grid(arguments).exits(0).all() + &bench.read("mesh.toml");
+    let is_usual = |line: &&str| {
+        [
+            "no database was found",
+            "no directory is kept",
+            "files are kept only in",
+        ]
+        .iter()
+        .any(|doubt| line.starts_with(&format!("to do  {doubt}")))
+    };
+    let specific: Vec<_> = text.lines().filter(|line| !is_usual(line)).collect();
     for part in expected {
         match part.strip_prefix('!') {
-            Some(part) => assert!(!text.contains(part), "{part} is in {text}"),
+            Some(part) => assert!(!specific.join("\n").contains(part), "{part} is in {text}"),
             None => assert!(text.contains(part), "{part} is not in {text}"),
         }
     }
@@ -232,8 +243,8 @@ fn other_directories_get_the_example_and_no_further_file() {
         let bench = init(
             &[file],
             &[
-                "found  no Dockerfile",
-                "to do  replace FILL-IN",
+                "found  no project",
+                "to do  no server was found to replace FILL-IN",
                 "!nodejs",
                 "!server.js",
             ],

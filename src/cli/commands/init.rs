@@ -1,11 +1,14 @@
 //! `grid init`: writes starter files without overwriting existing ones.
 
+mod questions;
+
 use std::fs;
 use std::io;
 
 use camino::{Utf8Path, Utf8PathBuf};
 use clap::Args;
 
+use self::questions::AnswerFlags;
 use super::change::name;
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandError, Exit};
@@ -16,6 +19,7 @@ use crate::cli::ui::Line;
 use crate::cli::who;
 use crate::init::inventory::{self, Converted};
 use crate::init::placement::{Flags, is_login};
+use crate::init::questions::Answers;
 use crate::init::recipe::{self, Proposal, RECIPES, RecipeOutput};
 use crate::init::{mesh_toml, starter};
 use crate::mesh::{is_domain, load_to_check};
@@ -33,6 +37,8 @@ use crate::types::MeshName;
         With --host and --domain, recognises a Dockerfile, a static site, or a Django, Rails, Python, Node, Laravel or Go project, \
         and declares it for production. A Django project also gets a settings module that imports its own. \
         Kamal's config/deploy.yml is read too, and gives the defaults of both flags.\n\n\
+        In a terminal, asks for the facts that the project's files do not give. With --yes, or without a \
+        terminal, each open question becomes a `to do` that names its flag.\n\n\
         Writes mesh.toml, its JSON Schema for your editor, and a .gitignore. If you have no identity (the \
         private key that decrypts the store), creates one in ~/.config/grid/identity.txt, readable only by you: back \
         it up. Existing files are never overwritten.")]
@@ -55,6 +61,8 @@ pub struct Arguments {
     /// The kind of project. Default: the first of these that the directory matches
     #[arg(long, conflicts_with = "inventory", value_parser = RECIPES)]
     recipe: Option<String>,
+    #[command(flatten)]
+    answers: AnswerFlags,
 }
 
 fn parse_domain(text: &str) -> Result<String, &'static str> {
@@ -97,7 +105,7 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
         .as_deref()
         .map(|file| convert(file, &dir, &mesh));
     let converted = converted.transpose()?;
-    let proposal = propose(&arguments, &mesh)?;
+    let proposal = propose(context, &arguments, &mesh)?;
     let mut files: Vec<(&str, String)> = starter(&mesh);
     if let Some((_, text)) = files.first_mut() {
         *text = mesh_toml(&mesh, &proposal);
@@ -193,7 +201,12 @@ pub(super) fn run(context: &mut Context, arguments: Arguments) -> crate::cli::Re
 }
 
 /// Inspects the project, unless it has a declaration already.
-fn propose(arguments: &Arguments, mesh: &MeshName) -> Result<Proposal, CommandError> {
+fn propose(
+    context: &mut Context,
+    arguments: &Arguments,
+    mesh: &MeshName,
+) -> Result<Proposal, CommandError> {
+    let answers = arguments.answers.answers()?;
     if arguments.inventory.is_some() || arguments.dir.join("mesh.toml").exists() {
         return Ok(Proposal::default());
     }
@@ -202,7 +215,13 @@ fn propose(arguments: &Arguments, mesh: &MeshName) -> Result<Proposal, CommandEr
         domain: arguments.domain.as_deref(),
         recipe: arguments.recipe.as_deref(),
     };
-    recipe::propose(&arguments.dir, mesh, flags).map_err(CommandError::usage)
+    let propose = |answers: &Answers| recipe::propose(&arguments.dir, mesh, flags, answers);
+    let proposal = if context.ui.is_interactive() && !context.yes {
+        questions::ask(&mut context.ui, answers, propose)
+    } else {
+        propose(&answers)
+    };
+    proposal.map_err(CommandError::usage)
 }
 
 /// Converts the inventory before anything is written.

@@ -1,4 +1,4 @@
-//! Asks a yes/no question during a push, which holds the store's lock and so must not wait forever.
+//! Asks a question at the terminal. A push holds the store's lock and so must not wait forever.
 
 use std::io::{self, Write as _};
 use std::time::{Duration, Instant};
@@ -10,6 +10,8 @@ use rustix::termios::{QueueSelector, tcflush};
 use crate::delivery::Gate;
 
 pub(super) const ANSWER_TIMEOUT: Duration = Duration::from_secs(1800);
+/// A terminal's own limit.
+const MAX_LINE_BYTES: usize = 4096;
 const GATE_INTERVAL: Timespec = Timespec {
     tv_sec: 0,
     tv_nsec: 100_000_000,
@@ -21,9 +23,18 @@ pub(super) fn is_yes(answer: &str) -> bool {
 
 /// The timeout and a closed `gate` count as a no.
 pub(super) fn ask(prompt: &str, timeout: Duration, gate: &Gate) -> io::Result<bool> {
-    let (input, start) = (io::stdin(), Instant::now());
     // A key that was pressed during a long build is no answer.
-    tcflush(&input, QueueSelector::IFlush)?;
+    tcflush(io::stdin(), QueueSelector::IFlush)?;
+    Ok(read_line(prompt, timeout, gate)?.is_some_and(|answer| is_yes(&answer)))
+}
+
+/// `None` after the timeout, a closed `gate` or the end of the input.
+pub(super) fn read_line(
+    prompt: &str,
+    timeout: Duration,
+    gate: &Gate,
+) -> io::Result<Option<String>> {
+    let (input, start) = (io::stdin(), Instant::now());
     write!(io::stderr(), "{prompt} ")?;
     while !gate.is_shut() && start.elapsed() < timeout {
         match poll(
@@ -32,19 +43,18 @@ pub(super) fn ask(prompt: &str, timeout: Duration, gate: &Gate) -> io::Result<bo
         ) {
             Ok(0) | Err(Errno::INTR) => {}
             Ok(_) => {
-                let mut line = [0_u8; 100];
+                let mut line = [0_u8; MAX_LINE_BYTES];
                 let length = rustix::io::read(&input, &mut line[..])?;
                 if length == 0 {
                     // Ctrl-D echoes no newline.
                     break;
                 }
-                return Ok(is_yes(&String::from_utf8_lossy(
-                    line.get(..length).unwrap_or_default(),
-                )));
+                let line = line.get(..length).unwrap_or_default();
+                return Ok(Some(String::from_utf8_lossy(line).into_owned()));
             }
             Err(error) => return Err(error.into()),
         }
     }
     writeln!(io::stderr())?;
-    Ok(false)
+    Ok(None)
 }

@@ -436,6 +436,19 @@ impl Ui {
         }
     }
 
+    /// Asks for a line of text. Returns `None` if the input ends, or nobody answers.
+    pub(in crate::cli) fn ask_for_line(&self, question: &str) -> Option<String> {
+        let text = Line::of(question).styled(width_of(&io::stderr()));
+        self.is_asking.store(true, Ordering::SeqCst);
+        let answer = confirmation::read_line(
+            text.trim_end(),
+            confirmation::ANSWER_TIMEOUT,
+            &Gate::default(),
+        );
+        self.is_asking.store(false, Ordering::SeqCst);
+        answer.ok().flatten()
+    }
+
     /// Asks a yes/no question. Returns `None` without a terminal.
     pub fn ask(&mut self, question: &str) -> Option<bool> {
         if !self.interactive {

@@ -9,7 +9,7 @@ pub(crate) fn is_variable_name(name: &str) -> bool {
 }
 
 /// The names and values. References to other variables are not expanded.
-pub(crate) fn parse(text: &str) -> Vec<(&str, &str)> {
+pub(crate) fn parse(text: &str) -> Vec<(&str, String)> {
     let mut entries = Vec::new();
     let mut lines = text.lines();
     while let Some(line) = lines.next() {
@@ -19,17 +19,34 @@ pub(crate) fn parse(text: &str) -> Vec<(&str, &str)> {
             continue;
         };
         let value = match value.trim().split_at_checked(1) {
-            Some((quote @ ("\"" | "'"), rest)) => match rest.split_once(quote) {
-                Some((value, _)) => value,
+            Some((quote @ ("\"" | "'"), rest)) => unquote(rest, quote).unwrap_or_else(|| {
                 // A value of several lines is a key or a certificate, which no declaration copies.
-                None => {
-                    lines.find(|line| line.contains(quote));
-                    ""
-                }
-            },
-            _ => value.split(" #").next().unwrap_or_default().trim(),
+                lines.find(|line| unquote(line, quote).is_some());
+                String::new()
+            }),
+            _ => value
+                .split(" #")
+                .next()
+                .unwrap_or_default()
+                .trim()
+                .to_owned(),
         };
         entries.push((name.trim(), value));
     }
     entries
+}
+
+/// The text before the closing `quote`. Only double quotes have escapes.
+fn unquote(text: &str, quote: &str) -> Option<String> {
+    let (mut value, mut characters) = (String::new(), text.chars());
+    loop {
+        match characters.next()? {
+            character if quote.starts_with(character) => return Some(value),
+            '\\' if quote == "\"" => match characters.next()? {
+                escaped @ ('"' | '\\' | '$') => value.push(escaped),
+                other => value.extend(['\\', other]),
+            },
+            character => value.push(character),
+        }
+    }
 }

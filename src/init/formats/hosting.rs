@@ -19,6 +19,8 @@ pub(crate) struct Hosting {
     /// Runs once, after the first deploy.
     pub first_run: Option<String>,
     pub workers: BTreeMap<String, String>,
+    /// The cron schedule and the command of each job.
+    pub jobs: Vec<(String, String)>,
     /// The lines of the Procfile, unless they have been adopted.
     pub procfile: BTreeMap<String, String>,
     pub settings: Vec<Setting>,
@@ -113,6 +115,12 @@ impl Hosting {
         }
     }
 
+    /// The commands besides that of the web process.
+    pub fn other_commands(&self) -> impl Iterator<Item = &String> {
+        let jobs = self.jobs.iter().map(|(_, line)| line);
+        self.workers.values().chain(jobs).chain(&self.release)
+    }
+
     /// Makes the Procfile's commands those of production.
     pub fn adopt_procfile(&mut self) {
         for (name, command) in std::mem::take(&mut self.procfile) {
@@ -134,6 +142,13 @@ impl Hosting {
         self.servers
             .extend(addons.filter_map(|addon| addon.text("").or(addon.text("/plan"))));
         self.first_run = app.text("/scripts/postdeploy");
+        let jobs = app.items("/cron").iter();
+        self.jobs.extend(jobs.filter_map(|job| {
+            Some((
+                job.text("/schedule").unwrap_or_default(),
+                job.text("/command")?,
+            ))
+        }));
     }
 
     fn add_fly(&mut self, fly: &Value) {

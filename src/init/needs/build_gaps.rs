@@ -38,9 +38,7 @@ pub(crate) fn report(root: &Project, survey: &Survey, draft: &mut Draft) {
     let is_unbuilt = |file: &&str| {
         let package = root.document(file);
         let directory = parent(file);
-        let has_own_image = survey.image.is_some() && root.has(&format!("{directory}/Dockerfile"));
         package.text("/scripts/build").is_some()
-            && !has_own_image
             && !builds.iter().any(|line| line.has_match(ALL_WORKSPACES))
             && !is_named(file_name(directory))
             && !package

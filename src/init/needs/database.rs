@@ -7,6 +7,7 @@ use crate::init::draft::Draft;
 use crate::init::formats::kamal::AccessoryKind;
 use crate::init::pattern::Search as _;
 use crate::init::project::{file_name, join, parent};
+use crate::init::questions::{NONE, Topic};
 use crate::init::survey::Survey;
 use crate::init::variables::{Role, Variable};
 
@@ -55,6 +56,9 @@ impl Engine {
 
 /// Chooses and declares the database of a project whose framework has no convention for it.
 pub(crate) fn declare(survey: &Survey, draft: &mut Draft) {
+    if survey.answers.is_none(Topic::Database) {
+        return;
+    }
     let uses_mongodb = ["mongoose", "mongodb", "pymongo", "motor", "mongoengine"]
         .iter()
         .any(|name| survey.uses(name));
@@ -76,21 +80,33 @@ pub(crate) fn declare(survey: &Survey, draft: &mut Draft) {
             declare_server(engine, survey, draft);
             select_engine(engine, survey, draft);
             if !has_variable(survey) {
-                draft.task("no variable for the address of the database was found: make sure that the application reads DATABASE_URL");
+                draft.ask(
+                    Topic::DatabaseVariable,
+                    Some("DATABASE_URL"),
+                    "no variable for the address of the database was found",
+                );
             }
         }
-        Some(engine) => draft.task(format!(
-            "the project names {}, but no variable for its address was found, so no database is declared: \
-             if production needs one, list the variable in .env.example with an example URL, delete mesh.toml and repeat the command",
-            engine.name()
-        )),
+        Some(engine) => {
+            let doubt = format!(
+                "the project names {}, but no variable for its address was found, so no database is declared",
+                engine.name()
+            );
+            draft.ask(Topic::Database, Some(engine.name()), doubt);
+        }
         None if other.is_some() => {}
         None if has_address(survey) => {
-            draft.task("the kind of database was not found: confirm that it is postgresql");
+            draft.ask(
+                Topic::Database,
+                Some("postgresql"),
+                "the kind of database was not found, and the draft has postgresql",
+            );
             declare_server(Engine::Postgresql, survey, draft);
         }
-        None if survey.has_role(Role::DatabaseFile) || !sqlite_literals(survey).is_empty() => declare_sqlite(survey, draft),
-        None => draft.assume_with_risk("the application needs no database, since no driver or address was found"),
+        None if survey.has_role(Role::DatabaseFile) || !sqlite_literals(survey).is_empty() => {
+            declare_sqlite(survey, draft)
+        }
+        None => draft.ask(Topic::Database, Some(NONE), "no database was found"),
     }
 }
 
@@ -100,6 +116,7 @@ fn has_variable(survey: &Survey) -> bool {
 
 fn has_address(survey: &Survey) -> bool {
     has_variable(survey)
+        || survey.answers.engine().is_some()
         || survey
             .kamal
             .as_ref()
@@ -108,6 +125,9 @@ fn has_address(survey: &Survey) -> bool {
 
 /// The engine with the strongest evidence.
 pub(crate) fn choose(survey: &Survey, draft: &mut Draft) -> Option<Engine> {
+    if survey.answers.has(Topic::Database) {
+        return survey.answers.engine();
+    }
     if let Some(schema) = &survey.prisma {
         return Engine::of(&schema.provider);
     }
@@ -152,10 +172,11 @@ pub(crate) fn choose(survey: &Survey, draft: &mut Draft) -> Option<Engine> {
     let chosen = *candidates.first()?;
     if candidates.len() > 1 {
         let names = listed(candidates.iter().map(|engine| engine.name()));
-        draft.task(format!(
-            "the project names several databases ({names}): confirm that production uses {}",
+        let doubt = format!(
+            "the project names several databases ({names}), and the draft has {}",
             chosen.name()
-        ));
+        );
+        draft.ask(Topic::Database, Some(chosen.name()), doubt);
     }
     Some(chosen)
 }
@@ -189,7 +210,8 @@ pub(crate) fn declare_server(engine: Engine, survey: &Survey, draft: &mut Draft)
         draft.assume_with_risk(format!("{} name the same database", listed(urls)));
     }
     for (name, variable) in &survey.variables {
-        let is_for_other_engine = Engine::of(name).is_some_and(|named| named != engine);
+        let is_for_other_engine = Engine::of(name).is_some_and(|named| named != engine)
+            && survey.answers.get(Topic::DatabaseVariable) != Some(name);
         if let Role::Database(entry) = variable.role
             && name != "DATABASE_URL"
             && !is_for_other_engine
@@ -250,7 +272,7 @@ fn declare_sqlite(survey: &Survey, draft: &mut Draft) {
 }
 
 /// Keeps the directory that an image has for the database, or else points the variable to a kept directory.
-fn place_sqlite(name: &str, variable: &Variable, survey: &Survey, draft: &mut Draft) {
+pub(crate) fn place_sqlite(name: &str, variable: &Variable, survey: &Survey, draft: &mut Draft) {
     let known = variable
         .values()
         .find(|value| variable.role != URL || Engine::of(value) == Some(Engine::Sqlite));
@@ -332,7 +354,11 @@ fn sqlite_literals(survey: &Survey) -> BTreeSet<&str> {
 fn keep_fixed_sqlite(survey: &Survey, draft: &mut Draft) {
     let literals = sqlite_literals(survey);
     if literals.is_empty() {
-        draft.task("the path of the SQLite database was not found: add its directory to `persist`");
+        draft.ask(
+            Topic::DatabaseVariable,
+            None,
+            "the path of the SQLite database was not found, so `persist` lacks it",
+        );
     }
     for (_, path) in literals.into_iter().map(split_sqlite_url) {
         let path = join(relative_base(survey), path).unwrap_or(path.to_owned());

@@ -157,7 +157,8 @@ fn has_unknown_default(variable: &Variable) -> bool {
 
 /// Whether a feature may fail without the variable. Libraries often read the keys of an environment file themselves.
 fn may_be_needed(name: &str, variable: &Variable) -> bool {
-    let is_secret_of_function = variable.is_read_in_function && is_confidential(name);
+    let is_secret_of_function =
+        variable.is_read_in_function && is_confidential(name) && variable.role != Role::Identifier;
     if variable.may_be_required || is_secret_of_function {
         return variable.fallback.is_none() && variable.image.is_none();
     }
@@ -255,7 +256,7 @@ fn source(name: &str, variable: &Variable, survey: &Survey, domain: &str) -> Sou
             _ => Source::Unset,
         },
         Role::Other if is_confidential(name) => confidential_source(variable),
-        Role::Other => plain_source(name, variable, survey),
+        Role::Other | Role::Identifier => plain_source(name, variable, survey),
         // These belong to a server that is not declared.
         _ if variable.image.is_some() => Source::Unset,
         _ if variable.is_demanded || (variable.is_required && is_confidential(name)) => {

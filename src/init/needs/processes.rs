@@ -3,7 +3,9 @@
 use super::listed;
 use crate::init::draft::{Command, Draft, label};
 use crate::init::pattern::Search as _;
+use crate::init::questions::Topic;
 use crate::init::survey::Survey;
+use crate::mesh::calendar;
 
 const MAX_WORKERS: usize = 16;
 pub(crate) const MIGRATION: &str =
@@ -26,19 +28,52 @@ pub(crate) fn declare(survey: &Survey, command: fn(&str, &Survey) -> Command, dr
     for (name, line) in &hosting.workers {
         add_worker(name, command(line, survey), draft);
     }
-    if let Some(line) = &hosting.release {
-        draft.found("its release command");
-        // A recipe's last command is the migration itself.
-        if line.has_match(MIGRATION) {
-            draft.migrate.pop();
+    for (number, (schedule, line)) in (1..).zip(&hosting.jobs) {
+        let name = format!("job-{number}");
+        match calendar::translate(schedule) {
+            Some(event)
+                if draft.workers.len() < MAX_WORKERS && !draft.workers.contains_key(&name) =>
+            {
+                draft.workers.insert(name.clone(), command(line, survey));
+                draft.schedules.insert(name, event);
+            }
+            _ => draft.task(format!(
+                "app.json runs `{line}` at `{schedule}`: add it to `run`, with a `schedule`"
+            )),
         }
-        draft.migrate.push(command(line, survey));
     }
+    declare_migration(survey, command, draft);
     if let Some(line) = &hosting.first_run {
         draft.task(format!(
             "after the first push, run app.json's `{line}` with `grid exec box --service app`"
         ));
     }
+}
+
+pub(crate) fn declare_migration(
+    survey: &Survey,
+    command: fn(&str, &Survey) -> Command,
+    draft: &mut Draft,
+) {
+    let is_answered = survey.answers.has(Topic::Migrate);
+    match &survey.hosting.release {
+        Some(line) => {
+            // A recipe's last command is the migration itself.
+            if is_answered || line.has_match(MIGRATION) {
+                draft.migrate.pop();
+            }
+            if !is_answered {
+                draft.found("its release command");
+            }
+            draft.migrate.push(command(line, survey));
+        }
+        None if is_answered => draft.migrate.clear(),
+        None => {}
+    }
+}
+
+pub(crate) fn ask_for_migration(guess: &str, draft: &mut Draft) {
+    draft.ask(Topic::Migrate, Some(guess), "no migration was found");
 }
 
 pub(crate) fn add_worker(name: &str, command: Command, draft: &mut Draft) {
@@ -58,7 +93,9 @@ pub(crate) fn report(survey: &Survey, draft: &mut Draft) {
             "its background processes: {}",
             listed(draft.workers.keys())
         ));
-    } else if let Some(queue) = QUEUES.iter().find(|library| survey.uses(library))
+    }
+    if let Some(queue) = QUEUES.iter().find(|library| survey.uses(library))
+        && draft.workers.len() == draft.schedules.len()
         && !draft.image_has_workers
     {
         draft.task(format!(

@@ -6,6 +6,8 @@ use super::listed;
 use crate::init::draft::Draft;
 use crate::init::formats::document::Document as _;
 use crate::init::pattern::Search as _;
+use crate::init::project::file_name;
+use crate::init::questions::{NONE, Topic};
 use crate::init::survey::Survey;
 use crate::init::variables::Role;
 use crate::mesh::engine_option::Mount;
@@ -39,6 +41,9 @@ pub(crate) fn declare(survey: &Survey, draft: &mut Draft) {
             ));
         }
     }
+    for directory in survey.answers.directories() {
+        keep(directory, survey, draft);
+    }
     for (name, variable) in survey.with_role(Role::DataDirectory) {
         if draft.is_set(name) {
             if let Some(path) = variable.deployed().filter(|path| can_keep(path, survey)) {
@@ -50,9 +55,22 @@ pub(crate) fn declare(survey: &Survey, draft: &mut Draft) {
             .values()
             .find(|path| can_keep(path, survey))
             .map(|path| stated_volume(path, survey).unwrap_or(path).to_owned());
+        // Such a variable names the project's own files as often as written ones.
+        let may_be_input = name.has_match("DATA_[A-Z]+$");
+        if let Some(path) = own
+            .as_ref()
+            .filter(|path| may_be_input && is_delivered(path, survey))
+        {
+            draft.set(name, path);
+            continue;
+        }
         let fresh = || {
-            let is_needed = variable.may_be_required && variable.is_read_in_function;
-            (variable.is_required || is_needed).then(|| survey.locate(&name.to_lowercase()))?
+            let is_needed = if may_be_input {
+                variable.is_required && !name.ends_with("PATH")
+            } else {
+                variable.is_required || (variable.may_be_required && variable.is_read_in_function)
+            };
+            is_needed.then(|| survey.locate(&name.to_lowercase()))?
         };
         match own.or_else(fresh) {
             Some(path) => {
@@ -85,6 +103,19 @@ pub(crate) fn declare(survey: &Survey, draft: &mut Draft) {
         }
     }
     summarize(survey, draft);
+}
+
+/// Whether the project has files of its own at `path`, and no volume.
+pub(crate) fn is_delivered(path: &str, survey: &Survey) -> bool {
+    let is_content = |file: &str| !file_name(file).has_match(r"(?i)^(?:\.|readme)");
+    let workdir = survey.stage().map_or("", |stage| &stage.workdir);
+    let located = survey.locate(path).unwrap_or_default();
+    let own = located
+        .strip_prefix(&format!("{workdir}/"))
+        .unwrap_or(&located);
+    let project = &survey.project;
+    !is_in_stated_volume(path, survey)
+        && ((project.has(own) && project.is_file(own)) || project.files_in(own).any(is_content))
 }
 
 pub(crate) fn keep(directory: &str, survey: &Survey, draft: &mut Draft) {
@@ -180,23 +211,20 @@ fn summarize(survey: &Survey, draft: &mut Draft) {
             listed(paths.split_off(MAX_PATHS))
         ));
     }
-    let stack = &survey.stack;
-    let mut services = stack
-        .followed()
-        .chain(&stack.foreign)
-        .chain(stack.skipped.iter().map(|(service, _)| service));
-    let has_mounts = services.any(|service| !service.mounts.is_empty());
-    if !paths.is_empty() {
+    let is_stated = draft.has_storage_convention
+        || (survey.image.is_some() && stated_volumes(survey).next().is_some());
+    let doubt = if paths.is_empty() {
+        "no directory is kept".to_owned()
+    } else {
+        format!("files are kept only in {}", listed(&paths))
+    };
+    if paths.is_empty() || !is_stated {
+        draft.ask(Topic::Persist, Some(NONE), doubt);
+    } else {
         draft.assume_with_risk(format!(
             "the application stores files only in {}",
             listed(&paths)
-        ))
-    } else if has_mounts {
-        draft.assume_with_risk(
-            "Compose's mounts have no data of the application, so no directory is kept",
-        )
-    } else {
-        draft.assume_with_risk("the application stores no files, so no directory is kept")
+        ));
     }
     draft.persist.extend(paths);
 }

@@ -8,6 +8,7 @@ use crate::init::formats::django_settings::Settings;
 use crate::init::needs::database::{self, Engine};
 use crate::init::needs::{listed, storage};
 use crate::init::pattern::Search as _;
+use crate::init::questions::Topic;
 use crate::init::survey::Survey;
 use crate::init::variables::Role;
 
@@ -63,11 +64,15 @@ pub(super) fn declare_in_image(settings: &Settings, survey: &Survey, draft: &mut
     draft.database_options.push(("client", "django".to_owned()));
     database::declare(survey, draft);
     set_scheme(settings, draft);
-    match (settings.value("MEDIA_ROOT"), settings.directory("MEDIA_ROOT")) {
- (None, _) => storage::guess("media", survey, draft),
- (_, Some(directory)) => storage::keep(&directory, survey, draft),
- (_, None) => draft.task("MEDIA_ROOT cannot be evaluated: make sure that `persist` has the directory of the uploads"),
-}
+    draft.has_storage_convention = true;
+    match (
+        settings.value("MEDIA_ROOT"),
+        settings.directory("MEDIA_ROOT"),
+    ) {
+        (None, _) => storage::guess("media", survey, draft),
+        (_, Some(directory)) => storage::keep(&directory, survey, draft),
+        (_, None) => draft.ask(Topic::Persist, None, "MEDIA_ROOT cannot be evaluated"),
+    }
     draft
         .migrate
         .push(Command::line("python manage.py migrate --noinput"));
@@ -121,7 +126,12 @@ fn declare_database(settings: &Settings, survey: &Survey, draft: &mut Draft) {
         .filter_map(Engine::of)
         .min()
         .filter(|engine| *engine != Engine::Sqlite);
-    let engine = match named.or_else(|| database::choose(survey, draft)) {
+    let engine = match survey
+        .answers
+        .engine()
+        .or(named)
+        .or_else(|| database::choose(survey, draft))
+    {
         Some(Engine::Mysql) => Engine::Mysql,
         _ => Engine::Postgresql,
     };
@@ -173,9 +183,8 @@ fn install(settings: &Settings, survey: &Survey, draft: &mut Draft) {
 }
 
 fn keep_files(settings: &Settings, survey: &Survey, draft: &mut Draft) {
-    draft.assume_with_risk(
-        "uploads are public at MEDIA_URL, unless the settings have only MEDIA_ROOT",
-    );
+    draft.has_storage_convention = true;
+    draft.assume_with_risk("uploads are public at MEDIA_URL, if the settings have one");
     match settings.directory("MEDIA_ROOT") {
  Some(own) if own != "media" => draft.assume_with_risk(format!("uploads can go to media/ instead of {own}/, as grid_settings.py sets")),
  None if settings.value("MEDIA_ROOT").is_some() => draft.task("MEDIA_ROOT cannot be evaluated: confirm that uploads can go to media/, as grid_settings.py sets"),
@@ -273,7 +282,7 @@ fn serve(settings: &Settings, survey: &Survey, draft: &mut Draft) {
         .hosting
         .web
         .as_ref()
-        .filter(|line| line.contains("asgi"))
+        .filter(|line| line.contains("asgi") || survey.answers.has(Topic::WebCommand))
     {
         return python::serve(line, survey, draft);
     }

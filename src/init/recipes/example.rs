@@ -1,16 +1,13 @@
 //! The declaration for a project that no recipe recognises. It assumes no language.
 
-use super::image;
 use crate::init::draft::{Command, Draft};
 use crate::init::needs::{database, listed, processes};
+use crate::init::questions::{NONE, Topic};
 use crate::init::recipe::PLACEHOLDER;
 use crate::init::survey::Survey;
 
 pub(crate) fn declare(survey: &Survey, draft: &mut Draft) {
-    draft.found(match image::dockerfiles(&survey.project).next() {
-        Some(_) => "no project that a recipe recognises",
-        None => "no Dockerfile, and no project that a recipe recognises",
-    });
+    draft.found("no project that a recipe recognises");
     let nested = survey
         .project
         .delivered("*/manage.py */package.json */Gemfile */requirements.txt */pyproject.toml");
@@ -22,15 +19,23 @@ pub(crate) fn declare(survey: &Survey, draft: &mut Draft) {
             listed(nested)
         ));
     }
-    draft.task("add the `packages`, `build` and `migrate` that the application needs");
-    ask_for_server(draft);
+    draft.task("add the `packages` and `build` that the application needs");
+    match survey.answers.get(Topic::WebCommand) {
+        Some(line) => draft.web = Some(Command::line(line)),
+        None => ask_for_server(draft),
+    }
     database::declare(survey, draft);
     processes::declare(survey, |line, _| Command::line(line), draft);
+    if draft.database.is_some() && draft.migrate.is_empty() {
+        processes::ask_for_migration(NONE, draft);
+    }
 }
 
 pub(crate) fn ask_for_server(draft: &mut Draft) {
     draft.web = Some(Command::new([PLACEHOLDER]));
-    draft.task(format!(
-        "replace {PLACEHOLDER} in `run.web` with the command of a server that listens on $PORT"
-    ));
+    draft.ask(
+        Topic::WebCommand,
+        None,
+        format!("no server was found to replace {PLACEHOLDER}"),
+    );
 }

@@ -9,9 +9,11 @@ use crate::init::needs::database::{self, Engine};
 use crate::init::needs::{listed, storage};
 use crate::init::pattern::Search as _;
 use crate::init::project::{file_name, join, parent};
+use crate::init::questions::Topic;
 use crate::init::recipe::PLACEHOLDER;
 use crate::init::survey::Survey;
 use crate::init::variables::Role;
+use crate::mesh::persist::suggests_uploads;
 
 const SCRIPT: &str = "grid_go.sh";
 /// Hidden, so that no directory of the project has this name.
@@ -32,11 +34,12 @@ pub(crate) fn declare(survey: &Survey, draft: &mut Draft) {
     let programs = go_module::programs(&survey.project, &survey.sources);
     let hosting = &survey.hosting;
     let stated = hosting.web.as_ref().map(|line| translate(line, &programs));
-    let stated = stated.filter(|(_, called)| !called.is_empty());
-    let server = match &stated {
-        Some((_, called)) => called.last().copied(),
-        None => choose(&programs, draft),
-    };
+    let stated =
+        stated.filter(|(_, called)| !called.is_empty() || survey.answers.has(Topic::WebCommand));
+    let server = stated
+        .as_ref()
+        .and_then(|(_, called)| called.last().copied());
+    let server = server.or_else(|| choose(&programs, draft));
     // Without a C compiler, Go silently builds libraries like go-sqlite3 as stubs.
     draft
         .packages
@@ -55,7 +58,7 @@ pub(crate) fn declare(survey: &Survey, draft: &mut Draft) {
             build(name, PLACEHOLDER, draft);
         }
     }
-    let others = hosting.workers.values().chain(&hosting.release);
+    let others = hosting.other_commands();
     for line in others.chain(hosting.web.iter().filter(|_| stated.is_some())) {
         let (_, called) = translate(line, &programs);
         if called.is_empty() {
@@ -82,7 +85,14 @@ pub(crate) fn declare(survey: &Survey, draft: &mut Draft) {
     };
     let line = match stated {
         Some((line, _)) => line,
-        None => format!("{OUTPUT}/{name}{}", subcommand(server, draft)),
+        None => {
+            let argument = server.and_then(subcommand);
+            if argument.is_some() {
+                let doubt = "the program may have subcommands";
+                draft.ask(Topic::WebCommand, server.map(run_line).as_deref(), doubt);
+            }
+            format!("{OUTPUT}/{name}{}", argument.unwrap_or_default())
+        }
     };
     draft.web = Some(port::command(&line, &files, survey, draft));
     if files
@@ -93,11 +103,15 @@ pub(crate) fn declare(survey: &Survey, draft: &mut Draft) {
     }
     declare_database(survey, draft);
     for path in survey.search("os.Mkdir", r#"\bos\.Mkdir(?:All)?\("([\w.][\w./-]*)","#) {
-        if storage::can_keep(path, survey) && !path.has_match(r"\b(?:te?mp|cache|dist|build)\b") {
+        let is_code = storage::is_delivered(path, survey) && !suggests_uploads(path);
+        if storage::can_keep(path, survey)
+            && !is_code
+            && !path.has_match(r"\b(?:te?mp|cache|dist|build)\b")
+        {
             storage::keep(path, survey, draft);
         }
     }
-    gaps::report(&programs, &files, survey, draft);
+    gaps::report(&files, survey, draft);
 }
 
 fn package(program: &Program<'_>) -> String {
@@ -184,47 +198,39 @@ fn choose<'a, 'p>(programs: &'a [Program<'p>], draft: &mut Draft) -> Option<&'a 
         .filter(|program| program.directory.is_empty() || program.name.has_match(SERVER_NAME))
         .collect();
     let names = listed(candidates.iter().map(|program| package(program)));
-    match (servers.as_slice(), candidates.as_slice(), usual.as_slice()) {
+    let several = format!("several main packages may be the server ({names})");
+    let (likely, doubt) = match (servers.as_slice(), candidates.as_slice(), usual.as_slice()) {
         ([only], ..) => return Some(only),
-        (_, [], _) => draft.task(format!(
-            "no main package was found: replace {PLACEHOLDER} in `build` with that of the server"
-        )),
-        (_, [only], _) => {
-            draft.task(format!(
-                "no HTTP server was found in {names}: confirm that package in `build`"
-            ));
-            return Some(only);
-        }
-        (.., [likely]) => {
-            draft.task(format!(
-                "several main packages may be the server ({names}): confirm {} in `build`",
-                package(likely)
-            ));
-            return Some(likely);
-        }
-        _ => draft.task(format!(
-            "several main packages may be the server ({names}): replace {PLACEHOLDER} in `build` with one of them"
-        )),
-    }
-    None
+        (_, [], _) => (None, "no main package was found".to_owned()),
+        (_, [only], _) => (Some(*only), format!("no HTTP server was found in {names}")),
+        (.., [likely]) => (Some(*likely), several),
+        _ => (None, several),
+    };
+    let built = likely.map_or(PLACEHOLDER.to_owned(), package);
+    let doubt = format!("{doubt}, and `build` has {built}");
+    draft.ask(Topic::WebCommand, likely.map(run_line).as_deref(), doubt);
+    likely
 }
 
-/// The argument that starts the server, in a program with subcommands.
-fn subcommand(server: Option<&Program<'_>>, draft: &mut Draft) -> String {
-    let files = server.iter().flat_map(|program| &program.files);
-    let parsers: Vec<_> = files
+/// The answer that selects `program`.
+fn run_line(program: &Program<'_>) -> String {
+    let argument = subcommand(program).unwrap_or_default();
+    format!("go run {}{argument}", package(program))
+}
+
+/// The argument that seems to start the server. `None` if the program has no subcommands.
+fn subcommand(program: &Program<'_>) -> Option<String> {
+    let mut parsers = program
+        .files
+        .iter()
         .filter(|file| {
             file.code
                 .has_match(r"\.AddCommand\(|&cobra\.Command\{|cli\.Command\{|pocketbase\.New")
         })
-        .collect();
-    let name = parsers
-        .iter()
-        .find_map(|file| file.code.capture(SERVER_SUBCOMMAND));
-    if !parsers.is_empty() {
-        draft.task("the program may have subcommands: confirm that `run.web` starts the server");
-    }
-    name.map(|name| format!(" {name}")).unwrap_or_default()
+        .peekable();
+    parsers.peek()?;
+    let name = parsers.find_map(|file| file.code.capture(SERVER_SUBCOMMAND));
+    Some(name.map(|name| format!(" {name}")).unwrap_or_default())
 }
 
 fn declare_database(survey: &Survey, draft: &mut Draft) {

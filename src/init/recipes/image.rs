@@ -6,22 +6,21 @@ mod mounts;
 mod port;
 mod source;
 mod startup;
-mod workers;
 
-pub(crate) use self::source::{candidates, dockerfiles, report_other_files, report_unused_scripts};
+pub(crate) use self::source::candidates;
 use self::startup::Startup;
 use super::{django, laravel, node, python, rails};
 use crate::init::draft::{Check, Draft};
-use crate::init::formats::compose::Build;
-use crate::init::formats::dockerfile::Stage;
 use crate::init::formats::kamal::Kamal;
 use crate::init::needs::{database, listed};
 use crate::init::pattern::Search as _;
 use crate::init::project::Project;
+use crate::init::questions::Topic;
+use crate::init::stack;
 use crate::init::survey::{ImageSource, Survey};
 use crate::mesh::corrections::string;
 
-pub(crate) fn declare(root: &Project, survey: &Survey, candidates: &[Build], draft: &mut Draft) {
+pub(crate) fn declare(root: &Project, survey: &Survey, draft: &mut Draft) {
     let Some(image) = &survey.image else {
         return;
     };
@@ -44,12 +43,7 @@ pub(crate) fn declare(root: &Project, survey: &Survey, candidates: &[Build], dra
             draft.image.push(("name", string(name)));
         }
     }
-    let others = listed(candidates.iter().skip(1).map(|other| &other.file));
-    if !others.is_empty() {
-        draft.task(format!(
-            "no service runs {others}: add one for each image that production needs"
-        ));
-    }
+    ask_for_service(root, survey, draft);
     let stage = &image.stage;
     let startup = Startup::read(stage, survey);
     port::declare(stage, &startup.code, survey, draft);
@@ -57,7 +51,7 @@ pub(crate) fn declare(root: &Project, survey: &Survey, candidates: &[Build], dra
         draft.found("its HEALTHCHECK, which is the check");
         draft.check = Check::Image;
     }
-    declare_framework(stage, &startup.code, survey, draft);
+    declare_framework(root, &startup.code, survey, draft);
     // These servers trust X-Forwarded-Proto only from 127.0.0.1, but requests come from the container's own address.
     if ["gunicorn", "uvicorn", "fastapi"]
         .iter()
@@ -69,15 +63,29 @@ pub(crate) fn declare(root: &Project, survey: &Survey, candidates: &[Build], dra
     mounts::declare(root, survey, draft);
 }
 
-fn declare_framework(stage: &Stage, startup: &str, survey: &Survey, draft: &mut Draft) {
-    if laravel::recognises(survey) {
-        laravel::configure(survey, draft);
+fn ask_for_service(root: &Project, survey: &Survey, draft: &mut Draft) {
+    let candidates = stack::web_candidates(root, &survey.compose);
+    // Without a build, a service that the stack does not follow is a tool beside the project's Dockerfile.
+    let is_unrelated =
+        survey.stack.web.is_none() && candidates.iter().all(|service| service.build.is_none());
+    if candidates.len() < 2 || is_unrelated {
+        return;
     }
-    if rails::recognises(survey) {
+    let names = listed(candidates.iter().map(|service| &service.name));
+    let doubt = format!("several Compose services may be the web service ({names})");
+    let guess = candidates.first().map(|service| service.name.as_str());
+    draft.ask(Topic::WebService, guess, doubt);
+}
+
+fn declare_framework(root: &Project, startup: &str, survey: &Survey, draft: &mut Draft) {
+    let base = survey.stage().map_or("", |stage| &stage.base);
+    if laravel::recognises(survey) {
+        laravel::declare_in_image(root, survey, draft);
+    } else if rails::recognises(survey) {
         rails::configure(survey, draft);
     } else if let Some(settings) = &survey.django {
         django::declare_in_image(settings, survey, draft);
-    } else if stage.base.has_match("(?:^|/)node(?:[:@]|$)")
+    } else if base.has_match("(?:^|/)node(?:[:@]|$)")
         || startup.has_match(r"\A(?:node|npm|yarn|pnpm) ")
     {
         node::configure(survey, draft);

@@ -11,6 +11,8 @@ use crate::init::draft::{Check, Command, Draft, Secret};
 use crate::init::formats::composer::Composer;
 use crate::init::needs::listed;
 use crate::init::pattern::Search as _;
+use crate::init::project::Project;
+use crate::init::questions::Topic;
 use crate::init::survey::Survey;
 
 const FILES: [(&str, &str); 4] = [
@@ -19,6 +21,7 @@ const FILES: [(&str, &str); 4] = [
     ("grid_php_fpm.conf", include_str!("laravel/php_fpm.conf")),
     ("grid_nginx.conf", include_str!("laravel/nginx.conf.in")),
 ];
+pub(crate) const MIGRATE: &str = "php artisan migrate --force";
 /// In base64, these are the 32 characters of a key for AES-256. PHP would damage URL-safe base64 after `base64:`.
 const KEY_BYTES: usize = 24;
 /// The commands that change the database or the cache, whose store may be a table.
@@ -52,8 +55,37 @@ pub(crate) fn declare(survey: &Survey, domain: &str, draft: &mut Draft) {
     settings::leave_defaults(survey, draft);
 }
 
+/// An image may have a copy of `.env.example`, which only variables override.
+pub(super) fn declare_in_image(root: &Project, survey: &Survey, draft: &mut Draft) {
+    configure(survey, draft);
+    draft.set("APP_DEBUG", "false");
+    let mode = survey
+        .variables
+        .get("APP_ENV")
+        .and_then(|variable| variable.deployed());
+    let mode = mode.filter(|mode| !mode.has_match(r"^(?:dev|test|local)|\$"));
+    draft.set("APP_ENV", mode.unwrap_or("production"));
+    database::declare_in_image(survey, draft);
+    let build = survey.image.as_ref().and_then(|image| image.build());
+    let code = build
+        .map(|build| root.code(&build.file).replace("\\\n", " "))
+        .unwrap_or_default();
+    if code.has_match(r"^RUN .*artisan (?:config:cache|optimize)(?:\s|$)") {
+        draft.task("the Dockerfile caches Laravel's configuration, which then ignores `env`, even APP_DEBUG: move that command to the container's start");
+    }
+}
+
+/// A deploy kills the scheduler's tasks, whose locks would block them for a day. Old frameworks lack the first command.
+pub(crate) fn command(line: &str) -> Command {
+    if line.has_match(r"\A(?:env [\w=]+ )?php artisan schedule:work[\w =-]*\z") {
+        Command::line(&format!("php artisan schedule:clear-cache; exec {line}"))
+    } else {
+        Command::line(line)
+    }
+}
+
 /// The part that also applies in an image.
-pub(super) fn configure(survey: &Survey, draft: &mut Draft) {
+fn configure(survey: &Survey, draft: &mut Draft) {
     draft.found("a Laravel project");
     if draft.is_set("APP_KEY") {
         return;
@@ -144,8 +176,9 @@ fn serve(survey: &Survey, draft: &mut Draft) {
     for (path, content) in FILES {
         draft.add_file(path, content);
     }
+    let line = survey.answers.get(Topic::WebCommand);
     draft.web = Some(Command::line(
-        "bash grid_server.sh grid_php_fpm.conf grid_nginx.conf",
+        line.unwrap_or("bash grid_server.sh grid_php_fpm.conf grid_nginx.conf"),
     ));
     let built_in = code("bootstrap/app.php", survey).capture(r#"\bhealth:\s*['"]/?([\w/-]+)['"]"#);
     let routed = code("routes/web.php", survey).capture(r#"^Route::get\(\s*['"]/?(up)['"]"#);

@@ -8,6 +8,7 @@ use crate::init::needs::database::{self, Engine};
 use crate::init::needs::processes::{self, MIGRATION};
 use crate::init::needs::{runtime, storage};
 use crate::init::pattern::Search as _;
+use crate::init::questions::{NONE, Topic};
 use crate::init::survey::Survey;
 
 const START_SCRIPTS: [&str; 3] = ["start:prod", "start:production", "start"];
@@ -47,6 +48,9 @@ pub(crate) fn recognises(survey: &Survey) -> bool {
 
 /// The command line of the server for production.
 pub(crate) fn server(survey: &Survey) -> Option<String> {
+    if let Some(line) = survey.answers.get(Topic::WebCommand) {
+        return Some(line.to_owned());
+    }
     let package = &survey.package;
     let script = START_SCRIPTS.iter().find_map(|name| {
         let line = package.scripts.get(*name)?;
@@ -125,17 +129,12 @@ pub(crate) fn declare(survey: &Survey, draft: &mut Draft) {
         draft.found("no start script that runs a server for production");
         return example::ask_for_server(draft);
     };
-    match survey
-        .search(".listen(", r"\.listen\(\s*(\d{2,5})\b")
-        .first()
-    {
-        Some(port) => draft.task(format!(
-            "the code listens on the fixed port {port}: make `{line}` listen on $PORT"
-        )),
-        None if ignores_port(&line, survey) => draft.task(format!(
+    if ignores_port(&line, survey) {
+        draft.task(format!(
             "no read of PORT was found: make sure that `{line}` listens on $PORT"
-        )),
-        None => draft.assume(format!("`{line}` listens on $PORT")),
+        ));
+    } else {
+        draft.assume(format!("`{line}` listens on $PORT"));
     }
     draft.web = Some(command(&line, survey));
     if survey.package.version("@sveltejs/kit").is_some()
@@ -188,15 +187,14 @@ fn declare_migration(survey: &Survey, draft: &mut Draft) {
         .extend(migration(survey).map(|line| command(&line, survey)));
     if draft.database.is_some() && survey.hosting.release.is_none() {
         match migration(survey).as_deref() {
-            None => draft.assume(
-                "the application creates its own tables, since no migration script was found",
-            ),
+            None => processes::ask_for_migration(NONE, draft),
             Some(PRISMA_PUSH)
-                if survey
-                    .package
-                    .scripts
-                    .values()
-                    .any(|line| line.contains("migrate deploy")) =>
+                if !survey.answers.has(Topic::Migrate)
+                    && survey
+                        .package
+                        .scripts
+                        .values()
+                        .any(|line| line.contains("migrate deploy")) =>
             {
                 draft.task(
                     "the scripts expect Prisma migrations: \
@@ -292,8 +290,7 @@ fn manager(survey: &Survey) -> Option<String> {
 
 /// Puts the package managers that run after the build into the release. npx could need the registry at each start.
 fn install_managers(survey: &Survey, draft: &mut Draft) {
-    let hosting = &survey.hosting;
-    let others = hosting.workers.values().chain(&hosting.release).cloned();
+    let others = survey.hosting.other_commands().cloned();
     let lines = others.chain(server(survey)).chain(migration(survey));
     let code = lines
         .map(|line| survey.package.expand(&with_npm(&line, survey)))

@@ -5,6 +5,7 @@ use crate::init::draft::{Command, Draft};
 use crate::init::needs::database::{self, Engine};
 use crate::init::needs::processes::{self, MIGRATION};
 use crate::init::pattern::Search as _;
+use crate::init::questions::{NONE, Topic};
 use crate::init::survey::Survey;
 use crate::init::variables::Role;
 
@@ -71,10 +72,8 @@ pub(crate) fn declare(survey: &Survey, draft: &mut Draft) {
     let mut files = survey.project.delivered(APPLICATION_FILES);
     files.retain(|file| survey.project.code(file).has_match(APPLICATION));
     if files.len() > 1 && survey.hosting.web.is_none() && !line.contains(" wsgi:") {
-        draft.task(format!(
-            "several files create an application ({}): confirm `run.web`",
-            files.join(", ")
-        ));
+        let doubt = format!("several files create an application ({})", files.join(", "));
+        draft.ask(Topic::WebCommand, Some(&line), doubt);
     }
     declare_database(survey, draft);
     let mut additions: Vec<_> = ["gunicorn", "uvicorn"]
@@ -95,7 +94,7 @@ pub(crate) fn declare(survey: &Survey, draft: &mut Draft) {
             .extend(migration(survey).as_deref().map(command));
         if draft.migrate.is_empty() && draft.database.is_some() && survey.hosting.release.is_none()
         {
-            draft.task("set `migrate`, unless the application creates its own tables");
+            processes::ask_for_migration(NONE, draft);
         }
     }
     serve(&line, survey, draft);

@@ -6,6 +6,7 @@ use crate::init::needs::database::{self, Engine};
 use crate::init::needs::{listed, storage};
 use crate::init::pattern::Search as _;
 use crate::init::project::parent;
+use crate::init::questions::Topic;
 use crate::init::survey::Survey;
 
 /// Not `BUNDLE_DEPLOYMENT`, which refuses a lock file from another platform. Bundler keeps the locked versions anyway.
@@ -51,7 +52,10 @@ pub(crate) fn declare(survey: &Survey, draft: &mut Draft) {
         .extend(has_assets.then(|| "public/assets/".to_owned()));
     draft.caches.extend(["/tmp/", "/log/"]);
     // Each instance has a /tmp of its own.
-    draft.web = Some(command("rails server --pid=/tmp/server.pid"));
+    let line = survey.answers.get(Topic::WebCommand);
+    draft.web = Some(command(
+        line.unwrap_or("rails server --pid=/tmp/server.pid"),
+    ));
     draft.set("LANG", "C.UTF-8");
 }
 
@@ -137,6 +141,7 @@ pub(super) fn configure(survey: &Survey, draft: &mut Draft) {
             draft.set("SOLID_QUEUE_IN_PUMA", "true");
         }
     }
+    draft.has_storage_convention = true;
     storage::guess("storage", survey, draft);
     if survey.uses("carrierwave") || survey.uses("shrine") {
         storage::guess("public/uploads", survey, draft);
@@ -174,15 +179,17 @@ fn declare_database(survey: &Survey, draft: &mut Draft) {
     let named = adapter
         .and_then(Engine::of)
         .filter(|engine| drivers.is_empty() || drivers.contains(engine));
+    let named = survey.answers.engine().or(named);
     let Some(engine) = named.or(drivers.iter().copied().min()) else {
         return draft
             .assume_with_risk("the application needs no database, since no adapter was found");
     };
     if named.is_none() && drivers.iter().any(|other| *other != engine) {
-        draft.task(format!(
-            "the Gemfile has drivers for several databases: confirm that production uses {}",
-            engine.name()
-        ));
+        draft.ask(
+            Topic::Database,
+            Some(engine.name()),
+            "the Gemfile has drivers for several databases",
+        );
     }
     let others = production.captures("^  (cache|queue|cable):");
     for name in &others {
@@ -222,9 +229,10 @@ fn declare_database(survey: &Survey, draft: &mut Draft) {
         draft
             .database_options
             .push(("client", "activerecord".to_owned()));
-        draft
-            .database_options
-            .extend((adapter == Some("trilogy")).then(|| ("scheme", "trilogy".to_owned())));
+        draft.database_options.extend(
+            (adapter == Some("trilogy") && engine == Engine::Mysql)
+                .then(|| ("scheme", "trilogy".to_owned())),
+        );
         database::declare_server(engine, survey, draft);
     }
     if engine == Engine::Postgresql && !others.is_empty() {

@@ -11,8 +11,10 @@ pub(super) use self::role::{
 };
 use super::formats::variable_reads::Fallback;
 use super::formats::{dotenv, variable_reads};
+use super::needs::database::Engine;
 use super::pattern::Search as _;
 use super::project::{Project, join};
+use super::questions::Topic;
 use super::survey::Survey;
 
 const MAX_VARIABLES: usize = 2000;
@@ -128,7 +130,14 @@ pub(super) fn collect(root: &Project, survey: &Survey) -> BTreeMap<String, Varia
             }
             (name, variable)
         });
-    classified.collect()
+    let mut variables: BTreeMap<_, _> = classified.collect();
+    if let Some(name) = survey.answers.get(Topic::DatabaseVariable) {
+        variables.entry(name.to_owned()).or_default().role = match survey.answers.engine() {
+            Some(Engine::Sqlite) if !name.has_match("UR[LI]$") => Role::DatabaseFile,
+            _ => Role::Database("uri"),
+        };
+    }
+    variables
 }
 
 impl Variables {
@@ -218,8 +227,12 @@ impl Variables {
         });
         for file in examples {
             for (name, value) in dotenv::parse(&project.read_on_disk(&file)) {
-                let value = if project.shares(&file) { value } else { "" };
-                self.entry(name).example.get_or_insert(value.to_owned());
+                let value = if project.shares(&file) {
+                    value
+                } else {
+                    String::new()
+                };
+                self.entry(name).example.get_or_insert(value);
             }
         }
         // These files may have real passwords, so only their names are used.

@@ -14,6 +14,8 @@ pub(crate) enum Role {
     Redis(&'static str),
     /// Any random value will do.
     SigningKey,
+    /// The name of a header, a cache key or a file, although the variable's name suggests a secret.
+    Identifier,
     SiteUrl,
     SiteHost,
     DataDirectory,
@@ -49,6 +51,9 @@ const DATA_DIRECTORY: &str = r"(?x) (?:^|_) (?:UPLOADS?|UPLOADED_[A-Z]+|DATA|STO
 const CONFIDENTIAL: &str = r"(?ix) ^SECRET_
     | (?:SECRETS?|KEYS?|TOKEN|PASSWORD|PASSWD|_PASS|_PWD|PASSPHRASE|SALT|PEPPER|DSN|CREDENTIALS)$
     | (?:^|_) (?:PIN|PW|PASSCODE|BASIC_AUTH|(?:ACCESS|ADMIN|AUTH|INVITE|INVITATION|REGISTRATION|SIGNUP)_CODE)$";
+const HEADER_NAME: &str =
+    r"(?i)^(?:authorization|(?:x|cf|remote|http|auth|proxy)(?:[-_][a-z]+)+|api-?key)$";
+const KEY_FILE: &str = r"^[\w./-]+\.(?:pem|json|p8|p12|pfx|jks)$|^[\w.-]*/[\w./-]+\.key$";
 
 impl Role {
     pub(super) fn of(name: &str, variable: &Variable) -> Self {
@@ -67,6 +72,8 @@ impl Role {
         } else if name.has_match("^(?:NEXT_|NUXT_)?PUBLIC_|^VITE_|^REACT_APP_") {
             // Browsers receive these values.
             Self::Other
+        } else if is_identifier(name, variable) {
+            Self::Identifier
         } else if short.has_match(SIGNING_KEY) {
             Self::SigningKey
         } else if short.has_match("^(?:APP_)?DEBUG$") {
@@ -81,6 +88,16 @@ impl Role {
                 .unwrap_or_default()
         }
     }
+}
+
+fn is_identifier(name: &str, variable: &Variable) -> bool {
+    let is_name = |value: &str| {
+        (name.contains("HEADER") && value.has_match(HEADER_NAME)) || value.has_match(KEY_FILE)
+    };
+    name.has_match("(?:KEY|CREDENTIALS)$")
+        && !name.has_match("SECRET|PASSWORD|SIGNING_KEY")
+        && (name.has_match("CACHE_KEY$")
+            || (variable.values().next().is_some() && variable.values().all(is_name)))
 }
 
 fn own_address(name: &str, value: &str) -> Role {

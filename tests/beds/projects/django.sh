@@ -31,6 +31,7 @@ python -m django startproject shop .
 python manage.py startapp notes
 mkdir "$MESH/notes/static"
 sed -i 's/^INSTALLED_APPS = \[/&"notes",/' "$MESH/shop/settings.py"
+echo 'MEDIA_URL = "/media/"' >>"$MESH/shop/settings.py"
 cat >>"$MESH/notes/models.py" <<'END'
 class Note(models.Model):
     title = models.CharField(max_length=80)

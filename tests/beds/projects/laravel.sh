@@ -37,6 +37,7 @@ uploads_and_runs_jobs() { # NAME
 }
 has_styles() { site "$(first_match "$PAGE" 'stylesheet" href="\Khttps://shop.example/[^"]+')" | grep -qF "$1" || fail "the stylesheet lacks $1"; }
 has_logged() { grid 0 logs app --lines 2000 && grep -qF "$1" "$OUT"; }
+has_held_again() { [[ $(site /holds) = xx* ]]; }
 web() { at box systemctl "$@" grid.shop.app.web; }
 has_restarted() { [ "$(web show --value --property MainPID)" != "$1" ] && is up site /up; }
 
@@ -78,6 +79,10 @@ within 10 has_logged "the route failed"
 within 130 has_logged "the schedule ran"
 seen "private files and an uploaded script were refused, and only grid logs had an error's details"
 
+expect "kept flushed" site /flush
+within 10 is x site /holds
+seen "a flush of the cache kept the other keys of Redis"
+
 python3 "$BEDS/support/web_load.py" "$(address box)" shop.example "$B/root.pem" "$B/stop" /count >"$B/requests" &
 load=$!
 within 30 test -s "$B/requests"
@@ -99,6 +104,15 @@ grid 0 status --probe --exit-code
 silent warning
 seen "a deploy, a rotation and a rollback failed none of $(wc -l <"$B/requests") requests, and kept the session, the upload and the jobs"
 
+within 130 has_held_again
+grid 0 exec box --service app -- php artisan down
+expect 503 status /
+deploy_style .third
+expect 503 status /
+grid 0 exec box --service app -- php artisan up
+has_styles .third
+seen "a killed task ran again, and a deploy kept a file in storage/ and the maintenance mode"
+
 site /slow >"$B/slow" &
 slow=$!
 within 10 has_logged "the slow request began"
@@ -116,7 +130,7 @@ seen "a stop let a request finish, and the process restarted after the loss of n
 MESH=$B/blog
 rm "$MESH"/{package.json,vite.config.js}
 sed -i /@vite/d "$MESH/resources/views/home.blade.php"
-sed -i s/=pgsql/=sqlite/ "$MESH/.env.example"
+sed -i 's/=pgsql/=sqlite/; /CACHE_DRIVER/d' "$MESH/.env.example"
 point blog.example box
 grid 0 init "$MESH" --name blog --host "$(address box)" --domain blog.example
 first_push

@@ -39,10 +39,7 @@ fn a_service_without_a_build_gives_its_volumes() {
         &[compose],
         &[kept, other, r#"name = "acme/notes", port = 3000"#],
     );
-    init(
-        &[NODE, compose],
-        &["with data in /app/api/files", "!stores no files"],
-    );
+    init(&[NODE, compose], &["with data in /app/api/files"]);
 }
 
 #[test]
@@ -77,10 +74,7 @@ fn every_mount_is_kept_or_named() {
     );
     with_services(
         "web: { build: ., volumes: ['.:/app', 'p:/photos'] }",
-        &[
-            "to do  Compose's web can write to /photos",
-            "!stores no files",
-        ],
+        &["to do  Compose's web can write to /photos"],
     );
 }
 

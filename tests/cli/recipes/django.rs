@@ -29,7 +29,7 @@ fn the_usual_migration_needs_the_usual_path() {
     let image = ("Dockerfile", "FROM python\nCMD poetry run gunicorn");
     init(
         &[MANAGE, SETTINGS, image],
-        &["!migrate =", "to do  set `migrate`"],
+        &["!migrate =", "to do  no migration was found"],
     );
 }
 
@@ -101,16 +101,20 @@ fn replaced_commands_and_a_mail_backend_for_development_are_named() {
         &[
             MANAGE,
             ("Procfile", "web: warm && gunicorn shop.wsgi"),
-            ("ops/site.Dockerfile", "FROM a\nCMD ./up.sh"),
             (
                 SETTINGS.0,
                 "EMAIL_BACKEND = 'django.core.mail.backends.dummy.EmailBackend'",
             ),
         ],
-        &[
-            "replaces the project's `warm &&",
-            "starts with ./up.sh",
-            "to do  EMAIL_BACKEND",
-        ],
+        &["replaces the project's `warm &&", "to do  EMAIL_BACKEND"],
+    );
+}
+
+#[test]
+fn uploads_are_private_without_a_media_url() {
+    let settings = init(&[MANAGE], &["persist = [\"media/\"]"]).read("grid_settings.py");
+    assert!(
+        settings.contains("\nMEDIA_URL = _project.get(\"MEDIA_URL\", \"\")\n"),
+        "{settings}"
     );
 }

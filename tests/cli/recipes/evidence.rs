@@ -68,7 +68,7 @@ fn only_risky_assumptions_are_printed() {
     let output = bench
         .grid(&INIT)
         .exits(0)
-        .prints("assume the application stores no files")
+        .prints("assume ops@shop.example is your contact")
         .all();
     assert!(!output.contains("listens on $PORT"), "{output}");
     assert!(

@@ -50,7 +50,7 @@ fn an_unclear_package_is_a_task() {
     let code = server("");
     init(
         &[MODULE, ("cmd/a/main.go", &code), ("cmd/b/main.go", &code)],
-        &["to do  several main packages may be the server (./cmd/a, ./cmd/b): replace FILL-IN"],
+        &["to do  several main packages may be the server (./cmd/a, ./cmd/b), and `build` has FILL-IN"],
     )
     .grid(&["check"])
     .exits(0)
@@ -61,7 +61,7 @@ fn an_unclear_package_is_a_task() {
             ("cmd/api/main.go", &code),
             ("cmd/worker/main.go", &code),
         ],
-        &["confirm ./cmd/api in `build`", "no process runs cmd/worker"],
+        &["(./cmd/api, ./cmd/worker), and `build` has ./cmd/api"],
     );
     init(
         &[MODULE, ("main.go", TOOL)],
@@ -102,7 +102,7 @@ fn the_port_goes_to_the_variable_or_flag_of_the_code() {
         ),
         (
             "\te.Start(\":1323\")",
-            "to do  main.go has the fixed port 1323",
+            "to do  no variable or flag for the server's port was found",
         ),
     ] {
         init(&[MODULE, ("main.go", &server(statement))], &[expected]);
@@ -139,7 +139,7 @@ fn a_table_of_options_gives_the_database() {
                 expected,
                 "!ON_HOLD",
                 "!read DATABASE_URL",
-                "to do  set `migrate`",
+                "to do  no migration was found",
             ],
         );
     }
@@ -351,5 +351,21 @@ fn a_table_of_messages_blocks_no_push() {
     init(
         &[MODULE, ("main.go", &server("")), ("config.go", code)],
         &["!export INVALID_TOKEN"],
+    );
+}
+
+#[test]
+fn a_created_directory_with_committed_files_is_kept_only_for_uploads() {
+    let code = server(
+        "\tos.MkdirAll(\"static\", 0755)\n\tos.MkdirAll(\"state\", 0755)\n\tos.MkdirAll(\"uploads\", 0755)",
+    );
+    init(
+        &[
+            MODULE,
+            ("main.go", &code),
+            ("static/a.css", ""),
+            ("uploads/default.png", ""),
+        ],
+        &[r#"persist = ["state/", "uploads/"]"#],
     );
 }

@@ -1,27 +1,61 @@
-//! The image that gets the domain, and the Dockerfiles that are only named.
+//! The image that gets the domain.
 
-use super::{NODE, init};
+use super::{INIT, NODE, init, init_in, project};
 
 const SERVER: &str = "FROM a\nCOPY . .\nEXPOSE 80\nCMD serve";
 const WORKER: &str = "FROM a\nCMD work";
 
 #[test]
-fn deeper_dockerfiles_are_named_and_not_selected() {
+fn deeper_dockerfiles_are_not_selected() {
     let deep = ("packaging/docker/alpine/Dockerfile", SERVER);
-    let task = "to do  these Dockerfiles are not used: packaging/docker/alpine/Dockerfile;";
-    init(&[deep], &[task, "FILL-IN", "!no Dockerfile", "!image ="]);
-    init(
-        &[NODE, deep, ("tests/a/Dockerfile", SERVER)],
-        &[task, "!image ="],
-    );
+    init(&[deep], &["FILL-IN", "!image ="]);
+    init(&[NODE, deep], &["!image =", "!Dockerfile"]);
     init(
         &[("Dockerfile", SERVER), ("Dockerfile.arm", SERVER), deep],
-        &[task, "build = \".\""],
+        &["build = \".\""],
+    );
+}
+
+#[test]
+fn none_of_several_candidates_gets_the_domain_unasked() {
+    let shop = "shop: { build: ., command: python run.py, labels: [traefik.enable=true] }";
+    for services in [
+        format!("{shop}\n  admin: {{ build: admin, ports: ['127.0.0.1:81:80'] }}"),
+        format!("{shop}\n  admin: {{ build: ., command: inspect, ports: ['81:80'] }}"),
+        "shop: { build: ., command: python run.py }\n  admin: { build: ., command: inspect, ports: ['127.0.0.1:81:80'] }".to_owned(),
+    ] {
+        let compose = format!("services:\n  {services}");
+        let files = [("compose.yaml", compose.as_str()), ("Dockerfile", SERVER), ("admin/Dockerfile", SERVER)];
+        init(&files, &["add `--web-service NAME`", "\n#web = ", "!\nweb = "]);
+        let choose = |name, expected: &[&str]| {
+            init_in(project(&files), &[&INIT[..], &["--web-service", name]].concat(), &files, expected)
+        };
+        choose("shop", &["\nweb = ", r#"run.web = ["python", "run.py"]"#, "!--web-service NAME"]);
+        choose("admin", &["\nweb = ", "the service admin in compose.yaml"]);
+    }
+}
+
+#[test]
+fn a_server_beside_its_workers_gets_the_domain() {
+    let compose = "services:\n  shop: { build: ., ports: ['80:80'] }\n  mailer: { build: ., command: python mail.py }\n  \
+                   worker: { build: ., command: work, ports: [9100] }\n  mail: { image: axllent/mailpit, ports: [8025] }";
+    init(
+        &[("compose.yaml", compose), ("Dockerfile", SERVER)],
+        &["\nweb = ", "run.mailer"],
+    );
+}
+
+#[test]
+fn an_example_of_compose_counts_only_beside_a_dockerfile() {
+    let example = (
+        "compose.example.yml",
+        "services:\n  web: { image: acme/shop, environment: { HOSTED: self } }",
     );
     init(
-        &[("ops/shop.Dockerfile", SERVER)],
-        &["are not used: ops/shop.Dockerfile;", "!no Dockerfile"],
+        &[example, ("Dockerfile", SERVER)],
+        &["env.HOSTED = \"self\""],
     );
+    init(&[example], &["!image ="]);
 }
 
 #[test]
@@ -32,7 +66,6 @@ fn a_worker_does_not_get_the_domain_beside_a_server() {
         "worker: { build: work, ports: [9100] }",
         "mailer: { build: work }",
         "mailer: { build: work, command: python mail.py }",
-        "mailer: { build: . }",
     ] {
         init(
             &[
@@ -40,14 +73,6 @@ fn a_worker_does_not_get_the_domain_beside_a_server() {
                 ("vote/Dockerfile", "FROM a AS dev\nFROM a\nCMD serve"),
                 ("vote/app.py", ""),
                 ("work/Dockerfile", WORKER),
-                (
-                    if worker.contains("build: .") {
-                        "Dockerfile"
-                    } else {
-                        "README"
-                    },
-                    WORKER,
-                ),
             ],
             &["image = { build = \"vote\", port", "Compose also runs"],
         );
@@ -101,7 +126,7 @@ fn a_worker_with_the_code_of_the_server_does_not_get_the_domain() {
 }
 
 #[test]
-fn a_server_without_a_port_keeps_the_domain() {
+fn a_server_without_a_port_is_the_default() {
     for others in [
         "edge: { build: edge, ports: ['80:80'], volumes: ['.:/app'] }\n  shop: { build: ., command: run }",
         "ui: { build: ui, ports: ['80:80'], depends_on: [shop] }\n  shop: { build: ., command: run }",
@@ -123,7 +148,7 @@ fn a_server_without_a_port_keeps_the_domain() {
 }
 
 #[test]
-fn an_image_that_starts_a_server_keeps_the_domain() {
+fn the_image_at_the_root_is_the_default() {
     let compose = "services:\n  shop: { build: . }\n  manual: { build: manual, ports: ['81:80'] }";
     for image in [
         "FROM python\nCMD gunicorn shop -b :8000",

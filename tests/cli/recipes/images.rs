@@ -16,7 +16,7 @@ fn the_database_is_the_one_that_the_image_uses() {
     );
     init(
         &[("Dockerfile", "FROM a")],
-        &["needs no database", "!services.db"],
+        &["no database was found", "!services.db"],
     );
     init(
         &[NODE, ("Dockerfile", "FROM node")],
@@ -85,11 +85,7 @@ fn a_dockerfile_in_a_subdirectory_gets_its_context() {
             other,
             ("backend/Dockerfile", "FROM a\nCOPY main.go ."),
         ],
-        &[
-            "build = \"backend\"",
-            "env.JWT_SECRET",
-            "to do  no service runs admin/Dockerfile",
-        ],
+        &["build = \"backend\"", "env.JWT_SECRET"],
     );
     init(
         &[code, ("backend/Dockerfile", "FROM a\nCOPY backend .")],
@@ -205,7 +201,7 @@ fn no_migration_is_guessed_for_an_image() {
     let image = "FROM python\nCOPY . .\nRUN pip install -r image.txt\nENTRYPOINT [\"./up.sh\"]";
     for (step, expected) in [
         ("alembic upgrade head", "also migrates"),
-        ("flask prepare", "to do  set `migrate`"),
+        ("flask prepare", "to do  no migration was found"),
     ] {
         init(
             &[
@@ -228,7 +224,11 @@ fn no_migration_is_guessed_for_an_image() {
                 "FROM node\nENV NODE_ENV=docker\nCOPY . .\nCMD node .",
             ),
         ],
-        &["!knex", "to do  set `migrate`", "NODE_ENV = \"docker\""],
+        &[
+            "!knex",
+            "to do  no migration was found",
+            "NODE_ENV = \"docker\"",
+        ],
     );
 }
 

@@ -61,7 +61,7 @@ fn the_starter_needs_no_edit() {
             r#"env.APP_NAME = "Shop""#,
             r#"env.APP_DEBUG = "false""#,
             r#"env.LOG_CHANNEL = "stderr""#,
-            r#"persist = ["database/database.sqlite", "storage/app/"]"#,
+            r#"persist = ["database/database.sqlite", "storage/"]"#,
             r#"migrate = ["php", "artisan", "migrate", "--force"]"#,
             r#"assets = ["public/build/assets/"]"#,
             "queue:work",
@@ -115,7 +115,7 @@ fn the_selected_connection_gives_the_database() {
     );
     laravel(
         &[("config/database.php", &moved)],
-        &["\"storage/db/shop.db\"", "!database.sqlite"],
+        &[r#"["touch", "storage/db/shop.db"]"#, "!database.sqlite"],
     );
 }
 
@@ -127,7 +127,7 @@ fn the_selected_drivers_give_the_workers_and_the_servers() {
         &[(".env.example", older), ("bootstrap/app.php", "")],
         &[
             "!queue:work",
-            "\"storage/framework/sessions/\"",
+            "persist = [\"storage/\"]",
             "overlap = true",
             "FILESYSTEM_DISK is s3",
             "!/up",
@@ -241,7 +241,7 @@ fn further_disks_are_kept() {
             ("config/filesystems.php", disks),
             ("storage/invoices/.gitignore", ""),
         ],
-        &["\"public/covers/\", \"storage/app/\", \"storage/invoices/\"]"],
+        &["\"public/covers/\", \"storage/\"]"],
     );
 }
 
@@ -375,4 +375,115 @@ fn a_database_among_the_uploads_gets_the_note_on_overlap() {
         .grid(&["check"])
         .exits(0)
         .prints("may corrupt a database");
+}
+
+#[test]
+fn an_image_overrides_its_copy_of_the_example() {
+    let image = "FROM php\nWORKDIR /app\nCOPY . .\nRUN cp .env.example .env";
+    laravel(
+        &[("Dockerfile", image)],
+        &[
+            r#"env.APP_DEBUG = "false""#,
+            r#"env.APP_ENV = "production""#,
+            r#"env.DB_DATABASE = "/app/data/"#,
+            "\"/app/data/\"",
+            "!env.DB_URL",
+            "!caches Laravel's",
+        ],
+    );
+    laravel(
+        &[
+            (
+                "Dockerfile",
+                &format!("{image} && \\\n php artisan config:cache"),
+            ),
+            (".env.example", "DB_CONNECTION=pgsql"),
+        ],
+        &[
+            r#"env.APP_DEBUG = "false""#,
+            "env.DB_HOST = \"{{ bindings.db.host }}\"",
+            "to do  the Dockerfile caches Laravel's",
+        ],
+    );
+}
+
+#[test]
+fn the_scheduler_releases_the_locks_of_killed_tasks() {
+    let expected = ["\"php artisan schedule:clear-cache; exec "];
+    laravel(&[], &expected);
+    laravel(
+        &[("Procfile", "clock: php artisan schedule:work")],
+        &expected,
+    );
+}
+
+#[test]
+fn the_cache_may_flush_only_a_database_without_jobs_and_sessions() {
+    let separate = DATABASES.replace(
+        "'redis' => [",
+        "'redis' => ['cache' => ['database' => env('REDIS_CACHE_DB', '1')], ",
+    );
+    let store = |name| format!("<?php ['connection' => '{name}', 'lock_connection' => 'default'];");
+    let (allowed, refused) = (
+        ["commands = [\"flushdb\"] }", "!to do"],
+        ["![\"flushdb\"] }", "so it cannot be flushed"],
+    );
+    for (databases, connection, other, expected) in [
+        (
+            separate.as_str(),
+            "cache",
+            "QUEUE_CONNECTION=redis",
+            allowed,
+        ),
+        (DATABASES, "default", "", allowed),
+        (&separate, "default", "QUEUE_CONNECTION=redis", refused),
+        (DATABASES, "cache", "SESSION_DRIVER=redis", refused),
+    ] {
+        let example = format!("CACHE_STORE=redis\n{other}");
+        laravel(
+            &[
+                ("config/database.php", databases),
+                ("config/cache.php", &store(connection)),
+                (".env.example", &example),
+            ],
+            &expected,
+        );
+    }
+}
+
+#[test]
+fn all_of_storage_is_kept_and_each_version_compiles_its_own_views() {
+    laravel(
+        &[],
+        &[
+            "\"storage/\"]",
+            "env.VIEW_COMPILED_PATH = \"bootstrap/cache/views\"",
+        ],
+    );
+    laravel(
+        &[(
+            "config/view.php",
+            "<?php ['compiled' => storage_path('framework/views')];",
+        )],
+        &["to do  versions would share their compiled views"],
+    );
+}
+
+#[test]
+fn a_quoted_value_keeps_its_escaped_characters() {
+    for (written, value) in [
+        (r#""The \"Best\" Shop" # name"#, r#"The "Best" Shop"#),
+        (r#""A\\B""#, r"A\B"),
+        (r#"'A\ "B"'"#, r#"A\ "B""#),
+    ] {
+        let bench = init(
+            &starter(&[(".env.example", &format!("APP_NAME={written}"))]),
+            &[],
+        );
+        let mesh: toml::Table = bench.read("mesh.toml").parse().unwrap();
+        assert_eq!(
+            mesh["services"]["app"]["env"]["APP_NAME"].as_str(),
+            Some(value)
+        );
+    }
 }

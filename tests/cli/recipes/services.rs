@@ -82,7 +82,10 @@ fn an_application_factory_is_called_and_missing_tables_are_a_task() {
     let flask = ("requirements.txt", "flask\npymysql");
     init(
         &[flask, ("app.py", code)],
-        &["gunicorn 'app:create_app()'", "to do  set `migrate`"],
+        &[
+            "gunicorn 'app:create_app()'",
+            "to do  no migration was found",
+        ],
     );
     init(
         &[("requirements.txt", "fastapi"), ("main.py", code)],
@@ -138,7 +141,7 @@ fn rival_files_and_scheduled_jobs_are_tasks() {
             ("app.py", code),
             ("main.py", code),
         ],
-        &["(app.py, main.py): confirm"],
+        &["(app.py, main.py): make sure"],
     );
 }
 
@@ -146,7 +149,7 @@ fn rival_files_and_scheduled_jobs_are_tasks() {
 fn a_fixed_port_is_a_task() {
     init(
         &[NODE, ("a.js", "server.listen(8123)")],
-        &["to do  the code listens on the fixed port 8123"],
+        &["to do  no read of PORT was found"],
     );
 }
 
@@ -197,4 +200,28 @@ fn each_project_gets_a_redis_port_of_its_own() {
     assert!(provider("shop").contains("port = 1"));
     assert_eq!(provider("shop"), provider("shop"));
     assert_ne!(provider("shop"), provider("blog"));
+}
+
+#[test]
+fn the_cron_jobs_of_app_json_get_schedules() {
+    let jobs = r#"{"cron": [{"command": "node mail.js", "schedule": "*/5 * * * *"},
+        {"command": "node sum.js", "schedule": "@daily"}, {"command": "node odd.js", "schedule": "0 0 1 * 1"}]}"#;
+    let package = NODE.1.replace("pg", "bullmq");
+    let expected = [
+        r#"run.job-1 = { command = ["node", "mail.js"], schedule = ""#,
+        r#"run.job-2 = { command = ["node", "sum.js"], schedule = "daily" }"#,
+        "to do  app.json runs `node odd.js` at `0 0 1 * 1`",
+        "uses bullmq, but no worker",
+    ];
+    let files = [
+        ("package.json", package.as_str()),
+        ("app.json", jobs),
+        ("mail.js", ""),
+        ("sum.js", ""),
+    ];
+    init(&files, &expected);
+    init(
+        &[&files[..], &[("Dockerfile", "FROM node\nCMD node .")]].concat(),
+        &expected,
+    );
 }

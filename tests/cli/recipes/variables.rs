@@ -245,3 +245,54 @@ fn required_variables_are_listed_in_full_and_side_scripts_require_none() {
         ],
     );
 }
+
+#[test]
+fn the_name_of_a_header_a_cache_key_or_a_file_is_no_secret() {
+    let code = "use(process.env.WAKAPI_TRUSTED_HEADER_AUTH_KEY || 'Remote-User', process.env.SESSION_CACHE_KEY || 'sessions',
+        process.env.TLS_KEY || 'certs/site.key', process.env.JWT_KEY || 'jwt.pem',
+        process.env.ADMIN_PASSWORD || 'admin', process.env.CACHE_ENCRYPTION_KEY || 'abc', process.env.HEADER_KEY || 'change-me',
+        process.env.HEADER_TOKEN || 'x-token', process.env.JWT_SECRET || 'secret.json')";
+    init(
+        &[NODE, ("a.js", code)],
+        &[
+            "export ADMIN_PASSWORD, CACHE_ENCRYPTION_KEY, HEADER_KEY, HEADER_TOKEN before",
+            "[secrets.jwt-secret]\ngenerate",
+            "!env.JWT_KEY",
+        ],
+    );
+}
+
+#[test]
+fn a_path_of_delivered_data_is_not_kept() {
+    let flask = [
+        ("requirements.txt", "flask"),
+        ("model/weights.bin", ""),
+        ("state/.gitkeep", ""),
+    ];
+    for (read, expected) in [
+        (
+            "os.environ['DATA_PATH']",
+            &[
+                "!persist =",
+                "!env.DATA_PATH",
+                "if the application writes to DATA_PATH",
+            ][..],
+        ),
+        (
+            "os.getenv('DATA_DIR', 'model')",
+            &["!persist =", "env.DATA_DIR = \"model\""],
+        ),
+        (
+            "os.getenv('DATA_PATH', 'model/weights.bin')",
+            &["!persist ="],
+        ),
+        (
+            "os.getenv('DATA_DIR', 'state')",
+            &["persist = [\"state/\"]"],
+        ),
+        ("os.environ['UPLOAD_DIR']", &["persist = [\"upload_dir/\"]"]),
+    ] {
+        let code = format!("app = Flask(__name__)\ndef load():\n    return {read}");
+        init(&[&flask[..], &[("app.py", &code)]].concat(), expected);
+    }
+}

@@ -18,6 +18,9 @@ use crate::mesh::DockerIgnore;
 /// In Compose's order of preference.
 const BASE_FILES: &str = "compose.yaml compose.yml docker-compose.yml docker-compose.yaml";
 const PRODUCTION_FILES: &str = "compose[.-]prod*.y*ml docker-compose[.-]prod*.y*ml";
+/// Without a Dockerfile, such a file would replace the project's code by a published image.
+const EXAMPLE_FILES: &str = "compose.example.y*ml docker-compose.example.y*ml";
+const ROUTE: &str = r#""(?:traefik\.(?:http\.|frontend|enable["=:]+true)|caddy|VIRTUAL_HOST)"#;
 const MAX_SERVICES: usize = 200;
 
 #[derive(Default)]
@@ -26,6 +29,8 @@ pub(crate) struct Compose {
     pub files: Vec<String>,
     pub unread_files: Vec<String>,
     pub has_include: bool,
+    /// The operator's choice.
+    pub web_service: Option<String>,
 }
 
 #[derive(Debug, Clone, PartialEq)]
@@ -44,8 +49,6 @@ pub(crate) struct Service {
     pub is_in_production_file: bool,
     /// Whether the service is meant to exit.
     pub is_job: bool,
-    /// Whether another service depends on this one.
-    pub is_dependency: bool,
     pub image: String,
     pub build: Option<Build>,
     pub build_arguments: BTreeMap<String, String>,
@@ -59,6 +62,10 @@ pub(crate) struct Service {
     pub mounts: Vec<Mount>,
     /// In the container.
     pub ports: Vec<u16>,
+    /// Whether every published port is on the loopback interface.
+    pub is_local: bool,
+    /// Whether labels or a variable ask a proxy for a route.
+    pub is_routed: bool,
     pub health_path: Option<String>,
     /// The variables without a default, and whether Compose insists on each. They stay in the text as `${NAME}`.
     pub unresolved: BTreeMap<String, bool>,
@@ -75,7 +82,11 @@ pub(crate) struct Mount {
 
 impl Compose {
     pub fn read(project: &Project) -> Self {
-        let files = [BASE_FILES, PRODUCTION_FILES].map(|patterns| project.shared(patterns).next());
+        let mut files =
+            [BASE_FILES, PRODUCTION_FILES].map(|patterns| project.shared(patterns).next());
+        if files == [None, None] && project.shares("Dockerfile") {
+            files = [project.shared(EXAMPLE_FILES).next(), None];
+        }
         let [base, production] = files
             .clone()
             .map(|file| file.map(|file| project.document(&file)).unwrap_or_default());
@@ -90,14 +101,6 @@ impl Compose {
         let dependencies = tables
             .iter()
             .flat_map(|(_, table)| table.entries("/depends_on"));
-        let needed: BTreeSet<_> = tables
-            .iter()
-            .flat_map(|(_, table)| {
-                let keys = table.entries("/depends_on").into_iter();
-                keys.map(|(name, _)| name.clone())
-                    .chain(table.texts("/depends_on"))
-            })
-            .collect();
         let awaited: BTreeSet<_> = dependencies
             .filter_map(|(name, options)| {
                 (options.text("/condition")? == "service_completed_successfully").then_some(name)
@@ -106,7 +109,6 @@ impl Compose {
         let services = tables.iter().take(MAX_SERVICES).map(|&(name, table)| {
             let mut service = Service::read(name, table);
             service.is_job |= awaited.contains(name);
-            service.is_dependency = needed.contains(name);
             service.is_in_production_file =
                 production.pointer(&format!("/services/{name}")).is_some();
             service
@@ -121,6 +123,7 @@ impl Compose {
             files,
             unread_files,
             has_include: document.get("include").is_some(),
+            web_service: None,
         }
     }
 }
@@ -178,13 +181,18 @@ impl Service {
             list => list.is_array().then(|| list.texts("")),
         });
         let files = table.items("/env_file").iter();
+        let published = table.items("/ports");
+        let is_loopback = |port: &Value| {
+            port.to_string()
+                .has_match(r#""(?:127\.|\[?::1\b|localhost)"#)
+        };
+        let routes = ["/labels", "/deploy/labels", "/environment"].map(|key| table.pointer(key));
         Self {
             name: name.to_owned(),
             has_profile: !table.items("/profiles").is_empty(),
             has_extends: table.get("extends").is_some(),
             is_in_production_file: false,
             is_job: table.text("/restart").as_deref() == Some("no"),
-            is_dependency: false,
             image: table.text("/image").unwrap_or_default(),
             build: table.get("build").and_then(build),
             build_arguments: table.text_entries("/build/args").into_iter().collect(),
@@ -201,6 +209,11 @@ impl Service {
                 .into_iter()
                 .chain(ports.filter_map(port))
                 .collect(),
+            is_local: !published.is_empty() && published.iter().all(is_loopback),
+            is_routed: routes
+                .into_iter()
+                .flatten()
+                .any(|entries| entries.to_string().has_match(ROUTE)),
             health_path: health
                 .capture(r"http://[\w.:]+(/[\w./-]*)")
                 .map(str::to_owned),

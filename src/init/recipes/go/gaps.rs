@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 
 use crate::init::draft::Draft;
 use crate::init::formats::code::SourceFile;
-use crate::init::formats::go_module::Program;
 use crate::init::needs::listed;
-use crate::init::needs::processes::MIGRATION;
+use crate::init::needs::processes::{self, MIGRATION};
 use crate::init::pattern::Search as _;
 use crate::init::project::{join, parent};
+use crate::init::questions::NONE;
 use crate::init::survey::Survey;
 
 /// These libraries derive the names of variables from fields or flags.
@@ -17,12 +17,7 @@ const DERIVING_LIBRARY: &str = r#""github\.com/(kelseyhightower/envconfig|knadh/
 const EMBEDDED_STORE: &str = r#""(?:github\.com|go\.etcd\.io)/(bbolt|boltdb/bolt|dgraph-io/badger|cockroachdb/pebble|syndtr/goleveldb|pocketbase/pocketbase)["/]"#;
 const ADDRESS_FLAG: &str = r#"[fF]lag\w*(?:\(\))?\.String\w*\((?:&[\w.]+, *)?"((?:db[-_.]?)?dsn|db|database|d(?:b|atabase)[-_.](?:url|path|file))""#;
 
-pub(super) fn report(
-    programs: &[Program<'_>],
-    files: &[&SourceFile],
-    survey: &Survey,
-    draft: &mut Draft,
-) {
+pub(super) fn report(files: &[&SourceFile], survey: &Survey, draft: &mut Draft) {
     let search = |pattern| {
         files
             .iter()
@@ -48,46 +43,12 @@ pub(super) fn report(
             "the program has {flags}: pass the database's address in `run.web`, unless a variable sets it"
         ));
     }
-    report_migration(programs, survey, draft);
-    report_generated_files(files, survey, draft);
-    let is_built = |program: &&Program<'_>| {
-        draft
-            .build_commands()
-            .contains(&format!("./{}\"", program.directory))
-    };
-    let workers = programs.iter().filter(|program| {
-        program
-            .name
-            .has_match("worker|consumer|scheduler|cron|jobs")
-            && !program.directory.is_empty()
-    });
-    let workers = listed(
-        workers
-            .filter(|program| !is_built(program))
-            .map(|program| program.directory),
-    );
-    if !workers.is_empty() {
-        draft.task(format!(
-            "no process runs {workers}: add each program that production needs to `build` and `run`"
-        ));
-    }
-}
-
-fn report_migration(programs: &[Program<'_>], survey: &Survey, draft: &mut Draft) {
     let hosting = &survey.hosting;
     let migrates_at_start = hosting.web.iter().any(|line| line.has_match(MIGRATION));
-    if draft.database.is_none() || hosting.release.is_some() || migrates_at_start {
-        return;
+    if draft.database.is_some() && hosting.release.is_none() && !migrates_at_start {
+        processes::ask_for_migration(NONE, draft);
     }
-    let variables = survey.variables.keys().map(String::as_str);
-    let names = variables.chain(programs.iter().map(|program| program.directory));
-    let signs = match listed(names.filter(|name| name.has_match("(?i)migrat"))) {
-        names if names.is_empty() => names,
-        names => format!(" (see {names})"),
-    };
-    draft.task(format!(
-        "set `migrate`, unless the application creates its own tables{signs}"
-    ));
+    report_generated_files(files, survey, draft);
 }
 
 /// `go build` generates nothing, and fails without a file that the code embeds.

@@ -13,8 +13,6 @@ const PORT: &str = "^(?:(?:APP|API|HTTP|WEB|SERVER|SERVICE|LISTEN|BIND)_?)*PORT$
 const ADDRESS: &str = r"(?x) ^(?:(?:APP|API|HTTP|WEB|SERVER|SERVICE)_?)*
     (?: (?:LISTEN_?|BIND_?)?ADDR(?:ESS)? | LISTEN | BIND | HTTP )$";
 const FLAG: &str = r#"(?:\bp?flag|\bfs|[fF]lags(?:\(\))?|[fF]lagSet)\.(?:String|Int|Uint|Uint16)(?:Var)?P?\((?:&[\w.]+, *)?("[\w.-]+",.*)"#;
-const FIXED_PORT: &str =
-    r#"(?:\b(?:ListenAndServe|Run|Start|Listen)\((?:"tcp", *)?|\bAddr: *)"[\w.]*:(\d+)""#;
 
 /// The command that runs `line`.
 pub(super) fn command(
@@ -27,14 +25,6 @@ pub(super) fn command(
         return Command::line(line);
     }
     let (variables, flags) = (variables(files, survey), flags(files));
-    let fixed = files.iter().find_map(|file| {
-        // Profiles and metrics have listeners of their own.
-        let is_tool = file.code.has_match("pprof|promhttp");
-        Some((
-            &file.path,
-            file.code.capture(FIXED_PORT).filter(|_| !is_tool)?,
-        ))
-    });
     let has_framework_default = files.iter().any(|file| {
         file.code.contains("gin-gonic/gin\"")
             && file
@@ -64,10 +54,6 @@ pub(super) fn command(
         line = format!("{line} --{name}={value}");
     } else if has_framework_default {
         draft.assume("the server takes its port from PORT, as Gin does");
-    } else if let Some((path, port)) = fixed {
-        draft.task(format!(
-            "{path} has the fixed port {port}: make `run.web` listen on $PORT"
-        ));
     } else {
         draft.task(
             "no variable or flag for the server's port was found: make `run.web` listen on $PORT",

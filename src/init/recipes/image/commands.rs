@@ -6,6 +6,8 @@ use crate::init::formats::compose::Service;
 use crate::init::formats::dockerfile::Stage;
 use crate::init::needs::processes::{self, MIGRATION};
 use crate::init::pattern::Search as _;
+use crate::init::questions::{NONE, Topic};
+use crate::init::recipes::laravel;
 use crate::init::survey::Survey;
 use crate::mesh::corrections::list;
 
@@ -16,13 +18,16 @@ pub(super) fn declare(stage: &Stage, startup: &Startup, survey: &Survey, draft: 
     // Kamal's commands are arguments of the entrypoint, like those of Compose.
     if survey.kamal.is_none() {
         processes::declare(survey, |line, _| Command::line(line), draft);
+    } else {
+        processes::declare_migration(survey, |line, _| Command::line(line), draft);
     }
     review_server(stage, startup, survey, draft);
     declare_arguments(stage, startup, survey, draft);
     if startup.migrates() && draft.migrate.is_empty() {
         draft.found("a start command that also migrates the database");
     } else if draft.migrate.is_empty() && (draft.database.is_some() || lacks_convention) {
-        draft.task("set `migrate`, unless the image creates its own tables when it starts");
+        let guess = laravel::recognises(survey).then_some(laravel::MIGRATE);
+        processes::ask_for_migration(guess.unwrap_or(NONE), draft);
     }
     draft.starts_slowly |=
         startup.migrates() || (draft.migrate.is_empty() && draft.database.is_some());
@@ -58,6 +63,10 @@ fn review_conventions(
 }
 
 fn review_server(stage: &Stage, startup: &Startup, survey: &Survey, draft: &mut Draft) {
+    if let Some(line) = survey.answers.get(Topic::WebCommand) {
+        draft.web = Some(Command::line(line));
+        return;
+    }
     let stated = survey.stack.web.as_ref().map(Service::command_line);
     if let Some(line) = stated.filter(|line| line.has_match(DEVELOPMENT_SERVER)) {
         draft.task(format!("Compose's `{line}` is a development server, so it is not used: confirm the image's own command"));
@@ -78,19 +87,22 @@ fn review_server(stage: &Stage, startup: &Startup, survey: &Survey, draft: &mut 
             draft.web = Some(Command::line(line))
         }
         None if !stage.has_command() && is_bare => {
-            draft.task("the Dockerfile has no CMD: put the server's command in `run.web`")
+            draft.ask(Topic::WebCommand, None, "the Dockerfile has no CMD")
         }
-        None if is_development => draft
-            .task("the image starts a development server: put a production server in `run.web`"),
+        None if is_development => draft.ask(
+            Topic::WebCommand,
+            None,
+            "the image starts a development server",
+        ),
         _ => {}
     }
     let address = startup
         .code
         .capture(r" ((?:db|database|postgres|mysql|redis)[: ]\d{4})\b");
     if let Some(address) = address.filter(|_| draft.web.is_none()) {
-        draft.task(format!(
-            "the image's start command names {address}, which exists only in Compose: set `run.web`"
-        ));
+        let doubt =
+            format!("the image's start command names {address}, which exists only in Compose");
+        draft.ask(Topic::WebCommand, None, doubt);
     }
 }
 
@@ -180,6 +192,7 @@ fn report_procfile(startup: &Startup, survey: &Survey, draft: &mut Draft) {
     {
         let command = Command::line(line);
         let is_covered = draft.workers.values().any(|worker| *worker == command)
+            || (name == "release" && survey.answers.has(Topic::Migrate))
             || (line.has_match(MIGRATION)
                 && !line.contains(['&', ';'])
                 && !draft.migrate.is_empty());

@@ -4,15 +4,13 @@ use std::collections::BTreeMap;
 
 use camino::Utf8Path;
 
-use super::workers;
 use crate::init::draft::Draft;
-use crate::init::formats::code::Language;
-use crate::init::formats::compose::Build;
+use crate::init::formats::compose::{Build, Compose, Service};
 use crate::init::formats::dockerfile::Dockerfile;
 use crate::init::formats::document::Document as _;
 use crate::init::needs::listed;
 use crate::init::pattern::Search as _;
-use crate::init::project::{Project, file_name, is_auxiliary, join, parent};
+use crate::init::project::{Project, is_auxiliary, join, parent};
 use crate::init::stack;
 use crate::init::survey::Survey;
 use crate::mesh::corrections::string;
@@ -39,9 +37,13 @@ pub(crate) fn candidates(root: &Project, survey: &Survey) -> Vec<Build> {
         .map(at_root)
         .into_iter()
         .collect();
-    let mut services: Vec<_> = survey.compose.services.iter().collect();
+    let web = stack::web_candidates(root, &survey.compose);
+    let mut services: Vec<_> = web
+        .iter()
+        .copied()
+        .chain(&survey.compose.services)
+        .collect();
     services.retain(|service| !service.has_profile && !service.is_for_development(root));
-    services.sort_by_key(|service| stack::rank(service));
     let composed = services.iter().filter_map(|service| service.build.clone());
     builds.extend(composed.clone().filter(|build| build.file.contains("prod")));
     builds.extend(
@@ -67,54 +69,43 @@ pub(crate) fn candidates(root: &Project, survey: &Survey) -> Vec<Build> {
             !build.file.has_match(stack::SERVER_DIRECTORY),
         )
     });
-    workers::put_server_first(root, &survey.compose, &mut builds);
+    if let Some(web) = web.first() {
+        put_web_first(root, &survey.compose, web, &mut builds);
+    }
     builds
 }
 
-pub(super) fn is_for_production(file: &str) -> bool {
-    !is_auxiliary(file) && !file.has_match(r"[.-](?:dev|development|local|test)$")
-}
-
-/// The files at any depth that have the name of a Dockerfile.
-pub(crate) fn dockerfiles(root: &Project) -> impl Iterator<Item = &str> {
-    root.files_in("").filter(|file| {
-        file.contains("erfile")
-            && file_name(file).has_match(r"(?i)^(?:.*[._-])?(?:docker|container)file(?:[._-].*)?$")
-            && !file.has_match(r"ignore$|\.md$")
-            && Language::of(file).is_none()
-    })
-}
-
-/// Names the Dockerfiles that are no `candidates`. They may as well build packages or tools, so none is selected.
-pub(crate) fn report_other_files(
-    root: &Project,
-    survey: &Survey,
-    candidates: &[Build],
-    draft: &mut Draft,
-) {
-    let has_image = survey.image.is_some();
-    let composed = survey
-        .compose
-        .services
-        .iter()
-        .flat_map(|service| &service.build);
-    let known: Vec<_> = candidates
-        .iter()
-        .chain(composed.filter(|_| has_image))
-        .collect();
-    let others = listed(dockerfiles(root).filter(|file| {
-        let is_variant = has_image
-            && known
-                .iter()
-                .any(|build| parent(&build.file) == parent(file));
-        is_for_production(file) && !is_variant && known.iter().all(|build| build.file != *file)
-    }));
-    if !others.is_empty() {
-        draft.task(format!(
-            "these Dockerfiles are not used: {others}; to run the application in one of them, \
-             copy it to ./Dockerfile, delete mesh.toml and repeat the command"
-        ));
+/// Replaces the first of `builds` if the operator has chosen `web`, or if Compose builds it for other services.
+fn put_web_first(root: &Project, compose: &Compose, web: &Service, builds: &mut Vec<Build>) {
+    let own = stack::build_of(web, compose);
+    let is_foreign = |build: &Build| {
+        let is_user = |service: &&Service| service.build.as_ref() == Some(build);
+        let users: Vec<_> = compose.services.iter().filter(is_user).collect();
+        // If each of them has a command, the image's own may start the server.
+        let may_serve = !build.file.contains('/')
+            && users.iter().all(|user| !user.command_line().is_empty())
+            && root.code(&build.file).has_match(r"(?i)^EXPOSE ");
+        !users.is_empty() && own != Some(build) && !may_serve
+    };
+    if compose.web_service.is_none() && !(own.is_some() && builds.first().is_some_and(is_foreign)) {
+        return;
     }
+    match own.filter(|own| is_for_production(&own.file) && root.shares(&own.file)) {
+        Some(own) => {
+            let mut server = own.clone();
+            server.target.take_if(|_| own.is_for_development());
+            builds.retain(|build| build.file != own.file);
+            builds.insert(0, server);
+        }
+        None => {
+            let directory = own.map_or("", |own| parent(&own.file));
+            builds.retain(|build| parent(&build.file) == directory && !is_foreign(build));
+        }
+    }
+}
+
+fn is_for_production(file: &str) -> bool {
+    !is_auxiliary(file) && !file.has_match(r"[.-](?:dev|development|local|test)$")
 }
 
 /// The context is the Dockerfile's own directory, unless more of the copied paths are in the project's.
@@ -251,26 +242,5 @@ fn report_committed_files(
         draft.task(format!(
             "`image.gitignore` leaves out committed files that Kamal's build has; if the image needs them, {remedy}"
         ));
-    }
-}
-
-/// Names the start scripts of the images that the declaration does not use. They may prepare the application.
-pub(crate) fn report_unused_scripts(root: &Project, draft: &mut Draft) {
-    for file in root
-        .delivered("*Dockerfile */*Dockerfile")
-        .iter()
-        .filter(|file| !is_auxiliary(file))
-    {
-        let stage = Dockerfile::parse(&root.read(file))
-            .stage(None)
-            .unwrap_or_default();
-        for script in stage
-            .entrypoint
-            .iter()
-            .chain(&stage.command)
-            .filter(|word| word.has_match(r"\.sh$|entrypoint$"))
-        {
-            draft.task(format!("the project's image starts with {script}, which is not run: add any steps that mesh.toml lacks"));
-        }
     }
 }

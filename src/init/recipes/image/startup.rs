@@ -6,6 +6,7 @@ use crate::init::formats::dockerfile::Stage;
 use crate::init::needs::processes::MIGRATION;
 use crate::init::pattern::Search as _;
 use crate::init::project::file_name;
+use crate::init::questions::Topic;
 use crate::init::survey::Survey;
 
 const MAX_WORDS: usize = 200;
@@ -24,17 +25,17 @@ pub(super) struct Startup {
 
 impl Startup {
     pub fn read(stage: &Stage, survey: &Survey) -> Self {
-        let web = survey
-            .stack
-            .web
-            .as_ref()
-            .filter(|web| !web.command_line().has_match(DEVELOPMENT_SERVER));
+        let answer = survey.answers.get(Topic::WebCommand);
+        let web =
+            survey.stack.web.as_ref().filter(|web| {
+                answer.is_none() && !web.command_line().has_match(DEVELOPMENT_SERVER)
+            });
         let stated_entrypoint = web.and_then(|web| web.entrypoint.clone());
         // A new entrypoint drops the image's command.
         let stated_command = web
             .and_then(|web| web.command.clone())
             .or_else(|| survey.kamal.as_ref()?.web.command())
-            .filter(|words| !words.is_empty())
+            .filter(|words| answer.is_none() && !words.is_empty())
             .or(stated_entrypoint.as_ref().map(|words| {
                 if words.is_empty() {
                     stage.command.clone()
@@ -43,7 +44,11 @@ impl Startup {
                 }
             }));
         let entrypoint = stated_entrypoint.unwrap_or_else(|| stage.entrypoint.clone());
-        let command = stated_command.as_ref().unwrap_or(&stage.command);
+        let answer = answer.map(|line| vec![line.to_owned()]);
+        let command = answer
+            .as_ref()
+            .or(stated_command.as_ref())
+            .unwrap_or(&stage.command);
         Self {
             code: with_scripts(
                 [entrypoint.as_slice(), command.as_slice()]

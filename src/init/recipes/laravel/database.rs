@@ -1,13 +1,15 @@
 //! The database and Redis. `config/database.php` describes every kind, so only the selected connections count.
 
 use super::settings::{self, CACHE, QUEUE, SESSION};
-use super::{configuration, has_defaults};
+use super::{MIGRATE, configuration, has_defaults};
 use crate::init::draft::{Command, Draft};
 use crate::init::formats::composer::Composer;
 use crate::init::needs::database::{self, Engine};
 use crate::init::pattern::Search as _;
 use crate::init::project::{join, parent};
+use crate::init::questions::Topic;
 use crate::init::survey::Survey;
+use crate::init::variables::{Role, Variable};
 
 const SQLITE_FILE: &str = "database/database.sqlite";
 
@@ -16,7 +18,40 @@ pub(super) fn declare(survey: &Survey, composer: &Composer, draft: &mut Draft) {
     declare_redis(survey, composer, draft);
 }
 
+/// Laravel reads a URL's path as a relative one, so SQLite gets DB_DATABASE instead.
+pub(super) fn declare_in_image(survey: &Survey, draft: &mut Draft) {
+    let urls: Vec<_> = survey.with_role(Role::Database("uri")).collect();
+    let path = Connection::find("sqlite", survey).setting("database");
+    if database::choose(survey, &mut Draft::default()) != Some(Engine::Sqlite)
+        || urls.iter().any(|(_, url)| url.deployed().is_some())
+        || path.is_some_and(|text| !text.contains("DB_DATABASE"))
+    {
+        return database::declare(survey, draft);
+    }
+    // The example outranks the default in config/.
+    let name = connection_name(survey).unwrap_or_default();
+    if let Some(engine @ (Engine::Postgresql | Engine::Mysql)) = Engine::of(name) {
+        draft.set("DB_CONNECTION", name);
+        return bind(engine, &Connection::find(name, survey), draft);
+    }
+    database::use_sqlite(draft);
+    draft.set("DB_CONNECTION", "sqlite");
+    let unknown = Variable::default();
+    let variable = survey.variables.get("DB_DATABASE").unwrap_or(&unknown);
+    database::place_sqlite("DB_DATABASE", variable, survey, draft);
+    for (name, _) in urls {
+        draft.leave_unset(name);
+    }
+}
+
 fn connection_name(survey: &Survey) -> Option<&str> {
+    if let Some(engine) = survey.answers.engine() {
+        return Some(if engine == Engine::Postgresql {
+            "pgsql"
+        } else {
+            engine.name()
+        });
+    }
     let selected = settings::driver("database", &["DB_CONNECTION"], survey);
     let choice = settings::choice("database", survey);
     let is_open = settings::stated("DB_CONNECTION", survey).is_none()
@@ -37,8 +72,15 @@ fn dumped_connections(survey: &Survey) -> Vec<&str> {
 }
 
 fn declare_database(survey: &Survey, draft: &mut Draft) {
+    if survey.answers.is_none(Topic::Database) {
+        return;
+    }
     let Some(name) = connection_name(survey) else {
-        return draft.task("the default connection of config/database.php was not found: declare its database, and `migrate`");
+        return draft.ask(
+            Topic::Database,
+            None,
+            "the default connection of config/database.php was not found",
+        );
     };
     let connection = Connection::find(name, survey);
     let driver = connection
@@ -54,14 +96,19 @@ fn declare_database(survey: &Survey, draft: &mut Draft) {
         Engine::Sqlite => keep_sqlite(&connection, draft),
         _ => bind(engine, &connection, draft),
     }
+    if let Some(name) = survey
+        .answers
+        .get(Topic::DatabaseVariable)
+        .filter(|_| engine != Engine::Sqlite)
+    {
+        draft.set_template(name, "{{ bindings.db.uri }}");
+    }
     draft.packages.push(match engine {
         Engine::Postgresql => "php-pgsql",
         Engine::Mysql => "php-mysql",
         Engine::Sqlite => "php-sqlite3",
     });
-    draft
-        .migrate
-        .push(Command::line("php artisan migrate --force"));
+    draft.migrate.push(Command::line(MIGRATE));
     // Sail and Heroku's add-ons select their database outside the project's files.
     let servers: Vec<_> = survey
         .hosting
@@ -70,10 +117,11 @@ fn declare_database(survey: &Survey, draft: &mut Draft) {
         .filter_map(|image| Engine::of(image))
         .collect();
     if let Some(other) = servers.first().filter(|_| !servers.contains(&engine)) {
-        draft.task(format!(
-            "the project selects {name}, but also runs {} elsewhere: to use that, set DB_CONNECTION in .env.example, delete mesh.toml and repeat the command",
+        let doubt = format!(
+            "the project selects {name}, but also runs {} elsewhere",
             other.name()
-        ));
+        );
+        draft.ask(Topic::Database, Some(engine.name()), doubt);
     }
 }
 
@@ -163,10 +211,34 @@ fn declare_redis(survey: &Survey, composer: &Composer, draft: &mut Draft) {
             "config/database.php reads no URL or user name for Redis: make it connect to REDIS_URL",
         );
     }
+    if selects("cache", CACHE) {
+        allow_flush(
+            draft.has_job_queue || selects("session", SESSION),
+            survey,
+            draft,
+        );
+    }
     match settings::value("REDIS_CLIENT", survey) {
         Some("predis") if composer.requires("predis/predis") => draft.set("REDIS_CLIENT", "predis"),
         _ => draft.packages.push("php-redis"),
     }
+}
+
+/// Laravel flushes its cache by emptying a whole database, which must have neither jobs nor sessions.
+fn allow_flush(has_other_keys: bool, survey: &Survey, draft: &mut Draft) {
+    let code = configuration("database", survey);
+    let has_connection =
+        code.contains("REDIS_CACHE_DB") || (has_defaults(survey) && !code.contains("redis"));
+    let uses_default = configuration("cache", survey)
+        .has_match(r#"['"]connection['"]\s*=>[^=\n]*['"]default['"]"#);
+    if has_connection && !uses_default {
+        draft.set("REDIS_DB", "0");
+        draft.set("REDIS_CACHE_DB", "1");
+        draft.set("REDIS_CACHE_CONNECTION", "cache");
+    } else if has_other_keys {
+        return draft.task("the cache shares its Redis database with jobs or sessions, so it cannot be flushed: give it a connection with another database, and add `commands = [\"flushdb\"]` to `consumes.redis`");
+    }
+    draft.may_flush_redis = true;
 }
 
 /// The settings of a connection in `config/database.php`, before any nested list. Empty if the file lacks it.

@@ -18,5 +18,5 @@ foreach ($packages as $package) {
 }
 END
 
-mkdir -p bootstrap/cache storage/app/public storage/logs \
+mkdir -p bootstrap/cache/views storage/app/public storage/logs \
 	storage/framework/cache/data storage/framework/sessions storage/framework/views

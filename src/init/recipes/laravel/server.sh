@@ -4,6 +4,8 @@ set -u
 fpm_configuration=$1 nginx_configuration=$2
 # With the real path, an instance keeps the files of its version during a deploy.
 cd -P . || exit
+# For php-fpm, a relative path would start at public/.
+export VIEW_COMPILED_PATH=$PWD/bootstrap/cache/views
 
 # SIGQUIT lets both finish their requests.
 # shellcheck disable=SC2329 # the trap calls it

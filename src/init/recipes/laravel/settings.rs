@@ -147,6 +147,7 @@ pub(super) fn leave_defaults(survey: &Survey, draft: &mut Draft) {
     }
     for (name, variable) in &survey.variables {
         let has_public_key = is_confidential(name)
+            && variable.role != Role::Identifier
             && variable
                 .built_in()
                 .is_some_and(|value| !value.has_match("^(?:true|false)$"));

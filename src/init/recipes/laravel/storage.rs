@@ -1,45 +1,33 @@
-//! The data in `storage/` is kept. Its compiled views and caches belong to one version.
+//! All of `storage/` is kept, since installers and `artisan down` write there too. Compiled views belong to one version.
 
 use std::collections::BTreeSet;
 
 use super::configuration;
 use super::database::default_path;
-use super::settings::{self, SESSION};
 use crate::init::draft::Draft;
 use crate::init::formats::composer::Composer;
 use crate::init::needs::{listed, storage};
 use crate::init::pattern::Search as _;
 use crate::init::survey::Survey;
 
-const DISPOSABLE: &str =
-    "^storage/(?:clockwork|debugbar|framework|inertia-devtools|logs|pail)(?:/|$)";
-
 pub(super) fn declare(survey: &Survey, composer: &Composer, draft: &mut Draft) {
     draft.exclude(&["/storage/framework/", "/storage/logs/", "/public/storage"]);
-    draft
-        .caches
-        .extend(["/bootstrap/cache/", "/storage/framework/", "/storage/logs/"]);
-    let project = &survey.project;
-    let mut directories = BTreeSet::from(["storage/app".to_owned()]);
-    let present = project
-        .files_in("storage")
-        .filter_map(|file| file.split_once('/'));
-    directories.extend(present.map(|(directory, _)| format!("storage/{directory}")));
+    draft.caches.push("/bootstrap/cache/");
+    draft.has_storage_convention = true;
+    draft.persist.insert("storage/".to_owned());
+    draft.set("VIEW_COMPILED_PATH", "bootstrap/cache/views");
+    let views = configuration("view", survey);
+    if views.contains("compiled") && !views.contains("VIEW_COMPILED_PATH") {
+        draft.task("versions would share their compiled views: make `compiled` in config/view.php read VIEW_COMPILED_PATH");
+    }
     let roots = configuration("filesystems", survey).captures(r#"['"]root['"]\s*=>(.*)"#);
     for root in roots {
         match default_path(root) {
-            Some(path) => directories.extend([path]),
+            Some(path) if path.starts_with("storage/") => {}
+            Some(path) => storage::keep(&path, survey, draft),
             None if root.contains("_path(") => draft.task("the directory of a disk in config/filesystems.php was not found: make sure that `persist` has the application's files"),
             None => {}
         }
-    }
-    directories.retain(|path| !path.has_match(DISPOSABLE));
-    // Otherwise each deploy would log every visitor out.
-    if settings::driver("session", SESSION, survey) == Some("file") {
-        directories.insert("storage/framework/sessions".to_owned());
-    }
-    for directory in directories {
-        storage::keep(&directory, survey, draft);
     }
     report_public_uploads(survey, draft);
     if composer.requires("statamic/cms") {

@@ -30,7 +30,7 @@ pub(super) fn declare(survey: &Survey, composer: &Composer, draft: &mut Draft) {
         } else {
             "php artisan schedule:work"
         };
-        processes::add_worker("scheduler", Command::new(line.split(' ')), draft);
+        processes::add_worker("scheduler", super::command(line), draft);
     }
     if composer.requires("laravel/reverb") && !is_stated("reverb:start") {
         draft.task("no process runs Reverb: add a service for `php artisan reverb:start` if production needs it");

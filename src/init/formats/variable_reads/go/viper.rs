@@ -85,7 +85,7 @@ fn file_keys(project: &Project, code: &str) -> Vec<(String, Option<Fallback>)> {
     match files.find(|file| project.has(file) && code.contains("ReadInConfig(")) {
         Some(file) if file.ends_with(".env") => {
             for (key, value) in dotenv::parse(&project.read(&file)) {
-                entries.push((key.to_owned(), value.to_owned()));
+                entries.push((key.to_owned(), value));
             }
         }
         Some(file) => flatten("", &project.document(&file), &mut entries),

@@ -15,5 +15,9 @@ return [
         'pgsql' => ['driver' => 'pgsql', ...$server],
     ],
     'migrations' => 'migrations',
-    'redis' => ['client' => 'phpredis', 'default' => ['url' => env('REDIS_URL')]],
+    'redis' => [
+        'client' => 'phpredis',
+        'default' => ['url' => env('REDIS_URL'), 'database' => env('REDIS_DB', '0')],
+        'cache' => ['url' => env('REDIS_URL'), 'database' => env('REDIS_CACHE_DB', '1')],
+    ],
 ];

@@ -1,2 +1,2 @@
 <?php
-return ['paths' => [resource_path('views')], 'compiled' => realpath(storage_path('framework/views'))];
+return ['paths' => [resource_path('views')], 'compiled' => env('VIEW_COMPILED_PATH', realpath(storage_path('framework/views')))];

@@ -1,10 +1,17 @@
 <?php
 use Illuminate\Http\Request;
-use Illuminate\Support\Facades\{Auth, DB, Hash, Route, Storage};
+use Illuminate\Support\Facades\{Auth, Cache, DB, Hash, Redis, Route, Storage};
 
 Route::get('/up', fn () => 'up');
 Route::any('/count', fn () => 'users=' . DB::table('users')->count());
 Route::get('/visitor', fn (Request $request) => $request->ip());
+Route::get('/holds', fn () => file_get_contents(storage_path('holds')));
+Route::get('/flush', function () {
+    Redis::set('job', 'kept');
+    Cache::put('page', 'stale');
+    Cache::flush();
+    return Redis::get('job') . ' ' . Cache::get('page', 'flushed');
+});
 Route::get('/error', fn () => throw new RuntimeException('the route failed'));
 Route::get('/slow', function () {
     logger()->info('the slow request began');
