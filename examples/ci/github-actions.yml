@@ -14,6 +14,11 @@ permissions:
   # For the OIDC token that is exchanged for S3 credentials.
   id-token: write
 
+# Fill these in. Pull requests from forks get no variables, and must install grid too.
+env:
+  GRID_URL: https://example.com/grid
+  GRID_SHA256: CHECKSUM
+
 jobs:
   grid:
     # The runner must reach the store and the machines.
@@ -33,9 +38,6 @@ jobs:
           lfs: true
 
       - name: Install grid
-        env:
-          GRID_URL: ${{ vars.GRID_URL }}
-          GRID_SHA256: ${{ vars.GRID_SHA256 }}
         run: |
           curl -fsSL --create-dirs -o "$RUNNER_TEMP/bin/grid" "$GRID_URL"
           echo "$GRID_SHA256  $RUNNER_TEMP/bin/grid" | sha256sum -c
@@ -45,14 +47,14 @@ jobs:
       - run: grid check
 
       - uses: aws-actions/configure-aws-credentials@v5
-        # Pull requests from forks get neither an OIDC token nor secrets.
-        if: github.event_name != 'pull_request' || github.event.pull_request.head.repo.full_name == github.repository
+        # Pull requests from forks and from Dependabot get no secrets.
+        if: github.event_name != 'pull_request' || (github.event.pull_request.head.repo.full_name == github.repository && github.actor != 'dependabot[bot]')
         with:
           role-to-assume: ${{ vars.AWS_ROLE_ARN }}
           aws-region: ${{ vars.AWS_REGION }}
 
       - name: Plan
-        if: github.event.pull_request.head.repo.full_name == github.repository
+        if: github.event.pull_request.head.repo.full_name == github.repository && github.actor != 'dependabot[bot]'
         env:
           GRID_IDENTITY: ${{ secrets.GRID_IDENTITY }}
         run: grid plan

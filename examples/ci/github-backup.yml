@@ -11,22 +11,25 @@ permissions:
   # For the OIDC token that is exchanged for S3 credentials.
   id-token: write
 
+# Fill these in, as in deploy.yml.
+env:
+  GRID_URL: https://example.com/grid
+  GRID_SHA256: CHECKSUM
+
 jobs:
   backup:
     # The runner must reach the store, the bucket and the machines.
     runs-on: ubuntu-latest
     # The credentials last an hour. For a longer backup, also raise `role-duration-seconds` below.
     timeout-minutes: 60
-    environment: production
+    # Not `production`, whose reviewers would have to approve each night. Restrict it to the main branch.
+    environment: backup
     # A group that is shared with the deploys would cancel one that is waiting.
     concurrency: grid-backup
     steps:
       - uses: actions/checkout@v5
 
       - name: Install grid
-        env:
-          GRID_URL: ${{ vars.GRID_URL }}
-          GRID_SHA256: ${{ vars.GRID_SHA256 }}
         run: |
           curl -fsSL --create-dirs -o "$RUNNER_TEMP/bin/grid" "$GRID_URL"
           echo "$GRID_SHA256  $RUNNER_TEMP/bin/grid" | sha256sum -c

@@ -1,7 +1,8 @@
 # Copy to .gitlab-ci.yml. docs/tasks/ci.md lists the CI/CD variables to define; give them the type "Variable", not "File".
 default:
   # The runner must reach the store and the machines.
-  image: buildpack-deps:bookworm-scm
+  # The image needs a glibc as new as that of the machine which built grid.
+  image: buildpack-deps:trixie-scm
   # grid exchanges this token for S3 credentials.
   id_tokens:
     OIDC_TOKEN:
@@ -53,10 +54,11 @@ backup:
     # Needs a pipeline schedule with an interval like "43 2 * * *", and with the variable GRID_TASK set to "backup".
     - if: $CI_PIPELINE_SOURCE == "schedule" && $CI_COMMIT_BRANCH == $CI_DEFAULT_BRANCH && $GRID_TASK == "backup"
   environment:
-    name: production
+    # Not `production`, whose approvals would hold the job. Scope the SSH key and the role to this environment too.
+    name: backup
     # Gets the environment's variables, and does not count as a deployment.
     action: access
-  resource_group: production
+  resource_group: backup
   script:
     - umask 077
     - mkdir -p ~/.ssh

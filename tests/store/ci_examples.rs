@@ -165,3 +165,26 @@ fn the_examples_fetch_submodules_and_lfs_files() {
     assert_eq!(gitlab["variables"]["GIT_SUBMODULE_STRATEGY"], "recursive");
     assert_eq!(gitlab["variables"]["GIT_LFS_SKIP_SMUDGE"], "0");
 }
+
+#[test]
+fn no_job_needs_what_its_trigger_lacks() {
+    let parse = |text: &str| serde_yaml_ng::from_str::<Value>(text).unwrap();
+    let github = parse(include_str!("../../examples/ci/github-actions.yml"));
+    for step in github["jobs"]["grid"]["steps"].as_sequence().unwrap() {
+        let text = serde_yaml_ng::to_string(step).unwrap();
+        let condition = step["if"].as_str().unwrap_or_default();
+        let is_trusted = condition == "github.event_name != 'pull_request'"
+            || condition.contains("== github.repository && github.actor != 'dependabot[bot]'");
+        assert!(
+            is_trusted || !(text.contains("vars.") || text.contains("secrets.")),
+            "{text}"
+        );
+    }
+    let nightly = parse(include_str!("../../examples/ci/github-backup.yml"));
+    assert_eq!(nightly["jobs"]["backup"]["environment"], "backup");
+    assert_eq!(nightly["env"], github["env"]);
+    let gitlab = parse(include_str!("../../examples/ci/gitlab-ci.yml"));
+    let (backup, push) = (&gitlab["backup"], &gitlab["push"]);
+    assert_ne!(backup["environment"]["name"], push["environment"]);
+    assert_ne!(backup["resource_group"], push["resource_group"]);
+}
