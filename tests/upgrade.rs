@@ -44,6 +44,15 @@ struct Fixture {
     _lock: File,
 }
 
+/// The upgrade step for an image with neither `port` nor `network`. It must change no version and restart nothing.
+fn state_host_network(bench: &Bench) {
+    for source in ["{ path = \"oci\"", "{ build = \"worker\""] {
+        if bench.read("mesh.toml").contains(source) {
+            bench.edit(source, &format!("{source}, network = \"host\""));
+        }
+    }
+}
+
 impl Fixture {
     fn unpack() -> Self {
         Self::unpack_at("de2d415", "/tmp/grid-upgrade-fixture")
@@ -65,6 +74,7 @@ impl Fixture {
         runs("tar", &["-xpzf", &archive, "-C", directory]);
         let mut bench = Bench::bare();
         bench.mesh = directory.into();
+        state_host_network(&bench);
         let written: i64 = bench.read("expected/time").trim().parse().unwrap();
         let offset = written + 60 - jiff::Timestamp::now().as_second();
         Self {
@@ -255,6 +265,7 @@ fn on_web_fixture(arguments: &[&str]) -> String {
     runs("tar", &["-xpzf", &archive, "-C", path, "mesh"]);
     let mut bench = Bench::bare();
     bench.mesh = directory.path().join("mesh");
+    state_host_network(&bench);
 
     let identity = ("GRID_IDENTITY", &*format!("{path}/mesh/identity.txt"));
     bench.grid_with(identity, arguments).exits(0).all()

@@ -11,6 +11,7 @@ use super::questions::{Answers, Question, Topic};
 use super::recipe::{Proposal, RecipeOutput};
 use crate::mesh::application::is_scheduler;
 use crate::mesh::corrections::{self, list, string};
+use crate::mesh::env_text::unexpanded_variable;
 use crate::mesh::persist::suggests_uploads;
 use crate::mesh::tunnel::is_public;
 use crate::types::{Digest, MeshName};
@@ -194,7 +195,11 @@ impl Draft {
 
     /// Sets a variable to literal text. The first value of a variable stays.
     pub fn set(&mut self, variable: &str, text: &str) {
-        self.set_template(variable, &text.replace('{', "{{ '{' }}"));
+        let mut template = text.replace('{', "{{ '{' }}");
+        if unexpanded_variable(&template).is_some() {
+            template = format!("{{% raw %}}{template}{{% endraw %}}");
+        }
+        self.set_template(variable, &template);
     }
 
     pub fn set_template(&mut self, variable: &str, template: &str) {

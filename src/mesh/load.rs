@@ -331,6 +331,8 @@ fn load_all(
             trims_blocks: settings.trims_blocks,
             manages_sites: signals::is_managed(&items),
             encryption: settings.encryption,
+            unnamed_environment: environment
+                .and_then(|name| super::parse::environment::unnamed(name, &parsed.tables)),
         },
         held_by_default: machines.held_by_default,
         without_courier: machines.without_courier,

@@ -5,6 +5,7 @@
 
 pub(crate) mod diagnostics;
 pub(crate) mod edit;
+pub(crate) mod faults;
 mod load;
 pub(crate) mod model;
 mod name_setting;
@@ -13,8 +14,8 @@ mod store_setting;
 mod tree;
 mod validate;
 
-pub(crate) use diagnostics::Diagnostic;
 pub use diagnostics::Diagnostics;
+pub(crate) use diagnostics::{Diagnostic, DiagnosticKind};
 pub(crate) use edit::{EditError, set_hold, set_nodes};
 pub use load::{Loaded, load};
 pub(crate) use load::{SourceNeed, load_as, load_to_check, reload, this_version};
@@ -25,7 +26,7 @@ pub(crate) use model::variables::Variables;
 pub(crate) use model::{
     Become, BecomePassword, Consumption, CourierKind, FileContent, FileDeclaration, FileMode,
     FilePath, Hold, Limits, Move, Node, Owner, Provides, Resources, SITE_SERVICE, SecretSource,
-    Service, Signals, application, caches, drain, engine_option, firewall, image,
+    Service, Signals, application, caches, drain, engine_option, env_text, firewall, image,
     is_network_service, persist, runtime, setup, supervisor, tunnel, web,
 };
 pub use model::{Mesh, Recipient};

@@ -121,20 +121,3 @@ fn commands_edit_only_the_environment() {
     bench.grid(&["unhold", "spare"]).exits(0);
     staging(&bench, &["check"]).exits(0);
 }
-
-#[test]
-fn a_managed_server_is_not_inherited_under_the_same_mesh_name() {
-    let bench = one_service(
-        "provides = { kind = 'postgresql', host = 'db.invalid', admin = { user = 'grid', secret = 'admin' } }\n[secrets.admin]\ncommand = ['echo', 'password']",
-    );
-    bench.file("env/staging.toml", "nodes.m.root = 's'");
-    let error = staging(&bench, &["check"]).exits(3).stderr();
-    assert!(error.contains("inherits both the server of app"), "{error}");
-    for separate in [
-        "mesh.name = 'staging'",
-        "services.app.provides.host = 'other.invalid'",
-    ] {
-        bench.file("env/staging.toml", separate);
-        staging(&bench, &["check"]).exits(0);
-    }
-}

@@ -120,48 +120,6 @@ fn other_forms_name_their_equivalent() {
 }
 
 #[test]
-fn a_variable_reference_stays_literal_with_a_warning_whose_advice_works() {
-    let bench = one_service("env = { SECRET_KEY = \"${SECRET_KEY}\" }");
-    let template = "{{ secrets['secret-key'] }}";
-    bench.grid(&["check"]).exits(0).prints(template);
-    bench.grid(&["push", "m"]).exits(0).prints(template);
-    let delivered = || bench.read("m/current/services/app/app.env");
-    assert!(delivered().contains("${SECRET_KEY}"));
-
-    bench.edit(
-        "${SECRET_KEY}\" }",
-        &format!("{template}\" }}\n[secrets.secret-key]\nenv = 'SECRET_KEY'"),
-    );
-    bench
-        .grid_with(("SECRET_KEY", "swordfish"), &["push", "m"])
-        .exits(0);
-    assert!(delivered().contains("swordfish"));
-}
-
-#[test]
-fn only_expansions_in_env_get_a_warning() {
-    for (value, warns) in [
-        ("$TOKEN", true),
-        ("${LEVEL:-info}", true),
-        ("postgres://app:$PASSWORD@db/app", true),
-        ("bin:$PATH", true),
-        ("$(cat key)", true),
-        ("${{ 1 }}", true),
-        ("~/cache", true),
-        ("$2b$10$ABCDEF", false),
-        ("pa$$WORD", false),
-        ("costs $5", false),
-        ("^a$", false),
-        ("{% raw %}${NAME}{% endraw %}", false),
-    ] {
-        let checked = one_service(&format!("env.A = '{value}'"))
-            .grid(&["check"])
-            .exits(0);
-        assert_eq!(checked.all().contains("literal text"), warns, "{value}");
-    }
-}
-
-#[test]
 fn a_persistent_directory_without_its_slash_gets_a_warning_whose_advice_works() {
     let bench = one_service("persist = ['uploads', 'db.sqlite3', './media/']");
     let hint = "for a directory, write \"uploads/\"";

@@ -3,7 +3,9 @@
 use crate::support::{Bench, one_service};
 
 fn with_context(keys: &str) -> Bench {
-    let bench = one_service(&format!("image = {{ build = 'app' }}\n{keys}"));
+    let bench = one_service(&format!(
+        "image = {{ build = 'app', network = 'host' }}\n{keys}"
+    ));
     bench.file("app/Dockerfile", "FROM scratch\nCOPY . .\n");
     bench.file("app/.dockerignore", "log\n");
     bench.file("app/code", "v1");
@@ -24,6 +26,22 @@ fn previews_need_no_engine_and_a_push_without_one_changes_nothing() {
         .exits(4)
         .prints("no container engine");
     assert!(!bench.path("m").exists());
+}
+
+#[test]
+fn an_image_without_port_or_network_is_refused_and_the_rest_is_delivered() {
+    let bench = one_service("image = 'redis:7'\n[services.page]\nnode = 'm'\nenv.A = 'a'");
+    let remedy = "`network = \"host\"`";
+    bench.grid(&["check"]).exits(3).prints(remedy);
+    let pushed = bench.grid_with(("GRID_ENGINE", "missing"), &["push", "m"]);
+    let output = pushed.exits(4).prints(remedy).all();
+    assert!(!output.contains("no container engine"), "{output}");
+    assert!(bench.path("m/current/services/page").exists());
+    assert!(!bench.path("m/current/services/app").exists());
+    for key in ["port = 6379", "network = 'private'", "network = 'host'"] {
+        let bench = one_service(&format!("image = {{ name = 'redis:7', {key} }}"));
+        bench.grid(&["check"]).exits(0);
+    }
 }
 
 #[test]
@@ -137,7 +155,7 @@ fn an_ignored_directory_is_not_walked_despite_exceptions() {
 #[test]
 fn a_build_gets_its_options_and_its_log_hides_the_secret() {
     let bench = one_service(
-        "image = { build = 'app', target = 'web', args.N = 1, secrets = ['npm'] }\n\
+        "image = { build = 'app', network = 'host', target = 'web', args.N = 1, secrets = ['npm'] }\n\
          [secrets]\nnpm.command = ['echo', 'hunter2']",
     );
     bench.file("app/Dockerfile", "FROM scratch\n");
@@ -206,7 +224,7 @@ fn image_archive() -> Vec<u8> {
 #[test]
 fn a_damaged_archive_fails_the_plan_like_the_push() {
     let (bench, whole) = (
-        one_service("image = { path = 'shop.tar' }"),
+        one_service("image = { path = 'shop.tar', network = 'host' }"),
         image_archive(),
     );
     std::fs::write(bench.path("shop.tar"), &whole).unwrap();
@@ -241,7 +259,7 @@ fn a_damaged_archive_fails_the_plan_like_the_push() {
 
 #[test]
 fn a_retagged_image_that_cannot_be_exported_fails_the_push() {
-    let bench = one_service("image = 'shop:1'");
+    let bench = one_service("image = { name = 'shop:1', network = 'host' }");
     // The first push only stores the image's ID.
     bench.grid(&["hold", "m", "later"]).exits(0);
     std::fs::write(bench.path("saved.tar"), image_archive()).unwrap();
@@ -263,7 +281,7 @@ fn a_retagged_image_that_cannot_be_exported_fails_the_push() {
 
 #[test]
 fn a_shell_variable_in_a_build_argument_gets_a_warning() {
-    let bench = one_service("image = { build = 'app', args.V = '${V}' }");
+    let bench = one_service("image = { build = 'app', network = 'host', args.V = '${V}' }");
     bench.file("app/Dockerfile", "FROM scratch\n");
     bench
         .grid(&["check"])
@@ -278,7 +296,9 @@ fn a_volume_over_the_code_of_an_image_gets_a_warning() {
         ("/code/shop/", true),
         ("/code/uploads/", false),
     ] {
-        let bench = one_service(&format!("image.build = 'app'\npersist = ['{volume}']"));
+        let bench = one_service(&format!(
+            "image = {{ build = 'app', network = 'host' }}\npersist = ['{volume}']"
+        ));
         bench.file(
             "app/Dockerfile",
             "FROM scratch\nENV HOME=/code\nworkdir $HOME\nCOPY . .\n",
@@ -348,7 +368,7 @@ fn reserved_and_malformed_options_are_refused() {
             .prints(expected);
     }
     one_service(
-        "image = { name = 'shop', options = ['--add-host=a:192.0.2.1', '--pids-limit', '-1'] }",
+        "image = { name = 'shop', network = 'host', options = ['--add-host=a:192.0.2.1', '--pids-limit', '-1'] }",
     )
     .grid(&["check"])
     .exits(0);
@@ -416,7 +436,7 @@ fn a_build_warns_of_ignored_secrets_in_its_context() {
 
 #[test]
 fn a_mount_at_a_persistent_path_is_refused_in_any_spelling() {
-    one_service("image = { name = 'a', options = ['-v', '/srv:/www//old/../photos/.'] }\npersist = ['/www/photos/']")
+    one_service("image = { name = 'a', network = 'host', options = ['-v', '/srv:/www//old/../photos/.'] }\npersist = ['/www/photos/']")
         .grid(&["check"])
         .exits(3)
         .prints("both `image.options` and `persist`");

@@ -18,9 +18,10 @@ use crate::cli::view::{CheckView, Checked};
 use crate::compose::sources::Sources;
 use crate::compose::templates::parse;
 use crate::compose::validate;
-use crate::mesh::{self, Diagnostic, Diagnostics, Loaded};
+use crate::mesh::{self, Diagnostic, DiagnosticKind, Diagnostics, Loaded};
 use crate::ops::lint;
 use crate::ops::unfetched::Unfetched;
+use crate::push::refusals;
 
 /// Limit on template errors, and separately on secret file errors, printed by one run.
 const MAX_DIAGNOSTICS: usize = 100;
@@ -49,6 +50,19 @@ pub(super) fn run(context: &mut Context, _: Arguments) -> crate::cli::Result {
         let sources = context.sources_of(&directory, loaded, &mesh.recipients);
         results.push(secrets::check(&sources, loaded));
         results.push(templates(&sources, &directory, loaded, has_files));
+        let file = loaded
+            .files
+            .first()
+            .map(ToString::to_string)
+            .unwrap_or_default();
+        let refusals = refusals::of_declaration(mesh).into_iter();
+        invalid.errors.extend(refusals.map(|refusal| Diagnostic {
+            kind: DiagnosticKind::Declaration,
+            file: file.clone(),
+            at: None,
+            message: refusal.message,
+            help: Some(refusal.remedy),
+        }));
     }
     let mut extra_notes = Vec::new();
     for (more, notes) in results {

@@ -187,12 +187,8 @@ impl Units<'_> {
         let mut daemons = self
             .processes()
             .filter(|(_, process)| process.schedule.is_none());
-        // `apply` lists the open ports of a container on the machine's network, which needs time to open them.
-        let lists_ports = self
-            .container
-            .is_some_and(|container| !container.image.is_private());
         // A declared `apply` may disturb the temporary instance.
-        !lists_ports && self.service.apply.is_none() && daemons.all(|(other, _)| other == name)
+        self.service.apply.is_none() && daemons.all(|(other, _)| other == name)
     }
 
     /// The unit of the web process, if the service has other daemons, which may be slow to stop.

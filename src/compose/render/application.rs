@@ -117,7 +117,7 @@ impl Composer {
             machine_login: service.machine_login(),
         };
         let build = match &application.build {
-            Some(build) => Some(context.build(build, renderer.build_inputs(application)?)),
+            Some(build) => Some(renderer.build_script(&context, build)?),
             None => container.as_ref().and_then(Container::build),
         };
         renderer.runtime(files)?;

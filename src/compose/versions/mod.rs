@@ -5,16 +5,18 @@ mod restore;
 pub(super) mod template_inputs;
 mod variables;
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
 pub(super) use self::restore::Restored;
 use super::sources::{SourceError, Sources};
+use crate::mesh::application::Application;
 use crate::mesh::image::{Image, ImageSource};
 use crate::mesh::{Mesh, Service};
 use crate::state::deployment::Deployment;
 use crate::state::images::ImageRecords;
-use crate::state::version::Version;
+use crate::state::version::{Definition, Version};
 use crate::types::Digest;
 use crate::types::ServiceName;
 
@@ -86,7 +88,7 @@ pub(crate) fn is_equivalent(
 ) -> bool {
     let mut templates = stored.templates.iter();
     stored.id == declared.id
-        || (stored.definition == declared.definition
+        || (has_same_definition(stored, declared)
             && templates.all(|(path, text)| {
                 declared
                     .templates
@@ -94,6 +96,21 @@ pub(crate) fn is_equivalent(
                     .is_none_or(|other| other == text)
             })
             && variables::are_current(stored, mesh, service, &mesh.variables))
+}
+
+/// A `raw` block around unchanged text is no change.
+fn has_same_definition(stored: &Version, declared: &Version) -> bool {
+    fn plain(definition: &Definition) -> Cow<'_, Definition> {
+        let application = definition.application.as_ref();
+        match application.and_then(Application::without_raw_blocks) {
+            None => Cow::Borrowed(definition),
+            application => Cow::Owned(Definition {
+                application,
+                ..definition.clone()
+            }),
+        }
+    }
+    plain(&stored.definition) == plain(&declared.definition)
 }
 
 /// The declared image with its ID, if its key alone does not identify it.

@@ -67,6 +67,17 @@ impl AdminLogin {
 }
 
 impl Provider {
+    /// Whether `client` is set, and the `host` of `admin`. With the endpoint, these select the server of a load.
+    pub(crate) fn client_and_admin_host(&self) -> (bool, Option<&str>) {
+        let (client, admin) = match self {
+            Self::Postgresql(kind) => (kind.client(), kind.admin()),
+            Self::Mysql(kind) => (kind.client(), kind.admin()),
+            Self::Redis(kind) => (kind.client(), kind.admin()),
+            _ => (None, None),
+        };
+        (client.is_some(), admin.and_then(AdminLogin::host))
+    }
+
     /// For a Redis server whose consumers use `tls` on `port`: the admin's port, and whether that has TLS.
     pub(crate) fn redis_admin_with_tls(&self, port: u16, tls: bool) -> Option<(u16, bool)> {
         let (Self::Redis(redis), true) = (self, tls) else {

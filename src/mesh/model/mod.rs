@@ -5,6 +5,7 @@ pub(crate) mod caches;
 pub(super) mod dependency_graph;
 pub(crate) mod drain;
 pub(crate) mod engine_option;
+pub(crate) mod env_text;
 pub(crate) mod firewall;
 pub(crate) mod image;
 mod node;
@@ -22,7 +23,7 @@ pub(crate) mod tunnel;
 pub(super) mod variables;
 pub(crate) mod web;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, LazyLock};
 
 use camino::{Utf8Path, Utf8PathBuf};
@@ -43,9 +44,9 @@ use self::variables::Variables;
 use self::web::Route;
 use crate::kinds::Endpoint;
 use crate::types::{
-    AbsolutePath, ApiGeneration, Command, GridId, MeshName, MetricName, NodeName, ObjectName,
-    PeerTrust, Region, ReleasePath, Routing, SecretName, Seed, ServiceName, Settings, Signal,
-    SignalMode, Strategy, Zone,
+    AbsolutePath, ApiGeneration, Command, EnvironmentName, GridId, MeshName, MetricName, NodeName,
+    ObjectName, PeerTrust, Region, ReleasePath, Routing, SecretName, Seed, ServiceName, Settings,
+    Signal, SignalMode, Strategy, Zone,
 };
 
 /// A mesh: all the machines of one declaration.
@@ -72,6 +73,15 @@ pub struct Mesh {
     /// Whether `[signals]` has `managed = true`.
     pub(crate) manages_sites: bool,
     pub(crate) encryption: Encryption,
+    pub(crate) unnamed_environment: Option<UnnamedEnvironment>,
+}
+
+/// An environment whose file does not state `mesh.name`, and so has that of the base declaration.
+#[derive(Debug, Clone)]
+pub(crate) struct UnnamedEnvironment {
+    pub name: EnvironmentName,
+    /// The providers with `admin` whose server is not on loopback, and is that of the base declaration.
+    pub inherited_servers: BTreeSet<ServiceName>,
 }
 
 /// A key that can decrypt the stored secrets, in addition to the identity that created the store.

@@ -82,6 +82,8 @@ pub struct Service {
     pub(crate) route: Option<Route>,
     /// `None` also for a stored version, whose image is never built again.
     pub(crate) image_source: Option<ImageSource>,
+    /// Whether `image` has neither `port` nor `network`. In the image, this would change the version.
+    pub(crate) has_unstated_network: bool,
     /// Whether the provider's scripts run in the service's container.
     pub(crate) is_administered_inside: bool,
     /// A longer default for `limits.test`. In `limits`, it would change the version of an unchanged service.
@@ -139,6 +141,7 @@ impl Service {
             assets: Vec::new(),
             route: None,
             image_source: None,
+            has_unstated_network: false,
             is_administered_inside: false,
             min_test_timeout: Duration::ZERO,
         }

@@ -1,6 +1,4 @@
 //! Parses the keys that describe a service's containers: their network, their directories and their provider.
-//!
-//! Without `port` or `network`, a container has the machine's network.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;

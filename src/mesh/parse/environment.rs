@@ -8,7 +8,8 @@ use toml::Spanned;
 use toml::de::{DeString, DeTable, DeValue};
 
 use crate::mesh::diagnostics::span::{OVERLAY_FILE, Problem, Span, overlay_range};
-use crate::types::{EnvironmentName, nearest};
+use crate::mesh::model::UnnamedEnvironment;
+use crate::types::{EnvironmentName, ServiceName, is_loopback, nearest};
 
 const DIRECTORY: &str = "env";
 const MAX_LISTED: usize = 100;
@@ -111,41 +112,35 @@ fn nothing_to_remove(
     )
 }
 
-/// Reports managed servers that the merged `files` inherit under the base's mesh name. No fence protects such a server,
-/// so the environment would use the base's databases and close its accounts.
-pub(super) fn check_inherited_servers(files: &[Spanned<DeTable<'_>>], problems: &mut Vec<Problem>) {
+/// `None` if the environment's file states `mesh.name`. `files` are merged already.
+pub(crate) fn unnamed(
+    name: &EnvironmentName,
+    files: &[Spanned<DeTable<'_>>],
+) -> Option<UnnamedEnvironment> {
     let sections = |name: &'static str| {
-        let files = files.iter().enumerate();
-        files.filter_map(move |(file, table)| Some((file, table.get_ref().get(name)?.get_ref())))
+        let files = files.iter();
+        files.filter_map(move |table| table.get_ref().get(name)?.get_ref().as_table())
     };
-    let is_overridden = |table: &DeValue<'_>, key: &str| {
-        table
-            .get(key)
-            .is_some_and(|value| Span::new(0, value.span()).file == OVERLAY_FILE)
-    };
-    if sections("mesh").any(|(_, mesh)| is_overridden(mesh, "name")) {
-        return;
+    let is_overridden =
+        |value: &Spanned<DeValue<'_>>| Span::new(0, value.span()).file == OVERLAY_FILE;
+    if sections("mesh").any(|mesh| mesh.get("name").is_some_and(is_overridden)) {
+        return None;
     }
-    for (file, services) in sections("services") {
-        for (name, service) in services.as_table().into_iter().flatten() {
-            if let Some(provides) = service.get_ref().get("provides").map(Spanned::get_ref)
-                && let Some(admin) = provides.get("admin").map(Spanned::get_ref)
-                && let Some(host) = admin.get("host").or_else(|| provides.get("host"))
-                && !matches!(
-                    host.get_ref().as_str(),
-                    Some("localhost" | "127.0.0.1" | "::1")
-                )
-                && let span = Span::new(file, host.span())
-                && span.file != OVERLAY_FILE
-            {
-                problems.push(Problem::new(
-                    span,
-                    format!("the environment inherits both the server of {} and the mesh name, so it would share data and accounts", name.get_ref()),
-                    "set this `host` or `[mesh] name` in the environment's file",
-                ));
-            }
-        }
-    }
+    let inherited = sections("services")
+        .flatten()
+        .filter_map(|(name, service)| {
+            let provides = service.get_ref().get("provides")?.get_ref();
+            let admin = provides.get("admin")?.get_ref();
+            let host = admin.get("host").or_else(|| provides.get("host"))?;
+            let is_inherited = !is_overridden(host) && !is_loopback(host.get_ref().as_str()?);
+            ServiceName::new(name.get_ref())
+                .ok()
+                .filter(|_| is_inherited)
+        });
+    Some(UnnamedEnvironment {
+        name: name.clone(),
+        inherited_servers: inherited.collect(),
+    })
 }
 
 /// Merges `entry` into the first table that has its key. Returns the entry if none has.

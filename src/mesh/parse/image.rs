@@ -87,6 +87,7 @@ pub(super) fn read(
     if let Some(Err(cause)) = entrypoint.map(Command::new) {
         problems.push(Problem::bare(*span, format!("`image.entrypoint`: {cause}")));
     }
+    service.has_unstated_network = table.port.is_none() && table.network.is_none();
     let application = &mut service.application;
     application.image = Some(Image {
         declared_options: options::read(&table.options, network.is_some(), problems),

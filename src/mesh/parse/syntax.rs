@@ -83,7 +83,6 @@ pub(crate) fn parse<'a>(sources: &'a Sources, problems: &mut Vec<Problem>) -> Pa
     }
     if sources.has_environment {
         super::environment::overlay(&mut tables, problems);
-        super::environment::check_inherited_servers(&tables, problems);
     }
     Parsed { tables, complete }
 }

@@ -1,4 +1,5 @@
-//! Warns about values in `env` and `image.args` that a shell or Compose would expand. A warning never repeats the value.
+//! Warns about values in `env` and `image.args` that a shell or Compose might expand. A warning never repeats the value.
+//! An evident reference in `env` is a fault instead.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -6,6 +7,8 @@ use std::sync::LazyLock;
 use regex::Regex;
 
 use crate::mesh::Loaded;
+use crate::mesh::env_text::unexpanded_variable;
+use crate::mesh::faults::{from_secret, replacement};
 use crate::mesh::image::ImageSource;
 
 /// `${name`, or `$NAME` as a word of its own. The `$` inside a password or a hash is neither.
@@ -40,44 +43,20 @@ Some(format!("`image.args.{name}` of {service} keeps ${variable} as literal text
 }
 
 fn finding(name: &str, value: &str, env: &BTreeMap<String, String>) -> Option<String> {
-    if value.contains("{% raw %}") {
+    if value.contains("{% raw %}") || unexpanded_variable(value).is_some() {
         return None;
     }
-    let secret = name
-        .to_ascii_lowercase()
-        .trim_matches('_')
-        .replace('_', "-");
-    let from_secret = |source: &str| {
-        format!(
-            "write \"{{{{ secrets['{secret}'] }}}}\" in its place, and declare `[secrets.{secret}]` with `{source}`"
-        )
-    };
     let (text, hint) = if value.contains("${{") {
         (
             "the `$` before `{{`".to_owned(),
             "remove the `$`".to_owned(),
         )
     } else if let Some(variable) = reference(value) {
-        let hint = match variable {
-            "DATABASE_URL" | "REDIS_URL" | "AMQP_URL" => format!(
-                "`consumes` sets {variable}, and \"{{{{ bindings.PROVIDER.uri }}}}\" is the same URL; for another server, {}",
-                from_secret(&format!("env = \"{variable}\""))
-            ),
-            "PORT" | "PATH" | "HOME" | "PWD" | "GRID_RELEASE" => {
-                format!(
-                    "set it in the command, like [\"sh\", \"-c\", \"{name}=${variable} exec …\"]"
-                )
-            }
-            _ if variable != name && env.contains_key(variable) => {
-                format!("move that value to `[vars]`, and write \"{{{{ vars.{variable} }}}}\"")
-            }
-            _ => from_secret(&format!("env = \"{variable}\"")),
-        };
-        (format!("${variable}"), hint)
+        (format!("${variable}"), replacement(name, variable, env))
     } else if is_substitution(value) {
         (
             "a command substitution".to_owned(),
-            from_secret("command = […]"),
+            from_secret(name, "command = […]"),
         )
     } else {
         let prefix = ["~/", "{release}"]

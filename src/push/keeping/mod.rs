@@ -3,7 +3,9 @@
 //! The push then works from a copy of the declaration in which those services are as deployed. So the other rules
 //! neither start nor move them, and still give them current accounts and secrets.
 
+mod declared_faults;
 mod deployed_mesh;
+mod first_loads;
 pub(crate) mod refusals;
 pub(super) mod report;
 mod restrictions;

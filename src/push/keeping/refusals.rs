@@ -2,6 +2,7 @@
 
 use crate::compose::rules::services::has_revoked_account;
 use crate::compose::{Composer, World};
+use crate::mesh::Mesh;
 use crate::push::DeployOptions;
 use crate::types::{Finding, FindingKind, ServiceName, Severity};
 
@@ -11,7 +12,14 @@ type Rule = fn(&Composer, &World<'_>, &DeployOptions) -> Vec<Refusal>;
 const RULES: &[Rule] = &[
     // An incomplete checkout, which the caller has found.
     |_, _, deploy| deploy.refusals.clone(),
+    super::first_loads::refusals,
+    super::declared_faults::in_versions,
 ];
+
+/// The refusals that the declaration alone shows, for `grid check`.
+pub(crate) fn of_declaration(mesh: &Mesh) -> Vec<Refusal> {
+    super::declared_faults::all(mesh)
+}
 
 /// A reason for exit 4 in a push that delivers versions.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -107,7 +107,7 @@ const WORKERS: &str = "run = { web = ['serve'], worker = ['work'] }";
 const WEB: &str = "run.web = ['serve']\nweb.domains = ['shop.example']\nweb.https = false";
 const CHECKED_WEB: &str =
     "run.web = ['serve']\nweb.domains = ['shop.example']\nweb.https = false\ncheck.http = '/'";
-const IMAGE: &str = "image.name = 'registry.example/app:1'";
+const IMAGE: &str = "image.name = 'registry.example/app:1'\nimage.network = 'host'";
 const PRIVATE_IMAGE: &str =
     "image.name = 'registry.example/app:1'\nimage.port = 80\nimage.publish = 8000";
 const UNITS: &str = "units = ['nginx']";
@@ -150,7 +150,7 @@ const CHANGES: &[(&str, &str, &str, bool)] = &[
     (RUN, "", "follows = 'lead'", false),
     (IMAGE, "", "image.shm_size = '1g'", true),
     (IMAGE, "", "image.options = ['--read-only']", true),
-    (IMAGE, "", "image.network = 'private'", true),
+    ("image.name = 'app:1'", "image.network = 'host'", "image.network = 'private'", true),
     (IMAGE, "image.entrypoint = ['a']", "image.entrypoint = ['b']", true),
     (RUN, "", "limits = { apply = '5m', check = '5m' }", false),
     (POSTGRESQL, "", "listen.from = ['10.0.0.0/8']", true),

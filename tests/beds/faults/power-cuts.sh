@@ -103,7 +103,7 @@ at box install /dev/stdin /usr/local/bin/podman <<<'#!/bin/sh
 /usr/bin/podman "$@" && checkpoint load'
 program_layer "$B/base" /bin/sleep
 oci_layout "$MESH/oci" '{"Cmd": ["/bin/sleep", "infinity"], "User": "1000"}' "$B/base"
-printf '[services.boxed]\nnode = "box"\nimage.path = "oci"\n' >>"$MESH/mesh.toml"
+printf '[services.boxed]\nnode = "box"\nimage.path = "oci"\nimage.network = "host"\n' >>"$MESH/mesh.toml"
 push_until load
 grid 0 push --behind
 cycle_power

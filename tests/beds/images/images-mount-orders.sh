@@ -49,7 +49,7 @@ declare_service() { # SERVICE PUSH
   local edits image=first
   edits=$(edits_until "$1" "$2")
   [[ $edits != *i* ]] || image=second
-  printf '[services.%s]\nnode = "box"\nimage.path = "%s"\n' "$1" $image
+  printf '[services.%s]\nnode = "box"\nimage.path = "%s"\nimage.network = "host"\n' "$1" $image
   echo "run.web = ['httpd', '-f', '-p', '$(port_of "$1")', '-h', '/www']"
   [[ $edits != *p* ]] || echo 'persist = ["/www/"]'
   [[ $edits != *m* || $edits = *r* ]] || echo "image.options = ['-v', '$(source_of "$1"):/www/photos']"

@@ -27,6 +27,7 @@ application() { # MESH OPTION...
 [services.app]
 node = "box"
 image.path = "oci"
+image.network = "host"
 image.options = []
 persist = []
 $(cat)
@@ -267,9 +268,9 @@ END
 conflicts() {
   at box mkdir /srv/trial
   application trial -v /srv/trial:/data <<'END'
-image.network = "private"
 run.web.command = ["{image}"]
 END
+  edit_mesh 's/network = "host"/network = "private"/'
   grid 0 push --all
   local started
   started=$(invocation)

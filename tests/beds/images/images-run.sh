@@ -92,7 +92,7 @@ late_persist() {
   new_mesh late <<'END'
 [services.app]
 node = "box"
-image = { build = "." }
+image = { build = ".", network = "host" }
 caches = ["/volume/"]
 env.START = "true"
 END
@@ -101,10 +101,9 @@ END
   printf '%s\n' '#!/bin/sh' 'printf "Content-Type: text/plain\r\n\r\n"; ls /data' |
     install /dev/stdin "$MESH/base/cgi-bin/list"
   dockerfile 'RUN mkdir /data /unused /volume /other && chown app /data /volume /other' \
-    'VOLUME /volume' 'USER app' 'EXPOSE 9000/udp' \
+    'VOLUME /volume' 'USER app' \
     'CMD $START || exit; trap "sleep 1; exit" TERM; httpd -f -p 8081 & wait' >"$MESH/Dockerfile"
   GRID=${GRID_BASELINE:-$GRID} grid 0 push --all
-  [ "${GRID_BASELINE-}" ] || says "exposes 8081/tcp 9000/udp"
   in_container grid.late.app.web 'for path in data volume other; do echo $path >/$path/file; done
     head -c 2000000 /dev/zero >/data/large' >/dev/null
   upload &
@@ -180,7 +179,7 @@ entrypoint() {
   new_mesh entry <<'END'
 [services.app]
 node = "box"
-image = { build = ".", entrypoint = [] }
+image = { build = ".", entrypoint = [], network = "host" }
 persist = ["/data/"]
 migrate = ["touch", "/data/migrated"]
 run = { web = ["{image}"], work = ["sh", "-c", "touch /data/worked; exec sleep 1d"] }
@@ -304,7 +303,7 @@ upgrade() {
   new_mesh upgrade <<'END'
 [services.app]
 node = "box"
-image = { build = "." }
+image = { build = ".", network = "host" }
 persist = ["/data/", "/empty/"]
 files = [{ path = "/etc/upgrade.conf", content = "mounted" }]
 run.web = { command = ["{image}"], systemd.Service = { LimitNOFILE = 2000, LimitNPROC = 5000, TimeoutStopSec = 2 } }
@@ -320,7 +319,7 @@ END
   expect kept get box :8084/
   expect "/data/index.html 2000 mounted" in_container grid.upgrade.app.web \
     'find /data /empty -type f; ulimit -n; cat /etc/upgrade.conf'
-  edit_mesh 's/build = "."/&, port = 8084, publish = "0.0.0.0:8084"/'
+  edit_mesh 's/network = "host"/port = 8084, publish = "0.0.0.0:8084"/'
   grid 0 push --all
   expect kept get box :8084/
   grid 0 rollback app

@@ -112,7 +112,7 @@ provides = { kind = "postgresql", port = 5433 }'
   seen "PostgreSQL needed one push, trusts no local process, is behind the firewall, and was restored"
 }
 postgresql_on_the_host_network() {
-  postgresql_mesh host 'image = { path = "oci" }
+  postgresql_mesh host 'image = { path = "oci", network = "host" }
 run.server = ["start", "-p", "5434"]
 limits.check = "2m"
 provides = { kind = "postgresql", host = "127.0.0.1", port = 5434 }'

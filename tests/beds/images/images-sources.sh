@@ -15,13 +15,13 @@
 # shellcheck source=tests/beds/support/engines.sh
 . "$BEDS/support/engines.sh"
 
-worker() { # NAME IMAGE
+worker() { # NAME KEYS_OF_IMAGE
   new_mesh "$1" <<END
 [secrets]
 token.env = "TOKEN"
 [services.app]
 node = "box"
-image = $2
+image = { $2, network = "host" }
 run.work = ["sleep", "1d"]
 END
 }
@@ -30,7 +30,7 @@ sent() { sed -n 's/.*loaded the image of app, \([0-9]*\) KiB sent/\1/p' "$OUT"; 
 export TOKEN=first-private-value
 
 build_options() {
-  worker options '{ build = ".", target = "app", args = { GREETING = "a b" }, secrets = { NPM_TOKEN = "token" } }'
+  worker options 'build = ".", target = "app", args = { GREETING = "a b" }, secrets = { NPM_TOKEN = "token" }'
   mkdir -p "$MESH"/app/{.venv/bin,log}
   touch "$MESH"/app/log/{.keep,today}
   ln -s /usr/bin/python3 "$MESH/app/.venv/bin/python"
@@ -71,10 +71,10 @@ publish() { # VERSION
 }
 pulled_image() {
   start_registry
-  worker pulled '"127.0.0.1:5000/absent:1"'
+  worker pulled 'name = "127.0.0.1:5000/absent:1"'
   grid 4 push --all
   says "app has no image"
-  edit_mesh 's/^image = .*/image = "redis:7"/'
+  edit_mesh 's|127.0.0.1:5000/absent:1|redis:7|'
   publish v1
   grid 0 push --all
   says "pulling redis:7"
@@ -86,7 +86,7 @@ pulled_image() {
 }
 
 lost_image() {
-  worker lost '{ build = "." }'
+  worker lost 'build = "."'
   dockerfile 'RUN cat /proc/sys/kernel/random/uuid >/built' >"$MESH/Dockerfile"
   grid 0 push --all
   local first second
@@ -140,7 +140,7 @@ free_disk() {
   at box sh -c 'mount -o remount,size=50% /var/lib/containerd; umount /var/tmp /var/lib/docker/tmp; true' 2>/dev/null
 }
 whole_loads() {
-  worker loads '{ path = "oci" }'
+  worker loads 'path = "oci"'
   mkdir "$MESH/app" "$B/saved"
   release() { echo "$1" >"$MESH/app/version" && oci_layout "$MESH/oci" '{"Env":["PATH=/bin"]}' "$MESH"/{base,app}; }
   release v1

@@ -75,7 +75,7 @@ serves() { # VERSION
 sent() { sed -n 's/.*loaded the image of app, \([0-9]*\) KiB sent/\1/p' "$OUT"; }
 
 if [[ $BED_VARIANT = *+faults ]]; then
-  sed -i 's/^image = .*/image = { path = "oci" }/' "$MESH/mesh.toml"
+  sed -i 's/^image = .*/image = { path = "oci", network = "host" }/' "$MESH/mesh.toml"
   release() {
     echo "$1" >"$MESH/app/app/version"
     oci_layout "$MESH/oci" "${CONFIG:-{\"User\":\"app\"\}}" "$MESH/base" "$MESH/app"

@@ -86,7 +86,7 @@ at web mkdir /srv/album
 cat >>"$MESH/mesh.toml" <<'END'
 [services.album]
 node = "web"
-image = { path = "oci", options = ["--user=app", "--cap-drop=ALL", "--volume=/srv/album:/photos"] }
+image = { path = "oci", network = "host", options = ["--user=app", "--cap-drop=ALL", "--volume=/srv/album:/photos"] }
 persist = ["/data/"]
 run.server = ["sleep", "1d"]
 END

@@ -61,6 +61,7 @@ visit &
 visitor=$!
 balancer=$(at box systemctl show --property MainPID grid-balancer)
 
+sed -i 's/build = "worker"/&, network = "host"/' "$MESH/mesh.toml"
 cp "$MESH/mesh.toml" "$B/declared"
 sed -i 's,^run.main = .*,files = [{ path = "/etc/worker.conf"\, content = "" }]\
 run.main = { command = ["/pause"]\, systemd.Service.MemoryMax = "1G" },' "$MESH/mesh.toml"

@@ -504,7 +504,7 @@ fn a_pointer_in_a_submodule_or_as_the_site_binary_names_its_command() {
 
 #[test]
 fn a_build_context_is_checked_apart_from_its_ignored_paths() {
-    let bench = one_service("image = { build = 'app' }");
+    let bench = one_service("image = { build = 'app', network = 'host' }");
     bench.file("app/Dockerfile", "FROM scratch\nCOPY . .\n");
     bench.file("app/model", &pointer('a'));
     fs::create_dir(bench.path("app/lib")).unwrap();

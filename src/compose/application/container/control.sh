@@ -10,13 +10,6 @@ list_sockets() {
 list_own_listeners() {
 	list_listeners 1 | awk -v own=" $(list_sockets "$@" | xargs) " 'index(own, " " $3 " ") { print $1, $2 }'
 }
-report_exposed_ports() {
-	pids=$(grep -lsF "/grid-containers/grid.$key." /proc/[0-9]*/mountinfo | cut -d/ -f3)
-	listening=$(list_own_listeners $pids | sed -n 's, network$,/tcp,p')
-	exposed=$(echo "$listening" | cat - "$facts/ports" | sort -u | sort -n | xargs)
-	[ -z "$exposed" ] || echo "grid-note: the container uses the machine's network, and exposes $exposed there;" \
-		"\`image.port\` gives it a network of its own"
-}
 
 show_journal() { journalctl --quiet --output cat --lines 12 --unit "$1.service"; }
 check_sandbox() {
@@ -91,14 +84,7 @@ require-healthcheck) has_healthcheck || fail "\`overlap\` needs \`check\`, becau
 note-healthcheck) ! has_healthcheck || echo "grid-note: the image's HEALTHCHECK is used only with \`image.port\`" ;;
 keep-files) keep_files "$1" ;;
 before-restart) stop_outdated_containers ;;
-after-restart)
-	if [ "$is_private" ]; then
-		disconnect_others
-	else
-		remove_unused_network
-		report_exposed_ports
-	fi
-	;;
+after-restart) if [ "$is_private" ]; then disconnect_others; else remove_unused_network; fi ;;
 check-sandbox) check_sandbox "$1" ;;
 check-port) check_port "$1" ;;
 check-server) check_server "$@" ;;

@@ -5,19 +5,37 @@ use std::collections::BTreeMap;
 use zeroize::Zeroizing;
 
 use super::Renderer;
-use crate::compose::application::{dependencies, named_files, runtime};
+use crate::compose::application::{Context, dependencies, named_files, runtime};
 use crate::compose::files::Files;
 use crate::compose::{ComposeError, environment};
-use crate::mesh::application::{Application, Dependencies, InlineKey, is_template};
+use crate::mesh::application::{Application, Dependencies, InlineKey, Steps, is_template};
 use crate::mesh::web::OVERLAP_PACKAGES;
 use crate::mesh::{FileContent, FilePath};
-use crate::state::steps::{DEPENDENCIES, DEPENDENCY_FILES, RUNTIME, RUNTIME_INSTALLER_FILE};
+use crate::state::steps::{BUILD, DEPENDENCIES, DEPENDENCY_FILES, RUNTIME, RUNTIME_INSTALLER_FILE};
 use crate::types::Digest;
 
 impl Renderer<'_> {
+    /// A machine that has built without the `raw` blocks in `env` keeps its script, so that they cause no build.
+    pub(super) fn build_script(
+        &self,
+        context: &Context<'_>,
+        build: &Steps,
+    ) -> Result<String, ComposeError> {
+        let (name, application) = (&self.service.name, &self.service.application);
+        if let Some(plain) = application.without_raw_blocks() {
+            let script = context.build(build, self.build_inputs(&plain)?);
+            let held = self.world.machine(&self.node.name).holds(name);
+            let held = held.and_then(|held| held.command(name, BUILD.name));
+            if held.is_some_and(|file| file.sha256 == Digest::of(script.as_bytes())) {
+                return Ok(script);
+            }
+        }
+        Ok(context.build(build, self.build_inputs(application)?))
+    }
+
     /// A digest of `env`, the templates in the service's directory and the variables that they mention. Their rendered
     /// forms would also change with a rotation, which must not build again.
-    pub(super) fn build_inputs(&self, application: &Application) -> Result<Digest, ComposeError> {
+    fn build_inputs(&self, application: &Application) -> Result<Digest, ComposeError> {
         let sources = &self.composer.sources;
         let mut templates = Vec::new();
         for file in &self.service.files {

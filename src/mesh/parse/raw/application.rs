@@ -212,7 +212,7 @@ pub(crate) struct Image {
     pub secrets: Option<OrTable<Vec<SecretName>, BTreeMap<String, SecretName>>>,
     /// The port on which the application listens in the container. It gives the service a private network.
     pub port: Option<super::Port>,
-    /// The containers' network. Default: "private" with `port`, and otherwise "host".
+    /// The containers' network. Default: "private" with `port`. Without `port`, it must be set.
     pub network: Option<NetworkMode>,
     /// The machine's port on 127.0.0.1, or its "IP:PORT", that leads to `port`. Default: `port`, unless the service has
     /// `web` or `provides`.

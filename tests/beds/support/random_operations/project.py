@@ -94,6 +94,8 @@ class Project:
             settings |= available.get(key, {})
         name = f"services.{service.name}"
         if is_image:
+            if "image.port" not in settings:
+                settings["image.network"] = "host"
             return table(name, settings | {"image.path": f"{service.identity}-image"})
         files = table(f"[{name}.files]", {"path": ".", "source": f"{service.identity}/"})
         return table(name, settings | {"packages": ["hello"]}) + files

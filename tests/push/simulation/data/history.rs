@@ -54,7 +54,10 @@ impl Declaration {
             );
         }
         let keys = [
-            (self.has_image, "image = 'shop:1'\n"),
+            (
+                self.has_image,
+                "image = { name = 'shop:1', network = 'host' }\n",
+            ),
             (self.has_files && self.has_image, "persist = ['/media/']\n"),
             (self.has_files && !self.has_image, "persist = ['media/']\n"),
             (self.migrates, "migrate = ['true']\n"),

@@ -1,0 +1,83 @@
+//! Refuses an environment's first load of a server that another environment may use under the same mesh name.
+
+use super::declared_faults::refusal;
+use super::refusals::{Effect, Refusal};
+use crate::compose::{Composer, World};
+use crate::mesh::{Mesh, Provides, SecretSource, Service, faults};
+use crate::push::DeployOptions;
+use crate::types::{FindingKind, is_loopback};
+
+pub(super) fn refusals(_: &Composer, world: &World<'_>, deploy: &DeployOptions) -> Vec<Refusal> {
+    let mesh = world.mesh;
+    let Some(environment) = mesh
+        .unnamed_environment
+        .as_ref()
+        .filter(|_| !deploy.recovers)
+    else {
+        return Vec::new();
+    };
+    let is_first_load = |service: &Service| {
+        let provides = service.provides.as_ref();
+        provides.is_some_and(|provides| {
+            is_unfenced(mesh, service, provides) && !was_loaded(world, provides)
+        })
+    };
+    let assigned = mesh.services.values().filter(|one| !one.nodes.is_empty());
+    let (servers, others): (Vec<_>, Vec<_>) = assigned.partition(|service| is_first_load(service));
+    let mut refusals: Vec<_> = servers
+        .into_iter()
+        .map(|service| faults::shared_server(mesh, environment, &service.name))
+        .map(|fault| Refusal {
+            effect: Effect::Freezes,
+            kind: FindingKind::Access,
+            ..refusal(fault)
+        })
+        .collect();
+    // After the first service is deployed, a new mesh name is a rename, which needs empty machines.
+    let is_new = world
+        .fleet
+        .values()
+        .all(|one| one.possible().next().is_none());
+    if let Some(first) = refusals.first().filter(|_| is_new).cloned() {
+        let others = others.into_iter().filter(|service| service.route.is_none());
+        refusals.extend(others.map(|service| Refusal {
+            service: service.name.clone(),
+            message: format!(
+                "{} waits for the mesh name of the environment",
+                service.name
+            ),
+            ..first.clone()
+        }));
+    }
+    refusals
+}
+
+/// Whether the load may reach a server that is not on the provider's machine.
+fn is_unfenced(mesh: &Mesh, service: &Service, provides: &Provides) -> bool {
+    let (has_client, _) = provides.provider.client_and_admin_host();
+    // grid generates a password only for a server that it runs.
+    let has_admin = (provides.provider.kind().admin_secret())
+        .is_some_and(|name| !matches!(mesh.secrets.get(name), Some(SecretSource::Generated(_))));
+    let is_outside = |host: &str| {
+        let mut nodes = mesh.nodes.values();
+        !is_loopback(host) && !nodes.any(|node| node.host().eq_ignore_ascii_case(host))
+    };
+    !service.traits().is_callee
+        && (has_client || has_admin || provides.host.as_deref().is_some_and(is_outside))
+}
+
+/// Whether this store has sent a provider of the same server, under any name and to any machine.
+fn was_loaded(world: &World<'_>, provides: &Provides) -> bool {
+    let declared = &provides.provider;
+    let mut sent = world.fleet.values().flat_map(|machine| machine.possible());
+    sent.any(|(_, held)| {
+        let host = held.endpoint.as_ref().map(|endpoint| &endpoint.host);
+        host == provides.host.as_ref()
+            && held.provides.as_ref().is_some_and(|held| {
+                held.name() == declared.name()
+                    && held.client_and_admin_host() == declared.client_and_admin_host()
+                    && held.kind().admin_secret().is_some()
+                        == declared.kind().admin_secret().is_some()
+            })
+    })
+}

@@ -1,0 +1,161 @@
+//! Environments with a server that no fence protects.
+
+use std::net::TcpStream;
+use std::process::{Child, Command, Stdio};
+
+use crate::support::delivery::sshd::free_port;
+use crate::support::site::until;
+use crate::support::{Bench, Seen, one_service};
+
+const PASSWORD: &str = "admin-password";
+const REMEDY: &str = "`mesh.name = \"shop-staging\"`";
+
+struct Redis {
+    process: Child,
+    port: u16,
+}
+
+impl Redis {
+    fn start() -> Self {
+        let port = free_port();
+        let process = Command::new("redis-server")
+            .args(["--bind", "127.0.0.1", "--port", &port.to_string()])
+            .args(["--save", "", "--requirepass", PASSWORD])
+            .stdout(Stdio::null())
+            .spawn()
+            .unwrap();
+        let redis = Self { process, port };
+        until("Redis listens", || {
+            TcpStream::connect(("127.0.0.1", port)).ok()
+        });
+        redis
+    }
+}
+
+impl Drop for Redis {
+    fn drop(&mut self) {
+        let _ = self.process.kill();
+        let _ = self.process.wait();
+    }
+}
+
+fn staging(bench: &Bench, arguments: &[&str]) -> Seen {
+    bench.grid(&[&["--env", "staging"], arguments].concat())
+}
+
+fn logs_in(bench: &Bench, root: &str) -> bool {
+    let uri = bench.read(&format!("{root}/current/services/app/bindings/db/uri"));
+    let output = bench
+        .around("redis-cli")
+        .args(["-u", &uri, "ping"])
+        .output();
+    !uri.is_empty() && output.unwrap().stdout == b"PONG\n"
+}
+
+#[test]
+fn staging_does_not_replace_the_password_of_production() {
+    require!("root", "redis-server");
+    let redis = Redis::start();
+    let bench = one_service(&format!(
+        "consumes = ['db']\n[services.page]\nnode = 'm'\nenv.A = 'a'\n[secrets]\nadmin.stored = true\n\
+         [services.db]\nnode = 'm'\nprovides = {{ kind = 'redis', host = '127.0.0.1', port = {}, persist = false, \
+         admin = {{ user = 'default', secret = 'admin' }} }}",
+        redis.port
+    ));
+    bench.file("env/staging.toml", "nodes.m.root = 's'");
+    for environment in [&[][..], &["--env", "staging"]] {
+        let arguments = [environment, &["secret", "set", "admin"]].concat();
+        bench.grid_reading(PASSWORD.as_bytes(), &arguments).exits(0);
+    }
+    bench.grid(&["push", "--all"]).exits(0);
+    staging(&bench, &["push", "--all"]).exits(4).prints(REMEDY);
+    assert!(logs_in(&bench, "m"));
+
+    // The remedy is no rename, because nothing was deployed under the inherited name.
+    let own = "mesh.name = 'shop-staging'\nnodes.m.root = 's'\nservices.db.provides.shared = true";
+    bench.file("env/staging.toml", own);
+    staging(&bench, &["push", "--all"]).exits(0);
+    assert!(logs_in(&bench, "m") && logs_in(&bench, "s"));
+}
+
+/// A provider whose loads leave the file `loaded`.
+fn with_provider(host: &str) -> Bench {
+    let bench = one_service("env.A = 'first'");
+    let loaded = bench.path("loaded");
+    let provider = format!(
+        "[services.db]\nnode = 'm'\nprovides = {{ kind = 'custom', host = '{host}', port = 1, template = 'list', \
+         load = ['touch', {loaded:?}], check = ['true'] }}\n"
+    );
+    bench.file("mesh.toml", &(bench.read("mesh.toml") + &provider));
+    bench.file(
+        "list",
+        "{% for a in accounts %}{{ a.username }}{% endfor %}",
+    );
+    bench.file("env/staging.toml", "nodes.m.root = 's'");
+    bench
+}
+
+#[test]
+fn a_server_that_is_added_later_waits_while_the_rest_is_delivered() {
+    let bench = with_provider("db.invalid");
+    bench.file(
+        "env/staging.toml",
+        "nodes.m.root = 's'\nservices.db = false",
+    );
+    staging(&bench, &["push", "m"]).exits(0);
+    bench.file("env/staging.toml", "nodes.m.root = 's'");
+    bench.edit("first", "second");
+    staging(&bench, &["push", "m"]).exits(4).prints(REMEDY);
+    assert!(
+        bench
+            .read("s/current/services/app/app.env")
+            .contains("second")
+    );
+    staging(&bench, &["rollback", "app", "--yes"]).exits(0);
+    assert!(!bench.path("loaded").exists());
+
+    bench.file("env/staging.toml", "nodes.m.root = 's'\nmesh.name = 'shop'");
+    staging(&bench, &["push", "m"]).exits(0);
+    assert!(bench.path("loaded").exists());
+    // An environment that has loaded its server needs no name.
+    bench.file("env/staging.toml", "nodes.m.root = 's'");
+    staging(&bench, &["push", "m"]).exits(0);
+}
+
+#[test]
+fn a_server_on_a_machine_of_the_environment_needs_no_name_until_it_leaves() {
+    let bench = with_provider("127.0.0.1");
+    staging(&bench, &["push", "m"]).exits(0);
+    std::fs::remove_file(bench.path("loaded")).unwrap();
+    bench.edit("127.0.0.1", "db.invalid");
+    staging(&bench, &["push", "m"]).exits(4).prints(REMEDY);
+    assert!(!bench.path("loaded").exists());
+}
+
+#[test]
+fn a_first_load_through_a_client_is_refused() {
+    let bench = one_service(
+        "provides = { kind = 'postgresql', client = ['false'] }\n[defaults]\nfirewall = true",
+    );
+    bench.file("env/staging.toml", "nodes.m.root = 's'");
+    staging(&bench, &["plan"]).prints(REMEDY);
+    let planned = staging(&bench, &["plan"]).all();
+    assert!(!planned.contains("grid-firewall"), "{planned}");
+}
+
+#[test]
+fn the_check_fails_only_if_the_server_is_inherited() {
+    let bench = one_service(
+        "provides = { kind = 'postgresql', host = 'db.invalid', admin = { user = 'grid', secret = 'admin' } }\n[secrets.admin]\ncommand = ['echo', 'password']",
+    );
+    bench.file("env/staging.toml", "nodes.m.root = 's'");
+    staging(&bench, &["check"]).exits(3).prints(REMEDY);
+    staging(&bench, &["secret", "list"]).exits(0);
+    for separate in [
+        "mesh.name = 'staging'",
+        "services.app.provides.host = 'other.invalid'",
+    ] {
+        bench.file("env/staging.toml", separate);
+        staging(&bench, &["check"]).exits(0);
+    }
+}

@@ -1,0 +1,92 @@
+//! Values of `env` that a shell or Compose would expand.
+
+use crate::support::{Bench, one_service};
+
+fn delivered(bench: &Bench) -> String {
+    bench.read("m/current/services/app/app.env")
+}
+
+#[test]
+fn a_reference_is_refused_with_advice_that_works() {
+    let bench = one_service(
+        "env = { SECRET_KEY = \"${SECRET_KEY}\" }\n[services.other]\nnode = 'm'\nenv.A = 'a'",
+    );
+    let template = "{{ secrets['secret-key'] }}";
+    bench.grid(&["check"]).exits(3).prints(template);
+    bench.grid(&["push", "m"]).exits(4).prints(template);
+    assert!(!bench.path("m/current/services/app").exists());
+    assert!(bench.path("m/current/services/other/other.env").exists());
+
+    bench.edit(
+        "${SECRET_KEY}\" }",
+        &format!("{template}\" }}\n[secrets.secret-key]\nenv = 'SECRET_KEY'"),
+    );
+    bench
+        .grid_with(("SECRET_KEY", "swordfish"), &["push", "m"])
+        .exits(0);
+    assert!(delivered(&bench).contains("swordfish"));
+}
+
+#[test]
+fn a_deployed_service_keeps_its_value_and_can_be_rolled_back() {
+    let bench = one_service("env.KEY = 'first'");
+    bench.grid(&["push", "m"]).exits(0);
+    bench.edit("first", "second");
+    bench.grid(&["push", "m"]).exits(0);
+    bench.edit("second", "$KEY");
+    bench
+        .grid(&["push", "m"])
+        .exits(4)
+        .prints("`env.KEY` of app");
+    assert!(delivered(&bench).contains("second"));
+    bench.grid(&["rollback", "app", "--yes"]).exits(0);
+    assert!(delivered(&bench).contains("first"));
+}
+
+#[test]
+fn evident_references_fail_the_check_and_other_expansions_get_a_warning() {
+    for (value, code, warns) in [
+        ("$TOKEN", 3, false),
+        ("${LEVEL:-info}", 3, false),
+        ("https://${host}/", 3, false),
+        ("{{ node.name }}.${DOMAIN}", 3, false),
+        ("{% raw %}${A}{% endraw %}${B}", 3, false),
+        ("postgres://app:$PASSWORD@db/app", 0, true),
+        ("bin:$PATH", 0, true),
+        ("$(cat key)", 0, true),
+        ("${{ 1 }}", 0, true),
+        ("~/cache", 0, true),
+        ("$2b$10$ABCDEF", 0, false),
+        ("pa$$WORD", 0, false),
+        ("costs $5", 0, false),
+        ("^a$", 0, false),
+        ("$ConnectionString", 0, false),
+        ("{% raw %}${NAME}{% endraw %}", 0, false),
+        ("{%- raw -%}$NAME{%- endraw -%}", 0, false),
+    ] {
+        let checked = one_service(&format!("env.A = '{value}'")).grid(&["check"]);
+        let output = checked.exits(code).all();
+        assert_eq!(output.contains("as literal text"), warns, "{value}");
+    }
+}
+
+/// No push of this grid deploys a reference without `raw`, so another literal value stands in for one.
+#[test]
+fn raw_around_an_unchanged_value_is_no_new_version() {
+    for policy in ["", "migrate = ['true']"] {
+        let bench = one_service(&format!(
+            "env.A = 'bin:$PATH'\nfiles = [{{ path = 'a', content = 'v1' }}]\nbuild = ['true']\n{policy}"
+        ));
+        bench.grid(&["push", "m"]).exits(0);
+        bench.edit("v1", "v2");
+        bench.grid(&["push", "m"]).exits(0);
+        bench.edit("$PATH", "{% raw %}$PATH{% endraw %}");
+        bench.grid(&["status", "--exit-code"]).exits(0);
+        bench.grid(&["push", "m"]).exits(0);
+        bench.grid(&["rollback", "app", "--yes"]).exits(0);
+        assert_eq!(bench.read("m/current/services/app/a"), "v1");
+        bench.edit("$PATH", "$HOME");
+        bench.grid(&["push", "m"]).exits(0);
+        assert!(delivered(&bench).contains("HOME"));
+    }
+}
