@@ -20,12 +20,13 @@ const HINT_SOURCES: [&str; 3] = [
     "src/delivery/protocol/hints",
 ];
 /// The commands that `servers` or a bed runs.
-const NEED_A_SERVER: [&str; 10] = [
+const NEED_A_SERVER: [&str; 11] = [
     "backup --all",
     "hold",
     "hold --drain",
     "logs",
     "logs --process",
+    "secret",
     "signals crd",
     "store compact",
     "store export",
