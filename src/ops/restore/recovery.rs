@@ -70,7 +70,8 @@ impl Recovery {
         is_forced: bool,
     ) -> Result<Self> {
         let emptied = directory.emptied_parts(&earlier.backups, Clone::clone);
-        let (mut archives, mut notes) = (BTreeMap::new(), Vec::from_iter(earlier.warnings()));
+        let mut archives = BTreeMap::new();
+        let mut notes: Vec<_> = earlier.warnings().collect();
         for name in &directory.index.services {
             let parts: Vec<_> = emptied
                 .iter()
