@@ -358,7 +358,7 @@ fn held_machine_with_closed_account_is_reported_as_locked_out() {
     $ grid rotate accounts/billing --cut
     minted accounts/billing, generation 2; the next push closes older generations immediately
     behind now: atlas
-    ! next: deploy the change with `grid push --behind`
+    ! next: deploy the change with `grid push --keep-versions`
     ! next: borealis is on hold: the next push invalidates the deployed secret and locks billing out of accounts. `grid unhold borealis` lets the next push deliver the new secret
     $ grid status borealis
     try  last push 1
@@ -489,11 +489,11 @@ fn outside_account_shows_connection_details_and_working_hints() {
         $ grid revoke broker/ext
         revoked broker/ext, but the account still works: the next push closes it; `grid issue broker/ext --outside` gives ext a new one
         behind now: atlas, borealis, cygnus
-        ! next: deploy the change with `grid push --behind`
+        ! next: deploy the change with `grid push --keep-versions`
         $ grid revoke broker/ext
         broker/ext is already revoked; `grid issue broker/ext --outside` gives ext a new account
         nothing was changed; behind as before: atlas, borealis, cygnus
-        ! next: `grid push --behind` sends to every machine that is behind
+        ! next: deploy the change with `grid push --keep-versions`
         $ grid rotate broker/ext
         ! error: broker/ext is revoked
         ! next: `grid issue broker/ext --outside` gives it a new generation

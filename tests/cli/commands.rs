@@ -485,7 +485,7 @@ fn issue_rotate_and_revoke_are_deployed_by_next_push() {
     minted accounts/billing, generation 2; the old generation is closed once it is unused
     minted accounts/report, generation 2; no machine uses this account, so the next push closes the old generation: hand over the new secret first (`grid provisions accounts/report --show-secrets`)
     behind now: atlas
-    ! next: deploy the change with `grid push --behind`
+    ! next: deploy the change with `grid push --keep-versions`
     $ grid push --behind
     try  push 3  maria@lap3
     round 0  atlas     flushed  grants of accounts: +billing (generation 2) +report (generation 2) -report (generation 1)  sent [TIME] s, loaded accounts
@@ -495,7 +495,7 @@ fn issue_rotate_and_revoke_are_deployed_by_next_push() {
     $ grid rotate accounts/billing --cut
     minted accounts/billing, generation 3; the next push closes older generations immediately
     behind now: atlas
-    ! next: deploy the change with `grid push --behind`
+    ! next: deploy the change with `grid push --keep-versions`
     $ grid push --behind
     try  push 4  maria@lap3
     round 0  atlas     flushed  grants of accounts: +billing (generation 3) -billing (generation 2)  sent [TIME] s, loaded accounts
@@ -504,7 +504,7 @@ fn issue_rotate_and_revoke_are_deployed_by_next_push() {
     $ grid revoke */billing
     revoked accounts/billing, but the account still works: the next push closes it and removes billing from its machine, until `grid issue accounts/billing` gives it a new one
     behind now: atlas, borealis
-    ! next: deploy the change with `grid push --behind`
+    ! next: deploy the change with `grid push --keep-versions`
     $ grid provisions
     ACCOUNT           GENERATION  STATE    GRANTED ON  USED ON
     accounts/billing  3           revoked  atlas       borealis

@@ -219,6 +219,7 @@ impl ChangeView {
                     | Changed::RotatedSecret { .. }
                     | Changed::Revoked { .. }
                     | Changed::AlreadyRevoked { .. }
+                    | Changed::SetSecret { .. }
             )
         };
         !self.changed.is_empty() && self.changed.iter().all(is_credential)

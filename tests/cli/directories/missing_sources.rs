@@ -54,6 +54,7 @@ fn every_command_gives_its_usual_result_or_the_error_of_the_missing_source() {
         ("history", 0, "push --all"),
         ("provisions", 0, "billing"),
         ("set-aside", 0, ""),
+        ("secret list", 0, ""),
         ("backup web web.age", 0, "backed up"),
         ("backup --all backups", 0, "saved to"),
         ("restore web web.age --yes", 0, "restored"),

@@ -167,7 +167,7 @@ fn revoked_outside_account_can_be_reissued_as_hinted() {
     $ grid rotate accounts/other
     minted accounts/other, generation 3; no machine uses this account, so the next push closes the old generation: hand over the new secret first (`grid provisions accounts/other --show-secrets`)
     behind now: atlas
-    ! next: deploy the change with `grid push --behind`
+    ! next: deploy the change with `grid push --keep-versions`
     ");
 }
 

@@ -92,7 +92,7 @@ fn held_machine_and_revoked_consumer_get_recovery_hints() {
     $ grid revoke accounts/billing
     revoked accounts/billing, but the account still works: the next push closes it and removes billing from its machine, until `grid issue accounts/billing` gives it a new one
     behind now: atlas, borealis
-    ! next: deploy the change with `grid push --behind`
+    ! next: deploy the change with `grid push --keep-versions`
     $ grid push --behind
     try  push 2  maria@lap3
     round 0  atlas     flushed  grants of accounts: -billing          sent [TIME] s, loaded accounts
