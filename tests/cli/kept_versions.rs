@@ -89,7 +89,9 @@ fn the_advised_push_replaces_a_password_and_delivers_no_code() {
         push.prints("left behind this checkout: a, b");
         assert_eq!(running(&bench), "app1 side1");
         assert!(!is_granted(&bench, &leaked) && is_granted(&bench, &password(&bench, "app")));
-        grid(&bench, "status --exit-code").exits(6).prints("1 file of app changed");
+        grid(&bench, "status --exit-code")
+            .exits(6)
+            .prints("1 file of app changed");
         grid(&bench, "push b").exits(0);
         assert_eq!(running(&bench), "app2 side2");
         grid(&bench, "status --exit-code").exits(0);

@@ -174,7 +174,7 @@ pub(crate) struct ImageName {
 /// Where a push finds the declared image.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum ImageSource {
-    Build(BuildContext),
+    Build(Box<BuildContext>),
     Name(ImageName),
     /// An OCI directory, or a tar archive.
     Path(Utf8PathBuf),

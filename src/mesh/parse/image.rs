@@ -122,7 +122,7 @@ pub(super) fn read(
 fn built_source(context: BuildContext) -> (Digest, ImageSource) {
     // Cannot fail: all map keys are strings.
     let key = Digest::of(&serde_json::to_vec(&context).unwrap_or_default());
-    (key, ImageSource::Build(context))
+    (key, ImageSource::Build(Box::new(context)))
 }
 
 fn named_source(name: &str, platform: Option<String>, timeout: Duration) -> (Digest, ImageSource) {
