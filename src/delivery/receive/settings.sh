@@ -1,15 +1,14 @@
 # Fails a send that gives a database server an invalid setting, with which it would not start again.
-# A provider's script "settings" prints "invalid FILE<tab>MESSAGE" for each.
+# A provider's script "settings" prints "VERDICT FILE<tab>MESSAGE" for each (kinds/postgresql/settings.sql).
 
 # Precedes `apply`, which may stop the server for good. The file may belong to another service than the provider.
 test_installed_settings() {
 	has "$changes" apply || case $install_drift in *postgres* | *pgsql*) ;; *) return 0 ;; esac
-	# A server may find a new locale only after its restart.
-	test_settings "the setting lc_"
+	test_settings invalid
 }
 # `apply` may have started the server, or written a file.
-test_applied_settings() { ! has "$apply_attempts" "$svc" || test_settings; }
-# Ignores the messages that start with $1.
+test_applied_settings() { ! has "$apply_attempts" "$svc" || test_settings "invalid incomplete"; }
+# $1 has the verdicts that count.
 test_settings() {
 	local script="$releases/$new/commands/$svc/settings" line culprit
 	[ -f "$script" ] && [ -z "$recovering" ] || return 0
@@ -20,10 +19,10 @@ test_settings() {
 		trap - HUP PIPE
 		cd "$workdir" && GRID_RELEASE=$workdir timeout -k 5 "$svc_load_timeout" sh "$script" <"$releases/$new/$svc_list" 5>&- 6>&-
 	); do
-		case $line in "invalid "*"$tab"*) line=${line#invalid } ;; *) continue ;; esac
-		case $line in *"$tab${1-$nl}"*) continue ;; esac
+		has "$1" "${line%% *}" || continue
+		line=${line#* }
 		culprit=$(print_changer "${line%%"$tab"*}") && ! has "$request_rolled_back" "$culprit" || continue
-		fail install "$culprit" "${line#*"$tab"}" || return
+		fail install "$culprit" "${line#*"$tab"}, so PostgreSQL would fail at its next start" || return
 	done
 }
 # Prints the service that has changed or removed file $1 in this activation, and fails if none has.

@@ -1,5 +1,6 @@
 -- Prints "fault MESSAGE" for settings in the server's files that prevent its start, and "warning MESSAGE" for those that
--- wait for a restart or belong to an extension. The mode "settings" prints the former as "invalid FILE<tab>MESSAGE".
+-- wait for a restart or belong to an extension. The mode "settings" prints the former as "invalid FILE<tab>MESSAGE",
+-- or as "incomplete FILE<tab>MESSAGE" if FILE needs a locale or another file, which `apply` may yet provide.
 -- A value may be a secret, so none is printed. This comes first, because `temp_buffers` counts as invalid once a
 -- temporary table is used.
 SET search_path = pg_catalog, pg_temp;
@@ -39,6 +40,9 @@ WITH entry AS (
   -- These name objects of a database, which this one may lack. The server starts regardless.
   WHERE coalesce(entry.name, '') NOT IN
     ('default_tablespace', 'temp_tablespaces', 'default_text_search_config', 'default_table_access_method')
+    -- These cannot change once a transaction has read, as this one has.
+    AND NOT coalesce(entry.name IN ('transaction_isolation', 'transaction_read_only', 'transaction_deferrable')
+      AND lower(value) = ANY (coalesce(enumvals, '{on,off,true,false,yes,no,1,0}')), false)
     -- The server replaces these values at its start, so they differ after any restart.
     AND NOT coalesce(source = 'override' AND rtrim(value, '/') IN (boot_val, setting), false)
 )
@@ -47,11 +51,13 @@ SELECT CASE
     name, place, CASE WHEN bool_and(is_pending) OVER () THEN '' ELSE 'correct the invalid settings, and then ' END)
   WHEN name LIKE '%.%' THEN format('warning the setting %s%s is invalid, so its extension ignores it; correct or remove it', left(name, 63), place)
   ELSE format(
-    CASE :'mode'
-      WHEN 'check' THEN 'fault %2$s, so PostgreSQL will fail at its next start; correct it before a restart or reboot (see `pg_file_settings`)'
-      ELSE E'invalid %1$s\t%2$s, so PostgreSQL would fail at its next start'
+    CASE
+      WHEN :'mode' = 'check' THEN 'fault %3$s, so PostgreSQL will fail at its next start; correct it before a restart or reboot (see `pg_file_settings`)'
+      WHEN unreadable IS NOT NULL THEN E'invalid %2$s\t%3$s\nincomplete %1$s\t%3$s'
+      WHEN left(name, 3) = 'lc_' THEN E'incomplete %1$s\t%3$s'
+      ELSE E'invalid %1$s\t%3$s'
     END,
-    coalesce(unreadable, file),
+    file, unreadable,
     coalesce('the server cannot read ' || right(unreadable, 200), concat(coalesce('the setting ' || left(name, 63), 'the configuration'), place, ' is invalid')))
 END
 FROM problems

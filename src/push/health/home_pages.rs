@@ -4,10 +4,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::execution::HealthTests;
+use crate::compose::home_page_script;
 use crate::compose::rules::rollouts::has_files_of;
-use crate::compose::{home_page_script, is_equivalent};
 use crate::mesh::Service;
 use crate::push::batch::Send;
+use crate::push::isolation::changes::Comparison;
 use crate::push::versions::Catalog;
 use crate::state::release::HomePageTests;
 use crate::state::step_inputs::restart_causes;
@@ -92,11 +93,15 @@ impl HealthTests<'_, '_> {
         }
         // A new secret changes those files too, so only the catalog tells.
         let catalog = self.state.catalog()?;
-        let running = catalog.possibly_running(name);
-        let others = running.filter(|entry| !entry.is_undone && entry.id != declared.id);
-        let others = Catalog::versions(self.state.store, others)?;
-        Ok(others
-            .values()
-            .any(|other| !is_equivalent(mesh, service, other, declared)))
+        let entries = catalog.possibly_running(name);
+        let kept = Catalog::versions(self.state.store, entries.filter(|entry| !entry.is_undone))?;
+        let kept: Vec<_> = kept.into_values().map(Arc::new).collect();
+        let comparison = Comparison {
+            composer: &self.inputs.composer,
+            world: &self.state.scheduled_world(mesh),
+            node: send.node(),
+        };
+        let running = comparison.running(service, held, Some(declared), &kept);
+        Ok(running.is_some_and(|running| running.id != declared.id))
     }
 }

@@ -243,7 +243,8 @@ GRID=${GRID_BASELINE:-$GRID} grid 0 push box
 before=$(postgresql_start)
 grid 0 push box
 silent applied
-tune 'work_mem = 9MB' 'temp_buffers = 16MB' "data_directory = '/var/lib/postgresql/$version/main/'"
+tune 'work_mem = 9MB' 'temp_buffers = 16MB' "transaction_isolation = 'repeatable read'" 'transaction_deferrable = off' \
+  "data_directory = '/var/lib/postgresql/$version/main/'"
 grid 0 push box
 no_setting_is_named
 expect 9MB sql postgres "SHOW work_mem"
@@ -266,13 +267,17 @@ done
 tune "work_mem = '11MB"
 grid 4 push box
 says "the configuration in $tuning, line 1 is invalid"
+tune "include 'missing.txt'"
+grid 4 push box
+says "the server cannot read ${tuning%/*}/missing.txt"
+expect "$accepted" at box cat "$tuning"
 tune 'work_mem = 11MB'
 edit 's/source = "tuning.conf"/&, mode = "0600"/'
 grid 4 push box
 says "the server cannot read $tuning"
 edit 's/, mode = "0600"//'
 expect 4MB sql postgres "SHOW work_mem"
-seen "an invalid setting, a syntax error and an unreadable file each failed the push, without their values"
+seen "an invalid setting, a syntax error, a missing include and an unreadable file each failed the push, without their values"
 
 at box sh -c "echo 'temp_file_limit = 1G' >${tuning%/*}/by-hand.conf"
 tune 'max_connections = 202'
@@ -300,6 +305,7 @@ packages = ["postgresql"]
 provides = { kind = "postgresql" }
 files = [
   { path = "$tuning", content = "include '/var/lib/grid/tuned/current/services/db/included.conf'" },
+  { path = "${tuning%/*}/early.conf", content = "include 'copied.conf'" },
   { path = "included.conf", content = "work_mem = $1" },
   { path = "copied.conf", content = "temp_file_limit = $2" },
 ]

@@ -145,3 +145,20 @@ for keys in 'pages = ["/"]' 'pages = ["/"], overlap = true'; do
   expect 200 get box /login -H "Host: shop.example"
   seen "with $keys, the previous version serves instead of the broken one"
 done
+
+with_spare() {
+  release "$1"
+  sed -i 's/^node = "box"/nodes = ["box", "spare"]/; s/https = false/&, on = ["box"]/
+    /^box = /a spare = { courier = "local", root = "spare", firewall = false, hold = "repair" }' "$MESH/mesh.toml"
+}
+MODE=other with_spare 201
+grid 0 push box
+with_spare 200
+grid 0 push box
+MODE=broken with_spare 200
+fails_and_keeps_the_page
+with_spare 200
+echo expired >"$B/key"
+grid 0 push box
+says "is deployed, but $problem"
+seen "while a machine on hold lacked the version, a new secret still only warned"

@@ -157,6 +157,12 @@ pooler() {
     REVOKE ALL ON FUNCTION lookup FROM PUBLIC; GRANT EXECUTE ON FUNCTION lookup TO bouncer" -d template1
   local SETTINGS through=", admin = { user = \"operator\", secret = \"admin\", port = $((PORT + 2)) }"
   start_pooler transaction
+  SETTINGS='' TABLES="[services.added]
+node = \"$PROVIDER_NODE\"
+provides = { $(server_provides "$SERVER")$through }" push 4
+  says 'pooler in transaction mode'
+  returns "\"\$user\", public" env PGPASSWORD="$ADMIN_PASSWORD" "$SERVER/bin/psql" -XqtA -h 127.0.0.1 -p $((PORT + 2)) \
+    -U operator -d postgres -c 'SHOW search_path'
   CONSUMERS['pooled']=
   SETTINGS=$through push 4
   says 'pooler in transaction mode'
