@@ -29,6 +29,8 @@ pub(crate) enum Action {
     /// Like [`Self::Stamp`], for the number of a push that has migrated a database of the service.
     StampMigration,
     Inspect,
+    /// Prints a persistent file that is neither delivered nor within [`Call::excluded`].
+    FindOwnFile,
     /// Counts the dumps that are running on each database.
     CountDumps,
     /// Prints the server's time in milliseconds.
@@ -91,6 +93,7 @@ impl Action {
             Self::Stamp => "stamp",
             Self::StampMigration => "stamp-migration",
             Self::Inspect => "inspect",
+            Self::FindOwnFile => "find-own-file",
             Self::CountDumps => "dumps",
             Self::ReadClock => "clock",
             Self::EndSessions => "end_sessions",
@@ -124,6 +127,7 @@ impl Action {
     /// Completes "failed to … the data".
     pub(super) fn verb(self) -> &'static str {
         match self {
+            Self::FindOwnFile => "inspect",
             Self::CountDumps => "look for dumps of",
             Self::ReadClock | Self::EndSessions => "release the locks on",
             Self::ListReplaced => "list the replaced copies of",
@@ -165,6 +169,7 @@ impl Action {
             | Self::StampMigration
             | Self::ForgetVolumes
             | Self::Inspect
+            | Self::FindOwnFile
             | Self::CountDumps
             | Self::ReadClock
             | Self::EndSessions
@@ -224,6 +229,8 @@ pub(crate) struct Call<'a> {
     pub parent: Option<&'a str>,
     /// The place of the path to load in the input, if the input is a directory above that path.
     pub subpath: Option<&'a str>,
+    /// The paths that a search passes over, without a trailing slash.
+    pub excluded: &'a [String],
     /// The service to stop or start.
     pub consumer: Option<&'a ServiceName>,
 }
@@ -240,6 +247,7 @@ impl<'a> Call<'a> {
             is_same: true,
             parent: None,
             subpath: None,
+            excluded: &[],
             consumer: None,
         }
     }

@@ -23,11 +23,16 @@ pub(crate) struct LeftBehind {
 }
 
 impl LeftBehind {
+    /// Whether the server is a broker.
+    pub fn has_messages(&self) -> bool {
+        !self.items.iter().any(|item| item.traits().is_whole_server)
+    }
+
     fn noun(&self) -> &'static str {
-        if self.items.iter().any(|item| item.traits().is_whole_server) {
-            "key"
-        } else {
+        if self.has_messages() {
             "message"
+        } else {
+            "key"
         }
     }
 

@@ -79,6 +79,22 @@ impl DataControl<'_> {
         Ok(listing)
     }
 
+    /// A file at `place` that the release does not deliver in this form, outside the `excluded` paths.
+    pub fn first_own_file(
+        &self,
+        place: &Place,
+        items: &[Item],
+        excluded: &[String],
+    ) -> Result<Option<String>> {
+        let call = Call::new(Action::FindOwnFile, place, items);
+        let answer = self.ask(Call { excluded, ..call })?;
+        match answer.lines().find_map(|line| line.strip_prefix("file ")) {
+            Some(file) => Ok(Some(sanitize(file))),
+            None if answer.lines().last() == Some("end") => Ok(None),
+            None => Err(self.error(call, "the answer is incomplete")),
+        }
+    }
+
     /// A file at `from` that `to` lacks. The source is read first, since both may be one mount that gains files.
     pub fn first_unique_file(
         &self,

@@ -10,6 +10,7 @@ mod compression;
 pub(crate) mod consumers;
 mod control;
 pub(crate) mod decision;
+pub(crate) mod edits;
 pub(crate) mod empty_databases;
 mod error;
 pub(crate) mod event;

@@ -1,10 +1,13 @@
 //! The open problems with data. They follow from the records alone.
 
+use super::edits::is_declared;
+use super::left_behind::LeftBehind;
 use super::schema::is_mismatched;
 use super::tracking::databases;
 use crate::compose::World;
 use crate::compose::rules::data::{missing, unmerged};
 use crate::state::data::{CopyState, LiveCopy, Place, RestoredSchema, Transfer};
+use crate::state::edits::{Edit, EditRecord, Verdict};
 use crate::state::handovers::Succession;
 use crate::types::{NodeName, ServiceName};
 
@@ -61,6 +64,10 @@ pub(crate) enum DataState {
     Unmigrated,
     /// The service would start without the data of one that it replaces.
     Abandoned,
+    /// An edit would hide, split or drop data, and has not arrived.
+    Withheld,
+    /// A broker has moved, and left messages on its old server.
+    Stranded,
 }
 
 pub(crate) fn problems(world: &World<'_>) -> Vec<DataProblem> {
@@ -95,7 +102,30 @@ pub(crate) fn problems(world: &World<'_>) -> Vec<DataProblem> {
             problems.extend(abandoned(world, name, succession));
         }
     }
+    let edits = world.deployments.data.edits.iter();
+    problems.extend(edits.filter_map(|record| withheld(world, record)));
     problems
+}
+
+/// A push has just reviewed the edits, and its declaration lacks them. Any other command may see a later one.
+fn withheld(world: &World<'_>, record: &EditRecord) -> Option<DataProblem> {
+    let (name, edit) = (&record.service, &record.edit);
+    let service = world.mesh.services.get(name)?;
+    let is_current = world.schedule.is_some() || is_declared(service, edit);
+    match (&record.verdict, edit) {
+        (_, Edit::Replacement { .. }) => None,
+        (Verdict::Waits(message), _) if is_current => {
+            let problem = DataProblem::new(name, DataState::Withheld, message.clone());
+            Some(problem.on(world.uses.holders(name)))
+        }
+        _ => None,
+    }
+}
+
+pub(crate) fn stranded(left: &LeftBehind, count: u64) -> DataProblem {
+    let (name, place, amount) = (&left.service, &left.place, left.amount(count));
+    let message = format!("{name} leaves {amount} behind on {place}");
+    DataProblem::new(name, DataState::Stranded, message).on([&place.node])
 }
 
 fn left_behind(name: &ServiceName, copy: &LiveCopy) -> DataProblem {

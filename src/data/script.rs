@@ -223,6 +223,7 @@ fn add_file_actions(script: &mut ShellScript, request: Request<'_>) {
         .set("owner", owner.map_or("", |owner| owner.as_str()))
         .set("parent", request.call.parent.unwrap_or_default())
         .set("subpath", request.call.subpath.unwrap_or_default())
+        .set("excluded", &request.call.excluded.join("\n"))
         .include(shell_library::BASICS)
         .include(shell_library::ENTER)
         .include(shell_library::VOLUME_RECORD)
@@ -234,6 +235,7 @@ fn add_file_actions(script: &mut ShellScript, request: Request<'_>) {
         .include(include_str!("files/dump.sh"))
         .include(include_str!("files/load.sh"))
         .include(include_str!("files/merge.sh"))
+        .include(include_str!("files/own_files.sh"))
         .include(include_str!("files/switch.sh"))
         .include(include_str!("files/widened.sh"))
         .include(include_str!("files/actions.sh"));

@@ -173,7 +173,7 @@ fn may_be_used_on(
 }
 
 /// The place at which `node` acknowledged `service`.
-fn held_place(
+pub(super) fn held_place(
     mesh: &Mesh,
     service: &Service,
     holder: &ServiceName,

@@ -91,6 +91,7 @@ pub struct Redis {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     replicas: bool,
     /// The keys are data, such as queued jobs: log each write, and include the server in backups and moves.
+    /// Default: true for a server from `packages` whose consumer names a job framework as its `client`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     data: bool,
     /// Allow other meshes on the server, and different applications in one job queue. They can take each other's jobs.
@@ -106,6 +107,10 @@ impl Redis {
     /// Whether `note` is the one by which a load or a check reports the accounts of another mesh.
     pub(crate) fn reports_other_mesh(note: &str) -> bool {
         note.starts_with("shares its server with grid.")
+    }
+
+    pub(crate) fn enable_data(&mut self) {
+        self.data = true;
     }
 
     pub(super) fn has_own_client(&self) -> bool {

@@ -20,8 +20,8 @@ use super::parse::reader::read;
 use super::parse::source::{Sources, Texts};
 use super::parse::strings::Versions;
 use super::parse::{
-    consumption, container, firewall, image, misplaced_keys, provider_options, raw, renamed,
-    service, service_settings, setup, signals, syntax, tunnel, variables, web,
+    consumption, container, firewall, image, job_queues, misplaced_keys, provider_options, raw,
+    renamed, service, service_settings, setup, signals, syntax, tunnel, variables, web,
 };
 use super::tree::{EmptySubmodule, PrivateFiles, SourceDirectory};
 use super::validate;
@@ -250,6 +250,7 @@ fn load_all(
         web::validate_ports(&drafts, &mut problems);
         consumption::read_all(&mut drafts, &mut problems);
         renamed::inherit_databases(&mut drafts);
+        job_queues::protect(&mut drafts);
         service_settings::validate(&drafts, &mut problems);
         firewall::reserve_name(&drafts, &machines, &mut problems);
         if settings.encryption.is_on() {

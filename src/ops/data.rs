@@ -127,8 +127,3 @@ impl DataAccess<'_> {
         Ok(forgotten)
     }
 }
-
-/// A container may have data without `persist`.
-pub(crate) fn has_image(service: &Service) -> bool {
-    service.application.image.is_some()
-}

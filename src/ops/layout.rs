@@ -81,13 +81,6 @@ pub(crate) fn release(
     }))
 }
 
-/// Whether `service` can wait for the data of a predecessor, even if it has none of its own.
-pub(crate) fn may_replace_service(service: &Service) -> bool {
-    service.application.web.is_some()
-        || !service.renamed_from.is_empty()
-        || !service.default_databases.is_empty()
-}
-
 /// `mesh` with each service also on the machines that it has yet to leave. A retained balancer may be dead.
 pub(crate) fn with_running_instances(mesh: &Mesh, state: &State, includes_retained: bool) -> Mesh {
     let (world, mut running) = (state.world(mesh), mesh.clone());

@@ -99,7 +99,6 @@ pub(crate) fn run(
     );
     notes.extend(clients::run(mesh));
     notes.extend(clear_text::unencrypted(loaded));
-    notes.extend(queues::unprotected(loaded));
     let unseen: Vec<_> = shared_keys::run(directory, loaded, true)
         .into_iter()
         .filter(|note| !notes.contains(note))

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::kinds::{RedisWants, Wants};
+use crate::kinds::{Provider, RedisWants, Wants};
 use crate::mesh::{Loaded, Mesh, Node, Service};
 use crate::ops::text::short_list;
 use crate::state::sent::Fleet;
@@ -13,6 +13,11 @@ use crate::types::{Finding, FindingKind, NodeName, ServiceName};
 pub(crate) fn data_left_behind(loaded: &Loaded, fleet: &Fleet) -> Vec<Finding> {
     let mut warnings = Vec::new();
     for (name, service) in &loaded.mesh.services {
+        // The push counts the messages of a broker, and waits for them.
+        let provider = service.provides.as_ref().map(|provides| &provides.provider);
+        if matches!(provider, Some(Provider::Rabbitmq(_))) && service.persist.is_empty() {
+            continue;
+        }
         let texts = data_left_by(loaded, fleet, name)
             .into_iter()
             .chain(files_split(loaded, fleet, service));
@@ -36,17 +41,17 @@ fn warning(mesh: &Mesh, fleet: &Fleet, holder: &ServiceName, text: String) -> Fi
     }
 }
 
-/// Warns when a service with `persist` grows beyond its only machine.
+/// Warns when a service with `persist` grows beyond its only machine. With `web`, the new machines wait instead.
 fn files_split(loaded: &Loaded, fleet: &Fleet, service: &Service) -> Option<String> {
     let name = &service.name;
     let paths = loaded.mesh.persist(name);
     let holders = fleet
         .values()
         .filter(|machine| machine.holds(name).is_some());
-    (!paths.is_empty() && service.nodes.len() > 1 && holders.count() == 1).then(|| format!("only one of the machines of {name} will have the present files in {}, and a new file exists only where it was written; keep uploads in object storage or on a shared mount", short_list(paths)))
+    (!paths.is_empty() && service.application.web.is_none() && service.nodes.len() > 1 && holders.count() == 1).then(|| format!("only one of the machines of {name} will have the present files in {}, and a new file exists only where it was written; keep uploads in object storage or on a shared mount", short_list(paths)))
 }
 
-/// The consumers that are no longer declared, or name another provider or database than the one that they write to.
+/// The databases whose last writer is no longer declared.
 fn databases_left(mesh: &Mesh, fleet: &Fleet) -> BTreeSet<Finding> {
     let held = fleet.values().flat_map(|machine| machine.services());
     let bindings = held.flat_map(|(name, held)| {
@@ -56,15 +61,10 @@ fn databases_left(mesh: &Mesh, fleet: &Fleet) -> BTreeSet<Finding> {
     });
     let warnings = bindings.filter_map(|(name, provider, bound)| {
         let old = bound.wants.sql().filter(|wants| wants.writes())?.database_of(name);
-        let Some(service) = mesh.services.get(name) else {
-            let mut others = mesh.services.values().filter_map(|other| Some(other.consumes.get(provider)?.wants.sql()?.database_of(&other.name)));
-            return others.all(|other| other != old).then(|| {
-                warning(mesh, fleet, provider, format!("database {old} of {provider} stays behind, and backups will omit it; if {name} was renamed, keep its data with `renamed_from = \"{name}\"`, or with `database = \"{old}\"` in `consumes.{provider}`"))
-            });
-        };
-        let mut declared = service.consumes.iter().filter_map(|(provider, consumption)| Some((provider, consumption.wants.sql()?.database_of(name))));
-        let new = declared.clone().next()?;
-        declared.all(|other| other != (provider, old)).then(|| warning(mesh, fleet, provider, format!("{name} switches to database {} of {}; its data stays behind in {old} of {provider}", new.1, new.0)))
+        let mut others = mesh.services.values().filter_map(|other| Some(other.consumes.get(provider)?.wants.sql()?.database_of(&other.name)));
+        (!mesh.services.contains_key(name) && others.all(|other| other != old)).then(|| {
+            warning(mesh, fleet, provider, format!("database {old} of {provider} stays behind, and backups will omit it; if {name} was renamed, keep its data with `renamed_from = \"{name}\"`, or with `database = \"{old}\"` in `consumes.{provider}`"))
+        })
     });
     warnings.collect()
 }

@@ -24,6 +24,7 @@ use crate::compose::rules::predecessors::is_only_retained;
 use crate::compose::rules::services::Wait;
 use crate::compose::rules::singletons;
 use crate::compose::tunnel::{Tunnels, clear_pairs_note};
+use crate::data::problems::DataState;
 use crate::mesh::Mesh;
 use crate::state::health::JobBinding;
 use crate::types::{FindingKind, NodeName, ServiceName, Severity};
@@ -136,6 +137,13 @@ pub(super) fn conclude(
     }
     add_keeping(&mut report, inputs, state, progress);
     let mut problems = open_problems(&world, &report);
+    // A push that keeps versions was not asked to deliver those edits.
+    let is_unasked = |problem: &mut OpenProblem| {
+        problem.state == Some(DataState::Withheld) && !inputs.deploy.scope.is_everything()
+    };
+    for problem in problems.extract_if(.., is_unasked) {
+        inputs.note(problem.data_finding());
+    }
     problems.retain(|problem| {
         is_answerable(problem, &report) && inputs.keeping.answers_for(problem, &report)
     });
@@ -146,6 +154,8 @@ pub(super) fn conclude(
             problems.push(problem);
         }
     }
+    let stranded = progress.data.stranded().iter().cloned();
+    problems.extend(stranded.map(OpenProblem::of_data));
     problems.sort_by_key(|problem| problem.kind);
     for problem in &mut problems {
         if let (ProblemKind::Data, Some(name)) = (problem.kind, &problem.service) {

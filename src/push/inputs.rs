@@ -75,6 +75,21 @@ impl<'a> Inputs<'a> {
         }
     }
 
+    pub fn with_keeping(self, keeping: &'a Keeping<'a>) -> Self {
+        let mesh = keeping.mesh();
+        let composer = if std::ptr::eq(mesh, self.mesh) {
+            self.composer
+        } else {
+            Composer::new(mesh, Arc::clone(&self.sources)).with_pinned(keeping.pinned_versions())
+        };
+        Self {
+            mesh,
+            keeping,
+            composer,
+            ..self
+        }
+    }
+
     pub fn note(&self, finding: Finding) {
         if let Some(note) = self.hooks.note {
             note(finding);

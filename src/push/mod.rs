@@ -283,21 +283,27 @@ pub(crate) fn push_with_hooks(
     hooks: Hooks<'_>,
 ) -> Result<PushResult, PushError> {
     let mut state = begin(mesh, options, ports.store, ports.hear)?;
-    let keeping = Keeping::decide(mesh, &ports.sources, &deploy, &mut state)?;
-    let inputs = Inputs::new(
-        (&keeping, ports.sources),
+    let declared = Keeping::nothing(mesh);
+    let mut inputs = Inputs::new(
+        (&declared, ports.sources),
         (options, deploy),
         ports.gate,
         hooks,
         ports.couriers,
         &state,
     );
+    let mut progress = progress::Progress::default();
+    let reviewed = data::edits::review(&inputs, &mut state, &mut progress)?;
+    reviewed.amend(&mut inputs.deploy);
+    let mesh = reviewed.mesh.as_ref().unwrap_or(mesh);
+    let keeping = Keeping::decide(mesh, &inputs.sources, &inputs.deploy, &mut state)?;
+    let inputs = inputs.with_keeping(&keeping);
     let run = Run {
         inputs: &inputs,
         state,
         random: ports.chance,
         emit: ports.hear,
-        progress: Default::default(),
+        progress,
         redelivered: Default::default(),
         assets: Default::default(),
     };

@@ -16,7 +16,7 @@ use crate::state::health::HealthRecords;
 use crate::state::images::ImageRecord;
 use crate::state::manifest::Grant;
 use crate::state::sent::Machine;
-use crate::store::{Change, Contents, Store, StoreError};
+use crate::store::{Change, Contents, State, Store, StoreError};
 use crate::types::{Digest, NodeName, ServiceName};
 
 const MAX_BATCH_CHANGES: usize = 4096;
@@ -44,6 +44,11 @@ impl<'a> StoredState<'a> {
             deployment_update: DeploymentUpdate::default(),
             is_numbered: false,
         })
+    }
+
+    /// Lends the store together with the state.
+    pub fn read<T>(&mut self, read: impl FnOnce(&State, &mut dyn Store) -> T) -> T {
+        read(&self.state, self.store)
     }
 
     pub fn catalog(&mut self) -> Result<Catalog, StoreError> {

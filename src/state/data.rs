@@ -6,6 +6,7 @@ use std::fmt;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
+use super::edits::{Edit, EditRecord, Verdict};
 use super::handovers::Handovers;
 use crate::kinds::{DatabaseTraits, Endpoint};
 use crate::types::{AbsolutePath, Digest, NodeName, ServiceName, is_loopback};
@@ -32,6 +33,9 @@ pub(crate) struct DataRecords {
     /// By provider: the unmarked databases that the operator has accepted to leave out of backups.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub omitted_databases: BTreeMap<ServiceName, BTreeSet<String>>,
+    /// The undelivered edits that could take a service away from its data.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub edits: Vec<EditRecord>,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -171,6 +175,19 @@ pub(crate) enum Item {
     Database { name: String, account: String },
     /// As declared: a directory has a trailing slash.
     Path(String),
+}
+
+impl DataRecords {
+    pub fn verdict(&self, name: &ServiceName, edit: &Edit) -> Option<&Verdict> {
+        let mut records = self.edits.iter();
+        let found = records.find(|record| record.service == *name && record.edit == *edit);
+        found.map(|record| &record.verdict)
+    }
+
+    pub fn has_accepted_edit(&self, name: &ServiceName) -> bool {
+        let mut records = self.edits.iter();
+        records.any(|record| record.service == *name && record.verdict == Verdict::Accepted)
+    }
 }
 
 impl Item {

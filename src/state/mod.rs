@@ -7,6 +7,7 @@ pub(crate) mod data;
 pub(crate) mod deployment;
 pub(crate) mod drains;
 mod earlier_addresses;
+pub(crate) mod edits;
 mod file_list;
 pub(crate) mod former_inputs;
 pub(crate) mod handovers;

@@ -158,7 +158,9 @@ fn a_restore_leaves_out_a_path_or_machine_only_on_request() {
         |options: &[&str]| bench.grid(&[&["restore", "app", "app.age", "--yes"], options].concat());
     restore(&[]).exits(1).prints("has files from n");
     bench.edit(", 'var/my db'", "");
-    bench.grid(&["push", "--all"]).exits(0);
+    bench
+        .grid(&["push", "--all", "--accept-data", "app"])
+        .exits(0);
     restore(&["--node", "m"])
         .exits(1)
         .prints("does not persist that path");

@@ -182,8 +182,11 @@ fn each_loss_of_data_is_a_warning_with_its_machine() {
     push();
     bench.file("box/current/services/app/uploads/photo", "x");
     shell("cp -a box snapshot");
+    bench.file("box/current/services/app/old/photo", "x");
     bench.edit(", 'old/'", "");
-    warns(&push(), "leaves `persist`");
+    warns(&push(), "would lose the files in old/");
+    std::fs::remove_file(bench.path("box/data/app/old/photo")).unwrap();
+    push();
     shell("rm -r box && mv snapshot box");
     warns(
         &last_event(&bench, &["push", "box", "--take-over", "--json"]),

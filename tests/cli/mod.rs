@@ -9,6 +9,7 @@ mod callees;
 mod commands;
 mod completions;
 mod copied_secrets;
+mod data_edits;
 mod dependencies;
 mod diff;
 mod directories;

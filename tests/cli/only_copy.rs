@@ -96,10 +96,11 @@ fn a_path_that_leaves_persist_is_planned_and_leaves_no_drift() {
     bench
         .grid(&["plan"])
         .exits(0)
-        .prints("media of app leaves `persist`")
-        .prints("leave media of app behind in ")
+        .prints("files in media/ would leave `persist`")
         .prints("restart app");
-    bench.grid(&["push", "--behind"]).exits(0);
+    bench
+        .grid(&["push", "--behind", "--accept-data", "app"])
+        .exits(0);
     bench.grid(&["status", "--probe", "--exit-code"]).exits(0);
     assert!(!bench.path("m/current/services/app/media").is_symlink());
     assert_eq!(bench.read("m/data/app/media/upload"), "mine");

@@ -51,11 +51,22 @@ fn different_code_in_one_queue_gets_a_warning() {
 }
 
 #[test]
-fn check_suggests_data_for_a_job_framework() {
-    let bench = declare();
-    bench.grid(&["check"]).exits(0).prints("add `data = true`");
-    bench.edit("host =", "data = true, host =");
-    assert!(!bench.grid(&["check"]).exits(0).all().contains("data ="));
+fn a_job_queue_has_data_by_default() {
+    for (old, new, has_data) in [
+        ("host =", "host =", true),
+        ("host =", "data = false, host =", false),
+        ("host =", "replicas = true, host =", false),
+        ("packages =", "renamed_from = 'redis'\npackages =", false),
+        ("packages =", "persist = ['state/']\npackages =", false),
+        ("celery", "redis-py", false),
+    ] {
+        let bench = declare();
+        bench.file("mesh.toml", &bench.read("mesh.toml").replace(old, new));
+        bench.grid(&["compose", "box", "--out", "out"]).exits(0);
+        let script = bench.read("out/commands/queue/load");
+        assert!(!script.is_empty());
+        assert_eq!(script.contains("appendfsync always"), has_data, "{new}");
+    }
 }
 
 #[test]

@@ -187,6 +187,11 @@ pub(super) fn hints(problems: &[DataProblem]) -> BTreeSet<String> {
             }
             DataState::ShutOut => "`grid push --behind` finishes or undoes the transfer".to_owned(),
             DataState::Abandoned => format!("add the key and push again; {accept}"),
+            DataState::Withheld => accept,
+            DataState::Stranded => {
+                "the messages are still on the old server: move them to the new one, for example with a shovel"
+                    .to_owned()
+            }
             DataState::Elsewhere if moves_several => {
                 "run `grid move` to carry all the data along".to_owned()
             }

@@ -104,11 +104,6 @@ impl Arguments {
             let service = context
                 .choose_service(directory, &loaded.mesh, name, &[])?
                 .0;
-            if !crate::ops::layout::may_replace_service(service)
-                && !crate::ops::data::has_image(service)
-            {
-                data::choose(context, (directory, loaded), name, &[])?;
-            }
             options.accepted.insert(service.name.clone());
         }
         for name in &self.migrate {

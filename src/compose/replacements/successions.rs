@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::Layout;
 use super::domains::{Claim, backend_of};
 use crate::mesh::Service;
+use crate::state::edits::Edit;
 use crate::state::handovers::{AbandonedDatabase, Handovers, Succession};
 use crate::state::manifest::ServiceManifest;
 use crate::state::persist;
@@ -24,6 +25,12 @@ impl Layout<'_> {
                     .entry(name.clone())
                     .or_default()
                     .insert(old.clone());
+            }
+        }
+        for record in self.records.edits.iter().filter(|record| record.waits()) {
+            if let Edit::Replacement { predecessor, .. } = &record.edit {
+                let old = predecessors.entry(record.service.clone()).or_default();
+                old.insert(predecessor.clone());
             }
         }
         for claim in claims {

@@ -73,7 +73,7 @@ forget_volumes() {
 }
 
 case $action in
-inspect | list | dump | load) cause=$(observe_volumes "$root" "$service") || fail "$cause" ;;
+inspect | find-own-file | list | dump | load) cause=$(observe_volumes "$root" "$service") || fail "$cause" ;;
 esac
 case $action in
 dump | load | rehearse)
@@ -90,6 +90,7 @@ dump | summarize | load | rehearse | undo)
 esac
 case $action in
 inspect) inspect ;;
+find-own-file) each_path find_own_file && echo end ;;
 shut) shut ;;
 describe) echo files ;;
 dump | summarize | list | load | merge) each_path "${action}_path" ;;

@@ -204,6 +204,7 @@ replace_mounts() {
 	key=$(print_key)
 	require_idle_keepers
 	find_replaced_mounts
+	for_each refuse_hidden_files "$replaced_mounts"
 	for_each skip_if_named "$(list_remaining_mounts)"
 	needs_stop=$copied_mounts
 	[ -z "$skips_named_volume" ] || for_each_container detect_written_paths

@@ -158,6 +158,25 @@ find_replaced_mounts() {
 	for_each classify_replaced "$replaced_mounts"
 }
 
+# Prints a file of the selected mount that the volume lacks. After an error, the source counts as having one.
+print_mount_only_file() (
+	directory=$mount_source
+	! is_named_volume || directory=$(locate_named_volume "$mount_source" 2>/dev/null) || { say "its files"; exit; }
+	[ -d "$directory/$mount_subpath" ] || exit 0
+	cd "$directory/$mount_subpath" 2>/dev/null || { say "its files"; exit; }
+	find . ! -type d ! -exec diff -q --no-dereference {} "$current/$volume_path/{}" \; -print -quit 2>/dev/null |
+		sed -n '$s,^\./,,p'
+)
+# Neither side may replace the other, so only the operator can merge them.
+refuse_hidden_files() {
+	local file
+	select_replaced "$1"
+	[ "$GRID_INTENT" = deploy ] && [ "$mount_kind" = writable ] && [ "$mount_source" != - ] || return 0
+	! is_same_directory && hides_data && file=$(print_mount_only_file) && [ "$file" ] || return 0
+	set -- "/$volume_path/ would lose $file of $(name_source), because the volume has its own files there"
+	fail "$1;${tab}keep the mount, copy its files to $current/$volume_path/, or push with \`--accept-data $service\`"
+}
+
 warn_of_replaced() {
 	local outcome="its files are copied to the volume" exemption
 	select_replaced "$1"

@@ -70,6 +70,8 @@ pub struct Service {
     pub(crate) renamed_from: Vec<ServiceName>,
     /// The SQL providers on which the service names no `database`.
     pub(crate) default_databases: BTreeSet<ServiceName>,
+    /// Whether this Redis has `data` only because it serves a job queue.
+    pub(crate) has_default_data: bool,
     /// The providers that the service consumes with `test_login = false`.
     pub(crate) untested_providers: BTreeSet<ServiceName>,
     /// Whether the service has `web.port` or a `socket`, which a rename leaves as they are.
@@ -135,6 +137,7 @@ impl Service {
             follows: None,
             renamed_from: Vec::new(),
             default_databases: BTreeSet::new(),
+            has_default_data: false,
             untested_providers: BTreeSet::new(),
             has_fixed_port: false,
             drain: None,

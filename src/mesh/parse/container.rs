@@ -121,7 +121,7 @@ pub(crate) fn expand(drafts: &mut Drafts<'_>, mesh: &MeshName) {
 }
 
 /// Whether the service's table `table` has `key`.
-fn declares(draft: &Draft<'_>, table: &str, key: &str) -> bool {
+pub(super) fn declares(draft: &Draft<'_>, table: &str, key: &str) -> bool {
     let table = draft
         .table
         .and_then(|service| service.get(table)?.table("").ok());

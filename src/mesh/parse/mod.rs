@@ -21,6 +21,7 @@ pub(super) mod headers;
 pub(super) mod image;
 pub(super) mod input;
 pub(super) mod items;
+pub(super) mod job_queues;
 pub(super) mod machine;
 pub(super) mod misplaced_keys;
 pub(super) mod names;

@@ -1,11 +1,10 @@
-//! Finds job queues in Redis that a crash would lose, or that two applications share.
+//! Finds job queues in Redis that two applications share.
 
 use std::collections::BTreeSet;
 
 use super::follows::sources;
 use crate::kinds::{RedisWants, Wants};
 use crate::mesh::{Loaded, Mesh, Service};
-use crate::ops::text::short_list;
 
 /// A consumer whose `client` is a job framework.
 struct QueueUser<'a> {
@@ -40,24 +39,6 @@ fn queue_users<'a>(mesh: &'a Mesh, provider: &Service) -> Vec<QueueUser<'a>> {
         },
     );
     users.collect()
-}
-
-pub(super) fn unprotected(loaded: &Loaded) -> Vec<String> {
-    let mesh = &loaded.mesh;
-    let note = |provider: &Service| {
-        let name = &provider.name;
-        if provider.provides.as_ref()?.provider.holds_data()
-            || provider.obstacle_to_redis_data().is_some()
-        {
-            return None;
-        }
-        let users = queue_users(mesh, provider);
-        (!users.is_empty()).then(|| format!(
-            "{name} has the jobs of {}, which a crash, a move or a recovery would lose: add `data = true` to its `provides`",
-            short_list(users.iter().map(|user| &user.service.name))
-        ))
-    };
-    mesh.services.values().filter_map(note).collect()
 }
 
 pub(super) fn shared(loaded: &Loaded) -> Vec<String> {

@@ -2,14 +2,16 @@
 //!
 //! Each step skips the work that is done, so a recovery can be repeated.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use camino::Utf8Path;
 
 use super::RestoredArchive;
 use super::recovery::{Recovery, RecoveryReport};
+use crate::compose::rules::data::missing;
 use crate::delivery::Gate;
-use crate::mesh::{Loaded, Recipient};
+use crate::mesh::{Loaded, Mesh, Recipient, Service};
 use crate::ops::backup::directory::BackupDirectory;
 use crate::ops::data::{DataAccess, DataFailure};
 use crate::ops::push::{
@@ -18,9 +20,10 @@ use crate::ops::push::{
 use crate::ops::store::Writing;
 use crate::push::problems::ProblemKind;
 use crate::push::{DeployOptions, PushResult, Verdict};
+use crate::state::data::CopyState;
 use crate::state::deployment::DeploymentUpdate;
 use crate::store::{Change, State, Store, StoreError};
-use crate::types::Finding;
+use crate::types::{Finding, ServiceName};
 
 pub(crate) trait RecoveryFrontend: Frontend {
     fn declaration(&self) -> Result<Declaration, Self::Error>;
@@ -59,8 +62,8 @@ pub(crate) fn recover<F: RecoveryFrontend>(
     recovery: &Recovery,
     wait: Option<Duration>,
 ) -> Result<Recovered, F::Error> {
-    let push_all = |frontend: &mut F, purpose| {
-        let request = PushRequest {
+    let push_all = |frontend: &mut F, purpose, accepted| {
+        let mut request = PushRequest {
             purpose,
             wait,
             deploy: DeployOptions {
@@ -69,11 +72,12 @@ pub(crate) fn recover<F: RecoveryFrontend>(
             },
             ..PushRequest::new(Targets::All, frontend.today())
         };
+        request.deploy.data.accepted = accepted;
         let declaration = frontend.declaration()?;
         run_push(frontend, declaration, &request, &no_preparation)
     };
     let is_imported = frontend.import_store(directory, wait.unwrap_or_default())?;
-    let (mut writing, pushed) = push_all(frontend, Purpose::Installation)?;
+    let (mut writing, pushed) = push_all(frontend, Purpose::Installation, BTreeSet::new())?;
     let is_found = is_imported || pushed.has_found_empty_machine;
     let has_loss = track_loss(&mut writing.store, |was_found| was_found || is_found)?;
     if !pushed.allows_restore() {
@@ -83,7 +87,14 @@ pub(crate) fn recover<F: RecoveryFrontend>(
             report: RecoveryReport::default(),
         });
     }
+    let lost_queues = lost_queues(&writing.loaded.mesh, &writing.store.load()?, directory);
     let mut report = restore_data(frontend, writing, recovery)?;
+    for name in &lost_queues {
+        let problem = format!(
+            "the backup lacks the keys of {name}, so its consumers start without their jobs"
+        );
+        report.problems.push(DataFailure::new(Some(name), problem));
+    }
     if !directory.is_complete() {
         let problem = format!("{} is an incomplete backup", directory.path.display());
         report.problems.push(DataFailure::new(None, problem));
@@ -98,7 +109,7 @@ pub(crate) fn recover<F: RecoveryFrontend>(
             frontend.withdraw(&problem.data_finding());
         }
     }
-    let (mut writing, pushed) = push_all(frontend, Purpose::Deploy)?;
+    let (mut writing, pushed) = push_all(frontend, Purpose::Deploy, lost_queues)?;
     if pushed.verdict() == Verdict::Done {
         track_loss(&mut writing.store, |_| false)?;
     }
@@ -107,6 +118,20 @@ pub(crate) fn recover<F: RecoveryFrontend>(
         pushed,
         report,
     })
+}
+
+/// The servers that have lost their keys, and that the backup lacks. The default of `data` must not stop a recovery.
+fn lost_queues(mesh: &Mesh, state: &State, directory: &BackupDirectory) -> BTreeSet<ServiceName> {
+    let world = state.world(mesh);
+    let is_lost = |service: &&Service| {
+        let awaited = missing(&world, &service.name, |_| true);
+        let mut findings = awaited.iter().map(|(copy, place)| copy.finding_at(place));
+        service.has_default_data
+            && !directory.index.services.contains(&service.name)
+            && findings.any(|finding| finding != CopyState::Unknown)
+    };
+    let lost = mesh.services.values().filter(is_lost);
+    lost.map(|service| service.name.clone()).collect()
 }
 
 /// Runs under the lock of the first push, and releases it.

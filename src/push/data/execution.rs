@@ -109,7 +109,7 @@ impl DataSteps<'_, '_> {
 
     /// Moves the data of this service, and of the others in `step`. Returns whether any was copied.
     pub fn move_copies(&mut self, step: &MoveData) -> Result<(bool, Failures), StoreError> {
-        let moves = &self.with_dropped_paths(&step.moves)?;
+        let moves = &step.moves;
         self.progress.round.record_release();
         for (name, relocations) in moves {
             for relocation in relocations {

@@ -197,9 +197,8 @@ impl DataSteps<'_, '_> {
         if self.has_stranded_writer(copy) {
             return Ok(false);
         }
-        let items = [items, &self.dropped_paths(self.name, &copy.place, items)?].concat();
         let found = self
-            .act(|control, _| control.inspect(&copy.place, &items))?
+            .act(|control, _| control.inspect(&copy.place, items))?
             .unwrap_or_default();
         Ok(found
             .get(&copy.database)

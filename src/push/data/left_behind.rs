@@ -3,6 +3,7 @@
 use super::execution::DataSteps;
 use super::steps::CountLeftBehind;
 use crate::data::left_behind::{self, LeftBehind, declared_servers};
+use crate::data::problems::stranded;
 use crate::data::stamps::Disks;
 use crate::push::planner::Planner;
 use crate::store::StoreError;
@@ -75,8 +76,14 @@ impl DataSteps<'_, '_> {
         let first = counted
             .find(|(other, _)| other.place == left.place)
             .and_then(|(_, count)| *count);
-        self.inputs
-            .note_once(left.warning(count.or_else(|error| first.ok_or(error))));
+        let is_accepted = self.inputs.deploy.data.accepted.contains(self.name)
+            || self.state.deployments.data.has_accepted_edit(self.name);
+        match count.or_else(|error| first.ok_or(error)) {
+            Ok(count @ 1..) if left.has_messages() && !is_accepted => {
+                self.progress.data.stranded.push(stranded(left, count));
+            }
+            count => self.inputs.note_once(left.warning(count)),
+        }
         Ok(())
     }
 

@@ -1,7 +1,7 @@
 //! Data: inspects and moves databases and persistent paths.
 
 mod clones;
-mod dropped_paths;
+pub(super) mod edits;
 mod empty_databases;
 mod execution;
 mod inspection;
@@ -23,6 +23,7 @@ use self::pause::Pause;
 use super::cached_state::ScheduleInput;
 use crate::data::decision::Intent;
 use crate::data::left_behind::LeftBehind;
+use crate::data::problems::DataProblem;
 use crate::data::stamps::Disks;
 use crate::delivery::{Outcome, Progress, SendRequest};
 use crate::types::{NodeName, ServiceName};
@@ -65,6 +66,8 @@ pub(super) struct DataProgress {
     pauses: Vec<Pause>,
     /// The servers whose keys or messages stay, each with its first count.
     left_behind: Vec<(LeftBehind, Option<u64>)>,
+    /// The messages that the last count has found on those servers.
+    stranded: Vec<DataProblem>,
     /// Whether the operator has answered that the writers of a move are not stopped.
     is_declined: bool,
     /// The providers that have loaded or verified a grant list.
@@ -114,6 +117,10 @@ impl DataProgress {
     pub fn is_paused(&self, node: &NodeName, name: &ServiceName) -> bool {
         let mut stopped = self.pauses.iter().flat_map(Pause::stopped);
         stopped.any(|instance| instance.0 == *node && instance.1 == *name)
+    }
+
+    pub fn stranded(&self) -> &[DataProblem] {
+        &self.stranded
     }
 
     pub fn is_declined(&self) -> bool {

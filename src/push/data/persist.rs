@@ -1,5 +1,6 @@
 //! Reports the changes that `persist` keeps from a machine, and restarts a service that loses a persistent path.
 
+use crate::data::edits::is_within;
 use crate::mesh::Mesh;
 use crate::push::batch::ConditionalWork;
 use crate::push::batch::{Batch, Send};
@@ -15,11 +16,6 @@ use crate::types::{FindingKind, ServiceName};
 
 /// The number of files that a note names.
 const MAX_NAMED: usize = 5;
-
-pub(in crate::push) fn is_within(path: &str, persistent: &str) -> bool {
-    path.strip_prefix(persistent)
-        .is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
-}
 
 /// A note for each service with changed or deleted files below its persistent paths, where the machine's data wins.
 pub(crate) fn undelivered(old: &Manifest, new: &Manifest, mesh: &Mesh) -> Vec<String> {
@@ -102,16 +98,15 @@ fn review_paths(
             continue;
         }
         let (list, root) = (dropped.join(", "), &send.target.node.root);
-        inputs.note_once(FindingKind::Data.warning(format!(
-            "{list} of {name} leaves `persist`, so {name} restarts without that data, which stays in {root}/data/{name}"
-        )).of(name).on(send.node()));
-        send.conditional.push(ConditionalWork {
-            work: "drop-paths",
-            service: name.clone(),
-            description: format!("leave {list} of {name} behind in {root}/data/{name}"),
-            paths: dropped,
-            skipped_if: "no data is there",
-        });
+        if state.deployments.data.has_accepted_edit(name) {
+            send.conditional.push(ConditionalWork {
+                work: "drop-paths",
+                service: name.clone(),
+                description: format!("leave {list} of {name} behind in {root}/data/{name}"),
+                paths: dropped,
+                skipped_if: "no data is there",
+            });
+        }
         // The running directory has a link at such a path, so the service needs a new one.
         let machine = state.fleet.get(send.node());
         let again = machine.and_then(|machine| machine.again.get(name));

@@ -17,7 +17,7 @@ const RESUME_TRANSFER: ActionKind = ActionKind {
     name: "resume-transfer",
     verb: "finish or undo the transfer of",
 };
-const INSPECT_DATA: ActionKind = ActionKind {
+pub(super) const INSPECT_DATA: ActionKind = ActionKind {
     name: "inspect-data",
     verb: "inspect the data of",
 };

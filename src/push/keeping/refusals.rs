@@ -27,7 +27,7 @@ pub(crate) struct Refusal {
     pub service: ServiceName,
     pub effect: Effect,
     pub kind: FindingKind,
-    /// The fault, and what the push does about it.
+    /// The fault, and what the push does about it. Empty if an open problem reports the fault.
     pub message: String,
     pub remedy: String,
 }

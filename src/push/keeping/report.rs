@@ -25,6 +25,7 @@ impl Keeping<'_> {
         today: Date,
     ) -> Vec<Finding> {
         let refusals = self.refusals.iter().filter(|_| self.scope.is_everything());
+        let refusals = refusals.filter(|refusal| !refusal.message.is_empty());
         let mut faults: Vec<_> = refusals.map(|refusal| refusal.finding()).collect();
         for ((node, name), obstacle) in &progress.obstacles {
             let declared = world.mesh.nodes.get(node);

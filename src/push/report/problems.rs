@@ -127,7 +127,7 @@ impl OpenProblem {
         }
     }
 
-    fn of_data(problem: DataProblem) -> Self {
+    pub(in crate::push) fn of_data(problem: DataProblem) -> Self {
         Self {
             data_node: problem.node,
             state: Some(problem.state),

@@ -10,6 +10,7 @@ use crate::compose::rules::rollouts::missing_provider;
 use crate::compose::schedule::{Restriction, Schedule};
 use crate::compose::sources::{SourceError, Sources};
 use crate::compose::{ComposeError, Composer, secrets_read_by};
+use crate::data::edits::with_deployed_providers;
 use crate::delivery::{Couriers, Gate, Target};
 use crate::image::{Delivery, Engines};
 use crate::mesh::{Mesh, Service};
@@ -71,6 +72,41 @@ fn describe_missing(push: Option<u64>, kept: &[u64]) -> String {
 ///
 /// Returns notes on the parts that the rollback leaves as they are. An error comes with the service that caused it, if any.
 pub fn roll_back<'a>(
+    mesh: &'a Mesh,
+    named: &[&Service],
+    to: Option<u64>,
+    store: &mut dyn Store,
+    sources: &Arc<dyn Sources>,
+    couriers: Option<&Couriers>,
+    has_small_store: bool,
+) -> Result<Vec<String>, (Option<&'a ServiceName>, RollbackError)> {
+    let result = commit_rollbacks(mesh, named, to, store, sources, couriers, has_small_store);
+    if !matches!(result, Err((_, RollbackError::MissingProvider(_)))) {
+        return result;
+    }
+    // The push of a rollback does not switch such a service to its new database.
+    let deployed = with_deployed_providers(mesh, store).map_err(|error| (None, error.into()))?;
+    let Some(deployed) = &deployed else {
+        return result;
+    };
+    let named = named
+        .iter()
+        .filter_map(|one| deployed.services.get(&one.name));
+    let named: Vec<_> = named.collect();
+    let declared = |name: &ServiceName| Some(&mesh.services.get(name)?.name);
+    commit_rollbacks(
+        deployed,
+        &named,
+        to,
+        store,
+        sources,
+        couriers,
+        has_small_store,
+    )
+    .map_err(|(name, error)| (name.and_then(declared), error))
+}
+
+fn commit_rollbacks<'a>(
     mesh: &'a Mesh,
     named: &[&Service],
     to: Option<u64>,

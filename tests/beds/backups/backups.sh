@@ -67,9 +67,50 @@ outside_accounts_work 2
 seen "a damaged archive changed nothing, and the next push finished a killed restore after a rotation"
 
 sed 's/services.shop/services.store/; /services.reports/,$d' -i.before "$MESH/mesh.toml"
-grid 0 plan
-says 'if shop was renamed, keep its data with'
+grid 4 push --behind
+says 'renamed_from = "shop"'
+expect 2 as shop 'SELECT total()'
+cp "$MESH/mesh.toml.before" "$MESH/mesh.toml"
+seen "a new service on the provider of a removed one waited, and the old one stayed"
+
+declare_shop() { # VERSION CONSUMES [FURTHER SERVICE]
+  sed "s/^consumes = \[.db.\]/files = [{ path = 'version', content = '$1' }]\nconsumes.$2/" "$MESH/mesh.toml.before" >"$MESH/mesh.toml"
+  echo "${3-}" >>"$MESH/mesh.toml"
+}
+shop_runs() { # VERSION
+  expect "$1-$edit" cat "$B/machines/web/current/services/shop/version"
+  expect 2 as shop 'SELECT total()'
+}
+second_server=$(sed -n '/services.db/,/^provides/{s/db\]/second]/; s/db1/db2/; p}' "$MESH/mesh.toml")
+for edit in database provider removed-provider; do
+  for version in 1 2; do
+    declare_shop $version-$edit 'db.database = "shop"'
+    grid 0 push --behind
+  done
+  if [ $edit = database ]; then declare_shop 3 'db.database = "other"'; else declare_shop 3 'second = {}' "$second_server"; fi
+  user=$(<"$(binding web shop db)/username")
+  grid 0 rotate db/shop
+  [ $edit != removed-provider ] || sed -i '/services.db/,+2d; /services.reports/,+2d' "$MESH/mesh.toml"
+  grid 0 push --keep-versions
+  [ "$(<"$(binding web shop db)/username")" != "$user" ] || fail "the rotation did not arrive"
+  shop_runs 2
+  grid 4 push --behind
+  says 'consumes.db.database = "shop"'
+  grid 4 plan
+  shop_runs 2
+  grid 0 rollback shop
+  shop_runs 1
+  grid 4 push --behind
+  shop_runs 1
+done
+declare_shop 4 'db.database = "other"'
+grid 0 push --behind --accept-data shop
+expect other cat "$(binding web shop db)/database"
+as shop 'CREATE TABLE notes (n int)'
 mv "$MESH/mesh.toml.before" "$MESH/mesh.toml"
+grid 0 push --behind
+has_total shop 2
+seen "a switch to an empty database waited through a rotation and a rollback, and one to a database with tables did not"
 
 mkdir "$MESH/env"
 stage() { # OPTIONS OF SHOP, DATABASE OF REPORTS
@@ -90,7 +131,7 @@ says 'shop can change and delete the rows of database shop on db, which belongs 
 grid 1 --env staging restore db "$B/db.age" --yes
 says 'belongs to grid.bed.db'
 stage 'database = "staging_shop"' staging_shop
-grid 0 --env staging push --all
+grid 0 --env staging push --all --accept-data shop
 "$GRID" --mesh "$MESH" backup db 2>"$OUT" | "$GRID" --mesh "$MESH" --env staging restore db - --yes >>"$OUT" 2>&1 || fail "the pipe failed"
 order staging/shop 100
 has_total staging/shop 202

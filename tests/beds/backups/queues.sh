@@ -44,7 +44,7 @@ two = { address = "$(address two)" }
 [services.queue]
 node = "one"
 packages = ["redis-server"]
-provides = { kind = "redis", data = true }
+provides = { kind = "redis" }
 [services.app]
 node = "one"
 packages = ["python3-rq"]
@@ -114,6 +114,17 @@ main() {
   all_jobs_run
   seen "a reinstalled server got no account until the recovery had restored its jobs"
 
+  edit 's/kind = "redis"/&, data = false/'
+  grid 0 push --behind
+  grid 0 backup --all "$B/keyless"
+  edit 's/, data = false//'
+  grid 0 push --behind
+  reinstall two
+  grid 4 restore --all "$B/keyless" --yes
+  says "the backup lacks the keys of queue"
+  all_jobs_run
+  seen "a recovery from a backup without the keys started the worker"
+
   grid 0 restore queue "$B"/backups-of-b2ef576b/*/queue.age --yes
   expect $'first\nsecond' admin two -n 3 LRANGE bed:app:jobs 0 -1
   expect queued admin two -n 3 HGET bed:app:job state
@@ -122,12 +133,12 @@ main() {
   restores
   stopped_processes
 
-  edit 's/, data = true//'
+  edit 's/kind = "redis"/&, data = false/'
   grid 0 push --behind
   grid 0 backup --all "$B/backups" --keep 1
   says "(keys) of queue on two is not backed up"
   ls "$B"/backups/*/queue.age >/dev/null
-  seen "without data = true, the last backup with the keys stayed"
+  seen "with data = false, the last backup with the keys stayed"
 }
 
 unit() { at one systemctl show --value --property "$2" "grid.bed.$1"; }
@@ -306,7 +317,7 @@ END
 }
 
 faults() {
-  edit 's/, data = true//'
+  edit 's/kind = "redis"/&, data = false/'
   grid 0 push --all
   admin one SET stale 1 >/dev/null
   grid 0 assign queue two
@@ -315,7 +326,7 @@ faults() {
   enqueue later 0 3
   local pid
   pid=$(at two pidof redis-server)
-  edit 's/kind = "redis"/&, data = true/'
+  edit 's/, data = false//'
   grid 0 push --all
   expect "$pid" at two pidof redis-server
   admin two CONFIG SET appendonly no >/dev/null

@@ -75,7 +75,11 @@ at box mkdir "${services[@]/#//srv/}"
 
 for push in 1 2 3 4; do
   for service in "${services[@]}"; do declare_service "$service" $push; done | cat "$B/head.toml" - >"$MESH/mesh.toml"
-  grid 0 push --behind --timeout 1h
+  accepted=()
+  for service in "${services[@]}"; do
+    [[ $service != *-p-*m* || $(edits_until "$service" $push) != *r* ]] || accepted+=(--accept-data "$service")
+  done
+  grid 0 push --behind --timeout 1h "${accepted[@]}"
   cat "$OUT" >>"$B/pushes"
   for service in "${services[@]}"; do
     if is_changed_by "$service" $push; then upload "$service" $push; fi
@@ -93,7 +97,7 @@ for service in "${services[@]}"; do
     [[ $service = *-p-*m* && $edits = *m* && $edits != *r* ]] || expected+=("$push")
   done
   case $service in
-  *-p-*m*) says "$warning: no file is copied, because the volume has its own files there" ;;
+  *-p-*m*) says "$warning: no file is copied, because the push has --accept-data" ;;
   *) says "$warning: its files are copied" ;;
   esac
   for push in "${expected[@]}"; do expect "$push" serve "$service" "photos/upload-$push"; done

@@ -136,6 +136,9 @@ inside_volume() {
   options
   # The mounts are copied in the order of their paths, so this one fails after /www/empty is filled.
   local photos=/var/lib/grid/inside/data/app/www/photos
+  grid 4 push --all
+  says "/www/own/ would lose file of /srv/in-own"
+  at box sh -c 'echo edited >/srv/in-own/file'
   at box mount --bind -o ro $photos $photos
   grid 4 push --all
   says "failed to copy /srv/in-photos"

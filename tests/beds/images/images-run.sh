@@ -133,7 +133,7 @@ END
   assert_uploads_are_served
   expect volume in_container grid.late.app.web 'cat /volume/file'
   edit_mesh 's/"false"/"true"/; s/, "\/volume\/"]/]\ncaches = ["\/volume\/"]/'
-  grid 0 push --all
+  grid 0 push --all --accept-data app
   says "/volume/ is no longer persistent"
   touch "$B/uploaded"
   wait $uploader

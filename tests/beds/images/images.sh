@@ -225,7 +225,9 @@ within 30 probes_are_healthy
 sed -i "s/^box = .*/&\nbuilder = { address = \"$(address builder)\", user = \"root\" }/
   s/^nodes = .*/nodes = [\"box\", \"builder\"]/" "$MESH/mesh.toml"
 at builder "$engine" system prune --all --force >/dev/null
-GRID_ENGINE=missing grid 0 push builder
+GRID_ENGINE=missing grid 4 push builder
+says "app does not start on builder"
+GRID_ENGINE=missing grid 0 push builder --accept-data app
 expect v1 get builder / -H "Host: $(address box)"
 seen "came back after a reboot, and a new machine got the image from the first"
 
@@ -283,11 +285,14 @@ at box sh -c 'cd /var/lib/grid/bed/data/app/app*media && mkdir album && echo sto
 grid 0 push box
 expect "mounted tmpfs" inside app 'cat /app/media/album/photo; stat -fc %T /memory'
 edit_mesh 's|options = [^]]*|options = [|'
-grid 0 push box
+grid 4 push box
+says '/app/media/album/ would lose photo of /srv/a,"b'
+grid 0 push --keep-versions
+expect mounted inside app 'cat /app/media/album/photo'
+grid 0 push box --accept-data app
 says '/srv/a,"b is no longer used for /app/media/album/'
-says "because the volume has its own files there"
 expect stored inside app 'cat /app/media/album/photo'
 grid 0 rollback app
 says "at /app/media/album, because \`persist\` covers that path"
 expect stored inside app 'cat /app/media/album/photo'
-seen "mounts with quoted fields were deployed, and the removal of one kept the files that it had hidden"
+seen "mounts with quoted fields were deployed, and the removal of one that hid other files waited for an order"

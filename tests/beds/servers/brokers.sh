@@ -49,7 +49,9 @@ seen "an existing broker stayed open, with a warning, until the setting closed i
 
 set_firewall true
 grid 0 assign broker two
-grid 0 move
+grid 4 move
+says "8 in its queues"
+grid 0 push --behind --accept-data broker
 expect 2 grep -c "broker leaves 8 messages behind on one" "$OUT"
 expect "" open_ports stranger one
 expect "" open_ports stranger two

@@ -54,7 +54,7 @@ fn a_move_builds_once_before_the_pause() {
 }
 
 #[test]
-fn a_move_carries_the_paths_that_a_typo_drops() {
+fn a_move_waits_while_a_typo_drops_its_paths() {
     let bench = with_data("files = [{ path = 'media/.keep', content = '' }]");
     let (correct, mistyped) = ("['media/', 'var/my db']", "['meida/']");
     bench.edit(correct, mistyped);
@@ -62,12 +62,27 @@ fn a_move_carries_the_paths_that_a_typo_drops() {
     bench.grid(&["push", "--behind"]).exits(4);
     bench
         .grid(&["move", "--yes"])
-        .exits(0)
-        .prints("media/ of app leaves `persist`");
+        .exits(4)
+        .prints("would lose the files in media/");
+    assert_data(&bench, "m", "first");
     bench.edit(mistyped, correct);
-    bench.grid(&["push", "--behind"]).exits(0);
+    bench.grid(&["move", "--yes"]).exits(0);
     assert_data(&bench, "n", "first");
     bench.grid(&["status", "--probe", "--exit-code"]).exits(0);
+}
+
+#[test]
+fn accepting_a_dropped_path_does_not_give_up_the_paths_that_move() {
+    let bench = with_data("");
+    bench.edit("'media/', ", "");
+    bench.grid(&["assign", "app", "n"]).exits(0);
+    bench.grid(&["push", "--behind"]).exits(4);
+    bench
+        .grid(&["push", "--behind", "--accept-data", "app"])
+        .exits(4)
+        .prints("grid move app");
+    bench.grid(&["move", "--yes"]).exits(0);
+    assert_eq!(bench.read("n/current/services/app/var/my db"), "first");
 }
 
 #[test]

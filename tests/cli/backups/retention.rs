@@ -68,7 +68,9 @@ fn prune_to(bench: &Backups, count: usize, flags: &[&str]) -> String {
 
 fn push_edit(bench: &Bench, from: &str, to: &str) {
     bench.edit(from, to);
-    bench.grid(&["push", "--all"]).exits(0);
+    bench
+        .grid(&["push", "--all", "--accept-data", "app"])
+        .exits(0);
 }
 
 fn a_narrower_path_does_not_replace_a_backup_and_a_wider_one_does(location: Location) {

@@ -30,7 +30,7 @@ declare_mesh() {
     done
   } >"$MESH/mesh.toml"
 }
-push() { declare_mesh && grid "${1:-0}" push --all; }
+push() { declare_mesh && grid "${1:-0}" push --all "${@:2}"; }
 entry() { printf %s "$(<"$B/bound/$1/$2")"; }
 refused() { # PATTERN COMMAND...
   ! "${@:2}" >"$OUT" 2>&1 || fail "succeeded: ${*:2}"

@@ -38,7 +38,7 @@ reduced_on_replica() {
   on_replica open_session old
   # Nothing listens on this port.
   CONSUMERS['mover']=
-  SETTINGS=${SETTINGS/:$((PORT + 1))/:$((PORT + 2))} push 4
+  SETTINGS=${SETTINGS/:$((PORT + 1))/:$((PORT + 2))} push 4 --accept-data mover
   says 'sessions of bed.mover.1 may still be open on the replica'
   SETTINGS=${SETTINGS/:$((PORT + 1))/:$((PORT + 2))} push 4
   says 'sessions of bed.mover.1 may still be open on the replica'

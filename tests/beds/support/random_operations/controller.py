@@ -32,7 +32,9 @@ class Result:
         commands = re.findall(r"`grid ((?:push|move|restore)[^`]*)`", hints)
         complete = [text.split() for text in commands if not re.search(r"NODE|FILE|--retire-balancer", text)]
         safe = [command for command in complete if "--accept-data" not in command]
-        return complete if may_drop_data and not safe else safe
+        # A history wants each machine of a service to have its own uploads.
+        is_split = "each machine would have only a part of the files" in " ".join(self.output.split())
+        return complete if (may_drop_data or is_split) and not safe else safe
 
 
 class Fault:

@@ -180,7 +180,7 @@ class Driver:
 
     def pursue(self, arguments: list[str], retry: list[str] | None = None) -> list[Result]:
         """Runs a command, and then grid's suggestions until one exits with 0. A fault restarts their count."""
-        may_drop_data = bool(self.operation.kinds & {"remove-service", "remove-persist", "revert"})
+        may_drop_data = bool(self.operation.kinds & {"remove-service", "remove-persist", "rename-persist", "revert"})
         results: list[Result] = []
         tried: list[list[str]] = []
         while True:

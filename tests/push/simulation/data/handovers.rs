@@ -76,6 +76,15 @@ fn a_failed_build_on_one_of_two_machines_pauses_nothing() {
         operator.edit(|layout| {
             (layout.db, layout.servers, layout.version) = (1, nodes(&["m0", "m2"]), 1)
         });
+        if has_files {
+            // The order ends only the wait of the second machine, so the files still move.
+            assert!(!operator.push());
+            let accept = DataOptions {
+                accepted: ["app".parse().unwrap()].into(),
+                ..DataOptions::default()
+            };
+            assert!(!operator.run(&[], accept));
+        }
         operator.controller.network.world().broken_builder = Some(broken.to_owned());
         assert!(!operator.move_data(None));
         assert_eq!(holders(&operator, "app"), ["m1"]);

@@ -8,7 +8,9 @@ use super::commands::Controller;
 use super::history::NODES;
 use super::site::Site;
 use super::world::Fault;
-use crate::push::{DataOptions, Verdict};
+use crate::data::problems::DataState;
+use crate::push::problems::OpenProblem;
+use crate::push::{DataOptions, PushResult, Verdict};
 
 pub const RARE_HISTORIES: &[u64] = &[130, 1006, 1116, 1301];
 pub const EXPECTED_EVENTS: [&str; 7] = [
@@ -129,7 +131,14 @@ impl Operator {
     /// Returns whether the command exits with 0.
     pub fn run(&mut self, targets: &[&str], data: DataOptions) -> bool {
         let must_end_up = self.begin();
-        let result = self.controller.push(targets, data);
+        let mut result = self.controller.push(targets, data);
+        if result.as_ref().is_some_and(waits_only_for_split) {
+            let accept = DataOptions {
+                accepted: [NAMES[self.layout.name].parse().unwrap()].into(),
+                ..DataOptions::default()
+            };
+            result = self.controller.push(targets, accept);
+        }
         let is_done = result.is_some_and(|result| result.verdict() == Verdict::Done);
         let world = &mut *self.controller.network.world();
         let (site, had_fault) = (world.site.as_mut().unwrap(), world.fault.take().is_some());
@@ -209,6 +218,12 @@ impl Operator {
             "an old service is left"
         );
     }
+}
+
+/// The operator wants each machine to have its own files.
+fn waits_only_for_split(result: &PushResult) -> bool {
+    let is_split = |problem: &OpenProblem| problem.state == Some(DataState::Withheld);
+    !result.problems.is_empty() && result.problems.iter().all(is_split)
 }
 
 fn random_nodes(random: &mut Rng, counts: &[usize]) -> Nodes {

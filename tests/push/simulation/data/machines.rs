@@ -143,6 +143,7 @@ fn receive(world: &mut World, request: &SendRequest) -> Outcome {
         };
     }
     world.check_tunnel(node, release);
+    super::edits::check_release(world, node, release);
     let machine = world.machine(node);
     let is_verification = machine.token.replace(request.token) == Some(request.token);
     let old = machine.release.replace(Arc::clone(release));
@@ -486,6 +487,10 @@ fn act(
             };
             let content = u8::from(selected.is_some_and(|rows| !rows.is_empty()));
             return Ok(format!("found {dataset} {number} {owner} {content}"));
+        }
+        Action::FindOwnFile => {
+            let file = selected.and_then(Rows::first);
+            return Ok(file.map_or("end".to_owned(), |row| format!("file {row}\nend")));
         }
         Action::Describe => return selected.map(|_| "plain".to_owned()).ok_or("no such data"),
         Action::Dump | Action::Summarize => {

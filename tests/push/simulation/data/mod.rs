@@ -5,6 +5,7 @@
 
 mod addresses;
 mod commands;
+mod edits;
 mod handovers;
 mod history;
 mod layouts;
@@ -86,6 +87,11 @@ fn run_histories(
 #[test]
 fn no_history_loses_a_write() {
     run_histories(history::simulate, 20, RARE_HISTORIES, &EXPECTED_EVENTS);
+}
+
+#[test]
+fn no_edit_takes_a_service_away_from_its_data() {
+    run_histories(edits::simulate, 8, &[], &edits::EXPECTED_EVENTS);
 }
 
 #[test]

@@ -128,6 +128,17 @@ fn the_plan_shows_the_paths_that_enter_and_leave_a_container() {
         Done
     );
     controller.declare(&text.replace("/media/", "/srv/uploads/"));
+    // The machine is down, so the accepted edit has yet to arrive.
+    controller.network.world().fault = Some(Fault::Outage {
+        node: "m0".to_owned(),
+        step: 0,
+    });
+    let accept = DataOptions {
+        accepted: ["app".parse().unwrap()].into(),
+        ..DataOptions::default()
+    };
+    controller.push(&["m0"], accept);
+    controller.network.world().fault = None;
     let (plan, _) = controller.plan(&["m0"]);
     let work = plan.rounds[0].sends[0].conditional.iter();
     assert_eq!(

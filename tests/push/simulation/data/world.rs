@@ -164,6 +164,8 @@ pub struct World {
     pub destroyed: BTreeSet<String>,
     /// The datasets for which `--accept-data` was given since the last complete push.
     pub accepted: BTreeSet<String>,
+    /// Whether the current command has `--accept-data` for an edit.
+    pub accepts_edit: bool,
     /// The tags of restores.
     pub restores: BTreeSet<String>,
     pub is_restoring: bool,

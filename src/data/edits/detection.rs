@@ -1,0 +1,326 @@
+//! Compares the declaration with the acknowledged releases.
+
+use std::cell::OnceCell;
+
+use super::paths::{DeployedPaths, is_within};
+use crate::compose::rules::data::{destination, is_data_server, place_on};
+use crate::data::left_behind;
+use crate::data::tracking::{held_place, with_known_copies};
+use crate::mesh::persist::PersistentPath;
+use crate::mesh::{Mesh, Service};
+use crate::state::data::{DataRecords, Item, LiveCopy, Place};
+use crate::state::edits::{Database, Edit};
+use crate::state::manifest::ServiceManifest;
+use crate::state::sent::Fleet;
+use crate::store::State;
+use crate::types::{NodeName, ServiceName};
+
+/// An edit, with the places that tell whether it loses data.
+#[derive(Debug, Clone)]
+pub(crate) struct Suspect {
+    pub service: ServiceName,
+    pub edit: Edit,
+    /// The data at risk.
+    pub sources: Vec<(Place, Vec<Item>)>,
+    /// The place that the service would use instead.
+    pub target: Option<Place>,
+    /// Whether the records show tables in the former database, and none in the new one.
+    pub is_known_loss: bool,
+}
+
+impl Suspect {
+    fn new(service: &Service, edit: Edit, sources: Vec<(Place, Vec<Item>)>) -> Self {
+        Self {
+            service: service.name.clone(),
+            edit,
+            sources,
+            target: None,
+            is_known_loss: false,
+        }
+    }
+}
+
+pub(crate) fn find(mesh: &Mesh, state: &State, paths: &DeployedPaths) -> Vec<Suspect> {
+    let detector = Detector {
+        mesh,
+        state,
+        paths,
+        records: OnceCell::new(),
+    };
+    let mut suspects = Vec::new();
+    for service in mesh.services.values() {
+        if service.nodes.is_empty() {
+            continue;
+        }
+        match deployed_name(&state.fleet, service) {
+            Some(holder) => {
+                suspects.extend(detector.dropped_paths(service, holder));
+                suspects.extend(detector.switched_databases(service, holder));
+                suspects.extend(detector.added_machines(service, holder));
+                suspects.extend(detector.relocated_broker(service));
+            }
+            None => suspects.extend(detector.replacements(service)),
+        }
+    }
+    suspects
+}
+
+/// Whether the declaration of `service` still has `edit`.
+pub(crate) fn is_declared(service: &Service, edit: &Edit) -> bool {
+    match edit {
+        Edit::Path { path, .. } => !is_persistent(service, path.trim_end_matches('/')),
+        Edit::Database { from, .. } => declared_databases(service).all(|other| other != *from),
+        Edit::Replacement { predecessor, .. } => !service.renamed_from.contains(predecessor),
+        Edit::Machine { node } => service.nodes.contains(node),
+        Edit::Broker { node } => !service.nodes.contains(node),
+    }
+}
+
+pub(super) fn instances<'a>(
+    fleet: &'a Fleet,
+    name: &'a ServiceName,
+) -> impl Iterator<Item = (&'a NodeName, &'a ServiceManifest)> {
+    let machines = fleet.iter();
+    machines.filter_map(move |(node, machine)| Some((node, machine.holds(name)?)))
+}
+
+/// The name under which machines have `service`: its own, or the latest in `renamed_from`.
+pub(super) fn deployed_name<'a>(fleet: &Fleet, service: &'a Service) -> Option<&'a ServiceName> {
+    let mut names = std::iter::once(&service.name).chain(service.renamed_from.iter().rev());
+    names.find(|name| instances(fleet, name).next().is_some())
+}
+
+fn is_persistent(service: &Service, path: &str) -> bool {
+    let mut declared = service.persist.iter();
+    declared.any(|other| is_within(path, other.path.as_str()))
+}
+
+fn declared_databases(service: &Service) -> impl Iterator<Item = Database> {
+    let consumed = service.consumes.iter();
+    consumed.filter_map(|(provider, consumption)| {
+        let name = consumption.wants.sql()?.database_of(&service.name);
+        Some(Database {
+            provider: provider.clone(),
+            name: name.to_owned(),
+        })
+    })
+}
+
+fn items(paths: &[PersistentPath]) -> Vec<Item> {
+    let names = paths.iter().map(ToString::to_string);
+    names.map(Item::Path).collect()
+}
+
+struct Detector<'a> {
+    mesh: &'a Mesh,
+    state: &'a State,
+    paths: &'a DeployedPaths,
+    records: OnceCell<DataRecords>,
+}
+
+impl Detector<'_> {
+    fn records(&self) -> &DataRecords {
+        self.records
+            .get_or_init(|| with_known_copies(self.mesh, self.state))
+    }
+
+    /// The declared machines on which `holder` has persistent paths.
+    fn files_of(&self, service: &Service, holder: &ServiceName) -> Vec<(Place, Vec<Item>)> {
+        let machines = self.paths.of(holder);
+        let declared = machines.filter(|(node, _)| self.mesh.nodes.contains_key(*node));
+        let places = declared.filter_map(|(node, paths)| {
+            let mut place = held_place(self.mesh, service, holder, node, self.state)?;
+            place.server = None;
+            Some((place, items(paths)))
+        });
+        places.collect()
+    }
+
+    fn dropped_paths(&self, service: &Service, holder: &ServiceName) -> Vec<Suspect> {
+        let mut dropped = self.paths.all_of(holder);
+        dropped.retain(|old| !is_persistent(service, old.path.as_str()));
+        let suspect = |old: &PersistentPath| {
+            let is_inside = |path: &str| is_within(path, old.path.as_str());
+            let declared = service.persist.iter().map(|new| new.path.as_str());
+            let remaining = declared.filter(|new| is_inside(new)).map(str::to_owned);
+            let edit = Edit::Path {
+                path: old.to_string(),
+                remaining: remaining.collect(),
+            };
+            let mut sources = self.files_of(service, holder);
+            for (_, items) in &mut sources {
+                items.retain(|item| is_inside(item.name()));
+            }
+            sources.retain(|(_, items)| !items.is_empty());
+            Suspect::new(service, edit, sources)
+        };
+        dropped.iter().map(suspect).collect()
+    }
+
+    /// The databases that `holder` is bound to, or only those that it writes to.
+    fn bound_databases(&self, holder: &ServiceName, only_written: bool) -> Vec<Database> {
+        let mut databases = Vec::new();
+        let bindings = instances(&self.state.fleet, holder).flat_map(|(_, held)| &held.bindings);
+        for (provider, bound) in bindings {
+            let wants = bound.wants.sql();
+            let wants = wants.filter(|wants| wants.writes() || !only_written);
+            let database = wants.map(|wants| Database {
+                provider: provider.clone(),
+                name: wants.database_of(holder).to_owned(),
+            });
+            let unknown = database.filter(|database| !databases.contains(database));
+            databases.extend(unknown);
+        }
+        databases
+    }
+
+    fn copy_of(&self, database: &Database) -> Option<&LiveCopy> {
+        let data = self.records().services.get(&database.provider)?;
+        let mut copies = data.copies.iter();
+        copies.find(|copy| copy.database.as_ref() == Some(&database.name))
+    }
+
+    /// The place of the live copy, or else the declared server.
+    fn server_of(&self, database: &Database) -> Option<Place> {
+        let providers = self.mesh.services.get(&database.provider);
+        let provider = providers.filter(|provider| is_data_server(provider))?;
+        let recorded = self.copy_of(database).map(|copy| copy.place.clone());
+        recorded.or_else(|| place_on(self.mesh, provider, provider.nodes.first()?))
+    }
+
+    /// A suspect that leaves `database`. It has no source if the provider is no longer declared.
+    fn leaving(&self, service: &Service, edit: Edit, database: &Database) -> Suspect {
+        let source = self.server_of(database);
+        let sources = source.map(|place| (place, vec![database.item()]));
+        Suspect {
+            is_known_loss: self.copy_of(database).is_some_and(|copy| copy.has_content),
+            ..Suspect::new(service, edit, sources.into_iter().collect())
+        }
+    }
+
+    fn switched_databases(&self, service: &Service, holder: &ServiceName) -> Vec<Suspect> {
+        let mut left = self.bound_databases(holder, true);
+        left.retain(|old| declared_databases(service).all(|new| new != *old));
+        let suspect = |from: &Database| {
+            // A rename has its own wait.
+            let succession = self.records().handovers.successions.get(&service.name);
+            let mut abandoned = succession.iter().flat_map(|one| &one.abandoned_databases);
+            if abandoned.any(|other| other.provider == from.provider && other.name == from.name) {
+                return None;
+            }
+            let bound = self.bound_databases(holder, false);
+            let to = declared_databases(service)
+                .min_by_key(|new| (bound.contains(new), new.provider != from.provider))?;
+            let target = self.server_of(&to);
+            let is_filled = self.copy_of(&to).is_some_and(|copy| copy.has_content);
+            let edit = Edit::Database {
+                from: from.clone(),
+                to,
+            };
+            let suspect = self.leaving(service, edit, from);
+            Some(Suspect {
+                target,
+                is_known_loss: suspect.is_known_loss && !is_filled,
+                ..suspect
+            })
+        };
+        left.iter().filter_map(suspect).collect()
+    }
+
+    fn added_machines(&self, service: &Service, holder: &ServiceName) -> Vec<Suspect> {
+        if service.application.web.is_none() || service.nodes.len() < 2 {
+            return Vec::new();
+        }
+        let has_service = |node: &NodeName| {
+            let machine = self.state.fleet.get(node);
+            machine.is_some_and(|machine| machine.holds(holder).is_some())
+        };
+        let paths = self.paths.all_of(holder);
+        if paths.is_empty() || service.nodes.iter().all(has_service) {
+            return Vec::new();
+        }
+        let Some(data) = self.records().services.get(&service.name) else {
+            return Vec::new();
+        };
+        let files = data.copies.iter().filter(|copy| copy.database.is_none());
+        let Some(source) = files.clone().min_by_key(|copy| !copy.is_unique) else {
+            return Vec::new();
+        };
+        // A move carries the files to these machines.
+        let destinations = files
+            .clone()
+            .filter_map(|copy| destination(self.mesh, service, data, copy));
+        let destinations: Vec<_> = destinations.map(|place| place.node).collect();
+        let suspect = |node: &NodeName| {
+            let edit = Edit::Machine { node: node.clone() };
+            // Another new machine may have started since, because it had the files.
+            let is_suspect = files.clone().count() == 1
+                || self.records().verdict(&service.name, &edit).is_some();
+            let sources = vec![(source.place.clone(), items(&paths))];
+            (is_suspect && !has_service(node) && !destinations.contains(node)).then(|| Suspect {
+                target: place_on(self.mesh, service, node),
+                ..Suspect::new(service, edit, sources)
+            })
+        };
+        service.nodes.iter().filter_map(suspect).collect()
+    }
+
+    /// Once a consumer has switched, both brokers may have messages, and no place is safer than the declared one.
+    fn relocated_broker(&self, service: &Service) -> Option<Suspect> {
+        let fleet = &self.state.fleet;
+        let mut left = left_behind::find(self.mesh, fleet, service);
+        left.retain(|left| {
+            let declared = self.mesh.nodes.get(&left.place.node);
+            left.has_messages()
+                && !service.nodes.contains(&left.place.node)
+                && declared.is_some_and(|node| node.host() == left.place.address)
+        });
+        let node = left.first()?.place.node.clone();
+        let consumers = fleet.values().flat_map(|machine| machine.services());
+        let mut bindings = consumers.filter_map(|(_, held)| held.bindings.get(&service.name));
+        let sources = left.into_iter().map(|left| (left.place, left.items));
+        bindings
+            .all(|bound| bound.nodes.contains(&node))
+            .then(|| Suspect::new(service, Edit::Broker { node }, sources.collect()))
+    }
+
+    /// The removed services that the new `service` may be under another name.
+    fn replacements(&self, service: &Service) -> Vec<Suspect> {
+        if service.persist.is_empty() && declared_databases(service).next().is_none() {
+            return Vec::new();
+        }
+        let declared = &self.mesh.services;
+        let machines = self.state.fleet.values();
+        let deployed = machines.flat_map(|machine| machine.services().map(|(name, _)| name));
+        let mut removed: std::collections::BTreeSet<_> = deployed.collect();
+        removed.retain(|old| {
+            let mut heirs = declared.values().flat_map(|other| &other.renamed_from);
+            !declared.contains_key(*old) && heirs.all(|name| name != *old)
+        });
+        let mut suspects = Vec::new();
+        for old in removed {
+            let edit = |database| Edit::Replacement {
+                predecessor: old.clone(),
+                database,
+            };
+            let overlaps = |path: &PersistentPath| {
+                let (path, mut own) = (path.path.as_str(), service.persist.iter());
+                is_persistent(service, path) || own.any(|own| is_within(own.path.as_str(), path))
+            };
+            if self.paths.all_of(old).iter().any(overlaps) {
+                let sources = self.files_of(service, old);
+                suspects.push(Suspect::new(service, edit(None), sources));
+            }
+            for database in self.bound_databases(old, true) {
+                let assigned = declared.values().filter(|other| !other.nodes.is_empty());
+                let mut used = assigned.flat_map(declared_databases);
+                if service.consumes.contains_key(&database.provider)
+                    && used.all(|other| other != database)
+                {
+                    suspects.push(self.leaving(service, edit(Some(database.clone())), &database));
+                }
+            }
+        }
+        suspects
+    }
+}

@@ -1,0 +1,284 @@
+//! Inspects the data that edits put at risk, and records a verdict on each.
+//!
+//! This precedes all other steps, because they work with the declaration without the edits that wait.
+
+use std::collections::BTreeSet;
+
+use super::execution::DataSteps;
+use super::steps::INSPECT_DATA;
+use crate::data::edits::{self, DeployedPaths, Suspect, messages};
+use crate::data::{DataControl, DataError};
+use crate::mesh::Mesh;
+use crate::push::DeployOptions;
+use crate::push::inputs::Inputs;
+use crate::push::progress::Progress;
+use crate::push::refusals::{Effect, Refusal};
+use crate::push::step::Description;
+use crate::push::stored_state::StoredState;
+use crate::state::data::{Item, Place};
+use crate::state::edits::{Edit, EditRecord, Verdict};
+use crate::store::{State, StoreError};
+use crate::types::{FindingKind, ServiceName};
+
+/// The reason that an edit must wait, if it must.
+type Obstacle = Result<Option<String>, StoreError>;
+
+/// The effect of the verdicts on the rest of the push.
+#[derive(Default)]
+pub(in crate::push) struct Reviewed {
+    /// The declaration without the edits that wait, if any does.
+    pub mesh: Option<Mesh>,
+    refusals: Vec<Refusal>,
+    /// The services whose `--accept-data` has ended the wait of an edit.
+    answered: BTreeSet<ServiceName>,
+}
+
+impl Reviewed {
+    pub fn amend(&self, deploy: &mut DeployOptions) {
+        deploy.refusals.extend_from_slice(&self.refusals);
+        // That wait has hidden any other, so the order cannot have meant those.
+        let accepted = &mut deploy.data.accepted;
+        accepted.retain(|name| !self.answered.contains(name));
+    }
+}
+
+pub(in crate::push) fn review(
+    inputs: &Inputs<'_>,
+    state: &mut StoredState<'_>,
+    progress: &mut Progress,
+) -> Result<Reviewed, StoreError> {
+    let (declared, mut reviewed) = (inputs.mesh, Reviewed::default());
+    let paths = state.read(|state, store| DeployedPaths::load(declared, state, store))?;
+    let suspects = edits::find(declared, state, &paths);
+    let mut review = Review {
+        inputs,
+        state,
+        progress,
+    };
+    let mut verdicts = Vec::new();
+    for suspect in suspects {
+        let (name, edit) = (&suspect.service, &suspect.edit);
+        let stored = review.state.deployments.data.verdict(name, edit).cloned();
+        let has_waited = matches!(stored, Some(Verdict::Waits(_)));
+        let verdict = review.verdict(&suspect, stored, &paths)?;
+        let hides_other_waits = edit.concerns_version() || matches!(edit, Edit::Machine { .. });
+        if has_waited && hides_other_waits && verdict == Verdict::Accepted {
+            reviewed.answered.insert(name.clone());
+        }
+        verdicts.push(EditRecord {
+            service: suspect.service,
+            edit: suspect.edit,
+            verdict,
+        });
+    }
+    let withheld = verdicts
+        .iter()
+        .filter(|record| record.waits() || needs_former_provider(inputs, state, record));
+    let withheld = withheld.map(|record| (&record.service, &record.edit));
+    let withheld: Vec<_> = withheld.collect();
+    reviewed.mesh = state
+        .read(|state, store| edits::withhold(declared, (&state.fleet, store), &paths, withheld))?;
+    if let Some(mesh) = &reviewed.mesh {
+        let waiting = verdicts
+            .iter()
+            .filter(|record| record.waits() && record.edit.concerns_version());
+        let versions = waiting.map(|record| refusal(&record.service, Effect::KeepsVersion));
+        let mut removed: Vec<_> = mesh.services.keys().collect();
+        removed.retain(|name| !declared.services.contains_key(*name));
+        let providers = removed.iter().map(|name| refusal(name, Effect::Freezes));
+        reviewed.refusals = versions.chain(providers).collect();
+    }
+    state.edit_data(|records| records.edits = verdicts);
+    Ok(reviewed)
+}
+
+/// It has no message, because the wait is reported as a problem with data.
+fn refusal(name: &ServiceName, effect: Effect) -> Refusal {
+    Refusal {
+        service: name.clone(),
+        effect,
+        kind: FindingKind::Data,
+        message: String::new(),
+        remedy: "end the wait for data first".to_owned(),
+    }
+}
+
+/// Whether the push delivers a stored version that names the former provider, whatever the verdict is.
+fn needs_former_provider(inputs: &Inputs<'_>, state: &State, record: &EditRecord) -> bool {
+    let (scope, name) = (&inputs.deploy.scope, &record.service);
+    let Some((former, _)) = record.edit.providers() else {
+        return false;
+    };
+    let stored = state.deployments.services.get(name);
+    let starts_rollback =
+        stored.is_some_and(|one| one.rollback.is_some() && one.since == state.push);
+    if !scope.rolls_back(name) && !starts_rollback {
+        return !scope.is_everything();
+    }
+    let target = stored.and_then(|stored| stored.versions.get(&stored.target));
+    target.is_some_and(|version| version.definition.consumes.contains(former))
+}
+
+struct Review<'a, 's> {
+    inputs: &'a Inputs<'a>,
+    state: &'a mut StoredState<'s>,
+    progress: &'a mut Progress,
+}
+
+impl Review<'_, '_> {
+    fn verdict(
+        &mut self,
+        suspect: &Suspect,
+        stored: Option<Verdict>,
+        paths: &DeployedPaths,
+    ) -> Result<Verdict, StoreError> {
+        let (inputs, name) = (self.inputs, &suspect.service);
+        if stored == Some(Verdict::Accepted) || inputs.deploy.data.accepted.contains(name) {
+            return Ok(Verdict::Accepted);
+        }
+        // Such a push would not deliver the edit anyway.
+        let scope = &inputs.deploy.scope;
+        let keeps_machines = !scope.is_everything() && !scope.rolls_back(name);
+        if scope.restarted().is_some() || (keeps_machines && !suspect.edit.concerns_version()) {
+            return Ok(stored.unwrap_or(Verdict::Harmless));
+        }
+        if let Some(plan) = inputs.hooks.plan {
+            let places = suspect.sources.iter().map(|(place, _)| place);
+            let actions = places.map(|place| INSPECT_DATA.of(name, Some(&place.node)));
+            plan.borrow_mut()
+                .record(Description::Actions(actions.collect()));
+        }
+        let obstacle = match stored {
+            _ if inputs.remote.data.assumption().is_none() => self.inspect(suspect)?,
+            Some(verdict @ Verdict::Waits(_)) => return Ok(verdict),
+            _ if suspect.is_known_loss => {
+                Some("only the former is known to have tables".to_owned())
+            }
+            _ => {
+                let condition = messages::condition(suspect);
+                inputs.note_once(FindingKind::Data.warning(condition).of(name));
+                None
+            }
+        };
+        let declaration = (inputs.mesh, &self.state.fleet);
+        Ok(obstacle.map_or(Verdict::Harmless, |evidence| {
+            Verdict::Waits(messages::wait(declaration, paths, suspect, &evidence))
+        }))
+    }
+
+    fn inspect(&mut self, suspect: &Suspect) -> Obstacle {
+        match &suspect.edit {
+            Edit::Path { remaining, .. } => self.find_file(suspect, remaining),
+            Edit::Replacement { database, .. } => match database {
+                Some(database) => self.find_tables(suspect, &database.provider),
+                None => self.find_file(suspect, &[]),
+            },
+            Edit::Database { from, to } => {
+                if self.find_tables(suspect, &from.provider)?.is_none() {
+                    return Ok(None);
+                }
+                let Some(target) = &suspect.target else {
+                    return Ok(Some(format!("{} has no machine", to.provider)));
+                };
+                Ok(match self.has_tables(&to.provider, target, &[to.item()])? {
+                    Ok(true) => None,
+                    Ok(false) => Some("the new database is empty".to_owned()),
+                    Err(cause) => Some(cause),
+                })
+            }
+            Edit::Machine { .. } => self.find_unshared_file(suspect),
+            Edit::Broker { .. } => self.find_messages(suspect),
+        }
+    }
+
+    /// Runs `work` on the data of `name` at `place`. A failure gives its cause.
+    fn ask<T>(
+        &mut self,
+        name: &ServiceName,
+        place: &Place,
+        work: impl FnOnce(&DataControl<'_>) -> Result<T, DataError>,
+    ) -> Result<Result<T, String>, StoreError> {
+        if self.inputs.is_on_hold(&place.node) {
+            return Ok(Err(format!("{} is on hold", place.node)));
+        }
+        let mut steps = DataSteps {
+            inputs: self.inputs,
+            state: self.state,
+            progress: self.progress,
+            name,
+        };
+        let answer = steps.act(|control, _| work(control))?;
+        Ok(answer.map_err(|error| error.to_string()))
+    }
+
+    fn find_file(&mut self, suspect: &Suspect, excluded: &[String]) -> Obstacle {
+        for (place, items) in &suspect.sources {
+            // Such a machine keeps its list, so the push that ends the hold inspects it.
+            if self.inputs.is_on_hold(&place.node) && matches!(suspect.edit, Edit::Path { .. }) {
+                continue;
+            }
+            let find = |control: &DataControl<'_>| control.first_own_file(place, items, excluded);
+            match self.ask(&suspect.service, place, find)? {
+                Ok(None) => {}
+                Ok(Some(file)) => return Ok(Some(format!("{} has {file}", place.node))),
+                Err(cause) => return Ok(Some(cause)),
+            }
+        }
+        Ok(None)
+    }
+
+    fn has_tables(
+        &mut self,
+        provider: &ServiceName,
+        place: &Place,
+        items: &[Item],
+    ) -> Result<Result<bool, String>, StoreError> {
+        let found = self.ask(provider, place, |control| control.inspect(place, items))?;
+        Ok(found.map(|found| found.values().any(|database| database.has_content)))
+    }
+
+    fn find_tables(&mut self, suspect: &Suspect, provider: &ServiceName) -> Obstacle {
+        let Some((place, items)) = suspect.sources.first() else {
+            return Ok(Some(format!("{provider} is no longer declared")));
+        };
+        Ok(match self.has_tables(provider, place, items)? {
+            Ok(has_tables) => has_tables.then(|| "it has tables".to_owned()),
+            Err(cause) => Some(cause),
+        })
+    }
+
+    /// Comparing reads every file, so it comes last.
+    fn find_unshared_file(&mut self, suspect: &Suspect) -> Obstacle {
+        let Some(((source, items), target)) = suspect.sources.first().zip(suspect.target.as_ref())
+        else {
+            return Ok(None);
+        };
+        if self.inputs.is_on_hold(&target.node) {
+            return Ok(None);
+        }
+        let found = self.ask(&suspect.service, source, |control| {
+            let Some(file) = control.first_own_file(source, items, &[])? else {
+                return Ok(None);
+            };
+            match control.first_own_file(target, items, &[])? {
+                Some(_) => control.first_unique_file(source, target, items),
+                None => Ok(Some(file)),
+            }
+        })?;
+        let evidence = |file| format!("only {} has {file}", source.node);
+        Ok(found.map_or_else(Some, |file| file.map(evidence)))
+    }
+
+    /// A broker that does not answer may be the reason for the move.
+    fn find_messages(&mut self, suspect: &Suspect) -> Obstacle {
+        for (place, items) in &suspect.sources {
+            let count = self.ask(&suspect.service, place, |control| {
+                control.count(place, items)
+            })?;
+            if let Ok(count @ 1..) = count {
+                return Ok(Some(format!("{count} in its queues")));
+            }
+        }
+        Ok(None)
+    }
+}
