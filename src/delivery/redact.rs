@@ -51,7 +51,7 @@ pub struct Secrets {
     cache: FormCache,
     /// The services whose previous release may hold a value that the controller no longer knows.
     unknown: BTreeSet<ServiceName>,
-    /// The services that have a secret which the controller cannot read.
+    /// The services that have a secret whose value the controller does not have.
     unreadable: BTreeSet<ServiceName>,
 }
 

@@ -257,6 +257,9 @@ fn add_keeping(report: &mut Report, inputs: &Inputs<'_>, state: &CachedState, pr
             .extend(service.map(|name| (name, fault.to_string())));
         inputs.note(fault);
     }
+    for warning in keeping.warnings(&progress.keeping) {
+        inputs.note(warning);
+    }
     let left = keeping.left_behind(&inputs.sources, state, report);
     let untouched = left.iter().filter(|node| !report.sent.contains(*node));
     report.current = report.current.saturating_sub(untouched.count());

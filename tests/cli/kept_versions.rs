@@ -266,3 +266,51 @@ fn a_reinstalled_machine_gets_its_deployed_versions() {
     grid(&bench, "push a --keep-versions").exits(0);
     assert_eq!(running(&bench), "app1 side1");
 }
+
+#[test]
+fn a_machine_without_its_token_loses_no_service() {
+    for command in [
+        "restart app",
+        "push a --keep-versions",
+        "rollback app --to 1",
+    ] {
+        let bench = deployed("");
+        for file in ["a/token", "pay"] {
+            fs::remove_file(bench.path(file)).unwrap();
+        }
+        grid(&bench, command)
+            .exits(4)
+            .prints("has lost its release");
+        assert_eq!(running(&bench), "app1 side1");
+        bench.file("pay", "payment-key");
+        grid(&bench, "push a --keep-versions").exits(0);
+        assert_eq!(running(&bench), "app1 side1");
+    }
+}
+
+#[test]
+fn a_restart_shows_no_secret_that_has_changed_since_its_delivery() {
+    let bench = deployed("");
+    let current = grid(&bench, "restart side -v").exits(0).all();
+    assert!(
+        !current.contains("withheld") && !current.contains("payment-key"),
+        "{current}"
+    );
+    bench.file("pay", "second-key");
+    let changed = grid(&bench, "restart side -v").exits(0).all();
+    assert!(!changed.contains("payment-key"), "{changed}");
+}
+
+#[test]
+fn an_edit_takes_no_provider_or_machine_from_a_service() {
+    let bench = deployed("");
+    let old = password(&bench, "side");
+    let consumer = "node = \"a\"\n        consumes = [\"db\"]";
+    bench.edit(consumer, "node = 'a'");
+    bench.edit("nodes = [\"a\", \"b\"]", "node = 'a'");
+    for command in ["push --keep-versions", "rollback app --to 1"] {
+        grid(&bench, command).exits(0);
+        assert!(password(&bench, "side") == old && is_granted(&bench, &old));
+        assert_eq!(bench.read("b/current/services/app/code"), "app1");
+    }
+}

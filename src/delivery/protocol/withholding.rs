@@ -39,7 +39,7 @@ impl Withholding {
         verdict: Option<Verdict<'_>>,
     ) -> Disclosure {
         let secret = if secrets.has_unreadable(service) {
-            "a secret that this computer cannot read"
+            "a secret whose value this computer does not have"
         } else if self.is_rolling_back && secrets.has_unknown(service) {
             "the former value of a secret"
         } else {

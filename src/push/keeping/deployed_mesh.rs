@@ -27,8 +27,15 @@ pub(super) fn of(keeping: &Keeping<'_>, state: &State) -> Mesh {
         let Some(service) = mesh.services.get_mut(name) else {
             continue;
         };
-        if !keeping.scope.rolls_back(name) {
-            service.nodes = placement(service, instances(name), state);
+        let (deployed, is_rollback) = (
+            placement(service, instances(name), state),
+            keeping.scope.rolls_back(name),
+        );
+        // A rollback also starts its service where the withdrawn version has failed to.
+        if !is_rollback || service.nodes.is_subset(&deployed) {
+            service.nodes = deployed;
+        }
+        if !is_rollback {
             service.image_source = None;
         }
         restore(service, kept, instances(name));

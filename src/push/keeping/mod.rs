@@ -9,6 +9,7 @@ mod first_loads;
 pub(crate) mod refusals;
 pub(super) mod report;
 mod restrictions;
+mod secrets;
 mod selection;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -19,13 +20,13 @@ use self::selection::Selection;
 use super::DeployOptions;
 use super::cached_state::ScheduleInput;
 use super::stored_state::StoredState;
+use crate::compose::Composer;
 use crate::compose::schedule::Restrictions;
 use crate::compose::sources::Sources;
-use crate::compose::{Composer, secrets_read_by};
-use crate::mesh::{Mesh, SecretSource};
+use crate::mesh::Mesh;
 use crate::state::version::Version;
 use crate::store::StoreError;
-use crate::types::{NodeName, SecretName, ServiceName};
+use crate::types::{NodeName, ServiceName};
 
 /// The changes that a push delivers.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -73,7 +74,7 @@ pub(super) struct Keeping<'a> {
     /// The services that stay as their machines have acknowledged them. They need not be declared.
     frozen: BTreeSet<ServiceName>,
     refusals: Vec<Refusal>,
-    /// The kept services whose output may have a secret that this computer cannot read, and so cannot redact.
+    /// The kept services whose output may have a secret whose value this computer does not have, and so cannot redact.
     pub with_unreadable_secrets: BTreeSet<ServiceName>,
 }
 
@@ -130,15 +131,8 @@ impl<'a> Keeping<'a> {
         let selection = Selection::load(mesh, &composer, sources.as_ref(), state)?;
         selection.select(&mut keeping);
         keeping.deployed = Some(deployed_mesh::of(&keeping, state));
-        let kept = keeping.services.iter();
-        keeping.with_unreadable_secrets = kept
-            .filter(|(_, kept)| !kept.holders.is_empty())
-            .filter(|(_, kept)| {
-                let mut versions = kept.candidates.iter().chain(&kept.pinned);
-                versions.any(|version| reads_unreadable_secret(mesh, sources.as_ref(), version))
-            })
-            .map(|(name, _)| name.clone())
-            .collect();
+        keeping.with_unreadable_secrets =
+            secrets::unknown(&keeping, &composer, sources.as_ref(), state);
         Ok(keeping)
     }
 
@@ -163,14 +157,4 @@ impl<'a> Keeping<'a> {
             .filter_map(|(name, kept)| Some((name.clone(), kept.pinned.clone()?)))
             .collect()
     }
-}
-
-fn reads_unreadable_secret(mesh: &Mesh, sources: &dyn Sources, version: &Version) -> bool {
-    let is_unreadable = |name: &SecretName| {
-        !matches!(mesh.secrets.get(name), Some(SecretSource::Generated(_)))
-            && sources.secret(name).is_err()
-    };
-    secrets_read_by(mesh, version)
-        .into_iter()
-        .any(is_unreadable)
 }

@@ -1,6 +1,6 @@
 //! Reports the refusals and the machines that stay behind, and limits a push's problems to those of its scope.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use jiff::civil::Date;
@@ -45,6 +45,22 @@ impl Keeping<'_> {
             }
         }
         faults
+    }
+
+    /// A warning for each service that would have got any new value of a secret, had it not been frozen.
+    pub fn warnings(&self, progress: &KeepingProgress) -> Vec<Finding> {
+        let frozen = progress.obstacles.iter();
+        let by_service: BTreeMap<_, _> = frozen
+            .map(|((_, name), obstacle)| (name, obstacle))
+            .collect();
+        let services = by_service.into_iter().filter(|(name, _)| {
+            self.services.contains_key(*name) && self.with_unreadable_secrets.contains(*name)
+        });
+        let warnings = services.map(|(name, obstacle)| {
+            let text = format!("{name} stays as it is, and gets no new secret: {obstacle}");
+            FindingKind::Access.warning(text).of(name)
+        });
+        warnings.collect()
     }
 
     /// Removes the consequences of keeping from `report`, and the other machines from that of a restart.

@@ -7,20 +7,71 @@ use super::{Keeping, KeptService};
 use crate::compose::rules::rollouts::missing_provider;
 use crate::compose::schedule::{Restriction, Restrictions};
 use crate::compose::sources::Sources;
+use crate::delivery::{Failure, StepKind, failure};
 use crate::mesh::{FileContent, SITE_SERVICE, Service};
 use crate::provision::Provision;
+use crate::push::failures::Problem;
 use crate::push::isolation::changes::Comparison;
 use crate::push::run::Run;
 use crate::state::manifest::ServiceManifest;
-use crate::types::ServiceName;
+use crate::types::{NodeName, ServiceName};
+
+const UNKNOWN_VERSION: &str =
+    "the store does not have its deployed version; push it without `--keep-versions`";
 
 impl Run<'_> {
     /// Follows the settling, which may find that a machine has another release.
     pub fn keep_versions(&mut self) {
         let (keeping, mesh) = (self.inputs.keeping, self.inputs.mesh);
-        if keeping.deployed.is_none() || keeping.scope.restarted().is_some() {
+        if keeping.deployed.is_none() {
             return;
         }
+        if keeping.scope.restarted().is_none() {
+            self.restrict_kept_services();
+        }
+        for (name, kept) in &keeping.services {
+            for node in kept
+                .holders
+                .iter()
+                .filter(|node| mesh.nodes.contains_key(*node))
+            {
+                let machine = self.state.fleet.get(node);
+                if machine.is_none_or(|machine| machine.sent.is_none())
+                    && !self.progress.failed.contains_key(node)
+                    && let Some(problem) = self.without_release(node, name)
+                {
+                    self.fail(node, problem);
+                }
+            }
+        }
+    }
+
+    /// The failure of a machine that was found without its release, if a full resend would lack one of its services.
+    pub fn refuse_resend(&self, node: &NodeName) -> Option<Problem> {
+        let mut services = self.state.fleet.get(node)?.declarable();
+        services.find_map(|name| self.without_release(node, name))
+    }
+
+    /// A frozen service is a copy from the release that the machine no longer has.
+    fn without_release(&self, node: &NodeName, name: &ServiceName) -> Option<Problem> {
+        let is_restart = self.inputs.keeping.scope.restarted().is_some();
+        let restrictions = self.progress.keeping.restrictions.get(node);
+        let is_frozen = restrictions.and_then(|all| all.get(name)) == Some(&Restriction::Frozen);
+        let cause =
+            format!("the machine has lost its release, and this command cannot send {name} again");
+        let is_plain = self.inputs.keeping.scope.is_everything();
+        (is_restart || (is_frozen && !is_plain)).then(|| {
+            Problem::Refused(Failure {
+                hint: Some(format!(
+                    "run `grid push {node}` from a checkout that can deploy {name}"
+                )),
+                ..failure(StepKind::Source, cause)
+            })
+        })
+    }
+
+    fn restrict_kept_services(&mut self) {
+        let (keeping, mesh) = (self.inputs.keeping, self.inputs.mesh);
         let (world, mut restrictions) = (self.state.world(mesh), Restrictions::new());
         for node in mesh.nodes.keys() {
             let machine = Machine {
@@ -120,8 +171,11 @@ impl Machine<'_> {
                 .running(service, held, declared, &kept.candidates)
         };
         let version = kept.returns_to.clone().or_else(running);
-        let version = version.ok_or("the store does not have its deployed version")?;
-        if let Some(provider) = missing_provider(&version, service) {
+        let version = version.ok_or(UNKNOWN_VERSION)?;
+        // The checkout's version may match the files, and still lack a provider.
+        let mut bound = held.bindings.keys().filter(|_| kept.returns_to.is_none());
+        let unbound = bound.find(|provider| !service.consumes.contains_key(*provider));
+        if let Some(provider) = missing_provider(&version, service).or(unbound) {
             return Err(format!(
                 "its deployed version needs {provider} in `consumes`"
             ));
@@ -134,7 +188,7 @@ impl Machine<'_> {
         // A killed push may have delivered a version that only adds files to the one in the catalog.
         let [held, rendered] = [held, &rendered].map(|manifest| own_paths(&service.name, manifest));
         if !held.is_subset(&rendered) {
-            return Err("the store does not have its deployed version".to_owned());
+            return Err(UNKNOWN_VERSION.to_owned());
         }
         Ok(Some(Restriction::HeldVersion(version)))
     }

@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::refusals::{Effect, Refusal};
-use super::{Keeping, KeptService, Scope, reads_unreadable_secret};
+use super::secrets::reads_unreadable_secret;
+use super::{Keeping, KeptService, Scope};
 use crate::compose::replacements::domains::route_of;
 use crate::compose::rules::leaders::{Inputs, inputs};
 use crate::compose::rules::rollouts::has_files_of;

@@ -57,6 +57,12 @@ impl Run<'_> {
 
         // Update the record.
         let redelivered = self.redelivered.remove(node).unwrap_or_default();
+        if let Outcome::Fenced { held: None, .. } = outcome
+            && let Some(problem) = self.refuse_resend(node)
+        {
+            not_received(self.state.machine(node), redelivered);
+            return self.fail(node, problem);
+        }
         let machine = self.state.machine(node);
         let problem = match outcome {
             Outcome::Applied(mut applied) => {

@@ -104,6 +104,9 @@ impl Run<'_> {
                 self.fail(node, problem);
             }
             Outcome::Fenced { held: None, .. } if self.progress.emptied.insert(node.clone()) => {
+                if let Some(problem) = self.refuse_resend(node) {
+                    return self.fail(node, problem);
+                }
                 let machine = self.state.machine(node);
                 *machine = emptied(machine, request);
                 (self.emit)(Event::Emptied { node: node.clone() });
