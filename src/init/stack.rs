@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use camino::Utf8Path;
+
 use super::formats::compose::{Build, Compose, Service};
 use super::formats::hosting::{Hosting, Setting};
 use super::needs::processes::MIGRATION;
@@ -124,24 +126,36 @@ pub(crate) fn web_candidates<'a>(root: &Project, compose: &'a Compose) -> Vec<&'
     all.retain(|service| !service.has_profile && !is_worker(service) && !is_job(service));
     all.retain(|service| build_of(service, compose).is_some() || !is_provided(service));
     let has_code = root.has_code_in("");
+    let all_are_published = compose.services.iter().all(|it| it.build.is_none());
+    let is_public = |it: &Service| it.is_routed || (!it.ports.is_empty() && !it.is_local);
     let is_project = |service: &Service| match build_of(service, compose) {
-        Some(_) if service.is_routed => true,
+        Some(build) if service.is_routed || (build.file == "Dockerfile" && is_public(service)) => {
+            true
+        }
         Some(build) => !is_stock(root, build) && !service.name.has_match(PROXY),
         None if service.image.has_match(SUPPORTING) => false,
         None if !has_code => may_serve(service),
+        None if all_are_published && has_own_data(root, service) => true,
         None => has_web_name(service) || service.is_routed || has_project_name(root, service),
     };
+    let context = |service: &Service| build_of(service, compose).map(|build| build.context.clone());
+    let may_be_tool = |it: &Service| {
+        let is_named = has_web_name(it) || has_project_name(root, it);
+        it.is_local && !it.is_routed && !is_named && context(it).as_deref() != Some("")
+    };
     if all.iter().any(|service| is_project(service)) {
-        all.retain(|service| is_project(service));
+        // A private tool must not be left as the only candidate beside a public server.
+        let is_open = all.iter().all(|it| !is_project(it) || may_be_tool(it));
+        let is_rival = |it: &Service| is_open && is_public(it) && (it.build.is_some() || !has_code);
+        all.retain(|service| is_project(service) || is_rival(service));
     } else if all.iter().any(|service| may_serve(service)) {
         all.retain(|service| may_serve(service));
     }
-    let context = |service: &Service| build_of(service, compose).map(|build| build.context.clone());
-    let public = all
-        .iter()
-        .filter(|service| service.is_routed || (!service.ports.is_empty() && !service.is_local));
-    let served: Vec<_> = public.filter_map(|service| context(service)).collect();
-    // Another command for the code of a public server is its worker.
+    let servers = all.iter().filter(|it| {
+        is_public(it) || has_web_name(it) || (it.is_local && it.command_line().is_empty())
+    });
+    let served: Vec<_> = servers.filter_map(|service| context(service)).collect();
+    // Another command for the code of a server is its worker.
     all.retain(|service| {
         may_serve(service)
             || service.command_line().is_empty()
@@ -173,6 +187,14 @@ pub(crate) fn build_of<'a>(service: &'a Service, compose: &'a Compose) -> Option
         .build
         .as_ref()
         .or_else(|| others.find_map(|other| other.build.as_ref()))
+}
+
+/// Whether the service mounts a path of the project's Dockerfile.
+fn has_own_data(root: &Project, service: &Service) -> bool {
+    let code = root.code("Dockerfile");
+    let paths = code.captures(r#"(?i)^(?:WORKDIR|VOLUME) [\[" ]*(/[\w./-]+)"#);
+    let mut targets = service.mounts.iter().map(|it| Utf8Path::new(&it.target));
+    targets.any(|target| paths.iter().any(|path| target.starts_with(path)))
 }
 
 fn has_project_name(root: &Project, service: &Service) -> bool {

@@ -20,6 +20,9 @@ const MULTER_DESTINATION: &str =
     r#"\bdest(?:ination)?\b(?::|[^'"`]{0,120}?\(null,)\s*['"`]([\w./-]+)['"`]"#;
 const UPLOAD_CONSTANT: &str =
     r#"UPLOADS?_(?:FOLDER|DIR|PATH)['"\]]* *= *(?:Path\()?['"]([\w./-]+)['"]"#;
+const ASSET_DIRECTORY: &str =
+    r"(?:^|/)(?:static|public|assets|css|js|templates|views|locales|models?|weights|fixtures)$";
+const MODEL_FILE: &str = r"\.(?:pkl|joblib|onnx|pth?|h5|safetensors|gguf)$";
 
 pub(crate) fn declare(survey: &Survey, draft: &mut Draft) {
     if let Some(stage) = survey.stage() {
@@ -105,7 +108,7 @@ pub(crate) fn declare(survey: &Survey, draft: &mut Draft) {
     summarize(survey, draft);
 }
 
-/// Whether the project has files of its own at `path`, and no volume.
+/// Whether `path` has the project's assets or models, and no volume. Other committed files may be a seed of written data.
 pub(crate) fn is_delivered(path: &str, survey: &Survey) -> bool {
     let is_content = |file: &str| !file_name(file).has_match(r"(?i)^(?:\.|readme)");
     let workdir = survey.stage().map_or("", |stage| &stage.workdir);
@@ -114,8 +117,10 @@ pub(crate) fn is_delivered(path: &str, survey: &Survey) -> bool {
         .strip_prefix(&format!("{workdir}/"))
         .unwrap_or(&located);
     let project = &survey.project;
-    !is_in_stated_volume(path, survey)
-        && ((project.has(own) && project.is_file(own)) || project.files_in(own).any(is_content))
+    let mut files = project.files_in(own).filter(|it| is_content(it)).peekable();
+    let has_assets = files.peek().is_some()
+        && (own.has_match(ASSET_DIRECTORY) || files.all(|file| file.has_match(MODEL_FILE)));
+    !is_in_stated_volume(path, survey) && (has_assets || (project.has(own) && project.is_file(own)))
 }
 
 pub(crate) fn keep(directory: &str, survey: &Survey, draft: &mut Draft) {

@@ -13,7 +13,6 @@ use crate::init::questions::Topic;
 use crate::init::recipe::PLACEHOLDER;
 use crate::init::survey::Survey;
 use crate::init::variables::Role;
-use crate::mesh::persist::suggests_uploads;
 
 const SCRIPT: &str = "grid_go.sh";
 /// Hidden, so that no directory of the project has this name.
@@ -103,9 +102,8 @@ pub(crate) fn declare(survey: &Survey, draft: &mut Draft) {
     }
     declare_database(survey, draft);
     for path in survey.search("os.Mkdir", r#"\bos\.Mkdir(?:All)?\("([\w.][\w./-]*)","#) {
-        let is_code = storage::is_delivered(path, survey) && !suggests_uploads(path);
         if storage::can_keep(path, survey)
-            && !is_code
+            && !storage::is_delivered(path, survey)
             && !path.has_match(r"\b(?:te?mp|cache|dist|build)\b")
         {
             storage::keep(path, survey, draft);

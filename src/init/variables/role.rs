@@ -92,7 +92,8 @@ impl Role {
 
 fn is_identifier(name: &str, variable: &Variable) -> bool {
     let is_name = |value: &str| {
-        (name.contains("HEADER") && value.has_match(HEADER_NAME)) || value.has_match(KEY_FILE)
+        let is_header = name.contains("HEADER") && value.has_match(HEADER_NAME);
+        (is_header && !value.has_match("(?i)secret|pass|change")) || value.has_match(KEY_FILE)
     };
     name.has_match("(?:KEY|CREDENTIALS)$")
         && !name.has_match("SECRET|PASSWORD|SIGNING_KEY")

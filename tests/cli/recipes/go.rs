@@ -369,3 +369,12 @@ fn a_created_directory_with_committed_files_is_kept_only_for_uploads() {
         &[r#"persist = ["state/", "uploads/"]"#],
     );
 }
+
+#[test]
+fn a_created_directory_with_a_committed_seed_is_kept() {
+    let code = server("\tos.MkdirAll(\"data\", 0755)");
+    init(
+        &[MODULE, ("main.go", &code), ("data/seed.json", "")],
+        &[r#"persist = ["data/"]"#],
+    );
+}

@@ -210,3 +210,70 @@ fn a_database_or_a_tool_with_a_port_does_not_displace_the_application() {
         );
     }
 }
+
+#[test]
+fn a_tool_is_not_the_only_candidate_beside_a_public_server() {
+    let private = "admin: { build: admin, ports: ['127.0.0.1:81:80'] }";
+    for (site, tool, expected) in [
+        (
+            "site: { build: ., ports: [80] }",
+            "admin: { build: admin, ports: [81] }",
+            "image = { build = \".\"",
+        ),
+        (
+            "imgproxy: { build: ., ports: [80] }",
+            private,
+            "image = { build = \".\"",
+        ),
+        (
+            "site: { build: site, ports: [80] }",
+            private,
+            "(site, admin)",
+        ),
+    ] {
+        init(
+            &[
+                ("compose.yaml", &format!("services:\n  {tool}\n  {site}")),
+                ("Dockerfile", "FROM nginx"),
+                ("site/Dockerfile", "FROM nginx"),
+                ("admin/Dockerfile", SERVER),
+            ],
+            &[expected, "!\nweb = "],
+        );
+    }
+    let compose = "services:\n  grafana: { image: grafana/grafana, ports: [3000] }\n  \
+                   tool: { image: acme/tool, ports: ['127.0.0.1:81:80'] }";
+    init(&[("compose.yaml", compose)], &["!acme/tool", "!\nweb = "]);
+}
+
+#[test]
+fn a_server_behind_a_proxy_keeps_the_domain_beside_its_worker() {
+    for server in [
+        "web: { build: . }",
+        "shop: { build: ., ports: ['127.0.0.1:80:80'] }",
+    ] {
+        let compose =
+            format!("services:\n  {server}\n  bot: {{ build: ., command: python bot.py }}");
+        init(
+            &[("compose.yaml", &compose), ("Dockerfile", SERVER)],
+            &["\nweb = ", "run.bot"],
+        );
+    }
+}
+
+#[test]
+fn the_volume_of_the_published_image_is_kept_beside_a_tool() {
+    for tool in ["ports: [81]", "labels: [traefik.enable=true]"] {
+        let compose = format!(
+            "services:\n  store: {{ image: acme/store, volumes: ['d:/app/data'] }}\n  ui: {{ image: acme/ui, {tool} }}"
+        );
+        let image = ("Dockerfile", "FROM a\nWORKDIR /app\nEXPOSE 80\nCMD serve");
+        let files = [("compose.yaml", compose.as_str()), image, ("a.py", "")];
+        let expected = if tool.starts_with("ports") {
+            "persist = [\"/app/data/\"]"
+        } else {
+            "add `--web-service NAME`"
+        };
+        init(&files, &[expected]);
+    }
+}

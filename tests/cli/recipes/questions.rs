@@ -221,6 +221,8 @@ fn an_answer_that_cannot_be_followed_writes_nothing() {
             "A B",
             "expected the name of a variable",
         ),
+        (NODE, "--database-variable", "none", "expected the name"),
+        (NODE, "--web-command", "none", "expected the command line"),
         (NODE, "--migrate", "a\nb", "expected one line"),
         (
             NODE,
@@ -243,4 +245,13 @@ fn an_answer_that_cannot_be_followed_writes_nothing() {
             .prints(message);
         assert!(!bench.path("mesh.toml").exists());
     }
+}
+
+#[test]
+fn no_is_neither_a_directory_nor_a_command() {
+    answer(
+        &[NODE],
+        &["--persist", "no", "--migrate", "None"],
+        &["!persist =", "!migrate ="],
+    );
 }

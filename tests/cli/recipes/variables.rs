@@ -296,3 +296,23 @@ fn a_path_of_delivered_data_is_not_kept() {
         init(&[&flask[..], &[("app.py", &code)]].concat(), expected);
     }
 }
+
+#[test]
+fn a_data_directory_with_a_committed_seed_is_kept() {
+    let code = ("a.js", "use(process.env.DATA_DIR || 'data')");
+    let model = ("data/model.onnx", "");
+    init(&[NODE, code, model], &["!persist ="]);
+    init(
+        &[NODE, code, model, ("data/db.json", "[]")],
+        &[r#"persist = ["data/"]"#],
+    );
+}
+
+#[test]
+fn a_default_key_that_resembles_a_header_is_replaced() {
+    let code = "use(process.env.AUTH_HEADER_KEY || 'auth-secret', process.env.HEADER_KEY || 'x-change-me')";
+    init(
+        &[NODE, ("a.js", code)],
+        &["export AUTH_HEADER_KEY, HEADER_KEY before"],
+    );
+}
