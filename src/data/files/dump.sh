@@ -76,7 +76,7 @@ print_member() {
 	complain_if_unreadable "$@"
 }
 list_overlay() { find . -type f -print0; }
-list_plain_tree() { find . ! -type s -print0; }
+list_plain_tree() { or_complain find . ! -type s -print0; }
 list_walked_tree() { walk print_member; }
 write_data() {
 	if [ "$overlay" ] || ! is_plain_tree; then
@@ -104,7 +104,9 @@ dump_path() {
 	# The times of files lag behind the clock.
 	dump_start=$(($(date +%s) - 1))
 	write_checked write_data
-	case $messages in *"No such file"* | *"File removed before"*) note "warning: $path changed while it was read" ;; esac
+	case $messages in
+	*"No such file"* | *"File removed before"* | *"File shrank by"*) note "warning: $path changed while it was read" ;;
+	esac
 	[ -f "$paused" ] || each_name reread_file "$(list_changed_files "$messages")" || return
 	end_archive || return
 	if [ "$kind" = directory ] && ! { locate && [ "$real" -ef . ]; }; then

@@ -3,31 +3,34 @@
 #
 # A copy is sound if the bytes that the file had before it are still there afterwards, so a file may grow.
 max_rereads=3 page_bytes=4096
+# The file stays open while it is judged, because a rename over its name tears nothing.
+open_file=/proc/self/fd/9
 
 # Prints the list of the files that may be torn, given tar's messages $1. BusyBox's tar reports no change.
+# A writer can set the modification time to any value, but not the change time.
 list_changed_files() {
 	if has_gnu_tar; then
 		printf '%s\n' "$1" | sed -nE 's/^[^:]*: (.*): (file changed as we read it|File shrank by .*)$/\1/p' |
 			sed 's/\\\\/\\134/g; s/\\:/:/g; s/\\\([0-7]\)/\\0\1/g'
 	else
-		walk print_regular_file | xargs -0 -r stat -c '%Y %n' | while IFS= read -r line; do
+		walk print_regular_file | xargs -0 -r stat -c '%Z %n' | while IFS= read -r line; do
 			[ "${line%% *}" -ge "$dump_start" ] && print_name "${line#* }"
 		done
 	fi 2>/dev/null
 }
 
-print_start_digest() { head -c "$size" "$changed" | sha256sum; }
+print_start_digest() { head -c "$size" $open_file | sha256sum; }
 has_only_grown() {
 	local earlier="$last_size"
-	last_size=$(stat -c %s "$changed") && [ "$last_size" -ge "$earlier" ] && [ "$(print_start_digest)" = "$digest" ]
+	last_size=$(stat -Lc %s $open_file) && [ "$last_size" -ge "$earlier" ] && [ "$(print_start_digest)" = "$digest" ]
 } 2>/dev/null
-is_being_written() { [ $(($(date +%s) - $(stat -c %Y "$changed"))) -lt 2 ]; }
+is_being_written() { [ $(($(date +%s) - $(stat -Lc %Z $open_file))) -lt 2 ]; }
 list_changed_file() { printf '%s\0' "$changed"; }
 # Fails unless it has written a sound copy. A writer may be between two steps of a rewrite, so it gets time to go on.
 # One step replaces a page, so a small file that keeps its size needs no such pause.
 reread_once() {
 	local digest is_small=""
-	size=$(stat -c %s "$changed" 2>/dev/null) || return
+	size=$(stat -Lc %s $open_file 2>/dev/null) || return
 	[ "$size" -gt $page_bytes ] || [ "$size" != "${last_size:-$size}" ] || is_small=1
 	last_size=$size digest=$(print_start_digest 2>/dev/null)
 	[ "$is_small" ] || ! is_being_written 2>/dev/null || sleep 1
@@ -41,10 +44,11 @@ reread_file() (
 	# A log only grows, and may be large. SQLite rebuilds its shared memory.
 	case $1 in *.log | *-shm) exit 0 ;; esac
 	if [ "$overlay" ] && [ -f "$overlay/$1" ]; then cd "$overlay" && own_links=2 || exit; fi
-	is_file "$1" && [ "$(stat -c %Y "$1")" -ge "$dump_start" ] 2>/dev/null || exit 0
-	links=$(stat -c %h "$1")
+	is_file "$1" && links=$(stat -c %h "$1" 2>/dev/null) || exit 0
+	# A new hard link also counts as a change.
+	[ "$links" -le $own_links ] || [ "$(stat -c %Y "$1")" -ge "$dump_start" ] 2>/dev/null || exit 0
 	while is_file "$1" && [ $((attempts += 1)) -le $max_rereads ]; do
-		reread_once || continue
+		reread_once 9<"$1" || continue
 		# The other names of the file keep its first copy.
 		[ "$links" -gt $own_links ] && break
 		exit 0

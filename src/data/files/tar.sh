@@ -8,7 +8,7 @@ or_complain() { ("$@") || echo "$1 exited with $?" >&2; }
 # Whether the messages $1 say only that files changed or vanished, as they do while the service runs.
 are_only_changes() {
 	local changes='No such file or directory$|file changed as we read it$|File removed before|File shrank by'
-	local endings='previous errors$|^tar exited with [12]$|^xargs exited with 123$'
+	local endings='previous errors$|^tar exited with [12]$|^find exited with 1$|^xargs exited with 123$'
 	printf '%s\n' "$1" | grep -qE "$changes" && ! printf '%s\n' "$1" | grep -qvE "$changes|$endings"
 }
 

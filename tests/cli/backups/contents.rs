@@ -75,6 +75,46 @@ fn a_file_that_grows_is_harmless() {
 }
 
 #[test]
+fn a_file_that_is_replaced_by_renames_is_harmless() {
+    let mut bench = with_data("");
+    let file = format!("{MEDIA}/state");
+    bench.file(&file, &"a".repeat(BYTES));
+    change_during_tar(
+        &mut bench,
+        "{ echo $$; cat state; } >../next; mv ../next state",
+    );
+    bench.grid(&["backup", "app", "app.age"]).exits(0);
+    bench.grid(&["restore", "app", "app.age", "--yes"]).exits(0);
+    assert!(bench.read(&file).ends_with(&"a".repeat(BYTES)));
+}
+
+#[test]
+fn a_rewrite_that_sets_an_old_time_is_read_again() {
+    let mut bench = with_data("");
+    let file = format!("{MEDIA}/state");
+    bench.file(&file, &"a".repeat(BYTES));
+    bench.file("next", &"b".repeat(BYTES));
+    let next = bench.path("next").display().to_string();
+    let rewrite = format!("cat {next} >state; touch -t 200001010000 state; rm {next}");
+    change_during_tar(&mut bench, &format!("[ ! -f {next} ] || {{ {rewrite}; }}"));
+    bench.grid(&["backup", "app", "app.age"]).exits(0);
+    bench.grid(&["restore", "app", "app.age", "--yes"]).exits(0);
+    assert!(bench.read(&file) == "b".repeat(BYTES));
+}
+
+#[test]
+fn a_directory_that_vanishes_during_the_listing_fails_no_backup() {
+    let mut bench = with_data("");
+    let script = r#"case $PWD:$2 in */app/media:!) set -- ./vanished "$@" ;; esac
+exec "$real" "$@""#;
+    wrap(&mut bench, "find", script);
+    bench
+        .grid(&["backup", "app", "app.age"])
+        .exits(0)
+        .prints("media changed while it was read");
+}
+
+#[test]
 fn an_acl_is_restored_or_else_leaves_its_file_to_the_owner() {
     require!("setfacl");
     let mut bench = with_data("");
