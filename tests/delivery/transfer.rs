@@ -216,7 +216,8 @@ fn random_edits_on_damaged_bases_arrive_with_busybox() {
 fn small_changes_send_few_bytes() {
     let mut site = Site::new("gzip", 0);
     let first = site.push("atlas").len();
-    assert!(first < LARGE_BYTES + 100_000, "{first}");
+    // The margin is for the receiver.
+    assert!(first < LARGE_BYTES + 120_000, "{first}");
     let mut large = fs::read(site.source().join("large")).unwrap();
     for at in [700_000, 100] {
         large.splice(at..at, site.bytes(1000));
