@@ -266,6 +266,7 @@ fn on_web_fixture(arguments: &[&str]) -> String {
     let mut bench = Bench::bare();
     bench.mesh = directory.path().join("mesh");
     state_host_network(&bench);
+    bench.edit("user = \"root\" }", "user = \"root\", firewall = false }");
 
     let identity = ("GRID_IDENTITY", &*format!("{path}/mesh/identity.txt"));
     bench.grid_with(identity, arguments).exits(0).all()

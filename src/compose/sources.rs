@@ -6,6 +6,7 @@ use camino::{Utf8Path, Utf8PathBuf};
 use zeroize::Zeroizing;
 
 use crate::kinds::KindError;
+use crate::mesh::{FileContent, Service};
 use crate::template::error::TemplateError;
 use crate::types::{Digest, Secret, SecretName};
 
@@ -97,6 +98,14 @@ pub fn escapes_directory(path: &Utf8Path) -> bool {
 /// `path` in a form that compares equal to its other spellings.
 pub(crate) fn normalize(path: &Utf8Path) -> &Utf8Path {
     path.strip_prefix(".").unwrap_or(path)
+}
+
+/// The sources of a service's files, without its templates.
+pub(crate) fn source_paths(service: &Service) -> impl Iterator<Item = &Utf8Path> {
+    service.files.iter().filter_map(|file| match &file.content {
+        FileContent::Source(path) => Some(normalize(path)),
+        FileContent::Inline(_) | FileContent::Template(_) => None,
+    })
 }
 
 /// A loader for grant list templates.

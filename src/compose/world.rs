@@ -169,7 +169,7 @@ impl<'a> World<'a> {
     }
 
     /// The instances of consumers that may have a binding to `provider`.
-    pub(super) fn bound_to(
+    pub(crate) fn bound_to(
         &self,
         provider: &ServiceName,
     ) -> impl Iterator<Item = (&'a ServiceName, &'a ServiceManifest)> {

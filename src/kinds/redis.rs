@@ -104,6 +104,10 @@ impl Redis {
         self.data
     }
 
+    pub(crate) fn is_shared(&self) -> bool {
+        self.shared
+    }
+
     /// Whether `note` is the one by which a load or a check reports the accounts of another mesh.
     pub(crate) fn reports_other_mesh(note: &str) -> bool {
         note.starts_with("shares its server with grid.")

@@ -30,11 +30,9 @@ mod open_paths;
 mod open_ports;
 mod persist;
 mod private_source;
-mod queues;
 mod schedulers;
 mod schedules;
 mod scripts;
-mod shared_keys;
 mod shell_expansion;
 mod shell_syntax;
 mod signals;
@@ -98,12 +96,6 @@ pub(crate) fn run(
             .flat_map(|name| unsaved_mounts(loaded, name)),
     );
     notes.extend(clients::run(mesh));
-    notes.extend(clear_text::unencrypted(loaded));
-    let unseen: Vec<_> = shared_keys::run(directory, loaded, true)
-        .into_iter()
-        .filter(|note| !notes.contains(note))
-        .collect();
-    notes.extend(unseen);
     notes.extend(assignments::unassigned(
         mesh,
         &assignments::misspelt(loaded),
@@ -140,8 +132,6 @@ fn hazards(directory: &Utf8Path, loaded: &Loaded, sources: &Arc<dyn Sources>) ->
         .chain(logins::without_username(directory, loaded))
         .chain(logins::closed_servers(directory, loaded))
         .chain(logins::beyond_loopback(&loaded.mesh))
-        .chain(shared_keys::run(directory, loaded, false))
-        .chain(queues::shared(loaded))
         .chain(open_ports::run(loaded))
         .chain(open_ports::unclosable(loaded))
         .chain(open_paths::run(loaded))

@@ -15,7 +15,7 @@ consumes = ["db"]
 run.web = ["server"]
 web = { domains = ["shop.example"], https = false, on = "data" }
 "#;
-const NOTE: &str = "traffic crosses public addresses in clear";
+const NOTE: &str = "traffic would cross public addresses in clear";
 
 fn declare(setting: &str) -> Bench {
     let bench = Bench::bare();
@@ -27,13 +27,22 @@ fn declare(setting: &str) -> Bench {
 }
 
 #[test]
-fn public_traffic_is_named_until_the_key_is_set_either_way() {
+fn public_traffic_is_refused_until_the_key_is_set_either_way() {
     let bench = declare("");
-    let links = "app to db (198.51.100.2), app-web to app (198.51.100.1);";
-    bench
+    let links = "app to db (198.51.100.2), app-web to app (198.51.100.1)";
+    for (command, code) in [("check", 3), ("plan", 4)] {
+        bench
+            .grid(&[command])
+            .exits(code)
+            .prints(&format!("{NOTE}: {links}"))
+            .prints("set `encrypt = true` in [mesh]");
+    }
+    let named = declare("");
+    named.edit("198.51.100.2", "data.example");
+    named
         .grid(&["check"])
-        .exits(0)
-        .prints(&format!("{NOTE}: {links}"));
+        .exits(3)
+        .prints("tunnels need an IPv4 address");
     bench.edit("198.51.100.1", "100.64.0.1");
     bench.edit("198.51.100.2", "fd00::2");
     for bench in [bench, declare("encrypt = false"), declare("encrypt = true")] {

@@ -34,18 +34,22 @@ consumes.queue = { client = 'celery' }
 }
 
 #[test]
-fn different_code_in_one_queue_gets_a_warning() {
-    declare().grid(&["plan"]).exits(0).prints(SHARED);
+fn different_code_in_one_queue_is_refused() {
+    declare().grid(&["plan"]).exits(4).prints(SHARED);
     for (old, new, is_shared) in [
         ("'celery'", "'celery', database = 0", true),
         ("'celery'", "'celery', database = 1", false),
         ("'celery'", "'celery', prefix = 'blog:'", false),
         ("'celery'", "'rq'", false),
         ("blog/", "shop/", false),
+        ("host =", "shared = true, host =", false),
     ] {
         let bench = declare();
         bench.edit(old, new);
-        let output = bench.grid(&["check"]).exits(0).all();
+        let output = bench
+            .grid(&["check"])
+            .exits(if is_shared { 3 } else { 0 })
+            .all();
         assert_eq!(output.contains(SHARED), is_shared, "{new}: {output}");
     }
 }

@@ -84,63 +84,6 @@ fn meshes_that_already_share_a_path_get_a_warning() {
     assert_eq!(bench.read("etc/haproxy/haproxy.cfg"), "newer");
 }
 
-#[test]
-fn staging_is_warned_of_production_s_redis_keys() {
-    let bench = one_service(
-        "consumes.cache.prefix = ''\n[services.cache]\nnode = 'm'\nprovides = { kind = 'redis', host = '127.0.0.1' }",
-    );
-    bench
-        .grid(&["check"])
-        .exits(0)
-        .prints("gives app every key on cache");
-    bench.file(
-        "env/staging.toml",
-        "mesh.name = 'staging'\nnodes.m.root = 's'\n",
-    );
-    for command in ["check", "plan"] {
-        bench
-            .grid(&["--env", "staging", command])
-            .prints("app can reach the keys of shop on cache");
-    }
-}
-
-#[test]
-fn redis_installed_on_another_machine_is_not_shared() {
-    let installed = "packages = ['redis-server']";
-    let (same_key, other_key) = ("ssh-ed25519 AAAA", "ssh-ed25519 BBBB");
-    for (packages, address, key, is_shared) in [
-        (installed, "127.0.0.3", "", false),
-        (installed, "127.0.0.2", "", true),
-        (installed, "127.0.0.3", same_key, true),
-        (installed, "localhost", same_key, true),
-        (installed, "localhost", other_key, false),
-        (installed, "localhost", "ssh-rsa BBBB", true),
-        (installed, "localhost", "", true),
-        // The loopback port may belong to a proxy for a shared server.
-        ("", "127.0.0.3", other_key, true),
-    ] {
-        let bench = Bench::new(&format!(
-            "mesh.name = 'shop'\nnodes.m.address = '127.0.0.2'\n\
-             [services.app]\nnode = 'm'\nconsumes.cache.client = 'rq'\n\
-             [services.cache]\nnode = 'm'\nprovides = {{ kind = 'redis', host = '127.0.0.1' }}\n{packages}\n"
-        ));
-        bench.file(
-            "env/staging.toml",
-            &format!("mesh.name = 'staging'\nnodes.m.address = '{address}'\n"),
-        );
-        bench.file(
-            "known_hosts",
-            &format!("127.0.0.2 {same_key}\n{address} {key}\n"),
-        );
-        let output = bench.grid(&["--env", "staging", "check"]).exits(0).all();
-        assert_eq!(
-            output.contains("can reach the keys"),
-            is_shared,
-            "{address} {key}: {output}"
-        );
-    }
-}
-
 const B: &str = "[nodes.b]\ncourier = 'local'\nroot = 'ROOT'\n[services.other]\nnode = 'b'\nfiles = [{ path = 'b', content = 'b' }]\n";
 
 #[test]

@@ -7,6 +7,7 @@ mod draining;
 mod drift;
 mod early_logins;
 mod early_sessions;
+mod exposures;
 mod fence;
 mod former_secrets;
 mod haproxy_draining;

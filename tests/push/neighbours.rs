@@ -1,7 +1,7 @@
 //! A broken service beside healthy ones and their provider.
 
 mod held;
-mod mocked;
+pub mod mocked;
 mod output;
 mod random;
 mod retries;

@@ -14,7 +14,11 @@ fn a_server_with_an_admin_stays_as_it_is() {
         );
     }
     // grid's functions in `setup` have changed since.
-    let plan = fixture.grid(&["plan"]).stdout();
+    let plan = fixture
+        .run(&["plan"])
+        .exits(4)
+        .prints("ports open to every network: 3306")
+        .stdout();
     let mut steps = plan.lines().filter_map(|line| line.strip_prefix("    "));
     assert!(steps.all(|step| step.starts_with("setup ")), "{plan}");
     assert!(plan.contains("1 machine to send, 0 failed"), "{plan}");

@@ -11,6 +11,7 @@ use std::time::Duration;
 
 pub(crate) use self::ports::{callee_port_of, open_brokers};
 pub(crate) use self::rules::{Client, Rules};
+pub(crate) use self::unset::undecided_ports;
 use super::files::Files;
 use super::{ComposeError, Composer, World};
 use crate::mesh::Limits;

@@ -94,3 +94,19 @@ fn provides(world: &World<'_>, name: &ServiceName, held: &ServiceManifest, numbe
     let declared = declared.and_then(|service| service.provides.as_ref());
     declared.is_some_and(|provides| provides.port == number)
 }
+
+/// The ports of `service` that stay open on `node` only because the key is not set.
+pub(crate) fn undecided_ports(world: &World<'_>, node: &Node, service: &Service) -> BTreeSet<u16> {
+    let mut ports = service.network_ports(node);
+    if ports.is_empty()
+        || node.firewall.is_some()
+        || !world.services_on(&node.name).any(Service::needs_systemd)
+    {
+        return BTreeSet::new();
+    }
+    let rules = super::Rules::of(world, &node.name);
+    for closed in rules.iter().flat_map(|rules| &rules.ports) {
+        ports.remove(&closed.number);
+    }
+    ports
+}

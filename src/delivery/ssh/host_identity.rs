@@ -1,18 +1,13 @@
 //! Tells declared machines apart, without contacting them.
 
-use std::net::IpAddr;
-
 use super::config;
 use super::config_files::ConfigFiles;
-use super::host_key::KnownHosts;
 use super::route::Route;
 use super::setting::Proxy;
 use crate::delivery::courier::Target;
 use crate::delivery::settings::CourierSettings;
 
 pub(crate) struct HostIdentity {
-    address: Option<IpAddr>,
-    keys: Option<KnownHosts>,
     /// The machine's name in known_hosts.
     known_as: Option<String>,
     proxy: Option<Proxy>,
@@ -25,32 +20,15 @@ impl HostIdentity {
         let route = files
             .and_then(|files| config::partial_route(target, &files, settings))
             .ok();
-        let host = route
-            .as_ref()
-            .map_or(target.node.host(), |route| route.host.as_str());
         Self {
-            address: host.parse().ok(),
             known_as: route.as_ref().map(Route::known_as),
             proxy: route.as_ref().and_then(expanded_proxy),
-            keys: route.and_then(|route| KnownHosts::read(&route).ok()),
         }
     }
 
     /// Whether both have one name in known_hosts, although their proxies may lead to different machines.
     pub(crate) fn collides_with(&self, other: &Self) -> bool {
         self.known_as.is_some() && self.known_as == other.known_as && self.proxy != other.proxy
-    }
-
-    /// Compares the host keys or, while one is unknown, the IP addresses. Different names prove nothing.
-    pub(crate) fn differs_from(&self, other: &Self) -> bool {
-        let keys = self.keys.as_ref().zip(other.keys.as_ref());
-        match keys.and_then(|(own, other)| own.shares_key(other)) {
-            Some(is_shared) => !is_shared,
-            None => self
-                .address
-                .zip(other.address)
-                .is_some_and(|(own, other)| own != other),
-        }
     }
 }
 

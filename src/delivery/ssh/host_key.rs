@@ -144,21 +144,6 @@ impl KnownHosts {
         self.entries.is_empty()
     }
 
-    /// Whether both machines have a key in common. `None` if they have no keys of the same type.
-    pub(super) fn shares_key(&self, other: &Self) -> Option<bool> {
-        let mut comparisons = self
-            .plain_keys()
-            .flat_map(|own| {
-                let comparable = other
-                    .plain_keys()
-                    .filter(move |entry| entry.kind == own.kind);
-                comparable.map(move |entry| entry.key == own.key)
-            })
-            .peekable();
-        comparisons.peek()?;
-        Some(comparisons.any(|is_equal| is_equal))
-    }
-
     fn plain_keys(&self) -> impl Iterator<Item = &Entry> {
         self.entries
             .iter()

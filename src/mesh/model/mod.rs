@@ -8,6 +8,7 @@ pub(crate) mod engine_option;
 pub(crate) mod env_text;
 pub(crate) mod firewall;
 pub(crate) mod image;
+pub(crate) mod links;
 mod node;
 pub(crate) mod persist;
 pub(crate) mod policy;

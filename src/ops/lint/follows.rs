@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use camino::Utf8Path;
 
-use crate::compose::sources::normalize;
-use crate::mesh::{FileContent, Loaded, Mesh, Service};
+use crate::compose::sources::source_paths;
+use crate::mesh::{Loaded, Mesh, Service};
 use crate::types::ServiceName;
 
 pub(super) fn missing(loaded: &Loaded) -> Vec<String> {
@@ -16,7 +16,7 @@ pub(super) fn missing(loaded: &Loaded) -> Vec<String> {
     };
     let mut notes = Vec::new();
     for leader in mesh.services.values().filter(migrates) {
-        let shared: BTreeSet<&Utf8Path> = sources(leader).collect();
+        let shared: BTreeSet<&Utf8Path> = source_paths(leader).collect();
         // Following a service that waits for this one would be a cycle.
         let mut excluded = providers(mesh, leader);
         excluded.extend(mesh.leaders(&leader.name));
@@ -24,7 +24,7 @@ pub(super) fn missing(loaded: &Loaded) -> Vec<String> {
             let name = &service.name;
             if service.follows.is_none()
                 && !excluded.contains(name)
-                && let Some(path) = sources(service).find(|path| shared.contains(path))
+                && let Some(path) = source_paths(service).find(|path| shared.contains(path))
             {
                 notes.push(format!(
                     "{name} shares the source {path} with {0}, which has `migrate`: add `follows = \"{0}\"` to \
@@ -35,13 +35,6 @@ pub(super) fn missing(loaded: &Loaded) -> Vec<String> {
         }
     }
     notes
-}
-
-pub(super) fn sources(service: &Service) -> impl Iterator<Item = &Utf8Path> {
-    service.files.iter().filter_map(|file| match &file.content {
-        FileContent::Source(path) => Some(normalize(path)),
-        FileContent::Inline(_) | FileContent::Template(_) => None,
-    })
 }
 
 /// The providers that `service` waits for, directly or not.

@@ -3,14 +3,17 @@
 //! The push then works from a copy of the declaration in which those services are as deployed. So the other rules
 //! neither start nor move them, and still give them current accounts and secrets.
 
+mod clear_text;
 mod declared_faults;
 mod deployed_mesh;
 mod first_loads;
+mod open_ports;
 pub(crate) mod refusals;
 pub(super) mod report;
 mod restrictions;
 mod secrets;
 mod selection;
+mod shared_redis;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -69,6 +72,7 @@ pub(super) struct Keeping<'a> {
     /// `None` if nothing is kept.
     deployed: Option<Mesh>,
     scope: Scope,
+    recovers: bool,
     /// The declared services among them.
     services: BTreeMap<ServiceName, KeptService>,
     /// The services that stay as their machines have acknowledged them. They need not be declared.
@@ -105,6 +109,7 @@ impl<'a> Keeping<'a> {
             declared: mesh,
             deployed: None,
             scope: Scope::Everything,
+            recovers: false,
             services: BTreeMap::new(),
             frozen: BTreeSet::new(),
             refusals: Vec::new(),
@@ -121,6 +126,7 @@ impl<'a> Keeping<'a> {
         let composer = Composer::new(mesh, Arc::clone(sources));
         let mut keeping = Self {
             scope: deploy.scope.clone(),
+            recovers: deploy.recovers,
             refusals: refusals::find(&composer, &state.world(mesh), deploy),
             ..Self::nothing(mesh)
         };

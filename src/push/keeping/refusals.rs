@@ -1,5 +1,6 @@
 //! The changes that a push does not deliver until the operator has decided. The other services are delivered.
 
+use super::{clear_text, open_ports, shared_redis};
 use crate::compose::rules::services::has_revoked_account;
 use crate::compose::{Composer, World};
 use crate::mesh::Mesh;
@@ -14,11 +15,21 @@ const RULES: &[Rule] = &[
     |_, _, deploy| deploy.refusals.clone(),
     super::first_loads::refusals,
     super::declared_faults::in_versions,
+    |_, world, _| clear_text::find(world),
+    |_, world, _| open_ports::find(world),
+    |_, world, deploy| shared_redis::shared_queues(world, deploy.recovers),
 ];
 
 /// The refusals that the declaration alone shows, for `grid check`.
 pub(crate) fn of_declaration(mesh: &Mesh) -> Vec<Refusal> {
-    super::declared_faults::all(mesh)
+    let (provisions, fleet) = Default::default();
+    let world = World::new(mesh, &provisions, &fleet);
+    [
+        super::declared_faults::all(mesh),
+        clear_text::find(&world),
+        shared_redis::shared_queues(&world, false),
+    ]
+    .concat()
 }
 
 /// A reason for exit 4 in a push that delivers versions.

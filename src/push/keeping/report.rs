@@ -24,7 +24,13 @@ impl Keeping<'_> {
         world: &World<'_>,
         today: Date,
     ) -> Vec<Finding> {
-        let refusals = self.refusals.iter().filter(|_| self.scope.is_everything());
+        // This push may have found them, or their end.
+        let shared = super::shared_redis::shared_servers(world);
+        let refusals = self
+            .refusals
+            .iter()
+            .chain(shared.iter().filter(|_| !self.recovers))
+            .filter(|_| self.scope.is_everything());
         let refusals = refusals.filter(|refusal| !refusal.message.is_empty());
         let mut faults: Vec<_> = refusals.map(|refusal| refusal.finding()).collect();
         for ((node, name), obstacle) in &progress.obstacles {

@@ -57,6 +57,7 @@ restore_machine
 within 60 is "v2 library" get box
 within 60 is v2 worker_version
 "$GRID" --mesh "$MESH" history --json | diff - "$B/expected/history.json"
+sed -i 's/user = "root" }/user = "root", firewall = false }/' "$MESH/mesh.toml"
 visit &
 visitor=$!
 balancer=$(at box systemctl show --property MainPID grid-balancer)

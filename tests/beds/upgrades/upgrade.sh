@@ -48,6 +48,9 @@ assert_store_opens
 seen "the directory store and the S3 objects open"
 
 before=$(all_starts)
+grid 4 plan
+says "ports open to every network: 5432"
+sed -i 's/^.defaults.$/&\nfirewall = false/' "$MESH/mesh.toml"
 grid 0 plan
 says "restart app"
 grid 0 push --all

@@ -69,7 +69,7 @@ impl Dispatch for Refusing {
     }
 }
 
-fn push(bench: &Bench, store: &mut MemoryStore, couriers: &mut dyn Dispatch) -> Verdict {
+pub fn push(bench: &Bench, store: &mut MemoryStore, couriers: &mut dyn Dispatch) -> Verdict {
     let directory = camino::Utf8PathBuf::try_from(bench.path(".")).unwrap();
     let loaded = grid::testing::mesh::load(&directory).unwrap();
     let no_identity = Box::new(|| Err(IdentityError::NoHome));
