@@ -24,6 +24,7 @@ mod declared;
 mod domains;
 mod grant_lists;
 mod kept;
+mod private_directories;
 mod serving;
 mod site;
 mod versioned;
@@ -102,6 +103,10 @@ impl Composer {
     pub(crate) fn with_pinned(mut self, versions: BTreeMap<ServiceName, Arc<Version>>) -> Self {
         self.versions.pinned = versions;
         self
+    }
+
+    pub(crate) fn sources(&self) -> &dyn Sources {
+        &*self.sources
     }
 
     pub(crate) fn has_rollout(&self, name: &ServiceName) -> bool {
@@ -306,6 +311,7 @@ impl Composer {
                     .cloned()
                     .collect();
             }
+            release.private = self.private_services(world, declared, &release);
             release.rolled_back = self.rolled_back(world, node);
             let frozen = release
                 .services

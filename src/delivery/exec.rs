@@ -21,6 +21,7 @@ use super::receipt::{Failure, StepKind, failure};
 use super::remote::disconnected;
 use super::script::{Launch, READY, resumable_script};
 use super::worker::Worker;
+use crate::shell_library;
 use crate::types::{Command, NodeName, ServiceName};
 
 /// Longer lines are truncated. Splitting them could hide a secret from redaction.
@@ -185,6 +186,14 @@ impl Job<'_, '_> {
             (None, None) => ("run", request.command.to_shell()),
         };
         let mut script = resumable_script();
+        let records_files = request.service.is_some() && !self.is_internal;
+        if records_files {
+            script
+                .include(shell_library::BASICS)
+                .include(shell_library::CACHES)
+                .include(shell_library::COMMAND_FILES)
+                .include(shell_library::SERVICE_DIRECTORY);
+        }
         script
             .set("mark", mark)
             .set("limit", &request.timeout.as_secs().max(1).to_string())
@@ -194,7 +203,8 @@ impl Job<'_, '_> {
                 request.service.as_ref().map_or("", ServiceName::as_str),
             )
             .set("is_durable", if self.is_durable { "1" } else { "" })
-            .include(crate::shell_library::DISKS)
+            .set("records_files", if records_files { "1" } else { "" })
+            .include(shell_library::DISKS)
             .include(include_str!("exec.sh"));
         script
             .line(format!("{function} {words}"))

@@ -1,7 +1,7 @@
-# Runs the command of `grid exec`. exec.rs sets $mark, $limit, $root, $service and $is_durable, and ends the script with a
-# call to one of the run functions.
+# Runs the command of `grid exec`. exec.rs sets $mark, $limit, $root, $service, $is_durable and $records_files, and ends
+# the script with a call to one of the run functions.
 #
-# shellcheck shell=sh disable=SC2154
+# shellcheck shell=sh disable=SC2034,SC2154
 PATH=${PATH:-/usr/bin:/bin}:/usr/local/bin:/usr/local/sbin:/usr/sbin:/sbin
 export PATH
 refuse() {
@@ -14,6 +14,10 @@ GRID_RELEASE=$root/current
 if [ "$service" ]; then
 	GRID_RELEASE=$root/current/services/$service
 	[ -d "$GRID_RELEASE" ] || refuse "$service is not deployed: $GRID_RELEASE was not found"
+	if [ "$records_files" ]; then
+		svc=$service releases=$root/releases
+		locate_directory "$root/current" && application_stamps=$(print_application_stamps) || records_files=""
+	fi
 	cd "$GRID_RELEASE" || refuse "cannot enter $GRID_RELEASE"
 	if [ -f "$root/current/commands/$service/exec" ]; then
 		# It changes to the service's user and loads the environment.
@@ -43,6 +47,7 @@ start() {
 stop() { kill -TERM "-$command" || kill "$command"; }
 # Reports the command's status $1. A durable command has succeeded only once its writes are on disk.
 report_end() {
+	[ -z "$records_files" ] || record_command_files "$application_stamps" </dev/null
 	if [ "$is_durable" ] && [ "$1" = 0 ] && [ -d "$root" ] && command -v sync >/dev/null; then
 		find_other_disks "$root"
 		# shellcheck disable=SC2086 # plain paths

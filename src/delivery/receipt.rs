@@ -72,6 +72,8 @@ pub(crate) enum ExactStep {
     /// A script of a service, such as `build`.
     Script(&'static DeployStep),
     Persist,
+    /// The refusal of a version that would lack written files, which is no fault of that version.
+    WrittenFiles,
     Sync,
     /// A health test.
     Health,
@@ -83,7 +85,7 @@ impl ExactStep {
     pub fn name(self) -> &'static str {
         match self {
             Self::Script(step) => step.name,
-            Self::Persist => "persist",
+            Self::Persist | Self::WrittenFiles => "persist",
             Self::Sync => "sync",
             Self::Health => "health",
             Self::Login => "login",
@@ -105,6 +107,12 @@ pub struct FailedStep {
     pub(crate) is_crash: bool,
     /// If the output has that of a process: a time before its start, in seconds since 1970.
     pub(crate) process_start: Option<NonZeroU32>,
+}
+
+impl FailedStep {
+    pub(crate) fn protects_files(self) -> bool {
+        self.exact == Some(ExactStep::WrittenFiles)
+    }
 }
 
 impl PartialEq for FailedStep {

@@ -11,7 +11,6 @@ mod clients;
 mod daemons;
 mod declared_commands;
 mod declared_files;
-mod document_root;
 mod drain;
 mod engines;
 mod environment;
@@ -19,14 +18,12 @@ mod follows;
 mod foreign_commands;
 mod forwarded_for;
 mod haproxy_files;
-mod haproxy_rules;
 mod hidden_code;
 mod ignored_files;
 mod logins;
 mod loopback;
 mod missing_file;
 mod not_executable;
-mod open_paths;
 mod open_ports;
 mod persist;
 mod private_source;
@@ -128,13 +125,11 @@ fn hazards(directory: &Utf8Path, loaded: &Loaded, sources: &Arc<dyn Sources>) ->
         .flatten()
         .chain(daemons::unmanaged(directory, loaded))
         .chain(daemons::inferred_web_processes(loaded))
-        .chain(document_root::run(directory, loaded))
         .chain(logins::without_username(directory, loaded))
         .chain(logins::closed_servers(directory, loaded))
         .chain(logins::beyond_loopback(&loaded.mesh))
         .chain(open_ports::run(loaded))
         .chain(open_ports::unclosable(loaded))
-        .chain(open_paths::run(loaded))
         .chain(forwarded_for::run(loaded))
         .chain(certificate_limits::run(loaded))
         .chain(unexpanded_env::run(loaded))

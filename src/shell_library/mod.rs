@@ -21,6 +21,7 @@ pub(crate) const TEXT_FILES: &str = include_str!("text_files.sh");
 // These enter only scripts whose change restarts nothing.
 pub(crate) const CONTAINER_KEEP: &str = include_str!("container_keep.sh");
 pub(crate) const CONTAINER_VOLUMES: &str = include_str!("container_volumes.sh");
+pub(crate) const JOURNAL: &str = include_str!("journal.sh");
 pub(crate) const PAGE: &str = include_str!("page.sh");
 pub(crate) const PORTS: &str = include_str!("ports.sh");
 pub(crate) const REDIS_INSTANCE: &str = include_str!("redis_instance.sh");
@@ -34,6 +35,7 @@ pub(crate) const ADDRESSES: &str = include_str!("addresses.sh");
 pub(crate) const BASICS: &str = include_str!("basics.sh");
 pub(crate) const BOOT_PORTS: &str = include_str!("boot_ports.sh");
 pub(crate) const CACHES: &str = include_str!("caches.sh");
+pub(crate) const COMMAND_FILES: &str = include_str!("command_files.sh");
 pub(crate) const DISKS: &str = include_str!("disks.sh");
 pub(crate) const ENTER: &str = include_str!("enter.sh");
 pub(crate) const SERVICE_DIRECTORY: &str = include_str!("service_directory.sh");

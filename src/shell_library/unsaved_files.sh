@@ -2,31 +2,73 @@
 # Warns of the files that a service has written in its directory, outside `persist` and `caches`.
 #
 # Needs: BASICS, CACHES, SERVICE_DIRECTORY, $root
-# Provides: summarize_unsaved, print_stray_data, print_unsaved_warning
+# Provides: is_disposable, print_entries, summarize_unsaved, print_stray_data, print_unsaved_warning
 
-# Prints the entries of `persist` that would keep the files in the input. Logs and bytecode need none.
-summarize_unsaved() {
-	local path entry found="" count=0
-	while IFS= read -r path && [ $count -lt 5 ]; do
-		case /$path in
-		/ | *.log | *.log[.-]* | */log/* | */logs/* | */nohup.out | *.pyo | *.class | *.elc | /tmp/* | */.next/cache/*) continue ;;
-		*-wal | *-shm | *-journal) [ ! -f "$directory/${path%-*}" ] || continue ;;
-		esac
-		for entry in $found; do case $path in "${entry%/}"/*) continue 2 ;; esac done
-		select_entry "$path"
-		found=$found$entry$nl count=$((count + 1))
-	done
-	print_toml_items "$found"
+# Whether the file $1 needs no entry in `persist`: a log, bytecode, or the journal of a database.
+is_disposable() {
+	case /$1 in
+	/ | *.log | *.log[.-]* | */log/* | */logs/* | */nohup.out | *.pyo | *.class | *.elc | /tmp/* | */.next/cache/*) ;;
+	*-wal | *-shm | *-journal) [ -f "$directory/${1%-*}" ] ;;
+	*) return 1 ;;
+	esac
 }
-# Sets $entry to the top directory of the file $1 that has no delivered files but placeholders, or else to the file.
+# Prints the paths of the selected directory that belong to the deployment, other than placeholders.
+print_deployed_paths() {
+	local path delivered paths
+	delivered=$(cut -b69- "$1/sums")
+	paths=$(
+		for path in $delivered; do case $path in "services/$svc/"*) say "${path#services/"$svc"/}" ;; esac done
+		cut -b2- "$record.files"
+	)
+	for path in $paths; do
+		case /$path in */.git* | */.keep | */.htaccess | */README* | */delete.me | */empty) ;; *) say "$path" ;; esac
+	done
+}
+# Prints the paths that an entry of `persist` must not contain: code, templates, and the paths that other keys name.
+print_fixed_paths() {
+	local path caches
+	for path in $deployed; do
+		case ${path##*.} in
+		png | jpg | jpeg | gif | svg | webp | ico | pdf | txt | html | json | csv | db | sqlite*) ;;
+		*) say "$path" ;;
+		esac
+	done
+	for path in ${request_templates-}; do say "${path#services/"$svc"/}"; done
+	read_caches "$1"
+	for path in $caches; do case $path in /*) path=${path#/} && say "${path%/}/" ;; esac done
+	cut -sf3 "$1/commands/$svc/persist"
+	cut -sf2 "$1/commands/$svc/dependencies.key"
+}
+has_path_below() { case $nl$1 in *"$nl$2"*) ;; *) return 1 ;; esac }
+# Sets $entry to the top directory of the path $1 in which nothing is deployed, or else to its own directory, or to $1.
 select_entry() {
 	local rest="$1"
 	entry=""
 	while [ "${rest#*/}" != "$rest" ]; do
 		entry=$entry${rest%%/*}/ rest=${rest#*/}
-		grep -F " ./services/$svc/$entry" "$root/current/sums" | grep -qvE '/(\.[^/]*|README[^/]*|delete\.me|empty)$' || return 0
+		has_path_below "$deployed" "$entry" || has_path_below "$fixed" "$entry" || return 0
 	done
-	entry=$1
+	[ "$entry" ] && ! has_path_below "$fixed" "$entry" || entry=$1
+}
+# Prints up to $2 entries of `persist` that would keep the paths $3 with release directory $1. None lies in another.
+print_entries() {
+	local deployed fixed path entry other found="" count=0
+	deployed=$(print_deployed_paths "$1")
+	fixed=$(print_fixed_paths "$1")
+	for path in $3; do
+		for entry in $found; do case $path in "${entry%/}"/*) continue 2 ;; esac done
+		select_entry "$path"
+		case $entry in *[*?\\[:cntrl:]]* | bindings/* | grants.*) continue ;; esac
+		found=$(for other in $found; do case $other in "${entry%/}"/*) ;; *) say "$other" ;; esac done)$nl$entry
+		[ $((count += 1)) -lt "$2" ] || break
+	done
+	for entry in $found; do say "$entry"; done
+}
+# Prints the first entries for the files in the input, as the items of an array.
+summarize_unsaved() {
+	local path paths
+	paths=$(while IFS= read -r path; do is_disposable "$path" || say "$path"; done)
+	[ -z "$paths" ] || print_toml_items "$(print_entries "$root/current" 5 "$paths")"
 }
 # Prints the files of the selected directory that are newer than its deployment, and are not delivered.
 print_unsaved_files() {
@@ -41,12 +83,18 @@ print_unsaved_files() {
 			/^\.\// && !((home substr($0, 2)) in delivered) { print substr($0, 3) }' "$root/current/sums" -
 }
 # Prints the paths of the selected directory that lead to files in data/, although the release directories "$@" do not
-# persist them. The link stays after an entry is removed, or after the push that added it fails.
+# persist them. The link stays after the push that added an entry has failed.
+# A rebuild leaves such links too.
 print_stray_data() {
 	local entry path kept persistent
 	list_directory "$root/data/$svc"
 	[ "$entries" ] || return 0
-	persistent=$(for kept; do cut -sf3 "$kept/commands/$svc/persist"; done)
+	persistent=""
+	for kept; do
+		[ ! -f "$kept/commands/$svc/persist" ] || while IFS=$tab read -r _ _ path; do
+			persistent=$persistent$path$nl
+		done <"$kept/commands/$svc/persist"
+	done
 	for entry in $entries; do
 		case $nl$persistent$nl in *"$nl${entry##*/}$nl"*) continue ;; esac
 		path=$(say "${entry##*/}" | sed 's,%2F,/,g; s,%25,%,g')
@@ -65,5 +113,5 @@ print_unsaved_warning() ( # SERVICE
 	locate_directory "$root/current" && [ -f "$record.time" ] && [ ! -f "$directory/.container" ] || exit 0
 	unsaved=$({ print_stray_data "$root/current"; print_unsaved_files; } | summarize_unsaved)
 	[ -z "$unsaved" ] ||
-		say "the next version of $svc starts without the files in $unsaved, and backups omit them;${tab}add each to \`persist\` or \`caches\`"
+		say "backups omit the files that $svc has written in $unsaved, and a new version would lack them;${tab}add each to \`persist\` or \`caches\`"
 )

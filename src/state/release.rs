@@ -24,6 +24,8 @@ pub struct Release {
     pub(crate) tested: Vec<ServiceName>,
     /// For one send: the services whose files on the machine may have secrets that another store generated.
     pub(crate) foreign: Vec<ServiceName>,
+    /// For one send: the services whose directory and data are closed to other users.
+    pub(crate) private: Vec<ServiceName>,
     /// For one send: the services that return to an earlier version.
     pub(crate) rolled_back: Vec<ServiceName>,
     /// For one send: the services that stay as they are after a failure. Only their grant lists are loaded.
@@ -60,6 +62,7 @@ impl Release {
             migrations: BTreeMap::new(),
             tested: Vec::new(),
             foreign: Vec::new(),
+            private: Vec::new(),
             rolled_back: Vec::new(),
             frozen: Vec::new(),
             set_aside: Vec::new(),
@@ -132,6 +135,13 @@ impl Release {
 
     pub(crate) fn with_migrations(mut self, migrations: BTreeMap<ServiceName, u64>) -> Self {
         self.migrations = migrations;
+        self
+    }
+
+    /// The release for a send with `--accept-data` for `services`.
+    #[must_use]
+    pub fn accepting(mut self, services: Vec<ServiceName>) -> Self {
+        self.accepted = services;
         self
     }
 

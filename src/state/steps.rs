@@ -141,6 +141,8 @@ pub(crate) const STANDBY_FILE: &str = "standby";
 pub(crate) const BALANCER_FILE: &str = "balancer";
 /// The start of the names of the files that describe a release to its balancers.
 pub(crate) const WEB_MARKER: &str = "web.";
+/// The file of a route that refuses some visitors. It starts with [`WEB_MARKER`].
+pub(crate) const GUARDED_MARKER: &str = "web.guarded";
 const TIMEOUT_SUFFIX: &str = ".timeout";
 
 impl DeployStep {

@@ -105,7 +105,7 @@ fn a_failed_rebuild_keeps_the_old_account_unless_it_is_cut() {
 }
 
 #[test]
-fn a_rebuild_that_would_lose_a_database_is_refused() {
+fn a_rebuild_keeps_a_database() {
     let bench = caching_consumer();
     let (path, page) = (
         format!("{BILLING}/db"),
@@ -113,7 +113,7 @@ fn a_rebuild_that_would_lose_a_database_is_refused() {
     );
     bench.file(&path, &page);
     bench.grid(&["rotate", "accounts/billing"]).exits(0);
-    bench.grid(FLUSH).exits(4).prints("persist = [\"db\"]");
+    bench.grid(FLUSH).exits(0).prints("has written: db");
     assert!(has_current_cache(&bench) && can_log_in(&bench));
     assert_eq!(bench.read(&path), page);
 }

@@ -153,7 +153,7 @@ fn the_output_of_a_check_and_the_name_of_a_file_are_no_remedy() {
         .grid(&["status", "--probe"])
         .prints("`grid push box` tries to repair");
     bench.edit("'1'", "'2'");
-    let pushed = last_event(&bench, &["push", "box", "--json"]);
+    let pushed = last_event(&bench, &["push", "box", "--json", "--accept-data", "app"]);
     for document in [status, pushed] {
         let remedy = finding(&document, "data", name)["remedy"].as_str().unwrap();
         assert!(remedy.starts_with("add each to `persist`"), "{remedy}");

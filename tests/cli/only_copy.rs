@@ -76,7 +76,7 @@ fn with_seeded_media() -> Bench {
 }
 
 #[test]
-fn a_change_below_persist_is_reported_as_not_arriving() {
+fn a_deletion_below_persist_is_reported_as_not_arriving() {
     let bench = with_seeded_media();
     bench.file("app/media/logo", "2");
     std::fs::remove_file(bench.path("app/media/old")).unwrap();
@@ -84,9 +84,10 @@ fn a_change_below_persist_is_reported_as_not_arriving() {
         bench
             .grid(command)
             .exits(0)
-            .prints("the change to media/logo, media/old of app will not arrive");
+            .prints("the deletion of media/old of app will not arrive");
     }
-    assert_eq!(bench.read("m/current/services/app/media/logo"), "1");
+    assert_eq!(bench.read("m/current/services/app/media/logo"), "2");
+    assert_eq!(bench.read("m/current/services/app/media/old"), "1");
 }
 
 #[test]
@@ -129,31 +130,6 @@ fn an_export_replaces_only_an_earlier_one_of_its_store() {
         .exits(0);
     bench.grid(&["store", "export", "newer"]).exits(2);
     bench.grid(&["store", "export", "newer", "--yes"]).exits(0);
-}
-
-#[test]
-fn check_warns_of_a_document_root_with_credentials() {
-    let bench = one_service(
-        "user = 'www-data'\nenv = { KEY = 'x' }\nfiles = [{ path = '.', source = 'site/' }, \
-         { path = '/etc/nginx/sites-enabled/app', template = 'site.j2' }]",
-    );
-    bench.file("site/index.php", "");
-    for root in [
-        "{{ service.directory }}",
-        "/var/lib/grid/shop/current/services/app/",
-    ] {
-        bench.file("site.j2", &format!("server {{ root {root}; }}\n"));
-        bench
-            .grid(&["check"])
-            .exits(0)
-            .prints("anyone can download /app.env and /bindings/")
-            .prints("`path = \"public\"`");
-    }
-    bench.file(
-        "site.j2",
-        "server { root {{ service.directory }}/public; }\n",
-    );
-    assert!(!bench.grid(&["check"]).exits(0).all().contains("download"));
 }
 
 const KEY: &str = "env = { KEY = '{{ secrets.key }}' }\n[secrets.key]\ngenerate = 48";

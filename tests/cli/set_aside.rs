@@ -32,7 +32,7 @@ fn a_file_that_a_push_set_aside_is_listed_and_removed() {
     bench.file("m/current/services/app/media/photo.jpg", &"x".repeat(2048));
     for version in ["2", "3"] {
         bench.file("conf", version);
-        bench.grid(&["push", "m"]).exits(0);
+        bench.grid(&["push", "m", "--accept-data", "app"]).exits(0);
     }
     bench
         .grid(&["status", "--probe", "--exit-code"])

@@ -68,7 +68,7 @@ fn a_database_that_is_only_read_or_is_a_cache_is_replaced() {
     require!("sqlite3");
     let bench = deployed(&[WAL, TABLE, ROW]);
     assert_has_row(&bench);
-    bench.file("m/current/services/app/other.db", &"x".repeat(4096));
+    bench.file("m/current/services/app/log/other.db", &"x".repeat(4096));
     bench.file("app/code", "2");
     bench.grid(&["push", "--all"]).exits(0);
     sql(&bench, LIVE, &[NO_CHECKPOINT, ROW]);
@@ -160,4 +160,36 @@ fn a_database_in_a_container_blocks_its_restart() {
     }
     bench.edit("apply =", "caches = ['my *']\napply =");
     push_to_mock_container(&bench).exits(0);
+}
+
+#[test]
+fn a_rebuild_for_a_rotation_keeps_a_database_that_is_in_use() {
+    require!("sqlite3");
+    for (shipped, written) in [
+        (&[][..], &[NO_CHECKPOINT, WAL, TABLE, ROW][..]),
+        (&[TABLE], &[ROW]),
+    ] {
+        let bench = deployed(shipped);
+        let keys = "env = { KEY = '{{ secrets.key }}' }\nbuild = ['sh', '-c', 'echo $KEY >key']";
+        bench.edit(
+            "'app/' }]",
+            &format!("'app/' }}]\n{keys}\n[secrets]\nkey = {{ generate = 32 }}"),
+        );
+        bench.grid(&["push", "--all"]).exits(0);
+        sql(&bench, LIVE, written);
+        let first = std::fs::canonicalize(bench.path(LIVE)).unwrap();
+        for _ in 0..2 {
+            bench.grid(&["rotate", "--secret", "key", "--yes"]).exits(0);
+            bench.grid(&["push", "--all"]).exits(0);
+            assert_has_row(&bench);
+            // The old process writes to the same file until it stops.
+            assert_eq!(std::fs::canonicalize(bench.path(LIVE)).unwrap(), first);
+        }
+        bench.grid(&["status", "--probe", "--exit-code"]).exits(0);
+        bench.file("app/code", "2");
+        bench.grid(&["push", "--all"]).exits(4);
+        bench.edit("['media/']", "['media/', 'db.sqlite3']");
+        bench.grid(&["push", "--all"]).exits(0);
+        assert_has_row(&bench);
+    }
 }

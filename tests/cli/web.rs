@@ -252,7 +252,7 @@ fn invalid_paths_are_reported_with_their_line() {
 }
 
 #[test]
-fn a_path_without_the_access_rules_of_its_parent_gets_a_warning() {
+fn a_path_without_the_access_rules_of_its_parent_is_refused() {
     let office = "http-request deny unless { src 192.0.2.0/24 }";
     let limit = "http-request deny deny_status 413 if { req.body_size gt 9 }";
     let admin = "http-request deny if { path_beg /cart/admin }";
@@ -262,7 +262,7 @@ fn a_path_without_the_access_rules_of_its_parent_gets_a_warning() {
     let blocklist = "http-request deny if { src 192.0.2.1 }";
     let both = format!("{blocklist}', '{admin}");
     let guarded = format!("{preflight}', '{password}");
-    for (parent, own, warns) in [
+    for (parent, own, is_refused) in [
         (password, preflight, true),
         (password, guarded.as_str(), false),
         (password, blocklist, true),
@@ -334,8 +334,12 @@ fn a_path_without_the_access_rules_of_its_parent_gets_a_warning() {
             &format!("domains = ['a.example'], https = false, haproxy = ['{parent}']"),
             &format!("under = 'app'\npaths = ['/cart']\nhaproxy = ['{own}']"),
         );
-        let output = bench.grid(&["plan"]).exits(0).all();
-        assert_eq!(output.contains("do not cover /cart"), warns, "{output}");
+        let output = bench.grid(&["check"]).all();
+        assert_eq!(
+            output.contains("do not cover /cart"),
+            is_refused,
+            "{output}"
+        );
     }
 }
 
@@ -381,7 +385,7 @@ fn a_rule_that_admits_a_claimed_address_gets_a_warning() {
             &format!("domains = ['a.example'], https = false, proxies = [{proxies}], {lines}"),
             &format!("under = 'app'\npaths = ['/cart']\n{lines}"),
         );
-        let output = bench.grid(&["plan"]).exits(0).all();
+        let output = bench.grid(&["plan"]).all();
         for service in ["app", "shop"] {
             let warning = format!("of {service} admits visitors by `{fetch}`");
             assert_eq!(output.contains(&warning), warns, "{lines}: {output}");
@@ -400,4 +404,17 @@ fn the_check_of_a_path_has_a_concrete_host_of_its_parent() {
         bench.grid(&["compose", "box", "--out", "release"]).exits(0);
         assert!(bench.read("release/commands/shop/check").contains(host));
     }
+}
+
+#[test]
+fn a_route_that_its_parents_password_does_not_cover_is_left_out_of_the_plan() {
+    let bench = declare_paths(
+        "domains = ['a.example'], https = false, haproxy = ['http-request auth']",
+        "under = 'app'\npaths = ['/cart']\nhaproxy = ['http-request allow']",
+    );
+    bench.grid(&["check"]).exits(3).prints("do not cover /blog");
+    let plan = bench.grid(&["plan"]).prints("do not cover /blog").stdout();
+    let is_installed = |route: &str| plan.contains(&format!("start {route}"));
+    let routes = ["app-web", "shop-web", "blog-web"];
+    assert_eq!(routes.map(is_installed), [true, true, false], "{plan}");
 }

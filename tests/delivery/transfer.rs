@@ -228,7 +228,7 @@ fn small_changes_send_few_bytes() {
     site.write("version", b"1.1");
     let sent = site.push("atlas").len();
     // The receiver is most of this. A digest for each unchanged file would add 7 kB.
-    assert!(sent < 56_000, "{sent}");
+    assert!(sent < 62_000, "{sent}");
 }
 
 #[test]
@@ -389,7 +389,9 @@ fn files_written_into_a_large_service_are_set_aside() {
     let upload = fs::File::create(previous.join("upload")).unwrap();
     upload.set_modified(std::time::UNIX_EPOCH).unwrap();
     site.write("version", b"2");
-    site.push("atlas");
+    site.grid(&["push", "atlas"]).exits(4).prints("app/upload");
+    site.grid(&["push", "atlas", "--accept-data", "app"])
+        .exits(0);
     assert_eq!([set_aside("upload"), set_aside("large")], [1, 0]);
     fs::write(previous.join("late"), "by an old worker").unwrap();
     site.write("version", b"3");

@@ -21,6 +21,7 @@ use camino::Utf8Path;
 use crate::compose::sources::Sources;
 use crate::data::action::{Action, Call, DataMachines as _, Request};
 use crate::data::decision::Assumption;
+use crate::delivery::exec::ExecRequest;
 use crate::delivery::traffic::visit::Visit;
 use crate::delivery::traffic::{Machines, Operation};
 use crate::delivery::{
@@ -197,6 +198,16 @@ fn record_data_actions(
     }
 }
 
+fn record_exec(couriers: &Couriers, target: &Target) {
+    let request = ExecRequest {
+        command: crate::types::Command::new(vec!["true".to_owned()]).unwrap(),
+        service: Some("app".parse().unwrap()),
+        timeout: std::time::Duration::from_secs(5),
+    };
+    let jobs = vec![(target.clone(), None)];
+    drop(couriers.exec_with_input(jobs, &request, &mut |_, _| ()));
+}
+
 fn record_image_query(couriers: &Couriers, target: &Target) {
     Engines::new(couriers.clone()).is_on_machine(&Delivery {
         target,
@@ -248,6 +259,7 @@ fn assembled_scripts_are_clean_under_shellcheck() {
     record_probes(&couriers, &loaded, &state, &target);
     record_data_actions(&couriers, &loaded, sources.as_ref(), &target);
     record_image_query(&couriers, &target);
+    record_exec(&couriers, &target);
 
     let status = Command::new("python3")
         .arg(here.join("check.py"))

@@ -10,7 +10,9 @@ fn restarts(fixture: &Fixture, from: &str, to: &str) -> Vec<String> {
     fixture.bench.file("mesh.toml", &declaration);
     let restarts = plan
         .lines()
-        .filter_map(|line| line.strip_prefix("    restart "));
+        .filter_map(|line| line.strip_prefix("    restart "))
+        // The upgrade reloads the balancer, whose route gains the rules for credentials.
+        .filter(|restart| *restart != "shop-web (new settings)");
     restarts.map(str::to_owned).collect()
 }
 

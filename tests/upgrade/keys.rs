@@ -19,7 +19,7 @@ pub(super) fn import() -> Fixture {
 fn nothing_is_restarted_or_built() {
     require!("faketime");
     let fixture = import();
-    // Every push looks up an image that is declared by its name.
+    // Every push looks up an image that is declared by its name. The route gains rules, which only reloads the balancer.
     assert_eq!(
         fixture.grid(&["plan"]).stdout(),
         "prepare the image of named
@@ -29,6 +29,7 @@ round 0
     load the image of built (skipped if the machine has it)
     load the image of model (skipped if the machine has it)
     load the image of named (skipped if the machine has it)
+    restart shop-web (new settings)
 request the home page of shop on box
 dry run: 1 machine to send, 0 failed, 0 already current
 shop is rolled back to the version of push 2, until its declared version changes

@@ -54,7 +54,7 @@ fn only_a_file_from_after_the_recorded_start_is_a_warning() {
         test -f $root/current/services/worker/state.json && print_unsaved_warning worker";
     let warning = run_on_records(&unpack(), script);
     assert!(
-        warning.contains("files in \"orders.json\", and"),
+        warning.contains("written in \"orders.json\", and"),
         "{warning}"
     );
 }

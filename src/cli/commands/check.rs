@@ -55,7 +55,7 @@ pub(super) fn run(context: &mut Context, _: Arguments) -> crate::cli::Result {
             .first()
             .map(ToString::to_string)
             .unwrap_or_default();
-        let refusals = refusals::of_declaration(mesh).into_iter();
+        let refusals = refusals::of_declaration(mesh, sources).into_iter();
         invalid.errors.extend(refusals.map(|refusal| Diagnostic {
             kind: DiagnosticKind::Declaration,
             file: file.clone(),

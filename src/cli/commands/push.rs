@@ -81,8 +81,8 @@ pub struct Arguments {
     /// Wait up to TIME for another push to finish (10m if TIME is omitted)
     #[arg(long, value_name = "TIME", num_args = 0..=1, require_equals = true, default_missing_value = "10m", value_parser = parse_wait)]
     wait: Option<Duration>,
-    /// Let SERVICE use an empty or outdated copy of its data, and run the migrations on it. Sets aside a database
-    /// that its container has outside `persist`
+    /// Let SERVICE use an empty or outdated copy of its data, and run the migrations on it. Sets aside the files
+    /// that it has written outside `persist`
     #[arg(long, value_name = "SERVICE")]
     accept_data: Vec<String>,
     /// Run the `migrate` command of SERVICE although this version has run it before

@@ -32,6 +32,7 @@ use crate::types::{Command, shell};
 
 const UNIT_STATE: &str = concat!(
     include_str!("../../shell_library/verdicts.sh"),
+    include_str!("../../shell_library/journal.sh"),
     include_str!("unit_state.sh")
 );
 

@@ -18,11 +18,7 @@ $(systemctl show --property ActiveState,NRestarts,InvocationID,UnitFileState,CPU
 END
 }
 is_active() { [ "$(property "$1" ActiveState)" = active ]; }
-# With --since, systemd 252 takes --lines from the start.
-show_journal() {
-	journalctl --sync
-	journalctl --quiet --no-pager --output cat --since "$since" --unit "$1" | tail -n 12
-} 2>/dev/null
+show_journal() { print_journal "$since" 12 --unit "$1"; }
 unit_failed() {
 	show_journal "$1"
 	reject "unit $1 ${crashing_until-}" "$1 $2"

@@ -3,6 +3,7 @@
 //! A service with `overlap` has a *local hop*: a frontend on its own machine, in front of its main and its temporary
 //! instance. So the machine switches between them by itself, wherever the public balancers are.
 
+mod credentials;
 mod home_page;
 mod route;
 

@@ -6,13 +6,14 @@
 use std::collections::BTreeSet;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 
+use super::credentials::hide_credentials;
 use super::{BEFORE_HOPS, CommandFiles, balancer, call, check_marker};
 use crate::compose::World;
 use crate::mesh::Node;
 use crate::mesh::application::{HttpCheck, is_template};
 use crate::mesh::web::{Route, Tls, is_wildcard, route_key, tests_path};
 use crate::state::manifest::Step;
-use crate::state::steps::{CERTIFICATE, OVERLAP};
+use crate::state::steps::{CERTIFICATE, GUARDED_MARKER, OVERLAP};
 use crate::types::shell::ShellScript;
 use crate::types::{Digest, MeshName, NodeName};
 
@@ -72,6 +73,9 @@ pub(in crate::compose) fn route_files(
             weighting + &backend(route, check, &has_hop),
         ),
     ];
+    if route.is_guarded() {
+        files.push((GUARDED_MARKER.to_owned(), GUARDED_MARKER.to_owned()));
+    }
     let steps = [
         (Step::Test.name(), "test"),
         (Step::Apply.name(), "add"),
@@ -160,11 +164,17 @@ fn backend(route: &Route, check: Option<&HttpCheck>, has_hop: &[bool]) -> String
     let is_tcp_rule = |line: &String| line.trim_start().starts_with("tcp-request");
     let last_tcp_rule = route.directives.iter().rposition(is_tcp_rule);
     let mut lines = route.directives.iter().map(|line| format!("{line}\n"));
-    backend.extend(
-        lines
-            .by_ref()
-            .take(last_tcp_rule.map_or(0, |index| index + 1)),
+    let leading = lines
+        .by_ref()
+        .take(last_tcp_rule.map_or(0, |index| index + 1));
+    let mut leading: Vec<_> = leading.collect();
+    let is_http_rule = |line: &String| line.trim_start().starts_with("http-request");
+    let first_http_rule = leading.iter().position(is_http_rule);
+    leading.insert(
+        first_http_rule.unwrap_or(leading.len()),
+        hide_credentials(&route.service),
     );
+    backend.extend(leading);
     if has_hop.contains(&true) && has_hop.contains(&false) {
         // During a rollout of `overlap`, a 425 may be the application's own.
         backend += "http-request disable-l7-retry unless METH_GET\n";

@@ -71,6 +71,8 @@ pub(super) struct Changes<'a> {
     base_files: HashMap<&'a ReleasePath, &'a FileEntry>,
     /// The services that keep their directory, with the files that change or disappear in it.
     pub kept: BTreeMap<&'a ServiceName, BTreeSet<&'a ReleasePath>>,
+    /// Those services, and the ones that need a new directory although their files and build stay the same.
+    pub same_code: BTreeSet<&'a ServiceName>,
     persistent: BTreeMap<&'a ServiceName, Vec<&'a str>>,
     /// The services whose `persist` changes, so that any file may be data.
     had_other_paths: BTreeSet<&'a ServiceName>,
@@ -86,6 +88,7 @@ impl<'a> Changes<'a> {
             base,
             base_files: files.map(|file| (&file.path, file)).collect(),
             kept: BTreeMap::new(),
+            same_code: BTreeSet::new(),
             persistent: BTreeMap::new(),
             had_other_paths: BTreeSet::new(),
             is_built_early: false,
@@ -97,7 +100,14 @@ impl<'a> Changes<'a> {
             if old.is_some() && old != service.command(name, persist::FILE) {
                 changes.had_other_paths.insert(name);
             }
-            if let Some(changed) = changes.changed_in_place(name, service) {
+            let Some(changed) = changes.changed_in_place(name, service) else {
+                continue;
+            };
+            changes.same_code.insert(name);
+            // A push restarts a service that loses a persistent path, whose link must go.
+            let held = base.and_then(|base| base.services.get(name));
+            let is_restarted = held.is_some_and(|held| held.again != service.again);
+            if !(is_restarted && changes.had_other_paths.contains(name)) {
                 changes.kept.insert(name, changed);
             }
         }
@@ -125,7 +135,7 @@ impl<'a> Changes<'a> {
         })
     }
 
-    /// The files that differ in a service's directory. `None` if the service needs a new directory.
+    /// The files that differ in a service's directory. `None` if its own files or its build change.
     fn changed_in_place(
         &self,
         name: &ServiceName,
@@ -139,10 +149,6 @@ impl<'a> Changes<'a> {
             .filter(|name| Effect::of(name) == Effect::Rebuild)
             .all(is_same)
         {
-            return None;
-        }
-        // A push restarts a service that loses a persistent path, whose link must go.
-        if old.again != new.again && self.had_other_paths.contains(name) {
             return None;
         }
         let paths: BTreeSet<&ReleasePath> = new.files.iter().map(|file| &file.path).collect();

@@ -65,6 +65,8 @@ pub(super) enum ErrorCode {
     BadCurrent,
     /// The new version would replace an SQLite database.
     WrittenDatabase,
+    /// A new version would lack files that the service has written outside `persist`.
+    WrittenFiles,
     /// A declared owner could not be set.
     Chown,
     /// The failed command was reading a grant list back.
@@ -91,6 +93,7 @@ impl ErrorCode {
             "obstructed" => Self::Obstructed,
             "locked" => Self::Locked,
             "bad-current" => Self::BadCurrent,
+            "written-files" => Self::WrittenFiles,
             "written-database" => Self::WrittenDatabase,
             "chown" => Self::Chown,
             "read-back" => Self::ReadBack,

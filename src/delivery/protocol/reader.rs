@@ -17,7 +17,7 @@ use super::withholding::{Disclosure, Withholding};
 use crate::delivery::compression::Codec;
 use crate::delivery::courier::Progress;
 use crate::delivery::link::{Link, upload_framed};
-use crate::delivery::receipt::{FailedStep, Failure, StepKind, failure};
+use crate::delivery::receipt::{ExactStep, FailedStep, Failure, StepKind, failure};
 use crate::delivery::redact::Secrets;
 use crate::delivery::script::{READS, READY, framed_receiver};
 use crate::mesh::is_network_service;
@@ -279,6 +279,11 @@ impl<'a> MessageReader<'a> {
         };
         Failure {
             step: FailedStep {
+                exact: if codes.contains(&ErrorCode::WrittenFiles) {
+                    Some(ExactStep::WrittenFiles)
+                } else {
+                    step.exact
+                },
                 has_timed_out: codes.contains(&ErrorCode::Timeout),
                 is_crash: since.is_some() && run.is_some_and(|run| run.has_ended()),
                 process_start: since,

@@ -41,8 +41,10 @@ pub(super) struct SendFields {
     pub replaces: Vec<String>,
     pub take_over: bool,
     pub may_repair: bool,
-    /// The release that the delta archive and the next three fields assume.
+    /// The release that the delta archive and the next four fields assume.
     pub base: Option<Digest>,
+    /// The services whose own files and build stay the same.
+    pub same_code: Vec<String>,
     /// The services that keep their directory.
     pub kept: Vec<String>,
     /// The files that change or disappear in those directories.
@@ -70,6 +72,8 @@ pub(super) struct SendFields {
     pub web_services: Vec<String>,
     /// The services whose private files are set aside before they are replaced.
     pub foreign: Vec<String>,
+    /// The services whose directory and data are closed to other users.
+    pub private: Vec<String>,
     /// The services that return to an earlier version.
     pub rolled_back: Vec<String>,
     /// The services that stay as they are after a failure in this push. Only their grant lists are loaded.
@@ -133,6 +137,7 @@ impl Request {
             ("take_over", u8::from(send.take_over).to_string()),
             ("may_repair", u8::from(send.may_repair).to_string()),
             ("base", release(send.base)),
+            ("same_code", send.same_code.join(" ")),
             ("kept", send.kept.join(" ")),
             ("changed", send.changed.join("\n")),
             ("closing", send.closing.join(" ")),
@@ -151,6 +156,7 @@ impl Request {
             ("web_services", send.web_services.join(" ")),
             ("tested", send.tested.join(" ")),
             ("foreign", send.foreign.join(" ")),
+            ("private", send.private.join(" ")),
             ("rolled_back", send.rolled_back.join(" ")),
             ("frozen", send.frozen.join(" ")),
             ("set_aside", send.set_aside.join(" ")),

@@ -153,6 +153,8 @@ clean_up() {
 	each_new_service report_dropped_paths
 	each_new_service report_stray_data
 	[ ! -d "$releases/$current/view" ] || discard "$releases/$current/view"
+	each_new_service set_aside_replaced_files
+	[ ! -d "$releases/$current/initial" ] || discard "$releases/$current/initial"
 	prune_releases
 	each_new_service take_back_files
 }

@@ -12,6 +12,7 @@
 #     services/NAME       the service's directory, or a link to it in an earlier release
 #     .service.NAME.*     the state of that directory
 #     swap/, .swaps       during a switch: this release's version of the files that change inside kept directories
+#     initial/            during a switch: this release's version of the delivered files below `persist`
 #     .previous           the rollback target, or "-"
 #     .goes-on            providers whose accounts stay open on removal, because they are in use elsewhere
 #     .shut-out           services whose check is skipped, because an account is closed
@@ -35,6 +36,7 @@
 #   images/NAME/.named    the directories outside volumes in which a push has reported written files
 #   paused/NAME           a restore or move has stopped the service; has the former mode of a directory that the move
 #                         closed
+#   private/NAME          grid has closed the service's directories and data to other users
 #   volumes/NAME          the mount points that hold persistent data; drop-in files of the service's units require them
 #   .stamp                a fresh value that tells a new address from a clone
 #   .stamp.NAME           the last push that migrated a database of this provider without sending to its machine
@@ -183,7 +185,7 @@ finish() {
 	report_kills
 	drop_early_copies
 	# A failed send may have installed packages and units too.
-	[ -z "$is_admitted" ] || { reconcile_web_servers; configure_needrestart; }
+	[ -z "$is_admitted" ] || { settle_access; reconcile_web_servers; configure_needrestart; }
 	[ "$request_mode" != send ] || [ "$is_standby" ] || append_log "$request_digest" "$status"
 	[ -z "$is_admitted" ] || [ "$status" != applied ] || save_verifications
 	# Clean up before the slow sync, so that a kill during it leaves no scratch files.

@@ -230,7 +230,7 @@ initialise_data() {
 		return
 	fi
 	! is_directory "$1" || add_to_data "$1" || :
-	rm -rf -- "$1"
+	keep_initial_files "$1" || rm -rf -- "$1"
 }
 prepare_path() {
 	adopt_live_data || return 1
@@ -402,6 +402,7 @@ report_stray_data() {
 	local path
 	[ -d "$root/data/$svc" ] && has "$fresh_services" "$svc" && locate_directory "$releases/$old" || return 0
 	for path in $(print_stray_data "$releases/$old" "$releases/$new"); do
+		[ ! "$root/current/services/$svc/$path" -ef "$directory/$path" ] || continue
 		warn "$svc" "the new version lacks the files in $path, which stay in $root/data/$svc;${tab}add it to \`persist\`, which takes them back"
 	done
 }

@@ -10,7 +10,7 @@ prepare() {
 		each_new_service prepare_directory &&
 		place &&
 		each_unfrozen_service secure_server &&
-		each_new_service refuse_database_loss &&
+		each_new_service refuse_data_loss &&
 		each_new_service link_prebuilt_directory &&
 		each_new_service own_unused_data &&
 		free_balancer_ports &&
@@ -23,7 +23,8 @@ prepare() {
 		each_unfrozen_service copy_replaced_mounts &&
 		each_unfrozen_service test_service &&
 		record_permissions &&
-		each_new_service refuse_late_database_loss &&
+		each_new_service refuse_late_data_loss &&
+		each_new_service carry_files &&
 		each_unfrozen_service note_working_pages &&
 		each_new_service migrate_service &&
 		each_unfrozen_service start_overlap_if_applied
@@ -192,7 +193,7 @@ place() {
 		return
 	}
 	#@ placed
-	each_new_service link_reused_directory
+	each_new_service link_reused_directory && each_new_service prepare_access
 }
 link_reused_directory() {
 	! is_built_early || return 0

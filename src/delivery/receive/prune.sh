@@ -48,7 +48,7 @@ delete_directory() {
 		[ -z "$pinned" ] || { (cd "$directory" && delete_unpinned ""); true >"$record.time"; return 0; }
 	fi
 	discard "$directory"
-	for suffix in state time started next files sums built rewritten dependencies runtime system applying standby; do
+	for suffix in state time started next files sums built rewritten dependencies runtime system applying standby commands; do
 		[ ! -f "$record.$suffix" ] || discard "$record.$suffix"
 	done
 }
@@ -167,6 +167,7 @@ discard_new_release() {
 	local active_services="$old_services"
 	end_overlaps
 	end_swaps
+	[ ! -d "$releases/$current/initial" ] || discard "$releases/$current/initial"
 	[ "$new" != - ] && [ "$new" != "$current" ] && [ -d "$releases/$new" ] || return 0
 	prune_directories "$releases/$new"
 	strip_release "$releases/$new"

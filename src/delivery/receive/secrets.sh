@@ -91,6 +91,7 @@ find_outdated_copy() {
 	are_positions_valid "$positions" && each_position "$positions" print_outdated_secret >"$scratch/secrets" &&
 		search_directory || return 0
 	cause=""
+	say "$matches" >"$scratch/outdated.$svc"
 	find_pinned
 	for path in $matches; do
 		path=${path#./}

@@ -56,9 +56,11 @@ begin_apply() {
 	set_aside_container_data "$other" "$1" || return 1
 	hand_over_data "$other" "$1" bridged && stop_processes "$other" "$1" || return 1
 	[ -z "$is_bridged" ] || bridged_services="$bridged_services $1/$svc"
+	update_initial_files "$other" "$1" || return 1
 	[ "$1" != "$new" ] || begin_deployment
 	has_step a || return 0
 	[ "$rolling_back" ] || reload_units_after_pause
+	begin_later_apply "$1"
 	mark_applying "$1"
 	mark_start apply
 	select_workdir "$1" active
@@ -71,6 +73,7 @@ end_apply() {
 	[ "$1" = "$new" ] || other=$new
 	if has_step a; then
 		#@ applied
+		end_later_apply "$1"
 		[ "$status" != 0 ] || release_units "$other" "$1" || status=1
 		restore_directory_links "$1" || status=1
 	else

@@ -15,8 +15,6 @@ const VISIT_TIMEOUT: Duration = Duration::from_secs(220);
 const JOURNAL_TIMEOUT: Duration = Duration::from_secs(30);
 /// The machine that answered is unknown, and a whole fleet's journals would hide the warning.
 const MAX_JOURNALS: usize = 3;
-const JOURNAL: &str = r#"journalctl --sync 2>/dev/null
-journalctl --quiet --no-pager --output cat --since -5min --lines 15 "$@" | tail -n 15 | sed 's/^/line /'"#;
 
 #[derive(Debug)]
 pub(crate) struct Visit {
@@ -59,7 +57,12 @@ impl Visit {
 
     pub(super) fn journal(&self) -> Invocation {
         let options = self.units.iter().flat_map(|unit| ["--unit", unit.as_str()]);
-        Invocation::new(JOURNAL, &options.collect::<Vec<_>>(), JOURNAL_TIMEOUT)
+        let mut script = ShellScript::default();
+        script
+            .include(shell_library::JOURNAL)
+            .line(r#"print_journal -5min 15 "$@" | sed 's/^/line /'"#);
+        let options: Vec<_> = options.collect();
+        Invocation::new(&script.finish(), &options, JOURNAL_TIMEOUT)
     }
 }
 
@@ -89,7 +92,7 @@ impl TrafficControl {
         }
     }
 
-    /// The last lines that the web service's servers have logged, each after its machine's name.
+    /// The last lines that the web service's servers have logged since its restart, each after its machine's name.
     pub fn journal_of(&self, visit: &Visit) -> Vec<String> {
         let servers = visit.servers.get(..MAX_JOURNALS).unwrap_or(&visit.servers);
         let mut lines = Vec::new();

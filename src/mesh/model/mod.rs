@@ -7,6 +7,7 @@ pub(crate) mod drain;
 pub(crate) mod engine_option;
 pub(crate) mod env_text;
 pub(crate) mod firewall;
+pub(crate) mod haproxy_rules;
 pub(crate) mod image;
 pub(crate) mod links;
 mod node;

@@ -1,7 +1,7 @@
 //! Warns about the rules that admit visitors by an address that they can forge.
 
-use super::haproxy_rules::rules;
 use crate::mesh::Loaded;
+use crate::mesh::model::haproxy_rules::rules;
 
 /// Without `proxies`, the balancer deletes the visitor's header.
 pub(super) fn run(loaded: &Loaded) -> Vec<String> {

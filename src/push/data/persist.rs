@@ -17,7 +17,7 @@ use crate::types::{FindingKind, ServiceName};
 /// The number of files that a note names.
 const MAX_NAMED: usize = 5;
 
-/// A note for each service with changed or deleted files below its persistent paths, where the machine's data wins.
+/// A note for each service with deleted files below its persistent paths, which stay on the machine.
 pub(crate) fn undelivered(old: &Manifest, new: &Manifest, mesh: &Mesh) -> Vec<String> {
     let notes = old.services.iter().filter_map(|(name, old)| {
         let paths = mesh.persist(name);
@@ -26,14 +26,14 @@ pub(crate) fn undelivered(old: &Manifest, new: &Manifest, mesh: &Mesh) -> Vec<St
             let path = file.path.as_str().strip_prefix(&prefix)?;
             let now = new.files.binary_search_by(|other| other.path.cmp(&file.path)).ok().and_then(|at| new.files.get(at));
             let is_data = paths.iter().any(|persistent| is_within(path, persistent.path.as_str()));
-            (is_data && now.is_none_or(|now| now.sha256 != file.sha256)).then_some(path)
+            (is_data && now.is_none()).then_some(path)
         });
         let mut changed: Vec<_> = changed.take(MAX_NAMED + 1).collect();
         if let Some(last) = changed.get_mut(MAX_NAMED) {
             *last = "and others";
         }
         let changed = Some(changed.join(", ")).filter(|changed| !changed.is_empty())?;
-        Some(format!("the change to {changed} of {name} will not arrive: `persist` keeps the machine's own data there"))
+        Some(format!("the deletion of {changed} of {name} will not arrive: `persist` keeps the machine's own data there"))
     });
     notes.collect()
 }

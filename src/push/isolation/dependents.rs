@@ -56,7 +56,10 @@ impl<'a> Neighbours<'a> {
             change.is_some_and(|change| change.is_edit() && change.version() == failed.version)
         });
         let is_first = !self.restrictions.contains_key(name);
-        if let Some(failed) = self.failed_change(name).filter(|_| is_first) {
+        if let Some(mut failed) = self.failed_change(name).filter(|_| is_first) {
+            if failure.protects_files {
+                failed.companions.clear();
+            }
             self.failed_changes.entry(name.clone()).or_insert(failed);
         }
         // Only a new account can help a version that the rollback failed to start.

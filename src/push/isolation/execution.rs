@@ -33,6 +33,7 @@ pub(super) fn service_failure(problem: &Problem) -> Option<ServiceFailure> {
         _ => return None,
     };
     Some(ServiceFailure {
+        protects_files: matches!(problem, Problem::Refused(failure) if failure.step.protects_files()),
         service,
         step,
         is_of_setup,

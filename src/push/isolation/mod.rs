@@ -46,6 +46,7 @@ struct ServiceFailure {
     /// `Source` stands for any failure on the controller.
     step: StepKind,
     is_of_setup: bool,
+    protects_files: bool,
 }
 
 #[derive(Debug, Default)]

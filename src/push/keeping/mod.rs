@@ -6,7 +6,9 @@
 mod clear_text;
 mod declared_faults;
 mod deployed_mesh;
+mod document_root;
 mod first_loads;
+mod open_paths;
 mod open_ports;
 pub(crate) mod refusals;
 pub(super) mod report;

@@ -1,7 +1,10 @@
 //! The changes that a push does not deliver until the operator has decided. The other services are delivered.
 
-use super::{clear_text, open_ports, shared_redis};
+use std::sync::Arc;
+
+use super::{clear_text, document_root, open_paths, open_ports, shared_redis};
 use crate::compose::rules::services::has_revoked_account;
+use crate::compose::sources::Sources;
 use crate::compose::{Composer, World};
 use crate::mesh::Mesh;
 use crate::push::DeployOptions;
@@ -18,16 +21,20 @@ const RULES: &[Rule] = &[
     |_, world, _| clear_text::find(world),
     |_, world, _| open_ports::find(world),
     |_, world, deploy| shared_redis::shared_queues(world, deploy.recovers),
+    |composer, world, _| document_root::find(composer, world),
+    |_, world, _| open_paths::find(world),
 ];
 
 /// The refusals that the declaration alone shows, for `grid check`.
-pub(crate) fn of_declaration(mesh: &Mesh) -> Vec<Refusal> {
+pub(crate) fn of_declaration(mesh: &Mesh, sources: Arc<dyn Sources>) -> Vec<Refusal> {
     let (provisions, fleet) = Default::default();
     let world = World::new(mesh, &provisions, &fleet);
     [
         super::declared_faults::all(mesh),
         clear_text::find(&world),
         shared_redis::shared_queues(&world, false),
+        document_root::find(&Composer::new(mesh, sources), &world),
+        open_paths::find(&world),
     ]
     .concat()
 }

@@ -239,6 +239,10 @@ impl Rollouts<'_, '_> {
         else {
             return;
         };
+        // The remedy is outside the version, and the next push can try it without any risk.
+        if failure.step.protects_files() {
+            return;
+        }
         let node = &sent.node;
         let halt = Halt {
             push: self.state.push,

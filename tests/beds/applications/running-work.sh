@@ -261,7 +261,8 @@ warns_of_kill push --behind
 expect sixth read_set_aside upload-sixth
 warns_of_kill restart app
 warns_of_kill backup app "$B/app.age" --stop
-edit /^run.worker/d
+# The start after the backup has written these again.
+edit '/^run.worker/d; s|^persist.*|&\ncaches = ["/from-start", "/state.json"]|'
 warns_of_kill push --behind
 seen "a push, a restart, a backup and the removal of the worker each warned of its kill"
 

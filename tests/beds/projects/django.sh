@@ -62,7 +62,7 @@ post /admin/notes/note/add/ --form title=Milk --form "file=@$B/upload.txt"
 expect Milk at box runuser -u postgres -- env -C / psql -d shop -Atc 'SELECT title FROM notes_note'
 expect "" at box find /var/lib/grid -name '*.sqlite3'
 expect sandbox site /media/upload.txt --output /dev/null --write-out '%header{content-security-policy}'
-expect 400 site /media/../app.env --path-as-is --no-fail --output /dev/null --write-out '%{http_code}'
+expect 400 site /media/../manage.py --path-as-is --no-fail --output /dev/null --write-out '%{http_code}'
 
 # These uploads outnumber the worker processes, and never send the rest of their bodies.
 uploads=()

@@ -72,7 +72,7 @@ for path in /.env /app.env /composer.json /grid_nginx.conf /bindings/db/password
   expect 404 status "$path"
   silent rancode
 done
-expect 400 status /storage/../../app.env
+expect 400 status /storage/../../artisan
 expect 500 status /error
 silent "the route failed"
 within 10 has_logged "the route failed"

@@ -29,6 +29,8 @@ while (my $client = $listener->accept) {
   my $peers = join ", ", $head =~ /x-forwarded-for: (.*)\r/g;
   my $status = $path eq "/missing" || $head =~ /^GET \/ .*host: blog/si ? 404 : 200;
   $status = 500 if $path =~ m{^(/api/staff/login|/error)};
+  print STDERR "key $ENV{KEY}\n" if $path eq "/log-key";
+  $status = 500 if $path eq "/" && $ENV{KEY} eq "failing-key" && print STDERR "the key is rejected\n";
   print($client "HTTP/1.1 302 -\r\nlocation: $1\r\n\r\n"), next if $path =~ m{^/go[?](\S+)};
   print $client "HTTP/1.1 $status -\r\nx-path: $path\r\nx-peers: $peers\r\ncontent-type: text/html\r\n",
     "content-length: ", length $page, "\r\n\r\n$page";
@@ -104,6 +106,12 @@ deploy() {
     'http-request allow unless { path_beg /api/staff/private }', $(rules 'A password')
     ], pages = ['/go?/api/staff/login', '/go?/error']"
   service blog edge blog "domains = ['blog.shop.example'], certificate = 'blog', key = 'blog-key'"
+  printf former-key >"$B/key"
+  service vault edge vault "domains = ['vault.shop.example'], https = false" "user = 'daemon'
+    persist = ['uploads/']
+    env.KEY = '{{ secrets.key }}'
+    [secrets.key]
+    command = ['cat', '$B/key']"
   cat >"$MESH/mesh.d/rpc.toml" <<END
 [services.rpc]
 node = "edge"
@@ -138,6 +146,81 @@ test_routing() {
   host=blog.shop.example expect blog fetch /api --cacert "$B/blog"
   for name in a.b.shop.example myshop.example; do expect 404 status / -H "Host: $name"; done
   seen "a wildcard matches one label, and an exact name keeps its paths and its certificate"
+}
+
+test_credentials() {
+  for path in {,/static,/api,/api/staff}/bindings/db/{password,uri} /{,a/b/,%zz/../}front.env /api/api.env \
+    /{%66ront%2Eenv,%2566ront.env,front.env/,'front.env;a','front.env?a',front.docker.env,a%2ffront.env} \
+    /%62indings%2Fdb%5cpassword /bindings//db/./uri /api/staff/staff.env; do
+    [[ $(status "$path") = 40[04] ]] || fail "$path reaches the application"
+  done
+  for path in /vault.env /%zz/../%76ault.env /a/../bindings/db/password; do
+    expect 404 get edge "$path" --no-fail --path-as-is -H 'Host: vault.shop.example' -o /dev/null -w '%{http_code}'
+  done
+  for path in /{bindings,password,bindings/db,account/password,bindings/uris,front.envelope,my-front.env} \
+    '/?file=/front.env' '/bindings?next=/password'; do
+    expect front1 fetch "$path"
+  done
+  seen "no spelling of a path reaches the credentials, and similar paths do reach the application"
+}
+
+test_private_directory() {
+  local root=/var/lib/grid/shop process
+  modes() { at edge stat -L -c %a "$root"/{current/services/{vault,front},data/vault} | xargs; }
+  reads() { at edge setpriv --reuid "$1" --regid "$2" --clear-groups ls $root/{current/services,data}/vault/uploads/ &>/dev/null; }
+  expect "750 755 750" modes
+  reads daemon daemon
+  ! reads nobody nogroup || fail "another user reads the uploads"
+  process=$(at edge systemctl show --value --property MainPID grid.shop.vault.web)
+  cat >"$MESH/mesh.d/reader.toml" <<END
+[services.reader]
+node = "edge"
+user = "nobody"
+test = ["ls", "$root/data/vault/uploads/"]
+END
+  grid 0 push --behind
+  expect "755 755 755" modes
+  rm "$MESH/mesh.d/reader.toml"
+  grid 0 push --behind
+  expect "750 755 750" modes
+  expect "$process" at edge systemctl show --value --property MainPID grid.shop.vault.web
+  seen "only its user reads a service's files, except while another service names their path"
+}
+
+test_open_paths() {
+  local refusal="the access rules of vault do not cover" deny="haproxy = ['http-request deny deny_status 403']"
+  vault() { get edge "$1" --no-fail -H 'Host: vault.shop.example' -o /dev/null -w '%{http_code}'; }
+  cp "$MESH/mesh.d/vault.toml" "$B"
+  service old edge old "under = 'vault', paths = ['/old']"
+  service locked edge locked "under = 'vault', paths = ['/locked'], $deny"
+  grid 0 push --behind
+  edit vault "s/https = false/&, haproxy = ['http-request auth']/"
+  service locked edge locked "under = 'vault', paths = ['/locked']"
+  service new edge new "under = 'vault', paths = ['/new']"
+  grid 4 push --behind
+  for name in old locked new; do says "$refusal /$name"; done
+  expect "401 200 403 401" echo "$(vault /)" "$(vault /old)" "$(vault /locked)" "$(vault /new)"
+  rm "$MESH"/mesh.d/{old,locked}.toml
+  service new edge new "under = 'vault', paths = ['/new'], haproxy = ['http-request allow']"
+  grid 0 push --behind
+  expect 200 vault /new
+  rm "$MESH/mesh.d/new.toml"
+  cp "$B/vault.toml" "$MESH/mesh.d"
+  grid 0 push --behind
+  seen "a parent's password arrived; below it, no path opened without a rule, and no open one was cut"
+}
+
+test_former_secret() {
+  get edge /log-key -H 'Host: vault.shop.example' >/dev/null
+  printf failing-key >"$B/key"
+  grid 0 push --behind
+  says "the key is rejected"
+  silent former-key
+  grid 0 logs vault
+  says "key former-key"
+  rm "$MESH/mesh.d/vault.toml"
+  grid 0 push --behind
+  seen "a push showed the journal only from the restart on"
 }
 
 test_visitors() {
@@ -310,6 +393,10 @@ else
   [ -z "${GRID_BASELINE-}" ] || upgrade
   deploy
   test_routing
+  test_credentials
+  test_private_directory
+  test_open_paths
+  test_former_secret
   test_visitors
   test_changes
   test_recipes

@@ -158,7 +158,7 @@ pub(super) const CASES: &[Case] = &[
             let bench = all_current();
             bench.file("machines/cygnus/grid/current/services/notice/upload", "data");
             bench.file("notice.txt", "newer");
-            after(bench, &["push cygnus"])
+            after(bench, &["push cygnus --accept-data notice"])
         },
         reported_by: &["status --probe"],
         repair: nothing,

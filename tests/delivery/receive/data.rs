@@ -13,7 +13,7 @@ crate::under_every_shell!(
     continuous_writer_loses_nothing,
     written_files_are_set_aside_once,
     file_renamed_over_its_link_is_adopted,
-    delivered_file_is_only_the_initial_value,
+    delivered_file_is_updated_unless_the_application_has_changed_it,
     persisting_a_parent_or_a_child_keeps_the_data,
     superseded_data_is_set_aside,
     returning_directory_has_its_earlier_and_later_files,
@@ -46,8 +46,9 @@ fn upload_without_persist_is_set_aside_and_named_once() {
     for cache in ["lib/__pycache__/a.pyc", "tmp/a", "lib/a.bak"] {
         bench.file(&format!("{DIRECTORY}/{cache}"), "cached");
     }
-    let output = deploy(&bench, "v1", "v2");
-    assert!(output.contains("set aside media/photo.jpg of"), "{output}");
+    bench.edit("v1", "v2");
+    let accepted = bench.grid(&["push", "atlas", "--accept-data", "app"]);
+    accepted.exits(0).prints("set aside media/photo.jpg of");
     let output = deploy(&bench, "v2", "v3");
     assert!(!output.contains("set aside"), "{output}");
     assert_eq!(set_aside(&bench, "photo").len(), 1);
@@ -231,6 +232,7 @@ fn continuous_writer_loses_nothing(shell: Shell) {
 
 fn written_files_are_set_aside_once(shell: Shell) {
     let mut bed = Bed::new(shell);
+    bed.accepted = Some("app");
     let app = |code| app(code).file("seed", "delivered").file("lib/same", "same");
     bed.applied(&[app("1")]);
     let directory = fs::canonicalize(bed.current().join("services/app")).unwrap();
@@ -278,7 +280,7 @@ fn file_renamed_over_its_link_is_adopted(shell: Shell) {
     assert_eq!(bed.read("services/app/state.json").unwrap(), "three\n");
 }
 
-fn delivered_file_is_only_the_initial_value(shell: Shell) {
+fn delivered_file_is_updated_unless_the_application_has_changed_it(shell: Shell) {
     let mut bed = Bed::new(shell);
     let app = |text: &str| {
         let app = app("1").file("db", text).file("media/logo", text);
@@ -293,7 +295,7 @@ fn delivered_file_is_only_the_initial_value(shell: Shell) {
     bed.applied(&app("second"));
     for (path, text) in [
         ("db", "rows"),
-        ("media/logo", "first"),
+        ("media/logo", "second"),
         ("media/second/new", "second"),
     ] {
         assert_eq!(bed.read(&format!("services/app/{path}")).unwrap(), text);

@@ -37,6 +37,7 @@ fn only_changed_files_are_sent(shell: Shell) {
         let inode = || app.join("bin/first").metadata().unwrap().ino();
         let before = inode();
         fs::write(app.join("lib/cache"), "").unwrap();
+        bed.accepted = Some("app");
         let applied = bed.applied(&[tree(size, "2").file("swapped/file", "x")]);
         assert_eq!((applied.files, applied.bytes), (2, 2));
         assert_eq!(inode(), before);

@@ -25,7 +25,7 @@ fn deployed() -> Bench {
 
 fn release(bench: &Bench, version: &str) -> Seen {
     bench.file("app/version", version);
-    bench.grid(&["push", "m"]).exits(0)
+    bench.grid(&["push", "m", "--accept-data", "app"]).exits(0)
 }
 
 fn write(bench: &Bench, path: &str, content: &str) {
@@ -320,6 +320,7 @@ fn entry_that_widens_again_keeps_the_uploads_from_meanwhile() {
 
 fn recreated_start_up_files_are_set_aside_without_a_warning(shell: Shell) {
     let mut bed = Bed::new(shell);
+    bed.accepted = Some("app");
     let start = "mkdir cache
         for file in state.json worker.log cache/index orders.json only-$(cat version); do cp version $file; done";
     let version = |number: &str| {

@@ -279,6 +279,8 @@ pub struct Bed {
     pub base: Option<Arc<Release>>,
     pub held: Option<Token>,
     pub pushes: u64,
+    /// The service for which each send has `--accept-data`.
+    pub accepted: Option<&'static str>,
     pub progress: Vec<Progress>,
     pub timeout: Duration,
     /// How often a connection is tried.
@@ -311,6 +313,7 @@ impl Bed {
             base: None,
             held: None,
             pushes: 0,
+            accepted: None,
             progress: vec![],
             timeout: Duration::from_secs(20),
             attempts: 3,
@@ -488,7 +491,10 @@ impl Bed {
 
     /// Sends, and remembers what a controller would.
     pub fn send(&mut self, services: &[Service]) -> Outcome {
-        let parcel = self.parcel(bundle(services));
+        let mut bundle = bundle(services);
+        let accepted = self.accepted.into_iter().map(name).collect();
+        bundle.manifest = Arc::new(Release::clone(&bundle.manifest).accepting(accepted));
+        let parcel = self.parcel(bundle);
         let (token, manifest) = (parcel.token, Arc::clone(&parcel.bundle.manifest));
         let outcome = self.deliver(parcel);
         match &outcome {

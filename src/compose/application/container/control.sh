@@ -11,7 +11,7 @@ list_own_listeners() {
 	list_listeners 1 | awk -v own=" $(list_sockets "$@" | xargs) " 'index(own, " " $3 " ") { print $1, $2 }'
 }
 
-show_journal() { journalctl --quiet --output cat --lines 12 --unit "$1.service"; }
+show_journal() { print_journal -10min 12 --unit "$1.service"; }
 check_sandbox() {
 	select_sandbox "$1"
 	joined=$(cat "$copies/$1.sandbox" 2>/dev/null) || { show_journal "$1"; reject "unit $1" "$1 is not running"; }

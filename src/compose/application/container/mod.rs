@@ -167,6 +167,7 @@ impl Container<'_> {
             .include(shell_library::VERDICTS)
             .include(shell_library::CONTAINER_VOLUMES)
             .include(shell_library::CONTAINER_KEEP)
+            .include(shell_library::JOURNAL)
             .include(include_str!("control.sh"))
             .with_prelude()
     }

@@ -47,6 +47,11 @@ pub(super) fn failure_hint(
             "if {service} is only slow to warm up, raise `limits.check` in {}; `web.pages = []` turns this test off",
             table_of(service)
         )),
+        Some(service) if codes.contains(&ErrorCode::WrittenFiles) => Some(format!(
+            "put that `persist` line in {}; list files that {service} can recreate in `caches`, which deletes them; \
+             or push with `--accept-data {service}`, which sets them aside once",
+            table_of(service)
+        )),
         Some(service) if step.runs_what_is_declared() => {
             command_hint(provider, DeployStep::named(name)?, service, codes, output)
         }

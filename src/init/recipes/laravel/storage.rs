@@ -38,7 +38,7 @@ pub(super) fn declare(survey: &Survey, composer: &Composer, draft: &mut Draft) {
     }
 }
 
-/// Such a directory often has the project's own images too, whose later versions `persist` would hide.
+/// Such a directory may have the project's own files too, which `persist` would share between versions.
 fn report_public_uploads(survey: &Survey, draft: &mut Draft) {
     let names = survey.search("->move(", r#"\bpublic_path\(\s*['"]/?([\w-]+)['"/]"#);
     let paths = names.into_iter().filter(|name| *name != "storage");

@@ -1,6 +1,6 @@
-//! Reads the request rules in `web.haproxy`, as far as the lints of access rules need.
+//! Reads the request rules in `web.haproxy`, as far as they decide who has access.
 
-use crate::mesh::web::{Route, tests_path};
+use super::web::{Route, Under, tests_path};
 
 /// Every browser sends these, so they identify no visitor.
 const USUAL_HEADERS: [&str; 7] = [
@@ -15,7 +15,7 @@ const USUAL_HEADERS: [&str; 7] = [
 
 /// A line of the form `ACTION [if|unless CONDITION]`.
 #[derive(PartialEq, Eq)]
-pub(super) struct Rule<'a> {
+pub(crate) struct Rule<'a> {
     action: Vec<&'a str>,
     is_unless: bool,
     /// The condition holds if all terms of one alternative do. Without a condition, the only alternative is empty.
@@ -58,8 +58,34 @@ fn reads_usual_header(fetch: &str) -> bool {
             .any(|usual| usual.eq_ignore_ascii_case(header))
 }
 
-pub(super) fn rules(route: &Route) -> impl Iterator<Item = Rule<'_>> {
+pub(crate) fn rules(route: &Route) -> impl Iterator<Item = Rule<'_>> {
     route.directives.iter().map(|line| Rule::parse(route, line))
+}
+
+impl Route {
+    /// Whether the access rules of the parent keep out visitors whom this route admits, without a rule that says so.
+    pub fn is_left_open(&self) -> bool {
+        let own: Vec<_> = rules(self).collect();
+        let decides_access = |rule: &Rule<'_>| {
+            if rule.allows() {
+                rule.is_unconditional()
+            } else {
+                rule.refuses() && rule.applies_to_strangers()
+            }
+        };
+        let inherited = self.under.iter().flat_map(|under| rules(&under.parent));
+        let mut expected = inherited.filter(|rule| rule.allows() || rule.refuses());
+        !own.iter().any(decides_access) && expected.any(|rule| !own.contains(&rule))
+    }
+
+    /// Whether a rule refuses some visitors, and none of the parent's is missing.
+    pub fn is_guarded(&self) -> bool {
+        let is_guard = |rule: Rule<'_>| rule.refuses() && rule.applies_to_strangers();
+        let repeats = |under: &Under| {
+            rules(&under.parent).any(|rule| rule.refuses() && rules(self).any(|own| own == rule))
+        };
+        !self.is_left_open() && (rules(self).any(is_guard) || self.under.iter().any(repeats))
+    }
 }
 
 fn words(line: &str) -> impl Iterator<Item = &str> {
@@ -115,12 +141,12 @@ impl<'a> Rule<'a> {
         }
     }
 
-    pub fn allows(&self) -> bool {
+    fn allows(&self) -> bool {
         matches!(self.action.as_slice(), ["http-request", "allow", ..])
     }
 
     /// A body limit, a rate limit or a maintenance answer has another status.
-    pub fn refuses(&self) -> bool {
+    fn refuses(&self) -> bool {
         let words = self.action.iter();
         let mut options = words.skip_while(|word| !matches!(**word, "status" | "deny_status"));
         let forbids = options
@@ -135,12 +161,12 @@ impl<'a> Rule<'a> {
         }
     }
 
-    pub fn is_unconditional(&self) -> bool {
+    fn is_unconditional(&self) -> bool {
         self.alternatives.iter().all(Vec::is_empty)
     }
 
     /// Whether the rule applies to a request for lack of something that only some visitors have.
-    pub fn applies_to_strangers(&self) -> bool {
+    fn applies_to_strangers(&self) -> bool {
         let mut holding = self
             .alternatives
             .iter()

@@ -1,0 +1,44 @@
+//! Refuses the route of paths that the access rules of their parent do not cover.
+
+use super::refusals::{Effect, Refusal};
+use crate::compose::World;
+use crate::mesh::Service;
+use crate::state::steps::GUARDED_MARKER;
+use crate::types::FindingKind;
+
+pub(super) fn find(world: &World<'_>) -> Vec<Refusal> {
+    let services = world.mesh.services.values();
+    services
+        .filter_map(|service| refusal(world, service))
+        .collect()
+}
+
+fn refusal(world: &World<'_>, service: &Service) -> Option<Refusal> {
+    let route = service
+        .route
+        .as_ref()
+        .filter(|route| route.is_left_open())?;
+    let (name, under) = (&service.name, route.under.as_ref()?);
+    let machines = world.mesh.nodes.keys().map(|node| world.machine(node));
+    let mut deployed = machines.filter_map(|machine| machine.holds(name));
+    let (effect, result) = if deployed.any(|held| held.command(name, GUARDED_MARKER).is_none()) {
+        (Effect::Delivers, "every visitor reaches")
+    } else {
+        (Effect::Freezes, "no push delivers this route of")
+    };
+    Some(Refusal {
+        service: name.clone(),
+        effect,
+        kind: FindingKind::Route,
+        message: format!(
+            "the access rules of {} do not cover {}, so {result} {}",
+            under.parent.service,
+            under.prefixes.join(", "),
+            route.service
+        ),
+        remedy: format!(
+            "repeat those rules in `web.haproxy` of {}, or end that list with \"http-request allow\"",
+            route.service
+        ),
+    })
+}
