@@ -57,7 +57,7 @@ pub(crate) enum Action {
     StartConsumer,
     /// Makes health tests ignore the failures of those processes so far.
     ResetFailures,
-    /// Warns of the files that the service has written outside `persist`.
+    /// Reports the files that the service has written outside `persist`.
     ReviewFiles,
     /// Keeps writers out.
     Shut,

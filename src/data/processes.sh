@@ -90,5 +90,5 @@ stop-consumer) stop_consumer ;;
 stop-workers) stop_workers ;;
 start-consumer) start_consumer ;;
 reset-failures) reset_failures ;;
-review-files) print_unsaved_warning "$service" | sed 's/^/grid-note: warning: /' >&2 && on_containers review ;;
+review-files) review_directory && review_containers ;;
 esac

@@ -65,7 +65,10 @@ impl DataMachines for Couriers {
                     .include(shell_library::BASICS)
                     .include(shell_library::CACHES)
                     .include(shell_library::SERVICE_DIRECTORY)
+                    .include(shell_library::COMMAND_FILES)
+                    .include(shell_library::SQLITE)
                     .include(shell_library::UNSAVED_FILES)
+                    .include(include_str!("unsaved_files.sh"))
                     .include(include_str!("processes.sh"));
                 Vec::new()
             }

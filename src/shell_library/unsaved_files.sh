@@ -2,7 +2,7 @@
 # Warns of the files that a service has written in its directory, outside `persist` and `caches`.
 #
 # Needs: BASICS, CACHES, SERVICE_DIRECTORY, $root
-# Provides: is_disposable, print_entries, summarize_unsaved, print_stray_data, print_unsaved_warning
+# Provides: is_disposable, is_incidental, print_entries, summarize_unsaved, print_stray_data, print_unsaved_warning
 
 # Whether the file $1 needs no entry in `persist`: a log, bytecode, or the journal of a database.
 is_disposable() {
@@ -12,6 +12,8 @@ is_disposable() {
 	*) return 1 ;;
 	esac
 }
+# Whether the file $1 stops neither a deploy nor a backup, unless it is a database.
+is_incidental() { case /$1 in */.*/*) ;; *) is_disposable "$1" ;; esac }
 # Prints the paths of the selected directory that belong to the deployment, other than placeholders.
 print_deployed_paths() {
 	local path delivered paths

@@ -16,8 +16,7 @@ print_application_files() {
 		path=${path#services/"$svc"/}
 		# A directory stands for a name that a line cannot hold.
 		[ ! -d "$directory/$path" ] || path=${path%/}/
-		case /$path in */.*/*) continue ;; esac
-		is_disposable "$path" || { [ -f "$directory/$path" ] && is_from_start "$path"; } || say "$path"
+		is_incidental "$path" || { [ -f "$directory/$path" ] && is_from_start "$path"; } || say "$path"
 	done)" "$(print_command_files)"
 }
 # The listing omits persistent paths, unless the application has just replaced the link of one.

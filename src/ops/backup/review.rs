@@ -60,7 +60,7 @@ impl Backup<'_> {
             && node.is_some_and(|node| node.hold.is_none() || marked(name, held).is_some())
         {
             for cause in self.access.control(service).review_files(place)? {
-                self.add_gap(name, &cause);
+                self.add_gap(name, &format!("{}: {cause}", place.node));
             }
         }
         if held.provides.is_some() && service.traits().has_schemas {

@@ -1,4 +1,4 @@
-//! Files that change during a backup, and files with an ACL.
+//! Files that change during a backup, lie outside `persist`, or have an ACL.
 
 use std::os::unix::fs::PermissionsExt as _;
 
@@ -60,6 +60,36 @@ fn a_file_that_keeps_changing_exits_4_and_leaves_the_backup_complete() {
     lose(&bench, &["m"]);
     bench.grid(&RECOVER).exits(0);
     assert_eq!(bench.read(&format!("{MEDIA}/state")).len(), BYTES);
+}
+
+#[test]
+fn unsaved_files_that_would_stop_a_deploy_exit_4_and_leave_the_backup_complete() {
+    let bench = with_data("");
+    let back_up = || bench.grid(&["backup", "--all", "safe", "--keep", "1"]);
+    let write =
+        |path: &str, content: &str| bench.file(&format!("m/current/services/app/{path}"), content);
+    bench
+        .grid(&["exec", "m", "--service", "app", "--", "touch", "report"])
+        .exits(0);
+    write(".state/session", "incidental");
+    write("tmp/part", "incidental");
+    back_up().exits(0);
+    write(".state/db", &format!("{:\0<512}", "SQLite format 3"));
+    back_up().exits(4).prints("has written in \".state/\"");
+    write("uploads/photo", "data");
+    let output = back_up()
+        .exits(4)
+        .prints("\"uploads/\"")
+        .prints("removed safe/")
+        .all();
+    assert!(!output.contains(".incomplete"), "{output}");
+    bench.grid(&["backup", "app", "app.age"]).exits(4);
+    bench.edit(
+        "persist = [",
+        "caches = ['.state/']\npersist = ['uploads/', ",
+    );
+    bench.grid(&["push", "--all"]).exits(0);
+    back_up().exits(0).prints("uploads/ on m");
 }
 
 #[test]

@@ -46,10 +46,15 @@ fn persist(bench: &Bench, entries: &str) -> Seen {
 #[test]
 fn probe_backup_and_push_warn_of_uploads_but_not_of_logs() {
     let bench = deployed();
-    let outputs = |version| {
+    let outputs = |version, backup_exit| {
         let probe = bench.grid(&["status", "--probe", "--exit-code"]);
         let backup = bench.grid(&["backup", "--all", "backups"]);
-        [probe, backup, release(&bench, version)].map(|seen| seen.exits(0).all())
+        [
+            probe.exits(0),
+            backup.exits(backup_exit),
+            release(&bench, version),
+        ]
+        .map(|seen| seen.all())
     };
     for path in [
         "log/production.log",
@@ -60,15 +65,15 @@ fn probe_backup_and_push_warn_of_uploads_but_not_of_logs() {
     ] {
         write(&bench, path, "harmless");
     }
-    for output in outputs("2") {
+    for output in outputs("2", 0) {
         assert!(!output.contains("warning"), "{output}");
     }
     write(&bench, "files/2026/12/a.pdf", "upload");
     write(&bench, "public/avatars/a.png", "upload");
-    for output in outputs("3") {
+    for output in outputs("3", 4) {
         let warning = output
             .lines()
-            .find(|line| line.contains("warning"))
+            .find(|line| line.contains("warning") || line.contains("backup omits"))
             .unwrap_or_default();
         assert!(
             warning.contains("\"files/\"") && warning.contains("\"public/avatars/\""),
