@@ -262,3 +262,21 @@ fn a_changed_file_below_persist_arrives_and_returns_with_a_rollback() {
     assert_at("5");
     assert!(!bench.path("m/set-aside").exists());
 }
+
+#[test]
+fn a_changed_file_arrives_although_persist_came_after_it() {
+    let bench = deployed("");
+    bench.file("app/seed", "2");
+    push(&bench, "2").exits(0);
+    declare(&bench, "persist = ['seed']");
+    push(&bench, "2").exits(0);
+    for version in ["3", "4"] {
+        bench.file("app/seed", version);
+        push(&bench, version).exits(0);
+        assert_eq!(read(&bench, "seed").unwrap(), version);
+    }
+    write(&bench, "seed");
+    bench.file("app/seed", "5");
+    push(&bench, "5").exits(0);
+    assert_has(&bench, "5", &["seed"]);
+}

@@ -17,7 +17,10 @@ locate_initial_data() {
 	[ "$kind" = file ] || { locate_own_data; return; }
 	real=$(readlink -f "$stored") && prefix=${real##*/} || return 1
 	local stored="${real%/*}"
-	locate_own_data || { [ "$stored" -ef "$root/data/$svc" ] && data=$stored; }
+	! locate_own_data || return 0
+	data=$stored
+	# An adopted file may lie at the top of a service's directory.
+	case $data in "$(cd -P "$root" && pwd)"/releases/*/services/"$svc") ;; *) [ "$data" -ef "$root/data/$svc" ] ;; esac
 }
 # Whether the relative path $1 below $data has the content that the checksums $3 give for $2, and is no open database.
 has_delivered_content() {
