@@ -90,6 +90,18 @@ fn rotations_and_rollbacks_arrive_without_the_edit_that_waits() {
 }
 
 #[test]
+fn a_recovery_during_the_wait_names_the_edit_that_brings_the_files_back() {
+    let bench = waiting();
+    bench.grid(&["backup", "--all", "backups"]).exits(0);
+    std::fs::remove_dir_all(bench.path("m")).unwrap();
+    let recover = || bench.grid(&["restore", "--all", "backups", "--yes"]);
+    recover().exits(4).prints("add it to `persist`");
+    bench.edit("['media/']", "['media/', 'uploads/']");
+    recover().exits(0);
+    assert_runs(&bench, "v3");
+}
+
+#[test]
 fn a_rollback_that_is_the_first_to_meet_the_edit_keeps_the_files() {
     let bench = deployed("['uploads/']");
     bench.file(&of_app("uploads/photo"), "mine");

@@ -237,13 +237,15 @@ impl Mapping<'_> {
             .map(ServiceName::as_str)
             .collect::<Vec<_>>()
             .join(", ");
-        let cause = if self.has_files() {
-            format!("{name} does not persist that path")
+        // A recovery has no --only, and meets this while an edit of `persist` waits.
+        let (cause, edit) = if self.has_files() {
+            let cause = format!("{name} does not persist that path");
+            (cause, "add it to `persist`, or ")
         } else {
-            format!("{name} has no database for {consumers}")
+            (format!("{name} has no database for {consumers}"), "")
         };
         DataError::Refused(format!(
-            "the archive has {}, but {cause}; choose the other parts with --only",
+            "the archive has {}, but {cause}; {edit}choose the other parts with --only",
             entry.name
         ))
     }
