@@ -144,6 +144,25 @@ fn a_first_load_through_a_client_is_refused() {
 }
 
 #[test]
+fn a_recovery_does_not_load_an_inherited_server() {
+    let bench = one_service(
+        "env.A = 'a'\n[secrets.admin]\ncommand = ['echo', 'password']\n[services.db]\nnode = 'm'\n\
+         provides = { kind = 'postgresql', host = 'db.invalid', admin = { user = 'grid', secret = 'admin' }, \
+         client = ['sh', '-c', 'touch LOADED; exit 1'] }",
+    );
+    bench.edit("LOADED", &bench.path("loaded").to_string_lossy());
+    bench.file(
+        "env/staging.toml",
+        "nodes.m.root = 's'\nservices.db = false",
+    );
+    staging(&bench, &["push", "--all"]).exits(0);
+    staging(&bench, &["backup", "--all", "safe"]).exits(0);
+    bench.file("env/staging.toml", "nodes.m.root = 's'");
+    staging(&bench, &["restore", "--all", "safe", "--yes"]).exits(4);
+    assert!(!bench.path("loaded").exists());
+}
+
+#[test]
 fn the_check_fails_only_if_the_server_is_inherited() {
     let bench = one_service(
         "provides = { kind = 'postgresql', host = 'db.invalid', admin = { user = 'grid', secret = 'admin' } }\n[secrets.admin]\ncommand = ['echo', 'password']",

@@ -9,15 +9,13 @@ use crate::types::{FindingKind, is_loopback};
 
 pub(super) fn refusals(_: &Composer, world: &World<'_>, deploy: &DeployOptions) -> Vec<Refusal> {
     let mesh = world.mesh;
-    let Some(environment) = mesh
-        .unnamed_environment
-        .as_ref()
-        .filter(|_| !deploy.recovers)
-    else {
+    let Some(environment) = mesh.unnamed_environment.as_ref() else {
         return Vec::new();
     };
     let is_first_load = |service: &Service| {
-        let provides = service.provides.as_ref();
+        // A backup may predate the first load, but no push has loaded an inherited server.
+        let is_exempt = deploy.recovers && !environment.inherited_servers.contains(&service.name);
+        let provides = service.provides.as_ref().filter(|_| !is_exempt);
         provides.is_some_and(|provides| {
             is_unfenced(mesh, service, provides) && !was_loaded(world, provides)
         })
@@ -38,7 +36,11 @@ pub(super) fn refusals(_: &Composer, world: &World<'_>, deploy: &DeployOptions) 
         .fleet
         .values()
         .all(|one| one.possible().next().is_none());
-    if let Some(first) = refusals.first().filter(|_| is_new).cloned() {
+    if let Some(first) = refusals
+        .first()
+        .filter(|_| is_new && !deploy.recovers)
+        .cloned()
+    {
         let others = others.into_iter().filter(|service| service.route.is_none());
         refusals.extend(others.map(|service| Refusal {
             service: service.name.clone(),
