@@ -51,6 +51,24 @@ fn public_traffic_is_refused_until_the_key_is_set_either_way() {
 }
 
 #[test]
+fn a_rollback_that_waits_for_the_key_fails_and_names_it() {
+    let bench = crate::support::one_service(
+        "consumes = ['db']\nenv.V = 'first'\n\
+         [nodes.n]\ncourier = 'local'\nroot = 'n'\naddress = 'data.invalid'\n[services.db]\nnode = 'n'\n\
+         provides = { kind = 'custom', host = '127.0.0.1', port = 1, template = 'list', load = ['true'], check = ['true'] }",
+    );
+    bench.file("list", "");
+    bench.grid(&["push", "--all"]).exits(0);
+    bench.edit("first", "second");
+    bench.grid(&["push", "--all"]).exits(0);
+    bench.edit("host = '127.0.0.1', ", "");
+    bench
+        .grid(&["rollback", "app", "--yes"])
+        .exits(4)
+        .prints("`encrypt = false`");
+}
+
+#[test]
 fn a_provider_at_another_host_is_named_as_not_covered() {
     let bench = declare("encrypt = true");
     bench.edit(

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use jiff::civil::Date;
 
+use super::refusals::Effect;
 use super::{Keeping, KeepingProgress};
 use crate::compose::sources::Sources;
 use crate::compose::{Composer, World};
@@ -30,7 +31,11 @@ impl Keeping<'_> {
             .refusals
             .iter()
             .chain(shared.iter().filter(|_| !self.recovers))
-            .filter(|_| self.scope.is_everything());
+            .filter(|refusal| {
+                self.scope.is_everything()
+                    || (refusal.effect == Effect::Freezes
+                        && self.scope.rolls_back(&refusal.service))
+            });
         let refusals = refusals.filter(|refusal| !refusal.message.is_empty());
         let mut faults: Vec<_> = refusals.map(|refusal| refusal.finding()).collect();
         for ((node, name), obstacle) in &progress.obstacles {
