@@ -329,6 +329,33 @@ fn a_path_without_the_access_rules_of_its_parent_is_refused() {
         (office, "http-request auth", false),
         (office, "http-request allow", false),
         (limit, "retries 1", false),
+        (admin, "retries 1", true),
+        (
+            "http-request auth if { path_beg /admin } !LOCALHOST",
+            "retries 1",
+            false,
+        ),
+        (
+            "http-request deny unless LOCALHOST || !{ path /metrics }",
+            "retries 1",
+            false,
+        ),
+        (
+            "http-request auth if { path_beg -i /admin /CA }",
+            "retries 1",
+            true,
+        ),
+        ("http-request auth if !{ path /health }", "retries 1", true),
+        (
+            "http-request auth unless { path /health }",
+            "retries 1",
+            true,
+        ),
+        (
+            "http-request auth if { path /admin } || !LOCALHOST",
+            "retries 1",
+            true,
+        ),
     ] {
         let bench = declare_paths(
             &format!("domains = ['a.example'], https = false, haproxy = ['{parent}']"),

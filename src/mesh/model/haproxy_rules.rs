@@ -45,6 +45,25 @@ impl Term<'_> {
         let mut fetches = self.tests.iter().filter_map(|test| test.first().copied());
         fetches.all(|fetch| is_method(fetch) || is_path(fetch) || reads_usual_header(fetch))
     }
+
+    /// Whether the term's tests match only literal paths that are not below `prefixes`.
+    fn tests_other_paths(&self, prefixes: &[String]) -> bool {
+        self.tests.iter().all(|test| match test.as_slice() {
+            ["path" | "path_beg", words @ ..] => words
+                .iter()
+                .all(|word| *word == "-i" || is_other_path(word, prefixes)),
+            _ => false,
+        })
+    }
+}
+
+fn is_other_path(word: &str, prefixes: &[String]) -> bool {
+    let path = word.to_ascii_lowercase();
+    let overlaps = |prefix: &String| {
+        let prefix = prefix.to_ascii_lowercase();
+        prefix.starts_with(path.as_str()) || path.starts_with(prefix.as_str())
+    };
+    path.starts_with('/') && !path.contains(['"', '\'', '\\']) && !prefixes.iter().any(overlaps)
 }
 
 fn reads_usual_header(fetch: &str) -> bool {
@@ -73,7 +92,9 @@ impl Route {
                 rule.refuses() && rule.applies_to_strangers()
             }
         };
-        let inherited = self.under.iter().flat_map(|under| rules(&under.parent));
+        let inherited = self.under.iter().flat_map(|under| {
+            rules(&under.parent).filter(move |rule| !rule.spares(&under.prefixes))
+        });
         let mut expected = inherited.filter(|rule| rule.allows() || rule.refuses());
         !own.iter().any(decides_access) && expected.any(|rule| !own.contains(&rule))
     }
@@ -158,6 +179,18 @@ impl<'a> Rule<'a> {
             ["http-request", "deny" | "tarpit", ..] => forbids != Some(false),
             ["http-request", "return", ..] => forbids == Some(true),
             _ => false,
+        }
+    }
+
+    /// Whether the condition limits the rule to paths that are not below `prefixes`.
+    fn spares(&self, prefixes: &[String]) -> bool {
+        let excludes =
+            |term: &Term<'_>| term.is_negated == self.is_unless && term.tests_other_paths(prefixes);
+        let mut alternatives = self.alternatives.iter();
+        if self.is_unless {
+            alternatives.any(|terms| !terms.is_empty() && terms.iter().all(excludes))
+        } else {
+            alternatives.all(|terms| terms.iter().any(excludes))
         }
     }
 
