@@ -43,6 +43,9 @@ fn check_fails_only_for_a_root_that_publishes_the_credentials() {
             false,
         ),
         ("# root DIR;", false),
+        (r"root DIR; location ~ /\.env { deny all; }", true),
+        (r"root DIR; location ~ /\.(git|env) { deny all; }", true),
+        (r"root DIR; location ~ \.env$ { deny all; }", false),
     ] {
         let bench = declare(&configuration.replace("DIR", "{{ service.directory }}"));
         let check = bench.grid(&["check"]).exits(if is_exposed { 3 } else { 0 });

@@ -2,6 +2,10 @@
 //!
 //! A service with `web` is safe, because its route answers those requests itself.
 
+use std::sync::LazyLock;
+
+use regex::Regex;
+
 use super::refusals::{Effect, Refusal};
 use crate::compose::{Composer, World};
 use crate::mesh::{FileContent, FileDeclaration, FileMode, FilePath, Service};
@@ -10,6 +14,9 @@ use crate::types::{AbsolutePath, FindingKind, NodeName};
 
 /// The users of packaged web servers.
 const WEB_USERS: [&str; 5] = ["www-data", "nginx", "apache", "http", "caddy"];
+/// A pattern for the dotfile `.env`, alone or among alternatives. It does not match NAME.env.
+static DOTFILE: LazyLock<Option<Regex>> =
+    LazyLock::new(|| Regex::new(r#"(/\\?|\^\\|Files "?)\.(\((\?:)?[a-z.|]*)?env"#).ok());
 
 /// The file `path` of `server` publishes the directory of `service`.
 struct Publication<'a> {
@@ -138,11 +145,16 @@ fn configuration(composer: &Composer, file: &FileDeclaration) -> Option<String> 
 
 /// Whether `text` publishes the directory of `service`, and has no rule for the credentials there.
 fn serves(text: &str, service: &Service, is_own_file: bool) -> bool {
-    let mentions = |word: &str| {
+    let count = |word: &str| {
         text.split(|c: char| !c.is_alphanumeric() && c != '_')
-            .any(|it| it == word)
+            .filter(|it| *it == word)
+            .count()
     };
-    if mentions("env") && (service.consumes.is_empty() || mentions("bindings")) {
+    let mentions = |word: &str| count(word) > 0;
+    let dotfiles = DOTFILE
+        .as_ref()
+        .map_or(0, |pattern| pattern.find_iter(text).count());
+    if count("env") > dotfiles && (service.consumes.is_empty() || mentions("bindings")) {
         return false;
     }
     let own = ["«service.directory»", "/services/«service.name»"];
