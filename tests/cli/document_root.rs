@@ -58,6 +58,23 @@ fn check_fails_only_for_a_root_that_publishes_the_credentials() {
 }
 
 #[test]
+fn a_link_to_the_directory_is_refused_only_if_it_may_be_a_root() {
+    for (link, configuration, is_exposed) in [
+        ("/var/www/html", "", true),
+        ("/opt/app", "root /opt/app/;", true),
+        ("/opt/app", "", false),
+        ("/var/www/app", "root /var/www/app/public;", false),
+    ] {
+        let bench = declare(configuration);
+        let target = "/var/lib/grid/shop/current/services/app";
+        let entry = format!("files = [{{ path = '{link}', link = '{target}' }}, ");
+        bench.edit("files = [", &entry);
+        let check = bench.grid(&["check"]).exits(if is_exposed { 3 } else { 0 });
+        assert_eq!(check.all().contains(EXPOSED), is_exposed, "{link}");
+    }
+}
+
+#[test]
 fn a_push_keeps_the_safe_version_and_delivers_the_rest() {
     require!("root");
     let bench = declare("root {{ service.directory }};");

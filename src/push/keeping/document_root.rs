@@ -4,6 +4,7 @@
 
 use std::sync::LazyLock;
 
+use camino::Utf8Path;
 use regex::Regex;
 
 use super::refusals::{Effect, Refusal};
@@ -14,6 +15,8 @@ use crate::types::{AbsolutePath, FindingKind, NodeName};
 
 /// The users of packaged web servers.
 const WEB_USERS: [&str; 5] = ["www-data", "nginx", "apache", "http", "caddy"];
+/// A configuration that grid does not deliver may publish these.
+const WEB_DIRECTORIES: [&str; 3] = ["/var/www", "/srv/", "/usr/share/"];
 /// A pattern for the dotfile `.env`, alone or among alternatives. It does not match NAME.env.
 static DOTFILE: LazyLock<Option<Regex>> =
     LazyLock::new(|| Regex::new(r#"(/\\?|\^\\|Files "?)\.(\((\?:)?[a-z.|]*)?env"#).ok());
@@ -34,6 +37,7 @@ pub(super) fn find(composer: &Composer, world: &World<'_>) -> Vec<Refusal> {
             let publishes = |file: &&FileDeclaration| {
                 let text = configuration(composer, file);
                 text.is_some_and(|text| serves(&text, service, server.name == service.name))
+                    && !is_private_link(composer, world, file)
             };
             if let Some(FilePath::Absolute(path)) =
                 server.files.iter().find(publishes).map(|file| &file.path)
@@ -141,6 +145,31 @@ fn configuration(composer: &Composer, file: &FileDeclaration) -> Option<String> 
         .lines()
         .filter(|line| !line.trim_start().starts_with('#'));
     Some(lines.collect::<Vec<_>>().join("\n"))
+}
+
+/// Whether `file` is a link that no web server has as its root.
+fn is_private_link(composer: &Composer, world: &World<'_>, file: &FileDeclaration) -> bool {
+    let link = match &file.path {
+        FilePath::Absolute(path) if file.mode == Some(FileMode::SYMLINK) => path.as_str(),
+        _ => return false,
+    };
+    let files = world.mesh.services.values().flat_map(|one| &one.files);
+    let files = files.filter(|other| other.mode != Some(FileMode::SYMLINK));
+    let mut is_root_below = false;
+    for text in files.filter_map(|other| configuration(composer, other)) {
+        let words = text.split(|c: char| c.is_whitespace() || "\"';{".contains(c));
+        let words: Vec<&str> = words.filter(|word| !word.is_empty()).collect();
+        for pair in words.windows(2) {
+            if let ["root" | "alias" | "DocumentRoot", root] = pair {
+                let root = Utf8Path::new(*root);
+                if Utf8Path::new(link).starts_with(root) {
+                    return false;
+                }
+                is_root_below |= root.starts_with(link);
+            }
+        }
+    }
+    is_root_below || !WEB_DIRECTORIES.iter().any(|start| link.starts_with(*start))
 }
 
 /// Whether `text` publishes the directory of `service`, and has no rule for the credentials there.
