@@ -494,11 +494,8 @@ impl Draft {
             r#"web = {{ domains = {domains}, email = "ops@{domain}", pages = ["/"]{overlap} }}"#
         ));
         // The wrong service may be a tool that must stay private.
-        if self
-            .questions
-            .iter()
-            .any(|question| question.topic == Topic::WebService)
-        {
+        let is_open = |question: &Question| question.topic == Topic::WebService;
+        if self.questions.iter().any(is_open) {
             lines.iter_mut().for_each(|line| line.insert(0, '#'));
         }
         lines

@@ -167,12 +167,8 @@ pub(crate) fn web_candidates<'a>(root: &Project, compose: &'a Compose) -> Vec<&'
     // The first is only the default answer.
     all.sort_by_key(|service| {
         let is_nested = context(service).is_some_and(|path| !path.is_empty());
-        (
-            service.is_local,
-            is_nested,
-            !may_serve(service),
-            service.command_line(),
-        )
+        let kind = (service.is_local, is_nested, !may_serve(service));
+        (kind, service.command_line())
     });
     all
 }

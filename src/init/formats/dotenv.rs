@@ -18,18 +18,14 @@ pub(crate) fn parse(text: &str) -> Vec<(&str, String)> {
         else {
             continue;
         };
+        let (bare, _comment) = value.split_once(" #").unwrap_or((value, ""));
         let value = match value.trim().split_at_checked(1) {
             Some((quote @ ("\"" | "'"), rest)) => unquote(rest, quote).unwrap_or_else(|| {
                 // A value of several lines is a key or a certificate, which no declaration copies.
                 lines.find(|line| unquote(line, quote).is_some());
                 String::new()
             }),
-            _ => value
-                .split(" #")
-                .next()
-                .unwrap_or_default()
-                .trim()
-                .to_owned(),
+            _ => bare.trim().to_owned(),
         };
         entries.push((name.trim(), value));
     }

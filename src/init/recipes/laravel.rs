@@ -59,10 +59,8 @@ pub(crate) fn declare(survey: &Survey, domain: &str, draft: &mut Draft) {
 pub(super) fn declare_in_image(root: &Project, survey: &Survey, draft: &mut Draft) {
     configure(survey, draft);
     draft.set("APP_DEBUG", "false");
-    let mode = survey
-        .variables
-        .get("APP_ENV")
-        .and_then(|variable| variable.deployed());
+    let variable = survey.variables.get("APP_ENV");
+    let mode = variable.and_then(|variable| variable.deployed());
     let mode = mode.filter(|mode| !mode.has_match(r"^(?:dev|test|local)|\$"));
     draft.set("APP_ENV", mode.unwrap_or("production"));
     database::declare_in_image(survey, draft);

@@ -45,12 +45,10 @@ pub(super) fn declare_in_image(survey: &Survey, draft: &mut Draft) {
 }
 
 fn connection_name(survey: &Survey) -> Option<&str> {
-    if let Some(engine) = survey.answers.engine() {
-        return Some(if engine == Engine::Postgresql {
-            "pgsql"
-        } else {
-            engine.name()
-        });
+    match survey.answers.engine() {
+        Some(Engine::Postgresql) => return Some("pgsql"),
+        Some(engine) => return Some(engine.name()),
+        None => {}
     }
     let selected = settings::driver("database", &["DB_CONNECTION"], survey);
     let choice = settings::choice("database", survey);
@@ -76,11 +74,8 @@ fn declare_database(survey: &Survey, draft: &mut Draft) {
         return;
     }
     let Some(name) = connection_name(survey) else {
-        return draft.ask(
-            Topic::Database,
-            None,
-            "the default connection of config/database.php was not found",
-        );
+        let doubt = "the default connection of config/database.php was not found";
+        return draft.ask(Topic::Database, None, doubt);
     };
     let connection = Connection::find(name, survey);
     let driver = connection
@@ -96,11 +91,8 @@ fn declare_database(survey: &Survey, draft: &mut Draft) {
         Engine::Sqlite => keep_sqlite(&connection, draft),
         _ => bind(engine, &connection, draft),
     }
-    if let Some(name) = survey
-        .answers
-        .get(Topic::DatabaseVariable)
-        .filter(|_| engine != Engine::Sqlite)
-    {
+    let variable = survey.answers.get(Topic::DatabaseVariable);
+    if let Some(name) = variable.filter(|_| engine != Engine::Sqlite) {
         draft.set_template(name, "{{ bindings.db.uri }}");
     }
     draft.packages.push(match engine {
@@ -212,11 +204,8 @@ fn declare_redis(survey: &Survey, composer: &Composer, draft: &mut Draft) {
         );
     }
     if selects("cache", CACHE) {
-        allow_flush(
-            draft.has_job_queue || selects("session", SESSION),
-            survey,
-            draft,
-        );
+        let has_other_keys = draft.has_job_queue || selects("session", SESSION);
+        allow_flush(has_other_keys, survey, draft);
     }
     match settings::value("REDIS_CLIENT", survey) {
         Some("predis") if composer.requires("predis/predis") => draft.set("REDIS_CLIENT", "predis"),
