@@ -261,8 +261,11 @@ fn assert_actions_are_delivered(faults: &[Fault]) {
         for (action, act, is_delivered) in ACTIONS {
             host.0.file("starts", "");
             let seen = act(&host);
+            // A rollback tries no neighbour's version, but it starts a service that is down.
+            let is_unaffected = action == "rollback" && !fault.starts_with("dead");
+            let code = if is_unaffected { 0 } else { *code };
             let is_right =
-                seen.code() == *code && is_delivered(&host) && !host.starts().contains("idle");
+                seen.code() == code && is_delivered(&host) && !host.starts().contains("idle");
             assert!(
                 is_right,
                 "{action} beside \"{fault}\" started {}:\n{}",
