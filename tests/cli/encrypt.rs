@@ -69,6 +69,33 @@ fn a_rollback_that_waits_for_the_key_fails_and_names_it() {
 }
 
 #[test]
+fn a_recovery_works_once_the_named_key_is_set() {
+    let bench = crate::support::one_service(
+        "consumes.db.test_login = false\npersist = ['uploads/']\n\
+         [nodes.n]\ncourier = 'local'\nroot = 'n'\naddress = 'data.invalid'\n[services.db]\nnode = 'n'\n\
+         provides = { kind = 'custom', port = 1, template = 'list', load = ['true'], check = ['true'] }",
+    );
+    let (upload, key) = (
+        "m/current/services/app/uploads/photo",
+        "[mesh]\nencrypt = false",
+    );
+    bench.file("list", "");
+    bench.edit("[mesh]", key);
+    bench.grid(&["push", "--all"]).exits(0);
+    bench.file(upload, "mine");
+    bench.edit(key, "[mesh]");
+    bench.grid(&["backup", "--all", "backups"]).exits(0);
+    for lost in ["m", "n", ".grid"] {
+        std::fs::remove_dir_all(bench.path(lost)).unwrap();
+    }
+    let recover = || bench.grid(&["restore", "--all", "backups", "--yes"]);
+    recover().exits(4).prints("`encrypt = false`");
+    bench.edit("[mesh]", key);
+    recover().exits(0);
+    assert_eq!(bench.read(upload), "mine");
+}
+
+#[test]
 fn a_provider_at_another_host_is_named_as_not_covered() {
     let bench = declare("encrypt = true");
     bench.edit(
