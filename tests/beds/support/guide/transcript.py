@@ -19,7 +19,7 @@ VOLATILE = [
     r"\bage1\w+",
     r"--since @\d+",
     r"[\d.]+ (s|bytes|[KM]iB)\b",
-    r"\d{4}-\d\d-\d\d(T\d+Z| \d\d:\d\d)",
+    r"\d{4}-\d\d-\d\d(T\d+Z(-\d{9})?| \d\d:\d\d)",
 ]
 SERVICE_LOG = re.compile(r"(?:^( +)app \| .*\n)+", re.MULTILINE)
 
