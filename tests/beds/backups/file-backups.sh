@@ -62,7 +62,7 @@ expect first cat "$APP/storage/only-first"
 seen "a dump of 0.1.2, with a link in place of the photos, kept the photos"
 
 grid 0 restore app "$B/app.age" --yes
-deploy storage/photos/
+ACCEPTS=1 deploy storage/photos/
 expect first cat "$APP/storage/photos/2026/cat"
 grid 0 backup app "$B/narrow.age"
 put "$APP/storage/photos/2026/cat" third

@@ -251,7 +251,7 @@ other_machines() {
   local name MESH=$B/local
   mkdir "$MESH" "$B/bin"
   printf '%s\n' '[mesh]' 'name = "local"' '[defaults]' 'courier = "local"' '[nodes]' 'a.root = "a"' 'b.root = "b"' \
-    '[services]' "db = { node = 'a', provides = { $(server_provides "$SERVER") } }" >"$MESH/mesh.toml"
+    '[services]' "db = { node = 'a', provides = { $(server_provides "$SERVER"), shared = true } }" >"$MESH/mesh.toml"
   for name in app{1..6}; do echo "$name = { nodes = ['a', 'b'], consumes = ['db'] }"; done >>"$MESH/mesh.toml"
   ln -s "$(command -v busybox)" "$B/bin/nc"
   without bash

@@ -45,7 +45,7 @@ persist = [$(printf '"%s", ' "$@")]
 files = [{ path = "code", content = "$VERSION" }]
 apply = ["sh", "-c", "echo >>$B/app.applied"]
 END
-  grid 0 push m
+  grid 0 push m ${ACCEPTS:+--accept-data app}
 }
 start_over() { # PATH...
   unmount_disk
