@@ -84,7 +84,8 @@ edit "s/10.0.0.1/$(address atlas)/; s/10.0.0.2/$(address borealis)/; s|https://v
 edit 's/^managed.*/&\nsettings.poll_interval_ms = 1000/'
 mkdir "$B/program"
 strip -o "$B/program/grid" "$GRID"
-sed -n '/^```sh$/,/^```$/p' "$REPOSITORY/docs/tasks/renewal.md" | grep -v '^```' >"$B/commands"
+sed -n '/^## Renewal without a push/,$p' "$REPOSITORY/docs/tasks/signals.md" |
+  sed -n '/^```sh$/,/^```$/p' | grep -v '^```' >"$B/commands"
 (cd "$MESH" && LIFETIME=45s PATH=$B/program:$PATH sh -e "$B/commands") >"$OUT" 2>&1 </dev/null ||
   fail "the manual's commands failed"
 (cd "$MESH" && ./set-up-vault.sh corona >>secrets.env) || fail "no further site was added"

@@ -273,7 +273,8 @@ test_changes() {
   expect api1 fetch /api
   edit api "s/api2/api1/; s|/files/|/v2|"
   service files back files "under = 'front', paths = ['/files']"
-  edit blog "/^web/s| }\$|, haproxy = [$(rules Maintenance)] }|"
+  local closed="'http-request return status 503 content-type text/plain string \"Back soon\" hdr retry-after 600'"
+  edit blog "/^web/s| }\$|, haproxy = [$closed] }|"
   grid 0 push --behind
   end_load
   expect "front1 front2" answers /

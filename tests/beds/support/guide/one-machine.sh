@@ -1,15 +1,11 @@
 # shellcheck shell=bash
-# Follows the guide's pages for one machine, and compares their transcripts with grid's output.
-# GRID_UPDATE=1 rewrites the stale ones. A Perl server stands in for the guide's Node server.
+# Follows the guide's pages for one machine. A Perl server stands in for the guide's Node server.
 
+# shellcheck source=tests/beds/support/guide/pages.sh
+. "$BEDS/support/guide/pages.sh"
 # shellcheck source=tests/beds/support/minio.sh
 . "$BEDS/support/minio.sh"
 
-GUIDE=$REPOSITORY/docs/guide
-
-block() { # PAGE INFO_STRING
-  awk -v RS='```' -v start="^$2\n" 'sub(start, "") { printf "%s", $0; exit }' "$GUIDE/$1.md"
-}
 # The machines have neither Node nor a registry.
 adapt_declaration() {
   sed -i -e "s/203.0.113.10/$(address box)/; s|email =|acme = \"$ACME\", &|" \
@@ -21,31 +17,20 @@ declare_from() { # PAGE
   block "$1" toml >"$MESH/mesh.toml"
   adapt_declaration
 }
-transcript() { # EXIT PAGE NUMBER: runs the command at that prompt of the page
-  env -C "$MESH" python3 -B "$BEDS/support/guide/transcript.py" "$GRID" "$1" "$GUIDE/$2.md" "$3" "$(address box)"
-}
 # Like the guide's server, this one creates its table before it listens.
 write_server() { # GREETING
   sed -e "s/hello/$1/" -e '/^my .listener/i sql "CREATE TABLE IF NOT EXISTS visits (id int)";' \
     "$BEDS/support/guide/server.pl" >"$MESH/server.js"
 }
-visit() { # MACHINE URL CURL_OPTION...
-  curl --noproxy '*' -fsS --max-time 90 --cacert "$B/root.pem" --connect-to "::$(address "$1"):" "${@:3}" "https://$2"
-}
 
-machines ca box
-start_authority
-trust_authority box
-point shop.example box
-
-block getting-started 'json file=package.json' >"$MESH/package.json"
-block getting-started 'js file=server.js' >"$MESH/server.js"
-transcript 0 getting-started 1
+write_project
+declare_project
 user=$(grep -o '^user = "app[^"]*"' "$MESH/mesh.toml")
 block getting-started toml | grep -qF "$user" || fail "the guide lacks the line of grid init: $user"
 adapt_declaration
 write_server hello
-transcript 0 getting-started 2
+# The README quotes this transcript, so only the real project may rewrite it.
+(unset GRID_UPDATE && transcript 0 getting-started 2) || fail "update this transcript with guide@node instead"
 ! grep -E '^(to do|warning:) ' "$GUIDE/getting-started.md" || fail "the guide's first deploy is not clean"
 expect hello visit box shop.example
 
@@ -68,8 +53,11 @@ seen "the transcripts are current, and visitors got the right version after each
 
 write_server hello
 declare_from getting-started
+echo TOKEN=local >"$MESH/.env"
 grid 0 push --behind
 silent warning:
+at box test ! -e /var/lib/grid/shop/current/services/app/.env
+rm "$MESH/.env"
 expect hello visit box shop.example
 seen "the hand-written declaration took the place of the generated one"
 
