@@ -7,13 +7,17 @@ use super::holder::{Holder, describe_holder};
 use super::journal::clean;
 use crate::types::{Digest, StoreUrl};
 
-fn remedy(store: &Path) -> &'static str {
-    if StoreUrl::is_intended(&store.to_string_lossy()) {
-        return "restore an export with `grid store import --force`, or choose a new prefix and push with --take-over \
-                to create a new store and redeploy every machine";
-    }
-    "restore the directory from a backup, or move it aside and push with --take-over to create a new store and \
-     redeploy every machine"
+/// A take-over comes last, since data may depend on the secrets that it replaces.
+fn remedy(store: &Path) -> String {
+    let make_room = if StoreUrl::is_intended(&store.to_string_lossy()) {
+        "choose a new prefix"
+    } else {
+        "move the directory aside"
+    };
+    format!(
+        "restore an export, or the store.grid of a backup, with `grid store import FILE --force`; only if you have \
+         neither, {make_room} and push with --take-over, which replaces every account and generated secret"
+    )
 }
 
 /// Why a store could not be read or written.

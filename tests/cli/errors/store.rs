@@ -155,6 +155,31 @@ fn damaged_store_error_hides_sled_internals() {
 }
 
 #[test]
+fn damaged_store_is_restored_as_its_error_advises() {
+    let bench = all_current();
+    bench.grid(&["store", "export", "export.grid"]).exits(0);
+    bench.grid(&["backup", "--all", "backups"]).exits(0);
+    let mut backups = std::fs::read_dir(bench.path("backups")).unwrap();
+    let in_backup = backups.next().unwrap().unwrap().path().join("store.grid");
+    let restore = |file: &str| {
+        bench
+            .grid(&["status"])
+            .exits(8)
+            .prints("restore an export, or the store.grid of a backup")
+            .prints("`grid store import FILE --force`");
+        bench.grid(&["store", "import", file, "--force"]).exits(0);
+        // The machines accept the restored store without a take-over.
+        bench.grid(&["push", "--all"]).exits(0);
+        bench.grid(&["status", "--exit-code"]).exits(0);
+    };
+
+    std::fs::write(bench.path(".grid/db/db"), vec![0xa5; 500_000]).unwrap();
+    restore("export.grid");
+    std::fs::remove_dir_all(bench.path(".grid/db")).unwrap();
+    restore(in_backup.to_str().unwrap());
+}
+
+#[test]
 fn history_reports_tampered_journal() {
     let bench = all_current();
     for _ in 0..2 {

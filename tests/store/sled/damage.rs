@@ -191,5 +191,5 @@ fn damage_names_the_store_and_the_remedy() {
     fs::remove_dir_all(home.place().path().join("db")).unwrap();
     let told = home.read().load().unwrap_err().to_string();
     let told = told.replace(home.path().to_str().unwrap(), "DIR");
-    insta::assert_snapshot!(told, @"the store at DIR/.grid is damaged: the database is missing; restore the directory from a backup, or move it aside and push with --take-over to create a new store and redeploy every machine");
+    insta::assert_snapshot!(told, @"the store at DIR/.grid is damaged: the database is missing; restore an export, or the store.grid of a backup, with `grid store import FILE --force`; only if you have neither, move the directory aside and push with --take-over, which replaces every account and generated secret");
 }
