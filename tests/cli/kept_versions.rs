@@ -314,3 +314,20 @@ fn an_edit_takes_no_provider_or_machine_from_a_service() {
         assert_eq!(bench.read("b/current/services/app/code"), "app1");
     }
 }
+
+#[test]
+fn a_provider_that_does_not_move_keeps_its_host() {
+    let bench = deployed("");
+    bench.edit("port = 1", "host = 'old', port = 1");
+    write(&bench, "app2 side1");
+    grid(&bench, "push --all").exits(0);
+    bench.edit("node = \"b\"", "node = 'a'");
+    bench.edit("host = 'old'", "host = 'new'");
+    let host = || bench.read("a/current/services/app/bindings/db/host");
+    for command in ["push --keep-versions", "rollback app"] {
+        grid(&bench, command).exits(0);
+        assert_eq!(host(), "old");
+    }
+    grid(&bench, "push --all").exits(0);
+    assert_eq!(host(), "new");
+}

@@ -33,7 +33,7 @@ pub(super) fn of(keeping: &Keeping<'_>, state: &State) -> Mesh {
         );
         // A rollback also starts its service where the withdrawn version has failed to.
         if !is_rollback || service.nodes.is_subset(&deployed) {
-            service.nodes = deployed;
+            place(service, deployed, instances(name));
         }
         if !is_rollback {
             service.image_source = None;
@@ -75,6 +75,22 @@ fn placement(service: &Service, instances: &Instances<'_>, state: &State) -> BTr
     } else {
         holders
     }
+}
+
+/// A provider's `host` may name a machine that it does not get, so it stays as deployed with the machines.
+fn place(service: &mut Service, nodes: BTreeSet<NodeName>, instances: &Instances<'_>) {
+    let servers = instances
+        .iter()
+        .filter(|(node, held)| nodes.contains(*node) && held.provides.is_some());
+    let mut endpoints = servers.map(|(_, held)| held.endpoint.as_ref());
+    if let Some(provides) = service.provides.as_mut().filter(|_| service.nodes != nodes)
+        && let Some(endpoint) = endpoints.next()
+        && endpoints.all(|other| other == endpoint)
+    {
+        provides.host = endpoint.map(|endpoint| endpoint.host.clone());
+        provides.port = endpoint.map_or(provides.port, |endpoint| endpoint.port);
+    }
+    service.nodes = nodes;
 }
 
 fn restore(service: &mut Service, kept: &KeptService, instances: &Instances<'_>) {
